@@ -48,8 +48,9 @@ can appear anywhere on the command line.
   CLI sends no request. Plain \`http\` is allowed only for loopback addresses.
 - **Output.** Results go to standard output. Progress, prompts and errors go to standard error. \`-o wide\` adds columns
   to tables. \`-o json\` (or \`--json\`) prints the [API](api.md) response on one line, and \`-o yaml\` prints the same data
-  as YAML. A watch prints one JSON line or one YAML document for each change. For the kinds of resources that
-  [manifests](../guides/manifests.md) describe, \`show\` and \`list\` print manifests with \`-o yaml\`.
+  as YAML. A watch prints one JSON line or one YAML document for each change. The YAML of one resource, such as
+  a VM, is a valid [manifest](../guides/manifests.md). For schedules, alert channels, SSH keys and image catalogs,
+  \`show\` and \`list\` print manifests with \`-o yaml\`.
 - **Errors.** An error has a stable [code](errors.md), which determines the exit status. It also gives the cause and a
   suggested fix. With \`-o json\`, the error is printed to standard error as a JSON problem document.
 - **Lost responses.** If the response to a change is lost, the CLI checks for up to a minute whether the change was

@@ -9,6 +9,7 @@ import { createQuorateClient, type QuorateClient as SharedClient } from '@quorat
 import { isMaybeAppliedError, type OutcomeCheck } from '@quorate/client/unknown-outcome';
 import { type ListAuditOutput, ListAuditOutputSchema } from '@quorate/core/api/audit';
 import { type ClusterStatus, ClusterStatusSchema, type MemberList, MemberListSchema } from '@quorate/core/api/cluster';
+import type { ResourceKind } from '@quorate/core/api/resources';
 import type { VmConsole } from '@quorate/core/api/vm-console';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { AppRouter } from '@quorate/daemon/router';
@@ -27,6 +28,10 @@ import { upload } from './transport/upload';
 export type Api = SharedClient<AppRouter>['api'];
 /** The tRPC options that every call must pass on. */
 export type CallOptions = { readonly signal: AbortSignal; readonly context: { readonly checkOutcome?: OutcomeCheck } };
+
+type Call = (input: unknown, callOptions: CallOptions) => Promise<unknown>;
+type ResourceRouter = Record<'list' | 'get', { readonly query: Call }> &
+  Record<'create' | 'update' | 'setMetadata' | 'delete', { readonly mutate: Call }>;
 
 /** The operations that commands can perform on a cluster. */
 export type QuorateClient = {
@@ -148,6 +153,9 @@ export const createClient = ({
     knownUrls: () => (socket === undefined ? serving.state().endpoints.map(({ url }) => url) : []),
   });
 };
+
+/** Returns the router of a kind of resource, without the types of its inputs and outputs. */
+export const getRouter = (api: Api, { router }: ResourceKind): ResourceRouter => Reflect.get(api, router);
 
 const endpointPath = (endpoint: string): string => endpoint.slice(endpoint.indexOf(':') + 1);
 

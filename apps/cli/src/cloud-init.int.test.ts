@@ -86,7 +86,7 @@ describe.skipIf(installedQemu === null)('cloud-init settings', () => {
   });
 
   it('writes a reset to the seed, and shows that a running VM needs a restart', async () => {
-    const needsRestart = async () => JSON.parse((await succeed('vm show web --json')).out).isRestartNeeded;
+    const needsRestart = async () => JSON.parse((await succeed('vm show web --json')).out).status.isRestartNeeded;
     await succeed('vm start web');
     expect(await needsRestart()).toBe(false);
     const userData = await file('config', `#cloud-config\nsecret: ${SECRET}\n`);
@@ -111,7 +111,10 @@ describe.skipIf(installedQemu === null)('cloud-init settings', () => {
     const cloudInit = {
       userData: `#cloud-config\nvendor_data: {enabled: false}\na: ${SECRET}\n#${'x'.repeat(100_000)}`,
     };
-    const body = { name: 'rest', image: 'cloud', start: false, memoryBytes: 2 ** 24, cloudInit };
+    const body = {
+      metadata: { name: 'rest' },
+      spec: { image: 'cloud', powerState: 'stopped', memory: '16MiB', cloudInit },
+    };
     const operator = await createToken('operator');
     expect(await (await request(operator, '/vms', body)).json()).toMatchObject({
       warnings: [{ code: 'USER_DATA_CONFLICT' }],

@@ -393,11 +393,11 @@ describe('a command whose result is unknown', () => {
   });
 
   it('keeps the uploaded file of an image that may have been added', async () => {
-    const add = () =>
+    const create = () =>
       Promise.reject(
         new AppError('NO_QUORUM', { message: 'too few voters are reachable', data: { outcome: 'unknown' } }),
       );
-    await serve({ ...fake, images: { ...fake.images, add } });
+    await serve({ ...fake, images: { ...fake.images, create } });
     const file = path.join(directory, 'disk.qcow2');
     await writeFile(file, 'disk');
     expect((await quorate(['image', 'create', 'mine', '--file', file])).status).toBe(13);

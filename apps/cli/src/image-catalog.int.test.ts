@@ -81,7 +81,7 @@ describe.skipIf(installedQemu === null || process.arch !== 'x64')('the image cat
   it('leaves no VM and no image behind if the download does not match the checksum', async () => {
     publish(1, buildImage(2));
     expect((await quorate('vm create web --image debian/13')).err).toMatch(/checksum|SHA-512/);
-    expect(JSON.parse(await outputOf('vm list --json')).vms).toEqual([]);
+    expect(JSON.parse(await outputOf('vm list --json')).items).toEqual([]);
     expect(await outputOf('image list')).not.toContain('debian');
   });
 
@@ -94,11 +94,14 @@ describe.skipIf(installedQemu === null || process.arch !== 'x64')('the image cat
     ]);
     const [web, db] = await Promise.all([getVm('web'), getVm('db')]);
     expect(downloads).toBe(1);
-    expect(web).toMatchObject({ state: 'running', memoryBytes: 2 ** 30, disks: [{ image, sizeBytes: 10 * 2 ** 30 }] });
-    expect([web.ssh?.port, db.ssh?.port].sort()).toEqual([23_001, 23_002]);
-    expect(printed).toContain(`  ssh -p ${web.ssh?.port} debian@${ADDRESS}\n`);
-    expect(await outputOf('vm show db')).toContain(`ssh -p ${db.ssh?.port} ada@${ADDRESS}`);
-    const socket = connect(web.ssh?.port ?? 0, ADDRESS);
+    expect(web).toMatchObject({
+      spec: { memory: '1GiB' },
+      status: { state: 'running', disks: [{ image, sizeBytes: 10 * 2 ** 30 }] },
+    });
+    expect([web.status.ssh?.port, db.status.ssh?.port].sort()).toEqual([23_001, 23_002]);
+    expect(printed).toContain(`  ssh -p ${web.status.ssh?.port} debian@${ADDRESS}\n`);
+    expect(await outputOf('vm show db')).toContain(`ssh -p ${db.status.ssh?.port} ada@${ADDRESS}`);
+    const socket = connect(web.status.ssh?.port ?? 0, ADDRESS);
     await once(socket, 'connect');
     socket.destroy();
   });
@@ -118,8 +121,8 @@ describe.skipIf(installedQemu === null || process.arch !== 'x64')('the image cat
     const newer = publish(2);
     expect(await outputOf('image fetch debian/13')).toContain(`as image ${newer}`);
     await outputOf('vm create fourth --image debian/13 --no-start');
-    expect((await getVm('fourth')).disks[0]?.image).toBe(newer);
-    expect((await getVm('web')).disks[0]?.image).toBe(older);
+    expect((await getVm('fourth')).status.disks[0]?.image).toBe(newer);
+    expect((await getVm('web')).status.disks[0]?.image).toBe(older);
   });
 
   it.each([
@@ -141,7 +144,7 @@ describe.skipIf(installedQemu === null || process.arch !== 'x64')('the image cat
     files.set('/corp/SUMS', `SHA256 (base-7.img) = ${digest}\n`).set('/corp/base-7.img', buildImage(3));
     await outputOf(`image catalog set corp --url ${MIRROR}/corp/ --file ${file}`);
     await outputOf('vm create custom --image corp/base --no-start');
-    expect(await getVm('custom')).toMatchObject({ cpus: 2, disks: [{ sizeBytes: expect.any(Number) }] });
+    expect((await getVm('custom')).spec).toMatchObject({ cpus: 2, disks: [{ size: expect.any(String) }] });
     expect(await outputOf('image catalog list')).toMatch(
       /debian\/13 .* mirror .*\(x86_64\)[\s\S]*corp\/base .* custom/,
     );

@@ -8,15 +8,27 @@ import { afterAll, expect, it } from 'vitest';
 import { runCommand } from './testing/run-command';
 
 const PAGES = [
-  { name: 'web', labels: { app: 'web', 'example.com/backup': '' }, loginUser: 'debian' },
-  { name: 'web.my-shop', labels: { app: 'web' }, loginUser: '{{ user }}', description: '{{ description }}' },
-];
+  { metadata: { name: 'web', fullName: 'web', labels: { app: 'web', 'example.com/backup': '' } }, user: 'debian' },
+  {
+    metadata: {
+      ...{ name: 'web', project: 'my-shop', fullName: 'web.my-shop' },
+      labels: { app: 'web' },
+      description: '{{ description }}',
+    },
+    user: '{{ user }}',
+  },
+] as const;
 const vms = fakeVms(true);
 const list: typeof vms.list = async (input, ...rest) => {
   const page = await vms.list({ ...input, search: 'web1' }, ...rest);
   const isFirst = input.cursor === undefined;
-  const fields = PAGES[isFirst ? 0 : 1] as object;
-  return { ...page, vms: page.vms.map((vm) => ({ ...vm, ...fields })), nextCursor: isFirst ? 'web' : null };
+  const { metadata, user } = PAGES[isFirst ? 0 : 1];
+  const items = page.items.map((vm) => ({
+    ...vm,
+    metadata: { ...vm.metadata, ...metadata },
+    spec: { ...vm.spec, cloudInit: { user } },
+  }));
+  return { ...page, items, nextCursor: isFirst ? 'web' : null };
 };
 const served = await servePublic({ fake: fakeServices({ vms: { ...vms, list } }) });
 afterAll(served.close);

@@ -2,6 +2,7 @@
 import { OPERATOR_TOKEN } from '@quorate/daemon/api/testing/fake-access';
 import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import { fakeImages } from '@quorate/daemon/api/testing/fake-storage';
+import { fakeVms } from '@quorate/daemon/api/testing/fake-vms';
 import { servePublic } from '@quorate/daemon/api/testing/serve-public';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { runCommand } from './testing/run-command';
@@ -15,11 +16,11 @@ const connect = async (overrides: Parameters<typeof fakeServices>[0] = {}) => {
 
 describe('labels', () => {
   it('are set and removed, and appear in the resource form', async () => {
-    const quorate = await connect();
+    const quorate = await connect({ vms: fakeVms(true) });
     expect((await quorate('vm label web1 env=prod app=web')).out).toBe('Updated VM web1. Labels: app=web,env=prod\n');
     await quorate('vm label web1 env- --description Shop');
     const { kind, metadata } = JSON.parse((await quorate('resource show vm web1 -o json')).out);
-    expect([kind, metadata.labels, metadata.description]).toEqual(['vm', { app: 'web' }, 'Shop']);
+    expect([kind, metadata.labels, metadata.description]).toEqual(['VM', { app: 'web' }, 'Shop']);
     expect((await quorate('resource list vm -l app=web')).out).toMatch(/^web1 .*app=web/m);
     expect((await quorate('resource list vm -l env')).out).toMatch(/^No results match the selector/);
   });
@@ -38,11 +39,10 @@ describe('labels', () => {
   });
 
   it('filter a list and appear in the details', async () => {
-    const images = fakeImages(true);
-    Object.assign(await images.get('installer', AbortSignal.abort()), { labels: { os: 'debian' } });
-    const quorate = await connect({ images });
-    expect(JSON.parse((await quorate('image list -l os=debian --json')).out).images).toMatchObject([
-      { name: 'installer' },
+    const quorate = await connect({ images: fakeImages(true) });
+    await quorate('image label installer os=debian');
+    expect(JSON.parse((await quorate('image list -l os=debian --json')).out).items).toMatchObject([
+      { metadata: { name: 'installer' } },
     ]);
     expect((await quorate('image show installer')).out).toMatch(/^Labels +os=debian$/m);
   });

@@ -67,7 +67,7 @@ describe('manifest commands', () => {
     expect(err).toContain('the manifests have 2 problems, so nothing was changed');
     const { data } = JSON.parse((await quorate(`diff -f ${first} -o json`)).err);
     expect(data.problems).toMatchObject([{ file: first, line: 10, column: 24, path: ['spec', 'inbund'] }]);
-    expect(await outputOf('security-group get -o yaml')).toBe('');
+    expect(await outputOf('export security-groups')).toBe('');
   });
 
   it('prunes only the named set, and only after confirmation', async () => {
@@ -181,7 +181,7 @@ describe('manifest commands', () => {
   it.skipIf(installedQemu === null)('asks before an older export removes deletion protection', EXTENDED, async () => {
     await vi.waitFor(async () => expect(await outputOf('node ls')).toMatch(/n1 +ready/), { timeout: 30_000 });
     await outputOf('apply -f - --wait', document('VM', 'db', 'image: tiny, memory: 16MiB, powerState: stopped'));
-    const exported = await outputOf('vm get db -o yaml');
+    const exported = await outputOf('export vm db');
     const file = await save('db.yaml', exported);
     await outputOf('apply -f - --wait', exported.replace('deletionProtection: false', 'deletionProtection: true'));
     expect((await quorate(`apply -f ${file}`)).err).toContain('removing the deletion protection of 1 VM requires');
@@ -223,9 +223,10 @@ describe('manifest commands', () => {
     expect((await quorate('apply -f -', { input })).err).toMatch(/<stdin>:2:1: .*not all changes were applied/s);
     await mkdir(path);
     expect(await outputOf('apply -f - --set storage', input)).toContain('Done: 1 created, 1 unchanged.');
-    expect(await outputOf('export --set storage')).toBe(await outputOf('pool get fast -o yaml'));
+    expect(await outputOf('export --set storage')).toBe(await outputOf('export pool fast'));
     for (const get of [
       'export',
+      'pool get fast',
       'pool get local',
       'node get n1',
       'network get default',

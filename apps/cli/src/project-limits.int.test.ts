@@ -34,7 +34,7 @@ const run = async (line: string): Promise<string> => {
   return out;
 };
 const readJson = async (line: string) => JSON.parse(await run(`${line} -o json`));
-const readUsed = async () => (await readJson('project get shop')).used;
+const readUsed = async () => (await readJson('project get shop')).status.used;
 const expectRejected = async (message: string, lines: readonly string[]): Promise<void> => {
   for (const line of lines) expect.soft((await quorate(line)).err.replace(/\s+/g, ' '), line).toContain(message);
 };
@@ -149,7 +149,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('a project',
     await run('vm resize web.shop 4M');
     await run('vm disk create web.shop 2M');
     await run(`image create base@shop --file ${image} --format raw`);
-    expect((await readUsed()).diskBytes).toBe(8 * MIB + (await readJson('image show base@shop')).sizeBytes);
+    expect((await readUsed()).diskBytes).toBe(8 * MIB + (await readJson('image show base@shop')).status.sizeBytes);
     await run('image delete base@shop --yes');
   }, 120_000);
 
@@ -217,7 +217,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('a project',
   it("cannot use up the cluster's limit on security groups", async () => {
     await run('project create greedy');
     const spec = { selector: '', inbound: [], outbound: null };
-    const create = (name: string) => mutate('securityGroups.create', { name, spec });
+    const create = (name: string) => mutate('securityGroups.create', { metadata: { name }, spec });
     for (let index = 0; index < 64; index += 1) await create(`group${index}.greedy`);
     await expect(create('last.greedy')).rejects.toThrow('its limit of 64 security groups');
     await create('last');

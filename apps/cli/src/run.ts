@@ -6,10 +6,10 @@ import { toAppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { type Command, CommanderError } from 'commander';
 import type { ActionWrapper } from './commands/command';
-import { COMPLETE_COMMAND } from './completion/tree';
 import { getOutputFormat } from './output';
 import { createProgram, findNeededCommands } from './program';
 import type { GlobalOptions, SessionDeps } from './session';
+import { COMPLETE_COMMAND } from './usage/conventions';
 import { descend, findSubcommand } from './usage/tree';
 import { usageError } from './usage/usage-error';
 

@@ -3,7 +3,6 @@
 import { existsSync } from 'node:fs';
 import { delimiter, isAbsolute, join, resolve } from 'node:path';
 import type { Vm } from '@quorate/core/api/vms';
-import { getLocalName, getProjectOf } from '@quorate/core/resources/names';
 import { chooseDestination } from './context/connection';
 import type { Session } from './session';
 import { shellQuote } from './view/browse';
@@ -48,18 +47,16 @@ export const buildProxyCommand = async (session: Session, program: readonly stri
  * Returns the options of one VM. OpenSSH stores the host key under the VM's ID, so a new VM with the name of a deleted
  * VM causes no warning. Values that could inject another option are omitted, because a node can report a VM's spec.
  */
-export const getVmSshOptions = ({ id, loginUser }: Pick<Vm, 'id' | 'loginUser'>): [string, string][] =>
-  Object.entries({ HostKeyAlias: `quorate-${id}`, User: loginUser ?? '' }).filter(([, value]) =>
+export const getVmSshOptions = ({ metadata, spec }: Vm): [string, string][] =>
+  Object.entries({ HostKeyAlias: `quorate-${metadata.id}`, User: spec.cloudInit?.user ?? '' }).filter(([, value]) =>
     /^\w[\w.-]*$/.test(value),
   );
-
-/** Adds the project to a full name even if it is `default`, so that the selected project cannot change its meaning. */
-export const withExplicitProject = (fullName: string): string => `${getLocalName(fullName)}.${getProjectOf(fullName)}`;
 
 /** Returns all options for a connection to one VM. `proxyCommand` is the result of `buildProxyCommand`. */
 export const getTunnelOptions = (vm: Vm, proxyCommand: string): [string, string][] => [
   ...getVmSshOptions(vm),
   // ControlMaster shares connections by host name, and another cluster can have a VM with the same name.
-  ['HostName', `${vm.name}.${SSH_DOMAIN}-${vm.id.slice(-8)}`],
-  ['ProxyCommand', `${proxyCommand} ${shellQuote(withExplicitProject(vm.name))} %p`],
+  ['HostName', `${vm.metadata.fullName}.${SSH_DOMAIN}-${vm.metadata.id.slice(-8)}`],
+  // The name includes even the project `default`, so that the selected project cannot change its meaning.
+  ['ProxyCommand', `${proxyCommand} ${shellQuote(`${vm.metadata.name}.${vm.metadata.project}`)} %p`],
 ];

@@ -109,7 +109,9 @@ describe('SSH', () => {
     expect(out).not.toContain(OPERATOR_TOKEN);
   });
 
-  it('omits a user name that contains another option', () => {
-    expect(getVmSshOptions({ id: '1', loginUser: 'debian\nPort 23' })).toEqual([['HostKeyAlias', 'quorate-1']]);
+  it('omits a user name that contains another option', async () => {
+    const vm = await fakeVms(true).get('web1', new AbortController().signal);
+    const spec = { ...vm.spec, cloudInit: { user: 'debian\nPort 23' } };
+    expect(getVmSshOptions({ ...vm, spec })).toEqual([['HostKeyAlias', `quorate-${vm.metadata.id}`]]);
   });
 });

@@ -33,13 +33,14 @@ const errorOf = async (line: string, ...args: readonly string[]) =>
   (await quorate(line, ...args)).err.replace(/\s+/g, ' ');
 const jsonOf = async (line: string) => JSON.parse(await outputOf(`${line} -o json`));
 const getVm = (name: string): Promise<Vm> => jsonOf(`vm show ${name}`);
+const getStatus = async (name: string) => (await getVm(name)).status;
 const createVm = (name: string, ...args: readonly string[]) =>
   outputOf(`vm create ${name} --image tiny --memory 16M --pool fast --no-start`, ...args);
 const backUp = async (vm: string): Promise<string> =>
   (await jsonOf(`vm backup create ${vm} --node n1 --pool vault --no-verify`)).id;
 
 const getDiskPath = async (vm: string, slot: number): Promise<string> => {
-  const { disks, unusedDisks = [] } = await getVm(vm);
+  const { disks, unusedDisks = [] } = await getStatus(vm);
   const disk = [...disks, ...unusedDisks].find((entry) => entry.slot === slot);
   return join(root, disk?.pool ?? '', disk?.volume ?? '');
 };
@@ -104,14 +105,14 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backup w
       await withUnmountedVault(async () => expect(await errorOf(create, ...YEARLY)).toContain('POOL_UNUSABLE'));
       expect(await errorOf(create, '--cron', '0 3 31 2 *')).toContain('INVALID_INPUT');
       expect(await errorOf(`${create} --zone Mars/Olympus`, ...YEARLY)).toContain('Mars/Olympus');
-      expect(await jsonOf('vm backup policy list')).toEqual({ policies: [] });
+      expect(await jsonOf('vm backup policy list')).toMatchObject({ items: [] });
       expect((await jsonOf('schedule list')).schedules).toEqual([]);
     });
 
     it('saves nothing if the object store is unreachable', EXTENDED, async () => {
       const error = await errorOf('vm backup policy create bad --all-vms --to object-store', ...YEARLY);
       expect(error).toContain('the policy was not saved');
-      expect(await jsonOf('vm backup policy list')).toEqual({ policies: [] });
+      expect(await jsonOf('vm backup policy list')).toMatchObject({ items: [] });
     });
 
     it('backs up the matching VMs on schedule, and reports the other VMs', async () => {
@@ -167,16 +168,17 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backup w
     );
 
     it('is edited and labeled as a resource, and is deleted with its schedule', EXTENDED, async () => {
-      const { resourceVersion, generation } = (await getPolicy('often')).metadata;
+      const { metadata, spec } = await getPolicy('often');
+      const { resourceVersion, generation } = metadata;
       await outputOf('vm backup policy label often team=ops');
       await outputOf('vm backup policy set often --keep-daily 5 --zone Asia/Tokyo', ...YEARLY);
       expect(await jsonOf('resource show vm-backup-policy often')).toMatchObject({
         metadata: { labels: { team: 'ops' }, generation: generation + 1 },
         spec: { selector: 'env=prod', retention: { newest: 1, daily: 5 }, verify: false, isPaused: true },
       });
-      await expect(mutate('vmBackupPolicies.update', { name: 'often', spec: {}, resourceVersion })).rejects.toThrow(
-        'another request',
-      );
+      await expect(
+        mutate('vmBackupPolicies.update', { name: 'often', metadata: { resourceVersion }, spec }),
+      ).rejects.toThrow('another request');
       expect((await jsonOf('vm backup policy resume often')).status.nextRunAt).toContain('-12-31T18:00:00');
 
       await outputOf('vm backup policy delete often --yes');
@@ -194,7 +196,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backup w
       await outputOf('vm label web tier=gold');
       await outputOf('vm set web --memory 32M');
       await outputOf('vm snapshot create web later');
-      const { id, nics, labels, memoryBytes } = await getVm('web');
+      const { metadata, spec, status } = await getVm('web');
       writeFileSync(await getDiskPath('web', 0), 'corrupt');
 
       const restore = `vm backup restore ${backup} --in-place`;
@@ -205,9 +207,13 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backup w
       expect(await outputOf(`${restore} --delete-snapshots --start --yes`)).toContain('The VM is running.');
 
       const restored = await getVm('web');
-      expect(restored).toMatchObject({ id, nics, labels, memoryBytes, state: 'running', snapshots: [] });
+      expect(restored).toMatchObject({
+        metadata: { id: metadata.id, labels: metadata.labels },
+        spec: { memory: spec.memory },
+        status: { nics: status.nics, state: 'running', snapshots: [] },
+      });
       expect(await hasPattern('web', 0, 1)).toBe(true);
-      await expect.poll(() => listDiskFiles('web'), POLL).toEqual([restored.disks[0]?.volume]);
+      await expect.poll(() => listDiskFiles('web'), POLL).toEqual([restored.status.disks[0]?.volume]);
       expect(await listEventTypes('web')).toContain('vm.restored');
       expect(await errorOf(`${restore} --yes`)).toContain('must be stopped');
       await outputOf('vm delete web --yes');
@@ -235,7 +241,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backup w
       expect(await hasPattern('db', 1, 9)).toBe(true);
       await outputOf(`vm backup restore ${backup} --in-place --yes`);
 
-      expect(await getVm('db')).toMatchObject({
+      expect(await getStatus('db')).toMatchObject({
         state: 'stopped',
         disks: [{ pool: 'fast' }, { pool: 'slow', sizeBytes: 4 * MIB }, { slot: 2 }],
         unusedDisks: [{ slot: 3 }],

@@ -11,8 +11,8 @@ import { runCommand } from './testing/run-command';
 type Scenario = {
   /** Returns the response to each call of `vms.wait`. The first call has the number 0. */
   readonly onWait?: (call: number) => VmChangeProgress;
-  /** Fields that replace those of the VM `web1`. */
-  readonly vm?: Partial<Vm>;
+  /** Fields that replace those in the status of the VM `web1`. */
+  readonly status?: Partial<Vm['status']>;
 };
 
 const APPLIED: VmChangeProgress = { state: 'applied', message: '', error: null };
@@ -21,9 +21,9 @@ const PENDING: VmChangeProgress = { state: 'pending', message: 'Waiting for the 
 const CONVERGED = { type: 'Converged', since: '2026-01-02T03:04:00.000Z' };
 const TIMED_OUT = { ...CONVERGED, status: 'false', reason: 'ShutdownTimeout', message: 'no response' } as const;
 
-const connect = async ({ onWait = () => APPLIED, vm: overrides = {} }: Scenario) => {
+const connect = async ({ onWait = () => APPLIED, status = {} }: Scenario) => {
   const vms = fakeVms(true);
-  const override = (vm: Vm): Vm => (vm.name === 'web1' ? { ...vm, ...overrides } : vm);
+  const override = (vm: Vm): Vm => (vm.metadata.name === 'web1' ? { ...vm, status: { ...vm.status, ...status } } : vm);
   const withoutJob = (change: VmChange): VmChange => ({ ...change, jobId: null });
   let calls = 0;
   const fake = fakeServices({
@@ -31,10 +31,10 @@ const connect = async ({ onWait = () => APPLIED, vm: overrides = {} }: Scenario)
       ...vms,
       start: (...args) => vms.start(...args).then(withoutJob),
       stop: (...args) => vms.stop(...args).then(withoutJob),
-      edit: (...args) => vms.edit(...args).then(withoutJob),
+      update: (...args) => vms.update(...args).then(withoutJob),
       wait: async () => onWait(calls++),
       get: (name, signal) => vms.get(name, signal).then(override),
-      list: (input, signal) => vms.list(input, signal).then((page) => ({ ...page, vms: page.vms.map(override) })),
+      list: (input, signal) => vms.list(input, signal).then((page) => ({ ...page, items: page.items.map(override) })),
     },
   });
   const { url, close } = await servePublic({ fake });
@@ -66,7 +66,7 @@ describe('waiting for a change', () => {
     const error = { code: 'VM_SHUTDOWN_TIMEOUT', message: 'web1 did not shut down', hint: 'Power off the VM.' };
     const quorate = await connect({
       onWait: () => ({ state: 'failed', message: '', error }),
-      vm: { conditions: [TIMED_OUT] },
+      status: { conditions: [TIMED_OUT] },
     });
     const failure = { status: 65, err: expect.stringMatching(/VM_SHUTDOWN_TIMEOUT: web1 did not.*Power off the VM/s) };
     expect(await quorate('vm stop web1')).toMatchObject(failure);
@@ -96,7 +96,7 @@ describe('waiting for a change', () => {
   });
 
   it('stops waiting for a node that does not respond, and says that the change stays requested', async () => {
-    const quorate = await connect({ onWait: () => PENDING, vm: { isStale: true } });
+    const quorate = await connect({ onWait: () => PENDING, status: { isStale: true } });
     expect((await quorate('vm stop web1')).err).toMatch(
       /^Node quorate-0 is not responding\. [^\n]*\nerror NODE_UNREACHABLE.*The change stays requested/s,
     );
@@ -113,14 +113,14 @@ describe('waiting for a change', () => {
 
 describe('listing and showing VMs', () => {
   it('shows why a change failed', async () => {
-    const quorate = await connect({ vm: { conditions: [TIMED_OUT] } });
+    const quorate = await connect({ status: { conditions: [TIMED_OUT] } });
     expect((await quorate('vm list')).out).toMatch(/web1 +running \(shutdown timed out\).*\n {2}web1: no response\n$/s);
     expect((await quorate('vm show web1')).out).toMatch(/Failed change +no response \(ShutdownTimeout\)/);
   });
 
   it('shows a change that is in progress', async () => {
     const condition = { ...CONVERGED, status: 'unknown', reason: 'ShuttingDown', message: 'waiting' } as const;
-    const quorate = await connect({ vm: { conditions: [condition] } });
+    const quorate = await connect({ status: { conditions: [condition] } });
     expect((await quorate('vm list')).out).toMatch(/web1 +running \(shutting down\)/);
     expect((await quorate('vm show web1')).out).toMatch(/Requested change +waiting \(ShuttingDown\)/);
   });

@@ -36,8 +36,9 @@ const outputOf = async (line: string, input = ''): Promise<string> => {
 };
 const errorOutput = async (line: string): Promise<string> => (await quorate(line)).err;
 const getVm = async (name: string): Promise<Vm> => JSON.parse(await outputOf(`vm show ${name} --json`));
+const getStatus = async (name: string) => (await getVm(name)).status;
 const listVmNames = async (): Promise<string[]> =>
-  JSON.parse(await outputOf('vm list --json')).vms.map(({ name }: Vm) => name);
+  JSON.parse(await outputOf('vm list --json')).items.map(({ metadata }: Vm) => metadata.fullName);
 const countVolumes = async (name: string) =>
   (await readdir(host.dataDir, { recursive: true })).filter((file) => new RegExp(`/${name}-[0-9a-f]{8}-`).test(file))
     .length;
@@ -99,7 +100,7 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
     expect(await outputOf(`vm create web ${SMALL_VM} --user ada --password-stdin`, 'correct-horse\n')).toContain(
       'VM web is running on node n1',
     );
-    expect(await getVm('web')).toMatchObject({
+    expect(await getStatus('web')).toMatchObject({
       state: 'running',
       pid: findQemusUnder(host.dataDir)[0],
       task: null,
@@ -112,6 +113,13 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
     );
     expect(await outputOf('vm list --search nothing')).toContain('No results match');
   });
+
+  it.each(['vm show web', 'node show n1', 'pool show local', 'network show default', 'image show tiny'])(
+    'changes nothing when the YAML output of "%s" is applied',
+    async (line) => {
+      expect(await outputOf('apply -f -', await outputOf(`${line} -o yaml`))).toBe('No changes to 1 resource.\n');
+    },
+  );
 
   it.each([
     ['vm create a,b', 'INVALID_INPUT'],
@@ -142,23 +150,23 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
 
   it('pauses, resets, resizes and edits a VM, and reverts it to a snapshot without a reboot', async () => {
     await outputOf('vm pause web');
-    expect((await getVm('web')).state).toBe('paused');
+    expect((await getStatus('web')).state).toBe('paused');
     await outputOf('vm resume web');
     await outputOf('vm reset web');
     await expect.poll(() => bootCount('web')).toBe(2);
     await outputOf('vm resize web 8M');
     await outputOf('vm snapshot create web clean');
     await outputOf('vm stop web');
-    expect(await getVm('web')).toMatchObject({
+    expect(await getStatus('web')).toMatchObject({
       state: 'stopped',
       pid: null,
       snapshots: [{ name: 'clean', hasMemory: true }],
     });
     expect(await errorOutput('vm pause web')).toContain('error VM_STATE');
-    expect((await getVm('web')).failure).toMatchObject({ kind: 'vm.pause', code: 'VM_STATE' });
+    expect((await getStatus('web')).failure).toMatchObject({ kind: 'vm.pause', code: 'VM_STATE' });
     await outputOf('vm snapshot revert web clean --yes');
     await outputOf('vm set web --memory 32M');
-    expect(await getVm('web')).toMatchObject({
+    expect(await getStatus('web')).toMatchObject({
       state: 'running',
       isRestartNeeded: true,
       disks: [{ sizeBytes: 8 * 2 ** 20 }],
@@ -168,7 +176,7 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
     // The hint comes from the node and passes through the job record.
     const hint = /to fix:? +Set these values with/i;
     expect(await errorOutput('vm snapshot revert web clean --yes')).toMatch(hint);
-    const jobId = (await getVm('web')).failure?.jobId;
+    const jobId = (await getStatus('web')).failure?.jobId;
     for (const text of [
       await errorOutput(`job wait ${jobId}`),
       await outputOf(`job show ${jobId}`),
@@ -194,7 +202,7 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
     expect(await errorOutput('vm reset deaf')).toContain('error VM_BUSY');
     await outputOf('vm stop deaf --force --no-wait');
     await outputOf('vm wait deaf');
-    expect(await getVm('deaf')).toMatchObject({ state: 'stopped', task: null, failure: null });
+    expect(await getStatus('deaf')).toMatchObject({ state: 'stopped', task: null, failure: null });
   });
 
   it('clones a stopped VM with its labels, and only once for a retried request', async () => {
@@ -204,7 +212,7 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
     const task = (await first.json()) as VmTask;
     expect([first.status, await (await clone()).json()]).toEqual([202, task]);
     await outputOf(`job wait ${task.jobId}`);
-    expect([await getVm('copy'), await getVm('deaf')]).toMatchObject([
+    expect([await getStatus('copy'), await getStatus('deaf')]).toMatchObject([
       { state: 'stopped', task: null },
       { task: null, failure: null },
     ]);
@@ -217,7 +225,7 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
   it('creates one VM, one job and one audit entry for concurrent requests with the same idempotency key', async () => {
     const create = async (name: string, key?: string) => {
       const response = await restRequest('POST', '/v1/vms', {
-        body: { name, memoryBytes: 2 ** 24, start: false, nics: [] },
+        body: { metadata: { name }, spec: { memory: '16MiB', powerState: 'stopped', nics: [] } },
         ...(key && { key }),
       });
       return { status: response.status, task: (await response.json()) as VmTask };
@@ -253,7 +261,8 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
     await expect.poll(() => bootCount('setup')).toBe(1);
     expect(await errorOutput('image delete boot --yes')).toContain('error IN_USE');
     await outputOf('vm set setup --iso none');
-    expect(await getVm('setup')).toMatchObject({ iso: null, isRestartNeeded: false });
+    const { spec, status } = await getVm('setup');
+    expect([spec.iso, status.isRestartNeeded]).toEqual([undefined, false]);
     await outputOf('vm delete setup --yes');
   });
 
@@ -264,9 +273,11 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
       await httpStatus('GET', '/v1/vms/web', { as: viewer }),
       await httpStatus('GET', '/v1/vms/web/console-log', { as: viewer }),
       await httpStatus('POST', '/v1/vms/web/stop', { as: viewer, body: {} }),
-      await httpStatus('POST', '/v1/storage-pools', { body: { name: 'mine', path: '/srv/mine', nodes: ['n1'] } }),
-      await httpStatus('POST', '/v1/networks', { body: { name: 'mine' } }),
-      await httpStatus('PUT', '/v1/networks/default/rules', { body: { allow: ['api'], deny: [] } }),
+      await httpStatus('POST', '/v1/pools', {
+        body: { metadata: { name: 'mine' }, spec: { path: '/srv/mine', nodes: ['n1'] } },
+      }),
+      await httpStatus('POST', '/v1/networks', { body: { metadata: { name: 'mine' } } }),
+      await httpStatus('PATCH', '/v1/networks/default', { body: { spec: { rules: { allow: ['api'], deny: [] } } } }),
     ]).toEqual([200, 403, 403, 403, 403, 403]);
   });
 
@@ -306,17 +317,17 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
   it('adopts the QEMU process after a daemon crash, reports when QEMU dies, and cleans up on deletion', {
     tags: ['extended'],
   }, async () => {
-    const { pid } = await getVm('web');
+    const { pid } = await getStatus('web');
     daemon.signal('SIGKILL');
     await daemon.exited;
     daemon = quorated.serve(host.configFile);
     await daemon.ready();
     // The log comes from the node, so it is available once the agent has connected.
     await expect.poll(async () => (await quorate('vm logs web')).status).toBe(0);
-    expect(await getVm('web')).toMatchObject({ state: 'running', pid });
+    expect(await getStatus('web')).toMatchObject({ state: 'running', pid });
     process.kill(pid ?? Number.NaN, 'SIGKILL');
     await expect.poll(() => eventTypes('web')).toContain('vm.failed');
-    expect((await getVm('web')).state).toBe('crashed');
+    expect((await getStatus('web')).state).toBe('crashed');
     await outputOf('vm start web');
     const metrics = async () => (await restRequest('GET', '/metrics')).text();
     await expect.poll(metrics).toMatch(/quorate_vm_memory_bytes\{vm="web",node="n1"\} [1-9]/);

@@ -4,7 +4,7 @@ import { OPERATOR_TOKEN } from '@quorate/daemon/api/testing/fake-access';
 import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import { fakeVms } from '@quorate/daemon/api/testing/fake-vms';
 import { servePublic } from '@quorate/daemon/api/testing/serve-public';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { parse } from 'yaml';
 import { runCommand } from './testing/run-command';
 
@@ -27,11 +27,14 @@ const connect = async (vms = fakeVms(true)) => {
 describe('a VM on a silent node', () => {
   it('is shown with its last known state and the age of that state', async () => {
     const vms = fakeVms(true);
-    const markStale = (vm: Vm): Vm => ({ ...vm, isStale: true, reportedAt: '2020-01-01T00:00:00.000Z' });
+    const markStale = (vm: Vm): Vm => ({
+      ...vm,
+      status: { ...vm.status, isStale: true, reportedAt: '2020-01-01T00:00:00.000Z' },
+    });
     const { outputOf } = await connect({
       ...vms,
       get: (name, signal) => vms.get(name, signal).then(markStale),
-      list: (input, signal) => vms.list(input, signal).then((page) => ({ ...page, vms: page.vms.map(markStale) })),
+      list: (input, signal) => vms.list(input, signal).then((page) => ({ ...page, items: page.items.map(markStale) })),
     });
     expect(await outputOf('vm list -o wide')).toMatch(/web1 +running \(last known, .+ ago\)/);
     expect(await outputOf('vm show web1')).toMatch(/running \(last known, .+ ago; node \S+ is not responding\)/);
@@ -43,8 +46,11 @@ describe('a VM on a silent node', () => {
     const since = '2020-01-01T00:00:00.000Z';
     const strand = (vm: Vm): Vm => ({
       ...vm,
-      ...{ state: 'stopped', isStale: true, detail: 'the lease has expired' },
-      conditions: [{ type: 'Scheduled', status: 'false', reason: 'NoSuitableNode', message: 'n2 is full', since }],
+      status: {
+        ...vm.status,
+        ...{ state: 'stopped', isStale: true, detail: 'the lease has expired' },
+        conditions: [{ type: 'Scheduled', status: 'false', reason: 'NoSuitableNode', message: 'n2 is full', since }],
+      },
     });
     const { outputOf } = await connect({ ...vms, get: (name, signal) => vms.get(name, signal).then(strand) });
     expect(await outputOf('vm show web1')).toMatch(/responding; the lease has expired\)\nNot restarted +n2 is full/);
@@ -91,7 +97,7 @@ describe('familiar commands', () => {
     async (line) => {
       const { outputOf, getVm } = await connect();
       await outputOf(`vm ${line} --no-wait`);
-      expect((await getVm('web1')).node).toBe('n7');
+      expect((await getVm('web1')).status.node).toBe('n7');
     },
   );
 
@@ -107,7 +113,7 @@ describe('familiar commands', () => {
     const { outputOf, getVm } = await connect();
     await outputOf('vm resize web1 40Gi --no-wait');
     await outputOf('vm resize web1 +10G --no-wait');
-    expect((await getVm('web1')).disks[0]?.sizeBytes).toBe(50 * GIB);
+    expect((await getVm('web1')).status.disks[0]?.sizeBytes).toBe(50 * GIB);
   });
 
   it('adds, limits, detaches and deletes a disk', async () => {
@@ -117,9 +123,19 @@ describe('familiar commands', () => {
     await outputOf('vm disk detach web1 1 --no-wait');
     expect(await outputOf('vm disk ls web1')).toMatch(/1 +2.* +local +virtio +quorate-disk1 +100.* MiB\/s +unused/);
     expect((await quorate('vm disk delete web1 1 --no-wait')).status).not.toBe(0);
-    expect((await getVm('web1')).unusedDisks).toHaveLength(1);
+    expect((await getVm('web1')).status.unusedDisks).toHaveLength(1);
     await outputOf('vm disk delete web1 1 --yes --no-wait');
-    expect((await getVm('web1')).unusedDisks).toEqual([]);
+    expect((await getVm('web1')).status.unusedDisks ?? []).toEqual([]);
+  });
+
+  it('does not overwrite a concurrent change with the NICs that it has read', async () => {
+    const vms = fakeVms(true);
+    const update = vi.fn(vms.update);
+    const { outputOf, getVm } = await connect({ ...vms, update });
+    const { resourceVersion } = (await getVm('web1')).metadata;
+    await outputOf('vm set web1 --forward 8081:80 --no-wait');
+    await outputOf('vm set web1 --cpus 2 --no-wait');
+    expect(update.mock.calls.map(([{ metadata }]) => metadata?.resourceVersion)).toEqual([resourceVersion, undefined]);
   });
 
   it('creates, snapshots and deletes a VM', async () => {
@@ -153,7 +169,8 @@ describe('placement', () => {
     await quorate('vm create db2 --require-node disk=ssd --require-anti-affinity app=db --anti-affinity db1 --no-wait');
     expect(await outputOf('vm show db2')).toMatch(/disk=ssd \(required\)\n.*app=db \(required\)\n.*VM db1/);
     await outputOf('vm set db2 --require-node none --no-wait');
-    expect((await getVm('db2')).placement).toMatchObject({ requiredNodeSelectors: [], spread: ['db1'] });
+    const { placement, spread } = (await getVm('db2')).spec;
+    expect([placement, spread]).toEqual([{ requiredAntiAffinity: ['app=db'] }, ['db1']]);
     expect((await quorate('vm set db2 --require-node a=1,a=2')).err).toContain('can never match');
   });
 
@@ -166,9 +183,9 @@ describe('placement', () => {
     const { outputOf, quorate, getVm } = await connect();
     expect(await outputOf('cluster rebalance --dry-run')).toMatch(/^db1 +quorate-0 +quorate-1/m);
     expect((await quorate('cluster rebalance')).err).toContain('CONFIRMATION_REQUIRED');
-    expect((await getVm('db1')).node).toBe('quorate-0');
+    expect((await getVm('db1')).status.node).toBe('quorate-0');
     expect((await quorate('cluster rebalance --yes')).err).toContain('[2/2]');
-    expect([(await getVm('db1')).node, (await getVm('web1')).node]).toEqual(['quorate-1', 'quorate-1']);
+    expect([(await getVm('db1')).status.node, (await getVm('web1')).status.node]).toEqual(['quorate-1', 'quorate-1']);
   });
 
   it('lists the VMs that a node failure would stop', async () => {

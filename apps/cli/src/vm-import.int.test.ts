@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { killQemusUnder } from '@quorate/agent/testing/test-node';
 import { ListFilesOutputSchema } from '@quorate/core/api/files';
-import { ListVmsOutputSchema, VmConsoleLogSchema, VmSchema } from '@quorate/core/api/vms';
+import { ListVmsOutputSchema, VmConsoleLogSchema, vmKind } from '@quorate/core/api/vms';
 import { buildOvf } from '@quorate/core/ova/testing/ovf-fixtures';
 import { createApiHelpers, POLL_OPTIONS } from '@quorate/daemon/main/testing/api-helpers';
 import { createLocalReplica, type LocalReplica } from '@quorate/daemon/main/testing/local-replica';
@@ -25,7 +25,7 @@ const importVm = (file: string, ...options: string[]) =>
   runCommand(['--socket', join(replica.dataDir, 's'), 'vm', 'import', join(dir, file), ...options], { now: Date.now });
 const getPoolDir = () => join(replica.dataDir, 'node', 'pools', 'local');
 const readState = async () => ({
-  vms: (await query(ListVmsOutputSchema, 'vms.list', {})).vms.map(({ name }) => name),
+  vms: (await query(ListVmsOutputSchema, 'vms.list', {})).items.map(({ metadata }) => metadata.fullName),
   files: (await query(ListFilesOutputSchema, 'files.list')).files.map(({ name }) => name),
   volumes: readdirSync(getPoolDir()).filter((name) => name !== '.quorate-pool'),
 });
@@ -63,13 +63,13 @@ describe.skipIf(installedQemu === null)('quorate vm import', () => {
     expect(await readState()).toMatchObject({ vms: [], files: [] });
 
     expect(await importVm('erp.ova', '--network', 'DMZ=none', '--keep-macs', '--start')).toMatchObject({ status: 0 });
-    const vm = await query(VmSchema, 'vms.get', { name: 'erp-server' });
-    expect(vm).toMatchObject({ cpus: 2, memoryBytes: 32 * MIB, profile: 'emulated', nics: [{ mac: MAC }] });
-    expect(vm.disks).toMatchObject([2, 1, 5].map((mib) => ({ sizeBytes: mib * MIB, image: null })));
-    const volumes = vm.disks.map(({ volume }) => volume);
+    const vm = await query(vmKind.resourceSchema, 'vms.get', { name: 'erp-server' });
+    expect(vm.spec).toMatchObject({ cpus: 2, memory: '32MiB', profile: 'emulated', nics: [{ mac: MAC }] });
+    expect(vm.status.disks).toMatchObject([2, 1, 5].map((mib) => ({ sizeBytes: mib * MIB, image: null })));
+    const volumes = vm.status.disks.map(({ volume }) => volume);
     expect(await readState()).toEqual({ vms: ['erp-server'], files: [], volumes });
     execFileSync('qemu-img', ['compare', '-U', join(dir, 'data.raw'), join(getPoolDir(), volumes[1] ?? '')]);
-    const readLog = async () => (await query(VmConsoleLogSchema, 'vms.consoleLog', { name: vm.name })).text;
+    const readLog = async () => (await query(VmConsoleLogSchema, 'vms.consoleLog', { name: 'erp-server' })).text;
     await expect.poll(readLog, POLL_OPTIONS).toContain(TINY_GREETING);
   });
 
@@ -97,9 +97,12 @@ describe.skipIf(installedQemu === null)('quorate vm import', () => {
     const disks = [{ file: 'boot.raw', capacityBytes: MIB }];
     writeFileSync(join(dir, 'office.ovf'), buildOvf({ name: 'office', osType: 'windows9_64Guest', disks }));
     expect(await importVm('office.ovf')).toMatchObject({ status: 0, out: expect.stringContaining('no checksum') });
-    const vm = await query(VmSchema, 'vms.get', { name: 'office' });
-    expect(vm).toMatchObject({ state: 'stopped', profile: 'windows', disks: [{ sizeBytes: 2 * MIB }] });
-    const volume = join(getPoolDir(), vm.disks[0]?.volume ?? '');
+    const vm = await query(vmKind.resourceSchema, 'vms.get', { name: 'office' });
+    expect(vm).toMatchObject({
+      spec: { profile: 'windows' },
+      status: { state: 'stopped', disks: [{ sizeBytes: 2 * MIB }] },
+    });
+    const volume = join(getPoolDir(), vm.status.disks[0]?.volume ?? '');
     execFileSync('qemu-img', ['compare', '-F', 'qcow2', join(dir, 'boot.raw'), volume]);
   });
 
@@ -109,8 +112,8 @@ describe.skipIf(installedQemu === null)('quorate vm import', () => {
     const preview = await importVm('uefi.ova', '--dry-run');
     skip(/ovmf|swtpm/i.test(preview.err), 'OVMF or swtpm is not installed');
     expect(await importVm('uefi.ova', '--start')).toMatchObject({ status: 0 });
-    const vm = await query(VmSchema, 'vms.get', { name: 'uefi' });
-    expect(vm).toMatchObject({ state: 'running', firmware: 'uefi', secureBoot: true, tpm: true });
+    const vm = await query(vmKind.resourceSchema, 'vms.get', { name: 'uefi' });
+    expect(vm).toMatchObject({ spec: { firmware: 'uefi', secureBoot: true, tpm: true }, status: { state: 'running' } });
     expect((await readState()).volumes.filter((name) => name.startsWith('uefi-'))).toHaveLength(3);
   });
 

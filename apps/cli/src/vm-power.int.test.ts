@@ -32,6 +32,7 @@ const outputOf = async (line: string): Promise<string> => {
   return out;
 };
 const getVm = async (name: string): Promise<Vm> => JSON.parse(await outputOf(`vm get ${name} -o json`));
+const getStatus = async (name: string) => (await getVm(name)).status;
 const bootCount = async (name: string): Promise<number> =>
   (await outputOf(`vm logs ${name}`)).split(TINY_GREETING).length - 1;
 const eventTypes = async (subject: string) =>
@@ -64,10 +65,10 @@ describe.skipIf(installedQemu === null)('VM power commands', () => {
 
   it('reboots a VM into a new process that has the pending changes', async () => {
     await outputOf('vm set web --memory 32M');
-    const before = await getVm('web');
+    const before = await getStatus('web');
     expect(before.isRestartNeeded).toBe(true);
     expect(await outputOf('vm reboot web')).toBe('VM web was rebooted on node n1.\n');
-    const after = await getVm('web');
+    const after = await getStatus('web');
     expect(after).toMatchObject({ state: 'running', isRestartNeeded: false, task: null, failure: null });
     expect(after.pid).not.toBe(before.pid);
     await expect.poll(() => bootCount('web'), LONG_WAIT).toBe(2);
@@ -77,18 +78,18 @@ describe.skipIf(installedQemu === null)('VM power commands', () => {
 
   it('leaves a VM running if its guest ignores the shutdown, and lets poweroff interrupt a reboot', async () => {
     await outputOf('vm create stuck --memory 16M --network none --disk 1M');
-    const { pid } = await getVm('stuck');
+    const { pid } = await getStatus('stuck');
     for (const verb of ['reboot', 'shutdown']) {
       expect(await quorate(`vm ${verb} stuck --timeout 100ms`)).toMatchObject({
         status: 65,
         err: expect.stringContaining('error VM_SHUTDOWN_TIMEOUT'),
       });
-      expect(await getVm('stuck')).toMatchObject({ state: 'running', pid });
+      expect(await getStatus('stuck')).toMatchObject({ state: 'running', pid });
     }
     const jobId = (await outputOf('vm restart stuck --no-wait')).trim();
     await outputOf('vm poweroff stuck');
     await quorate(`job wait ${jobId}`);
-    expect(await getVm('stuck')).toMatchObject({ state: 'stopped', task: null });
+    expect(await getStatus('stuck')).toMatchObject({ state: 'stopped', task: null });
     expect((await quorate('vm reboot stuck')).err).toContain(
       'error VM_STATE: VM stuck cannot be rebooted because it is not running',
     );
@@ -103,17 +104,17 @@ describe.skipIf(installedQemu === null)('VM power commands', () => {
     await expect.poll(() => bootCount('db'), LONG_WAIT).toBe(1);
     await outputOf('vm reboot db');
     await expect.poll(() => bootCount('db'), LONG_WAIT).toBe(2);
-    expect(await getVm('db')).toMatchObject({ state: 'running', ha: true, failure: null });
+    expect(await getVm('db')).toMatchObject({ spec: { ha: true }, status: { state: 'running', failure: null } });
     expect(await eventTypes('db')).not.toContain('vm.restarted');
     await outputOf('vm delete db -y');
   });
 
   it('places no new VM on a cordoned node, whose own VMs keep running and can start again', async () => {
-    const { pid } = await getVm('web');
+    const { pid } = await getStatus('web');
     expect(await outputOf('node cordon n1')).toContain('Node n1 is cordoned.');
     expect(await outputOf('node get')).toMatch(/n1 +cordoned/);
     expect(await outputOf('status')).toMatch(/Nodes +1 \(1 cordoned\)\nVMs +1 \(1 running\)/);
-    expect(await getVm('web')).toMatchObject({ state: 'running', pid });
+    expect(await getStatus('web')).toMatchObject({ state: 'running', pid });
     expect((await quorate(`vm create other ${SMALL_VM}`)).err).toContain('n1 is cordoned');
     await outputOf('vm shutdown web');
     await outputOf('vm start web');
@@ -139,7 +140,7 @@ describe.skipIf(installedQemu === null)('VM power commands', () => {
       expect(survivors).toHaveLength(failpoint === 'reboot.started' ? 1 : 0);
       await startDaemon();
       await outputOf(`job wait ${jobId}`);
-      expect(await getVm('web')).toMatchObject({
+      expect(await getStatus('web')).toMatchObject({
         state: 'running',
         pid: survivors[0] ?? expect.any(Number),
         task: null,

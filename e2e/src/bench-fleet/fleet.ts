@@ -2,8 +2,9 @@
 import { randomUUID } from 'node:crypto';
 import path from 'node:path';
 import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
-import { ListNodesOutputSchema } from '@quorate/core/api/nodes';
+import { nodeKind } from '@quorate/core/api/nodes';
 import type { VmSpec } from '@quorate/core/compute/vm';
+import { toBytes } from '@quorate/core/resources/size';
 import { log } from '../bench-jobs/report';
 import { hasWholeLoopback } from '../harness/addresses';
 import { type Cluster, createCluster } from '../harness/cluster';
@@ -11,6 +12,7 @@ import { etcdctlFlags } from '../harness/etcdctl';
 import { type HttpRequest, parseJsonBody } from '../harness/http';
 import { childEnv, testDir } from '../harness/paths';
 import { expectSuccess, runCommand } from '../harness/run-command';
+import { toNewVm } from '../harness/vm-requests';
 import { waitFor } from '../harness/wait-for';
 import { loadSimulator, type SimulatedNode } from './simulator';
 
@@ -31,7 +33,7 @@ type FleetOptions = FleetSize & {
 /** The fields of a stored VM record that differ between VMs. */
 type VmRecord = { readonly spec: VmSpec; readonly node: string };
 
-export const VM_MEMORY_BYTES = 2 ** 30;
+export const VM_MEMORY = '1GiB';
 /** The default of `node.lease`. */
 export const LEASE_SECONDS = 30;
 /** The scheduler reserves this much of each node's memory for the host. */
@@ -63,8 +65,8 @@ export const withFleet = async <T>(options: FleetOptions, measure: (fleet: Fleet
     const vmCapacity = Math.ceil((options.nodes * options.vmsPerNode + options.extraVms) / (options.nodes - 1));
     const nodes = await step('nodes joined', () => joinNodes({ cluster, api, vmCapacity }, options, stopNodes.signal));
     const fleet = { cluster, api, vmCapacity, nodes };
-    const pool = { name: 'shared', path: '/srv/shared', shared: true, nodes: nodes.map(({ name }) => name) };
-    await step('pool created', () => api('POST', '/v1/storage-pools', pool));
+    const spec = { path: '/srv/shared', shared: true, nodes: nodes.map(({ name }) => name) };
+    await step('pool created', () => api('POST', '/v1/pools', { metadata: { name: 'shared' }, spec }));
     await step('VMs started', () => populate(fleet, options.vmsPerNode));
     return await measure(fleet);
   } catch (error) {
@@ -98,13 +100,13 @@ const joinNodes = async (
     for (const index of indexes) {
       const name = `node-${index}`;
       const address = `10.200.${index >> 7}.${1 + (index & 127)}/16`;
-      const memoryBytes = vmCapacity * VM_MEMORY_BYTES + RESERVED_BYTES;
+      const memoryBytes = vmCapacity * toBytes(VM_MEMORY) + RESERVED_BYTES;
       nodes[index] = await startNode({ name, dir: path.join(cluster.dir, name), address, memoryBytes });
     }
   };
   await Promise.all(Array.from({ length: JOINS_AT_ONCE }, joinRemaining));
   const areReady = async () =>
-    ListNodesOutputSchema.parse(await api('GET', '/v1/nodes')).nodes.every(({ state }) => state === 'ready');
+    nodeKind.listSchema.parse(await api('GET', '/v1/nodes')).items.every(({ status }) => status.state === 'ready');
   await waitFor(areReady, { description: 'all nodes to be ready', timeoutMs: 120_000, everyMs: 500 });
   return nodes;
 };
@@ -120,7 +122,7 @@ const populate = async ({ api, cluster, nodes }: Fleet, vmsPerNode: number): Pro
     expectSuccess('etcdctl', result);
     return result.stdout;
   };
-  await api('POST', '/v1/vms', { name: 'model', ha: true, memoryBytes: VM_MEMORY_BYTES });
+  await api('POST', '/v1/vms', toNewVm('model', { ha: true, memory: VM_MEMORY }));
   const isRunning = () => nodes.some((node) => node.listRunning().length > 0);
   await waitFor(isRunning, { description: 'the first VM to start', timeoutMs: 60_000 });
   const keys = (await etcdctl(['get', '--prefix', '--keys-only', '/'])).split('\n');

@@ -3,8 +3,9 @@ import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { limitWithCgroup, limitWithSignals } from '../harness/cpu-limit';
 import { treeCpuMs } from '../harness/cpu-time';
+import { toNewVm } from '../harness/vm-requests';
 import { waitFor } from '../harness/wait-for';
-import { type Fleet, LEASE_SECONDS, step, VM_MEMORY_BYTES } from './fleet';
+import { type Fleet, LEASE_SECONDS, step, VM_MEMORY } from './fleet';
 import type { SimulatedNode } from './simulator';
 
 /** The lease is renewed six times within its TTL. */
@@ -57,7 +58,7 @@ const measureIdle = async (fleet: Fleet) => {
 
 /** Creates a VM and waits until its node runs it. */
 const createVm = async ({ api, nodes }: Fleet, name: string): Promise<void> => {
-  const task = (await api('POST', '/v1/vms', { name, memoryBytes: VM_MEMORY_BYTES })) as { node: string };
+  const task = (await api('POST', '/v1/vms', toNewVm(name, { memory: VM_MEMORY }))) as { node: string };
   const node = nodes.find((candidate) => candidate.name === task.node);
   const isRunning = () => node?.listRunning().some((spec) => spec.name === name);
   await waitFor(isRunning, { description: `VM ${name} to start`, timeoutMs: TIMEOUT_MS, everyMs: 10 });

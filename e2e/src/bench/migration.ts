@@ -117,11 +117,11 @@ const compare = async (site: Site, guest: NamedGuest, { dir, rounds, log }: Benc
 const measureMigration = async ({ cluster, nodes }: Site, guest: NamedGuest) => {
   const { name, memoryMib, diskMib } = guest;
   const replica = cluster.replica(0);
-  const { task, vm } = createVmHelpers(replica);
-  const sizes = { memoryBytes: memoryMib * MIB, diskBytes: (diskMib + 1) * MIB };
+  const { createVm, task, vmStatus } = createVmHelpers(replica);
+  const sizes = { memory: `${memoryMib}MiB`, diskSize: `${diskMib + 1}MiB` };
   const pool = diskMib > 0 ? 'local' : 'shared';
-  await task('create', { name, image: name, node: 'source', pool, cpus: 1, ...sizes, nics: [], start: false });
-  fillDisk(path.join(nodes[0].dir, 'node/pools/local', (await vm(name)).disks[0]?.volume ?? ''), guest);
+  await createVm(name, { image: name, node: 'source', pool, cpus: 1, ...sizes, nics: [], powerState: 'stopped' });
+  fillDisk(path.join(nodes[0].dir, 'node/pools/local', (await vmStatus(name)).disks[0]?.volume ?? ''), guest);
   await task('start', { name });
   const isReady = async () => JSON.stringify(await replica.query('vms.consoleLog', { name })).includes(GUEST_READY);
   await waitFor(isReady, { timeoutMs: TIMEOUT_MS, everyMs: 200, description: 'the guest to fill its memory' });
@@ -134,7 +134,7 @@ const measureMigration = async ({ cluster, nodes }: Site, guest: NamedGuest) => 
       QEMU: agents.reduce((sum, { exitedChildrenMs }) => sum + exitedChildrenMs, readCpuTimes(qemuPid ?? 0).ownMs),
     };
   };
-  const before = readCpuMs((await vm(name)).pid);
+  const before = readCpuMs((await vmStatus(name)).pid);
   const startMs = performance.now();
   const { jobId } = VmTaskSchema.parse(await replica.mutate('vms.migrate', { name, node: 'target', liveOnly: true }));
   // Frequent polling would add to the replica's CPU time.
@@ -142,7 +142,7 @@ const measureMigration = async ({ cluster, nodes }: Site, guest: NamedGuest) => 
     WaitForJobsOutputSchema.parse(await replica.mutate('jobs.wait', { ids: [jobId], wait: 4 })).jobs.length > 0;
   await waitFor(hasFinished, { timeoutMs: TIMEOUT_MS, description: 'the migration to finish' });
   const wallMs = performance.now() - startMs;
-  const { pid, lastMigration } = await vm(name);
+  const { pid, lastMigration } = await vmStatus(name);
   const after = readCpuMs(pid);
   if (lastMigration?.relayReason !== null)
     throw new Error(`the migration failed or was relayed: ${lastMigration?.relayReason}`);

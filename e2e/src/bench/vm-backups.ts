@@ -16,7 +16,7 @@ import { childEnv } from '../harness/paths';
 import { listChildPids } from '../harness/process-tree';
 import { expectSuccess } from '../harness/run-command';
 import { findNodeProcesses, hasQemu, withSpareMonitor } from '../harness/vm-processes';
-import { runVmRequest } from '../harness/vm-requests';
+import { runVmRequest, toNewVm } from '../harness/vm-requests';
 import { withBenchCluster } from './bench-cluster';
 import {
   type BenchContext,
@@ -40,7 +40,6 @@ const MIB = 2 ** 20;
 const CLONES = 5;
 const TIMEOUT_MS = 900_000;
 const DEVICE = '/machine/peripheral/disk-device0/virtio-backend';
-const VmSummarySchema = z.object({ id: z.string(), disks: z.array(z.object({ volume: z.string() })) });
 const BackupListSchema = z.object({ backups: z.array(z.object({ id: z.string() })) });
 const run = promisify(execFile);
 
@@ -130,7 +129,7 @@ const withCluster = <T>(context: BenchContext, workload: Workload, use: (steps: 
         await createVmHelpers(replica).waitForNodeState(name, 'ready');
         const poolDir = path.join(cluster.dir, 'backups', name);
         mkdirSync(poolDir, { recursive: true });
-        await replica.mutate('pools.create', { name, path: poolDir, nodes: [name] });
+        await replica.mutate('pools.create', { metadata: { name }, spec: { path: poolDir, nodes: [name] } });
       }
       const importArgs = ['image', 'create', 'files', '--file', workload.image];
       expectSuccess('the image import', await replica.quorate(importArgs, { timeoutMs: TIMEOUT_MS }));
@@ -143,12 +142,11 @@ const withCluster = <T>(context: BenchContext, workload: Workload, use: (steps: 
 const createSteps = (cluster: Cluster, nodes: Nodes, workload: Workload) => {
   const replica = cluster.replica(0);
   const request = (procedure: string, input: object) => runVmRequest(replica, { procedure, input }, TIMEOUT_MS);
-  const createVm = (name: string, start: boolean) =>
-    request('vms.create', { name, image: 'files', node: 'source', memoryBytes: 32 * MIB, nics: [], start });
-  // Only the fields that every baseline returns are parsed.
-  const getVm = async (name: string) => VmSummarySchema.parse(await replica.query('vms.get', { name }));
+  const createVm = (name: string, powerState: 'running' | 'stopped') =>
+    request('vms.create', toNewVm(name, { image: 'files', node: 'source', memory: '32MiB', nics: [], powerState }));
+  const { vm: getVm } = createVmHelpers(replica);
   const getDiskPath = async (name: string) =>
-    path.join(nodes.source.dir, 'node/pools/local', (await getVm(name)).disks[0]?.volume ?? '');
+    path.join(nodes.source.dir, 'node/pools/local', (await getVm(name)).status.disks[0]?.volume ?? '');
   const measureRequest = (procedure: string, input: object) => {
     const daemons = [replica.pid(), nodes.source.agent().pid, nodes.storage.agent().pid].map(Number);
     const children = daemons.flatMap(listChildPids);
@@ -162,8 +160,8 @@ const createSteps = (cluster: Cluster, nodes: Nodes, workload: Workload) => {
   return {
     backUpTwice: async (name: string, node: keyof Nodes): Promise<Costs> => {
       const vm = `to-${node}`;
-      await createVm(vm, true);
-      const vmDir = path.join(nodes.source.dir, 'node/vms', (await getVm(vm)).id);
+      await createVm(vm, 'running');
+      const vmDir = path.join(nodes.source.dir, 'node/vms', (await getVm(vm)).metadata.id);
       const first = await backUp(vm, node);
       await withSpareMonitor(vmDir, async (qmp) => {
         for (const command of workload.change.map(toQemuIoCommand))
@@ -191,7 +189,7 @@ const createSteps = (cluster: Cluster, nodes: Nodes, workload: Workload) => {
     backUpClones: async (): Promise<number> => {
       let storedBytes = 0;
       for (const [index, change] of workload.cloneChanges.entries()) {
-        await createVm(`clone-${index}`, false);
+        await createVm(`clone-${index}`, 'stopped');
         await applyChange(await getDiskPath(`clone-${index}`), 'qcow2', change);
         storedBytes += (await backUp(`clone-${index}`, 'storage')).storedBytes;
       }

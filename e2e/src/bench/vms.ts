@@ -9,15 +9,15 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { JobSchema } from '@quorate/core/api/jobs';
-import { ListNodesOutputSchema } from '@quorate/core/api/nodes';
 import { PoolScanResultSchema } from '@quorate/core/api/pools';
-import { ListVmsOutputSchema } from '@quorate/core/api/vms';
 import { z } from 'zod';
 import type { Cluster } from '../harness/cluster';
 import { selfCpuMs } from '../harness/cpu-time';
+import { createVmHelpers } from '../harness/node-host';
 import { residentBytes } from '../harness/process-tree';
 import type { Replica } from '../harness/replica';
 import { hasQemu, sendQmpCommand } from '../harness/vm-processes';
+import { TINY_GUEST, toNewVm } from '../harness/vm-requests';
 import { StopWaitingError, waitFor } from '../harness/wait-for';
 import { withBenchCluster } from './bench-cluster';
 import { type BenchContext, type Benchmark, notMeasured, type ResultRow, rowWithLimit } from './benchmark';
@@ -46,10 +46,7 @@ const defineVmBenchmark = (
       { voters: 3, config: { node: { enabled: true, accel: 'tcg' } } },
       async (cluster) => {
         const replica = cluster.replica(0);
-        const areNodesReady = async () =>
-          ListNodesOutputSchema.parse(await replica.query('nodes.list', {})).nodes.filter(
-            ({ state }) => state === 'ready',
-          ).length === 3;
+        const areNodesReady = async () => (await createVmHelpers(replica).countReadyNodes()) === 3;
         await waitFor(areNodesReady, { timeoutMs: 60_000, description: 'the replicas to register as nodes' });
         // Creating the first VM copies the image to the node, which must not be measured.
         await waitForJob(replica, await replica.mutate('vms.create', buildVmRequest(replica, 'first')));
@@ -72,13 +69,8 @@ export const vmOperationsBenchmark = defineVmBenchmark('vms', async (cluster, co
   ];
 });
 
-const buildVmRequest = (replica: Replica, name: string) => ({
-  name,
-  image: 'tiny',
-  memoryBytes: 16 * 2 ** 20,
-  node: replica.name,
-});
-const listVms = async (replica: Replica) => ListVmsOutputSchema.parse(await replica.query('vms.list', {})).vms;
+const buildVmRequest = (replica: Replica, name: string) => toNewVm(name, { ...TINY_GUEST, node: replica.name });
+const listVms = (replica: Replica) => createVmHelpers(replica).listVms();
 
 /** Waits for the job whose ID is in an API response, and returns the job's result. */
 const waitForJob = async (replica: Replica, response: unknown, everyMs = 50): Promise<unknown> => {
@@ -133,7 +125,7 @@ const watchStart = async (sinceMs: number, findDir: () => string | undefined): P
 
 const measureStarts = async (replica: Replica, { rounds, dir, log }: BenchContext): Promise<ResultRow[]> => {
   // The manual runs reuse the QEMU command line of the first VM.
-  const [qemuBinary = '', ...args] = readFileSync(`/proc/${(await listVms(replica))[0]?.pid}/cmdline`, 'utf8')
+  const [qemuBinary = '', ...args] = readFileSync(`/proc/${(await listVms(replica))[0]?.status.pid}/cmdline`, 'utf8')
     .split('\0')
     .slice(0, -1);
   const disk = /"filename":"([^"]+)"/.exec(args.join(' '))?.[1] ?? '';
@@ -216,7 +208,7 @@ const measureScan = async (replica: Replica, { rounds, dir, log }: BenchContext)
     const name = `scanned-${round}`;
     const pool = path.join(dir, `scanned-${round}`);
     mkdirSync(pool);
-    await replica.mutate('pools.create', { name, path: pool, nodes: [replica.name] });
+    await replica.mutate('pools.create', { metadata: { name }, spec: { path: pool, nodes: [replica.name] } });
     for (let image = 0; image < IMAGES; image += 1) copyFileSync(template, path.join(pool, `${image}.qcow2`));
     const manualStartedAt = performance.now();
     await run('sh', ['-c', 'ls *.qcow2 | xargs -n 1 -P 4 qemu-img info -U --output=json >/dev/null'], { cwd: pool });
@@ -249,7 +241,7 @@ const measureIdleVms = async (replica: Replica, { log }: BenchContext): Promise<
   for (let count = 1; count < IDLE_VMS; count += 1)
     await waitForJob(replica, await replica.mutate('vms.create', buildVmRequest(replica, `idle-${count}`)));
   const withManyVms = await measureIdle();
-  if ((await listVms(replica)).filter(({ state }) => state === 'running').length !== IDLE_VMS)
+  if ((await listVms(replica)).filter(({ status }) => status.state === 'running').length !== IDLE_VMS)
     throw new Error(`not all ${IDLE_VMS} VMs are running`);
   log(`daemon with one VM: ${JSON.stringify(withOneVm)}, with ${IDLE_VMS}: ${JSON.stringify(withManyVms)}`);
   return [
@@ -272,9 +264,9 @@ const measureIdleVms = async (replica: Replica, { log }: BenchContext): Promise<
  */
 const measureAdoption = async (cluster: Cluster, { rounds, log }: BenchContext): Promise<ResultRow> => {
   const replica = cluster.replica(0);
-  for (const { name } of (await listVms(replica)).slice(REATTACHED_VMS)) await deleteVm(replica, name);
+  for (const { metadata } of (await listVms(replica)).slice(REATTACHED_VMS)) await deleteVm(replica, metadata.name);
   const pids = async () =>
-    (await listVms(replica)).flatMap(({ state, pid }) => (state === 'running' ? [pid] : [])).join();
+    (await listVms(replica)).flatMap(({ status }) => (status.state === 'running' ? [status.pid] : [])).join();
   const before = await pids();
   for (const other of cluster.replicas.slice(1)) await other.stop();
   const times: number[] = [];
@@ -291,7 +283,7 @@ const measureAdoption = async (cluster: Cluster, { rounds, log }: BenchContext):
   for (const other of cluster.replicas.slice(1)) other.start();
   // The list shows the last reported state, so the node must first respond with a console log.
   const isReattached = async (): Promise<boolean> => {
-    for (const { name } of await listVms(replica)) await replica.query('vms.consoleLog', { name });
+    for (const { metadata } of await listVms(replica)) await replica.query('vms.consoleLog', { name: metadata.name });
     return (await pids()) === before;
   };
   await waitFor(() => isReattached().catch(() => false), {

@@ -17,6 +17,7 @@ import { findChildrenByName } from '../harness/process-tree';
 import { sendSignal } from '../harness/processes';
 import { useCluster } from '../harness/test-cluster';
 import { findNodeProcesses, withSpareMonitor } from '../harness/vm-processes';
+import { TINY_GUEST } from '../harness/vm-requests';
 import { waitFor } from '../harness/wait-for';
 import { dieAt } from './failpoints';
 
@@ -197,9 +198,9 @@ const createFaults = ({ replica, vms, source, destination, state, writeInGuest }
   const crash = async (victim: Victim, whileDown: () => unknown = writeInGuest): Promise<void> => {
     if (victim === 'QEMU') {
       sendSignal(state.guestPid ?? expect.fail('the VM has no process'), 'SIGKILL');
-      await expect.poll(() => vms().vm(VM.name), POLL).toMatchObject({ state: 'crashed' });
+      await expect.poll(() => vms().vmStatus(VM.name), POLL).toMatchObject({ state: 'crashed' });
       await vms().task('start', VM);
-      state.guestPid = (await vms().vm(VM.name)).pid;
+      state.guestPid = (await vms().vmStatus(VM.name)).pid;
     } else if (victim === 'the daemon') {
       await replica().killAll();
       await whileDown();
@@ -254,10 +255,12 @@ export const useBackupFaults = (clusterName: string, block: number) => {
     for (const { name } of [source(), destination()]) await vms().waitForNodeState(name, 'ready');
     mkdirSync(getPoolDir());
     state.isMounted = spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=2g', 'tmpfs', getPoolDir()]).status === 0;
-    await replica().mutate('pools.create', { name: 'backups', path: getPoolDir(), nodes: [destination().name] });
-    const hardware = { image: 'tiny', memoryBytes: 16 * MIB, diskBytes: DISK_MIB * MIB, nics: [] };
-    await vms().task('create', { ...VM, ...hardware, node: source().name });
-    state.guestPid = (await vms().vm(VM.name)).pid;
+    await replica().mutate('pools.create', {
+      metadata: { name: 'backups' },
+      spec: { path: getPoolDir(), nodes: [destination().name] },
+    });
+    await vms().createVm(VM.name, { ...TINY_GUEST, diskSize: `${DISK_MIB}MiB`, nics: [], node: source().name });
+    state.guestPid = (await vms().vmStatus(VM.name)).pid;
     await writeInGuest(30);
 
     state.firstBackup = { id: await finishBackup(await startBackup()), diskHash: hash(readDisk(VM.name)) };

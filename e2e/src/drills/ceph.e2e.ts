@@ -15,6 +15,7 @@ import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { getVmDir, readConsole, typeOnConsole as type } from '../harness/tiny-console';
 import { cutPower, hasQemu, sendQmpCommand } from '../harness/vm-processes';
+import { type NewVmSpec, TINY_GUEST } from '../harness/vm-requests';
 
 const POLL = { timeout: 60_000, interval: 250 };
 /** Longer than a client that is not blocklisted needs to take over the lock of an image. */
@@ -34,21 +35,13 @@ describe.runIf(hasCeph && hasQemu())('Ceph RBD pools', { timeout: 240_000 }, () 
   const waitForNodes = () => Promise.all([...hosts.keys()].map((name) => api().waitForNodeState(name, 'ready')));
   const waitForPid = async (name: string, node?: string): Promise<number> => {
     await expect
-      .poll(() => api().vm(name), POLL)
+      .poll(() => api().vmStatus(name), POLL)
       .toMatchObject({ state: 'running', task: null, ...(node && { node }) });
-    return (await api().vm(name)).pid ?? 0;
+    return (await api().vmStatus(name)).pid ?? 0;
   };
-  const create = async (name: string, options: object = {}): Promise<number> => {
+  const create = async (name: string, spec: NewVmSpec = {}): Promise<number> => {
     await waitForNodes();
-    await api().task('create', {
-      name,
-      node: 'a',
-      pool: 'ceph',
-      image: 'tiny',
-      memoryBytes: 2 ** 24,
-      nics: [],
-      ...options,
-    });
+    await api().createVm(name, { ...TINY_GUEST, node: 'a', pool: 'ceph', nics: [], ...spec });
     return waitForPid(name);
   };
   const remove = (name: string) => api().task('delete', { name, confirm: name });
@@ -150,7 +143,8 @@ describe.runIf(hasCeph && hasQemu())('Ceph RBD pools', { timeout: 240_000 }, () 
   it('fencing: without the blocklist, the thawed guest overwrites the disk (control experiment)', async () => {
     const oldPid = await create('control', { ha: true });
     await type(oldPid, 'CC', 'count 2');
-    await ceph.run('rados', '-p', ceph.pool, 'rm', `quorate.clients.${(await api().vm('control')).id.slice(0, 2)}`);
+    const { id } = (await api().vm('control')).metadata;
+    await ceph.run('rados', '-p', ceph.pool, 'rm', `quorate.clients.${id.slice(0, 2)}`);
     const thawNode = freezeNode([oldPid]);
     const pid = await waitForPid('control', 'b');
     await type(pid, 'CW', 'disk 1');
@@ -168,7 +162,7 @@ describe.runIf(hasCeph && hasQemu())('Ceph RBD pools', { timeout: 240_000 }, () 
     await setMonitorCaps('allow r');
     const thawNode = freezeNode([oldPid]);
     await expect
-      .poll(() => api().vm('blocked'), POLL)
+      .poll(() => api().vmStatus('blocked'), POLL)
       .toMatchObject({ node: 'b', pid: null, detail: expect.stringContaining('failed to blocklist') });
     await setMonitorCaps('profile rbd');
     await type(await waitForPid('blocked', 'b'), 'CW', 'disk 1');
@@ -213,7 +207,7 @@ describe.runIf(hasCeph && hasQemu())('Ceph RBD pools', { timeout: 240_000 }, () 
   });
 
   it('moves a running VM with UEFI into, within and out of Ceph', async () => {
-    await create('uefi', { pool: 'local', firmware: 'uefi', memoryBytes: 2 ** 27 });
+    await create('uefi', { pool: 'local', firmware: 'uefi', memory: '128MiB' });
     for (const target of ['b --pool ceph', 'a', 'b --pool local'])
       await cli(`vm migrate uefi --live-only --node ${target}`);
     await waitForPid('uefi', 'b');

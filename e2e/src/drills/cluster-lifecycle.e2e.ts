@@ -15,6 +15,7 @@ import { isAlive } from '../harness/processes';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { hasQemu } from '../harness/vm-processes';
+import { TINY_GUEST } from '../harness/vm-requests';
 import { waitFor } from '../harness/wait-for';
 import { restoreStatus, waitForRestoreOutcome } from './restore-helpers';
 
@@ -22,7 +23,6 @@ const WAIT = { timeoutMs: 120_000, everyMs: 200 };
 const POLL = { timeout: 60_000, interval: 200 };
 const NODE = 'node-1';
 const JOB_KIND = 'drill.held';
-const TINY_VM = { node: NODE, image: 'tiny', memoryBytes: 2 ** 24, nics: [] };
 const FILE = randomBytes(1_000_000);
 
 const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
@@ -56,11 +56,11 @@ describe.runIf(hasQemu())('a VM, a job, a key watch and a file', { timeout: 240_
   });
 
   const createVm = async (name: string): Promise<void> => {
-    await vms().task('create', { name, ...TINY_VM });
-    pids.set(name, (await vms().vm(name)).pid ?? 0);
+    await vms().createVm(name, { ...TINY_GUEST, node: NODE, nics: [] });
+    pids.set(name, (await vms().vmStatus(name)).pid ?? 0);
   };
   const fenceOnNode = async (name: string): Promise<bigint> => {
-    const record = path.join(getCluster().dir, NODE, 'node/vms', (await vms().vm(name)).id, 'record.json');
+    const record = path.join(getCluster().dir, NODE, 'node/vms', (await vms().vm(name)).metadata.id, 'record.json');
     return BigInt(JSON.parse(readFileSync(record, 'utf8')).fence);
   };
 
@@ -118,12 +118,12 @@ describe.runIf(hasQemu())('a VM, a job, a key watch and a file', { timeout: 240_
 
   const waitForRunningVms = async (): Promise<void> => {
     for (const [name, pid] of pids)
-      await expect.poll(() => vms().vm(name), POLL).toMatchObject({ state: 'running', pid });
+      await expect.poll(() => vms().vmStatus(name), POLL).toMatchObject({ state: 'running', pid });
     // A VM task's job can run on any replica, and the node connects to each replica separately. The console log comes
     // from the node, so it is available once the node has connected.
     for (const replica of getCluster().replicas.filter((candidate) => candidate.isRunning())) {
       await expect.poll(() => replica.query('vms.consoleLog', { name: 'web' }), POLL).toHaveProperty('text');
-      await expect.poll(() => createVmHelpers(replica).vm('web'), POLL).toMatchObject({ state: 'running' });
+      await expect.poll(() => createVmHelpers(replica).vmStatus('web'), POLL).toMatchObject({ state: 'running' });
     }
   };
 
@@ -138,7 +138,7 @@ describe.runIf(hasQemu())('a VM, a job, a key watch and a file', { timeout: 240_
       const vmFence = await fenceOnNode(name);
       expect(vmFence).toBeGreaterThan(highest.fence);
       highest.fence = vmFence;
-      expect(await vms().vm(name)).toMatchObject({ state: 'running', pid });
+      expect(await vms().vmStatus(name)).toMatchObject({ state: 'running', pid });
     }
     await checkKeysAndFile(step);
   };
@@ -220,7 +220,7 @@ describe.runIf(hasQemu())('a VM, a job, a key watch and a file', { timeout: 240_
     first().start();
     await first().waitReady();
     await checkEverything('recovery-undo');
-    expect((await vms().vm('web')).snapshots).toMatchObject([{ name: 'after-recovery' }]);
+    expect((await vms().vmStatus('web')).snapshots).toMatchObject([{ name: 'after-recovery' }]);
   });
 
   it('survive a restore after that, which does not reuse the generation of the recovery', async () => {
@@ -238,6 +238,6 @@ describe.runIf(hasQemu())('a VM, a job, a key watch and a file', { timeout: 240_
       await quorate(`vm delete ${name} --yes`);
       await expect.poll(() => isAlive(pid), POLL).toBe(false);
     }
-    expect(await first().query('vms.list', {})).toMatchObject({ vms: [] });
+    expect(await vms().listVms()).toEqual([]);
   });
 });

@@ -51,7 +51,7 @@ describe.runIf(hasQemu() && existsSync(DEBIAN_IMAGE) && canRunOverlay())('a Debi
   });
 
   it('has the addresses that the API shows, the MTU and DNS names in both networks', async () => {
-    const { nics } = await createVmHelpers(replica()).vm('web');
+    const { nics } = await createVmHelpers(replica()).vmStatus('web');
     const links = await run(ssh('ip address'));
     for (const { address, ipv6Address } of nics)
       for (const expected of [address, ipv6Address]) expect(links).toContain(` ${expected}/`);

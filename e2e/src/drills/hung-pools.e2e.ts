@@ -11,6 +11,7 @@ import { isAlive } from '../harness/processes';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { hasQemu } from '../harness/vm-processes';
+import { type NewVmSpec, TINY_GUEST } from '../harness/vm-requests';
 
 const POLL = { timeout: 90_000, interval: 500 };
 const HUNG_POOLS = ['nas0', 'nas1', 'nas2', 'nas3', 'nas4'];
@@ -33,16 +34,9 @@ describe.runIf(canHangMounts && hasQemu())('hung storage', { timeout: 180_000 },
   const cli = async (args: string) => expectSuccess(args, await tryCli(args)).stdout;
   const readStatus = async () => JSON.stringify(await replica().query('cluster.status', undefined));
   const listHanging = () => [...HUNG_POOLS, 'backups'].flatMap((name) => mounts.get(name) ?? []);
-  const create = async (name: string, options: object): Promise<void> => {
-    await api().task('create', {
-      name,
-      node: replica().name,
-      image: 'tiny',
-      memoryBytes: 2 ** 24,
-      nics: [],
-      ...options,
-    });
-    pids.set(name, (await api().vm(name)).pid ?? Number.NaN);
+  const create = async (name: string, spec: NewVmSpec): Promise<void> => {
+    await api().createVm(name, { ...TINY_GUEST, node: replica().name, nics: [], ...spec });
+    pids.set(name, (await api().vmStatus(name)).pid ?? Number.NaN);
   };
   const expectIsolation = async (): Promise<void> => {
     await expect.poll(readStatus, POLL).toContain('storage pool nas0 did not respond');
@@ -108,6 +102,6 @@ describe.runIf(canHangMounts && hasQemu())('hung storage', { timeout: 180_000 },
     await expect.poll(readStatus, POLL).not.toContain('POOL_UNUSABLE');
     await cli('vm snapshot create affected first');
     await cli('backup create --wait');
-    for (const [name, pid] of pids) expect(await api().vm(name)).toMatchObject({ state: 'running', pid });
+    for (const [name, pid] of pids) expect(await api().vmStatus(name)).toMatchObject({ state: 'running', pid });
   });
 });

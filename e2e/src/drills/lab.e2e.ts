@@ -2,9 +2,9 @@
  * Tests the code behind `npm start` without its command line: creating a three-voter lab, and restarting it however the
  * last run ended. It then runs the commands and API examples from the documentation against that lab.
  */
-import { ListVmsOutputSchema } from '@quorate/core/api/vms';
 import { describe, expect, it } from 'vitest';
 import { RUNNABLE_DOCUMENTS, runDocument, sendApiExamples } from '../documents/run-document';
+import { createVmHelpers } from '../harness/node-host';
 import { canRunOverlay } from '../harness/overlay-requirements';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
@@ -69,8 +69,8 @@ describe('the lab', () => {
       const cluster = getCluster();
       const quorate = async (line: string) => expectSuccess(line, await cluster.replica(0).quorate(line.split(' ')));
       const states = async () =>
-        ListVmsOutputSchema.parse(await cluster.replica(0).query('vms.list', {})).vms.map(
-          ({ name, state }) => `${name} ${state}`,
+        (await createVmHelpers(cluster.replica(0)).listVms()).map(
+          ({ metadata, status }) => `${metadata.name} ${status.state}`,
         );
       const { signal } = new AbortController();
       await provisionVmResources(cluster, buildLinux(signal), signal);

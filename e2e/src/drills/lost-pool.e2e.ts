@@ -5,7 +5,6 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ListNodesOutputSchema } from '@quorate/core/api/nodes';
 import { canHangMounts } from '@quorate/kit/testing/hanging-mount';
 import { hasCeph, startTestCeph, type TestCeph } from '@quorate/qemu/testing/ceph';
 import { afterAll, describe, expect, it } from 'vitest';
@@ -16,6 +15,7 @@ import { type Child, isAlive } from '../harness/processes';
 import { expectSuccess, runCommand } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { hasQemu } from '../harness/vm-processes';
+import { TINY_GUEST } from '../harness/vm-requests';
 
 const POLL = { timeout: 120_000, interval: 500 };
 const BLOCK = 218;
@@ -44,8 +44,7 @@ describe.runIf(canRun)('HA VMs whose node loses their pool', { timeout: 240_000 
   const api = () => createVmHelpers(replica());
   const enter = (node: string) => getCluster().namespaces?.getNetwork(1 + NODES.indexOf(node)).enter ?? [];
   const readStatus = async () => JSON.stringify(await replica().query('cluster.status', undefined));
-  const readLostPools = async () =>
-    ListNodesOutputSchema.parse(await replica().query('nodes.list', {})).nodes.map(({ lostPools }) => `${lostPools}`);
+  const readLostPools = async () => (await api().listNodes()).map(({ status }) => `${status.lostPools}`);
   const listSurvivors = () => [...pids].filter(([, pid]) => isAlive(pid)).map(([name]) => name);
   const setStorage = async (node: string, state: 'lost' | 'reachable'): Promise<void> => {
     mounts.get(node)?.signal(state === 'lost' ? 'SIGSTOP' : 'SIGCONT');
@@ -78,34 +77,27 @@ describe.runIf(canRun)('HA VMs whose node loses their pool', { timeout: 240_000 
     writeFileSync(keyFile, ceph.connection.secret);
     const args = `pool create ceph --type rbd --node a --node b --ceph-pool vms --monitor ${ceph.connection.monitors} --ceph-user client.quorate --ceph-key-file ${keyFile}`;
     expectSuccess(args, await replica().quorate(args.split(' '), { timeoutMs: POLL.timeout }));
-    for (const vm of [
+    for (const { name, ...spec } of [
       { name: 'fenced', pool: 'ceph', ha: true },
       { name: 'unfenced', pool: 'nas', ha: true },
       { name: 'without-ha', pool: 'ceph' },
     ]) {
-      await api().task('create', { ...vm, node: 'a', image: 'tiny', memoryBytes: 2 ** 24, nics: [] });
-      pids.set(vm.name, (await api().vm(vm.name)).pid ?? Number.NaN);
+      await api().createVm(name, { ...TINY_GUEST, ...spec, node: 'a', nics: [] });
+      pids.set(name, (await api().vmStatus(name)).pid ?? Number.NaN);
     }
   });
 
   it('stay where they are if all nodes lose the pool', async () => {
     for (const node of NODES) await setStorage(node, 'lost');
     await expect.poll(readLostPools, POLL).toEqual(['ceph,nas', 'ceph,nas']);
-    await api().task('create', {
-      name: 'local',
-      node: 'a',
-      pool: 'local',
-      image: 'tiny',
-      memoryBytes: 2 ** 24,
-      nics: [],
-    });
+    await api().createVm('local', { ...TINY_GUEST, node: 'a', pool: 'local', nics: [] });
     await sleep(FAILOVER_WAIT_MS);
     expect(listSurvivors()).toEqual([...pids.keys()]);
   });
 
   it('fail over only from the storage that rejects the writes of their node', async () => {
     await setStorage('b', 'reachable');
-    await expect.poll(() => api().vm('fenced'), POLL).toMatchObject({ node: 'b', state: 'running', task: null });
+    await expect.poll(() => api().vmStatus('fenced'), POLL).toMatchObject({ node: 'b', state: 'running', task: null });
     expect(await ceph.run('ceph', 'osd', 'blocklist', 'ls')).toContain(`10.99.${BLOCK}.2:`);
     expect(listSurvivors()).toEqual(['unfenced', 'without-ha']);
     expect((await api().waitForEvent('fenced', 'vm.restarted')).detail).toContain('its node a lost storage pool ceph');
@@ -116,6 +108,8 @@ describe.runIf(canRun)('HA VMs whose node loses their pool', { timeout: 240_000 
     await setStorage('a', 'reachable');
     await expect.poll(readStatus, POLL).not.toContain('POOL_UNUSABLE');
     for (const name of ['unfenced', 'without-ha'])
-      await expect.poll(() => api().vm(name), POLL).toMatchObject({ node: 'a', state: 'running', pid: pids.get(name) });
+      await expect
+        .poll(() => api().vmStatus(name), POLL)
+        .toMatchObject({ node: 'a', state: 'running', pid: pids.get(name) });
   });
 });

@@ -1,10 +1,10 @@
 /** Applies examples/shop.yaml with the built CLI on three replicas that run Linux guests, and runs its tutorial. */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
-import { ListVmsOutputSchema } from '@quorate/core/api/vms';
 import { describe, expect, it } from 'vitest';
 import { runDocument } from '../documents/run-document';
 import { addLinuxImage, hasLinuxImage } from '../harness/linux-guests';
+import { createVmHelpers } from '../harness/node-host';
 import { canRunOverlay } from '../harness/overlay-requirements';
 import { childEnv, repoRoot } from '../harness/paths';
 import { type CommandOptions, expectSuccess, runCommand } from '../harness/run-command';
@@ -28,7 +28,7 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('manifests', { t
       ...options,
     });
   const outputOf = async (line: string, stdin = '') => expectSuccess(line, await quorate(line, { stdin })).stdout;
-  const listVms = async () => ListVmsOutputSchema.parse(await getCluster().replica(1).query('vms.list', {})).vms;
+  const listVms = () => createVmHelpers(getCluster().replica(1)).listVms();
   const listQemuPids = () => findNodeProcesses(getCluster().dir).flatMap(({ isVm, pid }) => (isVm ? [pid] : []));
   const fetchPages = async () => {
     const url = `http://${getCluster().replica(1).address.host}:8001`;
@@ -56,7 +56,7 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('manifests', { t
     expect(await outputOf('apply -f - --set shop --wait', EXAMPLE)).toContain('Done: 4 created, 4 unchanged.');
 
     expect(first.exit()).toMatchObject({ signal: 'SIGKILL' });
-    expect((await listVms()).map(({ state }) => state)).toEqual(['running', 'running', 'running']);
+    expect((await listVms()).map(({ status }) => status.state)).toEqual(['running', 'running', 'running']);
     expect(listQemuPids()).toHaveLength(3);
     expect(JSON.parse(await outputOf('job list --kind vm.create -o json')).jobs).toHaveLength(3);
     first.start();
@@ -72,7 +72,7 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('manifests', { t
   });
 
   it('changes nothing when the example or an export is applied', async () => {
-    const readVersions = async () => (await outputOf('resource list vm -o json')).match(/"resourceVersion":"\d+"/g);
+    const readVersions = async () => (await listVms()).map(({ metadata }) => metadata.resourceVersion);
     const versions = await readVersions();
     expect(versions).toHaveLength(3);
     for (const manifest of [EXAMPLE, await outputOf('export --set shop')])
@@ -107,7 +107,7 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('manifests', { t
     const prune = 'apply -f - --set shop --prune --yes --wait';
     expect((await quorate(prune, { stdin })).stderr).toContain('DATA_LOSS_NOT_ALLOWED');
     expect(await outputOf(`${prune} --allow-data-loss`, stdin)).toContain('- delete VM shop-web2  [DESTROYS DATA]');
-    expect((await listVms()).map(({ name }) => name)).toEqual(['other', 'shop-db', 'shop-web1']);
+    expect((await listVms()).map(({ metadata }) => metadata.name)).toEqual(['other', 'shop-db', 'shop-web1']);
     await expect.poll(fetchPages, POLL).toEqual(['shop-web1 sells apples and pears']);
   });
 

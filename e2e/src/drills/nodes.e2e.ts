@@ -11,6 +11,7 @@ import { isAlive } from '../harness/processes';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { hasQemu } from '../harness/vm-processes';
+import { TINY_GUEST } from '../harness/vm-requests';
 
 const POLL = { timeout: 60_000, interval: 100 };
 if (!hasQemu()) process.stderr.write('skipped: the nodes drill needs QEMU\n');
@@ -66,16 +67,9 @@ describe.runIf(hasQemu())('agent-only nodes', { timeout: 180_000 }, () => {
     mkdirSync(pool);
     await vmApi().createSharedPool('shared', { path: pool, nodes: ['one', 'other'] });
     for (const node of ['one', 'other'])
-      await vmApi().task('create', {
-        name: `on-${node}`,
-        node,
-        image: 'tiny',
-        memoryBytes: 2 ** 24,
-        nics: [],
-        ha: true,
-      });
-    const stayingVm = await vmApi().vm('on-one');
-    const leavingVm = await vmApi().vm('on-other');
+      await vmApi().createVm(`on-${node}`, { ...TINY_GUEST, node, nics: [], ha: true });
+    const stayingVm = await vmApi().vmStatus('on-one');
+    const leavingVm = await vmApi().vmStatus('on-other');
     await runCli('backup create --replica quorate-0 --wait');
     await add('late');
     await runCli('node delete gone --yes');
@@ -94,7 +88,7 @@ describe.runIf(hasQemu())('agent-only nodes', { timeout: 180_000 }, () => {
     await vmApi().waitForEvent('on-other', 'vm.restarted');
     expect(isAlive(leavingVm.pid ?? 0)).toBe(false);
     await vmApi().waitForEvent('on-other', 'vm.started');
-    expect([await vmApi().vm('on-one'), await vmApi().getNodeState('gone')]).toMatchObject([
+    expect([await vmApi().vmStatus('on-one'), await vmApi().getNodeState('gone')]).toMatchObject([
       { pid: stayingVm.pid, state: 'running' },
       'not-ready',
     ]);
@@ -130,6 +124,6 @@ describe.runIf(hasQemu())('agent-only nodes', { timeout: 180_000 }, () => {
     await expect.poll(() => new X509Certificate(readNodeFile('late').certPem).subject, POLL).toContain('node-g3');
     await expect
       .poll(() => survivor.query('nodes.get', { name: 'late' }), POLL)
-      .toMatchObject({ state: 'ready', freeDiskBytes: expect.any(Number) });
+      .toMatchObject({ status: { state: 'ready', freeDiskBytes: expect.any(Number) } });
   });
 });

@@ -5,7 +5,8 @@ import { copyFileSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import path from 'node:path';
-import { ListResourcesOutputSchema } from '@quorate/core/api/resources';
+import { RESOURCE_KINDS } from '@quorate/core/api/resource-kinds';
+import type { ResourceKind } from '@quorate/core/api/resources';
 import { afterAll, describe, expect, it } from 'vitest';
 import { readApiToken } from '../harness/administrator';
 import { createNodeHosts, createVmHelpers } from '../harness/node-host';
@@ -60,12 +61,13 @@ describe.runIf(hasOpenTofu() && hasQemu() && canRunOverlay())('OpenTofu', { time
   const caFile = () => path.join(replica().dataDir, 'ca/cluster-ca.crt');
   const imageUrl = () => `http://127.0.0.1:${(server.address() as AddressInfo).port}/disk.raw`;
   const countQemuProcesses = () => findNodeProcesses(getCluster().dir).filter(({ isVm }) => isVm).length;
-  /** Lists the names of all resources of the provider's five kinds, except the built-in resources. */
+  /** Lists the full names of all resources of the provider's five kinds, except the built-in resources. */
   const listNames = async () => {
-    const kinds = ['images', 'loadBalancers', 'networks', 'securityGroups', 'vms'];
-    const pages = await Promise.all(kinds.map((kind) => replica().query(`resources.${kind}.list`, {})));
-    const items = pages.flatMap((page) => ListResourcesOutputSchema.parse(page).items);
-    return items.flatMap(({ metadata }) => (metadata.resourceVersion === '0' ? [] : [metadata.name]));
+    const { images, loadBalancers, networks, securityGroups, vms } = RESOURCE_KINDS;
+    const list = async ({ router, listSchema }: ResourceKind) =>
+      listSchema.parse(await replica().query(`${router}.list`, {})).items;
+    const items = (await Promise.all([images, loadBalancers, networks, securityGroups, vms].map(list))).flat();
+    return items.flatMap(({ metadata }) => (metadata.isBuiltIn ? [] : [metadata.fullName]));
   };
   // The provider tries replica 2 first, and the tests inspect the cluster through replica 0.
   const tofu = (name = 'main', env = {}) =>
@@ -122,11 +124,11 @@ describe.runIf(hasOpenTofu() && hasQemu() && canRunOverlay())('OpenTofu', { time
     await tofu().run('init');
     await apply();
     expect(await listNames()).toEqual(['os-1.0', 'lb', 'net', 'office', 'group', 'vm']);
-    expect(await vms().vm('vm')).toMatchObject({ state: 'running', memoryBytes: 16 * MIB });
+    expect(await vms().vm('vm')).toMatchObject({ spec: { memory: '16MiB' }, status: { state: 'running' } });
   });
 
   it('updates every kind in place, without restarting the VM', async () => {
-    const before = await vms().vm('vm');
+    const before = await vms().vmStatus('vm');
     Object.assign(image, { labels: {}, public: true });
     Object.assign(network, { deny: [], allow: ['api'] });
     Object.assign(group, { outbound: [{ protocol: 'any', peer: { type: 'load-balancer', name: 'lb' } }] });
@@ -137,7 +139,7 @@ describe.runIf(hasOpenTofu() && hasQemu() && canRunOverlay())('OpenTofu', { time
       nics: [{ network: 'default' }, { ...nic, forwards: [{ host_port: 20_322, guest_port: 22 }] }],
     });
     expect(actions).toEqual(allActions('update'));
-    expect(await vms().vm('vm')).toMatchObject({
+    expect(await vms().vmStatus('vm')).toMatchObject({
       pid: before.pid,
       isRestartNeeded: false,
       disks: [{ sizeBytes: 4 * MIB }, { limits: { iops: 500 } }, { sizeBytes: 3 * MIB }],
@@ -158,53 +160,57 @@ describe.runIf(hasOpenTofu() && hasQemu() && canRunOverlay())('OpenTofu', { time
 
   it('reverts outside changes, and creates a deleted resource again', async () => {
     await vms().task('stop', { name: 'vm', force: true });
-    await vms().task('edit', { name: 'vm', memoryBytes: 32 * MIB });
-    await replica().mutate('resources.images.update', { name: image.name, labels: { extra: 'yes' } });
-    await replica().mutate('networks.setRules', { name: 'net', allow: [], deny: [] });
+    await vms().task('update', { name: 'vm', spec: { memory: '32MiB' } });
+    await replica().mutate('images.setMetadata', { name: image.name, labels: { extra: 'yes' } });
+    await replica().mutate('networks.update', { name: 'net', spec: { rules: { allow: [], deny: [] } } });
     await replica().mutate('securityGroups.update', { name: 'group', spec: { selector: 'app=web', inbound: null } });
     await replica().mutate('loadBalancers.delete', { name: 'lb' });
     expect((await apply()).actions).toEqual({ ...allActions('update'), 'quorate_load_balancer.x': 'create' });
-    expect(await vms().vm('vm')).toMatchObject({ state: 'running', memoryBytes: 16 * MIB });
+    expect(await vms().vm('vm')).toMatchObject({ spec: { memory: '16MiB' }, status: { state: 'running' } });
   });
 
   it('warns about a pending restart, hides secrets, and restarts the VM only if that is allowed', async () => {
-    const { pid } = await vms().vm('vm');
+    const { pid } = await vms().vmStatus('vm');
     const changes = { memory_mib: 24, cloud_init: { password: 'secret-1', user_data: '#!/bin/sh\necho secret-2\n' } };
     configureVmOnce(changes);
     const plan = await tofu().run('plan');
     expect(plan).toContain('The VM needs a restart');
     expect(plan).not.toContain('secret-');
     await apply(changes);
-    expect(await vms().vm('vm')).toMatchObject({ pid, isRestartNeeded: true, cloudInit: { hasUserData: true } });
+    expect(await vms().vmStatus('vm')).toMatchObject({ pid, isRestartNeeded: true, cloudInit: { hasUserData: true } });
     await apply({ allow_restart: true, force_stop: true, shutdown_timeout: '1s' });
-    expect(await vms().vm('vm')).toMatchObject({ state: 'running', isRestartNeeded: false });
+    expect(await vms().vmStatus('vm')).toMatchObject({ state: 'running', isRestartNeeded: false });
   });
 
   it('keeps a removed disk, and the addresses of a NIC whose position changes', async () => {
-    const before = await vms().vm('vm');
+    const before = await vms().vmStatus('vm');
     const { disks } = vm;
     const { output } = await apply({ power_state: 'stopped', disks: { ...disks, 1: undefined }, nics: [nic] });
     expect(output).toContain('A disk will be detached');
-    expect(await vms().vm('vm')).toMatchObject({
+    expect(await vms().vmStatus('vm')).toMatchObject({
       state: 'stopped',
       unusedDisks: [{ volume: before.disks[1]?.volume }],
       nics: [{ mac: before.nics[1]?.mac, address: before.nics[1]?.address }],
     });
     await apply({ power_state: 'running', disks });
-    expect((await vms().vm('vm')).disks).toEqual(before.disks);
+    expect((await vms().vmStatus('vm')).disks).toEqual(before.disks);
   });
 
   it('migrates the VM to another node, and to a shared pool with HA', async () => {
     const before = await vms().vm('vm');
-    const node = NODES.find((name) => name !== before.node);
+    const node = NODES.find((name) => name !== before.status.node);
     await apply({ node });
-    expect(await vms().vm('vm')).toMatchObject({ node, state: 'running' });
+    expect(await vms().vmStatus('vm')).toMatchObject({ node, state: 'running' });
     const dir = path.join(getCluster().dir, 'shared');
     mkdirSync(dir);
     await vms().createSharedPool('shared', { path: dir, nodes: NODES });
     const disk = { pool: 'shared' };
     await apply({ ha: true, node: undefined, disks: { 0: { ...system, size_mib: 4, ...disk }, 1: disk, 2: disk } });
-    expect(await vms().vm('vm')).toMatchObject({ id: before.id, ha: true, disks: [disk, disk, disk] });
+    expect(await vms().vm('vm')).toMatchObject({
+      metadata: { id: before.metadata.id },
+      spec: { ha: true },
+      status: { disks: [disk, disk, disk] },
+    });
   });
 
   it('rejects or announces changes that destroy data', async () => {
@@ -259,7 +265,7 @@ describe.runIf(hasOpenTofu() && hasQemu() && canRunOverlay())('OpenTofu', { time
     server.emit('released');
     await expect
       .poll(() => replica().query('images.get', { name: image.name }), POLL)
-      .toMatchObject({ phase: 'ready' });
+      .toMatchObject({ status: { phase: 'ready' } });
     const victim = replica(2);
     beforeDownload = async () => victim.isRunning() && victim.killAll();
     tofu().configure({ resource: { quorate_image: { x: image } } });
@@ -286,7 +292,7 @@ describe.runIf(hasOpenTofu() && hasQemu() && canRunOverlay())('OpenTofu', { time
   });
 
   it("applies the example with a developer's token, but only in the developer's project", async () => {
-    await replica().mutate('projects.create', { name: 'shop' });
+    await replica().mutate('projects.create', { metadata: { name: 'shop' } });
     const request = { name: 'tofu', role: 'member', projectRoles: { shop: 'developer' } };
     const { plaintext } = (await replica().mutate('access.tokens.create', request)) as { plaintext: string };
     const env = { ...EXAMPLE_VARIABLES, QUORATE_TOKEN: plaintext };
@@ -296,10 +302,10 @@ describe.runIf(hasOpenTofu() && hasQemu() && canRunOverlay())('OpenTofu', { time
     expect(await tofu('example', env).fail('apply')).toContain('FORBIDDEN');
     await example.apply();
     expect(await listNames()).toEqual(['web', 'app', 'db', 'db', 'web1', 'web2'].map((name) => `${name}.shop`));
-    expect(await example.run('output -raw database_address')).toBe((await vms().vm('db.shop')).nics[0]?.address);
+    expect(await example.run('output -raw database_address')).toBe((await vms().vmStatus('db.shop')).nics[0]?.address);
 
     await vms().task('delete', { name: 'web1.shop', confirm: 'web1.shop' });
-    await vms().task('edit', { name: 'db.shop', addNic: { network: 'default' } });
+    await vms().task('update', { name: 'db.shop', addNic: { network: 'default' } });
     expect((await example.apply()).actions).toEqual({ 'quorate_vm.web[0]': 'create', 'quorate_vm.db': 'update' });
     // Existing resources stay in their project if the provider has another project.
     await tofu('example', env).run('plan -detailed-exitcode');

@@ -5,7 +5,7 @@ import { connect } from 'node:net';
 import path from 'node:path';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
 import { NetworkTopologySchema } from '@quorate/core/api/networks';
-import { NodeSchema } from '@quorate/core/api/nodes';
+import { nodeKind } from '@quorate/core/api/nodes';
 import { afterAll, describe, expect, it } from 'vitest';
 import { createNodeHosts, createVmHelpers } from '../harness/node-host';
 import { canRunOverlay } from '../harness/overlay-requirements';
@@ -91,15 +91,15 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('overlay netwo
     await runCli(`vm create late --image tiny-linux --memory 128M --node a --network second --forward ${SSH_PORT}:22`);
     await runCli('vm delete on-c --yes');
     await runCli('node delete c --yes');
-    const { forwardHost } = NodeSchema.parse(await replica().query('nodes.get', { name: 'a' }));
+    const { forwardHost } = nodeKind.resourceSchema.parse(await replica().query('nodes.get', { name: 'a' })).status;
     await expect.poll(() => readGreeting(forwardHost), POLL).toContain('SSH-2.0');
-    const { pid } = await vms().vm('late');
+    const { pid } = await vms().vmStatus('late');
 
     await runCli(`restore apply ${JSON.parse(await runCli('backup list --json')).snapshots[0].name} --yes`);
-    await expect.poll(() => vms().vm('late'), POLL).toMatchObject({ pid, state: 'running' });
+    await expect.poll(() => vms().vmStatus('late'), POLL).toMatchObject({ pid, state: 'running' });
     await expect.poll(() => host('a')?.run(`ls ${host('a')?.runDir}`), POLL).toContain('network-514');
     await expect.poll(() => readGreeting(forwardHost), POLL).toContain('SSH-2.0');
-    expect(await vms().vm('on-c')).toMatchObject({ node: 'c' });
+    expect(await vms().vmStatus('on-c')).toMatchObject({ node: 'c' });
     await expect.poll(readPeers, POLL).toBe(`Endpoint = ${host('b')?.address}:61820`);
   });
 });

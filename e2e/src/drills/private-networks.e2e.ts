@@ -9,7 +9,7 @@ import path from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
-import { LoadBalancerSchema } from '@quorate/core/api/load-balancers';
+import { loadBalancerKind } from '@quorate/core/api/load-balancers';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { runInGuest } from '../harness/guest-shell';
 import { createNodeHosts, createVmHelpers, type NodeHost } from '../harness/node-host';
@@ -19,6 +19,7 @@ import { repetitions } from '../harness/repetitions';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { hasQemu } from '../harness/vm-processes';
+import { TINY_GUEST } from '../harness/vm-requests';
 
 const IMAGE = path.join(repoRoot(), '.quorate/tools/tiny-linux.qcow2');
 const MIGRATIONS = repetitions(2, 20);
@@ -74,13 +75,13 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('private netwo
   const network = (node: string) => getCluster().networks?.host(node);
   const quorate = async (line: string, ...args: string[]) =>
     expectSuccess(line, await replica().quorate([...line.split(' '), ...args])).stdout;
-  const balancer = async (name: string) =>
-    LoadBalancerSchema.parse(await replica().query('loadBalancers.get', { name }));
-  const backendHealth = async (name: string) => (await balancer(name)).backends.map(({ health }) => health);
+  const balancerStatus = async (name: string) =>
+    loadBalancerKind.resourceSchema.parse(await replica().query('loadBalancers.get', { name })).status;
+  const backendHealth = async (name: string) => (await balancerStatus(name)).backends.map(({ health }) => health);
   const locate = async (name: string) => {
-    const vm = await vms().vm(name);
-    vmDirs.set(name, path.join(hosts.get(vm.node)?.dir ?? '', 'node/vms', vm.id));
-    return vm;
+    const { metadata, status } = await vms().vm(name);
+    vmDirs.set(name, path.join(hosts.get(status.node)?.dir ?? '', 'node/vms', metadata.id));
+    return status;
   };
   const guest = (name: string, command: string) => runInGuest(vmDirs.get(name) ?? '', command);
   const getPage = (from: string, host: string) => guest(from, `timeout 5 wget -qO- http://${host}/ || echo failed`);
@@ -160,16 +161,19 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('private netwo
     for (const name of ['shop', 'echo']) await expect.poll(() => backendHealth(name), POLL).toEqual(['up', 'up']);
     expect(await quorate('load-balancer list')).toMatch(/shop +healthy .* 2\/2/);
     expect([await getPage('web-a', 'shop'), await getPage('web-b', 'shop')].sort()).toEqual(['web-a', 'web-b']);
-    nodeAddresses = (await balancer('shop')).endpoints.map((endpoint) => endpoint.split(':')[0] ?? '');
+    nodeAddresses = (await balancerStatus('shop')).endpoints.map((endpoint) => endpoint.split(':')[0] ?? '');
     expect(new Set(nodeAddresses).size).toBe(NODES.length);
     for (const host of nodeAddresses) await expect.poll(() => fetchPage(host), POLL).toBe('web-b');
   });
 
   it('rejects names, addresses and ports that are in use', async () => {
     const addBalancer = (name: string, spec: object) =>
-      replica().mutate('loadBalancers.create', { name, spec: { selector: 'app=web', port: 80, ...spec } });
+      replica().mutate('loadBalancers.create', {
+        metadata: { name },
+        spec: { selector: 'app=web', port: 80, ...spec },
+      });
     const addVm = (name: string, nic: object) =>
-      vms().task('create', { name, image: 'tiny', memoryBytes: 2 ** 24, nics: [{ network: 'default', ...nic }] });
+      vms().createVm(name, { ...TINY_GUEST, nics: [{ network: 'default', ...nic }] });
     const server = createServer().listen(PORTS.taken, nodeAddresses[1]);
     onTestFinished(() => void server.close());
     await expect(addBalancer('new', { published: { port: PORTS.taken } })).rejects.toThrow(
@@ -181,7 +185,9 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('private netwo
     await expect(addBalancer('new', { published: { port: 22 } })).rejects.toThrow('does not allow publishing');
     await expect(addBalancer('web-a', {})).rejects.toThrow('VM web-a already has this name');
     await expect(addVm('shop', {})).rejects.toThrow('load balancer shop already has this name');
-    await expect(addVm('new', { address: (await balancer('shop')).address })).rejects.toThrow('load balancer shop');
+    await expect(addVm('new', { address: (await balancerStatus('shop')).address })).rejects.toThrow(
+      'load balancer shop',
+    );
     await expect(addVm('new', { forwards: [{ hostPort: PORTS.web, guestPort: 80 }] })).rejects.toThrow(
       'load balancer shop',
     );
@@ -235,7 +241,7 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('private netwo
     }));
 
   it('keeps the addresses and names of an HA VM and a load balancer when their node fails', async () => {
-    const before = await balancer('shop');
+    const before = await balancerStatus('shop');
     const failed = before.node ?? '';
     const survivors = NODES.filter((name) => name !== failed);
     await migrate('web-a', survivors[0]);

@@ -39,7 +39,7 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('projects', { 
   };
   const runIn = async (project: string, line: string) => expectSuccess(line, await tryIn(project, line)).stdout;
   const createProject = async (name: string, tokenName = name): Promise<void> => {
-    await replica().mutate('projects.create', { name });
+    await replica().mutate('projects.create', { metadata: { name } });
     const token = await replica().mutate('access.tokens.create', {
       name: tokenName,
       role: 'member',
@@ -48,8 +48,8 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('projects', { 
     tokens.set(name, CreateApiTokenOutputSchema.parse(token).plaintext);
   };
   const guest = async (name: string, command: string) => {
-    const { node, id } = await vms().vm(name);
-    return runInGuest(path.join(getCluster().dir, node, 'node/vms', id), command);
+    const { metadata, status } = await vms().vm(name);
+    return runInGuest(path.join(getCluster().dir, status.node, 'node/vms', metadata.id), command);
   };
   const serveName = (name: string) => guest(name, `echo ${name} >/tmp/index.html; httpd -h /tmp`);
   const getPage = (from: string, host: string) =>
@@ -59,7 +59,7 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('projects', { 
 
   /** Expects that db.shop is reachable from web.shop, but not from web.blog, which has the same address. */
   const expectIsolation = async (): Promise<void> => {
-    const [nic] = (await vms().vm('db.shop')).nics;
+    const [nic] = (await vms().vmStatus('db.shop')).nics;
     for (const host of ['db', nic?.address ?? '', `[${nic?.ipv6Address}]`]) {
       await expect.poll(() => getPage('web.shop', host), POLL).toBe('db.shop');
       expect(await getPage('web.blog', host), host).toContain('failed');
@@ -83,7 +83,7 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('projects', { 
       const name = `web.${project}`;
       await serveName(name);
       expect(await guest(name, 'hostname')).toBe('web');
-      expect((await vms().vm(name)).nics).toMatchObject([
+      expect((await vms().vmStatus(name)).nics).toMatchObject([
         { network: `default.${project}`, address: '10.92.0.3', dnsName: 'web.default.internal' },
       ]);
       await expect.poll(() => getPage(name, 'web.default.internal'), POLL).toBe(name);
@@ -118,7 +118,7 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('projects', { 
     await expect.poll(() => getPage('web.blog', 'front'), POLL).toBe('web.blog');
     expect(await getPage('web.shop', 'front')).toContain('failed');
     await replica().mutate('securityGroups.create', {
-      name: 'closed.blog',
+      metadata: { name: 'closed.blog' },
       spec: { selector: 'app=web', inbound: [] },
     });
     await expect.poll(() => getPage('web.blog', 'front'), POLL).toContain('failed');
@@ -160,22 +160,24 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('projects', { 
     await runIn(project, `vm snapshot revert ${name} ${name} --yes`);
     await runIn(project, 'vm delete second --yes');
     const spec = { selector: 'app=web', schedule: { cron: '0 0 1 1 *' }, destination: { node: 'a' } };
-    await replica().mutate('vmBackupPolicies.create', { name: `${name}.${project}`, spec });
+    await replica().mutate('vmBackupPolicies.create', { metadata: { name, project }, spec });
     await runIn(project, `vm backup policy run ${name}`);
     expect((await listBackups()).map(({ vm }) => vm).sort()).toEqual([`${name}.${project}`, 'web.shop']);
   });
 
   it('keep their VMs and backups after a cluster restore, even if the project is newer than the backup', async () => {
     const name = `${LONG.name}.${LONG.project}`;
-    const { pid } = await vms().vm(name);
+    const { pid } = await vms().vmStatus(name);
     await asAdmin(`restore apply ${JSON.parse(await asAdmin('backup list --json')).snapshots[0].name} --yes`);
-    await expect.poll(() => vms().vm(name), POLL).toMatchObject({ pid, state: 'running' });
+    await expect.poll(() => vms().vmStatus(name), POLL).toMatchObject({ pid, state: 'running' });
     await expectIsolation();
     expect(await runIn('reused', 'cluster events --json')).not.toContain('earlier.reused');
     await asAdmin('vm backup scan');
     const backup = await findBackup(name);
     await createProject(LONG.project);
     await runIn(LONG.project, `vm backup restore ${backup} --name third`);
-    expect((await vms().vm(`third.${LONG.project}`)).nics).toMatchObject([{ network: `default.${LONG.project}` }]);
+    expect((await vms().vmStatus(`third.${LONG.project}`)).nics).toMatchObject([
+      { network: `default.${LONG.project}` },
+    ]);
   });
 });

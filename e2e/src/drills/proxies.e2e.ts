@@ -16,6 +16,7 @@ import { createProcessGroup } from '../harness/processes';
 import { runCommand } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { hasQemu } from '../harness/vm-processes';
+import { TINY_GUEST, toNewVm } from '../harness/vm-requests';
 import { waitFor } from '../harness/wait-for';
 
 const SITE = 'example.net';
@@ -208,7 +209,7 @@ const createVm = async (cluster: Cluster): Promise<void> => {
   const firstReplica = cluster.replica(0);
   const create = () =>
     firstReplica
-      .mutate('vms.create', { name: 'tiny', image: 'tiny', node: firstReplica.name, memoryBytes: 2 ** 24, nics: [] })
+      .mutate('vms.create', toNewVm('tiny', { ...TINY_GUEST, node: firstReplica.name, nics: [] }))
       .catch(() => null);
   await waitFor(create, { timeoutMs: 60_000, description: 'a node to accept the VM' });
 };

@@ -58,7 +58,7 @@ describe.runIf((await hasNamespaces()) && canRunOverlay())('a published port', {
     expect((await findVirtualIpHolder(cluster.replicas)).name).not.toBe(node.name);
 
     await node.mutate('loadBalancers.create', {
-      name: 'shop',
+      metadata: { name: 'shop' },
       spec: { selector: 'app=web', port: 80, published: { port: PORT } },
     });
     const connect = `timeout 2 bash -c ': </dev/tcp/${virtualIpsForBlock(BLOCK).v4}/${PORT}'; echo connected`;

@@ -45,7 +45,7 @@ type DefineStep = (title: string, run: () => Promise<unknown>) => void;
 
 describe.runIf(canRun)('a Debian guest', { timeout: 2 * STEP_MS }, () => {
   const cluster = useGuestCluster('real-guests');
-  const { file, quorate, getVm } = cluster;
+  const { file, quorate, getVm, getVmStatus } = cluster;
   const connect = (userAndHost: string, key?: string) => createSshGuest(cluster, `ssh ${userAndHost}`, key);
 
   /** Defines a part whose steps depend on each other. Steps after a failed step are skipped. */
@@ -61,8 +61,9 @@ describe.runIf(canRun)('a Debian guest', { timeout: 2 * STEP_MS }, () => {
         }),
       );
       afterAll(async () => {
-        const { vms } = ListVmsOutputSchema.parse(await cluster.query('vms.list', {}));
-        for (const { name } of vms) await quorate(hasFailed ? `vm stop ${name} --force` : `vm delete ${name} --yes`);
+        const { items } = ListVmsOutputSchema.parse(await cluster.query('vms.list', {}));
+        for (const name of items.map(({ metadata }) => metadata.fullName))
+          await quorate(hasFailed ? `vm stop ${name} --force` : `vm delete ${name} --yes`);
       }, STEP_MS);
     });
 
@@ -94,13 +95,16 @@ describe.runIf(canRun)('a Debian guest', { timeout: 2 * STEP_MS }, () => {
     step('is restored in place with its SSH host keys, addresses, data, variables and TPM', async () => {
       const guest = await connectToVm(cluster, 'secure');
       backupId = await backUpFrozen(cluster, { vm: 'secure', guest }, state);
-      const { id, nics } = await getVm('secure');
+      const { metadata, status } = await getVm('secure');
       await quorate('vm stop secure --force');
       await quorate(`vm backup restore ${backupId} --in-place --delete-snapshots --start --yes`);
       const restored = await connectToVm(cluster, 'secure');
       expect(await restored.waitForBoot()).toEqual(original);
       await state.expectWord(restored, 'kept');
-      expect(await getVm('secure')).toMatchObject({ id, nics: nics.map(({ mac, address }) => ({ mac, address })) });
+      expect(await getVm('secure')).toMatchObject({
+        metadata: { id: metadata.id },
+        status: { nics: status.nics.map(({ mac, address }) => ({ mac, address })) },
+      });
     });
 
     step('is deleted, and restored from a frozen backup with its identity, variables and TPM', async () => {
@@ -153,7 +157,7 @@ describe.runIf(canRun)('a Debian guest', { timeout: 2 * STEP_MS }, () => {
       // With kernel.panic=0, the guest itself never reboots.
       await guest.run('echo 0 >/proc/sys/kernel/panic; sync; (sleep 3; echo c >/proc/sysrq-trigger) >/dev/null 2>&1 &');
       await guest.waitUntil(`! grep -q ${bootId} /proc/sys/kernel/random/boot_id`);
-      expect(await getVm('desktop')).toMatchObject({ state: 'running' });
+      expect(await getVmStatus('desktop')).toMatchObject({ state: 'running' });
     });
   });
 
@@ -164,7 +168,7 @@ describe.runIf(canRun)('a Debian guest', { timeout: 2 * STEP_MS }, () => {
       await quorate(`vm import ${ovaFile} --name appliance --network lan --start`);
       const guest = connect(`debian@${await cluster.waitForLease('appliance')}`);
       expect(await guest.waitForBoot()).toMatchObject({ hostname: 'exported' });
-      expect(await getVm('appliance')).toMatchObject({ memoryBytes: 512 * 2 ** 20 });
+      expect(await getVm('appliance')).toMatchObject({ spec: { memory: '512MiB' } });
       const hardware = await guest.run(`nproc; findmnt --noheadings --output=source /; ${LIST_DRIVERS}`);
       expect(hardware).toMatch(/^2\n\/dev\/sd.3\n(e1000e|vmxnet3)$/);
     });

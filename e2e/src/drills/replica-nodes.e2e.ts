@@ -2,9 +2,9 @@
  * Tests that a replica with `node.enabled` joins without logging errors, and leaves no node record behind when its join
  * is rolled back or the replica is removed.
  */
-import { ListNodesOutputSchema } from '@quorate/core/api/nodes';
 import { describe, expect, it } from 'vitest';
 import { createAdministrator } from '../harness/administrator';
+import { createVmHelpers } from '../harness/node-host';
 import type { Replica } from '../harness/replica';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
@@ -16,7 +16,7 @@ describe('the node of a replica', () => {
   const config = { evictAfter: '30s', node: { enabled: true, accel: 'tcg' } };
   const getCluster = useCluster('replica-nodes', { count: 3, block: 193, story: true, config });
   const nodeNames = async () =>
-    ListNodesOutputSchema.parse(await getCluster().replica(0).query('nodes.list', {})).nodes.map(({ name }) => name);
+    (await createVmHelpers(getCluster().replica(0)).listNodes()).map(({ metadata }) => metadata.name);
   const waitForNodes = (...names: string[]) => expect.poll(nodeNames, { timeout: WAIT.timeoutMs }).toEqual(names);
   const eventTypes = async ({ name }: Replica) =>
     (await getCluster().events(getCluster().replica(0), name)).map(({ type }) => type);

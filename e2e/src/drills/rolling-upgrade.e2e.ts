@@ -14,6 +14,7 @@ import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { superviseUpgrade, useUpgradableInstallation } from '../harness/upgradable-installation';
 import { hasQemu } from '../harness/vm-processes';
+import { TINY_GUEST } from '../harness/vm-requests';
 import { startClientWrites } from '../traffic/client-writes';
 
 const NEXT_VERSION = '9.9.9';
@@ -35,7 +36,7 @@ describe.runIf(hasQemu())('a rolling upgrade', () => {
   const pids = new Map<string, number>();
   /** Uses the gated feature, and returns the error message if it is rejected. */
   const tryGatedFeature = (replica: Replica): Promise<string> =>
-    replica.mutate('projects.create', { name: `gated-${replica.name}` }).then(() => 'accepted', String);
+    replica.mutate('projects.create', { metadata: { name: `gated-${replica.name}` } }).then(() => 'accepted', String);
 
   it('starts with a VM on each replica', async () => {
     const cluster = getCluster();
@@ -47,8 +48,8 @@ describe.runIf(hasQemu())('a rolling upgrade', () => {
     await vms().createSharedPool('shared', { path: pool, nodes });
     for (const [index, node] of nodes.entries()) {
       const name = `vm-${index}`;
-      await vms().task('create', { name, node, image: 'tiny', memoryBytes: 2 ** 24, nics: [], ha: index !== 1 });
-      pids.set(name, (await vms().vm(name)).pid ?? expect.fail(`${name} has no process`));
+      await vms().createVm(name, { ...TINY_GUEST, node, nics: [], ha: index !== 1 });
+      pids.set(name, (await vms().vmStatus(name)).pid ?? expect.fail(`${name} has no process`));
     }
   });
 
@@ -93,7 +94,7 @@ describe.runIf(hasQemu())('a rolling upgrade', () => {
 
   it('leaves each VM running in its original process, which the new daemon controls', async () => {
     for (const [name, pid] of pids) {
-      await expect.poll(() => vms().vm(name), POLL).toMatchObject({ state: 'running', pid });
+      await expect.poll(() => vms().vmStatus(name), POLL).toMatchObject({ state: 'running', pid });
       expect(isAlive(pid)).toBe(true);
       await vms().task('stop', { name, force: true });
       await expect.poll(() => isAlive(pid), POLL).toBe(false);

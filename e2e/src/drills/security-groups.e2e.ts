@@ -6,6 +6,7 @@ import { canRunOverlay } from '../harness/overlay-requirements';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { hasQemu } from '../harness/vm-processes';
+import { TINY_GUEST } from '../harness/vm-requests';
 
 const POLL = { timeout: 30_000, interval: 200 };
 const NODE = 'quorate-0';
@@ -40,15 +41,12 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('security groups
       .run('ip link add office up type bridge; ip address add 10.7.0.1/24 dev office');
     const range = { first: '10.7.0.2', last: '10.7.0.9' };
     await replica().mutate('networks.create', {
-      name: 'office',
-      type: 'bridge',
-      bridge: 'office',
-      cidr: '10.7.0.0/24',
-      range,
+      metadata: { name: 'office' },
+      spec: { type: 'bridge', bridge: 'office', cidr: '10.7.0.0/24', range },
     });
     await runCli('security-group create closed --selector closed=yes --inbound none --outbound none');
     const nics = [{ network: 'default' }, { network: 'office', antiSpoofing: true }];
-    await vms().task('create', { ...LINUX_GUEST, name: 'web', nics, labels: { closed: 'yes' } });
+    await vms().createVm('web', { ...LINUX_GUEST, nics }, { closed: 'yes' });
     await guest().signIn();
     await expect.poll(() => guest().run('ip address show eth0'), POLL).toContain('10.92.0.3');
     const outside = getCluster().networks?.router.address ?? '';
@@ -76,7 +74,7 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('security groups
   it('keep VMs off a node without a network service, and report a VM that already runs there', async () => {
     await hosts.add({ ...getCluster(), networks: null }, 'plain');
     await vms().waitForNodeState('plain', 'ready');
-    await vms().task('create', { name: 'small', image: 'tiny', memoryBytes: 2 ** 24, node: 'plain' });
+    await vms().createVm('small', { ...TINY_GUEST, node: 'plain' });
     await runCli('vm label small closed=yes');
     const getStatus = async () => JSON.stringify(await replica().query('cluster.status'));
     await expect.poll(getStatus, POLL).toContain('VM_FIREWALL_NOT_ENFORCED');

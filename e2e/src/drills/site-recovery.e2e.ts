@@ -38,7 +38,7 @@ describe.skipIf(!hasQemu())('site recovery', { timeout: 300_000 }, () => {
   const runCli = async (args: string) => expectSuccess(args, await tryCli(args)).stdout;
   const getItems = async () => SiteStatusSchema.parse(await replica().query('site.status')).items;
   const getDiskPaths = async (name: string): Promise<string[]> => {
-    const { node, disks } = await helpers().vm(name);
+    const { node, disks } = await helpers().vmStatus(name);
     return disks.map(({ pool, volume }) => localPath(pool === 'local' ? `${node}/node/pools/local` : pool, volume));
   };
   const fillDisks = async (name: string, byte: number): Promise<void> => {
@@ -49,8 +49,12 @@ describe.skipIf(!hasQemu())('site recovery', { timeout: 300_000 }, () => {
       expect(spawnSync('qemu-io', ['-rU', '-c', `read -P ${byte} ${REGION}`, disk]).status, disk).toBe(0);
   };
   const getIdentity = async (name: string) => {
-    const { id, labels, nics, ha, startOrder, memoryBytes, state, disks } = await helpers().vm(name);
-    return { id, labels, nics, ha, startOrder, memoryBytes, state, pools: disks.map(({ pool }) => pool) };
+    const { metadata, spec, status } = await helpers().vm(name);
+    return {
+      metadata: { id: metadata.id, labels: metadata.labels },
+      spec: { ha: spec.ha, startOrder: spec.startOrder, memory: spec.memory },
+      status: { nics: status.nics, state: status.state, pools: status.disks.map(({ pool }) => pool) },
+    };
   };
   const createVm = (name: string, options = '--network none') =>
     runCli(`vm create ${name} --image tiny --memory 16M --disk 8M --no-start ${options}`);
@@ -137,7 +141,7 @@ describe.skipIf(!hasQemu())('site recovery', { timeout: 300_000 }, () => {
   it('restores every VM as itself, although the replica is killed and one pool is missing', async () => {
     const jobId = (await runCli('site restore --yes --no-wait')).trim();
     await expect
-      .poll(async () => (await helpers().vm('idle')).node, { timeout: 150_000, interval: 20 })
+      .poll(async () => (await helpers().vmStatus('idle')).node, { timeout: 150_000, interval: 20 })
       .not.toBe('old');
     await replica().killAll();
     replica().start();
@@ -152,12 +156,12 @@ describe.skipIf(!hasQemu())('site recovery', { timeout: 300_000 }, () => {
   });
 
   it('restores only the remaining VM when it runs again, and then deletes the lost node', async () => {
-    const { pid } = await helpers().vm('web');
+    const { pid } = await helpers().vmStatus('web');
     expect(await runCli('site restore --yes --fallback-pool local')).toMatch(
       /Restored 0 files, 0 images and 1 VM.*on-ssd no longer has high availability.*survived in storage pool nas/s,
     );
     await expectDisks('on-ssd', PATTERNS['on-ssd']);
-    expect(await helpers().vm('web')).toMatchObject({ pid });
+    expect(await helpers().vmStatus('web')).toMatchObject({ pid });
     expect(await helpers().getNodeState('old')).toBeUndefined();
     expect((await getItems()).filter(({ state }) => state !== 'available')).toMatchObject([{ name: 'deleted' }]);
   });

@@ -23,7 +23,7 @@ import { sendSignal } from '../harness/processes';
 import { repetitions } from '../harness/repetitions';
 import { useCluster } from '../harness/test-cluster';
 import { findNodeProcesses, hasQemu, type RunQmp, withSpareMonitor } from '../harness/vm-processes';
-import { runVmRequest, waitForJob } from '../harness/vm-requests';
+import { runVmRequest, TINY_GUEST, waitForJob } from '../harness/vm-requests';
 
 const SEED = process.env['DRILL_SEED'] ?? '1';
 const SHORT_ROUNDS = 12;
@@ -85,14 +85,14 @@ describe.runIf(hasQemu())(`random rounds of VM backups with seed ${SEED}`, () =>
 
   const findQemu = () => findNodeProcesses(getCluster().dir).find(({ isVm }) => isVm) ?? expect.fail('no QEMU runs');
   const findHost = async (name = VM.name): Promise<NodeHost> => {
-    const { node } = await vmApi().vm(name);
+    const { node } = await vmApi().vmStatus(name);
     return hosts.find((host) => host.name === node) ?? expect.fail(`unknown node ${node}`);
   };
-  const waitForState = (state: string) => expect.poll(() => vmApi().vm(VM.name), POLL).toMatchObject({ state });
+  const waitForState = (state: string) => expect.poll(() => vmApi().vmStatus(VM.name), POLL).toMatchObject({ state });
   const readDisks = async (name: string): Promise<Buffer[]> => {
     const pool = path.join((await findHost(name)).dir, 'node/pools/local');
     const raw = path.join(getCluster().dir, 'disk.raw');
-    return (await vmApi().vm(name)).disks.map(({ volume }) => {
+    return (await vmApi().vmStatus(name)).disks.map(({ volume }) => {
       execFileSync('qemu-img', ['convert', '-U', '-f', 'qcow2', '-O', 'raw', path.join(pool, volume), raw]);
       return readFileSync(raw);
     });
@@ -216,7 +216,7 @@ describe.runIf(hasQemu())(`random rounds of VM backups with seed ${SEED}`, () =>
       mkdirSync(path.join(getCluster().dir, name));
       await vmApi().createSharedPool(name, { path: path.join(getCluster().dir, name), nodes: NODES });
     }
-    await vmApi().task('create', { ...VM, image: 'tiny', memoryBytes: 16 * MIB, nics: [] });
+    await vmApi().createVm(VM.name, { ...TINY_GUEST, nics: [] });
     await vmApi().task('resize', { ...VM, sizeBytes: 16 * MIB });
     await vmApi().task('addDisk', { ...VM, sizeBytes: 16 * MIB });
     model = await readDisks(VM.name);

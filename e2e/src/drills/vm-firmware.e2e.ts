@@ -7,8 +7,8 @@ import { closeSync, existsSync, mkdirSync, openSync, readdirSync } from 'node:fs
 import { connect } from 'node:net';
 import path from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
-import { VmSchema } from '@quorate/core/api/vms';
 import { describe, expect, it } from 'vitest';
+import { createVmHelpers } from '../harness/node-host';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { findNodeProcesses, hasQemu } from '../harness/vm-processes';
@@ -54,9 +54,9 @@ describe.runIf(canRun)('UEFI variables and TPM state', { timeout: 300_000 }, () 
   const getCluster = useCluster('vm-firmware', { count: 3, founders: 3, block: 161, story: true, config });
   const runCli = async (args: string) =>
     expectSuccess(args, await getCluster().replica(0).quorate(args.split(' '), { timeoutMs: 180_000 })).stdout;
-  const getVm = async (name: string) => VmSchema.parse(await getCluster().replica(0).query('vms.get', { name }));
+  const getVmStatus = (name: string) => createVmHelpers(getCluster().replica(0)).vmStatus(name);
   const getVmDir = async (name: string): Promise<string> => {
-    const { pid } = await getVm(name);
+    const { pid } = await getVmStatus(name);
     return findNodeProcesses(getCluster().dir).find((entry) => entry.pid === pid)?.dir ?? '';
   };
   const expectState = async (name: string, { bootCount }: { readonly bootCount: number }): Promise<void> => {
@@ -116,7 +116,7 @@ describe.runIf(canRun)('UEFI variables and TPM state', { timeout: 300_000 }, () 
     await expectState('web', { bootCount: 2 });
     await getCluster().replica(2).kill();
     await expect
-      .poll(() => getVm('web').catch(() => null), POLL)
+      .poll(() => getVmStatus('web').catch(() => null), POLL)
       .toMatchObject({ node: expect.not.stringContaining('2'), state: 'running' });
     await expectState('web', { bootCount: 3 });
   });

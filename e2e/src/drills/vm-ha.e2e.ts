@@ -15,6 +15,7 @@ import { isAlive, sendSignal } from '../harness/processes';
 import { repetitions } from '../harness/repetitions';
 import { useCluster } from '../harness/test-cluster';
 import { hasQemu, sendQmpCommand } from '../harness/vm-processes';
+import { type NewVmSpec, TINY_GUEST } from '../harness/vm-requests';
 import { waitFor } from '../harness/wait-for';
 
 const LEASE_MS = 6_000;
@@ -50,20 +51,12 @@ describe.runIf(canRun)('HA VMs', { timeout: 120_000 }, () => {
   const namespaceIndex = (host: NodeHost): number => REPLICAS + hosts.indexOf(host);
   const allReady = () => Promise.all(hosts.map(({ name }) => vmApi().waitForNodeState(name, 'ready')));
   const waitForPid = (name: string) =>
-    waitFor(async () => (await vmApi().vm(name)).pid, {
+    waitFor(async () => (await vmApi().vmStatus(name)).pid, {
       timeoutMs: 30_000,
       description: `the QEMU process of ${name}`,
     });
-  const create = async (name: string, host: NodeHost, overrides: object = {}): Promise<number> => {
-    await vmApi().task('create', {
-      name,
-      node: host.name,
-      image: 'tiny',
-      memoryBytes: 16 * 2 ** 20,
-      nics: [],
-      ha: true,
-      ...overrides,
-    });
+  const create = async (name: string, host: NodeHost, overrides: NewVmSpec = {}): Promise<number> => {
+    await vmApi().createVm(name, { ...TINY_GUEST, node: host.name, nics: [], ha: true, ...overrides });
     return waitForPid(name);
   };
   const countStarts = async (name: string) =>
@@ -96,7 +89,7 @@ describe.runIf(canRun)('HA VMs', { timeout: 120_000 }, () => {
       .waitForEvent(name, 'vm.started', starts + 1)
       .finally(() => (isFinished = true));
     await watching;
-    const current = await vmApi().vm(name);
+    const current = await vmApi().vmStatus(name);
     expect(current.state).toBe('running');
     return {
       node: current.node,
@@ -130,8 +123,8 @@ describe.runIf(canRun)('HA VMs', { timeout: 120_000 }, () => {
     expect(
       await vmApi().createSharedPool('shared', { path: pool, nodes: hosts.map(({ name }) => name) }),
     ).toMatchObject({
-      isShared: true,
-      supportsLocks: false,
+      spec: { shared: true },
+      status: { supportsLocks: false },
     });
   });
 
@@ -211,7 +204,7 @@ describe.runIf(canRun)('HA VMs', { timeout: 120_000 }, () => {
 
   it('can be started and deleted while their host is down, and the host removes them when it returns', async () => {
     await vmApi().task('start', { name: 'off' });
-    expect(await vmApi().vm('off')).toMatchObject({
+    expect(await vmApi().vmStatus('off')).toMatchObject({
       state: 'running',
       node: expect.not.stringMatching(hostAt(0).name),
     });
@@ -223,14 +216,14 @@ describe.runIf(canRun)('HA VMs', { timeout: 120_000 }, () => {
         String(name).endsWith('console.log'),
       );
     await expect.poll(leftoverFiles, { timeout: 20_000 }).toEqual([]);
-    await expect(vmApi().vm('late')).rejects.toThrow('NOT_FOUND');
+    await expect(vmApi().vmStatus('late')).rejects.toThrow('NOT_FOUND');
   });
 
   it('restart on the same node when their process dies', async () => {
-    const { node } = await vmApi().vm('off');
+    const { node } = await vmApi().vmStatus('off');
     sendSignal(await waitForPid('off'), 'SIGKILL');
     await vmApi().waitForEvent('off', 'vm.started', 2);
-    expect(await vmApi().vm('off')).toMatchObject({ node, state: 'running' });
+    expect(await vmApi().vmStatus('off')).toMatchObject({ node, state: 'running' });
   });
 
   it("keep their HA lease when they migrate, and are fenced by the target node's watchdog", async () => {
@@ -249,12 +242,12 @@ describe.runIf(canRun)('HA VMs', { timeout: 120_000 }, () => {
   });
 
   it('stay off after a guest shutdown, and otherwise stop without quorum and restart when it returns', async () => {
-    const { node, id } = await vmApi().vm('zdb');
-    const dir = path.join(getCluster().dir, node, 'node/vms', id);
+    const { metadata, status } = await vmApi().vm('zdb');
+    const dir = path.join(getCluster().dir, status.node, 'node/vms', metadata.id);
     // A guest that is still booting ignores the power button, so press it repeatedly.
     const isOff = async () =>
       (await sendQmpCommand(dir, 'system_powerdown').catch(() => null)) === null &&
-      (await vmApi().vm('zdb')).state === 'powered-off';
+      (await vmApi().vmStatus('zdb')).state === 'powered-off';
     await waitFor(isOff, { timeoutMs: 60_000, description: 'the guest to power off' });
     await vmApi().task('start', { name: 'off' });
     const pid = await waitForPid('off');
@@ -268,11 +261,11 @@ describe.runIf(canRun)('HA VMs', { timeout: 120_000 }, () => {
     await waitFor(() => !isAlive(pid), { timeoutMs: 30_000, description: 'the watchdog to kill the VM' });
     resume();
     await vmApi().waitForEvent('off', 'vm.started', starts + 1);
-    expect([(await vmApi().vm('off')).state, (await vmApi().vm('zdb')).state, await countStarts('zdb')]).toEqual([
-      'running',
-      'powered-off',
-      1,
-    ]);
+    expect([
+      (await vmApi().vmStatus('off')).state,
+      (await vmApi().vmStatus('zdb')).state,
+      await countStarts('zdb'),
+    ]).toEqual(['running', 'powered-off', 1]);
   });
 });
 
@@ -292,15 +285,8 @@ describe.runIf(hasQemu())('three replicas that are also nodes', { timeout: 180_0
     const index = nodes.indexOf(members.find(({ id }) => id === leaderId)?.name ?? '');
     const leader = cluster.replica(index);
     const vmApi = createVmHelpers(cluster.replica((index + 1) % REPLICAS));
-    await vmApi.task('create', {
-      name: 'db',
-      node: leader.name,
-      image: 'tiny',
-      memoryBytes: 16 * 2 ** 20,
-      nics: [],
-      ha: true,
-    });
-    const { pid } = await vmApi.vm('db');
+    await vmApi.createVm('db', { ...TINY_GUEST, node: leader.name, nics: [], ha: true });
+    const { pid } = await vmApi.vmStatus('db');
     const sinceMs = Date.now();
     // A frozen etcd cannot react to its daemon's exit, so it must be killed explicitly.
     onTestFinished(() => leader.killAll());
@@ -308,7 +294,10 @@ describe.runIf(hasQemu())('three replicas that are also nodes', { timeout: 180_0
     await vmApi.waitForEvent('db', 'vm.restarted');
     expect(isAlive(pid ?? process.pid)).toBe(false);
     const started = await vmApi.waitForEvent('db', 'vm.started');
-    expect(await vmApi.vm('db')).toMatchObject({ state: 'running', node: expect.not.stringMatching(leader.name) });
+    expect(await vmApi.vmStatus('db')).toMatchObject({
+      state: 'running',
+      node: expect.not.stringMatching(leader.name),
+    });
     process.stderr.write(
       `the leader frozen: runs elsewhere after ${((Date.parse(started.at) - sinceMs) / 1_000).toFixed(2)} s\n`,
     );

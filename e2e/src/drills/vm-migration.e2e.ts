@@ -6,8 +6,9 @@ import { once } from 'node:events';
 import { closeSync, existsSync, openSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import path from 'node:path';
-import { VmSchema, VmTaskSchema } from '@quorate/core/api/vms';
+import { VmTaskSchema } from '@quorate/core/api/vms';
 import { afterAll, describe, expect, it } from 'vitest';
+import { createVmHelpers } from '../harness/node-host';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { findNodeProcesses, hasQemu, sendQmpCommand } from '../harness/vm-processes';
@@ -22,7 +23,7 @@ describe.skipIf(!hasQemu())('VM migration', () => {
   const replicaAt = (index: number) => getCluster().replica(index);
   const runCli = async (args: string) =>
     expectSuccess(args, await replicaAt(0).quorate(args.split(' '), { timeoutMs: 120_000 })).stdout;
-  const getVm = async () => VmSchema.parse(await replicaAt(0).query('vms.get', { name: 'web' }));
+  const getVmStatus = () => createVmHelpers(replicaAt(0)).vmStatus('web');
   const vmDirs = () => findNodeProcesses(getCluster().dir).flatMap(({ dir, isVm }) => (isVm ? [dir] : []));
   const nodesWithVmFiles = () =>
     [0, 1, 2].flatMap((index) =>
@@ -44,7 +45,7 @@ describe.skipIf(!hasQemu())('VM migration', () => {
    */
   const expectVmIntact = async (node: string): Promise<void> => {
     await expect
-      .poll(async () => [await getVm(), vmDirs().length, nodesWithVmFiles()], POLL)
+      .poll(async () => [await getVmStatus(), vmDirs().length, nodesWithVmFiles()], POLL)
       .toMatchObject([{ node, state: 'running', task: null }, 1, [node, node]]);
     const [dir = ''] = vmDirs();
     await typeOnConsole(dir, 'DCW', `disk ${count}\r\ncount ${count + 1}\r\ndisk ${count + 1}\r\n`);
@@ -97,7 +98,7 @@ describe.skipIf(!hasQemu())('VM migration', () => {
       /^Migrated VM web to node quorate-0\. The guest was paused for [\d.]+ m?s\.\n$/,
     );
     expect(await runCli('vm show web')).toMatch(/Last migration:? +quorate-1 to quorate-0 in .*, guest paused for/);
-    expect((await getVm()).lastMigration?.relayReason).toBeNull();
+    expect((await getVmStatus()).lastMigration?.relayReason).toBeNull();
     await expectVmIntact('quorate-0');
   });
 
@@ -118,7 +119,7 @@ describe.skipIf(!hasQemu())('VM migration', () => {
     expect(await runCli('cluster rebalance --include-local-disks --dry-run')).toMatch(/web +quorate-0 +quorate-1/);
     await expectVmIntact('quorate-0');
     await runCli('cluster rebalance --include-local-disks --yes');
-    expect(await getVm()).toMatchObject({ node: 'quorate-1' });
+    expect(await getVmStatus()).toMatchObject({ node: 'quorate-1' });
     await expectVmIntact('quorate-1');
     expect(await runCli('cluster rebalance --include-local-disks --dry-run')).toContain('No migration would improve');
     await runCli('vm set web --require-node none');
@@ -137,7 +138,7 @@ describe.skipIf(!hasQemu())('VM migration', () => {
     'is finished by the next attempt after a crash at "%s"',
     { tags: ['extended'] },
     async (point) => {
-      const to = otherNode((await getVm()).node);
+      const to = otherNode((await getVmStatus()).node);
       const jobId = await crashMigrationAt(point, to);
       await restartJobRunner();
       await runCli(`job wait ${jobId}`);
@@ -153,7 +154,7 @@ describe.skipIf(!hasQemu())('VM migration', () => {
     'is resolved by the nodes alone when its job is canceled after a crash at "%s"',
     { tags: ['extended'] },
     async (point, isMigrated) => {
-      const { node } = await getVm();
+      const { node } = await getVmStatus();
       const jobId = await crashMigrationAt(point, otherNode(node));
       await runCli(`job cancel ${jobId}`);
       // The restarted replica finishes the canceled job without running it.

@@ -11,6 +11,7 @@ import { repetitions } from '../harness/repetitions';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { findNodeProcesses, hasQemu, sendQmpCommand } from '../harness/vm-processes';
+import { TINY_GUEST } from '../harness/vm-requests';
 
 const POLL = { timeout: 40_000, interval: 200 };
 const FIRST = 'quorate-0';
@@ -48,8 +49,7 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('overlay NICs', 
     await addLinuxImage(replica());
     const rules = ['tcp:7,80 from network', 'tcp:80 from proxy'].flatMap((rule) => ['--inbound', rule]);
     await runCli('security-group create web --selector app=web', ...rules);
-    for (const name of ['web', 'client'])
-      await vms().task('create', { ...LINUX_GUEST, name, node: FIRST, labels: { app: name } });
+    for (const name of ['web', 'client']) await vms().createVm(name, { ...LINUX_GUEST, node: FIRST }, { app: name });
     for (const name of ['web', 'client']) await guest(name).signIn();
     await guest('web').run('start-web; (nc -ll -p 7 -e cat &)');
     expect(await guest('client').run('cat /sys/class/net/eth0/mtu; wget -qO- web')).toBe('1370\nHello from web');
@@ -89,16 +89,16 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('overlay NICs', 
     await expect.poll(() => replica().query('vms.consoleLog', { name: 'web' }), POLL).toHaveProperty('text');
     await migrate(FIRST);
 
-    await vms().task('create', { name: 'small', image: 'tiny', memoryBytes: 2 ** 24, node: SECOND });
+    await vms().createVm('small', { ...TINY_GUEST, node: SECOND });
     await network(SECOND)?.killService();
     await vms().task('stop', { name: 'small' });
     await replica().mutate('vms.start', { name: 'small' });
     await expect
-      .poll(async () => JSON.stringify(await vms().vm('small')), POLL)
+      .poll(async () => JSON.stringify(await vms().vmStatus('small')), POLL)
       .toContain('network service is not running');
     expect(findNodeProcesses(second.dir).filter(({ isVm }) => isVm)).toEqual([]);
     await network(SECOND)?.startService();
-    await expect.poll(() => vms().vm('small'), POLL).toMatchObject({ state: 'running' });
+    await expect.poll(() => vms().vmStatus('small'), POLL).toMatchObject({ state: 'running' });
   });
 
   it('are connected by the next agent if the agent dies during a start', async () => {
@@ -125,15 +125,15 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('overlay NICs', 
     const lease = await guest('web').run('cat /sys/class/net/eth1/mtu; udhcpc -nqi eth1 -s /bin/true');
     expect(lease).toMatch(/^1300.*lease of 10\.93\.0\.3/s);
     await runCli('vm nic delete web 1');
-    await expect.poll(() => vms().vm('web'), POLL).toMatchObject({ state: 'running', isRestartNeeded: false });
+    await expect.poll(() => vms().vmStatus('web'), POLL).toMatchObject({ state: 'running', isRestartNeeded: false });
     expect(await listTaps(SECOND)).toHaveLength(1);
     await migrate(FIRST);
   });
 
   it('leave their network even if the guest does not release them', async () => {
-    await vms().task('create', { name: 'small', image: 'tiny', memoryBytes: 2 ** 24, node: SECOND });
+    await vms().createVm('small', { ...TINY_GUEST, node: SECOND });
     await runCli('vm nic delete small 0');
-    expect(await vms().vm('small')).toMatchObject({ state: 'running', isRestartNeeded: true });
+    expect(await vms().vmStatus('small')).toMatchObject({ state: 'running', isRestartNeeded: true });
     await expect.poll(() => listTaps(SECOND), POLL).toEqual([expect.not.stringMatching(/master|[<,]UP/)]);
     await vms().task('delete', { name: 'small', confirm: 'small' });
     await expect.poll(() => listTaps(SECOND), POLL).toEqual([]);

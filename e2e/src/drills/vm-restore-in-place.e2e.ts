@@ -35,7 +35,7 @@ describe.skipIf(!hasQemu())('restore in place', { timeout: 180_000 }, () => {
     readdirSync(poolPath())
       .filter((name) => /web-.*disk/.test(name))
       .sort();
-  const getVolumes = async () => (await helpers().vm('web')).disks.map(({ volume }) => volume);
+  const getVolumes = async () => (await helpers().vmStatus('web')).disks.map(({ volume }) => volume);
   const fillDisks = async (byte: number): Promise<void> => {
     for (const volume of await getVolumes())
       execFileSync('qemu-io', ['-c', `write -P ${byte} ${REGION}`, poolPath(volume)]);
@@ -119,7 +119,10 @@ describe.skipIf(!hasQemu())('restore in place', { timeout: 180_000 }, () => {
     for (const name of files) rmSync(poolPath(name));
     await expect.poll(() => helpers().getNodeState('node-a'), POLL).not.toBe('ready');
     await runCli(`vm backup restore ${backupId} --in-place --start --yes`);
-    expect(await helpers().vm('web')).toMatchObject({ node: 'node-b', state: 'running', ha: true });
+    expect(await helpers().vm('web')).toMatchObject({
+      spec: { ha: true },
+      status: { node: 'node-b', state: 'running' },
+    });
     await expectDisks(BACKED_UP);
   });
 });

@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto';
 import { createReadStream, mkdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { VmSchema } from '@quorate/core/api/vms';
+import { vmKind } from '@quorate/core/api/vms';
 import { afterAll, afterEach, beforeAll } from 'vitest';
 import { type Cluster, createCluster } from '../harness/cluster';
 import { networkEnv } from '../harness/overlay-requirements';
@@ -96,7 +96,8 @@ export const useGuestCluster = (name: string) => {
   const file = (fileName: string) => path.join(cluster.dir, fileName);
   const run = (command: readonly string[]) => runOnNode(cluster, 0, command);
   const query = (procedure: string, input: object) => cluster.replica(0).query(procedure, input);
-  const getVm = async (vm: string) => VmSchema.parse(await query('vms.get', { name: vm }));
+  const getVm = async (vm: string) => vmKind.resourceSchema.parse(await query('vms.get', { name: vm }));
+  const getVmStatus = async (vm: string) => (await getVm(vm)).status;
   const quorate = async (args: string, stdin = ''): Promise<string> => {
     const result = await cluster.replica(0).quorate(args.split(' '), { timeoutMs: STEP_MS, stdin });
     return expectSuccess(`quorate ${args}`, result).stdout;
@@ -152,11 +153,12 @@ export const useGuestCluster = (name: string) => {
     quorate,
     query,
     getVm,
+    getVmStatus,
     /** Runs a command on the first node, which can reach every guest. */
     run,
     /** Returns the address that the DHCP server has leased to the VM's NIC in the network `lan`. */
     waitForLease: async (vm: string): Promise<string> => {
-      const mac = (await getVm(vm)).nics.find(({ network }) => network === 'lan')?.mac;
+      const mac = (await getVmStatus(vm)).nics.find(({ network }) => network === 'lan')?.mac;
       const find = () => new RegExp(`${mac} (\\S+)`).exec(readFileSync(file('leases'), 'utf8'))?.[1];
       return waitFor(find, { timeoutMs: STEP_MS, everyMs: 500, description: `a DHCP lease for ${vm}` });
     },

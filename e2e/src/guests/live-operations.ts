@@ -14,7 +14,7 @@ const POLL = { timeout: STEP_MS, interval: 1_000 };
 const MIB = 2 ** 20;
 
 const getDataDisk = async (cluster: GuestCluster, vm: string): Promise<string> =>
-  `/dev/disk/by-id/virtio-${(await cluster.getVm(vm)).disks[1]?.serial}`;
+  `/dev/disk/by-id/virtio-${(await cluster.getVmStatus(vm)).disks[1]?.serial}`;
 
 /** Adds and resizes disk 1, and mounts a file system on it at /data. */
 export const hotPlugDisk = async (cluster: GuestCluster, vm: string): Promise<void> => {
@@ -25,7 +25,7 @@ export const hotPlugDisk = async (cluster: GuestCluster, vm: string): Promise<vo
   await cluster.quorate(`vm resize ${vm} 64M --disk 1`);
   await guest.waitUntil(`[ "$(blockdev --getsize64 ${disk})" = ${64 * MIB} ]`);
   await guest.run(`mkfs.ext4 -q -L data ${disk}; mkdir /data; mount ${disk} /data`);
-  expect(await cluster.getVm(vm)).toMatchObject({ isRestartNeeded: false });
+  expect(await cluster.getVmStatus(vm)).toMatchObject({ isRestartNeeded: false });
 };
 
 /** Detaches disk 1, which the guest must release, and attaches it again with its data. */
@@ -43,14 +43,14 @@ export const replugDisk = async (cluster: GuestCluster, vm: string): Promise<voi
 export const hotPlugNic = async (cluster: GuestCluster, vm: string, address: string): Promise<void> => {
   const guest = await connectToVm(cluster, vm);
   await cluster.quorate(`vm nic add ${vm} lan`);
-  const { nics, isRestartNeeded } = await cluster.getVm(vm);
+  const { nics, isRestartNeeded } = await cluster.getVmStatus(vm);
   expect(isRestartNeeded).toBe(false);
   // The name of the interface is final once udev has processed it.
   const name = await guest.waitUntil(`udevadm settle; ip -brief link | grep ${nics[1]?.mac}`);
   const [device] = name.split(' ');
   await guest.run(`ip link set ${device} up; ip address add ${address}/24 dev ${device}`);
   await guest.waitUntil(`ping -c 1 ${LAN_PREFIX}.1`);
-  await expect.poll(async () => (await cluster.getVm(vm)).nics[1]?.guestAddresses, POLL).toContain(address);
+  await expect.poll(async () => (await cluster.getVmStatus(vm)).nics[1]?.guestAddresses, POLL).toContain(address);
 };
 
 /** Reverts to a snapshot with memory. The guest must get the current time and a new generation ID. */
@@ -74,15 +74,15 @@ export const revertToSnapshot = async (cluster: GuestCluster, vm: string, state:
 export const migrateLive = async (cluster: GuestCluster, vm: string, state: GuestState): Promise<void> => {
   const source = await connectToVm(cluster, vm);
   const bootId = await source.readBootId();
-  const { node } = await cluster.getVm(vm);
+  const { node } = await cluster.getVmStatus(vm);
   await state.write(source, 'move');
   await cluster.quorate(`vm migrate ${vm} --live-only`);
-  expect((await cluster.getVm(vm)).node).not.toBe(node);
+  expect((await cluster.getVmStatus(vm)).node).not.toBe(node);
   const target = await connectToVm(cluster, vm);
   expect(await target.readBootId()).toBe(bootId);
   await state.expectWord(target, 'move');
   await target.waitUntil(`ping -c 1 ${LAN_PREFIX}.1`);
-  await expect.poll(() => cluster.getVm(vm), POLL).toMatchObject({ hasGuestAgent: true });
+  await expect.poll(() => cluster.getVmStatus(vm), POLL).toMatchObject({ hasGuestAgent: true });
 };
 
 /** Backs up a VM without the boot test, and returns the backup. */
@@ -99,7 +99,7 @@ export const backUpFrozen = async (
   { vm, guest }: { readonly vm: string; readonly guest: SshGuest },
   state: GuestState,
 ): Promise<string> => {
-  await expect.poll(() => cluster.getVm(vm), POLL).toMatchObject({ hasGuestAgent: true });
+  await expect.poll(() => cluster.getVmStatus(vm), POLL).toMatchObject({ hasGuestAgent: true });
   // With periodic writeback disabled, only the freeze writes the new files to the disks.
   await guest.run('echo 0 >/proc/sys/vm/dirty_writeback_centisecs');
   await state.write(guest, 'kept');

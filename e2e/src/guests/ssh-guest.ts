@@ -63,7 +63,7 @@ export const createSshGuest = (cluster: GuestCluster, sshCommand: string, key = 
 
 /** Returns the guest at the `ssh` command that Quorate currently shows for a VM. */
 export const connectToVm = async (cluster: GuestCluster, name: string): Promise<SshGuest> => {
-  const { ssh } = await cluster.getVm(name);
+  const { ssh } = await cluster.getVmStatus(name);
   if (ssh === null) throw new Error(`VM ${name} has no SSH command`);
   return createSshGuest(cluster, ssh.command);
 };

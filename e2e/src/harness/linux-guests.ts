@@ -8,11 +8,11 @@ import { repoRoot } from './paths';
 import type { Replica } from './replica';
 import { expectSuccess } from './run-command';
 import { findNodeProcesses } from './vm-processes';
-import { waitForJob } from './vm-requests';
+import { type NewVmSpec, waitForJob } from './vm-requests';
 import { waitFor } from './wait-for';
 
-/** The fields of `vms.create` for such a guest. */
-export const LINUX_GUEST = { image: 'tiny-linux', memoryBytes: 2 ** 27 };
+/** The spec of such a guest. */
+export const LINUX_GUEST = { image: 'tiny-linux', memory: '128MiB' } satisfies NewVmSpec;
 
 const getImagePath = (): string => path.join(repoRoot(), '.quorate/tools/tiny-linux.qcow2');
 
@@ -23,7 +23,8 @@ export const hasLinuxImage = (): boolean => existsSync(getImagePath());
 export const addLinuxImage = async (replica: Replica): Promise<void> => {
   const { image: name } = LINUX_GUEST;
   expectSuccess(`the upload of ${name}`, await replica.quorate(['file', 'put', getImagePath(), '--name', name]));
-  await waitForJob(replica, ImageTaskSchema.parse(await replica.mutate('images.add', { name, file: name })).jobId);
+  const response = await replica.mutate('images.create', { metadata: { name }, spec: { file: name } });
+  await waitForJob(replica, ImageTaskSchema.parse(response).jobId);
 };
 
 /** Returns the console of the VM with this name, on whichever node under `clusterDir` the VM runs. */

@@ -6,13 +6,14 @@ import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { ListEventsOutputSchema } from '@quorate/core/api/events';
 import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
-import { ListNodesOutputSchema } from '@quorate/core/api/nodes';
-import { VmSchema } from '@quorate/core/api/vms';
+import { nodeKind } from '@quorate/core/api/nodes';
+import { ListVmsOutputSchema, vmKind } from '@quorate/core/api/vms';
+import type { Labels } from '@quorate/core/resources/metadata';
 import type { Cluster } from './cluster';
 import { childEnv, executable } from './paths';
 import { type Child, createProcessGroup, sendSignal } from './processes';
 import type { Replica } from './replica';
-import { runVmRequest } from './vm-requests';
+import { type NewVmSpec, runVmRequest, toNewVm } from './vm-requests';
 import { waitFor } from './wait-for';
 
 const WAIT = { timeoutMs: 90_000, everyMs: 200 };
@@ -30,14 +31,19 @@ const findProcesses = (...substrings: readonly string[]): number[] =>
 
 /** Returns helpers that query and change nodes, VMs and pools through one replica's admin socket. */
 export const createVmHelpers = (replica: Replica) => {
+  const listNodes = async () => nodeKind.listSchema.parse(await replica.query('nodes.list', {})).items;
   const getNodeState = async (name: string) =>
-    ListNodesOutputSchema.parse(await replica.query('nodes.list', {})).nodes.find((node) => node.name === name)?.state;
-  const vm = async (name: string) => VmSchema.parse(await replica.query('vms.get', { name }));
+    (await listNodes()).find(({ metadata }) => metadata.name === name)?.status.state;
+  const vm = async (name: string) => vmKind.resourceSchema.parse(await replica.query('vms.get', { name }));
   const events = async (subject: string) =>
     ListEventsOutputSchema.parse(await replica.query('events.list', { subject })).events.toReversed();
   return {
+    listNodes,
     getNodeState,
+    countReadyNodes: async () => (await listNodes()).filter(({ status }) => status.state === 'ready').length,
+    listVms: async () => ListVmsOutputSchema.parse(await replica.query('vms.list', {})).items,
     vm,
+    vmStatus: async (name: string) => (await vm(name)).status,
     events,
     waitForNodeState: (name: string, state: string) =>
       waitFor(async () => (await getNodeState(name)) === state, { ...WAIT, description: `${name} to be ${state}` }),
@@ -50,11 +56,14 @@ export const createVmHelpers = (replica: Replica) => {
     /** Calls a `vms.*` mutation and waits until its change is applied. */
     task: (procedure: string, input: object): Promise<void> =>
       runVmRequest(replica, { procedure: `vms.${procedure}`, input }),
+    /** Creates a VM and waits until its job has succeeded. */
+    createVm: (name: string, spec: NewVmSpec, labels?: Labels): Promise<void> =>
+      runVmRequest(replica, { procedure: 'vms.create', input: toNewVm(name, spec, labels) }),
     /** Creates a shared storage pool. Resolves when the pool's probe has finished. */
     createSharedPool: async (
       name: string,
       location: { readonly path: string; readonly nodes: readonly string[] },
-    ): Promise<unknown> => replica.mutate('pools.create', { name, shared: true, ...location }),
+    ): Promise<unknown> => replica.mutate('pools.create', { metadata: { name }, spec: { shared: true, ...location } }),
   };
 };
 

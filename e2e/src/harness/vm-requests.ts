@@ -1,12 +1,26 @@
 /** Sends requests that change a VM, and waits for their result. Drills and UI tests use it instead of the CLI. */
 import { JobSchema } from '@quorate/core/api/jobs';
-import { VmChangeProgressSchema, VmChangeSchema } from '@quorate/core/api/vms';
+import type { VmRequestSpecSchema } from '@quorate/core/api/vm-spec';
+import { VmChangeProgressSchema, VmChangeSchema, type vmKind } from '@quorate/core/api/vms';
+import type { Labels } from '@quorate/core/resources/metadata';
+import type { z } from 'zod';
 import type { Replica } from './replica';
 import { StopWaitingError, waitFor } from './wait-for';
 
-/** A start, a stop and an edit return a generation. Every other request returns only a job. */
+export type NewVmSpec = z.input<typeof VmRequestSpecSchema>;
+
+/** A start, a stop and an update return a generation. Every other request returns only a job. */
 const ResponseSchema = VmChangeSchema.partial({ name: true, node: true, generation: true });
 const LONG_POLL_MS = 2_000;
+
+/** The smallest VM that boots. */
+export const TINY_GUEST = { image: 'tiny', memory: '16MiB' } satisfies NewVmSpec;
+
+/** Returns the input of `vms.create`. */
+export const toNewVm = (name: string, spec: NewVmSpec, labels?: Labels): z.input<typeof vmKind.createSchema> => ({
+  metadata: { name, ...(labels && { labels }) },
+  spec,
+});
 
 /** Waits until a job has succeeded. Throws if the job fails, is canceled or takes longer than `timeoutMs`. */
 export const waitForJob = async (replica: Replica, id: string, timeoutMs = 90_000): Promise<void> => {

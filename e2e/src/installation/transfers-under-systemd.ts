@@ -1,6 +1,6 @@
 /** Checks live migration and VM backups between two hosts whose agents and QEMU processes systemd confines. */
 import { ListVmBackupsOutputSchema } from '@quorate/core/api/vm-backups';
-import { VmSchema } from '@quorate/core/api/vms';
+import { vmKind } from '@quorate/core/api/vms';
 import { describeMigration } from '@quorate/core/compute/migration-report';
 import type { SystemdHost } from '../harness/systemd-hosts';
 import { step } from './test-hosts';
@@ -19,18 +19,18 @@ const getDiskPattern = (vm: string): string => `${NODE_DIR}/pools/local/${vm}-*.
 /** Runs the checks with VMs of their own, and deletes those VMs afterward. */
 export const checkTransfersUnderSystemd = async ({ replica, replicaNode, agent }: Hosts): Promise<void> => {
   const quorate = (command: string) => replica.runOrThrow(`quorate ${command}`, WAIT);
-  const getVm = async () => VmSchema.parse(JSON.parse(await quorate('vm show data -o json')));
+  const getVm = async () => vmKind.resourceSchema.parse(JSON.parse(await quorate('vm show data -o json')));
   let count = 0;
   /** Makes the guest increment its counter and write it to the disk. A guest that has restarted counts from 0. */
   const writeInGuest = async (host: SystemdHost): Promise<void> => {
     count += 1;
     await host.runOrThrow(
-      `cd ${NODE_DIR}/vms/${(await getVm()).id} && until grep -q button console.log; do sleep 0.2; done && ` +
+      `cd ${NODE_DIR}/vms/${(await getVm()).metadata.id} && until grep -q button console.log; do sleep 0.2; done && ` +
         `(printf CW; until grep -q 'disk ${count}' console.log; do sleep 0.2; done) | nc -q 0 -U serial.sock`,
     );
   };
   const expectMigrated = async (host: SystemdHost, path: 'direct' | 'relayed'): Promise<string> => {
-    const { lastMigration: report } = await getVm();
+    const { lastMigration: report } = (await getVm()).status;
     if (report === undefined || (report.relayReason === null) !== (path === 'direct'))
       throw new Error(`the migration was not ${path}: ${JSON.stringify(report)}`);
     await host.runOrThrow(`qemu-io -f qcow2 -Ur -c 'read ${DATA_RANGE}' ${getDiskPattern('data')}`);

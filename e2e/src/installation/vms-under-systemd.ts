@@ -33,8 +33,10 @@ const createHostHelpers = (replica: SystemdHost) => {
     pollUntil('three running VMs', async () => {
       // The list shows the last reported state, so wait until the nodes respond with their console logs.
       for (const name of VM_NAMES) await query('vms.consoleLog', { name });
-      const { vms } = ListVmsOutputSchema.parse(await query('vms.list', {}));
-      return vms.length === VM_NAMES.length && vms.every(({ state }) => state === 'running') ? vms : null;
+      const statuses = ListVmsOutputSchema.parse(await query('vms.list', {})).items.map(({ status }) => status);
+      return statuses.length === VM_NAMES.length && statuses.every(({ state }) => state === 'running')
+        ? statuses
+        : null;
     });
   const pids = async () => (await waitForRunningVms()).map(({ pid }) => pid).join(' ');
   const waitForBootCount = async (times: number) => {

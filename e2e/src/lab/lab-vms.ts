@@ -6,11 +6,11 @@ import { once } from 'node:events';
 import { appendFileSync, mkdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { text } from 'node:stream/consumers';
-import { ImageTaskSchema, imageFileName, ListImagesOutputSchema } from '@quorate/core/api/images';
-import { ListNodesOutputSchema } from '@quorate/core/api/nodes';
-import { ListPoolsOutputSchema } from '@quorate/core/api/pools';
+import { ImageTaskSchema, imageFileName, imageKind } from '@quorate/core/api/images';
+import { poolKind } from '@quorate/core/api/pools';
 import { findKvmBootProblem, findKvmDeviceProblem, probeQemu } from '@quorate/qemu/probe';
 import type { Cluster } from '../harness/cluster';
+import { createVmHelpers } from '../harness/node-host';
 import { listMissingForOverlay } from '../harness/overlay-requirements';
 import { repoRoot } from '../harness/paths';
 import { sendSignal } from '../harness/processes';
@@ -122,36 +122,37 @@ const addPool = async (cluster: Cluster): Promise<void> => {
   const replica = cluster.replica(0);
   const nodes = cluster.replicas.map(({ name }) => name);
   const isReady = async () => {
-    const listed = ListNodesOutputSchema.parse(await replica.query('nodes.list', {})).nodes;
-    return nodes.every((name) => listed.some((node) => node.name === name && node.freeDiskBytes !== null));
+    const listed = await createVmHelpers(replica).listNodes();
+    return nodes.every((name) =>
+      listed.some(({ metadata, status }) => metadata.name === name && status.freeDiskBytes !== null),
+    );
   };
   await waitFor(isReady, {
     timeoutMs: READY_TIMEOUT_MS,
     everyMs: 250,
     description: 'the replicas to register as nodes',
   });
-  const existing = ListPoolsOutputSchema.parse(await replica.query('pools.list')).pools.find(
-    ({ name }) => name === SHARED_POOL,
-  );
-  const all = [...new Set([...(existing?.nodes.map(({ node }) => node) ?? []), ...nodes])];
+  const pools = poolKind.listSchema.parse(await replica.query('pools.list')).items;
+  const existing = pools.find(({ metadata }) => metadata.name === SHARED_POOL)?.spec.nodes;
+  const all = [...new Set([...(existing ?? []), ...nodes])];
   const dir = path.join(cluster.dir, SHARED_POOL);
   mkdirSync(dir, { recursive: true, mode: 0o700 });
-  if (existing === undefined)
-    await replica.mutate('pools.create', { name: SHARED_POOL, path: dir, nodes, shared: true });
-  else if (all.length > existing.nodes.length) await replica.mutate('pools.edit', { name: SHARED_POOL, nodes: all });
+  if (existing === undefined) await createVmHelpers(replica).createSharedPool(SHARED_POOL, { path: dir, nodes });
+  else if (all.length > existing.length)
+    await replica.mutate('pools.update', { name: SHARED_POOL, spec: { nodes: all } });
 };
 
 const addImage = async (replica: Replica, linux: Promise<string | null>): Promise<string> => {
-  const existing = ListImagesOutputSchema.parse(await replica.query('images.list')).images.find(
-    ({ name }) => name === LINUX_IMAGE,
-  );
-  if (existing !== undefined && existing.phase !== 'failed') return LINUX_IMAGE;
+  const images = imageKind.listSchema.parse(await replica.query('images.list')).items;
+  const existing = images.find(({ metadata }) => metadata.fullName === LINUX_IMAGE);
+  if (existing !== undefined && existing.status.phase !== 'failed') return LINUX_IMAGE;
   const problem = await linux;
   if (problem !== null) return `tiny (failed to build ${LINUX_IMAGE}: ${problem})`;
   const image = path.join(repoRoot(), '.quorate/tools', `${LINUX_IMAGE}.qcow2`);
   const file = imageFileName(LINUX_IMAGE);
   expectSuccess(`the upload of ${LINUX_IMAGE}`, await replica.quorate(['file', 'put', image, '--name', file]));
-  const { jobId } = ImageTaskSchema.parse(await replica.mutate('images.add', { name: LINUX_IMAGE, file }));
+  const request = { metadata: { name: LINUX_IMAGE }, spec: { file } };
+  const { jobId } = ImageTaskSchema.parse(await replica.mutate('images.create', request));
   expectSuccess(`adding ${LINUX_IMAGE}`, await replica.quorate(['job', 'wait', jobId]));
   return LINUX_IMAGE;
 };

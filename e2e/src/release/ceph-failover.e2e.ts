@@ -8,6 +8,7 @@ import { sendSignal } from '../harness/processes';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { typeOnConsole } from '../harness/tiny-console';
+import { TINY_GUEST } from '../harness/vm-requests';
 
 describe.runIf(hasCeph)('an HA VM on Ceph', { timeout: 300_000 }, () => {
   const getCluster = useCluster('ceph-failover', { count: 1, founders: 1, block: 179 });
@@ -27,12 +28,11 @@ describe.runIf(hasCeph)('an HA VM on Ceph', { timeout: 300_000 }, () => {
     writeFileSync(keyFile, secret);
     const command = `pool create ceph --type rbd --node a --node b --ceph-pool ${ceph.pool} --monitor ${monitors} --ceph-user ${user} --ceph-key-file`;
     expectSuccess(command, await cluster.replica(0).quorate([...command.split(' '), keyFile]));
-    const vm = { name: 'web', node: 'a', pool: 'ceph', image: 'tiny', memoryBytes: 2 ** 24, nics: [], ha: true };
-    await api.task('create', vm);
+    await api.createVm('web', { ...TINY_GUEST, node: 'a', pool: 'ceph', nics: [], ha: true });
     const waitForPid = async (node: string): Promise<number> => {
       const running = { node, state: 'running', pid: expect.any(Number) };
-      await expect.poll(() => api.vm('web'), { timeout: 120_000, interval: 250 }).toMatchObject(running);
-      return (await api.vm('web')).pid ?? Number.NaN;
+      await expect.poll(() => api.vmStatus('web'), { timeout: 120_000, interval: 250 }).toMatchObject(running);
+      return (await api.vmStatus('web')).pid ?? Number.NaN;
     };
     const oldPid = await waitForPid('a');
     await typeOnConsole(oldPid, 'CCW', 'disk 2');

@@ -23,7 +23,7 @@ describe('KVM on a real host', { timeout: 2 * STEP_TIMEOUT_MS }, () => {
     await host.run('ip link add guests type bridge; ip link set guests up');
     await cli('network create lan --bridge guests');
     await cli('vm create web --image tiny --memory 16M --cpus 2 --network lan');
-    const { pid } = await getVm();
+    const { pid } = (await getVm()).status;
     const countVhostThreads = () => host.run(`cat /proc/${pid}/task/*/comm | grep -c ^vhost`);
     expect(await countVhostThreads()).toBe('1');
     await cli('vm nic add web lan');
@@ -41,8 +41,8 @@ describe('KVM on a real host', { timeout: 2 * STEP_TIMEOUT_MS }, () => {
 
   it('uses a /dev/kvm that appears while the agent runs', async () => {
     await host.run('modprobe kvm_amd');
-    await getHosts().waitFor(async () => (await getVm()).state === 'running', 'the VM to start');
-    expect(await host.qmp((await getVm()).id, 'query-kvm')).toMatchObject({ enabled: true });
+    await getHosts().waitFor(async () => (await getVm()).status.state === 'running', 'the VM to start');
+    expect(await host.qmp((await getVm()).metadata.id, 'query-kvm')).toMatchObject({ enabled: true });
     // An emulated host can be too slow for the test guest, which the agent starts only after it has opened the device.
     const hasOpenedDevice = async () =>
       !(await statusIncludes('NODE_KVM_UNAVAILABLE')) || (await statusIncludes('a test guest did not boot'));

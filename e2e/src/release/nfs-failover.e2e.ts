@@ -12,13 +12,12 @@ import { STEP_TIMEOUT_MS } from '../harness/real-hosts/host-shell';
 import type { NfsServer, RealNode } from '../harness/real-hosts/roles';
 import { useRealHosts } from '../harness/real-hosts/use-real-hosts';
 import { expectSuccess } from '../harness/run-command';
-import { runVmRequest } from '../harness/vm-requests';
+import { type NewVmSpec, runVmRequest, TINY_GUEST, toNewVm } from '../harness/vm-requests';
 
 /** The mount options of each pool. Each pool has a `tiny` guest with the pool's name. */
 const POOLS = { nfs42: 'defaults', nfs41: 'vers=4.1', nfs3: 'vers=3' };
 const POOL_NAMES = Object.keys(POOLS);
 const HA_POOLS = ['nfs42', 'nfs41'];
-const TINY_GUEST = { image: 'tiny', memoryBytes: 16 * 2 ** 20 };
 
 const RECORD_BYTES = 4_096;
 /** The records start behind the partitions of the image, so that writing them allocates new qcow2 clusters. */
@@ -35,13 +34,13 @@ describe('VMs on NFS', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
 
   const replica = () => getHosts().cluster.replica(0);
   const api = () => createVmHelpers(replica());
-  const getId = async (name: string) => (await api().vm(name)).id;
+  const getId = async (name: string) => (await api().vm(name)).metadata.id;
   const request = (procedure: string, input: object) =>
     runVmRequest(replica(), { procedure: `vms.${procedure}`, input }, STEP_TIMEOUT_MS);
   const runCli = async (command: string) =>
     expectSuccess(command, await replica().quorate(command.split(' '), { timeoutMs: STEP_TIMEOUT_MS }));
-  const create = (name: string, host: RealNode, fields: object) =>
-    request('create', { name, node: host.name, nics: [], ...TINY_GUEST, ...fields });
+  const create = (name: string, host: RealNode, spec: NewVmSpec) =>
+    request('create', toNewVm(name, { ...TINY_GUEST, node: host.name, nics: [], ...spec }));
   const waitUntilReady = ({ name }: RealNode) =>
     getHosts().waitFor(async () => (await api().getNodeState(name)) === 'ready', `node ${name} to be ready`);
   const listUnusablePools = async () => {
@@ -61,7 +60,7 @@ describe('VMs on NFS', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
   /** Returns the checksum and the modification time of each `tiny` guest's disk, as the server stores it. */
   const fingerprintDisks = async (): Promise<Record<string, string>> => {
     const entries = POOL_NAMES.map(async (name) => {
-      const file = `/srv/${name}/${(await api().vm(name)).disks[0]?.volume}`;
+      const file = `/srv/${name}/${(await api().vmStatus(name)).disks[0]?.volume}`;
       return [name, await nfs.run(`md5sum ${file}; stat -c %y ${file}`)];
     });
     return Object.fromEntries(await Promise.all(entries));
@@ -76,7 +75,7 @@ describe('VMs on NFS', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
     const messages = new Set<string>();
     const listEvents = async () => (await api().events(name)).filter(({ at }) => Date.parse(at) > fault.atMs);
     await getHosts().waitFor(async () => {
-      const { task } = await api().vm(name);
+      const { task } = await api().vmStatus(name);
       const job = task && JobSchema.parse(await replica().query('jobs.show', { id: task.jobId }));
       if (job?.progress) messages.add(job.progress.message);
       return task === null && (await listEvents()).some(({ type }) => type === 'vm.started');
@@ -85,7 +84,7 @@ describe('VMs on NFS', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
     const times = events.map(({ type, at }) => `${type} after ${Math.round((Date.parse(at) - fault.atMs) / 1_000)} s`);
     process.stderr.write(`${fault.kind}, VM ${name}: ${times.join(', ')}\n`);
     expect(events.filter(({ type }) => type === 'vm.restarted')).toHaveLength(1);
-    expect(await api().vm(name)).toMatchObject({ node: to.name, state: 'running' });
+    expect(await api().vmStatus(name)).toMatchObject({ node: to.name, state: 'running' });
     expect(await to.qmp(await getId(name), 'query-kvm')).toMatchObject({ enabled: true });
     return [...messages].join();
   };
@@ -115,7 +114,7 @@ describe('VMs on NFS', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
 
   it('receive no late write from a partitioned host on NFS 4.2 and 4.1, but do on NFS 3', async () => {
     const { waitFor } = getHosts();
-    const { pid: controlPid } = await api().vm('nfs3');
+    const { pid: controlPid } = await api().vmStatus('nfs3');
     const fault = { kind: 'partition', atMs: Date.now() };
     await first.partition();
     await Promise.all(POOL_NAMES.map((name) => type(first, name, { keys: 'CW', until: 'count 2' })));
@@ -145,7 +144,7 @@ describe('VMs on NFS', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
 
   it('keep every flushed write of a Linux guest whose host loses power', async () => {
     await addLinuxImage(replica());
-    await create('linux', second, { ...LINUX_GUEST, pool: 'nfs42', ha: true, diskBytes: 2 ** 30 });
+    await create('linux', second, { ...LINUX_GUEST, pool: 'nfs42', ha: true, diskSize: '1GiB' });
     const id = await getId('linux');
     // The host's own console is stored outside the host, so the acknowledgments survive the power cut.
     await second.run(`tail -n 0 -f ${second.getVmDir(id)}/console.log >/dev/ttyS0 2>&1 &`);
@@ -177,7 +176,7 @@ describe('VMs on NFS', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
     const { waitFor } = getHosts();
     await waitFor(async () => (await listUnusablePools()).length === 0, 'all pools to be usable');
     for (const name of HA_POOLS) await waitForBoot(first, name);
-    const { pid } = await api().vm('nfs42');
+    const { pid } = await api().vmStatus('nfs42');
     const stoppedAtMs = Date.now();
     const listOutages = async ({ name }: RealNode) =>
       (await api().events(name)).filter(({ type, at }) => type === 'node.not-ready' && Date.parse(at) > stoppedAtMs);
@@ -196,8 +195,8 @@ describe('VMs on NFS', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
     await nfs.start();
     for (const name of HA_POOLS) await waitForConsole(first, name, 'disk 1');
     await waitFor(async () => (await listUnusablePools()).length === 0, 'the alerts to clear');
-    await waitFor(async () => (await api().vm('nfs42')).state === 'running', 'the VM to be reported as running');
-    expect(await api().vm('nfs42')).toMatchObject({ node: first.name, pid });
+    await waitFor(async () => (await api().vmStatus('nfs42')).state === 'running', 'the VM to be reported as running');
+    expect(await api().vmStatus('nfs42')).toMatchObject({ node: first.name, pid });
     expect(await listOutages(first)).toEqual([]);
   });
 

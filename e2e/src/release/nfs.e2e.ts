@@ -60,7 +60,7 @@ describe('VM disks on NFS', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
 
   /** Runs qemu-io commands in the VM's process, through the device of a disk, and expects that they succeed. */
   const runIo = async (name: string, slot: number, commands: readonly string[]): Promise<void> => {
-    const { id } = await getVm(name);
+    const { id } = (await getVm(name)).metadata;
     for (const command of commands) {
       const line = `qemu-io -d disk-device${slot}/virtio-backend "${command}"`;
       expect(await host.qmp(id, 'human-monitor-command', { 'command-line': line })).toBe('');
@@ -72,7 +72,7 @@ describe('VM disks on NFS', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
 
   /** Expects that the VM uses direct I/O, and that its user can open no disk by its path, even outside the sandbox. */
   const expectDirectAndPrivate = async (name: string, pool: string): Promise<void> => {
-    const { pid, disks } = await getVm(name);
+    const { pid, disks } = (await getVm(name)).status;
     for (const { volume } of disks) {
       const file = `/mnt/${pool}/${volume}`;
       const output = await host.run(`cd /proc/${pid}; uid=$(stat -c %u .)
@@ -92,7 +92,7 @@ describe('VM disks on NFS', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
     await expectDirectAndPrivate(vm, pool);
     for (const slot of [0, 1]) await runIo(vm, slot, ['write -P 1 8197k 1k']);
 
-    const file = `/srv/${pool}/${(await getVm(vm)).disks[1]?.volume}`;
+    const file = `/srv/${pool}/${(await getVm(vm)).status.disks[1]?.volume}`;
     await runIo(vm, 1, ['write -f -P 2 16M 2M', 'discard 16M 2M', 'read -P 0 16M 2M']);
     // Only NFS 4.2 can punch holes.
     if (version === '4.2') expect(512 * Number(await nfs.run(`stat -c %b ${file}`))).toBeLessThan(MIB);
@@ -101,7 +101,7 @@ describe('VM disks on NFS', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
     await cli(`vm resize ${vm} 2G --disk 1`);
     await runIo(vm, 1, ['write -P 3 8197k 1k', 'write -P 3 1500M 4k']);
     await cli(`vm snapshot revert ${vm} before --yes`);
-    expect(await getVm(vm)).toMatchObject({ state: 'running', detail: null });
+    expect(await getVm(vm)).toMatchObject({ status: { state: 'running', detail: null } });
     await runIo(vm, 1, ['read -P 1 8197k 1k', 'write 32M 4k']);
     await cli(`vm stop ${vm} --force`);
   };
@@ -135,8 +135,8 @@ describe('VM disks on NFS', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
     await addLinuxImage(replica());
     await cli(`vm create linux --image ${LINUX_GUEST.image} --memory 128M --disk 1G --network none --pool v42`);
     const write = 'echo stored | dd of=/dev/vda bs=512 seek=1000001 conv=sync,notrunc,fsync && echo $((6 * 7))';
-    expect(await host.runInGuest((await getVm('linux')).id, write)).toContain('42');
-    expect(await getVm('linux')).toMatchObject({ state: 'running', detail: null });
+    expect(await host.runInGuest((await getVm('linux')).metadata.id, write)).toContain('42');
+    expect(await getVm('linux')).toMatchObject({ status: { state: 'running', detail: null } });
     await cli('vm delete linux --yes');
   });
 
@@ -159,7 +159,7 @@ describe('VM disks on NFS', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
     await cli('vm create uefi --memory 128M --disk 64M --network none --firmware uefi --tpm --pool v42-squash');
     await cli('vm snapshot create uefi before');
     await cli('vm snapshot revert uefi before --yes');
-    expect(await getVm('uefi')).toMatchObject({ state: 'running', detail: null });
+    expect(await getVm('uefi')).toMatchObject({ status: { state: 'running', detail: null } });
     await cli('vm delete uefi --yes');
   });
 

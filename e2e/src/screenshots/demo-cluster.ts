@@ -10,7 +10,6 @@ import { expectSuccess } from '../harness/run-command';
 import { waitFor } from '../harness/wait-for';
 import { buildLinux, enableNodes, provisionVmResources, SHARED_POOL } from '../lab/lab-vms';
 
-const GIB = 2 ** 30;
 const COMMAND_TIMEOUT_MS = 180_000;
 
 export type DemoCluster = {
@@ -82,13 +81,15 @@ const createVms = async (quorate: Quorate): Promise<void> => {
 /** Creates two projects, and returns the API token of a developer. */
 const createProjects = async (cluster: Cluster, quorate: Quorate): Promise<string> => {
   const replica = cluster.replica(0);
-  const quota = { vms: 5, cpus: 8, memoryBytes: 2 * GIB, diskBytes: 100 * GIB };
+  const quota = { vms: 5, cpus: 8, memory: '2GiB', disk: '100GiB' };
   await replica.mutate('projects.create', {
-    name: 'analytics',
-    description: 'Reports and data pipelines',
+    metadata: { name: 'analytics', description: 'Reports and data pipelines' },
     spec: { quota, pools: ['local', SHARED_POOL], publishedPorts: '22000-22099' },
   });
-  await replica.mutate('projects.create', { name: 'staging', description: 'Release candidates', spec: { quota } });
+  await replica.mutate('projects.create', {
+    metadata: { name: 'staging', description: 'Release candidates' },
+    spec: { quota },
+  });
   await quorate('vm create etl.analytics --image tiny --memory 256M --disk 20G --cpus 2 --label app=etl');
   await quorate('vm create reports.analytics --image tiny --memory 512M --disk 10G --no-start');
   const roles = { role: 'member', projectRoles: { analytics: 'developer' } };

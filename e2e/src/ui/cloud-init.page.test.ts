@@ -63,7 +63,7 @@ test.describe('cloud-init in the dashboard', { tag: '@extended' }, () => {
     await page.getByLabel('Cloud-init user data').fill('#cloud-config\na: b\n');
     await press(page, 'Create and start');
     await expect(page.getByText('No one can log in.')).toBeVisible();
-    expect(inputs.at(-1)).toMatchObject({ cloudInit: { userData: '#cloud-config\na: b\n' } });
+    expect(inputs.at(-1)).toMatchObject({ spec: { cloudInit: { userData: '#cloud-config\na: b\n' } } });
     await press(page, 'Dismiss');
     await expect(page.getByText('No one can log in.')).toBeHidden();
   });

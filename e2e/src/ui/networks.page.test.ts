@@ -20,13 +20,16 @@ const FAILED_PROBES = [
 const enlarge = ({ network }: NetworkTopology): NetworkTopology => ({
   network: {
     ...network,
-    vms: Array.from({ length: 600 }, (_, index) => ({
-      name: `vm-${index}`,
-      node: `node-${index % NODE_COUNT}`,
-      mac: `52:54:00:00:0${Math.floor(index / 100)}:${String(index % 100).padStart(2, '0')}`,
-      address: `10.92.${Math.floor(index / 100)}.${(index % 100) + 20}`,
-      forwards: [],
-    })),
+    status: {
+      ...network.status,
+      vms: Array.from({ length: 600 }, (_, index) => ({
+        name: `vm-${index}`,
+        node: `node-${index % NODE_COUNT}`,
+        mac: `52:54:00:00:0${Math.floor(index / 100)}:${String(index % 100).padStart(2, '0')}`,
+        address: `10.92.${Math.floor(index / 100)}.${(index % 100) + 20}`,
+        forwards: [],
+      })),
+    },
   },
   nodes: Array.from({ length: NODE_COUNT }, (_, index) => ({
     name: `node-${index}`,
@@ -70,13 +73,14 @@ test.describe('networking in the dashboard', () => {
   test.use({
     replicaOptions: {
       services: ({ vms, nodes, networks, securityGroups, loadBalancers }) => ({
-        vms: { ...withSampleHardware(vms), edit: record(vms.edit) },
+        vms: { ...withSampleHardware(vms), update: record(vms.update) },
         nodes: {
           ...nodes,
           list: async (...args) => ({
-            nodes: (await nodes.list(...args)).nodes.map((node) =>
-              node.name === 'quorate-1'
-                ? { ...node, network: { mode: 'user', missing: ['dnsmasq'], problems: [] } }
+            unreadable: [],
+            items: (await nodes.list(...args)).items.map((node) =>
+              node.metadata.name === 'quorate-1'
+                ? { ...node, status: { ...node.status, network: { mode: 'user', missing: ['dnsmasq'], problems: [] } } }
                 : node,
             ),
           }),
@@ -85,7 +89,7 @@ test.describe('networking in the dashboard', () => {
           ...networks,
           topology: async (...args) => {
             const topology = await networks.topology(...args);
-            return topology.network.isBuiltIn ? enlarge(topology) : topology;
+            return topology.network.metadata.isBuiltIn ? enlarge(topology) : topology;
           },
         },
         securityGroups: {
@@ -173,7 +177,8 @@ test.describe('networking in the dashboard', () => {
       description: 'DNS',
     };
     const inbound = [{ protocol: 'icmp', peer: { type: 'any' } }, kept];
-    const body = { name: 'dns', labels: { team: 'ops' }, description: 'Resolvers', spec: { selector: '', inbound } };
+    const metadata = { labels: { team: 'ops' }, description: 'Resolvers' };
+    const body = { metadata: { name: 'dns', ...metadata }, spec: { selector: '', inbound } };
     await replica.call({ method: 'POST', path: '/v1/security-groups', body });
     await resetAndGoTo(page, '/networks?tab=security-groups');
     await selectAction(page, 'dns', 'Edit…');
@@ -192,8 +197,8 @@ test.describe('networking in the dashboard', () => {
     await field(page, 'CIDR block').fill('10.0.0.0/8');
     const outbound = [{ protocol: 'tcp', ports: ['443', '8000-8099'], peer: { type: 'cidr', cidr: '10.0.0.0/8' } }];
     expect(await submit(page, 'Save')).toEqual({
-      ...body,
-      resourceVersion: '1',
+      name: 'dns',
+      metadata: { ...metadata, resourceVersion: '1' },
       spec: { selector: '', inbound: [kept], outbound },
     });
     await expectText(page, 'tcp:443,8000-8099 to 10.0.0.0/8');
@@ -202,6 +207,20 @@ test.describe('networking in the dashboard', () => {
     await expect(page.getByRole('rowheader')).toHaveText([/^dns/]);
     await remove(page, 'security group', 'dns');
     await expectText(page, 'No results for');
+  });
+
+  test('does not overwrite a change that was saved while the dialog was open', { tag: '@extended' }, async ({
+    openPage,
+    replica,
+  }) => {
+    // The shared page must not log the rejected request.
+    const { page } = await openPage();
+    await createSignInPage(page).signIn(`${replica.url}/networks?tab=security-groups`, replica.administrator);
+    await selectAction(page, 'db', 'Edit…');
+    await replica.call({ method: 'PATCH', path: '/v1/security-groups/db/metadata', body: { description: 'Newer' } });
+    await expectText(page, 'Newer');
+    await press(page, 'Save');
+    await expect(page.getByRole('dialog')).toContainText('was changed by another request');
   });
 
   test('creates, edits, shows and deletes a load balancer', { tag: '@extended' }, async ({ page }) => {
@@ -215,10 +234,13 @@ test.describe('networking in the dashboard', () => {
     await field(page, 'Allowed sources').fill('192.0.2.0/24');
     await expectAccessibleAndResponsive(page, 'load-balancer-create');
     const spec = { selector: 'app=api', port: 80, published: { port: 30_443, allowedSources: ['192.0.2.0/24'] } };
-    expect(await submit(page, 'Create')).toMatchObject({ name: 'api', spec });
+    expect(await submit(page, 'Create')).toMatchObject({ metadata: { name: 'api' }, spec });
     await selectAction(page, 'api', 'Edit…');
     await field(page, 'Backend port').fill('8080');
-    expect(await submit(page, 'Save')).toMatchObject({ resourceVersion: '1', spec: { ...spec, targetPort: 8_080 } });
+    expect(await submit(page, 'Save')).toMatchObject({
+      metadata: { resourceVersion: '1' },
+      spec: { ...spec, targetPort: 8_080 },
+    });
     await press(page, 'api');
     await expect(page.getByRole('dialog')).toContainText(/api\.default\.internal:80.*192\.0\.2\.10:30443/);
     await expect(page.getByRole('row', { name: /^web-2/ })).toContainText(/down.*Connection failed/);
@@ -243,7 +265,11 @@ test.describe('networking in the dashboard', () => {
     await field(page, 'Port forwarding').fill('2222:22');
     await expectAccessibleAndResponsive(page, 'vm-nics');
     const nics = [{ forwards: [{ hostPort: 2_222, guestPort: 22 }] }, { vlan: 20, securityGroups: true }];
-    expect(await submit(page, 'Save')).toMatchObject({ name: 'db1', nics });
+    expect(await submit(page, 'Save')).toMatchObject({
+      name: 'db1',
+      metadata: { resourceVersion: expect.any(String) },
+      spec: { nics },
+    });
   });
 
   test('shows what a node lacks for overlay networks', { tag: '@extended' }, async ({ page }) => {

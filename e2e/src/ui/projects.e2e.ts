@@ -111,7 +111,9 @@ test.describe('projects in the dashboard', () => {
     developer,
     cluster,
   }) => {
-    await cluster.replica(0).mutate('vms.create', { name: 'web', image: 'tiny', start: false });
+    await cluster
+      .replica(0)
+      .mutate('vms.create', { metadata: { name: 'web' }, spec: { image: 'tiny', powerState: 'stopped' } });
     await press(developer, 'Create your first VM');
     await field(developer, 'Name').fill('web');
     await field(developer, 'Image').selectOption('tiny');
@@ -210,7 +212,7 @@ test.describe('projects in the dashboard', () => {
     await selectAction(admin, 'web', 'Protect from deletion');
     await expect
       .poll(() => cluster.replica(0).query('vms.get', { name: 'web' }), jobWait)
-      .toMatchObject({ name: 'web', deletionProtection: true });
+      .toMatchObject({ metadata: { fullName: 'web' }, spec: { deletionProtection: true } });
   });
 
   test('sends no denied request on any page or tab of the developer', async ({ developer, rejected }) => {

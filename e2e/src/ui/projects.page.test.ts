@@ -45,9 +45,9 @@ test.describe('projects', { tag: '@extended' }, () => {
     await listed;
     await resetAndGoTo(page, '/vms?name=web1');
     await expect(switcher(page)).toHaveValue('default');
-    const edited = page.waitForRequest(/vms\.edit/);
+    const edited = page.waitForRequest(/vms\.update/);
     await selectAction(page, 'web1', 'Protect from deletion');
-    expect((await edited).postDataJSON()).toEqual({ name: 'web1', deletionProtection: true });
+    expect((await edited).postDataJSON()).toEqual({ name: 'web1', spec: { deletionProtection: true } });
     expect((await edited).headers()).not.toHaveProperty('quorate-project');
     await switcher(page).selectOption('shop');
     await expect(page.getByRole('heading', { level: 1 })).toHaveText('VMs');

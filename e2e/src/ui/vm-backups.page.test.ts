@@ -111,7 +111,7 @@ test.describe('the VM backups page', () => {
     await page.getByLabel('Last', { exact: true }).fill('5');
     await vmsPage.press('Save policy');
     await expect(getRow(page, 'nightly')).toContainText(/paused.*Object store.*last 5/);
-    expect(lastInput).toMatchObject({ resourceVersion: '1' });
+    expect(lastInput).toMatchObject({ metadata: { resourceVersion: '2' }, spec: { isPaused: true } });
     await selectAction(page, 'nightly', 'Run now');
     await expect(getRow(page, 'nightly')).toContainText('2 succeeded');
     await selectAction(page, 'nightly', 'Delete…');

@@ -10,14 +10,16 @@ import { resetAndGoTo } from '../pages/all-pages';
 import { DEFAULT_VIEWPORT, NARROW_VIEWPORT } from '../pages/page-assertions';
 import { test } from './testing/page-fixtures';
 
+const SINCE = '2026-01-01T00:00:00.000Z';
+
 test.describe('changing VMs in the dashboard', () => {
   /** The `Converged` condition of `web1`, or null to leave the VM as it is. */
   let converged: Pick<Condition, 'message' | 'reason' | 'status'> | null = null;
   let calls: (readonly [procedure: string, input: object])[] = [];
   const watchedNames: (string | undefined)[] = [];
   const withCondition = (vm: Vm): Vm =>
-    vm.name === 'web1' && converged
-      ? { ...vm, conditions: [{ ...converged, type: 'Converged', since: vm.createdAt }] }
+    vm.metadata.name === 'web1' && converged
+      ? { ...vm, status: { ...vm.status, conditions: [{ ...converged, type: 'Converged', since: SINCE }] } }
       : vm;
   const record =
     <Input extends object, Context, Output>(procedure: string, call: (input: Input, context: Context) => Output) =>
@@ -31,10 +33,12 @@ test.describe('changing VMs in the dashboard', () => {
         vms: {
           ...vms,
           get: (name, signal) => vms.get(name, signal).then(withCondition),
-          list: (input, signal) => vms.list(input, signal).then((all) => ({ ...all, vms: all.vms.map(withCondition) })),
+          list: (input, signal) =>
+            vms.list(input, signal).then((all) => ({ ...all, items: all.items.map(withCondition) })),
           watch: async function* (signal, options) {
             watchedNames.push(options?.name);
-            for await (const message of vms.watch(signal)) yield { ...message, vms: message.vms.map(withCondition) };
+            for await (const message of vms.watch(signal))
+              yield { ...message, changed: message.changed.map(withCondition) };
           },
           reboot: record('reboot', (input, context) => {
             if (input.name === 'db1') throw new AppError('VM_BUSY', { message: 'VM db1 is being migrated' });
@@ -42,7 +46,7 @@ test.describe('changing VMs in the dashboard', () => {
           }),
           import: record('import', vms.import),
           stop: record('stop', vms.stop),
-          remove: record('delete', vms.remove),
+          delete: record('delete', vms.delete),
         },
       }),
     },

@@ -8,6 +8,8 @@ import { createVmsPage } from '../pages/vms-page';
 import { test } from './testing/page-fixtures';
 import { withSampleHardware } from './testing/sample-hardware';
 
+const VERSION = { resourceVersion: expect.any(String) };
+
 test.describe("a VM's hardware in the dashboard", { tag: '@extended' }, () => {
   let calls: (readonly [procedure: string, input: object])[] = [];
   const record =
@@ -27,11 +29,12 @@ test.describe("a VM's hardware in the dashboard", { tag: '@extended' }, () => {
           detachDisk: record('detachDisk', vms.detachDisk),
           deleteDisk: record('deleteDisk', vms.deleteDisk),
           create: record('create', vms.create),
-          edit: record('edit', vms.edit),
+          // A test can open a dialog before the page has loaded the version that the previous test wrote.
+          update: record('update', ({ name, spec }, context) => vms.update({ name, spec }, context)),
           // The VM stays stopped for the other tests.
           start: record('start', ({ name }, context) => vms.stop({ name, force: true }, context)),
         },
-        images: { ...images, add: record('addImage', images.add) },
+        images: { ...images, create: record('createImage', images.create) },
         networks: { ...networks, create: record('createNetwork', networks.create) },
       }),
     },
@@ -100,7 +103,7 @@ test.describe("a VM's hardware in the dashboard", { tag: '@extended' }, () => {
     await showHardware(page, 'old');
     await press(page, 'Change CD drive 2…');
     await dialog(page).getByRole('combobox').selectOption('installer');
-    expect(await submit(page, 'Save')).toEqual([['edit', { name: 'old', secondIso: 'installer' }]]);
+    expect(await submit(page, 'Save')).toEqual([['update', { name: 'old', spec: { secondIso: 'installer' } }]]);
     await press(page, 'Start from ISO');
     await dialog(page).getByRole('button', { name: 'Start' }).click();
     await expect(dialog(page).getByRole('alert')).toHaveText('Select an ISO image.');
@@ -122,7 +125,7 @@ test.describe("a VM's hardware in the dashboard", { tag: '@extended' }, () => {
       { network: 'office', mac: '52:54:00:00:01:02', vlan: 30, rateLimitMbps: null, forwards: [] },
       { network: 'default', model: 'e1000e', forwards: [{ protocol: 'udp', hostPort: 53, guestPort: 53 }] },
     ];
-    expect(await submit(page, 'Save')).toEqual([['edit', { name: 'db1', nics }]]);
+    expect(await submit(page, 'Save')).toEqual([['update', { name: 'db1', metadata: VERSION, spec: { nics } }]]);
   });
 
   test('sends only the changed settings, and expands the section that has an invalid setting', async ({ page }) => {
@@ -140,7 +143,15 @@ test.describe("a VM's hardware in the dashboard", { tag: '@extended' }, () => {
     await expect(bootOrder).toHaveAttribute('aria-invalid', 'true');
     await expectAccessibleAndResponsive(page, 'vm-edit-settings');
     await bootOrder.fill('network, disk');
-    expect(await submit(page, 'Save')).toEqual([['edit', { name: 'db1', tpm: true, bootOrder: ['network', 'disk'] }]]);
+    const spec = { tpm: true, bootOrder: ['network', 'disk'] };
+    expect(await submit(page, 'Save')).toEqual([['update', { name: 'db1', metadata: VERSION, spec }]]);
+  });
+
+  test('requires no version for an edit that replaces no list', async ({ page }) => {
+    await showHardware(page, 'db1');
+    await press(page, 'Edit…');
+    await page.getByLabel('Memory (MiB)').fill('3072');
+    expect(await submit(page, 'Save')).toEqual([['update', { name: 'db1', spec: { memory: '3GiB' } }]]);
   });
 
   test('creates a VM with only the settings that were chosen', async ({ page }) => {
@@ -151,8 +162,8 @@ test.describe("a VM's hardware in the dashboard", { tag: '@extended' }, () => {
     await page.getByLabel('CPU model').scrollIntoViewIfNeeded();
     await expectAccessibleAndResponsive(page, 'vm-new-settings');
     const [call] = await submit(page, 'Create and start');
-    expect(call).toMatchObject(['create', { secureBoot: true }]);
-    expect(call?.[1]).not.toHaveProperty('firmware');
+    expect(call).toMatchObject(['create', { spec: { secureBoot: true } }]);
+    expect(call?.[1]).not.toHaveProperty('spec.firmware');
   });
 
   test('saves the chosen disk of a stopped VM as an image', async ({ page }) => {
@@ -161,7 +172,9 @@ test.describe("a VM's hardware in the dashboard", { tag: '@extended' }, () => {
     await dialog(page).getByRole('combobox').selectOption({ index: 1 });
     await press(page, 'Save');
     await expect(page).toHaveURL(/\/jobs\?id=/);
-    expect(calls).toEqual([['addImage', { name: 'old-template', vm: 'old', disk: 2 }]]);
+    expect(calls).toEqual([
+      ['createImage', { metadata: { name: 'old-template', project: 'default' }, spec: { vm: 'old', disk: 2 } }],
+    ]);
   });
 
   test('imports an image from a URL with a SHA-512 checksum', async ({ page }) => {
@@ -171,7 +184,9 @@ test.describe("a VM's hardware in the dashboard", { tag: '@extended' }, () => {
     await page.getByRole('textbox', { name: 'URL' }).fill(url);
     await page.getByRole('textbox', { name: 'Checksum' }).fill('A'.repeat(128));
     await expectAccessibleAndResponsive(page, 'image-add-url');
-    expect(await submit(page, 'Add')).toEqual([['addImage', { name: 'router', url, sha512: 'a'.repeat(128) }]]);
+    expect(await submit(page, 'Add')).toEqual([
+      ['createImage', { metadata: { name: 'router', project: 'default' }, spec: { url, sha512: 'a'.repeat(128) } }],
+    ]);
   });
 
   test('adds and deletes a custom catalog', async ({ page }) => {
@@ -195,7 +210,10 @@ test.describe("a VM's hardware in the dashboard", { tag: '@extended' }, () => {
     await dialog(page).getByLabel('VLAN tag').fill('40');
     await expectAccessibleAndResponsive(page, 'network-add-bridge');
     expect(await submit(page, 'Create')).toMatchObject([
-      ['createNetwork', { name: 'storage', type: 'bridge', bridge: 'br0', mtu: 9_000, vlan: 40 }],
+      [
+        'createNetwork',
+        { metadata: { name: 'storage' }, spec: { type: 'bridge', bridge: 'br0', mtu: 9_000, vlan: 40 } },
+      ],
     ]);
   });
 });

@@ -1,7 +1,8 @@
 /** Tests the VM list, the overview's VM summary and the running tasks against a fake replica with 10,000 VMs. */
 import { EventEmitter, on } from 'node:events';
 import { expect, type Page } from '@playwright/test';
-import type { Vm, VmsMessage } from '@quorate/core/api/vms';
+import type { ResourceChanges } from '@quorate/core/api/resources';
+import type { Vm } from '@quorate/core/api/vms';
 import { compileSelector } from '@quorate/core/resources/label-selector';
 import { saveScreenshot } from '../harness/browser';
 import { resetAndGoTo } from '../pages/all-pages';
@@ -9,18 +10,17 @@ import { expectAccessible } from '../pages/expect-accessible';
 import { test } from './testing/page-fixtures';
 
 const VM_COUNT = 10_000;
-const NO_CHANGES: VmsMessage = { isReset: false, isSynced: true, vms: [], deleted: [] };
+const NO_CHANGES: ResourceChanges<Vm> = { isReset: false, isSynced: true, changed: [], deleted: [] };
 const TASK = { name: 'web1', node: 'quorate-0', jobId: '01jobofphase2runn', kind: 'vm.migrate' };
 const CHANGE = { name: 'db1', node: 'quorate-1', jobId: null, kind: 'vm.stop' };
 
 /** Copies a VM. One copy in a thousand has the label `app=db`. */
 const buildFleet = (template: Vm): Vm[] =>
-  Array.from({ length: VM_COUNT }, (_, index) => ({
-    ...template,
-    id: String(index),
-    name: `vm-${String(index).padStart(4, '0')}`,
-    labels: { app: index % 1_000 === 0 ? 'db' : 'web', env: 'production' },
-  }));
+  Array.from({ length: VM_COUNT }, (_, index) => {
+    const name = `vm-${String(index).padStart(4, '0')}`;
+    const labels = { app: index % 1_000 === 0 ? 'db' : 'web', env: 'production' };
+    return { ...template, metadata: { ...template.metadata, id: String(index), name, fullName: name, labels } };
+  });
 
 test.describe('a cluster with 10,000 VMs', () => {
   let fleet: Vm[] = [];
@@ -33,13 +33,14 @@ test.describe('a cluster with 10,000 VMs', () => {
           list: async (input, signal) => {
             if (fleet.length === 0) fleet = buildFleet(await vms.get('web1', signal));
             const matchesLabels = compileSelector(input.selector);
-            const matching = fleet.filter(({ labels }) => matchesLabels(labels));
-            const remaining = matching.filter(({ name }) => name > (input.cursor ?? ''));
+            const matching = fleet.filter(({ metadata }) => matchesLabels(metadata.labels));
+            const remaining = matching.filter(({ metadata }) => metadata.fullName > (input.cursor ?? ''));
             return {
               ...(await vms.list(input, signal)),
-              vms: remaining.slice(0, input.limit),
+              items: remaining.slice(0, input.limit),
               total: matching.length,
-              nextCursor: remaining.length > input.limit ? (remaining[input.limit - 1]?.name ?? null) : null,
+              nextCursor:
+                remaining.length > input.limit ? (remaining[input.limit - 1]?.metadata.fullName ?? null) : null,
             };
           },
           watch: async function* (signal) {
@@ -79,11 +80,12 @@ test.describe('a cluster with 10,000 VMs', () => {
     await expect(rows(page)).toHaveCount(10);
     // `list` never returns these changes, so they can reach the page only through the stream.
     const reportedAt = new Date(Date.now() - 3 * 3_600_000).toISOString();
-    const message: VmsMessage = {
+    const usage = { cpuPercent: 87, memoryBytes: 2 ** 27 };
+    const message: ResourceChanges<Vm> = {
       ...NO_CHANGES,
-      vms: [
-        ...fleet.slice(0, 1).map((vm) => ({ ...vm, isStale: true, reportedAt, usage: null })),
-        ...fleet.slice(1_000, 1_001).map((vm) => ({ ...vm, usage: { cpuPercent: 87, memoryBytes: 2 ** 27 } })),
+      changed: [
+        ...fleet.slice(0, 1).map((vm) => ({ ...vm, status: { ...vm.status, isStale: true, reportedAt, usage: null } })),
+        ...fleet.slice(1_000, 1_001).map((vm) => ({ ...vm, status: { ...vm.status, usage } })),
       ],
     };
     // Both rows are read at once, because the next poll of `list` reverts the changes.

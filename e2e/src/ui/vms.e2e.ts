@@ -8,7 +8,7 @@ import path from 'node:path';
 import { expect, type Page } from '@playwright/test';
 import { ListAuditOutputSchema } from '@quorate/core/api/audit';
 import { ListVmBackupsOutputSchema } from '@quorate/core/api/vm-backups';
-import { VmSchema } from '@quorate/core/api/vms';
+import { vmKind } from '@quorate/core/api/vms';
 import { ADMINISTRATOR, readPassword } from '../harness/administrator';
 import { saveScreenshot } from '../harness/browser';
 import type { Cluster } from '../harness/cluster';
@@ -189,7 +189,7 @@ test.describe('the life cycle of a VM in the dashboard', () => {
   });
 
   test('restores the VM in place', async ({ page, vmsPage, cluster }) => {
-    const getVm = async () => VmSchema.parse(await cluster.replica(0).query('vms.get', { name: VM_NAME }));
+    const getVm = async () => vmKind.resourceSchema.parse(await cluster.replica(0).query('vms.get', { name: VM_NAME }));
     const before = await getVm();
     await selectAction(page, VM_NAME, 'Power off…');
     await vmsPage.press('Power off');
@@ -202,8 +202,8 @@ test.describe('the life cycle of a VM in the dashboard', () => {
     await vmsPage.confirm(VM_NAME, 'Restore in place');
     await expect(vmsPage.state).toHaveText('running', guestWait);
     const after = await getVm();
-    expect(after.id).toBe(before.id);
-    expect(after.disks[0]?.volume).not.toBe(before.disks[0]?.volume);
+    expect(after.metadata.id).toBe(before.metadata.id);
+    expect(after.status.disks[0]?.volume).not.toBe(before.status.disks[0]?.volume);
   });
 
   test('creates and runs a backup policy, and checks its repository', async ({ page, vmsPage }) => {

@@ -6,7 +6,6 @@
 import { expect, type Page } from '@playwright/test';
 import type { Node } from '@quorate/core/api/nodes';
 import type { Vm } from '@quorate/core/api/vms';
-import { NO_PLACEMENT_RULES } from '@quorate/core/compute/placement-rules';
 import { saveScreenshot } from '../harness/browser';
 import { openAction, selectAction } from '../pages/action-menu';
 import { resetAndGoTo } from '../pages/all-pages';
@@ -17,12 +16,21 @@ import { test } from './testing/page-fixtures';
 const RUNNING_JOB = '01jobofphase2runn';
 const FAILED_JOB = '01jobofphase5fail';
 
+type VmOverrides = { readonly [Part in 'metadata' | 'spec' | 'status']?: Partial<Vm[Part]> };
+
+const overrideVm = (vm: Vm, { metadata, spec, status }: VmOverrides): Vm => ({
+  ...vm,
+  metadata: { ...vm.metadata, ...metadata },
+  spec: { ...vm.spec, ...spec },
+  status: { ...vm.status, ...status },
+});
+
 test.describe('the VM and node pages', () => {
   // Playwright starts this long file last, so two workers each take one of its independent groups.
   test.describe.configure({ mode: 'parallel' });
   /** Overrides for the fake replica's responses. `showPage` resets them. */
   const overrides = {
-    vm: {} as Partial<Vm>,
+    vm: {} as VmOverrides,
     nodes: (allNodes: Node[]) => allNodes,
     isEmpty: false,
     failsToCreate: false,
@@ -38,33 +46,36 @@ test.describe('the VM and node pages', () => {
     };
   test.use({
     replicaOptions: {
-      services: ({ vms, nodes, consoles, jobs, images, pools, resources, schedules, vmBackups }) => ({
+      services: ({ vms, nodes, consoles, jobs, images, pools, schedules, vmBackups }) => ({
         vms: {
           ...vms,
           create: withRecording((input, change) =>
             overrides.failsToCreate
-              ? Promise.resolve({ name: input.name, node: 'n1', jobId: FAILED_JOB })
+              ? Promise.resolve({ name: input.metadata.name, node: 'n1', jobId: FAILED_JOB })
               : vms.create(input, change),
           ),
           stop: withRecording(vms.stop),
           reboot: withRecording(vms.reboot),
-          edit: withRecording(vms.edit),
+          update: withRecording(vms.update),
+          setMetadata: withRecording(vms.setMetadata),
           restore: withRecording(vms.restore),
-          get: async (...args) => ({ ...(await vms.get(...args)), ...overrides.vm }),
+          get: async (...args) => overrideVm(await vms.get(...args), overrides.vm),
           list: async (...args) => ({
             ...(await vms.list(...args)),
             ...(overrides.isEmpty
-              ? { vms: [], total: 0, used: { vms: 0, cpus: 0, memoryBytes: 0, diskBytes: 0 } }
+              ? { items: [], total: 0, used: { vms: 0, cpus: 0, memoryBytes: 0, diskBytes: 0 } }
               : {}),
           }),
         },
-        nodes: { ...nodes, list: async (...args) => ({ nodes: overrides.nodes((await nodes.list(...args)).nodes) }) },
-        resources: { ...resources, vm: { ...resources.vm, update: withRecording(resources.vm.update) } },
+        nodes: {
+          ...nodes,
+          list: async (...args) => ({ items: overrides.nodes((await nodes.list(...args)).items), unreadable: [] }),
+        },
         jobs: { ...jobs, cancel: withRecording(jobs.cancel) },
         schedules: { ...schedules, put: withRecording(schedules.put) },
         vmBackups: { ...vmBackups, create: withRecording(vmBackups.create) },
-        images: { ...images, add: withRecording(images.add) },
-        pools: { ...pools, create: withRecording(pools.create), edit: withRecording(pools.edit) },
+        images: { ...images, create: withRecording(images.create) },
+        pools: { ...pools, create: withRecording(pools.create), update: withRecording(pools.update) },
         consoles: {
           ...consoles,
           open: async (...args) => {
@@ -100,7 +111,8 @@ test.describe('the VM and node pages', () => {
       await expectAccessibleAndResponsive(page, 'vms-no-host');
       await showPage(page, '/vms', {
         isEmpty: true,
-        nodes: (allNodes) => allNodes.slice(0, 2).map((node) => ({ ...node, qemuVersion: null, accel: null })),
+        nodes: (allNodes) =>
+          allNodes.slice(0, 2).map((node) => ({ ...node, status: { ...node.status, qemuVersion: null, accel: null } })),
       });
       await expectText(page, 'QEMU is not installed on quorate-0 and quorate-1');
       await expectText(page, 'sudo quorated node enable');
@@ -119,9 +131,8 @@ test.describe('the VM and node pages', () => {
       await vmsPage.press('Create and start');
       await expect(vmsPage.terminal).toContainText('vm-1 login:');
       expect(recordedInputs.at(-1)).toMatchObject({
-        name: 'vm-1',
-        image: 'debian-13',
-        cloudInit: { user: 'quorate', password },
+        metadata: { name: 'vm-1' },
+        spec: { image: 'debian-13', cloudInit: { user: 'quorate', password } },
       });
       await expectText(page, password);
       // The console has the focus without a click, and the dashboard's shortcut keys go to the guest.
@@ -163,7 +174,7 @@ test.describe('the VM and node pages', () => {
       vmsPage,
     }) => {
       await showPage(page, '/vms?name=web1&tab=snapshots', {
-        vm: { task: { jobId: RUNNING_JOB, kind: 'vm.migrate' } },
+        vm: { status: { task: { jobId: RUNNING_JOB, kind: 'vm.migrate' } } },
       });
       await expect(page.getByRole('progressbar', { name: 'Migrating' })).toHaveAttribute('aria-valuenow', '62');
       await expect(await openAction(page, 'web1', 'Delete…')).toHaveAccessibleDescription(
@@ -188,7 +199,7 @@ test.describe('the VM and node pages', () => {
         code: 'VM_SHUTDOWN_TIMEOUT',
         message: 'db1 still runs 2m after its power button was pressed',
       };
-      await showPage(page, '/vms?name=db1&tab=events', { vm: { state: 'running', failure } });
+      await showPage(page, '/vms?name=db1&tab=events', { vm: { status: { state: 'running', failure } } });
       await vmsPage.press('Power off…');
       await saveScreenshot(page, 'page-machine-stop');
       await vmsPage.press('Power off');
@@ -203,7 +214,7 @@ test.describe('the VM and node pages', () => {
       await expectText(page, /Storage pool local is full. The VM is paused/);
       await vmsPage.press('Resume');
       await expect(vmsPage.state).toHaveText('running');
-      await showPage(page, '/vms?name=old&tab=console', { vm: { state: 'unknown' } });
+      await showPage(page, '/vms?name=old&tab=console', { vm: { status: { state: 'unknown' } } });
       await expectText(page, 'Waiting for node quorate-2');
       await expectText(page, 'Port 2222 is taken.');
       await expectAccessibleAndResponsive(page, 'vm-broken');
@@ -212,9 +223,15 @@ test.describe('the VM and node pages', () => {
     test('says why an HA VM of a lost node is not restarted', { tag: '@extended' }, async ({ page }) => {
       const message = 'no node can run VM web1: quorate-0 is not ready; quorate-1 has 384 MiB of unallocated memory';
       const since = new Date().toISOString();
-      const vm: Partial<Vm> = {
-        ...{ ha: true, state: 'stopped', isStale: true, pid: null, detail: "the VM's HA lease has expired" },
-        conditions: [{ type: 'Scheduled', status: 'false', reason: 'NoSuitableNode', message, since }],
+      const vm: VmOverrides = {
+        spec: { ha: true },
+        status: {
+          state: 'stopped',
+          isStale: true,
+          pid: null,
+          detail: "the VM's HA lease has expired",
+          conditions: [{ type: 'Scheduled', status: 'false', reason: 'NoSuitableNode', message, since }],
+        },
       };
       await showPage(page, '/vms?name=web1', { vm });
       await expectText(page, /last known state of the VM. The VM's HA lease has expired/);
@@ -235,13 +252,10 @@ test.describe('the VM and node pages', () => {
       await vmsPage.press('Create and start');
       await expect(page.getByRole('heading', { level: 1, name: 'from-catalog' })).toBeVisible();
       expect(recordedInputs.at(-1)).toMatchObject({
-        image: 'ubuntu/24.04',
-        cpus: 2,
-        diskBytes: 30 * 2 ** 30,
-        cloudInit: { user: 'ubuntu' },
+        spec: { image: 'ubuntu/24.04', cpus: 2, diskSize: '30GiB', cloudInit: { user: 'ubuntu' } },
       });
       const ssh = { user: 'ubuntu', host: '192.0.2.5', port: 22_001, command: 'ssh -p 22001 ubuntu@192.0.2.5' };
-      await showPage(page, '/vms?name=web1', { vm: { ssh } });
+      await showPage(page, '/vms?name=web1', { vm: { status: { ssh } } });
       await expect(page.getByRole('group', { name: 'SSH command' })).toContainText(ssh.command);
       await saveScreenshot(page, 'vm-ssh-command');
     });
@@ -292,8 +306,8 @@ test.describe('the VM and node pages', () => {
 
     test('warns about missing fencing, and sends only the changed fields of an edit', async ({ page, vmsPage }) => {
       const disk = { slot: 0, pool: 'shared', volume: 'web1.qcow2', sizeBytes: 2 ** 30, image: null };
-      const disks: Vm['disks'] = [{ ...disk, bus: 'virtio', isPending: false }];
-      await showPage(page, '/vms?name=web1', { vm: { ha: true, disks } });
+      const disks: Vm['status']['disks'] = [{ ...disk, bus: 'virtio', isPending: false }];
+      await showPage(page, '/vms?name=web1', { vm: { spec: { ha: true }, status: { disks } } });
       await expectText(page, /File locking does not work between nodes on pool shared.*no power or storage fencing/);
       await vmsPage.press('Edit…');
       await page.getByLabel('Port forwarding').fill('22');
@@ -304,15 +318,18 @@ test.describe('the VM and node pages', () => {
         .poll(() => recordedInputs.at(-1))
         .toEqual({
           name: 'web1',
-          nics: [
-            {
-              network: 'default',
-              mac: '52:54:00:00:00:13',
-              vlan: null,
-              rateLimitMbps: null,
-              forwards: [{ protocol: 'tcp', hostPort: 2222, guestPort: 22 }],
-            },
-          ],
+          metadata: { resourceVersion: expect.any(String) },
+          spec: {
+            nics: [
+              {
+                network: 'default',
+                mac: '52:54:00:00:00:13',
+                vlan: null,
+                rateLimitMbps: null,
+                forwards: [{ protocol: 'tcp', hostPort: 2222, guestPort: 22 }],
+              },
+            ],
+          },
         });
     });
 
@@ -360,7 +377,7 @@ test.describe('the VM and node pages', () => {
       page,
       vmsPage,
     }) => {
-      await showPage(page, '/vms?name=web1&tab=backups', { vm: { node: 'quorate-0' } });
+      await showPage(page, '/vms?name=web1&tab=backups', { vm: { status: { node: 'quorate-0' } } });
       await vmsPage.press('Back up now…');
       await page.getByLabel('Destination').selectOption('Pool local on quorate-0');
       await expectText(page, 'This destination is on the same node as the VM');
@@ -371,7 +388,7 @@ test.describe('the VM and node pages', () => {
     });
 
     test('opens a VM on its summary, and reboots the VM to apply pending changes', async ({ page, vmsPage }) => {
-      await showPage(page, '/vms?name=web1', { vm: { isRestartNeeded: true } });
+      await showPage(page, '/vms?name=web1', { vm: { status: { isRestartNeeded: true } } });
       const terms = page.getByRole('main').getByRole('term');
       await expect(terms).toContainText([
         'State',
@@ -397,8 +414,12 @@ test.describe('the VM and node pages', () => {
       vmsPage,
     }) => {
       const since = new Date().toISOString();
-      const conditions: Vm['conditions'] = [{ type: 'Ready', status: 'true', reason: 'Running', message: '', since }];
-      await showPage(page, '/vms?name=web1', { vm: { conditions, labels: { app: 'web', canary: '', tier: 'a' } } });
+      const conditions: Vm['status']['conditions'] = [
+        { type: 'Ready', status: 'true', reason: 'Running', message: '', since },
+      ];
+      await showPage(page, '/vms?name=web1', {
+        vm: { metadata: { labels: { app: 'web', canary: '', tier: 'a' } }, status: { conditions } },
+      });
       await expectText(page, 'Ready: true');
       await vmsPage.press('Edit labels…');
       const labels = page.getByRole('textbox', { name: 'Labels' });
@@ -413,9 +434,9 @@ test.describe('the VM and node pages', () => {
     });
 
     test('shows the placement rules of a VM, and why each node was chosen or rejected', async ({ page }) => {
-      const placement = { ...NO_PLACEMENT_RULES, requiredAntiAffinity: ['app=web'] };
+      const placement = { requiredAntiAffinity: ['app=web'] };
       await showPage(page, '/vms?name=web1&tab=placement', {
-        vm: { placement, placementProblem: 'db1 matches app=web' },
+        vm: { spec: { placement }, status: { placementProblem: 'db1 matches app=web' } },
       });
       await expectText(page, 'app=web (required)');
       await expectText(page, 'This VM violates a placement rule');
@@ -440,7 +461,10 @@ test.describe('the VM and node pages', () => {
         .setInputFiles({ name: 'My Router.qcow2', mimeType: 'application/octet-stream', buffer: Buffer.from('QFI') });
       await vmsPage.press('Add');
       await expect(page.getByRole('rowheader', { name: 'my-router' })).toBeVisible();
-      expect(recordedInputs.at(-1)).toEqual({ name: 'my-router', file: 'my-router.image' });
+      expect(recordedInputs.at(-1)).toEqual({
+        metadata: { name: 'my-router', project: 'default' },
+        spec: { file: 'my-router.image' },
+      });
     });
 
     test('drains a node, shows the join command for a new node, and shows why a pool was rejected', async ({
@@ -456,7 +480,9 @@ test.describe('the VM and node pages', () => {
       await expectText(page, 'Waiting for the node to join');
       overrides.nodes = (allNodes) => [
         ...allNodes,
-        ...allNodes.slice(0, 1).map((node) => ({ ...node, name: 'rack-5' })),
+        ...allNodes
+          .slice(0, 1)
+          .map((node) => ({ ...node, metadata: { ...node.metadata, name: 'rack-5', fullName: 'rack-5' } })),
       ];
       await expectText(page, 'rack-5 joined the cluster');
       await saveScreenshot(page, 'page-host-add');
@@ -467,11 +493,8 @@ test.describe('the VM and node pages', () => {
       await vmsPage.press('Check and create');
       await expect(page.getByRole('dialog').getByRole('alert')).toContainText('directory /mnt/away does not exist');
       expect(recordedInputs.at(-1)).toEqual({
-        name: 'fast',
-        type: 'dir',
-        path: '/mnt/away',
-        shared: false,
-        nodes: ['quorate-0', 'quorate-2'],
+        metadata: { name: 'fast' },
+        spec: { type: 'dir', path: '/mnt/away', shared: false, nodes: ['quorate-0', 'quorate-2'] },
       });
     });
 
@@ -492,10 +515,16 @@ test.describe('the VM and node pages', () => {
         .getByRole('button')
         .last()
         .click();
-      expect(recordedInputs.at(-1)).toMatchObject({ type: 'rbd', path: 'vms', ceph: { ...ceph, secret } });
+      expect(recordedInputs.at(-1)).toMatchObject({ spec: { type: 'rbd', path: 'vms', ceph: { ...ceph, secret } } });
       await page.getByRole('menuitem', { name: 'Edit…' }).click();
       await vmsPage.press('Check and save');
-      await expect.poll(() => recordedInputs.at(-1)).toEqual({ name: 'rbd', nodes: expect.any(Array), ceph });
+      await expect
+        .poll(() => recordedInputs.at(-1))
+        .toEqual({
+          name: 'rbd',
+          metadata: { resourceVersion: expect.any(String) },
+          spec: { nodes: expect.any(Array), ceph },
+        });
     });
 
     /**

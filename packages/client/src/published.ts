@@ -1,7 +1,7 @@
 /**
  * The public types of the npm package `quorate-client`. This file becomes the start of its `index.d.ts`, so it must not
- * import anything. The daemon's `api/rest/client-types.ts` appends the types of all procedures, and `package-entry.ts`
- * checks the client against them.
+ * import anything. The daemon's `api/rest/client-types.ts` appends the types of all resources and procedures, and
+ * `package-entry.ts` checks the client against them.
  */
 
 /** Any JSON value. */

@@ -70,7 +70,9 @@ export const validateInput = <S extends z.ZodType>(schema: S, input: z.input<S>,
   const [issue] = parsed.error.issues;
   const names = issue?.path.filter((part) => typeof part === 'string') ?? [];
   const name = String(names.at(-1) ?? '');
-  const option = location !== '' ? names.join('.') : name === '' ? '' : `--${toKebabCase(name)}`;
+  // A command line has no `metadata` and `spec`, so the message omits them.
+  const path = names.join('.').replace(/^(metadata|spec)\./, '');
+  const option = location !== '' ? path : name === '' ? '' : `--${toKebabCase(name)}`;
   const message = [location, describeIssue(option, issue?.message)].filter((part) => part !== '').join(': ');
   const validKeys =
     issue?.code === 'unrecognized_keys' && schema instanceof z.ZodObject ? Object.keys(schema.shape) : [];
@@ -108,7 +110,8 @@ export const parseWholeNumber = (option: string, text: string): number => {
   throw new AppError('INVALID_INPUT', { message: `${option} must be a whole number, but is ${JSON.stringify(text)}` });
 };
 
-const toKebabCase = (name: string): string =>
+/** Converts the name of a field to the name of its option, without the dashes in front. */
+export const toKebabCase = (name: string): string =>
   name.replaceAll('_', '-').replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
 
 /** The phrases from which `confirm` builds its prompt and its error messages. */

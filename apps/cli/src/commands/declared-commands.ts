@@ -15,7 +15,7 @@ import { watchByPolling } from './watch';
 type HelpEntry = readonly [syntax: string, description: string];
 
 /** `Input` holds the parsed options and, as `name`, the argument. */
-type Declaration<Output extends z.ZodType, Input> = {
+export type Declaration<Output extends z.ZodType, Input> = {
   readonly description: string;
   readonly examples: readonly string[];
   readonly argument?: HelpEntry;
@@ -26,13 +26,20 @@ type Declaration<Output extends z.ZodType, Input> = {
   readonly output: Output;
   readonly call: (api: Api, input: Input, callOptions: CallOptions) => Promise<unknown>;
   readonly format: (response: z.output<Output>, session: Session, input: Input) => string;
+  /** Returns text that follows that of `format` and requires another request. It is not called for JSON or YAML. */
+  readonly readMoreText?: (session: Session, input: Input) => Promise<string>;
+  /** Advice that follows the text on standard error, if the output is a terminal. */
+  readonly hint?: string;
 };
 
 type QueryOptions = { readonly selector?: string; readonly search?: string; readonly watch?: boolean };
 type DeleteOptions = { readonly yes?: boolean; readonly force?: boolean };
 type Named<Options> = Options & { readonly name: string };
 
-type DeleteDeclaration<Output extends z.ZodType> = Declaration<Output, Named<DeleteOptions>> & {
+export type DeleteDeclaration<Output extends z.ZodType> = Omit<
+  Declaration<Output, Named<DeleteOptions>>,
+  'readMoreText' | 'hint'
+> & {
   /**
    * Returns the phrases of the confirmation, such as "deleting node n1" and "delete this node". Without this function,
    * the command has no prompt and no `--yes`.
@@ -42,7 +49,7 @@ type DeleteDeclaration<Output extends z.ZodType> = Declaration<Output, Named<Del
 
 type PagedDeclaration<Output extends z.ZodType, Options> = Omit<
   Declaration<Output, PageInput & Options>,
-  'argument' | 'nameSchema' | 'format'
+  'argument' | 'nameSchema' | 'format' | 'readMoreText' | 'hint'
 > & {
   /** Formats the items. The command for the next page is appended. */
   readonly format: (page: z.output<Output>, session: Session) => string;
@@ -53,8 +60,9 @@ type PagedDeclaration<Output extends z.ZodType, Options> = Omit<
 /** A `list` or `show` command with this option polls until it is interrupted. */
 export const WATCH_OPTION = ['--watch', 'keep refreshing the output until interrupted'] as const;
 
-const defineQueryCommand =
-  (verb: 'list' | 'show') =>
+/** Returns a function that defines a command with this verb, which prints one response. */
+export const defineQueryCommand =
+  (verb: string) =>
   <Output extends z.ZodType>(declaration: Declaration<Output, Named<QueryOptions>>): CommandFactory =>
   (run) => {
     const command = withParameters(defineCommand(verb, declaration.description, declaration.examples), declaration);
@@ -66,7 +74,9 @@ const defineQueryCommand =
         const format = (response: z.output<Output>) => declaration.format(response, session, input);
         if (options.watch) return watchByPolling(session, read, format);
         const response = await read();
-        printResult(session, response, () => format(response));
+        const moreText = session.isJson ? '' : ((await declaration.readMoreText?.(session, input)) ?? '');
+        printResult(session, response, () => format(response) + moreText);
+        if (declaration.hint && session.terminal.isOutTty && !session.isJson) session.terminal.err(declaration.hint);
       }),
     );
   };

@@ -2,34 +2,29 @@
 
 import { NamedFileSchema } from '@quorate/core/api/files';
 import {
-  AddImageInputSchema,
   CopyImageInputSchema,
   type Image,
   type ImageDefaults,
   ImageDefaultsSchema,
-  ImageSchema,
   ImageTaskSchema,
   imageFileName,
-  ListImagesOutputSchema,
-  NamedImageSchema,
+  imageKind,
   type SourceFormat,
   SourceFormatSchema,
-  UpdateImageInputSchema,
 } from '@quorate/core/api/images';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { toFullName } from '@quorate/core/resources/names';
 import { Option } from 'commander';
-import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import { formatBytes } from '../view/format';
-import { formatSelected, getLabelLines, LABELS_COLUMN } from '../view/labels';
-import { formatKeyValues, formatTable, sanitizeLine } from '../view/table';
-import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
-import { defineShowCommand } from './declared-commands';
+import { getLabelLines, LABELS_COLUMN, NAME_COLUMN } from '../view/labels';
+import { type Column, formatKeyValues, formatTable, sanitizeLine } from '../view/table';
+import { type CommandFactory, confirm, defineCommand, printResult, validateInput } from './command';
 import { uploadFile } from './file';
 import { imageCatalogCommand, imageFetchCommand } from './image-catalog';
-import { defineLabelCommand, SELECTOR_OPTION, type SelectorOptions } from './labels';
 import { getCurrentProject } from './project-names';
+import { defineResourceCommand } from './resource-commands';
+import { getResource, updateResource } from './resource-requests';
 import { followTask, NO_WAIT_OPTION, type TaskOptions, YES_OPTION } from './vm-task';
 
 type CreateOptions = TaskOptions &
@@ -45,76 +40,48 @@ const PUBLIC_OPTION = ['--public', 'let all projects use the image'] as const;
 const CATALOG_HINT = 'Debian, Ubuntu and other images are downloaded on first use. See "quorate image catalog list".\n';
 
 const formatSize = (amount: number | null): string => (amount === null ? '-' : formatBytes(amount));
-const listImages = (client: QuorateClient, selector?: string) =>
-  client.request(ListImagesOutputSchema, (api, callOptions) => api.images.list.query({ selector }, callOptions));
-const getImage = (client: QuorateClient, name: string) =>
-  client.request(ImageSchema, (api, callOptions) => api.images.get.query({ name }, callOptions));
 
-const isBuiltIn = ({ createdAt }: Image): boolean => createdAt === null;
-const formatSource = (image: Image): string => {
-  if (isBuiltIn(image)) return 'built in';
-  if (image.sourceVm !== undefined) return `VM ${image.sourceVm}`;
-  return sanitizeLine(image.url ?? image.file ?? 'part of an uploaded file');
+const formatSource = ({ metadata, spec, status }: Image): string => {
+  if (metadata.isBuiltIn) return 'built in';
+  if (spec.vm !== undefined) return `VM ${spec.vm}`;
+  return sanitizeLine(spec.url ?? status.file ?? 'part of an uploaded file');
 };
 const formatDefaults = (defaults: ImageDefaults = {}): string | null =>
   Object.entries(defaults)
     .map(([key, value]) => `${key.replace(/Bytes$/, '')}=${typeof value === 'number' ? formatBytes(value) : value}`)
     .join(', ') || null;
 
-const formatImage = (image: Image): string =>
-  formatKeyValues([
-    ['Name', image.name],
+const formatImage = (image: Image): string => {
+  const { status } = image;
+  return formatKeyValues([
+    ['Name', image.metadata.fullName],
     ...getLabelLines(image),
-    ['State', image.phase],
-    ['Public', image.isPublic ? 'yes' : 'no'],
-    ['Format', image.format],
-    ['Size', image.sizeBytes === null ? null : formatBytes(image.sizeBytes)],
-    ['Virtual size', image.virtualBytes === null ? null : formatBytes(image.virtualBytes)],
-    ['SHA-256', image.sha256],
+    ['State', status.phase],
+    ['Public', status.isPublic ? 'yes' : 'no'],
+    ['Format', status.format],
+    ['Size', status.sizeBytes === null ? null : formatBytes(status.sizeBytes)],
+    ['Virtual size', status.virtualBytes === null ? null : formatBytes(status.virtualBytes)],
+    ['SHA-256', status.sha256],
     ['Source', formatSource(image)],
-    ['VM defaults', formatDefaults(image.defaults)],
-    ['Used by VMs', image.vms.join(', ') || 'none'],
-    ['Job', image.jobId],
+    ['VM defaults', formatDefaults(status.defaults)],
+    ['Used by VMs', status.vms.join(', ') || 'none'],
+    ['Job', status.jobId],
   ]);
+};
 
-const listCommand: CommandFactory = (run) =>
-  defineCommand('list', 'List disk images and ISO images.', ['quorate image list'])
-    .option(...SELECTOR_OPTION)
-    .action(
-      run(async (session, { selector }: SelectorOptions) => {
-        const list = await listImages(await session.connect(), selector);
-        const view = () =>
-          formatTable<Image>(
-            [
-              { title: 'NAME', cell: ({ name }) => name },
-              { title: 'STATE', cell: ({ phase }) => phase },
-              { title: 'FORMAT', cell: ({ format }) => format ?? '-' },
-              { title: 'SIZE', cell: ({ sizeBytes }) => formatSize(sizeBytes), align: 'right' },
-              { title: 'VIRTUAL SIZE', cell: ({ virtualBytes }) => formatSize(virtualBytes), align: 'right' },
-              { title: 'SHA-256', cell: ({ sha256 }) => sha256?.slice(0, 12) ?? '-', extra: 1 },
-              { title: 'VMS', cell: ({ vms }) => String(vms.length), align: 'right' },
-              { title: 'PUBLIC', cell: ({ isPublic }) => (isPublic ? 'yes' : 'no'), isWideOnly: true },
-              { title: 'CREATED BY', cell: ({ createdBy }) => createdBy ?? '-', isWideOnly: true },
-              { title: 'SOURCE', cell: formatSource, isWideOnly: true },
-              LABELS_COLUMN,
-            ],
-            list.images,
-            session.terminal,
-          );
-        printResult(session, list, () => formatSelected(view(), list.images.length, selector));
-        if (session.terminal.isOutTty && !session.isJson) session.terminal.err(CATALOG_HINT);
-      }),
-    );
-
-const showCommand = defineShowCommand({
-  description: 'Show an image and the VMs that use it.',
-  examples: ['quorate image show tiny'],
-  argument: NAME_ARGUMENT,
-  nameSchema: NamedImageSchema,
-  output: ImageSchema,
-  call: (api, { name }, callOptions) => api.images.get.query({ name }, callOptions),
-  format: (image) => formatImage(image),
-});
+const COLUMNS: readonly Column<Image>[] = [
+  NAME_COLUMN,
+  { title: 'STATE', cell: ({ status }) => status.phase },
+  { title: 'FORMAT', cell: ({ status }) => status.format ?? '-' },
+  { title: 'SIZE', cell: ({ status }) => formatSize(status.sizeBytes), align: 'right' },
+  { title: 'VIRTUAL SIZE', cell: ({ status }) => formatSize(status.virtualBytes), align: 'right' },
+  { title: 'SHA-256', cell: ({ status }) => status.sha256?.slice(0, 12) ?? '-', extra: 1 },
+  { title: 'VMS', cell: ({ status }) => String(status.vms.length), align: 'right' },
+  { title: 'PUBLIC', cell: ({ status }) => (status.isPublic ? 'yes' : 'no'), isWideOnly: true },
+  { title: 'CREATED BY', cell: ({ metadata }) => metadata.createdBy ?? '-', isWideOnly: true },
+  { title: 'SOURCE', cell: formatSource, isWideOnly: true },
+  LABELS_COLUMN,
+];
 
 const createImage = async (
   session: Session,
@@ -131,26 +98,24 @@ const createImage = async (
       hint: 'Use --file, --cluster-file, --vm, or --url together with --sha256 or --sha512.',
     });
   const uploadName = imageFileName(name);
-  validateInput(NamedImageSchema, { name }, 'image create');
+  validateInput(imageKind.namedSchema, { name }, 'image create');
   const defaults = Object.entries({ arch, firmware, profile, user }).filter(([, value]) => value !== undefined);
-  const input = validateInput(
-    AddImageInputSchema,
-    {
-      ...{ name, url, vm, format, node, pool },
-      file: localFile === undefined ? clusterFile : uploadName,
-      disk: disk === undefined ? undefined : Number(disk),
-      sha256: sha256?.toLowerCase(),
-      sha512: sha512?.toLowerCase(),
-      ...(rest.public && { isPublic: true }),
-      defaults: defaults.length === 0 ? undefined : Object.fromEntries(defaults),
-    },
-    'image create',
-  );
+  const spec = {
+    ...{ url, vm, format, node, pool },
+    file: localFile === undefined ? clusterFile : uploadName,
+    disk: disk === undefined ? undefined : Number(disk),
+    sha256: sha256?.toLowerCase(),
+    sha512: sha512?.toLowerCase(),
+    ...(rest.public && { isPublic: true }),
+    defaults: defaults.length === 0 ? undefined : Object.fromEntries(defaults),
+  };
+  const input = validateInput(imageKind.createSchema, { metadata: { name }, spec }, 'image create');
   const client = await session.connect();
   if (localFile !== undefined) {
     const fullName = toFullName(name, await getCurrentProject(client), 'image');
     // Check for a name conflict now, so that the command does not fail after uploading gigabytes.
-    if ((await listImages(client)).images.some((image) => image.name === fullName && image.phase === 'ready'))
+    const { items } = await client.request(imageKind.listSchema, (api, call) => api.images.list.query({}, call));
+    if (items.some(({ metadata, status }) => metadata.fullName === fullName && status.phase === 'ready'))
       throw new AppError('CONFLICT', {
         message: `image ${name} already exists`,
         hint: 'Choose a different name, or delete the existing image and retry.',
@@ -158,7 +123,7 @@ const createImage = async (
     await uploadFile(session, client, { file: localFile, name: uploadName });
   }
   const task = await client
-    .request(ImageTaskSchema, (api, callOptions) => api.images.add.mutate(input, callOptions))
+    .request(ImageTaskSchema, (api, callOptions) => api.images.create.mutate(input, callOptions))
     .catch(async (error: unknown) => {
       // The request may still be applied, and the import would then need the uploaded file.
       if (isAppError(error, 'OUTCOME_UNKNOWN')) throw error;
@@ -171,7 +136,7 @@ const createImage = async (
     });
   if (!wait) return printResult(session, task, () => `${task.jobId}\n`);
   await followTask(session, client, task.jobId);
-  const image = await getImage(client, name);
+  const image = await getResource(session, imageKind, name);
   printResult(session, image, () => formatImage(image));
 };
 
@@ -226,12 +191,9 @@ const setCommand: CommandFactory = (run) =>
       run(async (session, options: { readonly public?: true; readonly private?: true }, [name = '']) => {
         if (options.public === options.private)
           throw new AppError('INVALID_INPUT', { message: 'specify either --public or --private' });
-        const input = validateInput(UpdateImageInputSchema, { name, isPublic: options.public ?? false }, 'image set');
-        const client = await session.connect();
-        const image = await client.request(ImageSchema, (api, callOptions) =>
-          api.images.update.mutate(input, callOptions),
-        );
-        printResult(session, image, () => `Image ${image.name} is now ${image.isPublic ? 'public' : 'private'}.\n`);
+        const image = await updateResource(session, imageKind, { name, spec: { isPublic: options.public ?? false } });
+        const visibility = image.status.isPublic ? 'public' : 'private';
+        printResult(session, image, () => `Image ${image.metadata.fullName} is now ${visibility}.\n`);
       }),
     );
 
@@ -268,7 +230,7 @@ const deleteCommand: CommandFactory = (run) =>
     .option(...NO_WAIT_OPTION)
     .action(
       run(async (session, { wait, yes }: TaskOptions & { readonly yes?: boolean }, [name = '']) => {
-        validateInput(NamedImageSchema, { name }, 'image delete');
+        validateInput(imageKind.namedSchema, { name }, 'image delete');
         const client = await session.connect();
         if (!yes)
           await confirm(session, {
@@ -286,14 +248,21 @@ const deleteCommand: CommandFactory = (run) =>
     );
 
 /** The `quorate image` command group. */
-export const imageCommand = defineCommandGroup('image', 'Manage disk images and ISO images for VMs.', [
-  listCommand,
-  showCommand,
-  createCommand,
-  setCommand,
-  imageFetchCommand,
-  imageCatalogCommand,
-  copyCommand,
-  defineLabelCommand('image', 'debian-13'),
-  deleteCommand,
-]);
+export const imageCommand = defineResourceCommand(imageKind, {
+  description: 'Manage disk images and ISO images for VMs.',
+  formatList: (images, { terminal }) => formatTable(COLUMNS, images, terminal),
+  formatDetails: formatImage,
+  list: { description: 'List disk images and ISO images.', hint: CATALOG_HINT },
+  show: { description: 'Show an image and the VMs that use it.', examples: ['quorate image show tiny'] },
+  subcommands: ({ list, show, label }) => [
+    list,
+    show,
+    createCommand,
+    setCommand,
+    imageFetchCommand,
+    imageCatalogCommand,
+    copyCommand,
+    label,
+    deleteCommand,
+  ],
+});

@@ -5,7 +5,6 @@ import { isIP } from 'node:net';
 import type { Vm } from '@quorate/core/api/vms';
 import { SearchDomainSchema } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
-import { getLocalName, getProjectOf } from '@quorate/core/resources/names';
 import { z } from 'zod';
 import { buildProxyCommand, getInstalledProgram, getTunnelOptions, SSH_DOMAIN } from '../ssh-options';
 import { shellQuote } from '../view/browse';
@@ -36,7 +35,7 @@ export const inventoryCommand: CommandFactory = (run) =>
         const vms = await listAllVms(await session.connect(), { selector: options.selector });
         if (!options.allProjects) requireOneProject(vms);
         const proxyCommand = await buildProxyCommand(session, getInstalledProgram(session));
-        const hosts = new Map(vms.map((vm) => [`${vm.name}.${domain}`, vm]));
+        const hosts = new Map(vms.map((vm) => [`${vm.metadata.fullName}.${domain}`, vm]));
         const variables = new Map([...hosts].map(([host, vm]) => [host, getHostVariables(vm, proxyCommand)]));
         const result =
           options.host === undefined
@@ -48,7 +47,7 @@ export const inventoryCommand: CommandFactory = (run) =>
 
 /** Developers choose their own labels, so a label group could send a playbook's secrets to another team's VM. */
 const requireOneProject = (vms: readonly Vm[]): void => {
-  if (new Set(vms.map(({ name }) => getProjectOf(name))).size > 1)
+  if (new Set(vms.map(({ metadata }) => metadata.project)).size > 1)
     throw new AppError('INVALID_INPUT', {
       message: 'the inventory would contain VMs of several projects',
       hint: 'Select one project with --project, or add --all-projects.',
@@ -58,26 +57,27 @@ const requireOneProject = (vms: readonly Vm[]): void => {
 /** Ansible evaluates templates in variables, so the variables must not contain free text such as the description. */
 const getHostVariables = (vm: Vm, proxyCommand: string) => {
   const { HostName, User, ...options } = Object.fromEntries(getTunnelOptions(vm, proxyCommand));
+  const { metadata, status } = vm;
   return {
     ansible_host: HostName,
     ansible_user: User,
     ansible_ssh_common_args: Object.entries(options)
       .map(([key, value]) => `-o ${shellQuote(`${key}=${value}`)}`)
       .join(' '),
-    quorate_id: vm.id,
-    quorate_name: getLocalName(vm.name),
-    quorate_project: getProjectOf(vm.name),
-    quorate_state: vm.state,
-    quorate_labels: Object.fromEntries(Object.entries(vm.labels).filter((label) => !label.join().includes('{'))),
-    quorate_addresses: vm.nics.flatMap(({ address }) => (address && isIP(address) ? [address] : [])),
+    quorate_id: metadata.id,
+    quorate_name: metadata.name,
+    quorate_project: metadata.project,
+    quorate_state: status.state,
+    quorate_labels: Object.fromEntries(Object.entries(metadata.labels).filter((label) => !label.join().includes('{'))),
+    quorate_addresses: status.nics.flatMap(({ address }) => (address && isIP(address) ? [address] : [])),
   };
 };
 
 const groupHosts = (hosts: ReadonlyMap<string, Vm>): Record<string, { hosts: string[] }> => {
   const groups: Record<string, { hosts: string[] }> = {};
-  for (const [host, { name, state, labels }] of hosts) {
-    const labelGroups = Object.entries(labels).map(([key, value]) => `label_${key}${value && `_${value}`}`);
-    const names = [`project_${getProjectOf(name)}`, `state_${state}`, ...labelGroups];
+  for (const [host, { metadata, status }] of hosts) {
+    const labelGroups = Object.entries(metadata.labels).map(([key, value]) => `label_${key}${value && `_${value}`}`);
+    const names = [`project_${metadata.project}`, `state_${status.state}`, ...labelGroups];
     // Ansible accepts only letters, digits and underscores in group names.
     for (const group of new Set(names.map((text) => text.replaceAll(/\W/g, '_')))) {
       groups[group] ??= { hosts: [] };

@@ -1,15 +1,10 @@
-// Implements the `label` subcommand and the label options that VMs, nodes, storage pools, images and networks share.
+// Implements the `label` subcommand and the label options that all kinds of resources share.
 
-import {
-  type ApiResourceKind,
-  getKindCommand,
-  RESOURCE_NOUNS,
-  RESOURCE_ROUTERS,
-  ResourceSchema,
-  UpdateResourceInputSchema,
-} from '@quorate/core/api/resources';
+import type { ResourceKind } from '@quorate/core/api/resources';
 import { AppError } from '@quorate/core/errors/app-error';
 import { LabelKeySchema, type Labels, LabelValueSchema } from '@quorate/core/resources/metadata';
+import { getRouter } from '../client';
+import { getKindWord } from '../usage/tree';
 import { formatLabels } from '../view/labels';
 import { type CommandFactory, defineCommand, printResult, validateInput } from './command';
 
@@ -38,24 +33,36 @@ const parseLabel = (text: string): [key: string, value: string] => {
 export const parseLabels = (texts: readonly string[]): Labels => Object.fromEntries(texts.map(parseLabel));
 
 /** Parses `key=value`, or `key-`, which removes the label. */
-export const parseLabelChange = (text: string): [key: string, value: string | null] =>
+const parseLabelChange = (text: string): [key: string, value: string | null] =>
   /^[^=]+-$/.test(text)
     ? [validateInput(LabelKeySchema, text.slice(0, -1), `label ${JSON.stringify(text)}`), null]
     : parseLabel(text);
 
+/** The `--label` option of a command that passes the values to `applyLabelChanges`. */
+export const LABEL_CHANGE_OPTION = [
+  '--label <key=value>',
+  'label to set, or KEY- to remove a label; can be repeated',
+  (value: string, before: readonly string[] = []) => [...before, value],
+] as const;
+
+/** Returns the labels after changes of the form `key=value` or `key-`. */
+export const applyLabelChanges = (labels: Labels, changes: readonly string[] = []): Labels => {
+  const merged = new Map([...Object.entries(labels), ...changes.map(parseLabelChange)]);
+  return Object.fromEntries([...merged].filter((label): label is [string, string] => label[1] !== null));
+};
+
 type LabelOptions = { readonly description?: string; readonly resourceVersion?: string };
 
-/** Defines `quorate KIND label`. `example` is the name of the resource in the help. */
+/** Defines `quorate KIND label`. */
 export const defineLabelCommand =
-  (kind: ApiResourceKind, example: string): CommandFactory =>
+  (kind: ResourceKind, helpText: string): CommandFactory =>
   (run) => {
-    const noun = RESOURCE_NOUNS[kind];
-    const role = kind === 'pool' || kind === 'network' ? ' Requires the admin role.' : '';
-    return defineCommand('label', `Change the labels or the description of the specified ${noun}.${role}`, [
-      `${getKindCommand(kind)} label ${example} env=prod team=web`,
-      `${getKindCommand(kind)} label ${example} team- --description "Used by the shop"`,
+    const { noun, command, example } = kind;
+    return defineCommand('label', helpText, [
+      `quorate ${command} label ${example.name} env=prod team=web`,
+      `quorate ${command} label ${example.name} team- --description "Used by the shop"`,
     ])
-      .argument(`<${kind}>`, `name of the ${noun}`)
+      .argument(`<${getKindWord(kind)}>`, `name of the ${noun}`)
       .argument('[labels...]', 'KEY=VALUE sets a label, and KEY- removes a label')
       .option('--description <text>', 'new description; an empty text removes the description')
       .option('--resource-version <version>', 'fail unless the resource still has this metadata.resourceVersion')
@@ -68,9 +75,9 @@ export const defineLabelCommand =
             });
           const labels = Object.fromEntries(changes.map(parseLabelChange));
           const request = { name, labels, description, resourceVersion };
-          const input = validateInput(UpdateResourceInputSchema, request, `${kind} label`);
-          const resource = await (await session.connect()).request(ResourceSchema, (api, callOptions) =>
-            api.resources[RESOURCE_ROUTERS[kind]].update.mutate(input, callOptions),
+          const input = validateInput(kind.setMetadataSchema, request, `${command} label`);
+          const resource = await (await session.connect()).request(kind.resourceSchema, (api, callOptions) =>
+            getRouter(api, kind).setMetadata.mutate(input, callOptions),
           );
           const result = formatLabels(resource.metadata.labels) || 'none';
           printResult(session, resource, () => `Updated ${noun} ${name}. Labels: ${result}\n`);

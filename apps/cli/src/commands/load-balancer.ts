@@ -1,28 +1,14 @@
 // Implements `quorate load-balancer`, which manages TCP load balancers in overlay networks.
 
-import {
-  CreateLoadBalancerInputSchema,
-  ListLoadBalancersOutputSchema,
-  type LoadBalancer,
-  LoadBalancerSchema,
-  NamedLoadBalancerSchema,
-  UpdateLoadBalancerInputSchema,
-} from '@quorate/core/api/load-balancers';
+import { type LoadBalancer, loadBalancerKind } from '@quorate/core/api/load-balancers';
 import type { LoadBalancerSpec } from '@quorate/core/compute/load-balancer';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Session } from '../session';
-import { formatSelected, getLabelLines, LABELS_COLUMN } from '../view/labels';
+import { getLabelLines, LABELS_COLUMN, NAME_COLUMN } from '../view/labels';
 import { type Column, formatKeyValues, formatTable } from '../view/table';
-import {
-  type CommandFactory,
-  defineCommand,
-  defineCommandGroup,
-  parseWholeNumber,
-  printResult,
-  validateInput,
-} from './command';
-import { defineDeleteCommand, defineListCommand } from './declared-commands';
-import { defineLabelCommand, SELECTOR_OPTION } from './labels';
+import { type CommandFactory, defineCommand, parseWholeNumber, printResult } from './command';
+import { defineResourceCommand } from './resource-commands';
+import { createResource, editResource } from './resource-requests';
 
 const TEXT_OPTIONS = [
   'selector',
@@ -39,23 +25,21 @@ type SpecOptions = Partial<Readonly<Record<(typeof TEXT_OPTIONS)[number], string
   readonly allowFrom?: readonly string[];
 };
 
-const NAME_ARGUMENT = ['<name>', 'name of the load balancer'] as const;
-
 const COLUMNS: readonly Column<LoadBalancer>[] = [
-  { title: 'NAME', cell: ({ name }) => name },
-  { title: 'STATE', cell: ({ state }) => state },
+  NAME_COLUMN,
+  { title: 'STATE', cell: ({ status }) => status.state },
   { title: 'NETWORK', cell: ({ spec }) => spec.network },
-  { title: 'ADDRESS', cell: ({ address, spec }) => `${address}:${spec.port}` },
+  { title: 'ADDRESS', cell: ({ spec, status }) => `${status.address}:${spec.port}` },
   { title: 'PUBLISHED', cell: ({ spec }) => String(spec.published?.port ?? '-') },
   {
     title: 'BACKENDS UP',
-    cell: ({ backends }) => `${backends.filter(({ health }) => health === 'up').length}/${backends.length}`,
+    cell: ({ status: { backends } }) => `${backends.filter(({ health }) => health === 'up').length}/${backends.length}`,
   },
   { title: 'SELECTOR', cell: ({ spec }) => spec.selector },
-  { title: 'NODE', cell: ({ node }) => node ?? '-', isWideOnly: true },
+  { title: 'NODE', cell: ({ status }) => status.node ?? '-', isWideOnly: true },
   LABELS_COLUMN,
 ];
-const BACKEND_COLUMNS: readonly Column<LoadBalancer['backends'][number]>[] = [
+const BACKEND_COLUMNS: readonly Column<LoadBalancer['status']['backends'][number]>[] = [
   { title: 'BACKEND', cell: ({ vm }) => vm },
   { title: 'NODE', cell: ({ node }) => node },
   { title: 'ADDRESS', cell: ({ address, port }) => `${address}:${port}` },
@@ -63,7 +47,9 @@ const BACKEND_COLUMNS: readonly Column<LoadBalancer['backends'][number]>[] = [
 ];
 
 const formatLoadBalancer = (balancer: LoadBalancer, { terminal }: Session): string => {
-  const { name, spec, state, message, backends, endpoints } = balancer;
+  const { spec } = balancer;
+  const name = balancer.metadata.fullName;
+  const { state, message, address, node, backends, endpoints } = balancer.status;
   const { httpPath, intervalSeconds } = spec.healthCheck;
   const facts = formatKeyValues([
     ['Name', name],
@@ -71,8 +57,8 @@ const formatLoadBalancer = (balancer: LoadBalancer, { terminal }: Session): stri
     ['State', state],
     ['Reason', message || null],
     ['Network', spec.network],
-    ['Address', `${name}:${spec.port} (${balancer.address})`],
-    ['Node', balancer.node],
+    ['Address', `${name}:${spec.port} (${address})`],
+    ['Node', node],
     ['Published at', spec.published && (endpoints.join(', ') || `port ${spec.published.port}`)],
     ['Allowed sources', spec.published && (spec.published.allowedSources.join(', ') || 'any')],
     ['Selector', spec.selector],
@@ -83,7 +69,7 @@ const formatLoadBalancer = (balancer: LoadBalancer, { terminal }: Session): stri
 
 const withSpecOptions = (command: ReturnType<typeof defineCommand>) =>
   command
-    .argument(...NAME_ARGUMENT)
+    .argument('<name>', 'name of the load balancer')
     .option('-l, --selector <selector>', 'label selector for the backend VMs, such as app=web')
     .option('--port <port>', 'TCP port inside the network')
     .option('--target-port <port>', 'TCP port of the backends (default: the same as --port)')
@@ -131,34 +117,6 @@ const buildSpec = (options: SpecOptions, current: Partial<LoadBalancerSpec> = {}
   },
 });
 
-const fetchLoadBalancer = async (session: Session, name: string): Promise<LoadBalancer> => {
-  const input = validateInput(NamedLoadBalancerSchema, { name }, 'load-balancer');
-  const client = await session.connect();
-  return client.request(LoadBalancerSchema, (api, callOptions) => api.loadBalancers.get.query(input, callOptions));
-};
-
-const listCommand = defineListCommand({
-  description: 'List load balancers.',
-  examples: ['quorate load-balancer list'],
-  options: [SELECTOR_OPTION],
-  output: ListLoadBalancersOutputSchema,
-  call: (api, { selector }, callOptions) => api.loadBalancers.list.query({ selector }, callOptions),
-  format: ({ loadBalancers: rows }, { terminal }, { selector }) =>
-    rows.length === 0 && selector === undefined
-      ? 'No load balancers. Create one with "quorate load-balancer create".\n'
-      : formatSelected(formatTable(COLUMNS, rows, terminal), rows.length, selector),
-});
-
-const showCommand: CommandFactory = (run) =>
-  defineCommand('show', 'Show a load balancer and the health of its backends.', ['quorate load-balancer show shop'])
-    .argument(...NAME_ARGUMENT)
-    .action(
-      run(async (session, _options, [name = '']) => {
-        const balancer = await fetchLoadBalancer(session, name);
-        printResult(session, balancer, () => formatLoadBalancer(balancer, session));
-      }),
-    );
-
 const createCommand: CommandFactory = (run) =>
   withSpecOptions(
     defineCommand('create', 'Create a TCP load balancer for the VMs that match a label selector.', [
@@ -172,11 +130,8 @@ const createCommand: CommandFactory = (run) =>
           message: 'load-balancer create requires --selector and --port',
           hint: `For example, run "quorate load-balancer create ${name} --selector app=web --port 80".`,
         });
-      const request = { name, spec: buildSpec(options), description: options.description };
-      const input = validateInput(CreateLoadBalancerInputSchema, request, 'load-balancer create');
-      const balancer = await (await session.connect()).request(LoadBalancerSchema, (api, callOptions) =>
-        api.loadBalancers.create.mutate(input, callOptions),
-      );
+      const metadata = { name, description: options.description };
+      const balancer = await createResource(session, loadBalancerKind, { metadata, spec: buildSpec(options) });
       printResult(session, balancer, () => `Created load balancer ${name}.\n${formatLoadBalancer(balancer, session)}`);
     }),
   );
@@ -194,33 +149,29 @@ const setCommand: CommandFactory = (run) =>
           message: 'load-balancer set requires at least one setting',
           hint: 'Run "quorate load-balancer set --help" to list the settings.',
         });
-      const { spec, resourceVersion } = await fetchLoadBalancer(session, name);
-      const request = { name, resourceVersion, spec: buildSpec(options, spec), description: options.description };
-      const input = validateInput(UpdateLoadBalancerInputSchema, request, 'load-balancer set');
-      const balancer = await (await session.connect()).request(LoadBalancerSchema, (api, callOptions) =>
-        api.loadBalancers.update.mutate(input, callOptions),
-      );
+      const balancer = await editResource(session, { kind: loadBalancerKind, name }, ({ spec }) => ({
+        metadata: { description: options.description },
+        spec: buildSpec(options, spec),
+      }));
       printResult(session, balancer, () => formatLoadBalancer(balancer, session));
     }),
   );
 
-const deleteCommand = defineDeleteCommand({
-  description: 'Delete a load balancer. Its backend VMs are kept.',
-  examples: ['quorate load-balancer delete shop --yes'],
-  argument: NAME_ARGUMENT,
-  nameSchema: NamedLoadBalancerSchema,
-  confirmation: ({ name }) => ({ operation: `deleting load balancer ${name}`, action: `delete load balancer ${name}` }),
-  output: NamedLoadBalancerSchema,
-  call: (api, { name }, callOptions) => api.loadBalancers.delete.mutate({ name }, callOptions),
-  format: (_response, _session, { name }) => `Deleted load balancer ${name}.\n`,
-});
-
 /** The `quorate load-balancer` command group. */
-export const loadBalancerCommand = defineCommandGroup('load-balancer', 'Manage TCP load balancers for VMs.', [
-  listCommand,
-  showCommand,
-  createCommand,
-  setCommand,
-  defineLabelCommand('load-balancer', 'shop'),
-  deleteCommand,
-]);
+export const loadBalancerCommand = defineResourceCommand(loadBalancerKind, {
+  description: 'Manage TCP load balancers for VMs.',
+  formatList: (balancers, { terminal }) =>
+    balancers.length === 0
+      ? 'No load balancers. Create one with "quorate load-balancer create".\n'
+      : formatTable(COLUMNS, balancers, terminal),
+  formatDetails: formatLoadBalancer,
+  show: { description: 'Show a load balancer and the health of its backends.' },
+  delete: {
+    description: 'Delete a load balancer. Its backend VMs are kept.',
+    confirmation: ({ name }) => ({
+      operation: `deleting load balancer ${name}`,
+      action: `delete load balancer ${name}`,
+    }),
+  },
+  subcommands: (derived) => Object.values({ ...derived, create: createCommand, set: setCommand }),
+});

@@ -1,10 +1,11 @@
-// Prints existing resources as manifests, for `quorate export` and for `-o yaml`. Also implements `quorate schema`.
+// Implements `quorate export`, `quorate schema`, and `-o yaml` for the kinds of manifests that are not resources.
 
 import {
   ExportManifestInputSchema,
   ExportManifestOutputSchema,
   type ManifestDocument,
 } from '@quorate/core/api/manifests';
+import { type KnownKind, RESOURCE_KINDS } from '@quorate/core/api/resource-kinds';
 import { AppError } from '@quorate/core/errors/app-error';
 import { createManifestJsonSchema } from '@quorate/core/manifests/json-schema';
 import { MANIFEST_KINDS, type ManifestKind } from '@quorate/core/manifests/kinds';
@@ -18,22 +19,17 @@ import { SELECTOR_OPTION, type SelectorOptions } from './labels';
 
 type ExportInput = z.input<typeof ExportManifestInputSchema>;
 
-/** The command group of each kind. */
-const NOUNS: Readonly<Record<ManifestKind, string>> = {
-  Node: 'node',
-  StoragePool: 'pool',
-  Project: 'project',
+/** The command groups of the kinds that are not resources, whose API responses are therefore not manifests. */
+const SETTING_NOUNS: Readonly<Record<Exclude<ManifestKind, KnownKind['kind']>, string>> = {
   ImageCatalog: 'image catalog',
   SSHKey: 'ssh-key',
   AlertChannel: 'alert channel',
-  Network: 'network',
-  SecurityGroup: 'security-group',
-  Image: 'image',
-  VM: 'vm',
-  LoadBalancer: 'load-balancer',
-  BackupPolicy: 'vm backup policy',
   Schedule: 'schedule',
 };
+const NOUNS = {
+  ...Object.fromEntries(Object.values(RESOURCE_KINDS).map(({ kind, command }) => [kind, command])),
+  ...SETTING_NOUNS,
+} as Readonly<Record<ManifestKind, string>>;
 
 /** Fetches the manifests of the matching resources. */
 export const exportDocuments = async (session: Session, input: ExportInput): Promise<ManifestDocument[]> => {
@@ -52,26 +48,25 @@ const printManifests = async (session: Session, input: ExportInput): Promise<voi
 };
 
 /**
- * Returns the action that replaces `show` and `list` of a manifest kind when the output format is YAML, or null for
- * any other command.
+ * Returns the action that replaces `show` and `list` of a kind in `SETTING_NOUNS` when the output format is YAML, or
+ * null for any other command.
  *
  * @throws AppError `INVALID_INPUT` if the command line has an option that an export does not support.
  */
 export const findManifestAction = (command: Command): ((session: Session) => Promise<void>) | null => {
   if (!['show', 'list'].includes(command.name())) return null;
   const noun = commandPath(command).slice(1, -1).join(' ');
-  const kind = MANIFEST_KINDS.find((candidate) => NOUNS[candidate] === noun);
+  const kind = MANIFEST_KINDS.find((candidate) => candidate in SETTING_NOUNS && NOUNS[candidate] === noun);
   if (kind === undefined) return null;
   const unsupported = command.options
     .filter((option) => command.getOptionValueSource(option.attributeName()) === 'cli')
-    .find(({ long }) => !['--selector', '--all', '--all-projects'].includes(long ?? ''));
+    .find(({ long }) => long !== '--all');
   if (unsupported !== undefined)
     throw new AppError('INVALID_INPUT', {
       message: `${unsupported.long} cannot be combined with -o yaml, which prints manifests`,
       hint: `Omit ${unsupported.long}, or use -o json.`,
     });
-  const { selector } = command.opts<SelectorOptions>();
-  return (session) => printManifests(session, { kinds: [kind], name: command.args[0], selector });
+  return (session) => printManifests(session, { kinds: [kind], name: command.args[0] });
 };
 
 /** Defines `show` for a kind whose only detailed view is its manifest. `subject` is a phrase such as "an SSH key". */

@@ -1,51 +1,37 @@
 // Implements `quorate network`, which manages the overlay and bridge networks that VMs connect to.
 
-import {
-  CreateNetworkInputSchema,
-  ListNetworksOutputSchema,
-  NamedNetworkSchema,
-  type Network,
-  NetworkSchema,
-  type NetworkTopology,
-  NetworkTopologySchema,
-  SetNetworkRulesInputSchema,
-} from '@quorate/core/api/networks';
+import { type Network, type NetworkTopology, NetworkTopologySchema, networkKind } from '@quorate/core/api/networks';
+import { NO_RULES } from '@quorate/core/compute/network-rules';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Session } from '../session';
-import { formatSelected, getLabelLines, LABELS_COLUMN } from '../view/labels';
+import { getLabelLines, LABELS_COLUMN, NAME_COLUMN } from '../view/labels';
 import { type Column, formatKeyValues, formatTable } from '../view/table';
-import {
-  type CommandFactory,
-  defineCommand,
-  defineCommandGroup,
-  parseWholeNumber,
-  printResult,
-  validateInput,
-} from './command';
-import { defineDeleteCommand, defineListCommand } from './declared-commands';
-import { defineLabelCommand, SELECTOR_OPTION } from './labels';
+import { type CommandFactory, defineCommand, parseWholeNumber, printResult } from './command';
+import { defineQueryCommand } from './declared-commands';
 import { networkExplainCommand } from './network-explain';
+import { defineResourceCommand } from './resource-commands';
+import { createResource, updateResource } from './resource-requests';
 
 const NAME_ARGUMENT = ['<network>', 'name of the network'] as const;
 
-const formatNetworkType = ({ bridge, vlan }: Network): string => {
-  if (bridge === null) return 'overlay';
+const formatNetworkType = ({ spec: { bridge, vlan } }: Network): string => {
+  if (bridge === undefined) return 'overlay';
   return vlan === undefined ? `bridge ${bridge}` : `bridge ${bridge}, VLAN ${vlan}`;
 };
-const listNodesWithoutBridge = ({ nodes }: Network): string[] =>
+const listNodesWithoutBridge = ({ status: { nodes } }: Network): string[] =>
   (nodes ?? []).filter(({ hasBridge }) => !hasBridge).map(({ node }) => node);
 
 const COLUMNS: readonly Column<Network>[] = [
-  { title: 'NAME', cell: ({ name }) => name },
+  NAME_COLUMN,
   { title: 'TYPE', cell: formatNetworkType },
-  { title: 'SUBNET', cell: ({ cidr }) => cidr ?? 'external DHCP' },
-  { title: 'VMS', cell: ({ vms }) => String(vms.length), align: 'right' },
-  { title: 'GATEWAY', cell: ({ gateway }) => gateway ?? '-', isWideOnly: true },
-  { title: 'DNS', cell: ({ dns }) => dns.join(',') || '-', isWideOnly: true },
+  { title: 'SUBNET', cell: ({ spec }) => spec.cidr ?? 'external DHCP' },
+  { title: 'VMS', cell: ({ status }) => String(status.vms.length), align: 'right' },
+  { title: 'GATEWAY', cell: ({ status }) => status.gateway ?? '-', isWideOnly: true },
+  { title: 'DNS', cell: ({ spec, status }) => (status.dns ?? spec.dns).join(',') || '-', isWideOnly: true },
   LABELS_COLUMN,
   { title: 'BRIDGE MISSING ON', cell: (network) => listNodesWithoutBridge(network).join(', ') },
 ];
-const NIC_COLUMNS: readonly Column<Network['vms'][number]>[] = [
+const NIC_COLUMNS: readonly Column<Network['status']['vms'][number]>[] = [
   { title: 'VM', cell: ({ name }) => name },
   { title: 'NODE', cell: ({ node }) => node },
   { title: 'ADDRESS', cell: ({ address }) => address ?? '' },
@@ -86,7 +72,7 @@ const formatNodeStatus = (node: NetworkTopology['nodes'][number]): string => {
   return [...node.problems, ...lists].join('; ') || 'ok';
 };
 
-const formatRules = ({ type, rules }: Network): string => {
+const formatRules = ({ spec: { type, rules = NO_RULES } }: Network): string => {
   if (type === 'bridge')
     return 'Guests in a bridge network can reach the management ports, unless security groups prevent that.\n';
   const lists = Object.entries(rules).flatMap(([list, destinations]) =>
@@ -96,19 +82,20 @@ const formatRules = ({ type, rules }: Network): string => {
 };
 
 const formatNetwork = (network: Network, { terminal }: Session): string => {
-  const { name, cidr, range, gateway, dns, vms } = network;
+  const { cidr, range, searchDomains } = network.spec;
+  const { ipv6Cidr, domain, gateway, vms, dns = network.spec.dns, mtu = network.spec.mtu } = network.status;
   const facts = formatKeyValues([
-    ['Name', name],
+    ['Name', network.metadata.fullName],
     ...getLabelLines(network),
     ['Type', formatNetworkType(network)],
     ['Subnet', cidr ?? 'managed by an external DHCP server'],
-    ['IPv6 subnet', network.ipv6Cidr ?? null],
-    ['DNS domain', network.domain ?? null],
-    ['VM address range', range && `${range.first} to ${range.last}`],
+    ['IPv6 subnet', ipv6Cidr ?? null],
+    ['DNS domain', domain ?? null],
+    ['VM address range', range ? `${range.first} to ${range.last}` : null],
     ['Gateway', gateway],
     ['DNS servers', dns.join(', ') || null],
-    ['Search domains', network.searchDomains?.join(', ') ?? null],
-    ['MTU', network.mtu?.toString() ?? null],
+    ['Search domains', searchDomains?.join(', ') ?? null],
+    ['MTU', mtu?.toString() ?? null],
     ['Bridge missing on', listNodesWithoutBridge(network).join(', ') || null],
   ]);
   const connected =
@@ -116,36 +103,28 @@ const formatNetwork = (network: Network, { terminal }: Session): string => {
   return `${facts}\n${formatRules(network)}\n${connected}`;
 };
 
-const formatTopology = ({ network, nodes, loadBalancers }: NetworkTopology, session: Session): string =>
-  [
-    formatNetwork(network, session),
-    ...(loadBalancers.length > 0 ? [formatTable(BALANCER_COLUMNS, loadBalancers, session.terminal)] : []),
-    ...(network.type === 'overlay' && nodes.length > 0 ? [formatTable(NODE_COLUMNS, nodes, session.terminal)] : []),
-  ].join('\n');
+/** Formats the tables that follow the details of a network. */
+const formatTopology = ({ network, nodes, loadBalancers }: NetworkTopology, { terminal }: Session): string =>
+  (loadBalancers.length > 0 ? `\n${formatTable(BALANCER_COLUMNS, loadBalancers, terminal)}` : '') +
+  (network.spec.type === 'overlay' && nodes.length > 0 ? `\n${formatTable(NODE_COLUMNS, nodes, terminal)}` : '');
 
-const listCommand = defineListCommand({
-  description: 'List networks and the number of VMs on each network.',
-  examples: ['quorate network list'],
-  options: [SELECTOR_OPTION],
-  output: ListNetworksOutputSchema,
-  call: (api, { selector }, callOptions) => api.networks.list.query({ selector }, callOptions),
-  format: ({ networks }, { terminal }, { selector }) =>
-    formatSelected(formatTable(COLUMNS, networks, terminal), networks.length, selector),
+const readTopologyText = async (session: Session, { name }: { readonly name: string }): Promise<string> => {
+  const topology = await (await session.connect()).request(NetworkTopologySchema, (api, callOptions) =>
+    api.networks.topology.query({ name }, callOptions),
+  );
+  return formatTopology(topology, session);
+};
+
+const topologyCommand = defineQueryCommand('topology')({
+  description:
+    'Show a network with its VMs, load balancers and nodes, all of which are also in the JSON or YAML output.',
+  examples: ['quorate network topology default -o json | jq .nodes'],
+  argument: NAME_ARGUMENT,
+  nameSchema: networkKind.namedSchema,
+  output: NetworkTopologySchema,
+  call: (api, { name }, callOptions) => api.networks.topology.query({ name }, callOptions),
+  format: (topology, session) => formatNetwork(topology.network, session) + formatTopology(topology, session),
 });
-
-const showCommand: CommandFactory = (run) =>
-  defineCommand('show', 'Show a network with its VMs, load balancers and nodes.', ['quorate network show default'])
-    .argument(...NAME_ARGUMENT)
-    .action(
-      run(async (session, _options, [name = '']) => {
-        validateInput(NamedNetworkSchema, { name }, 'network show');
-        const client = await session.connect();
-        const { network, ...topology } = await client.request(NetworkTopologySchema, (api, callOptions) =>
-          api.networks.topology.query({ name }, callOptions),
-        );
-        printResult(session, { ...network, topology }, () => formatTopology({ network, ...topology }, session));
-      }),
-    );
 
 type CreateOptions = Partial<
   Readonly<Record<'bridge' | 'cidr' | 'gateway' | 'dns' | 'range' | 'searchDomains' | 'mtu' | 'vlan', string>>
@@ -185,8 +164,8 @@ const createCommand: CommandFactory = (run) =>
           [name = ''],
         ) => {
           const [first = '', ...last] = range?.split('-') ?? [];
-          const request = {
-            name,
+          const spec = {
+            type: bridge === undefined ? ('overlay' as const) : ('bridge' as const),
             bridge,
             cidr,
             gateway,
@@ -196,14 +175,7 @@ const createCommand: CommandFactory = (run) =>
             vlan: vlan === undefined ? undefined : parseWholeNumber('--vlan', vlan),
             range: range === undefined ? undefined : { first, last: last.join('-') },
           };
-          const input = validateInput(
-            CreateNetworkInputSchema,
-            { ...request, type: bridge === undefined ? 'overlay' : 'bridge' },
-            'network create',
-          );
-          const network = await (await session.connect()).request(NetworkSchema, (api, callOptions) =>
-            api.networks.create.mutate(input, callOptions),
-          );
+          const network = await createResource(session, networkKind, { metadata: { name }, spec });
           printResult(session, network, () => `Created network ${name}.\n${formatNetwork(network, session)}`);
         },
       ),
@@ -241,32 +213,36 @@ const setRulesCommand: CommandFactory = (run) =>
           throw new AppError('INVALID_INPUT', {
             message: 'network set-rules requires either rules (--allow, --deny) or --clear',
           });
-        const input = validateInput(SetNetworkRulesInputSchema, { name, allow, deny }, 'network set-rules');
-        const network = await (await session.connect()).request(NetworkSchema, (api, callOptions) =>
-          api.networks.setRules.mutate(input, callOptions),
-        );
+        const network = await updateResource(session, networkKind, { name, spec: { rules: { allow, deny } } });
         printResult(session, network, () => formatNetwork(network, session));
       }),
     );
 
-const deleteCommand = defineDeleteCommand({
-  description: 'Delete a network that no VM uses. The Linux bridge of a bridge network is not removed from the nodes.',
-  examples: ['quorate network delete backstage --yes'],
-  argument: NAME_ARGUMENT,
-  nameSchema: NamedNetworkSchema,
-  confirmation: ({ name }) => ({ operation: `deleting network ${name}`, action: 'delete this network' }),
-  output: NamedNetworkSchema,
-  call: (api, { name }, callOptions) => api.networks.delete.mutate({ name }, callOptions),
-  format: (_response, _session, { name }) => `Deleted network ${name}.\n`,
-});
-
 /** The `quorate network` command group. */
-export const networkCommand = defineCommandGroup('network', 'Manage VM networks.', [
-  listCommand,
-  showCommand,
-  createCommand,
-  defineLabelCommand('network', 'office'),
-  setRulesCommand,
-  networkExplainCommand,
-  deleteCommand,
-]);
+export const networkCommand = defineResourceCommand(networkKind, {
+  description: 'Manage VM networks.',
+  requiresAdmin: true,
+  formatList: (networks, { terminal }) => formatTable(COLUMNS, networks, terminal),
+  formatDetails: formatNetwork,
+  list: { description: 'List networks and the number of VMs on each network.' },
+  show: {
+    description:
+      'Show a network with its VMs, load balancers and nodes. For the load balancers and nodes as JSON or YAML, use "quorate network topology".',
+    examples: ['quorate network show default'],
+    readMoreText: readTopologyText,
+  },
+  delete: {
+    description:
+      'Delete a network that no VM uses. The Linux bridge of a bridge network is not removed from the nodes.',
+  },
+  subcommands: (derived) => [
+    derived.list,
+    derived.show,
+    topologyCommand,
+    createCommand,
+    derived.label,
+    setRulesCommand,
+    networkExplainCommand,
+    derived.delete,
+  ],
+});

@@ -3,15 +3,13 @@
 import {
   type DrainNodeOutput,
   DrainNodeOutputSchema,
-  ListNodesOutputSchema,
-  NamedNodeSchema,
   type Node,
-  NodeSchema,
+  nodeKind,
   RemoveNodeOutputSchema,
 } from '@quorate/core/api/nodes';
 import type { Session } from '../session';
 import { count, formatBytes, formatTimestamp } from '../view/format';
-import { formatSelected, getLabelLines, LABELS_COLUMN } from '../view/labels';
+import { getLabelLines, LABELS_COLUMN, NAME_COLUMN } from '../view/labels';
 import { formatKeyValues, formatTable } from '../view/table';
 import {
   type CommandFactory,
@@ -22,18 +20,19 @@ import {
   printResult,
   validateInput,
 } from './command';
-import { defineDeleteCommand, defineListCommand, defineShowCommand } from './declared-commands';
+import { defineDeleteCommand } from './declared-commands';
 import { createJoinToken } from './join-token';
-import { defineLabelCommand, SELECTOR_OPTION } from './labels';
+import { searchOption } from './paging';
+import { defineResourceCommand } from './resource-commands';
 import { YES_OPTION } from './vm-task';
 
 const NAME_ARGUMENT = ['<node>', 'name of the node'] as const;
 
-const formatState = ({ state, isAlive, isCordoned }: Node): string => {
+const formatState = ({ status: { state, isAlive, isCordoned } }: Node): string => {
   if (state === 'not-ready') return isCordoned ? 'not ready, cordoned' : 'not ready';
   return state === 'maintenance' && !isAlive ? 'maintenance, offline' : state;
 };
-const formatQemu = ({ accel, kvmFailure, qemuVersion }: Node): string => {
+const formatQemu = ({ status: { accel, kvmFailure, qemuVersion } }: Node): string => {
   if (qemuVersion === null) return 'not installed';
   if (accel !== 'kvm') return `${qemuVersion}, emulated`;
   return `${qemuVersion}, ${kvmFailure ? 'KVM failed' : 'KVM'}`;
@@ -45,23 +44,28 @@ const formatNodes = (nodes: readonly Node[], { terminal }: Session): string => {
     return 'No nodes found. To run VMs on a replica, run "sudo quorated node enable" on its host. To add another host, run "quorate node token create".\n';
   return formatTable<Node>(
     [
-      { title: 'NAME', cell: ({ name }) => name },
+      NAME_COLUMN,
       { title: 'STATE', cell: formatState },
-      { title: 'VMS', cell: ({ used }) => String(used.vms), align: 'right' },
-      { title: 'CPUS', cell: ({ used, cpus }) => `${used.cpus} of ${cpus}`, align: 'right' },
+      { title: 'VMS', cell: ({ status: { used } }) => String(used.vms), align: 'right' },
+      { title: 'CPUS', cell: ({ status: { used, cpus } }) => `${used.cpus} of ${cpus}`, align: 'right' },
       {
         title: 'MEMORY',
-        cell: ({ used, memoryBytes }) => `${formatBytes(used.memoryBytes)} of ${formatBytes(memoryBytes)}`,
+        cell: ({ status: { used, memoryBytes } }) => `${formatBytes(used.memoryBytes)} of ${formatBytes(memoryBytes)}`,
         align: 'right',
       },
-      { title: 'FREE DISK', cell: ({ freeDiskBytes }) => formatFreeBytes(freeDiskBytes), align: 'right', extra: 1 },
+      {
+        title: 'FREE DISK',
+        cell: ({ status: { freeDiskBytes } }) => formatFreeBytes(freeDiskBytes),
+        align: 'right',
+        extra: 1,
+      },
       { title: 'QEMU', cell: formatQemu },
-      { title: 'VERSION', cell: ({ quorateVersion }) => quorateVersion, extra: 2 },
-      { title: 'REPLICA', cell: ({ isReplica }) => (isReplica ? 'yes' : 'no'), isWideOnly: true },
-      { title: 'ARCH', cell: ({ arch }) => arch, isWideOnly: true },
-      { title: 'POOLS', cell: ({ pools }) => pools.join(',') || '-', isWideOnly: true },
-      { title: 'NETWORKS', cell: ({ networks }) => networks.join(',') || '-', isWideOnly: true },
-      { title: 'NETWORK MODE', cell: ({ network }) => network?.mode ?? '-', isWideOnly: true },
+      { title: 'VERSION', cell: ({ status: { quorateVersion } }) => quorateVersion, extra: 2 },
+      { title: 'REPLICA', cell: ({ status: { isReplica } }) => (isReplica ? 'yes' : 'no'), isWideOnly: true },
+      { title: 'ARCH', cell: ({ status: { arch } }) => arch, isWideOnly: true },
+      { title: 'POOLS', cell: ({ status: { pools } }) => pools.join(',') || '-', isWideOnly: true },
+      { title: 'NETWORKS', cell: ({ status: { networks } }) => networks.join(',') || '-', isWideOnly: true },
+      { title: 'NETWORK MODE', cell: ({ status: { network } }) => network?.mode ?? '-', isWideOnly: true },
       LABELS_COLUMN,
     ],
     nodes,
@@ -69,67 +73,44 @@ const formatNodes = (nodes: readonly Node[], { terminal }: Session): string => {
   );
 };
 
-const formatNode = (node: Node, nowMs: number): string =>
-  formatKeyValues([
-    ['Name', `${node.name}${node.isReplica ? ' (also a replica)' : ''}`],
+const formatNode = (node: Node, nowMs: number): string => {
+  const { status } = node;
+  return formatKeyValues([
+    ['Name', `${node.metadata.fullName}${status.isReplica ? ' (also a replica)' : ''}`],
     ...getLabelLines(node),
     ['State', formatState(node)],
-    [node.isAlive ? 'Online since' : 'Offline since', formatTimestamp(node.since, nowMs)],
+    [status.isAlive ? 'Online since' : 'Offline since', formatTimestamp(status.since, nowMs)],
     [
       'VMs',
-      `${node.used.vms} (${count(node.used.cpus, 'vCPU')} and ${formatBytes(node.used.memoryBytes)} of memory allocated)`,
+      `${status.used.vms} (${count(status.used.cpus, 'vCPU')} and ${formatBytes(status.used.memoryBytes)} of memory allocated)`,
     ],
-    ['CPUs', `${node.cpus} (${node.arch})`],
-    ['Memory', formatBytes(node.memoryBytes)],
-    ['Free memory', formatFreeBytes(node.freeMemoryBytes)],
-    ['Free disk', formatFreeBytes(node.freeDiskBytes)],
+    ['CPUs', `${status.cpus} (${status.arch})`],
+    ['Memory', formatBytes(status.memoryBytes)],
+    ['Free memory', formatFreeBytes(status.freeMemoryBytes)],
+    ['Free disk', formatFreeBytes(status.freeDiskBytes)],
     [
       'QEMU',
-      node.qemuVersion === null ? 'not installed (run "sudo quorated node enable" on the host)' : formatQemu(node),
+      status.qemuVersion === null ? 'not installed (run "sudo quorated node enable" on the host)' : formatQemu(node),
     ],
-    ['KVM problem', node.kvmFailure ?? null],
-    ['Capabilities', node.capabilities?.join(', ') || null],
-    ['Quorate version', node.quorateVersion],
-    ['Storage pools', node.pools.join(', ')],
-    ['Lost pools', (node.isAlive && node.lostPools?.join(', ')) || null],
-    ['Networks', node.networks.join(', ')],
-    ['Network mode', node.network?.mode ?? null],
-    ['Network lacks', node.network?.missing.join(', ') || null],
-    ['Network errors', node.network?.problems.join('; ') || null],
-    ['Joined', formatTimestamp(node.joinedAt, nowMs)],
+    ['KVM problem', status.kvmFailure ?? null],
+    ['Capabilities', status.capabilities?.join(', ') || null],
+    ['Quorate version', status.quorateVersion],
+    ['Storage pools', status.pools.join(', ')],
+    ['Lost pools', (status.isAlive && status.lostPools?.join(', ')) || null],
+    ['Networks', status.networks.join(', ')],
+    ['Network mode', status.network?.mode ?? null],
+    ['Network lacks', status.network?.missing.join(', ') || null],
+    ['Network errors', status.network?.problems.join('; ') || null],
+    ['Joined', formatTimestamp(status.joinedAt, nowMs)],
   ]);
+};
 
 const formatDrain = ({ node, tasks }: DrainNodeOutput): string => {
-  const heading = `Node ${node.name} is in maintenance mode.\n`;
+  const heading = `Node ${node.metadata.fullName} is in maintenance mode.\n`;
   if (tasks.length === 0) return heading;
   const jobs = tasks.map(({ name, jobId }) => `  ${name}: job ${jobId}\n`).join('');
   return `${heading}${jobs}To wait until these VMs are migrated or shut down, run "quorate job wait ${tasks.map(({ jobId }) => jobId).join(' ')}".\n`;
 };
-
-const listCommand = defineListCommand({
-  description: 'List nodes and the resources allocated to their VMs.',
-  examples: ['quorate node list -o wide', "quorate node list --json | jq -r '.nodes[] | select(.isAlive | not).name'"],
-  options: [
-    [
-      '--search <text>',
-      'show only nodes that contain every word of the text (searches name, state, storage pools and networks)',
-    ],
-    SELECTOR_OPTION,
-  ],
-  output: ListNodesOutputSchema,
-  call: (api, { search, selector }, callOptions) => api.nodes.list.query({ search, selector }, callOptions),
-  format: ({ nodes }, session, { selector }) => formatSelected(formatNodes(nodes, session), nodes.length, selector),
-});
-
-const showCommand = defineShowCommand({
-  description: 'Show the state and resources of a node.',
-  examples: ['quorate node show rack-4'],
-  argument: NAME_ARGUMENT,
-  nameSchema: NamedNodeSchema,
-  output: NodeSchema,
-  call: (api, { name }, callOptions) => api.nodes.get.query({ name }, callOptions),
-  format: (node, { terminal }) => formatNode(node, terminal.now()),
-});
 
 const drainCommand: CommandFactory = (run) =>
   defineCommand(
@@ -141,13 +122,13 @@ const drainCommand: CommandFactory = (run) =>
     .option(...YES_OPTION)
     .action(
       run(async (session, { yes }: { readonly yes?: boolean }, [name = '']) => {
-        const input = validateInput(NamedNodeSchema, { name }, 'node drain');
+        const input = validateInput(nodeKind.namedSchema, { name }, 'node drain');
         const client = await session.connect();
-        const { used } = await client.request(NodeSchema, (api, callOptions) =>
+        const { status } = await client.request(nodeKind.resourceSchema, (api, callOptions) =>
           api.nodes.get.query(input, callOptions),
         );
-        const action = `migrate or shut down ${count(used.vms, 'VM')} on this node`;
-        if (!yes && used.vms > 0)
+        const action = `migrate or shut down ${count(status.used.vms, 'VM')} on this node`;
+        if (!yes && status.used.vms > 0)
           await confirm(session, {
             expected: name,
             operation: `draining node ${name}`,
@@ -170,12 +151,14 @@ const cordonCommand: CommandFactory = (run) =>
     .argument(...NAME_ARGUMENT)
     .action(
       run(async (session, _options, [name = '']) => {
-        const input = validateInput(NamedNodeSchema, { name }, 'node cordon');
-        const node = await (await session.connect()).request(NodeSchema, (api, callOptions) =>
+        const input = validateInput(nodeKind.namedSchema, { name }, 'node cordon');
+        const node = await (await session.connect()).request(nodeKind.resourceSchema, (api, callOptions) =>
           api.nodes.cordon.mutate(input, callOptions),
         );
         const result =
-          node.state === 'maintenance' ? 'is already unschedulable because it is in maintenance mode' : 'is cordoned';
+          node.status.state === 'maintenance'
+            ? 'is already unschedulable because it is in maintenance mode'
+            : 'is cordoned';
         printResult(
           session,
           node,
@@ -193,8 +176,8 @@ const uncordonCommand: CommandFactory = (run) =>
     .argument(...NAME_ARGUMENT)
     .action(
       run(async (session, _options, [name = '']) => {
-        const input = validateInput(NamedNodeSchema, { name }, 'node uncordon');
-        const node = await (await session.connect()).request(NodeSchema, (api, callOptions) =>
+        const input = validateInput(nodeKind.namedSchema, { name }, 'node uncordon');
+        const node = await (await session.connect()).request(nodeKind.resourceSchema, (api, callOptions) =>
           api.nodes.uncordon.mutate(input, callOptions),
         );
         printResult(session, node, () => `Node ${name} is uncordoned (state: ${formatState(node)}).\n`);
@@ -205,7 +188,7 @@ const deleteCommand = defineDeleteCommand({
   description: "Delete a node from the cluster. The node's certificate is revoked. No files are deleted from the host.",
   examples: ['quorate node delete rack-4 --yes'],
   argument: NAME_ARGUMENT,
-  nameSchema: NamedNodeSchema,
+  nameSchema: nodeKind.namedSchema,
   options: [
     [
       '--force',
@@ -218,7 +201,7 @@ const deleteCommand = defineDeleteCommand({
   }),
   output: RemoveNodeOutputSchema,
   call: (api, { name, force = false }, callOptions) =>
-    api.nodes.remove.mutate({ name, force, confirm: name }, callOptions),
+    api.nodes.delete.mutate({ name, force, confirm: name }, callOptions),
   format: ({ forgotten }, _session, { name }) =>
     `Deleted node ${name}.${forgotten.length === 0 ? '' : ` VMs removed from the cluster: ${forgotten.join(', ')}.`}\n`,
 });
@@ -242,17 +225,31 @@ const tokenCreateCommand: CommandFactory = (run) =>
     );
 
 /** The `quorate node` command group. */
-export const nodeCommand = defineCommandGroup('node', 'Manage nodes, the hosts that run VMs.', [
-  listCommand,
-  showCommand,
-  defineCommandGroup(
-    'token',
-    'Create join tokens for new nodes. To list or revoke tokens, use "quorate cluster join-token".',
-    [tokenCreateCommand],
-  ),
-  defineLabelCommand('node', 'rack-4'),
-  cordonCommand,
-  uncordonCommand,
-  drainCommand,
-  deleteCommand,
-]);
+export const nodeCommand = defineResourceCommand(nodeKind, {
+  description: 'Manage nodes, the hosts that run VMs.',
+  formatList: formatNodes,
+  formatDetails: (node, { terminal }) => formatNode(node, terminal.now()),
+  list: {
+    description: 'List nodes and the resources allocated to their VMs.',
+    examples: [
+      'quorate node list -o wide',
+      "quorate node list --json | jq -r '.items[] | select(.status.isAlive | not).metadata.name'",
+    ],
+    options: [searchOption('name, state, storage pools and networks')],
+  },
+  show: { description: 'Show the state and resources of a node.' },
+  subcommands: ({ list, show, label }) => [
+    list,
+    show,
+    defineCommandGroup(
+      'token',
+      'Create join tokens for new nodes. To list or revoke tokens, use "quorate cluster join-token".',
+      [tokenCreateCommand],
+    ),
+    label,
+    cordonCommand,
+    uncordonCommand,
+    drainCommand,
+    deleteCommand,
+  ],
+});

@@ -2,17 +2,13 @@
 
 import { readFile } from 'node:fs/promises';
 import {
-  CreatePoolInputSchema,
-  EditPoolInputSchema,
-  type GetPoolOutput,
-  GetPoolOutputSchema,
-  ListPoolsOutputSchema,
-  NamedPoolSchema,
   type Pool,
   PoolScanResultSchema,
-  PoolSchema,
   PoolTaskSchema,
   type PoolVolume,
+  type PoolVolumes,
+  PoolVolumesSchema,
+  poolKind,
 } from '@quorate/core/api/pools';
 import { formatFileSystem } from '@quorate/core/compute/pool-file-system';
 import { getPoolCapabilities, POOL_TYPES, type PoolType } from '@quorate/core/compute/pool-types';
@@ -21,19 +17,20 @@ import { withoutTrailingSlashes } from '@quorate/core/text/strings';
 import { type Command, Option } from 'commander';
 import type { Session } from '../session';
 import { count, formatBytes, formatTimeAgo } from '../view/format';
-import { formatSelected, getLabelLines, LABELS_COLUMN } from '../view/labels';
+import { getLabelLines, LABELS_COLUMN } from '../view/labels';
 import { formatKeyValues, formatTable, sanitizeLine } from '../view/table';
-import { type CommandFactory, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
-import { defineDeleteCommand, defineListCommand, defineShowCommand } from './declared-commands';
-import { defineLabelCommand, SELECTOR_OPTION } from './labels';
+import { type CommandFactory, defineCommand, printResult, validateInput } from './command';
+import { defineQueryCommand } from './declared-commands';
+import { defineResourceCommand } from './resource-commands';
+import { createResource, updateResource } from './resource-requests';
 import { followTask } from './vm-task';
 
-type PoolNode = Pool['nodes'][number];
+type PoolNode = Pool['status']['nodes'][number];
 type CephOptions = { readonly monitor?: string[]; readonly cephUser?: string; readonly cephKeyFile?: string };
 type SetOptions = CephOptions & { readonly node?: string[] };
 type CreateOptions = CephOptions & {
   readonly node: string[];
-  readonly type: Pool['type'];
+  readonly type: PoolType;
   readonly path?: string;
   readonly cephPool?: string;
   readonly shared?: boolean;
@@ -94,13 +91,13 @@ const requirePoolPath = (options: CreateOptions): string => {
   throw new AppError('INVALID_INPUT', { message: usage, hint: 'Run "quorate pool create --help" for examples.' });
 };
 
-const formatPath = (pool: Pool): string =>
-  getPoolCapabilities(pool).storesFiles ? (pool.path ?? '-') : `${pool.type}:${pool.path}`;
+const formatPath = ({ spec: { type, path = '-' } }: Pool): string =>
+  getPoolCapabilities({ type }).storesFiles ? path : `${type}:${path}`;
 
 const formatSize = (amount: number | null): string => (amount === null ? '-' : formatBytes(amount));
 
-const describeSharing = ({ isShared, supportsLocks }: Pool): string => {
-  if (!isShared) return 'no (each node has a separate directory)';
+const describeSharing = ({ spec, status: { supportsLocks } }: Pool): string => {
+  if (!spec.shared) return 'no (each node has a separate directory)';
   if (supportsLocks === null) return 'yes (file locking was not tested because the pool has only one node)';
   return supportsLocks
     ? 'yes (file locking works across nodes)'
@@ -112,20 +109,20 @@ const formatNodeState = ({ problem, state }: PoolNode): string => sanitizeLine(p
 const formatMount = ({ fileSystem }: PoolNode): string =>
   fileSystem === undefined ? '' : ` (${sanitizeLine(formatFileSystem(fileSystem))})`;
 
-const formatLastScan = ({ lastScan }: Pool, { terminal }: Session): string =>
+const formatLastScan = ({ status: { lastScan } }: Pool, { terminal }: Session): string =>
   lastScan === null
     ? 'never'
     : `${formatTimeAgo(lastScan.at, terminal.now())} (${count(lastScan.appeared, 'new volume')}, ${lastScan.missing} missing)`;
 
 const formatPools = (pools: readonly Pool[], session: Session): string => {
-  const rows = pools.flatMap((pool) => pool.nodes.map((poolNode) => ({ pool, poolNode })));
+  const rows = pools.flatMap((pool) => pool.status.nodes.map((poolNode) => ({ pool, poolNode })));
   if (rows.length === 0)
     return 'No storage pools found, because the cluster has no nodes. To add a node, run "quorate node token create".\n';
-  const formatShared = ({ isShared, supportsLocks }: Pool): string =>
-    isShared ? `yes${supportsLocks === false ? ', no file locking' : ''}` : 'no';
+  const formatShared = ({ spec, status: { supportsLocks } }: Pool): string =>
+    spec.shared ? `yes${supportsLocks === false ? ', no file locking' : ''}` : 'no';
   return formatTable<(typeof rows)[number]>(
     [
-      { title: 'NAME', cell: ({ pool }) => pool.name },
+      { title: 'NAME', cell: ({ pool }) => pool.metadata.fullName },
       { title: 'NODE', cell: ({ poolNode }) => poolNode.node },
       { title: 'PATH', cell: ({ pool }) => formatPath(pool), extra: 1 },
       { title: 'SHARED', cell: ({ pool }) => formatShared(pool) },
@@ -133,7 +130,7 @@ const formatPools = (pools: readonly Pool[], session: Session): string => {
       { title: 'VOLUMES', cell: ({ poolNode }) => String(poolNode.volumes ?? '-'), align: 'right' },
       { title: 'LAST SCAN', cell: ({ pool }) => formatLastScan(pool, session), extra: 2 },
       { title: 'CAPACITY', cell: ({ poolNode }) => formatSize(poolNode.totalBytes), align: 'right', isWideOnly: true },
-      { title: 'VMS', cell: ({ pool }) => pool.vms.join(',') || '-', isWideOnly: true },
+      { title: 'VMS', cell: ({ pool }) => pool.status.vms.join(',') || '-', isWideOnly: true },
       { ...LABELS_COLUMN, cell: ({ pool }) => LABELS_COLUMN.cell(pool) },
       { title: 'STATE', cell: ({ poolNode }) => formatNodeState(poolNode) },
     ],
@@ -142,25 +139,25 @@ const formatPools = (pools: readonly Pool[], session: Session): string => {
   );
 };
 
-const getLocationLines = (pool: Pool): (readonly [string, string])[] =>
-  pool.ceph === undefined
+const getLocationLines = (pool: Pool): (readonly [string, string | null])[] =>
+  pool.spec.ceph === undefined
     ? [
-        ['Directory', pool.path ?? "inside each node's data directory"],
+        ['Directory', pool.spec.path ?? "inside each node's data directory"],
         ['Shared', describeSharing(pool)],
       ]
     : [
-        ['Ceph pool', `${pool.path}`],
-        ['Ceph cluster', pool.ceph.fsid],
-        ['Monitors', pool.ceph.monitors.join(', ')],
-        ['Ceph user', `client.${pool.ceph.user}`],
+        ['Ceph pool', pool.spec.path ?? null],
+        ['Ceph cluster', pool.status.cephFsid ?? null],
+        ['Monitors', pool.spec.ceph.monitors.join(', ')],
+        ['Ceph user', `client.${pool.spec.ceph.user}`],
       ];
 
 const formatPool = (pool: Pool, session: Session): string =>
   formatKeyValues([
-    ['Name', pool.name],
+    ['Name', pool.metadata.fullName],
     ...getLabelLines(pool),
     ...getLocationLines(pool),
-    ...pool.nodes.map(
+    ...pool.status.nodes.map(
       (poolNode) =>
         [
           `Node ${poolNode.node}`,
@@ -172,7 +169,7 @@ const formatPool = (pool: Pool, session: Session): string =>
     ['Last scan', formatLastScan(pool, session)],
   ]);
 
-const formatVolumes = ({ volumes, isComplete }: GetPoolOutput, { terminal }: Session): string => {
+const formatVolumes = ({ volumes, isComplete }: PoolVolumes, { terminal }: Session): string => {
   const rows = formatTable<PoolVolume>(
     [
       { title: 'VOLUME', cell: ({ name }) => sanitizeLine(name) },
@@ -185,26 +182,24 @@ const formatVolumes = ({ volumes, isComplete }: GetPoolOutput, { terminal }: Ses
     volumes,
     terminal,
   );
-  return `\n${volumes.length === 0 ? 'No volumes.\n' : rows}${isComplete ? '' : 'This list is incomplete because a node did not respond or has too many volumes to list.\n'}`;
+  return `${volumes.length === 0 ? 'No volumes.\n' : rows}${isComplete ? '' : 'This list is incomplete because a node did not respond or has too many volumes to list.\n'}`;
 };
 
-const listCommand = defineListCommand({
-  description: 'List storage pools with their free space and number of volumes on each node.',
-  examples: ['quorate pool list'],
-  options: [SELECTOR_OPTION],
-  output: ListPoolsOutputSchema,
-  call: (api, { selector }, callOptions) => api.pools.list.query({ selector }, callOptions),
-  format: ({ pools }, session, { selector }) => formatSelected(formatPools(pools, session), pools.length, selector),
-});
+const readVolumesText = async (session: Session, { name }: { readonly name: string }): Promise<string> => {
+  const volumes = await (await session.connect()).request(PoolVolumesSchema, (api, callOptions) =>
+    api.pools.volumes.query({ name }, callOptions),
+  );
+  return `\n${formatVolumes(volumes, session)}`;
+};
 
-const showCommand = defineShowCommand({
-  description: 'Show a storage pool, its volumes and their owners.',
-  examples: ['quorate pool show local'],
+const volumesCommand = defineQueryCommand('volumes')({
+  description: 'List the volumes in a storage pool and their owners.',
+  examples: ['quorate pool volumes local', "quorate pool volumes local -o json | jq -r '.volumes[].name'"],
   argument: NAME_ARGUMENT,
-  nameSchema: NamedPoolSchema,
-  output: GetPoolOutputSchema,
-  call: (api, { name }, callOptions) => api.pools.get.query({ name }, callOptions),
-  format: (result, session) => formatPool(result.pool, session) + formatVolumes(result, session),
+  nameSchema: poolKind.namedSchema,
+  output: PoolVolumesSchema,
+  call: (api, { name }, callOptions) => api.pools.volumes.query({ name }, callOptions),
+  format: formatVolumes,
 });
 
 const createCommand: CommandFactory = (run) =>
@@ -234,14 +229,8 @@ const createCommand: CommandFactory = (run) =>
         const path = requirePoolPath(options);
         const { monitors = [], user = '', secret = '' } = (await readCephOptions(session, options)) ?? {};
         const settings = POOL_TYPES[type].settingsField === 'ceph' && { ceph: { monitors, user, secret } };
-        const input = validateInput(
-          CreatePoolInputSchema,
-          { name, nodes, type, path, shared, ...settings },
-          'pool create',
-        );
-        const pool = await (await session.connect()).request(PoolSchema, (api, callOptions) =>
-          api.pools.create.mutate(input, callOptions),
-        );
+        const spec = { nodes, type, path, shared, ...settings };
+        const pool = await createResource(session, poolKind, { metadata: { name }, spec });
         printResult(session, pool, () => formatPool(pool, session));
       }),
     );
@@ -262,10 +251,7 @@ const setCommand: CommandFactory = (run) =>
     .action(
       run(async (session, { node: nodes, ...options }: SetOptions, [name = '']) => {
         const ceph = await readCephOptions(session, options);
-        const input = validateInput(EditPoolInputSchema, { name, nodes, ceph }, 'pool set');
-        const pool = await (await session.connect()).request(PoolSchema, (api, callOptions) =>
-          api.pools.edit.mutate(input, callOptions),
-        );
+        const pool = await updateResource(session, poolKind, { name, spec: { nodes, ceph } });
         printResult(session, pool, () => formatPool(pool, session));
       }),
     );
@@ -278,7 +264,7 @@ const scanCommand: CommandFactory = (run) =>
     .option('--wait', 'wait for the scan to finish and print the result')
     .action(
       run(async (session, { wait }: { readonly wait?: boolean }, [name = '']) => {
-        validateInput(NamedPoolSchema, { name }, 'pool scan');
+        validateInput(poolKind.namedSchema, { name }, 'pool scan');
         const client = await session.connect();
         const task = await client.request(PoolTaskSchema, (api, callOptions) =>
           api.pools.scan.mutate({ name }, callOptions),
@@ -295,24 +281,36 @@ const scanCommand: CommandFactory = (run) =>
       }),
     );
 
-const deleteCommand = defineDeleteCommand({
-  description:
-    'Delete an unused storage pool from the cluster. The data in its directory or Ceph pool is not deleted. Requires the admin role.',
-  examples: ['quorate pool delete fast --yes'],
-  argument: NAME_ARGUMENT,
-  nameSchema: NamedPoolSchema,
-  confirmation: ({ name }) => ({
-    operation: `deleting storage pool ${name}`,
-    action: 'delete this storage pool from the cluster',
-  }),
-  output: NamedPoolSchema,
-  call: (api, { name }, callOptions) => api.pools.delete.mutate({ name, confirm: name }, callOptions),
-  format: (_response, _session, { name }) => `Deleted storage pool ${name}.\n`,
-});
-
 /** The `quorate pool` command group. */
-export const poolCommand = defineCommandGroup(
-  'pool',
-  'Manage storage pools, the directories and Ceph pools that store VM disks.',
-  [listCommand, showCommand, createCommand, setCommand, defineLabelCommand('pool', 'nas'), scanCommand, deleteCommand],
-);
+export const poolCommand = defineResourceCommand(poolKind, {
+  description: 'Manage storage pools, the directories and Ceph pools that store VM disks.',
+  requiresAdmin: true,
+  formatList: formatPools,
+  formatDetails: formatPool,
+  list: { description: 'List storage pools with their free space and number of volumes on each node.' },
+  show: {
+    description:
+      'Show a storage pool, its volumes and their owners. For the volumes as JSON or YAML, use "quorate pool volumes".',
+    examples: ['quorate pool show local'],
+    readMoreText: readVolumesText,
+  },
+  delete: {
+    description:
+      'Delete an unused storage pool from the cluster. The data in its directory or Ceph pool is not deleted. Requires the admin role.',
+    confirmation: ({ name }) => ({
+      operation: `deleting storage pool ${name}`,
+      action: 'delete this storage pool from the cluster',
+    }),
+    call: (api, { name }, callOptions) => api.pools.delete.mutate({ name, confirm: name }, callOptions),
+  },
+  subcommands: (derived) => [
+    derived.list,
+    derived.show,
+    volumesCommand,
+    createCommand,
+    setCommand,
+    derived.label,
+    scanCommand,
+    derived.delete,
+  ],
+});

@@ -2,7 +2,7 @@
 
 import { PROJECT_ROLES, type ProjectRole } from '@quorate/core/access/role';
 import { type ProjectMember, ProjectMembersSchema } from '@quorate/core/api/project-members';
-import { ProjectSchema } from '@quorate/core/api/projects';
+import { projectKind } from '@quorate/core/api/projects';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type Command, Option } from 'commander';
 import { getContext, withContext } from '../context/contexts';
@@ -119,7 +119,7 @@ export const projectUseCommand: CommandFactory = (run) =>
             hint: 'Sign in with "quorate login", or use --project or QUORATE_PROJECT instead.',
           });
         if (project !== undefined)
-          await (await session.connectToContext(context)).request(ProjectSchema, (api, { signal }) =>
+          await (await session.connectToContext(context)).request(projectKind.resourceSchema, (api, { signal }) =>
             api.projects.get.query({ name: project }, { signal, context: { project: null } }),
           );
         await session.contexts.write(withContext(config, context, { ...getContext(config, context), project }));

@@ -1,34 +1,16 @@
 // Implements `quorate project`.
 
-import {
-  ALLOW_ALL,
-  CreateProjectInputSchema,
-  ListProjectsOutputSchema,
-  NamedProjectSchema,
-  ProjectSchema,
-  type ProjectSpec,
-  ProjectSpecSchema,
-  SavedProjectSchema,
-  UNRESTRICTED_PROJECT_SPEC,
-  UpdateProjectInputSchema,
-} from '@quorate/core/api/projects';
+import { ALLOW_ALL, type ProjectSpec, projectKind, UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/api/projects';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { Labels } from '@quorate/core/resources/metadata';
+import { toSize } from '@quorate/core/resources/size';
 import type { Command } from 'commander';
-import type { Session } from '../session';
 import { formatProject, formatProjects } from '../view/projects';
-import {
-  type CommandFactory,
-  defineCommand,
-  defineCommandGroup,
-  parseWholeNumber,
-  printResult,
-  validateInput,
-} from './command';
-import { defineDeleteCommand, defineListCommand } from './declared-commands';
-import { parseLabelChange, SELECTOR_OPTION } from './labels';
+import { type CommandFactory, defineCommand, parseWholeNumber, printResult } from './command';
+import { applyLabelChanges, LABEL_CHANGE_OPTION } from './labels';
 import { projectGrantCommand, projectMembersCommand, projectRevokeCommand, projectUseCommand } from './project-access';
-import { parseSize, printWarnings } from './vm-task';
+import { defineResourceCommand } from './resource-commands';
+import { createResource, editResource } from './resource-requests';
+import { parseSize } from './vm-task';
 
 const TEXT_OPTIONS = [
   'vms',
@@ -44,7 +26,7 @@ const TEXT_OPTIONS = [
 ] as const;
 type ProjectOptions = Partial<Record<(typeof TEXT_OPTIONS)[number], string>> & { readonly label?: readonly string[] };
 
-const defineNamedCommand = (verb: string, description: string, examples: readonly string[] = ['shop']): Command =>
+const defineNamedCommand = (verb: string, description: string, examples: readonly string[]): Command =>
   defineCommand(
     verb,
     description,
@@ -62,11 +44,7 @@ const withProjectOptions = (command: Command): Command =>
     .option('--vlans <ranges>', 'VLAN tags that a NIC may set, such as 10,100-199, or "all" or "none"')
     .option('--ports <ranges>', 'node ports that may be published, such as 443,22000-22099, or "all" or "none"')
     .option('--backup-retention-days <n>', 'days for which only an administrator can delete a new VM backup')
-    .option(
-      '--label <key=value>',
-      'label of the project, or KEY- to remove a label; can be repeated',
-      (value: string, before: readonly string[] = []) => [...before, value],
-    )
+    .option(...LABEL_CHANGE_OPTION)
     .option('--description <text>', 'description of the project');
 
 const parseList = (text: string | undefined, all: string): string[] | undefined => {
@@ -74,62 +52,33 @@ const parseList = (text: string | undefined, all: string): string[] | undefined 
   return text === 'none' ? [] : text?.split(',').map((entry) => entry.trim());
 };
 
-/** Returns the fields of a request. What the options do not mention keeps its current value. */
-const applyOptions = ({ spec, labels }: { spec: ProjectSpec; labels: Labels }, options: ProjectOptions) => {
-  const parseLimit = (option: 'vms' | 'cpus' | 'memory' | 'disk', current: number | null): number | null => {
-    const text = options[option];
-    if (text === undefined) return current;
-    if (text === 'unlimited') return null;
-    const isSize = (option === 'memory' || option === 'disk') && text !== '0';
-    return (isSize ? parseSize : parseWholeNumber)(`--${option}`, text);
+const parseSizeLimit = (option: string, text: string): string => toSize(text === '0' ? 0 : parseSize(option, text));
+
+/** What the options do not mention keeps its current value. */
+const applyOptions = (spec: ProjectSpec, options: ProjectOptions): ProjectSpec => {
+  const parseLimit = <Field extends keyof ProjectSpec['quota']>(
+    field: Field,
+    parse: (option: string, text: string) => ProjectSpec['quota'][Field],
+  ) => {
+    const text = options[field];
+    if (text === undefined) return spec.quota[field];
+    return text === 'unlimited' ? null : parse(`--${field}`, text);
   };
   const { backupRetentionDays = String(spec.backupRetentionDays) } = options;
-  const changedLabels = new Map(Object.entries(labels));
-  for (const [key, value] of (options.label ?? []).map(parseLabelChange))
-    if (value === null) changedLabels.delete(key);
-    else changedLabels.set(key, value);
   return {
-    labels: Object.fromEntries(changedLabels),
-    description: options.description,
-    spec: {
-      quota: {
-        vms: parseLimit('vms', spec.quota.vms),
-        cpus: parseLimit('cpus', spec.quota.cpus),
-        memoryBytes: parseLimit('memory', spec.quota.memoryBytes),
-        diskBytes: parseLimit('disk', spec.quota.diskBytes),
-      },
-      pools: parseList(options.pools, ALLOW_ALL) ?? spec.pools,
-      bridges: parseList(options.bridges, ALLOW_ALL) ?? spec.bridges,
-      vlans: parseList(options.vlans, UNRESTRICTED_PROJECT_SPEC.vlans)?.join() ?? spec.vlans,
-      publishedPorts: parseList(options.ports, UNRESTRICTED_PROJECT_SPEC.publishedPorts)?.join() ?? spec.publishedPorts,
-      backupRetentionDays: parseWholeNumber('--backup-retention-days', backupRetentionDays),
+    quota: {
+      vms: parseLimit('vms', parseWholeNumber),
+      cpus: parseLimit('cpus', parseWholeNumber),
+      memory: parseLimit('memory', parseSizeLimit),
+      disk: parseLimit('disk', parseSizeLimit),
     },
+    pools: parseList(options.pools, ALLOW_ALL) ?? spec.pools,
+    bridges: parseList(options.bridges, ALLOW_ALL) ?? spec.bridges,
+    vlans: parseList(options.vlans, UNRESTRICTED_PROJECT_SPEC.vlans)?.join() ?? spec.vlans,
+    publishedPorts: parseList(options.ports, UNRESTRICTED_PROJECT_SPEC.publishedPorts)?.join() ?? spec.publishedPorts,
+    backupRetentionDays: parseWholeNumber('--backup-retention-days', backupRetentionDays),
   };
 };
-
-const getProject = async (session: Session, name: string) => {
-  const input = validateInput(NamedProjectSchema, { name }, 'project');
-  return (await session.connect()).request(ProjectSchema, (api, callOptions) =>
-    api.projects.get.query(input, callOptions),
-  );
-};
-
-const listCommand = defineListCommand({
-  description: 'List projects with their quota usage.',
-  examples: ['quorate project list'],
-  options: [SELECTOR_OPTION],
-  output: ListProjectsOutputSchema,
-  call: (api, { selector }, callOptions) => api.projects.list.query({ selector }, callOptions),
-  format: ({ projects }, { terminal }) => formatProjects(projects, terminal),
-});
-
-const showCommand: CommandFactory = (run) =>
-  defineNamedCommand('show', 'Show the limits and the quota usage of a project.').action(
-    run(async (session, _options, [name = '']) => {
-      const project = await getProject(session, name);
-      printResult(session, project, () => formatProject(project));
-    }),
-  );
 
 const createCommand: CommandFactory = (run) =>
   withProjectOptions(
@@ -140,12 +89,10 @@ const createCommand: CommandFactory = (run) =>
     ),
   ).action(
     run(async (session, options: ProjectOptions, [name = '']) => {
-      const request = { name, ...applyOptions({ spec: ProjectSpecSchema.parse({}), labels: {} }, options) };
-      const input = validateInput(CreateProjectInputSchema, request, 'project create');
-      const project = await (await session.connect()).request(SavedProjectSchema, (api, callOptions) =>
-        api.projects.create.mutate(input, callOptions),
-      );
-      printWarnings(session, project);
+      const project = await createResource(session, projectKind, {
+        metadata: { name, labels: applyLabelChanges({}, options.label), description: options.description },
+        spec: applyOptions(projectKind.spec.parse({}), options),
+      });
       printResult(session, project, () => formatProject(project));
     }),
   );
@@ -164,37 +111,28 @@ const setCommand: CommandFactory = (run) =>
           message: 'no change was specified',
           hint: 'Run "quorate project set --help" to list the settings that you can change.',
         });
-      const current = await getProject(session, name);
-      const request = { name, resourceVersion: current.resourceVersion, ...applyOptions(current, options) };
-      const input = validateInput(UpdateProjectInputSchema, request, 'project set');
-      const project = await (await session.connect()).request(SavedProjectSchema, (api, callOptions) =>
-        api.projects.update.mutate(input, callOptions),
-      );
-      printWarnings(session, project);
+      const project = await editResource(session, { kind: projectKind, name }, ({ metadata, spec }) => ({
+        metadata: { labels: applyLabelChanges(metadata.labels, options.label), description: options.description },
+        spec: applyOptions(spec, options),
+      }));
       printResult(session, project, () => formatProject(project));
     }),
   );
 
-const deleteCommand = defineDeleteCommand({
-  description: 'Delete an empty project, and revoke all roles in it. Requires the admin role.',
-  examples: ['quorate project delete shop'],
-  argument: ['<name>', 'name of the project'],
-  nameSchema: NamedProjectSchema,
-  confirmation: ({ name }) => ({ operation: `deleting project ${name}`, action: 'delete this project' }),
-  output: NamedProjectSchema,
-  call: (api, { name }, callOptions) => api.projects.delete.mutate({ name }, callOptions),
-  format: (_response, _session, { name }) => `Deleted project ${name}.\n`,
-});
-
 /** The `quorate project` command group. */
-export const projectCommand = defineCommandGroup('project', 'Manage projects, their quotas and their members.', [
-  listCommand,
-  showCommand,
-  createCommand,
-  setCommand,
-  deleteCommand,
-  projectUseCommand,
-  projectMembersCommand,
-  projectGrantCommand,
-  projectRevokeCommand,
-]);
+export const projectCommand = defineResourceCommand(projectKind, {
+  description: 'Manage projects, their quotas and their members.',
+  requiresAdmin: true,
+  formatList: (projects, { terminal }) => formatProjects(projects, terminal),
+  formatDetails: formatProject,
+  list: { description: 'List projects with their quota usage.' },
+  show: { description: 'Show the limits and the quota usage of a project.' },
+  delete: { description: 'Delete an empty project, and revoke all roles in it. Requires the admin role.' },
+  subcommands: (derived) => [
+    ...Object.values({ ...derived, create: createCommand, set: setCommand }),
+    projectUseCommand,
+    projectMembersCommand,
+    projectGrantCommand,
+    projectRevokeCommand,
+  ],
+});

@@ -1,36 +1,34 @@
-// Implements `quorate resource`, which shows VMs, nodes, storage pools, images and networks in their common form.
+// Implements `quorate resource`, which shows resources of every kind in the same way.
 
-import {
-  type ApiResource,
-  type ApiResourceKind,
-  type ListResourcesOutput,
-  ListResourcesOutputSchema,
-  NamedResourceSchema,
-  pluralizeKind,
-  RESOURCE_NOUNS,
-  RESOURCE_ROUTERS,
-  ResourceKindSchema,
-  ResourceSchema,
-} from '@quorate/core/api/resources';
+import { RESOURCE_KINDS } from '@quorate/core/api/resource-kinds';
+import type { AnyResource, ResourceKind, ResourceList } from '@quorate/core/api/resources';
 import { Argument } from 'commander';
 import { stringify } from 'yaml';
+import { getRouter } from '../client';
 import type { Session } from '../session';
-import { formatLabels, formatSelected } from '../view/labels';
+import { formatLabels, formatSelected, NAME_COLUMN } from '../view/labels';
+import { formatUnreadable } from '../view/resources';
 import { formatNextPageHint, formatTable, sanitizeLine } from '../view/table';
-import { type CommandFactory, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { type CommandFactory, defineCommand, defineCommandGroup, printResult } from './command';
 import { SELECTOR_OPTION, type SelectorOptions } from './labels';
 import { type ListOptions, printPages, withPaging } from './paging';
+import { getResource } from './resource-requests';
 
-const createKindArgument = () => new Argument('<kind>', 'kind of resource').choices(ResourceKindSchema.options);
+const toArgument = ({ command }: ResourceKind): string => command.replaceAll(' ', '-');
+const KINDS = new Map(Object.values<ResourceKind>(RESOURCE_KINDS).map((kind) => [toArgument(kind), kind]));
 
-const findReady = ({ status }: ApiResource) => status.conditions.find(({ type }) => type === 'Ready');
+const createKindArgument = () => new Argument('<kind>', 'kind of resource').choices([...KINDS.keys()]);
+/** Commander has checked the argument. */
+const getKind = (argument = '') => KINDS.get(argument) as ResourceKind;
 
-const formatResources = (kind: ApiResourceKind, page: ListResourcesOutput, { terminal }: Session): string => {
-  const unreadable = page.unreadable.map((name) => `The record of ${sanitizeLine(name)} cannot be read.\n`).join('');
-  if (page.items.length === 0) return `No ${pluralizeKind(RESOURCE_NOUNS[kind])} found.\n${unreadable}`;
-  const rows = formatTable<ApiResource>(
+const findReady = ({ status }: AnyResource) => status.conditions.find(({ type }) => type === 'Ready');
+
+const formatResources = (kind: ResourceKind, page: ResourceList<AnyResource>, { terminal }: Session): string => {
+  const unreadable = formatUnreadable(page);
+  if (page.items.length === 0) return `No ${kind.nouns} found.\n${unreadable}`;
+  const rows = formatTable<AnyResource>(
     [
-      { title: 'NAME', cell: ({ metadata }) => metadata.name },
+      NAME_COLUMN,
       { title: 'READY', cell: (resource) => findReady(resource)?.status ?? '-' },
       { title: 'REASON', cell: (resource) => sanitizeLine(findReady(resource)?.reason ?? '-') },
       { title: 'LABELS', cell: ({ metadata }) => formatLabels(metadata.labels) || '-' },
@@ -39,7 +37,7 @@ const formatResources = (kind: ApiResourceKind, page: ListResourcesOutput, { ter
     page.items,
     terminal,
   );
-  return rows + unreadable + formatNextPageHint(`resource list ${kind}`, page.nextCursor);
+  return rows + unreadable + formatNextPageHint(`resource list ${toArgument(kind)}`, page.nextCursor);
 };
 
 const listCommand: CommandFactory = (run) =>
@@ -53,12 +51,12 @@ const listCommand: CommandFactory = (run) =>
     .option(...SELECTOR_OPTION)
     .action(
       run(async (session, { selector, ...options }: ListOptions & SelectorOptions, [argument]) => {
-        const kind = ResourceKindSchema.parse(argument);
+        const kind = getKind(argument);
         const client = await session.connect();
         await printPages(session, options, {
           read: (page) =>
-            client.request(ListResourcesOutputSchema, (api, callOptions) =>
-              api.resources[RESOURCE_ROUTERS[kind]].list.query({ ...page, selector }, callOptions),
+            client.request(kind.listSchema, (api, callOptions) =>
+              getRouter(api, kind).list.query({ ...page, selector }, callOptions),
             ),
           merge: (previous, next) => ({ ...next, items: [...previous.items, ...next.items] }),
           view: (page) => formatSelected(formatResources(kind, page, session), page.items.length, selector),
@@ -75,11 +73,7 @@ const showCommand: CommandFactory = (run) =>
     .argument('<name>', 'name of the resource')
     .action(
       run(async (session, _options, [argument, name = '']) => {
-        const kind = ResourceKindSchema.parse(argument);
-        const input = validateInput(NamedResourceSchema, { name }, 'resource show');
-        const resource = await (await session.connect()).request(ResourceSchema, (api, callOptions) =>
-          api.resources[RESOURCE_ROUTERS[kind]].get.query(input, callOptions),
-        );
+        const resource = await getResource(session, getKind(argument), name);
         printResult(session, resource, () => stringify(resource).split('\n').map(sanitizeLine).join('\n'));
       }),
     );

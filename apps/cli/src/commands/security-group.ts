@@ -1,12 +1,6 @@
 // Implements `quorate security-group`.
 
-import {
-  CreateSecurityGroupInputSchema,
-  ListSecurityGroupsOutputSchema,
-  NamedSecurityGroupSchema,
-  SecurityGroupSchema,
-  UpdateSecurityGroupInputSchema,
-} from '@quorate/core/api/security-groups';
+import { securityGroupKind } from '@quorate/core/api/security-groups';
 import {
   DIRECTIONS,
   type Direction,
@@ -19,9 +13,9 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { type Command, Option } from 'commander';
 import type { Session } from '../session';
 import { formatGroup, formatGroups } from '../view/security-groups';
-import { type CommandFactory, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
-import { defineDeleteCommand, defineListCommand } from './declared-commands';
-import { defineLabelCommand, SELECTOR_OPTION } from './labels';
+import { type CommandFactory, defineCommand, defineCommandGroup, printResult } from './command';
+import { defineResourceCommand } from './resource-commands';
+import { createResource, editResource } from './resource-requests';
 
 type RuleOptions = Partial<Record<Direction, readonly string[]>>;
 type SpecOptions = RuleOptions & { readonly selector?: string; readonly allVms?: boolean };
@@ -30,7 +24,7 @@ type EditRules = (rules: SecurityRule[], found: { rule: SecurityRule; text: stri
 
 const collect = (value: string, before: readonly string[] = []) => [...before, value];
 
-const defineNamedCommand = (path: string, description: string, examples: readonly string[] = ['db']): Command =>
+const defineNamedCommand = (path: string, description: string, examples: readonly string[]): Command =>
   defineCommand(
     path.replace('rule ', ''),
     description,
@@ -66,39 +60,10 @@ const parseSpecOptions = (options: SpecOptions): Partial<SecurityGroupSpec> => {
   return spec;
 };
 
-const getGroup = async (session: Session, name: string) => {
-  const input = validateInput(NamedSecurityGroupSchema, { name }, 'security-group');
-  return (await session.connect()).request(SecurityGroupSchema, (api, callOptions) =>
-    api.securityGroups.get.query(input, callOptions),
-  );
-};
-
 const updateGroup = async (session: Session, name: string, change: (spec: SecurityGroupSpec) => SecurityGroupSpec) => {
-  const { spec, resourceVersion } = await getGroup(session, name);
-  const request = { name, spec: change(spec), resourceVersion };
-  const input = validateInput(UpdateSecurityGroupInputSchema, request, 'security-group set');
-  const group = await (await session.connect()).request(SecurityGroupSchema, (api, callOptions) =>
-    api.securityGroups.update.mutate(input, callOptions),
-  );
+  const group = await editResource(session, { kind: securityGroupKind, name }, ({ spec }) => ({ spec: change(spec) }));
   printResult(session, group, () => formatGroup(group));
 };
-
-const listCommand = defineListCommand({
-  description: 'List security groups.',
-  examples: ['quorate security-group list'],
-  options: [SELECTOR_OPTION],
-  output: ListSecurityGroupsOutputSchema,
-  call: (api, { selector }, callOptions) => api.securityGroups.list.query({ selector }, callOptions),
-  format: ({ groups }, { terminal }) => formatGroups(groups, terminal),
-});
-
-const showCommand: CommandFactory = (run) =>
-  defineNamedCommand('show', 'Show the rules of a security group and the VMs that it applies to.').action(
-    run(async (session, _options, [name = '']) => {
-      const group = await getGroup(session, name);
-      printResult(session, group, () => formatGroup(group));
-    }),
-  );
 
 const createCommand: CommandFactory = (run) =>
   withSpecOptions(
@@ -119,10 +84,7 @@ const createCommand: CommandFactory = (run) =>
           'Specify --selector or --all-vms, and --inbound or --outbound. "--inbound none" allows no inbound traffic.',
         );
       const spec = { selector, inbound, outbound };
-      const input = validateInput(CreateSecurityGroupInputSchema, { name, spec }, 'security-group create');
-      const group = await (await session.connect()).request(SecurityGroupSchema, (api, callOptions) =>
-        api.securityGroups.create.mutate(input, callOptions),
-      );
+      const group = await createResource(session, securityGroupKind, { metadata: { name }, spec });
       printResult(session, group, () => formatGroup(group));
     }),
   );
@@ -183,24 +145,20 @@ const ruleCommand = defineCommandGroup('rule', 'Add or delete individual rules.'
   }),
 ]);
 
-const deleteCommand = defineDeleteCommand({
-  description: 'Delete a security group. VMs without another group accept all traffic from their network.',
-  examples: ['quorate security-group delete db'],
-  argument: ['<name>', 'name of the security group'],
-  nameSchema: NamedSecurityGroupSchema,
-  confirmation: ({ name }) => ({ operation: `deleting security group ${name}`, action: 'delete this security group' }),
-  output: NamedSecurityGroupSchema,
-  call: (api, { name }, callOptions) => api.securityGroups.delete.mutate({ name }, callOptions),
-  format: (_response, _session, { name }) => `Deleted security group ${name}.\n`,
-});
-
 /** The `quorate security-group` command group. */
-export const securityGroupCommand = defineCommandGroup('security-group', 'Manage firewall rules for VMs.', [
-  listCommand,
-  showCommand,
-  createCommand,
-  setCommand,
-  ruleCommand,
-  defineLabelCommand('security-group', 'db'),
-  deleteCommand,
-]);
+export const securityGroupCommand = defineResourceCommand(securityGroupKind, {
+  description: 'Manage firewall rules for VMs.',
+  formatList: (groups, { terminal }) => formatGroups(groups, terminal),
+  formatDetails: formatGroup,
+  show: { description: 'Show the rules of a security group and the VMs that it applies to.' },
+  delete: { description: 'Delete a security group. VMs without another group accept all traffic from their network.' },
+  subcommands: (derived) => [
+    derived.list,
+    derived.show,
+    createCommand,
+    setCommand,
+    ruleCommand,
+    derived.label,
+    derived.delete,
+  ],
+});

@@ -1,6 +1,6 @@
 // Implements `quorate ssh` and `quorate ssh-config`, which connect the user's own OpenSSH client to VMs through the API.
 
-import { ListVmsOutputSchema, NamedVmSchema, type Vm, VmSchema } from '@quorate/core/api/vms';
+import { ListVmsOutputSchema, type Vm, vmKind } from '@quorate/core/api/vms';
 import { SearchDomainSchema } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { execInteractive } from '@quorate/kit/exec-interactive';
@@ -16,6 +16,7 @@ import {
 } from '../ssh-options';
 import { type CommandFactory, defineCommand, ExitStatus, printResult, validateInput } from './command';
 import { MAX_PAGE_SIZE } from './paging';
+import { getResource } from './resource-requests';
 
 /** The `quorate ssh` command. */
 export const sshCommand: CommandFactory = (run) =>
@@ -29,16 +30,14 @@ export const sshCommand: CommandFactory = (run) =>
     .action(
       run(async (session, _options, [destination = '', ...args]) => {
         const separator = destination.lastIndexOf('@');
-        const { name } = validateInput(NamedVmSchema, { name: destination.slice(separator + 1) }, 'ssh');
-        const client = await session.connect();
-        const vm = await client.request(VmSchema, (api, callOptions) => api.vms.get.query({ name }, callOptions));
+        const vm = await getResource(session, vmKind, destination.slice(separator + 1));
         const proxyCommand = await buildProxyCommand(session, getRunningProgram());
         // OpenSSH uses the first value of an option, so the default user must not precede the user's own choice.
         const options = getTunnelOptions(vm, proxyCommand).filter(([key]) => key !== 'User' || !setsUser(args));
         const sshArgs = [
           ...(separator > 0 ? ['-l', destination.slice(0, separator)] : []),
           ...options.flatMap(([key, value]) => ['-o', `${key}=${value}`]),
-          `${vm.name}.${SSH_DOMAIN}`,
+          `${vm.metadata.fullName}.${SSH_DOMAIN}`,
           ...args,
         ];
         const env = { ...session.env, QUORATE_TOKEN: session.options.token ?? session.env.QUORATE_TOKEN };
@@ -84,7 +83,10 @@ export const sshConfigCommand: CommandFactory = (run) =>
         const vms = await listAllVms(await session.connect());
         const command = await buildProxyCommand(session, getInstalledProgram(session));
         const hosts = [
-          ...vms.map((vm) => ({ host: `${vm.name}.${domain}`, options: Object.fromEntries(getVmSshOptions(vm)) })),
+          ...vms.map((vm) => ({
+            host: `${vm.metadata.fullName}.${domain}`,
+            options: Object.fromEntries(getVmSshOptions(vm)),
+          })),
           { host: `*.${domain}`, options: { ProxyCommand: `${command} --domain ${domain} %h %p` } },
         ];
         if (session.options.token !== undefined && !session.isJson)
@@ -105,8 +107,8 @@ export const listAllVms = async (
   client: QuorateClient,
   query: { readonly selector?: string | undefined; readonly cursor?: string } = {},
 ): Promise<Vm[]> => {
-  const { vms, nextCursor } = await client.request(ListVmsOutputSchema, (api, callOptions) =>
+  const { items, nextCursor } = await client.request(ListVmsOutputSchema, (api, callOptions) =>
     api.vms.list.query({ limit: MAX_PAGE_SIZE, ...query }, callOptions),
   );
-  return nextCursor === null ? vms : [...vms, ...(await listAllVms(client, { ...query, cursor: nextCursor }))];
+  return nextCursor === null ? items : [...items, ...(await listAllVms(client, { ...query, cursor: nextCursor }))];
 };

@@ -1,6 +1,6 @@
 // Implements `quorate status`, which shows the cluster's health together with a summary of its nodes and VMs.
 
-import { ListNodesOutputSchema } from '@quorate/core/api/nodes';
+import { nodeKind } from '@quorate/core/api/nodes';
 import { ListVmsOutputSchema } from '@quorate/core/api/vms';
 import { toAppError } from '@quorate/core/errors/app-error';
 import type { QuorateClient } from '../client';
@@ -17,15 +17,19 @@ type Summary =
   | { readonly unavailable: string };
 type Stateful = { readonly state: string };
 
-const listNodes = async (client: QuorateClient): Promise<readonly Stateful[]> =>
-  (await client.request(ListNodesOutputSchema, (api, callOptions) => api.nodes.list.query({}, callOptions))).nodes;
+const listNodes = async (client: QuorateClient): Promise<readonly Stateful[]> => {
+  const { items } = await client.request(nodeKind.listSchema, (api, callOptions) =>
+    api.nodes.list.query({}, callOptions),
+  );
+  return items.map(({ status }) => status);
+};
 
 const listVms = async (client: QuorateClient, cursor?: string): Promise<readonly Stateful[]> => {
-  const { vms, nextCursor } = await client.request(ListVmsOutputSchema, (api, callOptions) =>
+  const { items, nextCursor } = await client.request(ListVmsOutputSchema, (api, callOptions) =>
     api.vms.list.query({ limit: MAX_PAGE_SIZE, cursor }, callOptions),
   );
   // The last known state of a VM on a silent node must not be counted as current.
-  const states = vms.map(({ state, isStale }) => ({ state: isStale ? 'stale' : state }));
+  const states = items.map(({ status }) => ({ state: status.isStale ? 'stale' : status.state }));
   return nextCursor === null ? states : [...states, ...(await listVms(client, nextCursor))];
 };
 

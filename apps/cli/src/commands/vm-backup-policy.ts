@@ -4,28 +4,23 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import {
   type BackupCoverageInput,
   BackupCoverageSchema,
-  CreateVmBackupPolicyInputSchema,
   DEFAULT_POLICY_RETENTION,
-  ListVmBackupPoliciesOutputSchema,
-  NamedVmBackupPolicySchema,
   RunVmBackupPolicyOutputSchema,
-  SavedVmBackupPolicySchema,
-  UpdateVmBackupPolicyInputSchema,
-  VmBackupPolicySchema,
   type VmBackupPolicySpec,
+  vmBackupPolicyKind,
 } from '@quorate/core/api/vm-backup-policies';
 import { describePolicyRetention, describePolicyRun } from '@quorate/core/compute/describe-backup-policy';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type Command, Option } from 'commander';
-import type { Api, QuorateClient } from '../client';
 import type { Session } from '../session';
 import { createProgressDisplay } from '../view/progress';
 import { formatCoverage, formatPolicies, formatPolicy } from '../view/vm-backup-policies';
-import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
-import { defineListCommand } from './declared-commands';
-import { defineLabelCommand, SELECTOR_OPTION } from './labels';
+import { type CommandFactory, defineCommand, printResult, validateInput } from './command';
+import { SELECTOR_OPTION } from './labels';
 import { type ListOptions, printPages, withPaging } from './paging';
-import { followTask, NO_WAIT_OPTION, printWarnings, type TaskOptions, YES_OPTION } from './vm-task';
+import { defineResourceCommand } from './resource-commands';
+import { createResource, editResource, getResource } from './resource-requests';
+import { followTask, NO_WAIT_OPTION, type TaskOptions } from './vm-task';
 
 const POLL_INTERVAL_MS = 500;
 const RETENTION_OPTIONS = {
@@ -72,52 +67,34 @@ const withSpecOptions = (command: Command): Command =>
     .option('--verify', 'verify each backup with a boot test (default)')
     .option('--no-verify', 'skip the boot test');
 
-/** Builds the unvalidated spec of a request. The schedule and the retention are merged with the current values. */
-const toSpec = (options: SpecOptions, current?: VmBackupPolicySpec) => {
-  const { to, node, pool, cron = current?.schedule.cron ?? '', zone = current?.schedule.zone } = options;
+/** Returns the retention after the `--keep` options, or undefined if there are none. The result is not validated. */
+const toRetention = (options: SpecOptions, current?: VmBackupPolicySpec['retention']) => {
   const counts = Object.entries(RETENTION_OPTIONS).flatMap(([tier, option]) => {
     const text = options[option];
     return text === undefined ? [] : [[tier, /^\d+$/.test(text) ? Number(text) : text]];
   });
+  return counts.length === 0 ? undefined : { ...current, ...Object.fromEntries(counts) };
+};
+
+/** Builds the unvalidated spec of a request. What the options do not mention keeps its current value. */
+const toSpec = (options: SpecOptions, current?: VmBackupPolicySpec) => {
+  const { to, node, pool, cron = current?.schedule.cron ?? '', zone = current?.schedule.zone } = options;
   return {
     selector: options.allVms ? '' : (options.selector ?? current?.selector ?? ''),
     schedule: { cron, zone },
-    destination: (to ?? node ?? pool) === undefined ? undefined : { to, node, pool },
-    retention: counts.length === 0 ? undefined : { ...current?.retention, ...Object.fromEntries(counts) },
-    verify: options.verify,
-    isPaused: options.paused,
+    destination: (to ?? node ?? pool) === undefined ? (current?.destination ?? {}) : { to, node, pool },
+    retention: toRetention(options, current?.retention) ?? current?.retention,
+    verify: options.verify ?? current?.verify,
+    isPaused: options.paused ?? current?.isPaused,
   };
 };
 
-const getPolicy = (client: QuorateClient, name: string) => {
-  const input = validateInput(NamedVmBackupPolicySchema, { name }, 'vm backup policy');
-  return client.request(VmBackupPolicySchema, (api, callOptions) => api.vmBackupPolicies.get.query(input, callOptions));
-};
-
-const savePolicy = async (
-  session: Session,
-  request: (api: Api, callOptions: { readonly signal: AbortSignal }) => Promise<unknown>,
-): Promise<void> => {
-  const policy = await (await session.connect()).request(SavedVmBackupPolicySchema, request);
-  printWarnings(session, policy);
+const editPolicy = async (session: Session, name: string, options: SpecOptions): Promise<void> => {
+  const policy = await editResource(session, { kind: vmBackupPolicyKind, name }, ({ spec }) => ({
+    spec: toSpec(options, spec),
+  }));
   printResult(session, policy, () => formatPolicy(policy, session.terminal));
 };
-
-const listCommand = defineListCommand({
-  description: 'List the VM backup policies with their next run and last result.',
-  examples: ['quorate vm backup policy list'],
-  output: ListVmBackupPoliciesOutputSchema,
-  call: (api, _input, callOptions) => api.vmBackupPolicies.list.query(undefined, callOptions),
-  format: ({ policies }, { terminal }) => formatPolicies(policies, terminal),
-});
-
-const showCommand: CommandFactory = (run) =>
-  definePolicyCommand('show', 'Show a VM backup policy, its VMs and the failures of its last run.').action(
-    run(async (session, _options, [name = '']) => {
-      const policy = await getPolicy(await session.connect(), name);
-      printResult(session, policy, () => formatPolicy(policy, session.terminal));
-    }),
-  );
 
 const createCommand: CommandFactory = (run) =>
   withSpecOptions(
@@ -138,12 +115,8 @@ const createCommand: CommandFactory = (run) =>
             message: 'a VM backup policy requires a schedule and a selection of VMs',
             hint: 'Specify --cron, and either --selector or --all-vms.',
           });
-        const input = validateInput(
-          CreateVmBackupPolicyInputSchema,
-          { name, spec: toSpec(options) },
-          'vm backup policy create',
-        );
-        await savePolicy(session, (api, callOptions) => api.vmBackupPolicies.create.mutate(input, callOptions));
+        const policy = await createResource(session, vmBackupPolicyKind, { metadata: { name }, spec: toSpec(options) });
+        printResult(session, policy, () => formatPolicy(policy, session.terminal));
       }),
     );
 
@@ -154,35 +127,21 @@ const setCommand: CommandFactory = (run) =>
       'Change a VM backup policy. Omitted options keep their values, except that --to, --node and --pool replace the whole destination. The next scheduled run applies a changed retention.',
       ['nightly --keep-monthly 6'],
     ),
-  ).action(
-    run(async (session, options: SpecOptions, [name = '']) => {
-      const { spec, metadata } = await getPolicy(await session.connect(), name);
-      const request = { name, spec: toSpec(options, spec), resourceVersion: metadata.resourceVersion };
-      const input = validateInput(UpdateVmBackupPolicyInputSchema, request, 'vm backup policy set');
-      await savePolicy(session, (api, callOptions) => api.vmBackupPolicies.update.mutate(input, callOptions));
-    }),
-  );
+  ).action(run((session, options: SpecOptions, [name = '']) => editPolicy(session, name, options)));
 
 const definePauseCommand =
   (verb: 'pause' | 'resume', description: string): CommandFactory =>
   (run) =>
     definePolicyCommand(verb, description).action(
-      run(async (session, _options, [name = '']) => {
-        const input = validateInput(
-          UpdateVmBackupPolicyInputSchema,
-          { name, spec: { isPaused: verb === 'pause' } },
-          `vm backup policy ${verb}`,
-        );
-        await savePolicy(session, (api, callOptions) => api.vmBackupPolicies.update.mutate(input, callOptions));
-      }),
+      run((session, _options, [name = '']) => editPolicy(session, name, { paused: verb === 'pause' })),
     );
 
 /** Prints the progress of a policy's latest run, and returns the policy when all of its backup jobs have finished. */
-const waitForRun = async (session: Session, client: QuorateClient, name: string) => {
+const waitForRun = async (session: Session, name: string) => {
   const display = createProgressDisplay(session.terminal, '');
   try {
     for (;;) {
-      const policy = await getPolicy(client, name);
+      const policy = await getResource(session, vmBackupPolicyKind, name);
       const { lastRun } = policy.status;
       if (lastRun === null || lastRun.pending === 0) return policy;
       if (!session.isJson) display.update({ message: describePolicyRun(lastRun), percent: null });
@@ -201,14 +160,14 @@ const runCommand: CommandFactory = (run) =>
     .option(...NO_WAIT_OPTION)
     .action(
       run(async (session, { wait }: TaskOptions, [name = '']) => {
-        const input = validateInput(NamedVmBackupPolicySchema, { name }, 'vm backup policy run');
+        const input = validateInput(vmBackupPolicyKind.namedSchema, { name }, 'vm backup policy run');
         const client = await session.connect();
         const task = await client.request(RunVmBackupPolicyOutputSchema, (api, callOptions) =>
           api.vmBackupPolicies.run.mutate(input, callOptions),
         );
         if (!wait) return printResult(session, task, () => `${task.jobId}\n`);
         await followTask(session, client, task.jobId);
-        const policy = await waitForRun(session, client, name);
+        const policy = await waitForRun(session, name);
         const [failure] = policy.status.lastRun?.failures ?? [];
         if (failure !== undefined)
           throw new AppError('JOB_FAILED', {
@@ -219,43 +178,34 @@ const runCommand: CommandFactory = (run) =>
       }),
     );
 
-const deleteCommand: CommandFactory = (run) =>
-  definePolicyCommand('delete', 'Delete a VM backup policy. Its backups are kept until you delete them.')
-    .option(...YES_OPTION)
-    .action(
-      run(async (session, { yes }: { readonly yes?: boolean }, [name = '']) => {
-        const input = validateInput(NamedVmBackupPolicySchema, { name }, 'vm backup policy delete');
-        const subject = `VM backup policy ${name}`;
-        if (!yes)
-          await confirm(session, {
-            expected: name,
-            operation: `deleting ${subject}`,
-            action: `delete ${subject}`,
-            pastParticiple: 'deleted',
-          });
-        const result = await (await session.connect()).request(NamedVmBackupPolicySchema, (api, callOptions) =>
-          api.vmBackupPolicies.delete.mutate(input, callOptions),
-        );
-        printResult(session, result, () => `Deleted ${subject}. Its backups were kept.\n`);
-      }),
-    );
-
 /** The `quorate vm backup policy` command group. */
-export const vmBackupPolicyCommand = defineCommandGroup(
-  'policy',
-  'Manage VM backup policies, which back up VMs on a schedule. For cluster backups, use "quorate backup policy".',
-  [
-    listCommand,
-    showCommand,
+export const vmBackupPolicyCommand = defineResourceCommand(vmBackupPolicyKind, {
+  description:
+    'Manage VM backup policies, which back up VMs on a schedule. For cluster backups, use "quorate backup policy".',
+  formatList: (policies, { terminal }) => formatPolicies(policies, terminal),
+  formatDetails: (policy, { terminal }) => formatPolicy(policy, terminal),
+  list: { description: 'List the VM backup policies with their next run and last result.' },
+  show: { description: 'Show a VM backup policy, its VMs and the failures of its last run.' },
+  delete: {
+    description: 'Delete a VM backup policy. Its backups are kept until you delete them.',
+    confirmation: ({ name }) => ({
+      operation: `deleting VM backup policy ${name}`,
+      action: `delete VM backup policy ${name}`,
+    }),
+    format: (_response, _session, { name }) => `Deleted VM backup policy ${name}. Its backups were kept.\n`,
+  },
+  subcommands: (derived) => [
+    derived.list,
+    derived.show,
     createCommand,
     setCommand,
-    defineLabelCommand('vm-backup-policy', 'nightly'),
+    derived.label,
     definePauseCommand('pause', 'Pause a VM backup policy. Backups that are already queued still run.'),
     definePauseCommand('resume', 'Resume a paused VM backup policy at its next scheduled time.'),
     runCommand,
-    deleteCommand,
+    derived.delete,
   ],
-);
+});
 
 /** The `quorate vm backup status` command. */
 export const vmBackupStatusCommand: CommandFactory = (run) =>

@@ -3,14 +3,12 @@
  * the VM's spec, so it stays requested when the command stops waiting.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ResourceSchema } from '@quorate/core/api/resources';
 import {
-  NamedVmSchema,
   type VmChange,
   type VmChangeProgress,
   VmChangeProgressSchema,
   VmChangeSchema,
-  VmSchema,
+  vmKind,
 } from '@quorate/core/api/vms';
 import { findUnmetSpec } from '@quorate/core/compute/unmet-spec';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
@@ -19,7 +17,8 @@ import type { Command } from 'commander';
 import type { Api, QuorateClient } from '../client';
 import type { Session } from '../session';
 import { sanitizeLine } from '../view/table';
-import { type CommandFactory, defineCommand, isRetryableQueryError, printResult, validateInput } from './command';
+import { type CommandFactory, defineCommand, isRetryableQueryError, printResult } from './command';
+import { getResource } from './resource-requests';
 import { followTask, printWarnings, type TaskOptions, VM_ARGUMENT } from './vm-task';
 import { createDisconnectReporter } from './watch';
 
@@ -78,16 +77,12 @@ export const vmWaitCommand: CommandFactory = (run) =>
     .argument(...VM_ARGUMENT)
     .action(
       run(async (session, _options, [name = '']) => {
-        const input = validateInput(NamedVmSchema, { name }, 'vm wait');
-        const client = await session.connect();
-        const { metadata } = await client.request(ResourceSchema, (api, callOptions) =>
-          api.resources.vms.get.query(input, callOptions),
-        );
-        const change = { name: metadata.name, generation: metadata.generation };
-        const vm = await client.request(VmSchema, (api, callOptions) => api.vms.get.query(input, callOptions));
-        const hasChangeJob = CHANGE_JOB_KINDS.includes((vm.task ?? vm.failure)?.kind ?? '');
+        const { metadata, status } = await getResource(session, vmKind, name);
+        const change = { name: metadata.fullName, generation: metadata.generation };
+        const hasChangeJob = CHANGE_JOB_KINDS.includes((status.task ?? status.failure)?.kind ?? '');
         // `vms.wait` would report an old change as superseded if a job such as a reboot has run since.
-        if (hasChangeJob || findUnmetSpec(vm) !== null) await waitForChange(session, client, change);
+        if (hasChangeJob || findUnmetSpec(status) !== null)
+          await waitForChange(session, await session.connect(), change);
         printResult(session, change, () => `All requested changes to VM ${name} are applied.\n`);
       }),
     );
@@ -129,11 +124,11 @@ const readProgress = async (client: QuorateClient, change: ChangeId) => {
     api.vms.wait.query({ ...change, waitMs: POLL_MS }, { ...callOptions, context }),
   );
   if (progress.state !== 'pending') return { progress, silentNode: null };
-  const vm = await client.request(VmSchema, (api, callOptions) =>
+  const { status } = await client.request(vmKind.resourceSchema, (api, callOptions) =>
     api.vms.get.query({ name: change.name }, { ...callOptions, context }),
   );
-  const isSilent = vm.isStale || findUnmetSpec(vm)?.reason === 'NodeUnreachable';
-  return { progress, silentNode: isSilent ? vm.node : null };
+  const isSilent = status.isStale || findUnmetSpec(status)?.reason === 'NodeUnreachable';
+  return { progress, silentNode: isSilent ? status.node : null };
 };
 
 /** Repeats a query while no replica can answer it, and reports the lost connection once. */

@@ -1,20 +1,17 @@
 /** `quorate vm create` and `quorate vm set`, which share their hardware and network options. */
 
-import {
-  CreateVmInputSchema,
-  EditVmInputSchema,
-  NamedVmSchema,
-  type NicRequest,
-  VmSchema,
-} from '@quorate/core/api/vms';
+import type { NicRequest } from '@quorate/core/api/vm-spec';
+import { UpdateVmInputSchema, vmKind } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getLocalName } from '@quorate/core/resources/names';
+import { toSize } from '@quorate/core/resources/size';
 import type { Command } from 'commander';
 import type { Session } from '../session';
 import { formatCreatedVm } from '../view/created-vm';
 import { type CommandFactory, defineCommand, parseWholeNumber, validateInput } from './command';
 import { parseLabels } from './labels';
 import { type PlacementOptions, parsePlacementOptions, withPlacementOptions } from './placement';
+import { getResource } from './resource-requests';
 import { defineVmChangeCommand, runChange } from './vm-change';
 import { type CloudInitOptions, readCloudInit, withCloudInitOptions } from './vm-cloud-init';
 import { parseNetworkOption, parsePortForward } from './vm-nic';
@@ -58,7 +55,7 @@ const withHardwareOptions = (command: Command): Command =>
 
 const parseHardwareOptions = ({ cpus, memory, ha, ...others }: HardwareOptions) => ({
   cpus: parseOptional(cpus, (text) => parseWholeNumber('--cpus', text)),
-  memoryBytes: parseOptional(memory, (text) => parseSize('--memory', text)),
+  memory: parseOptional(memory, (text) => toSize(parseSize('--memory', text))),
   ...parseSettingOptions(others),
   ha,
 });
@@ -101,7 +98,7 @@ const resolveNics = (
 
 const parseDataDisk = (text: string) => {
   const [size = '', pool] = text.split(',');
-  return { sizeBytes: parseSize('--data-disk', size), pool };
+  return { size: toSize(parseSize('--data-disk', size)), pool };
 };
 
 type DiskAndPlacementOptions = {
@@ -158,38 +155,38 @@ export const vmCreateCommand: CommandFactory = (run) =>
     .action(
       run(async (session, options: CreateOptions, [name = '']) => {
         const { image, iso, node, pool, start, wait } = options;
-        const diskBytes = parseOptional(options.disk, (text) => parseSize('--disk', text));
+        const diskSize = parseOptional(options.disk, (text) => toSize(parseSize('--disk', text)));
         const nics = resolveNics(options, [{ network: 'default', forwards: [] }]);
-        const request = {
+        const metadata = {
           name,
+          labels: options.label && parseLabels(options.label),
+          description: options.description,
+        };
+        const spec = {
           ...parseHardwareOptions(options),
           image,
           iso,
           secondIso: options.secondIso,
-          diskBytes,
+          diskSize,
           disks: options.dataDisk && [{}, ...options.dataDisk.map(parseDataDisk)],
           node,
           pool,
           ...parsePlacementOptions(options),
-          start,
+          powerState: start ? undefined : ('stopped' as const),
           nics,
           forwardSsh: options.forward === undefined ? undefined : false,
-          labels: options.label && parseLabels(options.label),
-          description: options.description,
           cloudInit: await readCloudInit(session, options),
         };
-        const input = validateInput(CreateVmInputSchema, request, 'vm create');
+        const input = validateInput(vmKind.createSchema, { metadata, spec }, 'vm create');
         await runTask(session, {
           wait,
           request: (api, callOptions) => api.vms.create.mutate(input, callOptions),
-          formatSuccess: (task, client) =>
-            client
-              .request(VmSchema, (api, callOptions) => api.vms.get.query({ name }, callOptions))
-              .then(
-                (vm) => formatCreatedVm(vm, { start, hasKeys: options.sshKey !== undefined }),
-                // The VM exists, so a failed read must not make the command fail.
-                () => `Created VM ${name} on node ${task.node}. For details, run "quorate vm show ${name}".`,
-              ),
+          formatSuccess: (task) =>
+            getResource(session, vmKind, name).then(
+              (vm) => formatCreatedVm(vm, { start, hasKeys: options.sshKey !== undefined }),
+              // The VM exists, so a failed read must not make the command fail.
+              () => `Created VM ${name} on node ${task.node}. For details, run "quorate vm show ${name}".`,
+            ),
         });
         warnAboutHa(session, options);
       }),
@@ -218,11 +215,8 @@ export const vmSetCommand: CommandFactory = (run) =>
             Pick<DiskAndPlacementOptions, 'iso' | 'secondIso'>,
           [name = ''],
         ) => {
-          validateInput(NamedVmSchema, { name }, 'vm set');
-          const client = await session.connect();
-          const getVm = () => client.request(VmSchema, (api, callOptions) => api.vms.get.query({ name }, callOptions));
-          const vm = await getVm();
-          const currentNics = vm.nics.map(({ network, forwards }) => ({ network, forwards }));
+          const vm = await getResource(session, vmKind, name);
+          const currentNics = vm.status.nics.map(({ network, forwards }) => ({ network, forwards }));
           const changes = {
             ...parseHardwareOptions(options),
             ...parsePlacementOptions(options),
@@ -235,14 +229,16 @@ export const vmSetCommand: CommandFactory = (run) =>
               message: 'no changes were specified',
               hint: 'Run "quorate vm set --help" to list the settings that you can change.',
             });
-          const input = validateInput(EditVmInputSchema, { name, ...changes }, 'vm set');
+          // Only the list of NICs is derived from the VM that was read.
+          const metadata = changes.nics && { resourceVersion: vm.metadata.resourceVersion };
+          const input = validateInput(UpdateVmInputSchema, { name, metadata, spec: changes }, 'vm set');
           const formatSuccess = async () => {
-            const { isRestartNeeded } = await getVm();
+            const { isRestartNeeded } = (await getResource(session, vmKind, name)).status;
             return `Updated VM ${name}.${isRestartNeeded ? ` To apply the changes, run "quorate vm reboot ${name}".` : ''}`;
           };
           await runChange(session, {
             ...options,
-            request: (api, callOptions) => api.vms.edit.mutate(input, callOptions),
+            request: (api, callOptions) => api.vms.update.mutate(input, callOptions),
             formatSuccess,
           });
           warnAboutHa(session, options);

@@ -6,12 +6,11 @@ import {
   EditVmDiskInputSchema,
   VmDiskInputSchema,
 } from '@quorate/core/api/vm-disks';
-import { NamedVmSchema, type Vm, VmSchema } from '@quorate/core/api/vms';
+import { type Vm, vmKind } from '@quorate/core/api/vms';
 import { DiskBusSchema, type VmDisk } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { describeDiskState, listVmDisks } from '@quorate/core/text/vm-disks';
 import { type Command, Option } from 'commander';
-import type { Session } from '../session';
 import { formatVmDisks } from '../view/vm-disks';
 import {
   type CommandFactory,
@@ -22,6 +21,7 @@ import {
   printResult,
   validateInput,
 } from './command';
+import { getResource } from './resource-requests';
 import { defineVmChangeCommand, runChange } from './vm-change';
 import { defineVmTaskCommand, parseSize, runTask, type TaskOptions, VM_ARGUMENT, YES_OPTION } from './vm-task';
 
@@ -46,20 +46,18 @@ const parseLimits = ({ bandwidth, iops }: DiskOptions) => ({
   iops: parseLimit(iops, (text) => parseWholeNumber('--iops', text)),
 });
 
-const getVm = async (session: Session, name: string): Promise<Vm> =>
-  (await session.connect()).request(VmSchema, (api, callOptions) => api.vms.get.query({ name }, callOptions));
-
 /** Describes the disk that a command has changed, and what is left to do if the running guest lacks the change. */
 const describeResult = (vm: Vm, slot: number): string => {
   const disk = listVmDisks(vm).find((entry) => entry.slot === slot);
-  const subject = `Disk ${slot} of VM ${vm.name}`;
+  const name = vm.metadata.fullName;
+  const subject = `Disk ${slot} of VM ${name}`;
   if (disk === undefined) return `${subject} no longer exists.`;
-  const reboot = `run "quorate vm reboot ${vm.name}"`;
+  const reboot = `run "quorate vm reboot ${name}"`;
   if (disk.isPending && disk.bus === 'sata')
     return `${subject} is a SATA disk, which cannot be hot-plugged. To apply the change, ${reboot}.`;
   if (disk.isPending) return `${subject}: ${describeDiskState(disk)}. To apply the change now, ${reboot}.`;
   if (disk.isAttached) return `${subject} is attached with the serial number ${disk.serial}.`;
-  return `${subject} is detached. Its data is kept until you run "quorate vm disk delete ${vm.name} ${slot}".`;
+  return `${subject} is detached. Its data is kept until you run "quorate vm disk delete ${name} ${slot}".`;
 };
 
 const listCommand: CommandFactory = (run) =>
@@ -67,7 +65,7 @@ const listCommand: CommandFactory = (run) =>
     .argument(...VM_ARGUMENT)
     .action(
       run(async (session, _options, [name = '']) => {
-        const vm = await getVm(session, validateInput(NamedVmSchema, { name }, 'vm disk list').name);
+        const vm = await getResource(session, vmKind, name);
         printResult(session, { disks: listVmDisks(vm) }, () => formatVmDisks(vm, session.terminal));
       }),
     );
@@ -91,12 +89,12 @@ const createCommand: CommandFactory = (run) =>
         const limits = { bytesPerSecond: bytesPerSecond ?? undefined, iops: iops ?? undefined };
         const request = { name, sizeBytes, image, pool, bus, limits };
         const input = validateInput(AddVmDiskInputSchema, request, 'vm disk create');
-        const oldSlots = listVmDisks(await getVm(session, name)).map(({ slot }) => slot);
+        const oldSlots = listVmDisks(await getResource(session, vmKind, name)).map(({ slot }) => slot);
         await runTask(session, {
           wait,
           request: (api, callOptions) => api.vms.addDisk.mutate(input, callOptions),
           formatSuccess: async () => {
-            const vm = await getVm(session, name);
+            const vm = await getResource(session, vmKind, name);
             const added = listVmDisks(vm).find(({ slot }) => !oldSlots.includes(slot));
             return added === undefined ? `Created a disk for VM ${name}.` : describeResult(vm, added.slot);
           },
@@ -116,7 +114,7 @@ const attachmentCommand =
           return runChange(session, {
             wait,
             request: (api, callOptions) => api.vms[`${verb}Disk`].mutate(input, callOptions),
-            formatSuccess: async () => describeResult(await getVm(session, name), disk),
+            formatSuccess: async () => describeResult(await getResource(session, vmKind, name), disk),
           });
         }),
       );

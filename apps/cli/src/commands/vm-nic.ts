@@ -1,6 +1,7 @@
 // Implements `quorate vm nic`, which lists, adds, changes and removes the NICs of a running or stopped VM.
 
-import { EditVmInputSchema, NamedVmSchema, type NicRequest, type Vm, VmSchema } from '@quorate/core/api/vms';
+import type { NicRequest } from '@quorate/core/api/vm-spec';
+import { UpdateVmInputSchema, type Vm, vmKind } from '@quorate/core/api/vms';
 import { listNicAddresses } from '@quorate/core/compute/guest-addresses';
 import { NicModelSchema } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -15,6 +16,7 @@ import {
   printResult,
   validateInput,
 } from './command';
+import { getResource } from './resource-requests';
 import { defineVmChangeCommand, runChange } from './vm-change';
 import { type TaskOptions, VM_ARGUMENT } from './vm-task';
 
@@ -28,7 +30,7 @@ type NicEdit = TaskOptions & { readonly name: string; readonly verb: string; rea
 const SLOT_ARGUMENT = ['<slot>', 'slot of the NIC, as shown by "quorate vm nic list"'] as const;
 const INLINE_OPTIONS = ['mac', 'model', 'vlan', 'rate', 'security-groups', 'anti-spoofing'];
 
-const COLUMNS: readonly Column<Vm['nics'][number]>[] = [
+const COLUMNS: readonly Column<Vm['status']['nics'][number]>[] = [
   { title: 'SLOT', cell: ({ slot }) => String(slot) },
   { title: 'NETWORK', cell: ({ network }) => network },
   { title: 'ADDRESSES', cell: (nic) => listNicAddresses(nic).join(' ') || '-' },
@@ -111,17 +113,14 @@ const withNicOptions = (command: Command): Command =>
       (value: string, before: readonly string[] = []) => [...before, value],
     );
 
-const getVm = async (session: Session, name: string): Promise<Vm> =>
-  (await session.connect()).request(VmSchema, (api, callOptions) => api.vms.get.query({ name }, callOptions));
-
 const editNics = async (session: Session, { name, verb, change, wait }: NicEdit): Promise<void> => {
-  const input = validateInput(EditVmInputSchema, { name, ...change }, `vm nic ${verb}`);
+  const input = validateInput(UpdateVmInputSchema, { name, ...change }, `vm nic ${verb}`);
   await runChange(session, {
     wait,
-    request: (api, callOptions) => api.vms.edit.mutate(input, callOptions),
+    request: (api, callOptions) => api.vms.update.mutate(input, callOptions),
     formatSuccess: async () => {
-      const vm = await getVm(session, name);
-      const pending = vm.isRestartNeeded
+      const vm = await getResource(session, vmKind, name);
+      const pending = vm.status.isRestartNeeded
         ? `The running VM has pending changes. To apply them, run "quorate vm reboot ${name}".\n`
         : '';
       return `Updated the NICs of VM ${name}.\n${pending}${formatNics(vm, session)}`.trimEnd();
@@ -129,7 +128,7 @@ const editNics = async (session: Session, { name, verb, change, wait }: NicEdit)
   });
 };
 
-const formatNics = ({ name, nics }: Vm, { terminal }: Session): string =>
+const formatNics = ({ metadata: { fullName: name }, status: { nics } }: Vm, { terminal }: Session): string =>
   nics.length === 0
     ? `VM ${name} has no NICs. To add a NIC, run "quorate vm nic add ${name} NETWORK".\n`
     : formatTable(COLUMNS, nics, terminal);
@@ -139,8 +138,8 @@ const listCommand: CommandFactory = (run) =>
     .argument(...VM_ARGUMENT)
     .action(
       run(async (session, _options, [name = '']) => {
-        const vm = await getVm(session, validateInput(NamedVmSchema, { name }, 'vm nic list').name);
-        printResult(session, { nics: vm.nics }, () => formatNics(vm, session));
+        const vm = await getResource(session, vmKind, name);
+        printResult(session, { nics: vm.status.nics }, () => formatNics(vm, session));
       }),
     );
 

@@ -1,8 +1,9 @@
 // Implements `quorate vm snapshot`, which manages the snapshots that are stored inside a VM's disk files.
 
-import { NamedVmSchema, VmSchema, VmSnapshotInputSchema } from '@quorate/core/api/vms';
+import { VmSnapshotInputSchema, vmKind } from '@quorate/core/api/vms';
 import { formatVmSnapshots } from '../view/vms';
 import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { getResource } from './resource-requests';
 import { defineVmTaskCommand, runTask, type TaskOptions, VM_ARGUMENT, YES_OPTION } from './vm-task';
 
 type ConfirmOptions = TaskOptions & { readonly yes?: boolean };
@@ -36,11 +37,8 @@ const listCommand: CommandFactory = (run) =>
     .argument(...VM_ARGUMENT)
     .action(
       run(async (session, _options, [name = '']) => {
-        const input = validateInput(NamedVmSchema, { name }, 'vm snapshot list');
-        const vm = await (await session.connect()).request(VmSchema, (api, callOptions) =>
-          api.vms.get.query(input, callOptions),
-        );
-        printResult(session, { snapshots: vm.snapshots }, () => formatVmSnapshots(vm, session.terminal));
+        const vm = await getResource(session, vmKind, name);
+        printResult(session, { snapshots: vm.status.snapshots }, () => formatVmSnapshots(vm, session.terminal));
       }),
     );
 

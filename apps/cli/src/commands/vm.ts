@@ -1,14 +1,12 @@
-// Implements `quorate vm`. This file defines the `list`, `show`, `resize`, `clone`, `migrate` and `delete` subcommands,
+// Implements `quorate vm`. This file defines the `list`, `resize`, `clone`, `migrate` and `delete` subcommands,
 // and imports the others from the vm-*.ts files.
 
 import {
   CloneVmInputSchema,
   ListVmsOutputSchema,
   MigrateVmInputSchema,
-  NamedVmSchema,
   ResizeVmInputSchema,
-  type Vm,
-  VmSchema,
+  vmKind,
 } from '@quorate/core/api/vms';
 import { requireUnprotected } from '@quorate/core/compute/deletion-protection';
 import { describeRelay } from '@quorate/core/compute/migration-report';
@@ -17,23 +15,16 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { formatElapsed } from '@quorate/core/text/format';
 import { listVmDisks } from '@quorate/core/text/vm-disks';
 import { Option } from 'commander';
-import type { Session } from '../session';
 import { formatBytes } from '../view/format';
 import { formatSelected } from '../view/labels';
 import { sanitizeLine } from '../view/table';
 import { formatVm, formatVms } from '../view/vms';
-import {
-  type CommandFactory,
-  confirm,
-  defineCommand,
-  defineCommandGroup,
-  parseWholeNumber,
-  printResult,
-  validateInput,
-} from './command';
-import { defineLabelCommand, SELECTOR_OPTION, type SelectorOptions } from './labels';
+import { type CommandFactory, confirm, defineCommand, parseWholeNumber, validateInput } from './command';
+import { SELECTOR_OPTION, type SelectorOptions } from './labels';
 import { type ListOptions, printPages, withPagingAndSearch } from './paging';
 import { vmExplainCommand } from './placement';
+import { defineResourceCommand } from './resource-commands';
+import { getResource } from './resource-requests';
 import { vmBackupCommand } from './vm-backup';
 import { vmWaitCommand } from './vm-change';
 import { vmCloudInitCommand } from './vm-cloud-init';
@@ -44,20 +35,11 @@ import { vmImportCommand } from './vm-import';
 import { vmNicCommand } from './vm-nic';
 import { POWER_COMMANDS } from './vm-power';
 import { vmSnapshotCommand } from './vm-snapshot';
-import { defineVmTaskCommand, parseSize, runTask, type TaskOptions, VM_ARGUMENT, YES_OPTION } from './vm-task';
+import { defineVmTaskCommand, parseSize, runTask, type TaskOptions, YES_OPTION } from './vm-task';
 
 type ListVmsOptions = ListOptions & SelectorOptions & { readonly node?: string; readonly state?: VmState };
 
 const MIB = 2 ** 20;
-
-/**
- * Fetches a VM.
- * @throws AppError `INVALID_INPUT` if the name is invalid, or `NOT_FOUND` if the VM does not exist.
- */
-const getVm = async (session: Session, name: string, command: string): Promise<Vm> => {
-  const input = validateInput(NamedVmSchema, { name }, command);
-  return (await session.connect()).request(VmSchema, (api, callOptions) => api.vms.get.query(input, callOptions));
-};
 
 const listCommand: CommandFactory = (run) =>
   withPagingAndSearch(
@@ -81,23 +63,10 @@ const listCommand: CommandFactory = (run) =>
             client.request(ListVmsOutputSchema, (api, callOptions) =>
               api.vms.list.query({ ...page, node, state, selector }, callOptions),
             ),
-          merge: (previous, next) => ({ ...next, vms: [...previous.vms, ...next.vms] }),
-          view: (page) => formatSelected(formatVms(page, session.terminal, { node, state }), page.vms.length, selector),
+          merge: (previous, next) => ({ ...next, items: [...previous.items, ...next.items] }),
+          view: (page) =>
+            formatSelected(formatVms(page, session.terminal, { node, state }), page.items.length, selector),
         });
-      }),
-    );
-
-const showCommand: CommandFactory = (run) =>
-  defineCommand('show', 'Show the state and configuration of a VM.', [
-    'quorate vm show web1',
-    'quorate vm show web1 -o yaml',
-    'quorate vm show web1 -o json | jq -r .state',
-  ])
-    .argument(...VM_ARGUMENT)
-    .action(
-      run(async (session, _options, [name = '']) => {
-        const vm = await getVm(session, name, 'vm show');
-        printResult(session, vm, () => formatVm(vm, session.terminal.now()));
       }),
     );
 
@@ -115,7 +84,7 @@ const resizeCommand: CommandFactory = (run) =>
         const amount = parseSize('disk size', size.replace(/^\+/, ''));
         // The API takes the final size, so a retried request cannot add the amount twice.
         const currentBytes = size.startsWith('+')
-          ? (listVmDisks(await getVm(session, name, 'vm resize')).find(({ slot }) => slot === disk)?.sizeBytes ?? 0)
+          ? (listVmDisks(await getResource(session, vmKind, name)).find(({ slot }) => slot === disk)?.sizeBytes ?? 0)
           : 0;
         const sizeBytes = Math.ceil(currentBytes / MIB) * MIB + amount;
         const input = validateInput(ResizeVmInputSchema, { name, disk, sizeBytes }, 'vm resize');
@@ -191,9 +160,9 @@ const migrateCommand: CommandFactory = (run) =>
         return runTask(session, {
           wait,
           request: (api, callOptions) => api.vms.migrate.mutate(input, callOptions),
-          formatSuccess: async (task, client) => {
-            const vm = await client.request(VmSchema, (api, callOptions) => api.vms.get.query({ name }, callOptions));
-            const report = vm.lastMigration?.jobId === task.jobId ? vm.lastMigration : undefined;
+          formatSuccess: async (task) => {
+            const { lastMigration } = (await getResource(session, vmKind, name)).status;
+            const report = lastMigration?.jobId === task.jobId ? lastMigration : undefined;
             if (report?.relayReason)
               session.terminal.err(`Warning: ${sanitizeLine(describeRelay(report.relayReason))}\n`);
             const pause = report?.pauseMs ? ` The guest was paused for ${formatElapsed(report.pauseMs)}.` : '';
@@ -218,7 +187,8 @@ const deleteCommand: CommandFactory = (run) =>
           { wait, yes, force }: TaskOptions & { readonly yes?: boolean; readonly force?: boolean },
           [name = ''],
         ) => {
-          requireUnprotected(await getVm(session, name, 'vm delete'), 'delete');
+          const { metadata, spec } = await getResource(session, vmKind, name);
+          requireUnprotected({ ...spec, name: metadata.fullName }, 'delete');
           const action = 'permanently delete this VM with its disks and snapshots';
           if (!yes && !force)
             await confirm(session, {
@@ -237,25 +207,37 @@ const deleteCommand: CommandFactory = (run) =>
     );
 
 /** The `quorate vm` command group. */
-export const vmCommand = defineCommandGroup('vm', 'Manage virtual machines (VMs).', [
-  listCommand,
-  showCommand,
-  vmCreateCommand,
-  vmImportCommand,
-  vmSetCommand,
-  vmCloudInitCommand,
-  defineLabelCommand('vm', 'web1'),
-  deleteCommand,
-  ...POWER_COMMANDS,
-  vmWaitCommand,
-  consoleCommand,
-  logsCommand,
-  resizeCommand,
-  migrateCommand,
-  vmExplainCommand,
-  cloneCommand,
-  vmDiskCommand,
-  vmNicCommand,
-  vmSnapshotCommand,
-  vmBackupCommand,
-]);
+export const vmCommand = defineResourceCommand(vmKind, {
+  description: 'Manage virtual machines (VMs).',
+  formatDetails: (vm, { terminal }) => formatVm(vm, terminal.now()),
+  show: {
+    description: 'Show the state and configuration of a VM.',
+    examples: [
+      'quorate vm show web1',
+      'quorate vm show web1 -o yaml',
+      'quorate vm show web1 -o json | jq -r .status.state',
+    ],
+  },
+  subcommands: ({ show, label }) => [
+    listCommand,
+    show,
+    vmCreateCommand,
+    vmImportCommand,
+    vmSetCommand,
+    vmCloudInitCommand,
+    label,
+    deleteCommand,
+    ...POWER_COMMANDS,
+    vmWaitCommand,
+    consoleCommand,
+    logsCommand,
+    resizeCommand,
+    migrateCommand,
+    vmExplainCommand,
+    cloneCommand,
+    vmDiskCommand,
+    vmNicCommand,
+    vmSnapshotCommand,
+    vmBackupCommand,
+  ],
+});

@@ -4,18 +4,14 @@
  */
 import { ListApiTokensOutputSchema, ListSessionsOutputSchema, ListUsersOutputSchema } from '@quorate/core/api/access';
 import { ListSnapshotsOutputSchema } from '@quorate/core/api/backups';
-import { ListImagesOutputSchema } from '@quorate/core/api/images';
 import { ListJobsOutputSchema, ListQueuesOutputSchema } from '@quorate/core/api/jobs';
 import { ListJoinTokensOutputSchema } from '@quorate/core/api/join-tokens';
-import { ListNetworksOutputSchema } from '@quorate/core/api/networks';
-import { ListNodesOutputSchema } from '@quorate/core/api/nodes';
-import { ListPoolsOutputSchema } from '@quorate/core/api/pools';
-import { ListProjectsOutputSchema } from '@quorate/core/api/projects';
+import { RESOURCE_KINDS } from '@quorate/core/api/resource-kinds';
+import type { ResourceKind } from '@quorate/core/api/resources';
 import { ListSchedulesOutputSchema } from '@quorate/core/api/schedules';
-import { ListVmsOutputSchema } from '@quorate/core/api/vms';
-import type { QuorateClient } from '../client';
-import { createSession, type SessionDeps } from '../session';
-import { CANDIDATE_KINDS, type CandidateKind } from './tree';
+import { getRouter, type QuorateClient } from '../client';
+import { createSession, type Session, type SessionDeps } from '../session';
+import { OTHER_CANDIDATE_KINDS, type OtherCandidateKind } from './tree';
 
 /** The timeout is short because the user is waiting after pressing Tab. */
 const TIMEOUT_MS = 1_000;
@@ -25,17 +21,15 @@ const PAGE = { limit: 200 };
 export const printCandidates = async (args: readonly string[], deps: SessionDeps): Promise<void> => {
   const [, kind] = args;
   const getOption = (flag: string) => (args.includes(flag) ? args[args.indexOf(flag) + 1] : undefined);
-  if (!isKind(kind)) return;
+  const list = findLister(kind);
+  if (list === undefined) return;
   const signal = AbortSignal.any([deps.signal, AbortSignal.timeout(TIMEOUT_MS)]);
   const session = createSession(
     { ...deps, signal },
     { context: getOption('--context'), project: getOption('--project'), allProjects: kind === 'projects' },
   );
   try {
-    const candidates =
-      kind === 'contexts'
-        ? Object.keys((await session.contexts.read()).contexts)
-        : await LISTERS[kind](await session.connect());
+    const candidates = await list(session);
     // Omit names that the shell could split or interpret.
     deps.terminal.out(
       candidates
@@ -48,33 +42,20 @@ export const printCandidates = async (args: readonly string[], deps: SessionDeps
   }
 };
 
-const LISTERS: Readonly<Record<Exclude<CandidateKind, 'contexts'>, (client: QuorateClient) => Promise<string[]>>> = {
-  projects: async (client) =>
-    (
-      await client.request(ListProjectsOutputSchema, (api, callOptions) => api.projects.list.query({}, callOptions))
-    ).projects.map(({ name }) => name),
-  vms: async (client) =>
-    (await client.request(ListVmsOutputSchema, (api, callOptions) => api.vms.list.query(PAGE, callOptions))).vms.map(
-      ({ name }) => name,
-    ),
-  nodes: async (client) =>
-    (
-      await client.request(ListNodesOutputSchema, (api, callOptions) => api.nodes.list.query({}, callOptions))
-    ).nodes.map(({ name }) => name),
-  pools: async (client) =>
-    (
-      await client.request(ListPoolsOutputSchema, (api, callOptions) => api.pools.list.query(undefined, callOptions))
-    ).pools.map(({ name }) => name),
-  images: async (client) =>
-    (
-      await client.request(ListImagesOutputSchema, (api, callOptions) => api.images.list.query(undefined, callOptions))
-    ).images.map(({ name }) => name),
-  networks: async (client) =>
-    (
-      await client.request(ListNetworksOutputSchema, (api, callOptions) =>
-        api.networks.list.query(undefined, callOptions),
-      )
-    ).networks.map(({ name }) => name),
+const findLister = (word: string | undefined): ((session: Session) => Promise<string[]>) | undefined => {
+  const kind = Object.values(RESOURCE_KINDS).find(({ plural }) => plural === word);
+  if (kind !== undefined) return async (session) => listResourceNames(await session.connect(), kind);
+  const other = OTHER_CANDIDATE_KINDS.find((candidate) => candidate === word);
+  if (other === 'contexts') return async ({ contexts }) => Object.keys((await contexts.read()).contexts);
+  return other && (async (session) => LISTERS[other](await session.connect()));
+};
+
+const listResourceNames = async (client: QuorateClient, kind: ResourceKind): Promise<string[]> => {
+  const { items } = await client.request(kind.listSchema, (api, call) => getRouter(api, kind).list.query(PAGE, call));
+  return items.map(({ metadata }) => metadata.fullName);
+};
+
+const LISTERS: Record<Exclude<OtherCandidateKind, 'contexts'>, (client: QuorateClient) => Promise<string[]>> = {
   members: async (client) => (await client.members()).members.map(({ name, id }) => (name === '' ? id : name)),
   users: async (client) =>
     (
@@ -115,5 +96,3 @@ const LISTERS: Readonly<Record<Exclude<CandidateKind, 'contexts'>, (client: Quor
       await client.request(ListSnapshotsOutputSchema, (api, callOptions) => api.backups.list.query(PAGE, callOptions))
     ).snapshots.map(({ name }) => name),
 };
-
-const isKind = (word: string | undefined): word is CandidateKind => CANDIDATE_KINDS.some((kind) => kind === word);

@@ -2,18 +2,12 @@
  * Converts the commander program into a flat, shell-independent description of its commands, options and values. The
  * bash, zsh and fish scripts are generated from this description.
  */
+import { type KnownKind, RESOURCE_KINDS } from '@quorate/core/api/resource-kinds';
 import type { Argument, Command, Option } from 'commander';
+import { getKindWord } from '../usage/tree';
 
-/** The name of the hidden command that completion scripts run. */
-export const COMPLETE_COMMAND = '__complete';
-/** The kinds of resources whose names `quorate __complete` can list. See `candidates.ts`. */
-export const CANDIDATE_KINDS = [
-  'projects',
-  'vms',
-  'nodes',
-  'pools',
-  'images',
-  'networks',
+/** What `quorate __complete` can list besides resources, which it lists by their plural. See `candidates.ts`. */
+export const OTHER_CANDIDATE_KINDS = [
   'members',
   'users',
   'sessions',
@@ -25,7 +19,8 @@ export const CANDIDATE_KINDS = [
   'schedules',
   'snapshots',
 ] as const;
-export type CandidateKind = (typeof CANDIDATE_KINDS)[number];
+export type OtherCandidateKind = (typeof OTHER_CANDIDATE_KINDS)[number];
+type CandidateKind = OtherCandidateKind | KnownKind['plural'];
 
 /**
  * How to complete an option value or an argument. `listed` values come from `quorate __complete`, and `free` values are
@@ -121,11 +116,7 @@ const BY_ARGUMENT: Readonly<Record<string, CandidateKind>> = {
   queue: 'queues',
   schedule: 'schedules',
   backup: 'snapshots',
-  vm: 'vms',
-  node: 'nodes',
-  pool: 'pools',
-  image: 'images',
-  network: 'networks',
+  ...Object.fromEntries(Object.values(RESOURCE_KINDS).map((kind) => [getKindWord(kind), kind.plural])),
 };
 const BY_NOUN: Readonly<Record<string, CandidateKind>> = {
   'join-token': 'join-tokens',

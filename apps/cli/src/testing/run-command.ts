@@ -35,6 +35,8 @@ export type CommandOptions = {
   readonly now?: () => number;
   /** Called after each write to standard output, with all output so far. */
   readonly onOut?: (all: string) => void;
+  /** Runs the command line instead of the real program. */
+  readonly execute?: typeof runQuorate;
 };
 
 /** The fixed current time in tests, shortly after the timestamps that the fake services return. */
@@ -76,7 +78,7 @@ export const runCommand = async (args: readonly string[], options: CommandOption
     ...(options.raw ? { raw: options.raw } : {}),
     now: options.now ?? (() => NOW_MS),
   };
-  const { env = {}, signal = new AbortController().signal, checkOutcomeForMs = 0 } = options;
-  const status = await runQuorate(args, { terminal, env, signal, checkOutcomeForMs, defaultSockets: [] });
+  const { env = {}, signal = new AbortController().signal, checkOutcomeForMs = 0, execute = runQuorate } = options;
+  const status = await execute(args, { terminal, env, signal, checkOutcomeForMs, defaultSockets: [] });
   return { status, out, err, questions };
 };

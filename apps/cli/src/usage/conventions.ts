@@ -1,6 +1,6 @@
 /** Aliases and short options that every command gets, so that all nouns behave alike. */
 import { type Command, Option } from 'commander';
-import { commandPath, findSubcommand, flattenCommands, isLeaf } from './tree';
+import { commandPath, findSubcommand, flattenCommands } from './tree';
 import { getImpact } from './verbs';
 
 /** In order of precedence. An alias is skipped if a sibling already uses the word, as `kv get` does. */
@@ -23,24 +23,17 @@ const SHORT_FLAGS: readonly (readonly [long: string, short: string])[] = [
   ['--force', '-f'],
 ];
 
-/** Commands of these nouns accept `--yes` even if they never prompt, so scripts can pass it to all of them. */
-const NOUNS_THAT_ACCEPT_YES = ['vm', 'node', 'pool', 'image', 'network', 'security-group'];
+/** The name of the hidden command that completion scripts run. */
+export const COMPLETE_COMMAND = '__complete';
 
-/** The commands that show only the selected project, unless `--all-projects` is set. */
-const PROJECT_LISTS = [
-  'export',
-  'status',
-  'vm list',
-  'vm backup list',
-  'vm backup policy list',
-  'image list',
-  'network list',
-  'security-group list',
-  'load-balancer list',
-  'resource list',
-  'job list',
-  'cluster events',
-];
+/** The option of a command that would otherwise show only the selected project. */
+export const ALL_PROJECTS_OPTION = [
+  '-A, --all-projects',
+  'ignore the selected project, and include all projects that you can see',
+] as const;
+
+/** The commands that get `--all-projects`, other than the `list` commands that are derived from a kind. */
+const PROJECT_LISTS = ['export', 'status', 'vm list', 'vm backup list', 'resource list', 'job list', 'cluster events'];
 
 /** Adds the standard aliases and short options to a complete command tree. */
 export const applyConventions = (program: Command): void => {
@@ -49,18 +42,18 @@ export const applyConventions = (program: Command): void => {
       const child = command.commands.find((candidate) => candidate.name() === verb);
       if (child !== undefined && findSubcommand(command, alias) === undefined) child.alias(alias);
     }
-    if (needsIgnoredYes(command)) command.addOption(new Option('--yes').hideHelp());
-    if (PROJECT_LISTS.includes(commandPath(command).slice(1).join(' ')))
-      command.option('-A, --all-projects', 'ignore the selected project, and include all projects that you can see');
+    if (PROJECT_LISTS.includes(commandPath(command).slice(1).join(' '))) command.option(...ALL_PROJECTS_OPTION);
     addShortFlags(command);
   }
 };
 
-const needsIgnoredYes = (command: Command): boolean =>
-  isLeaf(command) &&
-  getImpact(command) !== 'read-only' &&
-  NOUNS_THAT_ACCEPT_YES.includes(commandPath(command)[1] ?? '') &&
-  !command.options.some(({ long }) => long === '--yes');
+/** Lets the commands of a group accept `--yes` even if they never prompt, so scripts can pass it to all of them. */
+export const acceptYesEverywhere = (group: Command): Command => {
+  for (const command of flattenCommands(group))
+    if (getImpact(command) !== 'read-only' && !command.options.some(({ long }) => long === '--yes'))
+      command.addOption(new Option('--yes').hideHelp());
+  return group;
+};
 
 const addShortFlags = ({ options }: Command): void => {
   for (const [long, short] of SHORT_FLAGS) {

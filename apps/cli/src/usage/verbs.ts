@@ -22,7 +22,7 @@ export type Impact = (typeof IMPACTS)[number];
  */
 const VERBS: Readonly<Record<Impact, string>> = {
   'read-only': `actions active browse bundle check completion database diff download events explain export export-password failover-safe find get hosts list logs members metrics
-    inventory plan reboot-safe report schema show simulate ssh-config status verify version wait watch whoami`,
+    inventory plan reboot-safe report schema show simulate ssh-config status topology verify version volumes wait watch whoami`,
   changes: `add approve attach clone console copy cordon create enable enqueue fetch grant import label login logout mute password port-forward promote
     prune put recovery-codes rename resize resume retry run scan set set-rules ssh start test transfer uncordon unlock unmute upload use`,
   interrupts: `abort cancel defrag demote deny detach disable drain migrate pause rebalance reboot

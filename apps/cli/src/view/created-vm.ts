@@ -1,4 +1,5 @@
 import type { Vm } from '@quorate/core/api/vms';
+import { toBytes } from '@quorate/core/resources/size';
 import { pluralize } from '@quorate/core/text/format';
 import { formatBytes } from './format';
 import { sanitizeLine } from './table';
@@ -8,15 +9,16 @@ export const formatCreatedVm = (
   vm: Vm,
   { start, hasKeys }: { readonly start: boolean; readonly hasKeys: boolean },
 ): string => {
-  const { name, node, ssh } = vm;
-  const diskBytes = vm.disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+  const name = vm.metadata.fullName;
+  const { node, ssh, disks, nics } = vm.status;
+  const diskBytes = disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
   const lines = [
     start
       ? `VM ${name} is running on node ${node}. To open its console, run "quorate vm console ${name}".`
       : `Created VM ${name} on node ${node}. The VM is stopped.`,
-    `The VM has ${pluralize(vm.cpus, 'vCPU')}, ${formatBytes(vm.memoryBytes)} of memory and ${formatBytes(diskBytes)} of disk space.`,
+    `The VM has ${pluralize(vm.spec.cpus, 'vCPU')}, ${formatBytes(toBytes(vm.spec.memory))} of memory and ${formatBytes(diskBytes)} of disk space.`,
   ];
-  if (ssh !== null || (hasKeys && vm.nics.length > 0))
+  if (ssh !== null || (hasKeys && nics.length > 0))
     lines.push('When the guest has booted, log in with:', '', `  quorate ssh ${name}`);
   if (ssh !== null)
     lines.push('', 'To connect directly instead of through the API:', '', `  ${sanitizeLine(ssh.command)}`);

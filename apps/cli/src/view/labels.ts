@@ -1,9 +1,9 @@
-/** Formats the labels and the description of VMs, nodes, storage pools, images and networks. */
-import type { Labels } from '@quorate/core/resources/metadata';
+/** Formats the name, the labels and the description of resources. */
+import type { Labels, Metadata } from '@quorate/core/resources/metadata';
 import { shellQuote } from './browse';
 import { sanitizeLine } from './table';
 
-type Labeled = { readonly labels: Labels; readonly description: string };
+type Labeled = { readonly metadata: Metadata };
 
 /** Formats labels as `key=value` pairs, sorted by key. Returns an empty string if there are none. */
 export const formatLabels = (labels: Labels): string =>
@@ -13,16 +13,19 @@ export const formatLabels = (labels: Labels): string =>
     .join(',');
 
 /** Returns the lines for `formatKeyValues`. Empty values are omitted. */
-export const getLabelLines = ({ labels, description }: Labeled) =>
+export const getLabelLines = ({ metadata: { labels, description } }: Labeled) =>
   [
     ['Description', description || null],
     ['Labels', formatLabels(labels) || null],
   ] as const;
 
+/** The first column of a table of resources. It has the full name, which other commands accept. */
+export const NAME_COLUMN = { title: 'NAME', cell: ({ metadata }: Labeled): string => metadata.fullName } as const;
+
 /** The table column that `-o wide` adds. */
 export const LABELS_COLUMN = {
   title: 'LABELS',
-  cell: ({ labels }: Pick<Labeled, 'labels'>): string => formatLabels(labels) || '-',
+  cell: ({ metadata }: Labeled): string => formatLabels(metadata.labels) || '-',
   isWideOnly: true,
 } as const;
 

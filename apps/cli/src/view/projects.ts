@@ -1,12 +1,12 @@
 /** Formats projects for `quorate project`. */
-import { ALLOW_ALL, type Project, type ProjectUsage } from '@quorate/core/api/projects';
+import { ALLOW_ALL, type Project, type ProjectUsage, toQuotaLimits } from '@quorate/core/api/projects';
 import { formatQuotaAmount } from '@quorate/core/compute/project-limits';
 import { pluralize } from '@quorate/core/text/format';
-import { formatLabels } from './labels';
+import { formatLabels, getLabelLines, NAME_COLUMN } from './labels';
 import { type DisplayOptions, formatKeyValues, formatTable } from './table';
 
-const formatUsage = ({ spec, used }: Project, field: keyof ProjectUsage): string => {
-  const limit = spec.quota[field];
+const formatUsage = ({ spec, status: { used } }: Project, field: keyof ProjectUsage): string => {
+  const limit = toQuotaLimits(spec.quota)[field];
   const amount = formatQuotaAmount(field, used[field]);
   if (limit === null) return amount;
   return `${amount} of ${formatQuotaAmount(field, limit)}${used[field] > limit ? ' (exceeded)' : ''}`;
@@ -20,7 +20,7 @@ export const formatProjects = (projects: readonly Project[], display: DisplayOpt
   if (projects.length === 0) return 'No projects found. An administrator can give you a role in a project.\n';
   return formatTable<Project>(
     [
-      { title: 'NAME', cell: ({ name }) => name },
+      NAME_COLUMN,
       { title: 'VMS', cell: (project) => formatUsage(project, 'vms') },
       { title: 'CPUS', cell: (project) => formatUsage(project, 'cpus') },
       { title: 'MEMORY', cell: (project) => formatUsage(project, 'memoryBytes') },
@@ -28,7 +28,7 @@ export const formatProjects = (projects: readonly Project[], display: DisplayOpt
       { title: 'POOLS', cell: ({ spec }) => formatAllowed(spec.pools), isWideOnly: true },
       { title: 'BRIDGES', cell: ({ spec }) => formatAllowed(spec.bridges), isWideOnly: true },
       { title: 'PORTS', cell: ({ spec }) => formatAllowed(spec.publishedPorts), isWideOnly: true },
-      { title: 'LABELS', cell: ({ labels }) => formatLabels(labels), isWideOnly: true },
+      { title: 'LABELS', cell: ({ metadata }) => formatLabels(metadata.labels), isWideOnly: true },
     ],
     projects,
     display,
@@ -39,11 +39,10 @@ export const formatProjects = (projects: readonly Project[], display: DisplayOpt
 export const formatProject = (project: Project): string => {
   const { spec } = project;
   const describe = (field: keyof ProjectUsage): string =>
-    `${formatUsage(project, field)}${spec.quota[field] === null ? ' (no limit)' : ''}`;
+    `${formatUsage(project, field)}${toQuotaLimits(spec.quota)[field] === null ? ' (no limit)' : ''}`;
   return formatKeyValues([
-    ['Project', project.name],
-    ['Description', project.description || null],
-    ['Labels', formatLabels(project.labels) || null],
+    ['Project', project.metadata.fullName],
+    ...getLabelLines(project),
     ['VMs', describe('vms')],
     ['vCPUs', describe('cpus')],
     ['Memory', describe('memoryBytes')],

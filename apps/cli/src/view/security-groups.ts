@@ -2,7 +2,7 @@
 
 import type { ConnectionExplanation, ExplainStep, SecurityGroup } from '@quorate/core/api/security-groups';
 import { type Direction, formatSecurityRule, type SecurityRule } from '@quorate/core/compute/security-rules';
-import { formatLabels } from './labels';
+import { formatLabels, getLabelLines, NAME_COLUMN } from './labels';
 import { type DisplayOptions, formatKeyValues, formatTable, sanitizeLine } from './table';
 
 const MAX_LISTED_VMS = 20;
@@ -18,7 +18,8 @@ const summarizeRules = (rules: readonly SecurityRule[] | null): string => {
 
 /** Formats one group with its rules, followed by warnings about the VMs that it does not protect. */
 export const formatGroup = (group: SecurityGroup): string => {
-  const { spec, vms } = group;
+  const { spec } = group;
+  const { vms } = group.status;
   const listRules = (title: string, direction: Direction): [string, string][] => {
     const rules = spec[direction];
     if (!rules?.length) return [[title, summarizeRules(rules)]];
@@ -29,9 +30,8 @@ export const formatGroup = (group: SecurityGroup): string => {
   };
   const names = vms.slice(0, MAX_LISTED_VMS).map(({ name }) => name);
   const fields = formatKeyValues([
-    ['Name', group.name],
-    ['Description', group.description || null],
-    ['Labels', formatLabels(group.labels) || null],
+    ['Name', group.metadata.fullName],
+    ...getLabelLines(group),
     ['Selector', formatSelector(group)],
     [
       'VMs',
@@ -51,13 +51,16 @@ export const formatGroups = (groups: readonly SecurityGroup[], display: DisplayO
   if (groups.length === 0) return 'No security groups found. To create one, run "quorate security-group create".\n';
   return formatTable<SecurityGroup>(
     [
-      { title: 'NAME', cell: ({ name }) => name },
+      NAME_COLUMN,
       { title: 'SELECTOR', cell: formatSelector },
-      { title: 'VMS', cell: ({ vms }) => String(vms.length), align: 'right' },
+      { title: 'VMS', cell: ({ status }) => String(status.vms.length), align: 'right' },
       { title: 'INBOUND', cell: ({ spec }) => summarizeRules(spec.inbound) },
       { title: 'OUTBOUND', cell: ({ spec }) => summarizeRules(spec.outbound) },
-      { title: 'UNPROTECTED VMS', cell: ({ vms }) => String(vms.filter(({ warning }) => warning).length || '') },
-      { title: 'LABELS', cell: ({ labels }) => formatLabels(labels), isWideOnly: true },
+      {
+        title: 'UNPROTECTED VMS',
+        cell: ({ status }) => String(status.vms.filter(({ warning }) => warning).length || ''),
+      },
+      { title: 'LABELS', cell: ({ metadata }) => formatLabels(metadata.labels), isWideOnly: true },
     ],
     groups,
     display,

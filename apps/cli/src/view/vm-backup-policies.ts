@@ -9,7 +9,7 @@ import {
 import { formatTime } from '@quorate/core/text/format';
 import type { Session } from '../session';
 import { formatTimeAgo } from './format';
-import { formatLabels } from './labels';
+import { getLabelLines, NAME_COLUMN } from './labels';
 import { formatKeyValues, formatTable, sanitizeLine } from './table';
 
 type Terminal = Session['terminal'];
@@ -30,9 +30,8 @@ export const formatPolicy = (policy: VmBackupPolicy, terminal: Terminal): string
     ({ vm, jobId, message }) => `  ${vm}: ${sanitizeLine(message)} (job ${jobId})\n`,
   );
   const fields = formatKeyValues([
-    ['Name', metadata.name],
-    ['Description', sanitizeLine(metadata.description) || null],
-    ['Labels', formatLabels(metadata.labels) || null],
+    ['Name', metadata.fullName],
+    ...getLabelLines(policy),
     ['Selector', formatSelector(policy)],
     ['VMs', `${status.vms.join(', ') || 'none'}${unlisted > 0 ? ` and ${unlisted} more` : ''}`],
     ['Schedule', formatSchedule(policy)],
@@ -51,7 +50,7 @@ export const formatPolicies = (policies: readonly VmBackupPolicy[], terminal: Te
     return 'No VM backup policies found. To create a policy, run "quorate vm backup policy create".\n';
   return formatTable<VmBackupPolicy>(
     [
-      { title: 'NAME', cell: ({ metadata }) => metadata.name },
+      NAME_COLUMN,
       { title: 'SELECTOR', cell: formatSelector },
       { title: 'VMS', cell: ({ status }) => String(status.vmCount), align: 'right' },
       { title: 'DESTINATION', cell: ({ spec }) => describeDestination(spec.destination), extra: 1 },

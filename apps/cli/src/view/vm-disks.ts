@@ -34,7 +34,7 @@ const formatDiskLine = (disk: ListedDisk): string =>
 /** Returns the lines of `quorate vm show` about disks and CD drives. */
 export const getStorageLines = (vm: Vm) => [
   ...listVmDisks(vm).map((disk) => [`Disk ${disk.slot}`, formatDiskLine(disk)] as const),
-  ['ISO image', vm.iso] as const,
-  ['Second ISO image', vm.secondIso ?? null] as const,
-  ['Booted from', vm.bootIso ? `ISO image ${vm.bootIso}, until the VM is stopped` : null] as const,
+  ['ISO image', vm.spec.iso ?? null] as const,
+  ['Second ISO image', vm.spec.secondIso ?? null] as const,
+  ['Booted from', vm.status.bootIso ? `ISO image ${vm.status.bootIso}, until the VM is stopped` : null] as const,
 ];

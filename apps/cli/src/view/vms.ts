@@ -3,16 +3,20 @@
 import type { ListVmsInput, ListVmsOutput, Vm } from '@quorate/core/api/vms';
 import { listNicAddresses } from '@quorate/core/compute/guest-addresses';
 import { describeMigration } from '@quorate/core/compute/migration-report';
-import { listPlacementRules } from '@quorate/core/compute/placement-rules';
+import { listPlacementRules, mergePlacementRules, NO_PLACEMENT_RULES } from '@quorate/core/compute/placement-rules';
 import type { TaskKindName } from '@quorate/core/compute/task-kinds';
 import { findRestartProblem, findUnmetSpec } from '@quorate/core/compute/unmet-spec';
 import { formatVmSetting, getVmSettings, VM_SETTING_ENTRIES } from '@quorate/core/compute/vm-settings';
+import { toBytes } from '@quorate/core/resources/size';
 import { formatTime } from '@quorate/core/text/format';
 import type { Terminal } from '../terminal';
 import { formatBytes, formatSeconds, formatTimeAgo } from './format';
-import { getLabelLines, LABELS_COLUMN } from './labels';
+import { getLabelLines, LABELS_COLUMN, NAME_COLUMN } from './labels';
+import { formatUnreadable } from './resources';
 import { type DisplayOptions, formatKeyValues, formatNextPageHint, formatTable, sanitizeLine } from './table';
 import { getStorageLines } from './vm-disks';
+
+type VmStatus = Vm['status'];
 
 /** What a VM is doing while a job of each kind runs. */
 const ACTIVITIES: Readonly<Record<string, string>> = {
@@ -41,15 +45,15 @@ const ACTIVITIES: Readonly<Record<string, string>> = {
 } satisfies Record<TaskKindName, string>;
 
 /** Describes the age of a state that a silent node last reported, such as "last known, 5m ago". */
-const formatStaleness = ({ reportedAt }: Vm, nowMs: number): string =>
+const formatStaleness = ({ reportedAt }: VmStatus, nowMs: number): string =>
   reportedAt === null ? 'last known' : `last known, ${formatTimeAgo(reportedAt, nowMs)}`;
 
-const formatStateWithActivity = (vm: Vm, nowMs: number): string => {
-  const { state, task, isStale } = vm;
-  const activity = task === null ? (findUnmetSpec(vm)?.summary ?? state) : (ACTIVITIES[task.kind] ?? task.kind);
+const formatStateWithActivity = (status: VmStatus, nowMs: number): string => {
+  const { state, task, isStale } = status;
+  const activity = task === null ? (findUnmetSpec(status)?.summary ?? state) : (ACTIVITIES[task.kind] ?? task.kind);
   const notes = [
     ...(activity === state ? [] : [activity]),
-    ...(isStale && state !== 'unknown' ? [formatStaleness(vm, nowMs)] : []),
+    ...(isStale && state !== 'unknown' ? [formatStaleness(status, nowMs)] : []),
   ];
   return notes.length === 0 ? state : `${state} (${notes.join('; ')})`;
 };
@@ -59,62 +63,70 @@ const joinUnique = (values: readonly (string | null)[]): string =>
 
 /** Formats a page of VMs as a table, followed by the command that shows the next page with the same `filter`. */
 export const formatVms = (
-  { vms, nextCursor }: ListVmsOutput,
+  page: ListVmsOutput,
   display: DisplayOptions & Pick<Terminal, 'now'>,
   { node: nodeFilter, state: stateFilter }: Pick<ListVmsInput, 'node' | 'state'> = {},
 ): string => {
+  const { items: vms, nextCursor } = page;
   const filter = `${nodeFilter ? ` --node ${nodeFilter}` : ''}${stateFilter ? ` --state ${stateFilter}` : ''}`;
   if (vms.length === 0 && filter !== '') return `No VMs match${filter}.\n`;
   if (vms.length === 0) return 'No VMs found. To create a test VM, run "quorate vm create first --image tiny".\n';
   const rows = formatTable<Vm>(
     [
-      { title: 'NAME', cell: ({ name }) => name },
-      { title: 'STATE', cell: (vm) => formatStateWithActivity(vm, display.now()) },
-      { title: 'NODE', cell: ({ node }) => node },
-      { title: 'CPUS', cell: ({ cpus }) => String(cpus), align: 'right', extra: 2 },
-      { title: 'MEMORY', cell: ({ memoryBytes }) => formatBytes(memoryBytes), align: 'right' },
+      NAME_COLUMN,
+      { title: 'STATE', cell: ({ status }) => formatStateWithActivity(status, display.now()) },
+      { title: 'NODE', cell: ({ status }) => status.node },
+      { title: 'CPUS', cell: ({ spec }) => String(spec.cpus), align: 'right', extra: 2 },
+      { title: 'MEMORY', cell: ({ spec }) => formatBytes(toBytes(spec.memory)), align: 'right' },
       {
         title: 'DISK',
-        cell: ({ disks }) => formatBytes(disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)),
+        cell: ({ status }) => formatBytes(status.disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)),
         align: 'right',
         extra: 1,
       },
-      { title: 'ADDRESS', cell: ({ nics }) => nics.flatMap((nic) => listNicAddresses(nic)[0] ?? []).join(' ') || '-' },
-      { title: 'HA', cell: ({ ha }) => (ha ? 'yes' : 'no'), extra: 3 },
+      {
+        title: 'ADDRESS',
+        cell: ({ status }) => status.nics.flatMap((nic) => listNicAddresses(nic)[0] ?? []).join(' ') || '-',
+      },
+      { title: 'HA', cell: ({ spec }) => (spec.ha ? 'yes' : 'no'), extra: 3 },
       {
         title: 'IMAGE',
-        cell: ({ disks, iso }) => joinUnique([...disks.map(({ image }) => image), iso]),
+        cell: ({ spec, status }) => joinUnique([...status.disks.map(({ image }) => image), spec.iso ?? null]),
         isWideOnly: true,
       },
-      { title: 'POOL', cell: ({ disks }) => joinUnique(disks.map(({ pool }) => pool)), isWideOnly: true },
-      { title: 'NETWORK', cell: ({ nics }) => joinUnique(nics.map(({ network }) => network)), isWideOnly: true },
-      { title: 'SNAPSHOTS', cell: ({ snapshots }) => String(snapshots.length), align: 'right', isWideOnly: true },
-      { title: 'PENDING CHANGES', cell: ({ isRestartNeeded }) => (isRestartNeeded ? 'yes' : 'no'), isWideOnly: true },
+      { title: 'POOL', cell: ({ status }) => joinUnique(status.disks.map(({ pool }) => pool)), isWideOnly: true },
+      {
+        title: 'NETWORK',
+        cell: ({ status }) => joinUnique(status.nics.map(({ network }) => network)),
+        isWideOnly: true,
+      },
+      { title: 'SNAPSHOTS', cell: ({ status }) => String(status.snapshots.length), align: 'right', isWideOnly: true },
+      { title: 'PENDING CHANGES', cell: ({ status }) => (status.isRestartNeeded ? 'yes' : 'no'), isWideOnly: true },
       LABELS_COLUMN,
     ],
     vms,
     display,
   );
-  return rows + formatFailedChanges(vms) + formatNextPageHint(`vm list${filter}`, nextCursor);
+  return rows + formatUnreadable(page) + formatFailedChanges(vms) + formatNextPageHint(`vm list${filter}`, nextCursor);
 };
 
 /** Lists why changes failed. These messages are too long for a column. */
 const formatFailedChanges = (vms: readonly Vm[]): string => {
-  const lines = vms.flatMap((vm) => {
-    const unmet = findUnmetSpec(vm);
-    return unmet?.isFailed ? [`  ${vm.name}: ${sanitizeLine(unmet.message)}\n`] : [];
+  const lines = vms.flatMap(({ metadata, status }) => {
+    const unmet = findUnmetSpec(status);
+    return unmet?.isFailed ? [`  ${metadata.fullName}: ${sanitizeLine(unmet.message)}\n`] : [];
   });
   return lines.length === 0 ? '' : `\nFailed changes:\n${lines.join('')}`;
 };
 
 /** Formats a table of a VM's snapshots. */
 export const formatVmSnapshots = (
-  { name: vm, snapshots }: Vm,
+  { metadata: { fullName: vm }, status: { snapshots } }: Vm,
   terminal: DisplayOptions & Pick<Terminal, 'now'>,
 ): string => {
   if (snapshots.length === 0)
     return `VM ${vm} has no snapshots. To create a snapshot, run "quorate vm snapshot create ${vm}".\n`;
-  return formatTable<Vm['snapshots'][number]>(
+  return formatTable<VmStatus['snapshots'][number]>(
     [
       { title: 'NAME', cell: ({ name }) => name },
       {
@@ -141,7 +153,7 @@ const formatNicLine = ({
   rateLimitMbps,
   securityGroups,
   antiSpoofing,
-}: Vm['nics'][number]): string =>
+}: VmStatus['nics'][number]): string =>
   [
     `network ${network}`,
     listNicAddresses({ address, guestAddresses }).join(' ') || 'IP address not managed by Quorate',
@@ -158,57 +170,64 @@ const formatNicLine = ({
     ...(ipv6Address === undefined || guestAddresses.includes(ipv6Address) ? [] : [`IPv6 ${ipv6Address}`]),
   ].join(', ');
 
-const formatStateLine = (vm: Vm, nowMs: number): string => {
-  const { state, since, detail, node } = vm;
-  if (vm.isStale && state !== 'unknown')
-    return `${state} (${formatStaleness(vm, nowMs)}; node ${node} is not responding${detail ? `; ${detail}` : ''})`;
+const formatStateLine = (status: VmStatus, nowMs: number): string => {
+  const { state, since, detail, node } = status;
+  if (status.isStale && state !== 'unknown')
+    return `${state} (${formatStaleness(status, nowMs)}; node ${node} is not responding${detail ? `; ${detail}` : ''})`;
   const duration = since ? ` for ${formatSeconds((nowMs - Date.parse(since)) / 1_000)}` : '';
   return `${state}${duration}${detail ? ` (${detail})` : ''}`;
 };
 
-const formatUsage = ({ cpuPercent, memoryBytes }: NonNullable<Vm['usage']>): string =>
+const formatUsage = ({ cpuPercent, memoryBytes }: NonNullable<VmStatus['usage']>): string =>
   `${cpuPercent === null ? '' : `${cpuPercent}% CPU, `}${formatBytes(memoryBytes)} of host memory`;
 
-const formatGuestAgent = ({ hasGuestAgent }: Vm): string => (hasGuestAgent ? 'connected' : 'not connected');
+const formatGuestAgent = ({ hasGuestAgent }: VmStatus): string => (hasGuestAgent ? 'connected' : 'not connected');
 
-const getUnmetSpecLines = (vm: Vm) => {
-  const unmet = findUnmetSpec(vm);
+const getUnmetSpecLines = (status: VmStatus) => {
+  const unmet = findUnmetSpec(status);
   if (unmet === null) return [];
   return [[unmet.isFailed ? 'Failed change' : 'Requested change', `${unmet.message} (${unmet.reason})`] as const];
 };
 
 /** Formats the state and configuration of one VM. */
-export const formatVm = (vm: Vm, nowMs: number): string =>
-  formatKeyValues([
-    ['Name', vm.name],
+export const formatVm = (vm: Vm, nowMs: number): string => {
+  const { metadata, spec, status } = vm;
+  const placement = mergePlacementRules(undefined, { ...spec.placement, spread: spec.spread ?? [] });
+  return formatKeyValues([
+    ['Name', metadata.fullName],
     ...getLabelLines(vm),
-    ['State', formatStateLine(vm, nowMs)],
-    ...getUnmetSpecLines(vm),
-    ['Not restarted', findRestartProblem(vm)],
-    ['Usage', vm.usage && formatUsage(vm.usage)],
-    ['Pending changes', vm.isRestartNeeded ? `yes (to apply them, run "quorate vm reboot ${vm.name}")` : null],
-    ['Current job', vm.task && `${vm.task.kind} ${vm.task.jobId}`],
+    ['State', formatStateLine(status, nowMs)],
+    ...getUnmetSpecLines(status),
+    ['Not restarted', findRestartProblem(status)],
+    ['Usage', status.usage && formatUsage(status.usage)],
+    [
+      'Pending changes',
+      status.isRestartNeeded ? `yes (to apply them, run "quorate vm reboot ${metadata.fullName}")` : null,
+    ],
+    ['Current job', status.task && `${status.task.kind} ${status.task.jobId}`],
     [
       'Last error',
-      vm.failure && `${vm.failure.code}: ${vm.failure.message} (${vm.failure.kind} job ${vm.failure.jobId})`,
+      status.failure &&
+        `${status.failure.code}: ${status.failure.message} (${status.failure.kind} job ${status.failure.jobId})`,
     ],
-    ['To fix', vm.failure?.hint ?? null],
-    ['Node', `${vm.node}${vm.pid === null ? '' : ` (QEMU PID ${vm.pid})`}`],
-    ['Guest agent', vm.state === 'running' ? formatGuestAgent(vm) : null],
-    ['SSH', vm.ssh?.command ?? null],
-    ['High availability', vm.ha ? 'enabled' : 'disabled'],
-    ['vCPUs', String(vm.cpus)],
-    ['Memory', formatBytes(vm.memoryBytes)],
+    ['To fix', status.failure?.hint ?? null],
+    ['Node', `${status.node}${status.pid === null ? '' : ` (QEMU PID ${status.pid})`}`],
+    ['Guest agent', status.state === 'running' ? formatGuestAgent(status) : null],
+    ['SSH', status.ssh?.command ?? null],
+    ['High availability', spec.ha ? 'enabled' : 'disabled'],
+    ['vCPUs', String(spec.cpus)],
+    ['Memory', formatBytes(toBytes(spec.memory))],
     ...getStorageLines(vm),
-    ...vm.nics.map((nic) => [`NIC ${nic.slot}`, formatNicLine(nic)] as const),
-    ...vm.snapshots.map(
+    ...status.nics.map((nic) => [`NIC ${nic.slot}`, formatNicLine(nic)] as const),
+    ...status.snapshots.map(
       ({ name, createdAt, hasMemory }) =>
         ['Snapshot', `${name}, ${formatTimeAgo(createdAt, nowMs)}${hasMemory ? ', includes memory' : ''}`] as const,
     ),
-    ...VM_SETTING_ENTRIES.map(([name, { label }]) => [label, formatVmSetting(getVmSettings(vm)[name])] as const),
-    ...(vm.placement ? listPlacementRules(vm.placement) : []),
-    ['Violated rule', vm.placementProblem ?? null],
-    ['Last migration', vm.lastMigration ? describeMigration(vm.lastMigration) : null],
-    ['Relayed because', vm.lastMigration?.relayReason ?? null],
-    ['Created', `${formatTimeAgo(vm.createdAt, nowMs)} by ${vm.createdBy}`],
+    ...VM_SETTING_ENTRIES.map(([name, { label }]) => [label, formatVmSetting(getVmSettings(spec)[name])] as const),
+    ...listPlacementRules(placement ?? NO_PLACEMENT_RULES),
+    ['Violated rule', status.placementProblem ?? null],
+    ['Last migration', status.lastMigration ? describeMigration(status.lastMigration) : null],
+    ['Relayed because', status.lastMigration?.relayReason ?? null],
+    ['Created', metadata.createdAt && `${formatTimeAgo(metadata.createdAt, nowMs)} by ${metadata.createdBy}`],
   ]);
+};

@@ -12,6 +12,16 @@ describe('secret input fields', () => {
     for (const { procedure } of restOperations()) expect(secrets.has(procedure)).toBe(true);
   });
 
+  it('include the cloud-init settings in the spec of a new VM', () => {
+    expect([...(secretFieldsByProcedure().get('vms.create') ?? [])].sort()).toEqual([
+      'networkConfig',
+      'password',
+      'sshKeys',
+      'userData',
+      'userDataBase64',
+    ]);
+  });
+
   it('are redacted from the audit log in every mutation if their name suggests a secret', () => {
     const secrets = secretFieldsByProcedure();
     for (const { procedure, type, input } of restOperations()) {

@@ -15,6 +15,7 @@ export const secretFieldsByProcedure = (): ReadonlyMap<string, ReadonlySet<strin
 const findSecretFields = (schema: unknown): string[] => {
   if (schema instanceof z.ZodOptional || schema instanceof z.ZodNullable || schema instanceof z.ZodDefault)
     return findSecretFields(schema.unwrap());
+  if (schema instanceof z.ZodPrefault) return findSecretFields(schema.unwrap());
   if (schema instanceof z.ZodArray) return findSecretFields(schema.element);
   if (!(schema instanceof z.ZodObject)) return [];
   return Object.entries(schema.shape as Record<string, unknown>).flatMap(([name, field]) =>

@@ -11,7 +11,7 @@ import { readNodeIdentity } from '@quorate/agent/node-membership';
 import { getAgentDir } from '@quorate/agent/run-agent';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
 import { SafetySchema } from '@quorate/core/api/member-operations';
-import { ListNodesOutputSchema, type Node } from '@quorate/core/api/nodes';
+import { type Node, nodeKind } from '@quorate/core/api/nodes';
 import { findRestartingOperations } from '@quorate/core/cluster/safety';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { AGENT_UNIT, restartUnit, unitState } from '@quorate/host/systemd';
@@ -150,9 +150,9 @@ const enableReplica = async (callApi: LocalApi): Promise<void> => {
 const readStatus = (callApi: LocalApi) =>
   callApi({ kind: 'query', procedure: 'cluster.status', input: {}, schema: ClusterStatusSchema });
 
-const findReadyNode = async (callApi: LocalApi, name: string): Promise<Node> => {
-  const { nodes } = await callApi({ kind: 'query', procedure: 'nodes.list', input: {}, schema: ListNodesOutputSchema });
-  const node = nodes.find((candidate) => candidate.name === name && candidate.isReplica);
+const findReadyNode = async (callApi: LocalApi, name: string): Promise<Node['status']> => {
+  const { items } = await callApi({ kind: 'query', procedure: 'nodes.list', input: {}, schema: nodeKind.listSchema });
+  const node = items.find(({ metadata, status }) => metadata.name === name && status.isReplica)?.status;
   // Free memory is listed only for a connected node, so a stale record cannot pass this check.
   if (node?.isAlive && node.freeMemoryBytes !== null && node.qemuVersion !== null) return node;
   throw new AppError('TIMEOUT', {

@@ -60,7 +60,7 @@ describe('quorated serve', () => {
         stdout: expect.stringMatching(/restarting n0.*node n0 is ready/s),
       });
       expect(await host.call('query', 'nodes.list')).toMatchObject({
-        nodes: [{ name: 'n0', state: 'ready', qemuVersion: installedQemu?.version }],
+        items: [{ metadata: { name: 'n0' }, status: { state: 'ready', qemuVersion: installedQemu?.version } }],
       });
       const etcdPid = await host.etcdPid();
       const second = await quorated.run('node', 'enable', '--config', host.configFile);

@@ -6,10 +6,9 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { killQemusUnder } from '@quorate/agent/testing/test-node';
 import type { AuditEntry } from '@quorate/core/api/audit';
-import { VmSchema } from '@quorate/core/api/vms';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { createApiHelpers } from './testing/api-helpers';
+import { createApiHelpers, toCreateInput } from './testing/api-helpers';
 import { createLocalReplica, type LocalReplica, runEtcdctl } from './testing/local-replica';
 import { createManifestClient, type ManifestClient, toDocument } from './testing/manifest-client';
 
@@ -24,8 +23,7 @@ let replica: LocalReplica;
 let admin: ManifestClient;
 let interruptsRounds = false;
 
-const { query, mutate, expectJobSucceeds, waitForReadyNodes } = createApiHelpers(() => replica);
-const getVm = (name: string) => query(VmSchema, 'vms.get', { name });
+const { getVm, mutate, expectJobSucceeds, waitForReadyNodes } = createApiHelpers(() => replica);
 const vm = (metadata: string | object, spec: object = {}) =>
   toDocument('VM', metadata, { image: 'tiny', memory: '16MiB', powerState: 'stopped', ...spec });
 const group = (metadata: string | object) => toDocument('SecurityGroup', metadata, { selector: 'app=none' });
@@ -93,7 +91,7 @@ describe.skipIf(installedQemu === null)('manifests', () => {
 
   it('prunes only what the same set created in the same project', async () => {
     const options = { set: 'app', prune: true };
-    const createByHand = (name: string) => mutate('securityGroups.create', { name, spec: { selector: 'a=b' } });
+    const createByHand = (name: string) => mutate('securityGroups.create', toCreateInput(name, { selector: 'a=b' }));
     await createByHand('adopted');
     await admin.apply([toDocument('Project', 'blog'), group({ name: 'own', project: 'blog' })], options);
     await admin.apply([group('foreign')], { set: 'other' });
@@ -133,6 +131,17 @@ describe.skipIf(installedQemu === null)('manifests', () => {
     ).toEqual(['0  FORBIDDEN', '1 metadata FORBIDDEN', '2 spec.nics.0.network NOT_FOUND', '3 metadata FORBIDDEN']);
     expect(await scoped.listProblems([hidden])).toEqual(['0 metadata FORBIDDEN']);
     expect(await scoped.export({ kinds: ['SecurityGroup', 'Project'] })).toEqual([]);
+  });
+
+  it('changes nothing when a developer applies the response of `vms.get`', async () => {
+    await admin.apply([toDocument('Project', 'yellow')]);
+    const token = { name: 'reader', role: 'member', projectRoles: { yellow: 'developer' } };
+    const developer = await createManifestClient(replica, token);
+    const disks = [{ limits: { bytesPerSecond: '10MiB' } }, { size: '1MiB', detached: true }];
+    const documents = [vm({ name: 'read', labels: { a: 'b' } }, { disks, cloudInit: { user: 'ada' }, spread: ['db'] })];
+    await developer.apply(documents);
+    expect(await developer.apply([await getVm('read.yellow')])).toEqual([]);
+    await developer.apply(documents, DELETE);
   });
 
   it('audits a denied manifest without its documents, but not an invalid manifest', async () => {
@@ -179,7 +188,7 @@ describe.skipIf(installedQemu === null)('manifests', () => {
       expect(JSON.stringify(await admin.plan(documents))).not.toContain('hidden-');
 
       expect(await admin.apply(documents, options)).toHaveLength(documents.length);
-      expect((await getVm('app.shop')).nics[0]?.forwards).toMatchObject([{ guestPort: 22 }]);
+      expect((await getVm('app.shop')).status.nics[0]?.forwards).toMatchObject([{ guestPort: 22 }]);
       const exported = await admin.export(options);
       expect(exported).toHaveLength(documents.length);
       const readRecords = async () => JSON.parse(await readKeys('compute/vms/', '-w', 'json')).kvs;
@@ -215,10 +224,8 @@ describe.skipIf(installedQemu === null)('manifests', () => {
     ]);
     await admin.apply(changed);
     expect(await getVm('busy')).toMatchObject({
-      state: 'running',
-      isRestartNeeded: true,
-      cpus: 2,
-      disks: [{ sizeBytes: 8 * 2 ** 20 }, { sizeBytes: 2 ** 20 }],
+      spec: { cpus: 2 },
+      status: { state: 'running', isRestartNeeded: true, disks: [{ sizeBytes: 8 * 2 ** 20 }, { sizeBytes: 2 ** 20 }] },
     });
     await mutate('clusterKey.start', {});
     await expect
@@ -254,7 +261,7 @@ describe.skipIf(installedQemu === null)('manifests', () => {
     ]);
 
     await admin.apply(withOneDisk, allowed);
-    expect((await getVm('data')).disks).toHaveLength(1);
+    expect((await getVm('data')).status.disks).toHaveLength(1);
     await expectJobSucceeds('vms.clone', { name: 'data', as: 'copy' });
     expect(await admin.apply(withNewImage, allowed)).toEqual(['replace VM data']);
     expect(await admin.apply(withNewImage, options)).toEqual([]);
@@ -270,7 +277,8 @@ describe.skipIf(installedQemu === null)('manifests', () => {
     const token = { name: 'team', role: 'member', projectRoles: { team: 'developer' } };
     const developer = await createManifestClient(replica, token);
     await developer.apply([vm('old', { cpus: 2, disks: [{}, { image: 'tiny', size: '2MiB' }] })]);
-    const { id, nics, disks } = await getVm('old.team');
+    const { metadata, status } = await getVm('old.team');
+    const { nics, disks } = status;
     const newVm = [vm('old', { image: 'next', cloudInit: { password: 'not for the plan' } })];
     const newDisk = [vm('old', { disks: [{}, { image: 'next', size: '2MiB' }] })];
     const withMac = [vm('old', { image: 'next', nics: [{ network: 'default', mac: nics[0]?.mac }] })];
@@ -291,7 +299,7 @@ describe.skipIf(installedQemu === null)('manifests', () => {
       for (const documents of [newVm, newDisk])
         expect(await developer.listProblems(documents, allowed)).toEqual([expect.stringContaining(code)]);
     }
-    expect(await getVm('old.team')).toMatchObject({ id, disks });
+    expect(await getVm('old.team')).toMatchObject({ metadata: { id: metadata.id }, status: { disks } });
     await setLimits({ quota: { cpus: 2 } });
     // The added VM fits only after the old VM has released its CPUs.
     expect(await developer.apply([...newVm, vm('added')], allowed)).toEqual([
@@ -320,7 +328,7 @@ describe.skipIf(installedQemu === null)('manifests', () => {
       '0 spec.disks.1.slot INVALID_INPUT',
     ]);
     await admin.apply([vm('slots', { disks: [{}, { slot: 2, size: '2MiB' }] })], options);
-    expect((await getVm('slots')).disks).toMatchObject([{ slot: 0 }, { slot: 2 }]);
+    expect((await getVm('slots')).status.disks).toMatchObject([{ slot: 0 }, { slot: 2 }]);
   });
 
   it('sets and resets mutable fields, and moves a VM off a network before pruning it', EXTENDED, async () => {
@@ -358,9 +366,12 @@ describe.skipIf(installedQemu === null)('manifests', () => {
     expect(await admin.apply(plain, options)).toContain('delete Network uplink');
     expect(await admin.export({})).toEqual(exported);
     await admin.apply([vm('edit', { cpus: 2, nics: [], powerState: 'running' })]);
-    expect(await getVm('edit')).toMatchObject({ state: 'running', cpus: 2, isRestartNeeded: false });
+    expect(await getVm('edit')).toMatchObject({
+      spec: { cpus: 2 },
+      status: { state: 'running', isRestartNeeded: false },
+    });
     await admin.apply([vm('edit')]);
-    expect((await getVm('edit')).pid).toBeNull();
+    expect((await getVm('edit')).status.pid).toBeNull();
   });
 
   it('reports a failed job without repeating it, and creates nothing that depends on it', EXTENDED, async () => {
@@ -370,7 +381,7 @@ describe.skipIf(installedQemu === null)('manifests', () => {
       state: 'failed',
       problems: [{ document: 1, message: expect.stringMatching(/checksum/) }],
     });
-    expect(await countAuditEntries('images.add', 'corrupt')).toBe(1);
+    expect(await countAuditEntries('images.create', 'corrupt')).toBe(1);
     await expect(getVm('blocked')).rejects.toThrow();
   });
 
@@ -386,8 +397,8 @@ describe.skipIf(installedQemu === null)('manifests', () => {
       .toMatchObject({ state: 'done' });
     interruptsRounds = false;
 
-    for (const action of ['networks.create', 'resources.networks.update', 'vms.create', 'vms.addDisk'])
+    for (const action of ['networks.create', 'vms.create', 'vms.addDisk'])
       expect(await countAuditEntries(action, 'once'), action).toBe(1);
-    expect(await admin.export({ set: 'once' })).toHaveLength(2);
+    expect(await admin.export({ set: 'once' })).toMatchObject([{ metadata: { labels: { a: 'b' } } }, { kind: 'VM' }]);
   });
 });

@@ -21,14 +21,14 @@ import { findQemusUnder, killQemusUnder } from '@quorate/agent/testing/test-node
 import { ListEventsOutputSchema } from '@quorate/core/api/events';
 import { JobSchema } from '@quorate/core/api/jobs';
 import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
-import { DrainNodeOutputSchema, ListNodesOutputSchema } from '@quorate/core/api/nodes';
-import { ResourceSchema } from '@quorate/core/api/resources';
-import { VmSchema, VmTaskSchema } from '@quorate/core/api/vms';
+import { DrainNodeOutputSchema } from '@quorate/core/api/nodes';
+import { VmTaskSchema } from '@quorate/core/api/vms';
 import { mustPauseToMigrate } from '@quorate/core/compute/guest-memory';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import { isJobFinished } from '@quorate/core/jobs/phase';
 import { parseInvitation } from '@quorate/core/join/invitation';
+import { toSize } from '@quorate/core/resources/size';
 import { testPath } from '@quorate/etcd/testing/etcd-binary';
 import { systemClock } from '@quorate/kit/clock';
 import { createCloser } from '@quorate/kit/closer';
@@ -46,7 +46,7 @@ import {
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';
-import { createApiHelpers } from './testing/api-helpers';
+import { createApiHelpers, toCreateInput } from './testing/api-helpers';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 
 const MIB = 2 ** 20;
@@ -64,10 +64,12 @@ let stopH1 = async (): Promise<void> => undefined;
 /** One-time actions that run when the migration job reaches a failpoint, by failpoint name. */
 const failpointActions = new Map<string, () => void>();
 
-const { expectChangeApplied } = createApiHelpers(() => replica);
+const { expectChangeApplied, expectJobSucceeds, getVm, waitForReadyNodes } = createApiHelpers(() => replica);
 const getDir = (node: string): string => (node === 'r0' ? getAgentDir(replica.dataDir) : join(replica.dataDir, node));
 const getPoolDir = (pool: string): string => join(replica.poolsDir, pool);
-const getVm = async () => VmSchema.parse(await replica.call('query', 'vms.get', { name: 'web' }));
+const getStatus = async () => (await getVm('web')).status;
+const createVm = (name: string, spec: object) =>
+  expectJobSucceeds('vms.create', toCreateInput(name, { image: 'tiny', memory: '16MiB', ...spec }));
 /** Waits for a job to finish, and returns "succeeded" or the job's phase and error message. */
 const waitForJob = (id: string) =>
   vi.waitFor(async () => {
@@ -86,7 +88,7 @@ const getLastMigrationDetail = async () =>
 
 /** Asserts that exactly one QEMU process exists, types on its serial console, and waits for the expected output. */
 const typeAndExpect = async (keys: string, expectedOutput: string): Promise<void> => {
-  const { pid } = await getVm();
+  const { pid } = await getStatus();
   expect(findQemusUnder(replica.dataDir)).toEqual([pid]);
   const dir = readlinkSync(`/proc/${pid}/cwd`);
   const log = () => readFileSync(join(dir, 'console.log'), 'utf8');
@@ -158,9 +160,9 @@ const migrateWhileLabeling = async (): Promise<string> => {
   const name = 'web';
   const { jobId: id } = VmTaskSchema.parse(await replica.call('mutation', 'vms.migrate', { name }));
   for (let count = 1, isFinished = false; !isFinished; count += 1) {
-    await replica.call('mutation', 'resources.vms.update', { name, labels: { count: String(count) } });
+    await replica.call('mutation', 'vms.setMetadata', { name, labels: { count: String(count) } });
     isFinished = isJobFinished(JobSchema.parse(await replica.call('query', 'jobs.show', { id })).phase);
-    const { metadata } = ResourceSchema.parse(await replica.call('query', 'resources.vms.get', { name }));
+    const { metadata } = await getVm(name);
     expect(metadata.labels).toEqual({ count: String(count) });
   }
   return id;
@@ -169,14 +171,15 @@ const migrateWhileLabeling = async (): Promise<string> => {
 /** Replaces the VM with a new one. */
 const recreate = async (spec: object): Promise<void> => {
   await expectTaskSucceeds('delete', { confirm: 'web' });
-  await expectTaskSucceeds('create', { image: 'tiny', memoryBytes: 16 * MIB, ...spec });
+  await createVm('web', spec);
 };
 const getVmDir = (node: string): string => {
   const vmsDir = join(getDir(node), 'vms');
   return join(vmsDir, readdirSync(vmsDir).find((name) => /^[0-9a-f-]{36}$/.test(name)) ?? '');
 };
-const waitForState = (state: string) => vi.waitFor(async () => expect((await getVm()).state).toBe(state), POLL_OPTIONS);
-const processMemoryBytes = async () => readGuestMemoryBytes({ pid: (await getVm()).pid ?? 0, startTime: '' });
+const waitForState = (state: string) =>
+  vi.waitFor(async () => expect((await getStatus()).state).toBe(state), POLL_OPTIONS);
+const processMemoryBytes = async () => readGuestMemoryBytes({ pid: (await getStatus()).pid ?? 0, startTime: '' });
 
 beforeAll(async () => {
   if (installedQemu === null) return;
@@ -197,16 +200,10 @@ beforeAll(async () => {
     new AbortController().signal,
   );
   await startH1();
-  const states = async () =>
-    ListNodesOutputSchema.parse(await replica.call('query', 'nodes.list')).nodes.map(({ state }) => state);
-  await vi.waitFor(async () => expect(await states()).toEqual(['ready', 'ready']), POLL_OPTIONS);
-  await replica.call('mutation', 'pools.create', {
-    name: 'shared',
-    path: getPoolDir('shared'),
-    nodes: ['r0', 'h1'],
-    shared: true,
-  });
-  await expectTaskSucceeds('create', { image: 'tiny', memoryBytes: 16 * MIB, node: 'r0', cloudInit: { user: 'ada' } });
+  await waitForReadyNodes(2);
+  const pool = { path: getPoolDir('shared'), nodes: ['r0', 'h1'], shared: true };
+  await replica.call('mutation', 'pools.create', toCreateInput('shared', pool));
+  await createVm('web', { node: 'r0', cloudInit: { user: 'ada' } });
   await waitForBoot(1);
 }, 100_000);
 afterEach(() => failpointActions.clear());
@@ -223,7 +220,7 @@ describe.skipIf(installedQemu === null)('VM migration', { timeout: 90_000 }, () 
     await typeAndExpect('CWC', 'count 2');
     await expect(runVmTask('migrate', { node: 'r0' })).rejects.toThrow('is already on node r0');
     expect(await waitForJob(await migrateWhileLabeling())).toBe('succeeded');
-    expect(await getVm()).toMatchObject({
+    expect(await getStatus()).toMatchObject({
       node: 'h1',
       state: 'running',
       lastMigration: { from: 'r0', to: 'h1', pauseMs: expect.any(Number), relayReason: null },
@@ -236,13 +233,13 @@ describe.skipIf(installedQemu === null)('VM migration', { timeout: 90_000 }, () 
   });
 
   it('keeps the VM on the source node if the migration fails after the copy, and succeeds on a retry', async () => {
-    const { pid } = await getVm();
+    const { pid } = await getStatus();
     const trap = (code: 'QEMU_FAILED' | 'NODE_UNREACHABLE') => () => {
       throw new AppError(code, { message: 'a trap' });
     };
     failpointActions.set('migration.transferred', trap('QEMU_FAILED'));
     expect(await runVmTask('migrate', { pool: 'shared' })).toBe('failed: a trap');
-    expect([await getVm(), listVmFiles()]).toMatchObject([
+    expect([await getStatus(), listVmFiles()]).toMatchObject([
       { node: 'h1', state: 'running', pid },
       ['kept by h1', 'volume on h1', 'volume on h1'],
     ]);
@@ -258,7 +255,7 @@ describe.skipIf(installedQemu === null)('VM migration', { timeout: 90_000 }, () 
     await typeAndExpect('CW', 'disk 6');
     await expectTaskSucceeds('pause');
     await expectTaskSucceeds('migrate');
-    expect(await getVm()).toMatchObject({ node: 'h1', state: 'paused' });
+    expect(await getStatus()).toMatchObject({ node: 'h1', state: 'paused' });
     await expectTaskSucceeds('resume');
     await typeAndExpect('DC', 'disk 6\r\ncount 7');
     expect(listVmFiles()).toEqual(['kept by h1', 'shared volume', 'shared volume']);
@@ -287,17 +284,17 @@ describe.skipIf(installedQemu === null)('VM migration', { timeout: 90_000 }, () 
     };
     await expectChangeApplied('vms.stop', { name: 'web', force: true });
     await expectTaskSucceeds('migrate', { pool: 'shared' });
-    expect([await getVm(), listVmFiles()]).toMatchObject([
+    expect([await getStatus(), listVmFiles()]).toMatchObject([
       { node: 'r0', state: 'stopped' },
       ['kept by r0', 'shared volume', 'shared volume'],
     ]);
     await drain('r0');
-    expect(await getVm()).toMatchObject({ node: 'h1', state: 'stopped' });
+    expect(await getStatus()).toMatchObject({ node: 'h1', state: 'stopped' });
     await expectChangeApplied('vms.start', { name: 'web' });
     await waitForBoot(3);
     await typeAndExpect('D', 'disk 4');
     await drain('h1');
-    expect(await getVm()).toMatchObject({ node: 'h1', state: 'stopped' });
+    expect(await getStatus()).toMatchObject({ node: 'h1', state: 'stopped' });
   });
 });
 
@@ -311,7 +308,7 @@ describe.skipIf(installedQemu === null)('the data of a live migration', { tags: 
     return join(pool, readdirSync(pool).find((name) => /^web-.*qcow2$/.test(name)) ?? '');
   };
   const bootWithData = async (): Promise<void> => {
-    await recreate({ node: 'r0', diskBytes: DATA_BYTES + MIB, start: false });
+    await recreate({ node: 'r0', diskSize: toSize(DATA_BYTES + MIB), powerState: 'stopped' });
     execFileSync('qemu-io', ['-f', 'qcow2', '-c', `write -P 7 1M ${DATA_BYTES}`, getDisk('r0')]);
     await expectChangeApplied('vms.start', { name: 'web' });
     await waitForBoot(1);
@@ -336,9 +333,9 @@ describe.skipIf(installedQemu === null)('the data of a live migration', { tags: 
     onTestFinished(() => restartH1());
     await expectTaskSucceeds('migrate');
     expect(await migrateAndCountBytes()).toBeGreaterThan(DATA_BYTES);
-    expect((await getVm()).lastMigration?.relayReason).toMatch(/^node r0 cannot connect to node h1/);
+    expect((await getStatus()).lastMigration?.relayReason).toMatch(/^node r0 cannot connect to node h1/);
     await expectTaskSucceeds('migrate');
-    expect((await getVm()).lastMigration?.relayReason).toBeNull();
+    expect((await getStatus()).lastMigration?.relayReason).toBeNull();
     await typeAndExpect('CW', 'disk 1');
   });
 
@@ -363,13 +360,13 @@ describe.skipIf(installedQemu === null)('the data of a live migration', { tags: 
       writeFileSync(join(getVmDir('h1'), 'migration-tls/keys.psk'), `qemu:${'0'.repeat(64)}\n`),
     );
     expect(await runVmTask('migrate')).toMatch(/^failed: .*(TLS|handshake)/);
-    expect(await getVm()).toMatchObject({ node: 'r0', state: 'running' });
+    expect(await getStatus()).toMatchObject({ node: 'r0', state: 'running' });
     await typeAndExpect('CW', 'disk 1');
   });
 
   it('reports the remaining time under a bandwidth limit, and can be canceled while the target is frozen', async () => {
     await bootWithData();
-    const { pid } = await getVm();
+    const { pid } = await getStatus();
     const task = await replica.call('mutation', 'vms.migrate', { name: 'web', bytesPerSecond: MIB });
     const { jobId: id } = VmTaskSchema.parse(task);
     const getProgress = async () => JobSchema.parse(await replica.call('query', 'jobs.show', { id })).progress?.message;
@@ -381,7 +378,7 @@ describe.skipIf(installedQemu === null)('the data of a live migration', { tags: 
       .poll(() => readFileSync(join(getVmDir('r0'), 'console.log'), 'utf8'), POLL_OPTIONS)
       .toContain('disk 1');
     await expect.poll(listVmFiles, POLL_OPTIONS).toEqual(['kept by r0', 'volume on r0']);
-    await expect.poll(getVm, POLL_OPTIONS).toMatchObject({ node: 'r0', state: 'running', pid, task: null });
+    await expect.poll(getStatus, POLL_OPTIONS).toMatchObject({ node: 'r0', state: 'running', pid, task: null });
     await expectTaskSucceeds('migrate');
     await typeAndExpect('D', 'disk 1');
   });
@@ -391,15 +388,8 @@ describe.skipIf(installedQemu === null)('the data of a live migration', { tags: 
     onTestFinished(() => restartH1());
     await bootWithData();
     const name = 'critical';
-    await expectTaskSucceeds('create', {
-      name,
-      image: 'tiny',
-      memoryBytes: 16 * MIB,
-      node: 'r0',
-      pool: 'shared',
-      ha: true,
-    });
-    const getHaVm = async () => VmSchema.parse(await replica.call('query', 'vms.get', { name }));
+    await createVm(name, { node: 'r0', pool: 'shared', ha: true });
+    const getHaStatus = async () => (await getVm(name)).status;
     const migrateUntil = async (input: object, progress: string): Promise<string> => {
       const { jobId: id } = VmTaskSchema.parse(await replica.call('mutation', 'vms.migrate', input));
       await expect
@@ -410,12 +400,12 @@ describe.skipIf(installedQemu === null)('the data of a live migration', { tags: 
     const slow = await migrateUntil({ name: 'web', bytesPerSecond: MIB }, 'copying disks');
     const waiting = await migrateUntil({ name }, 'waiting for other migrations on node h1');
 
-    process.kill((await getHaVm()).pid ?? Number.NaN, 'SIGKILL');
+    process.kill((await getHaStatus()).pid ?? Number.NaN, 'SIGKILL');
     expect(await waitForJob(waiting)).toContain('stopped unexpectedly while its migration was waiting');
     await replica.call('mutation', 'jobs.cancel', { id: slow });
-    await expect.poll(getHaVm, POLL_OPTIONS).toMatchObject({ state: 'running', task: null });
+    await expect.poll(getHaStatus, POLL_OPTIONS).toMatchObject({ state: 'running', task: null });
     await expectTaskSucceeds('delete', { name, confirm: name });
-    await expect.poll(getVm, POLL_OPTIONS).toMatchObject({ state: 'running', task: null });
+    await expect.poll(getStatus, POLL_OPTIONS).toMatchObject({ state: 'running', task: null });
   });
 });
 
@@ -440,7 +430,7 @@ describe.skipIf(installedQemu === null)('a migrated VM', { tags: ['extended'], t
 
   /** Migrates the VM in several rounds of copying. Resolves to the number of memory pages that differ on the target. */
   const migrateInRounds = async (): Promise<number> => {
-    const qmp = openQmp(await connectSocket(join(getVmDir((await getVm()).node), 'qmp-spare.sock')));
+    const qmp = openQmp(await connectSocket(join(getVmDir((await getStatus()).node), 'qmp-spare.sock')));
     // With this limit, QEMU keeps copying for as long as it detects new writes.
     await qmp.run('migrate-set-parameters', { 'downtime-limit': 1 });
     let differentPages = Number.NaN;
@@ -466,7 +456,7 @@ describe.skipIf(installedQemu === null)('a migrated VM', { tags: ['extended'], t
     return differentPages;
   };
   const bootMemoryWriter = async (node: string): Promise<void> => {
-    await recreate({ node, pool: 'shared', memoryBytes: WRITER_BYTES, start: false });
+    await recreate({ node, pool: 'shared', memory: toSize(WRITER_BYTES), powerState: 'stopped' });
     installMemoryWriter(
       join(getPoolDir('shared'), readdirSync(getPoolDir('shared')).find((name) => name.startsWith('web-')) ?? ''),
       replica.dataDir,
@@ -489,7 +479,10 @@ describe.skipIf(installedQemu === null)('a migrated VM', { tags: ['extended'], t
       size,
       'VM web was migrated from h1 to r0 (live migration)',
     ]);
-    expect(await getVm()).toMatchObject({ memoryBytes: WRITER_BYTES, isRestartNeeded: false });
+    expect(await getVm('web')).toMatchObject({
+      spec: { memory: toSize(WRITER_BYTES) },
+      status: { isRestartNeeded: false },
+    });
   });
 
   it.runIf(isAffected)(
@@ -498,12 +491,15 @@ describe.skipIf(installedQemu === null)('a migrated VM', { tags: ['extended'], t
       await recreate({ node: 'h1' });
       await withoutPaddingOnH1(() => bootMemoryWriter('h1'));
       failAt('migration.transferred');
-      expect([await runVmTask('migrate'), (await getVm()).state]).toEqual(['failed: a trap', 'running']);
+      expect([await runVmTask('migrate'), (await getStatus()).state]).toEqual(['failed: a trap', 'running']);
       await expectTaskSucceeds('snapshot', { snapshot: 'old' });
       await expectTaskSucceeds('revert', { snapshot: 'old' });
       for (const node of ['r0', 'h1']) {
         expect(await migrateInRounds()).toBe(0);
-        expect([await getVm(), await processMemoryBytes()]).toMatchObject([{ node, state: 'running' }, WRITER_BYTES]);
+        expect([await getStatus(), await processMemoryBytes()]).toMatchObject([
+          { node, state: 'running' },
+          WRITER_BYTES,
+        ]);
         expect(await getLastMigrationDetail()).toContain('paused while its memory was copied');
       }
       await expectChangeApplied('vms.stop', { name: 'web', force: true });
@@ -547,7 +543,7 @@ describe.skipIf(installedQemu === null || !CAN_MOUNT)(
       fillH1();
     };
     const expectNothingLost = async (node: string): Promise<void> => {
-      expect(await getVm()).toMatchObject({ node, state: 'running' });
+      expect(await getStatus()).toMatchObject({ node, state: 'running' });
       await typeAndExpect('DC', 'disk 1\r\ncount 2');
       expect(await getLastMigrationDetail()).toContain('including its memory and pending disk writes');
     };
@@ -582,7 +578,7 @@ describe.skipIf(installedQemu === null || !CAN_MOUNT)(
       expect(await runVmTask('migrate', { node: 'h1', pool: 'shared' })).toBe('failed: a trap');
       await vi.waitFor(
         async () =>
-          expect([(await getVm()).state, listVmFiles()]).toEqual(['out-of-space', ['kept by h1', 'volume on h1']]),
+          expect([(await getStatus()).state, listVmFiles()]).toEqual(['out-of-space', ['kept by h1', 'volume on h1']]),
         POLL_OPTIONS,
       );
       restartH1At('migration.decided');
@@ -596,7 +592,7 @@ describe.skipIf(installedQemu === null || !CAN_MOUNT)(
       mkdirSync(path);
       execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=40m', 'tmpfs', path]);
       onTestFinished(() => void execFileSync('umount', ['--lazy', path]));
-      await replica.call('mutation', 'pools.create', { name: 'small', path, nodes: ['r0'] });
+      await replica.call('mutation', 'pools.create', toCreateInput('small', { path, nodes: ['r0'] }));
       await recreate({ node: 'r0', pool: 'small' });
       await waitForBoot(1);
       expect(() => writeFileSync(join(path, 'ballast'), Buffer.alloc(40 * MIB))).toThrow(/ENOSPC/);

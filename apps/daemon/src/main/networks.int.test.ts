@@ -1,10 +1,11 @@
 // Tests the API for VM networks on an in-process replica without nodes.
 
-import { LoadBalancerSchema } from '@quorate/core/api/load-balancers';
-import { ListNetworksOutputSchema } from '@quorate/core/api/networks';
-import { SecurityGroupSchema } from '@quorate/core/api/security-groups';
+import { loadBalancerKind } from '@quorate/core/api/load-balancers';
+import { networkKind } from '@quorate/core/api/networks';
+import { securityGroupKind } from '@quorate/core/api/security-groups';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { keysForKind } from '../platform/store/keys';
+import { keysForResource } from '../platform/store/keys';
+import { toCreateInput } from './testing/api-helpers';
 import { createLocalReplica, type LocalReplica, runEtcdctl } from './testing/local-replica';
 
 let replica: LocalReplica;
@@ -14,14 +15,15 @@ beforeAll(async () => {
 });
 afterAll(() => replica?.remove());
 
-const create = (input: object) => replica.call('mutation', 'networks.create', input);
+const create = async (name: string, spec: object = {}) =>
+  networkKind.savedSchema.parse(await replica.call('mutation', 'networks.create', toCreateInput(name, spec)));
 const remove = (name: string) => replica.call('mutation', 'networks.delete', { name });
-const list = async () => ListNetworksOutputSchema.parse(await replica.call('query', 'networks.list')).networks;
+const list = async () => networkKind.listSchema.parse(await replica.call('query', 'networks.list')).items;
 
 describe('networks', () => {
   it('get distinct address ranges when they are created concurrently', async () => {
-    await Promise.all(['a', 'b', 'c'].map((name) => create({ name })));
-    expect((await list()).map(({ cidr }) => cidr).sort()).toEqual([
+    await Promise.all(['a', 'b', 'c'].map((name) => create(name)));
+    expect((await list()).map(({ spec }) => spec.cidr).sort()).toEqual([
       '10.92.0.0/16',
       '10.93.0.0/24',
       '10.93.1.0/24',
@@ -31,17 +33,18 @@ describe('networks', () => {
   });
 
   it('may overlap with another overlay network', async () => {
-    await create({ name: 'copy', type: 'overlay', cidr: '10.92.0.0/16' });
+    await create('copy', { type: 'overlay', cidr: '10.92.0.0/16' });
     expect(await replica.call('query', 'networks.topology', { name: 'copy' })).toMatchObject({
-      network: { type: 'overlay', mtu: 1_370, domain: 'copy.internal' },
+      network: { spec: { type: 'overlay' }, status: { domain: 'copy.internal' } },
       nodes: [],
     });
-    expect(new Set((await list()).map(({ ipv6Cidr }) => ipv6Cidr)).size).toBe(2);
+    expect(new Set((await list()).map(({ status }) => status.ipv6Cidr)).size).toBe(2);
     await remove('copy');
   });
 
+  it('cannot have the name of the default network', () => expect(create('default')).rejects.toThrow('already exists'));
+
   it.each([
-    [{ name: 'default' }, 'already'],
     [
       { type: 'bridge', bridge: 'br0', cidr: '10.92.4.0/24', range: { first: '10.92.4.5', last: '10.92.4.9' } },
       'overlaps',
@@ -57,17 +60,17 @@ describe('networks', () => {
       { type: 'bridge', bridge: 'br0', cidr: '192.168.7.0/24', range: { first: '192.168.7.9', last: '192.168.8.9' } },
       'not a valid host address',
     ],
-  ])('are not created from invalid input: %j', async (input, expectedMessage) => {
-    await expect(create({ name: 'bad', ...input })).rejects.toThrow(expectedMessage);
+  ])('are not created from invalid input: %j', async (spec, expectedMessage) => {
+    await expect(create('bad', spec)).rejects.toThrow(expectedMessage);
     expect(await list()).toHaveLength(1);
   });
 
   it('have rules that are validated, audited and deleted with the network', async () => {
     const setRules = (name: string, rules: object) =>
-      replica.call('mutation', 'networks.setRules', { name, allow: [], deny: [], ...rules });
+      replica.call('mutation', 'networks.update', { name, spec: { rules: { allow: [], deny: [], ...rules } } });
     const rules = { allow: ['api', '192.0.2.5:8000-8099'], deny: ['192.0.2.0/24'] };
-    await Promise.all([create({ name: 'ci' }), create({ name: 'lan', type: 'bridge', bridge: 'br0' })]);
-    expect(await setRules('ci', rules)).toMatchObject({ rules });
+    await Promise.all([create('ci'), create('lan', { type: 'bridge', bridge: 'br0' })]);
+    expect(await setRules('ci', rules)).toMatchObject({ spec: { rules } });
     for (const destination of [
       'api',
       'example.com',
@@ -82,15 +85,15 @@ describe('networks', () => {
       await expect(setRules('ci', { deny: [destination] })).rejects.toThrow('a destination must be');
     await expect(setRules('lan', rules)).rejects.toThrow('apply only to overlay networks');
     await expect(setRules('missing', rules)).rejects.toThrow('network missing does not exist');
-    expect((await list()).map((network) => network.rules.deny)).toEqual([[], rules.deny, []]);
+    expect((await list()).map(({ spec }) => spec.rules)).toEqual([undefined, rules, undefined]);
     expect(JSON.stringify(await replica.call('query', 'audit.list', {}))).toContain('192.0.2.5:8000-8099');
     await Promise.all(['ci', 'lan'].map(remove));
-    expect(await create({ name: 'ci' })).toMatchObject({ rules: { allow: [], deny: [] } });
+    expect((await create('ci')).spec.rules).toBeUndefined();
     await remove('ci');
   });
 
   it('list their VMs, and cannot be deleted while a VM uses them', async () => {
-    await create({ name: 'office', type: 'bridge', bridge: 'br0' });
+    await create('office', { type: 'bridge', bridge: 'br0' });
     const network = { name: 'office', type: 'bridge', bridge: 'br0', cidr: null, gateway: null };
     const nic = { mac: '52:54:00:00:00:01', address: null, forwards: [] };
     const hardware = { cpus: 1, memoryBytes: 2 ** 24, disks: [], iso: null, seed: null, nics: [{ network, ...nic }] };
@@ -104,10 +107,10 @@ describe('networks', () => {
       createdAt: '',
       createdBy: '',
     };
-    const key = keysForKind('compute/vms').getKey('db');
+    const key = keysForResource('vms').getKey('db');
     await runEtcdctl(replica, 'put', key, JSON.stringify({ v: 1, spec, node: 'n7', desired: 'stopped', task: null }));
     expect(await replica.call('query', 'networks.get', { name: 'office' })).toMatchObject({
-      vms: [{ name: 'db', node: 'n7', ...nic }],
+      status: { vms: [{ name: 'db', node: 'n7', ...nic }] },
     });
     await expect(remove('office')).rejects.toThrow('is in use by these VMs: db');
     await runEtcdctl(replica, 'del', key);
@@ -118,21 +121,22 @@ describe('networks', () => {
 });
 
 describe('load balancers', () => {
-  const save = async (verb: string, { name, resourceVersion, ...spec }: Record<string, unknown>) => {
-    const input = { name, resourceVersion, spec: { network: 'shop', port: 80, selector: 'app=web', ...spec } };
-    return LoadBalancerSchema.parse(await replica.call('mutation', `loadBalancers.${verb}`, input));
+  const save = async (verb: string, { name, resourceVersion, ...fields }: Record<string, unknown>) => {
+    const spec = { network: 'shop', port: 80, selector: 'app=web', ...fields };
+    const input = verb === 'create' ? { metadata: { name }, spec } : { name, metadata: { resourceVersion }, spec };
+    return loadBalancerKind.savedSchema.parse(await replica.call('mutation', `loadBalancers.${verb}`, input));
   };
   beforeAll(async () => {
-    await create({ name: 'shop', cidr: '10.77.0.0/24' });
-    await create({ name: 'physical', type: 'bridge', bridge: 'br0' });
+    await create('shop', { cidr: '10.77.0.0/24' });
+    await create('physical', { type: 'bridge', bridge: 'br0' });
     await save('create', { name: 'first', published: { port: 30_080 } });
   });
 
   it('get distinct addresses and ports when they are created concurrently', async () => {
     const created = await Promise.all(['a', 'b', 'c'].map((name) => save('create', { name })));
-    expect(created.map(({ address }) => address).sort()).toEqual(['10.77.0.4', '10.77.0.5', '10.77.0.6']);
+    expect(created.map(({ status }) => status.address).sort()).toEqual(['10.77.0.4', '10.77.0.5', '10.77.0.6']);
     const updates = await Promise.allSettled(
-      created.map(({ name }) => save('update', { name, published: { port: 30_081 } })),
+      created.map(({ metadata: { name } }) => save('update', { name, published: { port: 30_081 } })),
     );
     expect(updates.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected', 'rejected']);
   });
@@ -152,18 +156,19 @@ describe('load balancers', () => {
   });
 
   it('keep their address and labels in an update, and reject an outdated update', async () => {
-    const { name, address, resourceVersion } = await save('create', { name: 'edited' });
-    await replica.call('mutation', 'resources.loadBalancers.update', { name, labels: { env: 'prod' } });
-    await expect(save('update', { name, resourceVersion })).rejects.toThrow('has changed');
+    const { metadata, status } = await save('create', { name: 'edited' });
+    const { name, resourceVersion } = metadata;
+    await replica.call('mutation', 'loadBalancers.setMetadata', { name, labels: { env: 'prod' } });
+    await expect(save('update', { name, resourceVersion })).rejects.toThrow('was changed by another request');
     expect(await save('update', { name, port: 81 })).toMatchObject({
-      address,
-      labels: { env: 'prod' },
+      metadata: { labels: { env: 'prod' } },
       spec: { port: 81 },
+      status: { address: status.address },
     });
   });
 
   it('prevent the deletion of their network', async () => {
-    await create({ name: 'used' });
+    await create('used');
     await save('create', { name: 'user', network: 'used' });
     await expect(remove('used')).rejects.toThrow('in use by these load balancers: user');
     await replica.call('mutation', 'loadBalancers.delete', { name: 'user' });
@@ -176,20 +181,22 @@ describe('security groups', () => {
 
   it('are stored without loss, protected against concurrent edits, and audited', async () => {
     const rule = { protocol: 'tcp', ports: ['5432-5439'], peer: { type: 'network' }, description: 'PostgreSQL' };
-    const group = { name: 'db', labels: { team: 'a' }, spec: { selector: 'app=db', inbound: [rule], outbound: null } };
-    const { resourceVersion, ...created } = SecurityGroupSchema.parse(await call('create', group));
+    const labels = { team: 'a' };
+    const group = toCreateInput({ name: 'db', labels }, { selector: 'app=db', inbound: [rule], outbound: null });
+    const created = securityGroupKind.savedSchema.parse(await call('create', group));
     expect(created).toMatchObject(group);
+    const metadata = { resourceVersion: created.metadata.resourceVersion };
     await expect(call('create', group)).rejects.toThrow('already exists');
     const edits = await Promise.allSettled(
-      ['a=1', 'a=2'].map((selector) => call('update', { name: 'db', spec: { selector }, resourceVersion })),
+      ['a=1', 'a=2'].map((selector) => call('update', { name: 'db', metadata, spec: { selector } })),
     );
     expect(edits.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected']);
-    expect(await replica.call('query', 'resources.securityGroups.get', { name: 'db' })).toMatchObject({
-      metadata: { labels: group.labels, generation: 2 },
+    expect(await replica.call('query', 'securityGroups.get', { name: 'db' })).toMatchObject({
+      metadata: { labels, generation: 2 },
       spec: { inbound: [] },
     });
     expect(JSON.stringify(await replica.call('query', 'audit.list', {}))).toContain('5432-5439');
     await call('delete', { name: 'db' });
-    await expect(call('update', group)).rejects.toThrow('does not exist');
+    await expect(call('update', { name: 'db', spec: group.spec })).rejects.toThrow('does not exist');
   });
 });

@@ -4,19 +4,18 @@
  */
 import { chmodSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ListNodesOutputSchema } from '@quorate/core/api/nodes';
 import * as isolatedFs from '@quorate/kit/isolated-fs';
 import * as guestAccess from '@quorate/qemu/guest-access-test';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { z } from 'zod';
-import { createApiHelpers, POLL_OPTIONS } from './testing/api-helpers';
+import { createApiHelpers, POLL_OPTIONS, toCreateInput } from './testing/api-helpers';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 import { createManifestClient, toDocument } from './testing/manifest-client';
 
 const MOUNT_TABLE = '/proc/self/mountinfo';
 let replica: LocalReplica;
-const { expectJobSucceeds, mutate, query, waitForReadyNodes } = createApiHelpers(() => replica);
+const { expectJobSucceeds, listNodes, mutate, waitForReadyNodes } = createApiHelpers(() => replica);
 
 /** Creates a directory that appears to be an NFS mount, and returns the input that creates its pool. */
 const simulateMount = (name: string, version: string) => {
@@ -29,7 +28,7 @@ const simulateMount = (name: string, version: string) => {
   vi.spyOn(isolatedFs, 'readFile').mockImplementation(async (file, options) =>
     file === MOUNT_TABLE ? table : readFile(file, options),
   );
-  return { name, path, shared: true, nodes: ['r0'] };
+  return { metadata: { name }, spec: { path, shared: true, nodes: ['r0'] } };
 };
 
 describe.skipIf(installedQemu === null)('a pool on NFS', { tags: ['extended'], timeout: 150_000 }, () => {
@@ -43,13 +42,13 @@ describe.skipIf(installedQemu === null)('a pool on NFS', { tags: ['extended'], t
 
   it('gets its mode back if it is rejected, unless that would expose a disk', async () => {
     const pool = simulateMount('rejected', '4.2');
-    const readMode = () => (statSync(pool.path).mode & 0o777).toString(8);
+    const readMode = () => (statSync(pool.spec.path).mode & 0o777).toString(8);
     vi.spyOn(guestAccess, 'findGuestAccessProblem').mockImplementation(async () => `failed with mode ${readMode()}`);
     await expect(mutate('pools.create', pool)).rejects.toThrow('failed with mode 700');
-    expect([readMode(), readdirSync(pool.path)]).toEqual(['755', []]);
+    expect([readMode(), readdirSync(pool.spec.path)]).toEqual(['755', []]);
 
-    writeFileSync(join(pool.path, 'disk'), '');
-    chmodSync(join(pool.path, 'disk'), 0o602);
+    writeFileSync(join(pool.spec.path, 'disk'), '');
+    chmodSync(join(pool.spec.path, 'disk'), 0o602);
     await expect(mutate('pools.create', pool)).rejects.toThrow('failed with mode 700');
     expect(readMode()).toBe('700');
   });
@@ -61,16 +60,15 @@ describe.skipIf(installedQemu === null)('a pool on NFS', { tags: ['extended'], t
     const document = toDocument('VM', 'db', { ha: true, disks: [{ image: 'tiny', pool: 'nas' }] });
     expect((await client.tryApply([document])).problems).toMatchObject([{ code: 'POOL_UNSAFE_FOR_HA' }]);
 
-    await expectJobSucceeds('vms.create', { name: 'web', image: 'tiny', memoryBytes: 2 ** 24, nics: [], start: false });
+    const spec = { image: 'tiny', memory: '16MiB', nics: [], powerState: 'stopped' };
+    await expectJobSucceeds('vms.create', toCreateInput('web', spec));
     const backup = await expectJobSucceeds('vmBackups.create', { vm: 'web', node: 'r0', verify: false });
     const { id } = z.object({ id: z.string() }).parse(backup);
     for (const start of [false, true])
       await expect(mutate('vmBackups.restore', { id, as: 'db', pool: 'nas', ha: true, start })).rejects.toThrow(
         'POOL_UNSAFE_FOR_HA',
       );
-    expect(readdirSync(pool.path)).toEqual(['.quorate-pool']);
-    await expect
-      .poll(() => query(ListNodesOutputSchema, 'nodes.list'), POLL_OPTIONS)
-      .toMatchObject({ nodes: [{ haUnsafePools: ['nas'] }] });
+    expect(readdirSync(pool.spec.path)).toEqual(['.quorate-pool']);
+    await expect.poll(listNodes, POLL_OPTIONS).toMatchObject([{ status: { haUnsafePools: ['nas'] } }]);
   });
 });

@@ -13,7 +13,6 @@ import { getHostFacts, startAgent } from '@quorate/agent/run-agent';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
 import { ListEventsOutputSchema } from '@quorate/core/api/events';
 import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
-import { ListNodesOutputSchema } from '@quorate/core/api/nodes';
 import { NODE_LINK_PATH, NODE_LINK_PROTOCOL, nodeRequests } from '@quorate/core/compute/node-wire';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { toAppError } from '@quorate/core/errors/app-error';
@@ -38,6 +37,7 @@ import { z } from 'zod';
 import { replicaRows } from '../api/access-matrix';
 import { idleReplicaServer } from '../api/testing/idle-replica-server';
 import { keys, keysForKind } from '../platform/store/keys';
+import { createApiHelpers } from './testing/api-helpers';
 import { createLocalReplica, type LocalReplica, runEtcdctl } from './testing/local-replica';
 
 const ADDRESS = '127.0.91.1';
@@ -54,8 +54,9 @@ beforeAll(async () => {
 }, 100_000);
 afterAll(() => replica.remove());
 
-const listNodes = async () => ListNodesOutputSchema.parse(await replica.call('query', 'nodes.list')).nodes;
-const getNodeState = async (name: string) => (await listNodes()).find((node) => node.name === name)?.state;
+const { listNodes } = createApiHelpers(() => replica);
+const getNodeState = async (name: string) =>
+  (await listNodes()).find(({ metadata }) => metadata.name === name)?.status.state;
 const waitForState = (name: string, state: string) =>
   vi.waitFor(async () => expect(await getNodeState(name)).toBe(state), POLL_OPTIONS);
 const listNodeEvents = async (subject: string) =>
@@ -131,9 +132,9 @@ describe('nodes of a running replica', { timeout: 60_000 }, () => {
   it("registers the replica's own node automatically, and rejects its removal while it runs", async () => {
     await waitForState('r0', 'ready');
     expect(await listNodes()).toMatchObject([
-      { name: 'r0', isReplica: true, freeDiskBytes: expect.any(Number), arch: process.arch },
+      { metadata: { name: 'r0' }, status: { isReplica: true, freeDiskBytes: expect.any(Number), arch: process.arch } },
     ]);
-    await expect(replica.call('mutation', 'nodes.remove', { name: 'r0' })).rejects.toThrow('CONFLICT');
+    await expect(replica.call('mutation', 'nodes.delete', { name: 'r0' })).rejects.toThrow('CONFLICT');
   });
 
   it('records one event when a node joins, stops responding or returns, and writes nothing for heartbeats', async () => {
@@ -157,11 +158,13 @@ describe('nodes of a running replica', { timeout: 60_000 }, () => {
     await waitForState('h1', 'ready');
     await vi.waitFor(async () => expect(await getStatusJson()).not.toContain('NODE_NOT_READY'), POLL_OPTIONS);
     expect(await replica.call('mutation', 'nodes.drain', { name: 'h1' })).toMatchObject({
-      node: { state: 'maintenance' },
+      node: { status: { state: 'maintenance' } },
       tasks: [],
     });
     await replica.call('mutation', 'nodes.drain', { name: 'h1' });
-    expect(await replica.call('mutation', 'nodes.uncordon', { name: 'h1' })).toMatchObject({ state: 'ready' });
+    expect(await replica.call('mutation', 'nodes.uncordon', { name: 'h1' })).toMatchObject({
+      status: { state: 'ready' },
+    });
     expect(await listNodeEvents('h1')).toEqual([
       'node.joined',
       'node.ready',
@@ -185,7 +188,7 @@ describe('nodes of a running replica', { timeout: 60_000 }, () => {
       const stopAgain = await runAgent(dir, joined, { searchPath: testPath() });
       await vi.waitFor(async () => expect(await getStatusJson()).not.toContain('NODE_SHARED_USER'), POLL_OPTIONS);
       await stopAgain();
-      await replica.call('mutation', 'nodes.remove', { name: 'unprivileged', force: true, confirm: 'unprivileged' });
+      await replica.call('mutation', 'nodes.delete', { name: 'unprivileged', force: true, confirm: 'unprivileged' });
     },
   );
 
@@ -248,7 +251,7 @@ describe('nodes of a running replica', { timeout: 60_000 }, () => {
       await tryEtcdPort(2379, nodeTls),
     ]).toEqual([null, 'DAEMON_UNREACHABLE', 'DAEMON_UNREACHABLE']);
 
-    await replica.call('mutation', 'nodes.remove', { name });
+    await replica.call('mutation', 'nodes.delete', { name });
     await vi.waitFor(async () => expect(await tryLink(joined)).toBe('CERTIFICATE_REVOKED'), POLL_OPTIONS);
     expect(await getNodeState(name)).toBeUndefined();
     await stop();
@@ -378,6 +381,6 @@ describe('nodes of a running replica', { timeout: 60_000 }, () => {
     const suspended = { ...ORIGINAL_CLUSTER, hold: { why: 'restored', what: 'a test', sinceMs: Date.now() } };
     await runEtcdctl(replica, 'put', keys.suspensionState, JSON.stringify(suspended));
     await vi.waitFor(async () => expect(await tryLink(joined)).toBe('CLONE_SUSPENDED'), POLL_OPTIONS);
-    expect((await listNodes()).filter(({ freeDiskBytes }) => freeDiskBytes !== null)).toEqual([]);
+    expect((await listNodes()).filter(({ status }) => status.freeDiskBytes !== null)).toEqual([]);
   });
 });

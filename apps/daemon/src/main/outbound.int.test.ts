@@ -45,7 +45,10 @@ afterAll(async () => {
 it('schedules the retries of a webhook and an image download according to Retry-After', async () => {
   const earliestRetryMs = Date.now() + 1_700_000;
   await replica.call('mutation', 'jobs.enqueue', { kind: 'http.request', payload: { url: `${origin}/hook` } });
-  await replica.call('mutation', 'images.add', { name: 'debian', url: `${origin}/image`, sha256: 'a'.repeat(64) });
+  await replica.call('mutation', 'images.create', {
+    metadata: { name: 'debian' },
+    spec: { url: `${origin}/image`, sha256: 'a'.repeat(64) },
+  });
   const postponedKinds = async (): Promise<string[]> => {
     const { jobs } = (await replica.call('query', 'jobs.list', {})) as { jobs: Job[] };
     return jobs

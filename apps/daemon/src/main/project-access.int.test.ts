@@ -6,6 +6,8 @@ import { killQemusUnder } from '@quorate/agent/testing/test-node';
 import { roleAllows } from '@quorate/core/access/role-allows';
 import { CreateApiTokenOutputSchema, ListApiTokensOutputSchema } from '@quorate/core/api/access';
 import { ListAuditOutputSchema } from '@quorate/core/api/audit';
+import { RESOURCE_KINDS } from '@quorate/core/api/resource-kinds';
+import { toFullName } from '@quorate/core/resources/names';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { WebSocket } from 'ws';
@@ -22,15 +24,17 @@ import {
 } from '../api/testing/input-fields';
 import { computeRoutes } from '../modules/compute/routes';
 import { keysForResource } from '../platform/store/keys';
-import { createApiHelpers } from './testing/api-helpers';
+import { createApiHelpers, toCreateInput } from './testing/api-helpers';
 import { createLocalReplica, type LocalReplica, runEtcdctl } from './testing/local-replica';
 import {
   type Call,
   createImageContent,
   createMemberToken,
   createRouteClient,
+  PROJECT_KINDS,
   type SeededProject,
   SMALL_VM,
+  seedBridge,
   seedProject,
 } from './testing/project-fixture';
 
@@ -38,7 +42,7 @@ const ADDRESS = '127.0.178.1';
 /** The local name of every resource in the other projects. */
 const SECRET = 'classified';
 const DENIED = ['FORBIDDEN', 'NOT_FOUND'];
-/** Values for required fields that name no resource. */
+/** Values for required fields that name no resource. The example of a kind supplies the other fields of its spec. */
 const TEXTS: Readonly<Record<string, string>> = {
   node: 'n1',
   selector: 'app=web',
@@ -47,8 +51,8 @@ const TEXTS: Readonly<Record<string, string>> = {
   publicKey: `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${'A'.repeat(43)}`,
 };
 /** Optional fields without which a route would wait, or would reject the request for another reason. */
-const EXTRA_INPUT: Readonly<Record<string, object>> = {
-  'vms.create': { memoryBytes: SMALL_VM.memoryBytes, start: false },
+const EXTRA_INPUT: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
+  'vms.create': { spec: { memory: SMALL_VM.memory, powerState: 'stopped' } },
   'vms.setCloudInit': { user: 'ada' },
   'vms.wait': { waitMs: 0 },
   'securityGroups.explain': { port: 80 },
@@ -82,26 +86,36 @@ const referTo = (
   if (/^projects\.|\.project$/.test(field)) return project;
   const image = isLocal ? name : `${name}@${project}`;
   if (/^files\.|\.file$/.test(field)) return `${image}.image`;
-  return isLocal || /(images\.\w+\.name|\.image|iso)$/i.test(field) ? image : `${name}.${project}`;
+  return isLocal || /(images\.\w+\.(metadata\.)?name|\.image|iso)$/i.test(field) ? image : `${name}.${project}`;
+};
+
+/** Returns a neutral field's value in the example of the route's kind. */
+const findExampleText = ({ procedure }: Route, path: FieldPath): string | undefined => {
+  const kind = PROJECT_KINDS.find(({ router }) => procedure.startsWith(`${router}.`));
+  let value: unknown = { spec: kind?.example.spec };
+  for (const name of path) value = [Object(value)[name]].flat()[0];
+  return typeof value === 'string' && isNeutralField(procedure, path) ? value : undefined;
 };
 
 /** Builds input that refers to `shop` with local names, except for the field `focus`, which gets `value`. */
-const toInput = (route: Route, focus: FieldPath = [], value = '') => ({
-  ...EXTRA_INPUT[route.procedure],
-  ...buildInput(route.schema, focus, (path) => {
+const toInput = (route: Route, focus: FieldPath = [], value = ''): Record<string, unknown> => {
+  const input = buildInput(route.schema, focus, (path) => {
     if (path.join() === focus.join()) return value;
-    const isNew = /\.(create\.name|add\.name|as)$/.test(`${route.procedure}.${path.join('.')}`);
+    const isNew = /\.(create\.(metadata\.)?name|as)$/.test(`${route.procedure}.${path.join('.')}`);
     const name = isNew ? `new-${route.procedure.toLowerCase().replace('.', '-')}` : shop.name;
-    return TEXTS[path.at(-1) ?? ''] ?? referTo(route, path, { ...shop, name, isLocal: true });
-  }),
-});
+    const text = TEXTS[path.at(-1) ?? ''] ?? findExampleText(route, path);
+    return text ?? referTo(route, path, { ...shop, name, isLocal: true });
+  });
+  const { spec, ...extra } = EXTRA_INPUT[route.procedure] ?? {};
+  return { ...extra, ...input, ...(spec !== undefined && { spec: { ...spec, ...Object(input.spec) } }) };
+};
 
 /** Returns the names and IDs of the other projects that a response contains, and that the request did not contain. */
 const findLeaks = (text: string, request: object = {}): string[] =>
   [
     SECRET,
     zebra.project,
-    ...[zebra, byDefault].flatMap(({ id, vm }) => [id, vm.id, ...vm.nics.map(({ mac }) => mac)]),
+    ...[zebra, byDefault].flatMap(({ id, vm }) => [id, vm.metadata.id, ...vm.status.nics.map(({ mac }) => mac)]),
   ].filter((marker) => text.includes(marker) && !JSON.stringify(request).includes(marker));
 
 /** Makes a call, and fails the test if the response leaks or has none of the expected codes. */
@@ -118,7 +132,7 @@ const check = async (request: Call, codes?: readonly string[]) => {
 const checkForeignField = async (route: Route, path: FieldPath, caller: Pick<Call, 'token' | 'transport'>) => {
   const isReference = REFERENCE_FIELDS.includes(path.at(-1) ?? '');
   // A local reference must not fall back to a private resource of the default project.
-  const fallbacks = isReference && path[0] !== 'spread' ? [{ ...byDefault, isLocal: true }] : [];
+  const fallbacks = isReference && path.at(-1) !== 'spread' ? [{ ...byDefault, isLocal: true }] : [];
   // The extended test over REST adds the default project, which doubles the number of calls.
   for (const target of [zebra, ...(caller.transport === 'REST' ? [byDefault] : []), ...fallbacks]) {
     const missing = {
@@ -147,12 +161,10 @@ const checkForeignField = async (route: Route, path: FieldPath, caller: Pick<Cal
 
 /** Returns the desired state of every resource, and the lists of backups, files and jobs that members created. */
 const readState = async () => {
-  const schema = z.object({
-    items: z.array(z.object({ metadata: z.object({ name: z.string(), labels: z.unknown() }), spec: z.unknown() })),
-  });
-  const lists = projectRoutes.filter(({ procedure }) => /^resources\.\w+\.list$/.test(procedure));
+  const metadata = z.object({ id: z.string(), fullName: z.string(), labels: z.unknown(), description: z.string() });
+  const schema = z.object({ items: z.array(z.object({ metadata, spec: z.unknown() })) });
   return Promise.all([
-    ...lists.map(({ procedure }) => query(schema, procedure)),
+    ...Object.keys(RESOURCE_KINDS).map((router) => query(schema, `${router}.list`)),
     query(z.unknown(), 'vmBackups.list'),
     query(z.unknown(), 'files.list'),
     query(z.object({ jobs: z.array(z.object({ id: z.string() })) }), 'jobs.list'),
@@ -199,9 +211,8 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
     replica = await createLocalReplica(ADDRESS, 'n1');
     await replica.serve({ node: { enabled: true, accel: 'tcg' } });
     await waitForReadyNodes(1);
-    const range = { first: '192.0.2.10', last: '192.0.2.20' };
-    await mutate('networks.create', { name: 'lan', type: 'bridge', bridge: 'br0', cidr: '192.0.2.0/24', range });
-    await mutate('networks.create', { name: `${SECRET}-lan`, type: 'bridge', bridge: 'br1' });
+    await seedBridge(replica);
+    await mutate('networks.create', toCreateInput(`${SECRET}-lan`, { type: 'bridge', bridge: 'br1' }));
     [shop, zebra, byDefault] = await Promise.all([
       seedProject(replica, 'shop', 'mine'),
       seedProject(replica, 'zebra', SECRET),
@@ -224,6 +235,7 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
       'imageCatalogs.list',
       'projects.list',
       'projects.get',
+      'projects.watch',
       'sshKeys.list',
       'vms.summary',
       'vms.metrics',
@@ -237,62 +249,77 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
       const { text } = await check({ token, procedure, input: toInput(route), transport: 'REST' }, ['OK']);
       if (isCompute(route) && !withoutNames.includes(procedure)) expect.soft(text, procedure).toMatch(/mine[.@]shop/);
     }
-    expect(findLeaks((await call(asDeveloper('vms.list', {}, zebra.token))).text)).toContain(zebra.vm.id);
+    expect(findLeaks((await call(asDeveloper('vms.list', {}, zebra.token))).text)).toContain(zebra.vm.metadata.id);
   });
 
   it('filters before it counts and paginates, and hides the unreadable records of other projects', async () => {
     const page = { limit: 1, selector: 'app=web' };
     expect(await read('vms.list', page)).toMatchObject({
-      vms: [{ name: 'mine.shop' }],
+      items: [{ metadata: { fullName: 'mine.shop' } }],
       total: 1,
       nextCursor: null,
       used: { vms: 1 },
     });
+    for (const { router } of PROJECT_KINDS)
+      expect(await read(`${router}.list`, { search: SECRET }), router).toMatchObject({ items: [], total: 0 });
     expect(await read('vms.summary')).toMatchObject({ total: 1, cpus: { total: 0 } });
     expect(await read('vmBackupPolicies.coverage', page)).toMatchObject({ nextCursor: null, counts: { vms: 1 } });
     const key = keysForResource('vm-backup-policies').getKey('corrupt.zebra');
     await runEtcdctl(replica, 'put', key, '{}');
-    const procedure = 'resources.vmBackupPolicies.list';
-    expect(await read(procedure, { limit: 1 })).toMatchObject({ items: [{}], nextCursor: null, unreadable: [] });
+    const procedure = 'vmBackupPolicies.list';
+    expect(await read(procedure, { limit: 1 })).toMatchObject({
+      items: [{}],
+      total: 1,
+      nextCursor: null,
+      unreadable: [],
+    });
     expect(await query(z.unknown(), procedure)).toMatchObject({ unreadable: ['corrupt.zebra'] });
     await runEtcdctl(replica, 'del', key);
   });
 
   it("shows shared resources and conflicts without other projects' VMs", async () => {
-    expect(await read('images.get', { name: 'tiny' })).toMatchObject({ vms: ['mine.shop'] });
-    expect(await read('networks.get', { name: 'lan' })).toMatchObject({ vms: [{ name: 'mine.shop' }] });
+    expect(await read('images.get', { name: 'tiny' })).toMatchObject({ status: { vms: ['mine.shop'] } });
+    expect(await read('networks.get', { name: 'lan' })).toMatchObject({ status: { vms: [{ name: 'mine.shop' }] } });
     await read('networks.topology', { name: 'lan' });
-    const address = zebra.vm.nics[1]?.address;
-    const forwards = zebra.vm.nics[0]?.forwards;
+    const address = zebra.vm.status.nics[1]?.address;
+    const forwards = zebra.vm.status.nics[0]?.forwards;
     await read('securityGroups.explain', { from: 'mine', to: address, port: 22 });
-    await check(asDeveloper('vms.edit', { name: 'mine', setNic: { slot: 1, address } }), ['IN_USE']);
-    await check(asDeveloper('vms.edit', { name: 'mine', setNic: { slot: 0, forwards } }), ['IN_USE']);
-    await check(asDeveloper('vms.create', { ...SMALL_VM, name: 'b', nics: [{ network: 'default', forwards }] }), [
-      'IN_USE',
-      'NODE_UNSCHEDULABLE',
-    ]);
+    await check(asDeveloper('vms.update', { name: 'mine', setNic: { slot: 1, address } }), ['IN_USE']);
+    await check(asDeveloper('vms.update', { name: 'mine', setNic: { slot: 0, forwards } }), ['IN_USE']);
+    await check(
+      asDeveloper('vms.create', toCreateInput('b', { ...SMALL_VM, nics: [{ network: 'default', forwards }] })),
+      ['IN_USE', 'NODE_UNSCHEDULABLE'],
+    );
     const spec = { selector: 'app=web', port: 80, published: { port: forwards?.[0]?.hostPort } };
-    await check(asDeveloper('loadBalancers.create', { name: 'b', spec }), ['IN_USE']);
+    await check(asDeveloper('loadBalancers.create', toCreateInput('b', spec)), ['IN_USE']);
   });
 
   it('denies developers the settings that reach a host or another project, also in the default project', async () => {
     const mac = '52:54:00:12:34:56';
-    for (const { token, name, id, vm } of [shop, byDefault]) {
-      expect(vm.nics[1]).toMatchObject({ network: 'lan', antiSpoofing: true });
+    for (const { token, project, name, id, vm } of [shop, byDefault]) {
+      expect(vm.status.nics[1]).toMatchObject({ network: 'lan', antiSpoofing: true });
       for (const [procedure, input] of [
-        ['vms.create', { name: 'b', nics: [{ network: 'default', mac }] }],
-        ['vms.edit', { name, setNic: { slot: 1, antiSpoofing: false } }],
-        ['vms.edit', { name, addNic: { network: 'lan.default', address: '192.0.2.5' } }],
+        ['vms.create', toCreateInput('b', { nics: [{ network: 'default', mac }] })],
+        ['vms.update', { name, setNic: { slot: 1, antiSpoofing: false } }],
+        ['vms.update', { name, addNic: { network: 'lan.default', address: '192.0.2.5' } }],
+        ['vms.update', { name, spec: { nics: [{ network: 'default', mac }] } }],
+        ['vms.update', { name, spec: { nics: [{ network: 'lan', antiSpoofing: false }] } }],
         ['vmBackups.restore', { id, as: 'b', nics: [{ network: 'lan', antiSpoofing: false }] }],
-        ['images.add', { name: 'b', url: `http://${ADDRESS}:8080/`, sha256: TEXTS.sha256 }],
-        ['images.add', { name: 'b', file: 'cluster.iso' }],
-        ['images.add', { name: 'b', vm: name, isPublic: true }],
+        ['images.create', toCreateInput('b', { url: `http://${ADDRESS}:8080/`, sha256: TEXTS.sha256 })],
+        ['images.create', toCreateInput('b', { file: 'cluster.iso' })],
+        ['images.create', toCreateInput('b', { vm: name, isPublic: true })],
         ['images.delete', { name: 'tiny@default' }],
+        ['images.update', { name, spec: { isPublic: true } }],
         ['files.delete', { name: 'cluster.iso' }],
-        ['networks.create', { name: 'b', type: 'bridge', bridge: 'br2' }],
-        ['networks.create', { name: 'b', dns: ['10.0.0.1'] }],
+        ['networks.create', toCreateInput('b', { type: 'bridge', bridge: 'br2' })],
+        ['networks.create', toCreateInput('b', { dns: ['10.0.0.1'] })],
+        ['networks.create', toCreateInput({ name: 'b', project }, { type: 'bridge', bridge: 'br2' })],
+        ['networks.create', toCreateInput({ name: 'b', project: 'default' }, { type: 'bridge', bridge: 'br2' })],
+        ['networks.create', toCreateInput('b.zebra', { type: 'bridge', bridge: 'br2' })],
+        ['networks.create', toCreateInput('b', { rules: { allow: ['api'] } })],
+        ['networks.update', { name, spec: { rules: { allow: ['api'], deny: [] } } }],
         ['networks.delete', { name: 'lan.default' }],
-        ['resources.networks.update', { name: 'lan.default', description: 'changed' }],
+        ['networks.setMetadata', { name: 'lan.default', description: 'changed' }],
         ['sshKeys.create', { name: 'b', publicKey: TEXTS.publicKey }],
       ] as const)
         expect
@@ -301,13 +328,48 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
     }
   });
 
+  it('rejects a request whose name and metadata disagree, even for a developer of both projects', async () => {
+    const token = await createMemberToken(replica, 'two roles', { shop: 'developer', zebra: 'developer' });
+    const before = await readState();
+    for (const { router, plural } of PROJECT_KINDS) {
+      const send = (operation: string, fields: object, caller: string, code: string) => {
+        const route = projectRoutes.find(({ procedure }) => procedure === `${router}.${operation}`);
+        return route && check(asDeveloper(route.procedure, { ...toInput(route), ...fields }, caller), [code]);
+      };
+      const own = toFullName(shop.name, 'shop', plural);
+      const foreign = toFullName('b', 'zebra', plural);
+      await send('create', { metadata: { name: foreign, project: 'shop' } }, shop.token, 'FORBIDDEN');
+      await send('create', { metadata: { name: foreign, project: 'shop' } }, token, 'INVALID_INPUT');
+      for (const metadata of [
+        { name: toFullName('b', 'shop', plural), project: 'zebra' },
+        { name: 'b', project: ['zebra'] },
+        { name: [foreign] },
+        [{ name: foreign }],
+      ])
+        await send('create', { metadata }, shop.token, 'INVALID_INPUT');
+      for (const metadata of [{ project: 'zebra' }, { name: foreign }])
+        await send('update', { name: own, metadata }, token, 'INVALID_INPUT');
+    }
+    const image = toCreateInput({ name: 'b', project: 'shop' }, { vm: zebra.vm.metadata.fullName });
+    await check(asDeveloper('images.create', image), ['FORBIDDEN']);
+    await check(asDeveloper('images.create', image, token), ['INVALID_INPUT']);
+    expect(await readState()).toEqual(before);
+  });
+
+  it('ignores the fields of a new resource that only Quorate sets', async () => {
+    const forged = { id: zebra.vm.metadata.id, fullName: 'b.zebra', createdBy: SECRET, isBuiltIn: true };
+    const input = toCreateInput({ name: 'forged', ...forged }, { selector: 'app=none' });
+    const { code, text } = await call(asDeveloper('securityGroups.create', input));
+    expect([code, findLeaks(text), text.includes('isBuiltIn')]).toEqual(['OK', [], false]);
+  });
+
   it('applies the role in each project to a member of several projects', async () => {
     const token = await createMemberToken(replica, 'both', { shop: 'developer', zebra: 'viewer' });
     const count = async (project?: string) =>
       JSON.parse((await call({ ...asDeveloper('vms.list', {}, token), project })).text).total;
     expect([await count(), await count('zebra')]).toEqual([2, 1]);
-    await check(asDeveloper('vms.console', { name: zebra.vm.name, kind: 'serial' }, token), ['FORBIDDEN']);
-    await check(asDeveloper('vms.clone', { name: zebra.vm.name, as: 'b.shop' }, token), ['FORBIDDEN']);
+    await check(asDeveloper('vms.console', { name: zebra.vm.metadata.fullName, kind: 'serial' }, token), ['FORBIDDEN']);
+    await check(asDeveloper('vms.clone', { name: zebra.vm.metadata.fullName, as: 'b.shop' }, token), ['FORBIDDEN']);
     expect((await call(asDeveloper('vmBackups.restore', { id: zebra.id, as: 'b.shop' }, token))).code).toBe(
       'FORBIDDEN',
     );
@@ -319,7 +381,7 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
     expect(upload).toMatchObject({ offset: 0, file: { name: 'copy@shop.image', copies: 0 } });
     const forged = await putFile(shop.token, 'copy.image', { sha256, content: Buffer.alloc(sizeBytes) });
     expect(forged.text).toContain('FILE_CORRUPT');
-    const add = asDeveloper('images.add', { name: 'copy', file: 'copy.image', format: 'raw' });
+    const add = asDeveloper('images.create', toCreateInput('copy', { file: 'copy.image', format: 'raw' }));
     await check(add, ['CONFLICT']);
     expect(await putFile(shop.token, 'copy.image', { sha256, content })).toMatchObject({ status: 201 });
     await check(add, ['OK']);
@@ -334,7 +396,7 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
       return z.object({ code: z.string() }).parse(await response.json()).code;
     };
     for (const socket of ['console/socket?kind=serial', 'tunnel/socket?port=22']) {
-      expect(await getCode(`/v1/vms/${zebra.vm.name}/${socket}`)).toBe('FORBIDDEN');
+      expect(await getCode(`/v1/vms/${zebra.vm.metadata.fullName}/${socket}`)).toBe('FORBIDDEN');
       // The last check, after the ticket was accepted, rejects this request because it is not a WebSocket upgrade.
       expect(await getCode(`/v1/vms/mine/${socket}`)).toBe('INVALID_INPUT');
     }
@@ -345,7 +407,10 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
 
   it("closes a console when its user loses the role in the VM's project", { tags: ['extended'] }, async () => {
     const token = await createMemberToken(replica, 'console', { shop: 'developer', zebra: 'developer' });
-    await expectJobSucceeds('vms.create', { ...SMALL_VM, name: 'running.shop', start: true, nics: [] });
+    await expectJobSucceeds(
+      'vms.create',
+      toCreateInput('running.shop', { ...SMALL_VM, powerState: 'running', nics: [] }),
+    );
     const headers = { authorization: `Bearer ${token}`, 'quorate-project': 'shop' };
     const socket = new WebSocket(`ws://${ADDRESS}:8080/v1/vms/running/console/socket?kind=serial`, { headers });
     await once(socket, 'message');
@@ -370,11 +435,13 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
 
   it('includes the project in the idempotency check and in the audit entry', async () => {
     const token = await createMemberToken(replica, 'twice', { shop: 'developer', zebra: 'developer' });
-    const request = { ...asDeveloper('networks.create', { name: 'once' }, token), idempotencyKey: 'key' };
+    const request = { ...asDeveloper('networks.create', { metadata: { name: 'once' } }, token), idempotencyKey: 'key' };
     expect(await check({ ...request, project: 'shop' }, ['OK'])).toEqual(await call({ ...request, project: 'shop' }));
     await check({ ...request, project: 'zebra' }, ['IDEMPOTENCY_MISMATCH']);
     const { entries } = await query(ListAuditOutputSchema, 'audit.list', { target: 'once.shop' });
-    expect(entries.map(({ input }) => JSON.parse(input))).toEqual([{ name: 'once.shop', requestProject: 'shop' }]);
+    expect(entries.map(({ input }) => JSON.parse(input))).toEqual([
+      { metadata: { name: 'once.shop', project: 'shop' }, requestProject: 'shop' },
+    ]);
   });
 
   it("keeps other projects' changes out of open streams, and closes the streams when the roles change", async () => {
@@ -393,13 +460,15 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
     await expect.poll(() => watches.every(({ text }) => text.includes('isSynced'))).toBe(true);
     await mutate('securityGroups.delete', { name: SECRET });
     await expectJobSucceeds('vms.delete', { name: SECRET, confirm: SECRET });
-    for (const target of [zebra, shop])
-      for (const route of projectRoutes.filter(({ procedure }) => /^resources\.\w+\.update$/.test(procedure)))
-        await mutate(route.procedure, {
-          name: referTo(route, ['name'], target),
-          description: `edited in ${target.project}`,
-        });
-    await expect.poll(() => watches.every(({ text }) => text.includes('edited in shop'))).toBe(true);
+    for (const { project, name } of [zebra, shop]) {
+      const description = `edited in ${project}`;
+      await mutate('projects.setMetadata', { name: project, description });
+      for (const { router, plural } of PROJECT_KINDS)
+        await mutate(`${router}.setMetadata`, { name: toFullName(name, project, plural), description });
+    }
+    const listUnaffected = () =>
+      watches.filter(({ text }) => !text.includes('edited in shop')).map(({ route }) => route.procedure);
+    await expect.poll(listUnaffected).toEqual(['pools.watch']);
     await revokeRole('watcher');
     await expect.poll(() => streams.every(({ response }) => response.complete)).toBe(true);
     for (const { route, text } of streams) expect.soft(findLeaks(text), route.procedure).toEqual([]);
@@ -408,17 +477,17 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
   it('reports a misspelled project instead of an empty list or export', async () => {
     const created = await replica.call('mutation', 'access.tokens.create', { name: 'typist', role: 'admin' });
     const request = { token: CreateApiTokenOutputSchema.parse(created).plaintext, project: 'shpo' };
-    for (const procedure of ['vms.list', 'images.list', 'networks.list', 'resources.vms.list', 'manifests.export'])
+    for (const procedure of [...PROJECT_KINDS.map(({ router }) => `${router}.list`), 'manifests.export'])
       expect((await call({ ...request, procedure })).text).toContain('project shpo does not exist');
     expect(await call({ ...request, procedure: 'projects.list' })).toMatchObject({ code: 'OK' });
   });
 
   it('gives a new project nothing of a deleted project with the same name', async () => {
     const { runJob } = createApiHelpers(() => replica);
-    await mutate('projects.create', { name: 'reused', spec: {} });
+    await mutate('projects.create', toCreateInput('reused'));
     const previous = await createMemberToken(replica, 'previous team', { reused: 'developer' });
     const name = `${SECRET}.reused`;
-    const { id } = await runJob('vms.create', { ...SMALL_VM, name });
+    const { id } = await runJob('vms.create', toCreateInput(name, SMALL_VM));
     await expectJobSucceeds('vms.delete', { name, confirm: name });
     const readLists = (token: string) =>
       Promise.all(['jobs.list', 'events.list', 'events.watch'].map((procedure) => call({ token, procedure })));
@@ -428,9 +497,9 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
     await mutate('files.delete', { name: 'left@reused.image' });
     await mutate('projects.delete', { name: 'reused' });
 
-    await mutate('projects.create', { name: 'reused', spec: {} });
+    await mutate('projects.create', toCreateInput('reused'));
     const token = await createMemberToken(replica, 'next team', { reused: 'developer' });
-    await expectJobSucceeds('vms.create', { ...SMALL_VM, name: 'new.reused' });
+    await expectJobSucceeds('vms.create', toCreateInput('new.reused', SMALL_VM));
     for (const { text } of await readLists(token)) {
       expect(text).toContain('new.reused');
       expect(text).not.toContain(SECRET);

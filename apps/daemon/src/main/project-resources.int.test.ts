@@ -8,66 +8,71 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { ListImagesOutputSchema } from '@quorate/core/api/images';
-import { ListResourcesOutputSchema } from '@quorate/core/api/resources';
+import { imageKind } from '@quorate/core/api/images';
+import { networkKind } from '@quorate/core/api/networks';
 import { BackupRepositoryPasswordSchema, ListBackupRepositoriesOutputSchema } from '@quorate/core/api/vm-backups';
-import { VmSchema } from '@quorate/core/api/vms';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { tinyGuestImage } from '@quorate/qemu/tiny-guest';
 import { installedRestic } from '@quorate/restic/testing/installed';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { z } from 'zod';
-import { createApiHelpers } from './testing/api-helpers';
+import { createApiHelpers, toCreateInput } from './testing/api-helpers';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 
 const ADDRESS = '127.0.201.201';
-const VM = { image: 'tiny', memoryBytes: 2 ** 24, start: false, labels: { app: 'web' } };
+const VM = { image: 'tiny', memory: '16MiB', powerState: 'stopped' };
 let replica: LocalReplica;
-const { query, mutate, expectChangeApplied, expectJobSucceeds, waitForReadyNodes } = createApiHelpers(() => replica);
+const { query, getVm, mutate, expectChangeApplied, expectJobSucceeds, waitForReadyNodes } = createApiHelpers(
+  () => replica,
+);
 
-const getVm = (name: string) => query(VmSchema, 'vms.get', { name });
-const getNetwork = (name: string) => replica.call('query', 'networks.get', { name });
-const createVm = async (name: string, input: object = {}) => {
-  await expectJobSucceeds('vms.create', { ...VM, name, ...input });
-  return getVm(name);
-};
+const getNetwork = (name: string) => query(networkKind.resourceSchema, 'networks.get', { name });
+const createNetwork = async (metadata: string | object, spec: object = {}) =>
+  networkKind.savedSchema.parse(await mutate('networks.create', toCreateInput(metadata, spec)));
+const setRules = (name: string, rules: object) => mutate('networks.update', { name, spec: { rules } });
+const createVm = (metadata: string | object, spec: object = {}) =>
+  expectJobSucceeds('vms.create', toCreateInput(metadata, { ...VM, ...spec }));
 
 describe.runIf(installedQemu && installedRestic)('resources in projects', { timeout: 90_000 }, () => {
   beforeAll(async () => {
     replica = await createLocalReplica(ADDRESS, 'n1');
     await replica.serve({ node: { enabled: true, accel: 'tcg' }, workers: { http_allow_local: true } });
     await waitForReadyNodes(1);
-    for (const name of ['shop', 'blog']) await mutate('projects.create', { name, spec: { pools: ['*'] } });
-    for (const name of ['web', 'web.shop', 'web.blog']) await createVm(name);
-    await expectJobSucceeds('images.add', { name: 'v1.shop', vm: 'web' });
-    await expectJobSucceeds('images.add', { name: 'base@blog', vm: 'web.blog' });
+    for (const name of ['shop', 'blog']) await mutate('projects.create', toCreateInput(name, { pools: ['*'] }));
+    for (const name of ['web', 'web.shop', 'web.blog']) await createVm({ name, labels: { app: 'web' } });
+    await expectJobSucceeds('images.create', toCreateInput('v1.shop', { vm: 'web' }));
+    await expectJobSucceeds('images.create', toCreateInput('base@blog', { vm: 'web.blog' }));
   }, 120_000);
   afterAll(() => replica?.remove());
 
   it.each([
-    ['vms.create', { ...VM, name: 'new.shop', image: 'base@blog' }],
-    ['vms.create', { ...VM, name: 'new', image: 'base@blog' }],
-    ['vms.create', { ...VM, name: 'new.shop', image: 'v1.shop@default' }],
-    ['vms.create', { ...VM, name: 'new.shop', disks: [{}, { image: 'base@blog' }] }],
-    ['vms.create', { ...VM, name: 'new.shop', nics: [{ network: 'default.default' }] }],
-    ['vms.edit', { name: 'web.shop', addNic: { network: 'default.blog' } }],
-    ['vms.edit', { name: 'web.shop', secondIso: 'base@blog' }],
-    ['vms.edit', { name: 'web.shop', spread: ['web.blog'] }],
+    ['vms.create', toCreateInput('new.shop', { ...VM, image: 'base@blog' })],
+    ['vms.create', toCreateInput('new', { ...VM, image: 'base@blog' })],
+    ['vms.create', toCreateInput('new.shop', { ...VM, image: 'v1.shop@default' })],
+    ['vms.create', toCreateInput('new.shop', { ...VM, disks: [{}, { image: 'base@blog' }] })],
+    ['vms.create', toCreateInput('new.shop', { ...VM, nics: [{ network: 'default.default' }] })],
+    ['vms.update', { name: 'web.shop', addNic: { network: 'default.blog' } }],
+    ['vms.update', { name: 'web.shop', spec: { secondIso: 'base@blog' } }],
+    ['vms.update', { name: 'web.shop', spec: { spread: ['web.blog'] } }],
     ['vms.start', { name: 'web.shop', bootIso: 'base@blog' }],
     ['vms.clone', { name: 'web.blog', as: 'new.shop' }],
-    ['images.add', { name: 'new@shop', vm: 'web.blog' }],
-    ['loadBalancers.create', { name: 'new.shop', spec: { network: 'default.blog', selector: 'app', port: 80 } }],
+    ['images.create', toCreateInput('new@shop', { vm: 'web.blog' })],
+    ['images.create', toCreateInput({ name: 'new', project: 'shop' }, { vm: 'web.blog' })],
+    ['vms.create', toCreateInput({ name: 'new.blog', project: 'shop' }, VM)],
+    ['loadBalancers.create', toCreateInput('new.shop', { network: 'default.blog', selector: 'app', port: 80 })],
   ])('reject a reference to another project: %s %j', (procedure, input) =>
     expect(mutate(procedure, input)).rejects.toThrow(/is not in project|cannot span two projects/),
   );
 
   it('resolve local names in the project of the VM', async () => {
-    const vm = await createVm('db.blog', { image: 'base', spread: ['web'], labels: {} });
-    expect(vm).toMatchObject({ disks: [{ image: 'base@blog' }], placement: { spread: ['web.blog'] } });
-    for (const name of ['backend', 'backend.blog'])
-      expect(await mutate('networks.create', { name })).toMatchObject({ cidr: '10.93.0.0/24' });
-    await expectChangeApplied('vms.edit', { name: 'db.blog', addNic: { network: 'backend' } });
-    expect((await getVm('db.blog')).nics).toMatchObject([{ network: 'default.blog' }, { network: 'backend.blog' }]);
+    await createVm({ name: 'db', project: 'blog' }, { image: 'base', spread: ['web'] });
+    expect((await getVm('db.blog')).spec).toMatchObject({ disks: [{ image: 'base@blog' }], spread: ['web.blog'] });
+    for (const name of ['backend', 'backend.blog']) expect((await createNetwork(name)).spec.cidr).toBe('10.93.0.0/24');
+    await expectChangeApplied('vms.update', { name: 'db.blog', addNic: { network: 'backend' } });
+    expect((await getVm('db.blog')).spec.nics).toMatchObject([
+      { network: 'default.blog' },
+      { network: 'backend.blog' },
+    ]);
   });
 
   it('fail a health check while they exceed the quota, but not while they use all of it', async () => {
@@ -83,28 +88,29 @@ describe.runIf(installedQemu && installedRestic)('resources in projects', { time
 
   it('cannot have the name of a bridge network', async () => {
     const bridge = { type: 'bridge', bridge: 'br0' };
-    await mutate('networks.create', { name: 'lan', ...bridge });
-    await expect(mutate('networks.create', { name: 'lan.shop' })).rejects.toThrow('network lan already exists');
-    await expect(mutate('networks.create', { name: 'dmz.shop', ...bridge })).rejects.toThrow('belongs to the cluster');
+    await createNetwork('lan', bridge);
+    await expect(createNetwork('lan.shop')).rejects.toThrow('network lan already exists');
+    await expect(createNetwork({ name: 'dmz', project: 'shop' }, bridge)).rejects.toThrow('belongs to the cluster');
+    await expect(createNetwork('dmz.shop', bridge)).rejects.toThrow('belongs to the cluster');
   });
 
   it('lose their default network and its rules with the project', async () => {
-    await mutate('projects.create', { name: 'demo' });
-    await mutate('networks.setRules', { name: 'default.demo', allow: ['api'], deny: [] });
-    const { items } = await query(ListResourcesOutputSchema, 'resources.networks.list', {});
+    await mutate('projects.create', toCreateInput('demo'));
+    await setRules('default.demo', { allow: ['api'], deny: [] });
+    const { items } = await query(networkKind.listSchema, 'networks.list');
     expect(items.filter(({ metadata }) => metadata.project === 'demo')).toHaveLength(1);
     await expect(mutate('networks.delete', { name: 'default.demo' })).rejects.toThrow('built in');
     await mutate('projects.delete', { name: 'demo' });
     await expect(getNetwork('default.demo')).rejects.toThrow('does not exist');
-    await mutate('projects.create', { name: 'demo' });
-    expect(await getNetwork('default.demo')).toMatchObject({ rules: { allow: [] } });
+    await mutate('projects.create', toCreateInput('demo'));
+    expect((await getNetwork('default.demo')).spec.rules).toBeUndefined();
   });
 
   it('start a new network with the deny rules of their default network', async () => {
     const deny = ['192.168.0.0/16'];
-    await mutate('networks.setRules', { name: 'default.shop', allow: ['api'], deny });
-    expect(await mutate('networks.create', { name: 'extra.shop' })).toMatchObject({ rules: { allow: [], deny } });
-    expect(await mutate('networks.create', { name: 'extra.blog' })).toMatchObject({ rules: { deny: [] } });
+    await setRules('default.shop', { allow: ['api'], deny });
+    expect((await createNetwork('extra.shop')).spec.rules).toEqual({ allow: [], deny });
+    expect((await createNetwork('extra.blog')).spec.rules).toBeUndefined();
   });
 
   it('share the download of a catalog image', async () => {
@@ -115,9 +121,11 @@ describe.runIf(installedQemu && installedRestic)('resources in projects', { time
     const sources = { x86_64: { files: ['base.img'], checksums: 'SUMS' } };
     const images = [{ version: '1', title: 'Base', sources }];
     await mutate('imageCatalogs.set', { name: 'corp', url: `http://${ADDRESS}:8000/`, images });
-    for (const name of ['app.shop', 'app.blog']) await createVm(name, { image: 'corp/1', labels: {} });
-    const builds = (await query(ListImagesOutputSchema, 'images.list')).images.filter(({ url }) => url !== null);
-    expect(builds).toMatchObject([{ isPublic: true, vms: ['app.blog', 'app.shop'] }]);
+    for (const name of ['app.shop', 'app.blog']) await createVm(name, { image: 'corp/1' });
+    const builds = (await query(imageKind.listSchema, 'images.list')).items.filter(
+      ({ spec }) => spec.url !== undefined,
+    );
+    expect(builds).toMatchObject([{ status: { isPublic: true, vms: ['app.blog', 'app.shop'] } }]);
   });
 
   it('have one password for each project, even if their first repositories are created concurrently', async () => {
@@ -125,11 +133,11 @@ describe.runIf(installedQemu && installedRestic)('resources in projects', { time
     for (const name of pools) {
       const path = mkdtempSync(join(tmpdir(), 'quorate-pool-'));
       onTestFinished(() => rmSync(path, { recursive: true }));
-      await mutate('pools.create', { name, path, nodes: ['n1'] });
+      await mutate('pools.create', toCreateInput(name, { path, nodes: ['n1'] }));
     }
     const createPolicy = async (pool: string, project: string) => {
       const spec = { selector: 'app=web', schedule: { cron: '0 0 1 1 *' }, destination: { node: 'n1', pool } };
-      const policy = await mutate('vmBackupPolicies.create', { name: `${pool}.${project}`, spec });
+      const policy = await mutate('vmBackupPolicies.create', toCreateInput({ name: pool, project }, spec));
       expect(policy).toMatchObject({ status: { vms: [`web.${project}`] } });
     };
     await Promise.all([...pools.map((pool) => createPolicy(pool, 'shop')), createPolicy('p1', 'blog')]);
@@ -149,6 +157,6 @@ describe.runIf(installedQemu && installedRestic)('resources in projects', { time
       id: z.object({ id: z.string() }).parse(result).id,
       as: 'copy.shop',
     });
-    expect((await getVm('copy.shop')).nics).toMatchObject([{ network: 'default.shop' }]);
+    expect((await getVm('copy.shop')).spec.nics).toMatchObject([{ network: 'default.shop' }]);
   });
 });

@@ -19,12 +19,12 @@ import { join } from 'node:path';
 // @module-tag extended
 import { gzipSync } from 'node:zlib';
 import { FileUploadSchema, ListFilesOutputSchema } from '@quorate/core/api/files';
-import { ListImagesOutputSchema } from '@quorate/core/api/images';
-import { GetPoolOutputSchema } from '@quorate/core/api/pools';
+import { imageKind } from '@quorate/core/api/images';
+import { PoolVolumesSchema } from '@quorate/core/api/pools';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { createApiHelpers, POLL_OPTIONS } from './testing/api-helpers';
+import { createApiHelpers, POLL_OPTIONS, toCreateInput } from './testing/api-helpers';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 
 const ADDRESS = '127.0.142.1';
@@ -59,11 +59,15 @@ const upload = async (name: string, body: Buffer): Promise<string> => {
 };
 const listFiles = async () => (await query(ListFilesOutputSchema, 'files.list')).files.map(({ name }) => name);
 const listImages = async () =>
-  (await query(ListImagesOutputSchema, 'images.list')).images.map(({ name, phase }) => `${name} ${phase}`);
+  (await query(imageKind.listSchema, 'images.list')).items.map(
+    ({ metadata, status }) => `${metadata.name} ${status.phase}`,
+  );
 const listVolumes = async () =>
-  (await query(GetPoolOutputSchema, 'pools.get', { name: 'fast' })).volumes.map(
+  (await query(PoolVolumesSchema, 'pools.volumes', { name: 'fast' })).volumes.map(
     ({ name, owner, state }) => `${owner ? `${owner.kind} ${owner.name}` : name} ${state}`,
   );
+const createPool = (name: string, spec: object = {}) =>
+  mutate('pools.create', toCreateInput(name, { nodes: ['n1'], path, ...spec }));
 const scan = () => expectJobSucceeds('pools.scan', { name: 'fast' });
 
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
@@ -83,22 +87,19 @@ describe.skipIf(installedQemu === null)('storage pools and images', () => {
   });
 
   it('creates a pool only in an existing directory that no other pool uses', async () => {
-    const input = { name: 'fast', nodes: ['n1'], path };
-    await expect(mutate('pools.create', { ...input, path: `${path}-not` })).rejects.toThrow(/POOL_UNUSABLE/);
-    await expect(mutate('pools.create', { ...input, path: `${path}/..` })).rejects.toThrow(/INVALID_INPUT/);
-    await expect(mutate('pools.create', { ...input, nodes: ['n9'] })).rejects.toThrow(/NOT_FOUND/);
-    expect(await mutate('pools.create', input)).toMatchObject({
-      isShared: false,
-      nodes: [{ node: 'n1', state: 'ready', volumes: 0 }],
+    await expect(createPool('fast', { path: `${path}-not` })).rejects.toThrow(/POOL_UNUSABLE/);
+    await expect(createPool('fast', { path: `${path}/..` })).rejects.toThrow(/INVALID_INPUT/);
+    await expect(createPool('fast', { nodes: ['n9'] })).rejects.toThrow(/NOT_FOUND/);
+    expect(await createPool('fast')).toMatchObject({
+      spec: { shared: false },
+      status: { nodes: [{ node: 'n1', state: 'ready', volumes: 0 }] },
     });
-    await expect(mutate('pools.create', input)).rejects.toThrow(/CONFLICT/);
-    await expect(mutate('pools.create', { ...input, name: 'other' })).rejects.toThrow(
-      /is already used by storage pool fast/,
-    );
+    await expect(createPool('fast')).rejects.toThrow(/CONFLICT/);
+    await expect(createPool('other')).rejects.toThrow(/is already used by storage pool fast/);
   });
 
   it('rejects a file, and a directory inside the data directory, as the path of a pool', async () => {
-    const create = (poolPath: string) => mutate('pools.create', { name: 'bad', nodes: ['n1'], path: poolPath });
+    const create = (poolPath: string) => createPool('bad', { path: poolPath });
     writeFileSync(join(dir, 'file'), '');
     await expect(create(join(dir, 'file'))).rejects.toThrow(/file is not a directory/);
     symlinkSync(join(replica.dataDir, 'etcd'), join(dir, 'link'));
@@ -134,15 +135,15 @@ describe.skipIf(installedQemu === null)('storage pools and images', () => {
   it('reports no volumes as missing while the pool is unmounted', async () => {
     renameSync(path, `${path}-away`);
     mkdirSync(path);
-    expect(await query(GetPoolOutputSchema, 'pools.get', { name: 'fast' })).toMatchObject({
-      pool: { nodes: [{ state: 'unusable' }] },
-      isComplete: false,
+    expect(await replica.call('query', 'pools.get', { name: 'fast' })).toMatchObject({
+      status: { nodes: [{ state: 'unusable' }] },
     });
+    expect(await query(PoolVolumesSchema, 'pools.volumes', { name: 'fast' })).toMatchObject({ isComplete: false });
     expect(await runJob('pools.scan', { name: 'fast' })).toMatchObject({
       phase: 'failed',
       error: { code: 'POOL_UNUSABLE' },
     });
-    await expect(mutate('pools.edit', { name: 'fast', nodes: ['n1'] })).rejects.toThrow(/POOL_UNUSABLE/);
+    await expect(mutate('pools.update', { name: 'fast', spec: { nodes: ['n1'] } })).rejects.toThrow(/POOL_UNUSABLE/);
     expect(readdirSync(path)).toEqual([]);
     renameSync(`${path}-away`, path);
   });
@@ -152,7 +153,7 @@ describe.skipIf(installedQemu === null)('storage pools and images', () => {
     ['has a backing file', () => createQcow2('-b', '/etc/passwd', '-F', 'raw')],
     ['is corrupt', () => createQcow2('-o', 'preallocation=full').subarray(0, 2 ** 20)],
   ])('rejects an image that %s, and deletes the image and its file', async (reason, bytes) => {
-    const { error } = await runJob('images.add', { name: 'bad', file: await upload('bad.image', bytes()) });
+    const { error } = await runJob('images.create', toCreateInput('bad', { file: await upload('bad.image', bytes()) }));
     expect(error).toMatchObject({ code: 'IMAGE_INVALID', message: expect.stringContaining(`bad ${reason}`) });
     if (reason === 'is not a qcow2 image') expect(error?.hint).toContain('set the format to raw');
     expect([await listImages(), await listFiles()]).toEqual([['tiny ready'], []]);
@@ -166,7 +167,7 @@ describe.skipIf(installedQemu === null)('storage pools and images', () => {
     const response = await fetch(`http://${ADDRESS}:8080/v1/images`, {
       method: 'POST',
       headers,
-      body: JSON.stringify({ name: 'x', file: 'any', format: 'raw' }),
+      body: JSON.stringify(toCreateInput('x', { file: 'any', format: 'raw' })),
     });
     expect([response.status, await response.text()]).toEqual([
       403,
@@ -177,23 +178,32 @@ describe.skipIf(installedQemu === null)('storage pools and images', () => {
   it('downloads an image from a URL if the SHA-256 matches, and never shows the secret in the URL', async () => {
     const bytes = createQcow2();
     servedFiles.set('/there', bytes);
-    const input = { name: 'base', url: `http://${ADDRESS}:8099/moved?key=sesame`, sha256: sha256Hex(bytes) };
-    expect((await runJob('images.add', { ...input, sha256: '0'.repeat(64) })).error).toMatchObject({
+    const spec = { url: `http://${ADDRESS}:8099/moved?key=sesame`, sha256: sha256Hex(bytes) };
+    const input = toCreateInput('base', spec);
+    expect(
+      (await runJob('images.create', { ...input, spec: { ...spec, sha256: '0'.repeat(64) } })).error,
+    ).toMatchObject({
       code: 'FILE_CORRUPT',
     });
-    expect((await runJob('images.add', { ...input, url: `http://${ADDRESS}:8099/none` })).error).toMatchObject({
+    expect(
+      (await runJob('images.create', { ...input, spec: { ...spec, url: `http://${ADDRESS}:8099/none` } })).error,
+    ).toMatchObject({
       code: 'HOST_REFUSED',
     });
     expect([await listImages(), await listFiles()]).toEqual([['tiny ready'], []]);
-    expect(await expectJobSucceeds('images.add', input)).toMatchObject({ format: 'qcow2', virtualBytes: 4 * 2 ** 20 });
-    await expect(mutate('images.add', input)).rejects.toThrow(/CONFLICT/);
+    expect(await expectJobSucceeds('images.create', input)).toMatchObject({
+      format: 'qcow2',
+      virtualBytes: 4 * 2 ** 20,
+    });
+    await expect(mutate('images.create', input)).rejects.toThrow(/CONFLICT/);
     expect(await listFiles()).toEqual([]);
     for (const list of ['images.list', 'jobs.list', 'audit.list', 'events.list'])
       expect(JSON.stringify(await replica.call('query', list))).not.toContain('sesame');
   });
 
   it("does not delete an image or pool that a VM uses, and reports the VM's missing disk", async () => {
-    await expectJobSucceeds('vms.create', { name: 'web1', image: 'base', pool: 'fast', nics: [], start: false });
+    const spec = { image: 'base', pool: 'fast', nics: [], powerState: 'stopped' };
+    await expectJobSucceeds('vms.create', toCreateInput('web1', spec));
     expect(await listVolumes()).toEqual(['image base present', 'vm web1 present', 'vm web1 present']);
     await expect(mutate('images.delete', { name: 'base', confirm: 'base' })).rejects.toThrow(/IN_USE/);
     await expect(mutate('pools.delete', { name: 'fast', confirm: 'fast' })).rejects.toThrow(/IN_USE/);
@@ -210,10 +220,10 @@ describe.skipIf(installedQemu === null)('storage pools and images', () => {
   it('imports a part of an uploaded file, and keeps a file only while it is the source of an image', async () => {
     const disk = gzipSync(createQcow2());
     const file = await upload('archive', Buffer.concat([Buffer.alloc(700, 1), disk, Buffer.alloc(300, 1)]));
-    const part = { name: 'part', file, offset: 700, length: disk.length, sha256: sha256Hex(disk), pool: 'fast' };
-    await expectJobSucceeds('images.add', part);
+    const part = { file, offset: 700, length: disk.length, sha256: sha256Hex(disk), pool: 'fast' };
+    await expectJobSucceeds('images.create', toCreateInput('part', part));
     await mutate('files.delete', { name: file });
-    await expectJobSucceeds('images.add', { name: 'whole', file: await upload('whole.image', disk) });
+    await expectJobSucceeds('images.create', toCreateInput('whole', { file: await upload('whole.image', disk) }));
     await expect(mutate('files.delete', { name: 'whole.image' })).rejects.toThrow(/IN_USE/);
     await expectJobSucceeds('images.copy', { name: 'whole', node: 'n1', pool: 'fast' });
     expect(await listVolumes()).toEqual(expect.arrayContaining(['image part present', 'image whole present']));

@@ -19,7 +19,6 @@ import {
   ListVmBackupsOutputSchema,
   VmBackupSchema,
 } from '@quorate/core/api/vm-backups';
-import { VmSchema } from '@quorate/core/api/vms';
 import { ORIGINAL_CLUSTER } from '@quorate/core/suspension/lineage';
 import { type ObjectStore, openObjectStore } from '@quorate/host/object-store';
 import { startTestStore, type TestStore } from '@quorate/host/testing/test-store';
@@ -33,19 +32,24 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { createWebSocketStream, WebSocket } from 'ws';
 import { z } from 'zod';
 import { keysForKind } from '../platform/store/keys';
-import { createApiHelpers, POLL_OPTIONS } from './testing/api-helpers';
+import { createApiHelpers, POLL_OPTIONS, toCreateInput } from './testing/api-helpers';
 import { createLocalReplica, type LocalReplica, runEtcdctl } from './testing/local-replica';
 
 const ADDRESS = '127.0.143.1';
 const BUCKET = 'machines';
 /** The settings of web1 that a backup must preserve. */
-const SETTINGS = { labels: { app: 'web' }, description: 'Shop', placement: { requiredNodeSelectors: ['!retired'] } };
+const SETTINGS = {
+  metadata: { labels: { app: 'web' }, description: 'Shop' },
+  spec: { placement: { requiredNodeSelectors: ['!retired'] } },
+};
 let replica: LocalReplica;
 let store: TestStore;
 let objects: ObjectStore;
-const { query, expectChangeApplied, expectJobSucceeds, listEventTypes, runJob, mutate, waitForReadyNodes } =
+const { query, getVm, expectChangeApplied, expectJobSucceeds, listEventTypes, runJob, mutate, waitForReadyNodes } =
   createApiHelpers(() => replica);
 
+const createVm = (metadata: string | object, spec: object) =>
+  expectJobSucceeds('vms.create', toCreateInput(metadata, { image: 'tiny', memory: '16MiB', ...spec }));
 const listBackups = async () => (await query(ListVmBackupsOutputSchema, 'vmBackups.list')).backups;
 const createBackup = async (input: object) =>
   z.object({ id: z.string() }).parse(await expectJobSucceeds('vmBackups.create', { vm: 'web1', ...input })).id;
@@ -145,8 +149,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
       name: 'default',
       spec: { ...UNRESTRICTED_PROJECT_SPEC, backupRetentionDays: 0 },
     });
-    const hardware = { image: 'tiny', memoryBytes: 16 * 2 ** 20, nics: [] };
-    await expectJobSucceeds('vms.create', { name: 'web1', ...hardware, ...SETTINGS });
+    await createVm({ name: 'web1', ...SETTINGS.metadata }, { nics: [], ...SETTINGS.spec });
   }, 100_000);
   afterAll(async () => {
     objects?.close();
@@ -183,40 +186,46 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
 
   it('restore a deleted VM with its ID, addresses and port forwards, unless another VM has taken the address', async () => {
     const nics = [{ network: 'default', forwards: [{ hostPort: 42_022, guestPort: 22 }] }];
-    const hardware = { image: 'tiny', memoryBytes: 16 * 2 ** 20, start: false };
-    await expectJobSucceeds('vms.create', { name: 'lost', ...hardware, nics, profile: 'emulated' });
-    const original = await query(VmSchema, 'vms.get', { name: 'lost' });
+    await createVm('lost', { powerState: 'stopped', nics, profile: 'emulated' });
+    const original = await getVm('lost');
     const id = await createBackup({ vm: 'lost', to: 'node', node: 'n1', verify: false });
     await expectJobSucceeds('vms.delete', { name: 'lost', confirm: 'lost' });
     const restoreAndDelete = async (options: object) => {
       await expectJobSucceeds('vmBackups.restore', { id, as: 'lost', ...options });
-      const vm = await query(VmSchema, 'vms.get', { name: 'lost' });
+      const vm = await getVm('lost');
       await expectJobSucceeds('vms.delete', { name: 'lost', confirm: 'lost' });
       return vm;
     };
     const restored = await restoreAndDelete({ start: true });
-    expect(restored).toMatchObject({ id: original.id, nics: original.nics, profile: 'emulated', state: 'running' });
-    expect(restored.disks[0]?.volume).not.toBe(original.disks[0]?.volume);
+    expect(restored).toMatchObject({
+      metadata: { id: original.metadata.id },
+      spec: { profile: 'emulated' },
+      status: { nics: original.status.nics, state: 'running' },
+    });
+    expect(restored.status.disks[0]?.volume).not.toBe(original.status.disks[0]?.volume);
 
-    await expectJobSucceeds('vms.create', { name: 'successor', ...hardware });
+    await createVm('successor', { powerState: 'stopped' });
     await expect(mutate('vmBackups.restore', { id, as: 'lost' })).rejects.toThrow('already assigned to successor');
     const moved = await restoreAndDelete({ nics: [{ network: 'default' }] });
-    expect(moved).toMatchObject({ id: original.id, nics: [{ mac: original.nics[0]?.mac, forwards: [] }] });
+    expect(moved).toMatchObject({
+      metadata: { id: original.metadata.id },
+      status: { nics: [{ mac: original.status.nics[0]?.mac, forwards: [] }] },
+    });
     const copy = await restoreAndDelete({ newIdentity: true });
-    expect(copy.id).not.toBe(original.id);
-    expect(copy.nics[0]?.mac).not.toBe(original.nics[0]?.mac);
+    expect(copy.metadata.id).not.toBe(original.metadata.id);
+    expect(copy.status.nics[0]?.mac).not.toBe(original.status.nics[0]?.mac);
     await expectJobSucceeds('vms.delete', { name: 'successor', confirm: 'successor' });
     await expectJobSucceeds('vmBackups.delete', { id, confirm: 'lost' });
   });
 
   it('keep labels, description and placement rules, and restore a stopped VM that no node matches', async () => {
     const { id } = (await listBackups())[0] ?? {};
-    const labelNode = (retired: string | null) => mutate('resources.nodes.update', { name: 'n1', labels: { retired } });
+    const labelNode = (retired: string | null) => mutate('nodes.setMetadata', { name: 'n1', labels: { retired } });
     await labelNode('yes');
     onTestFinished(async () => void (await labelNode(null)));
     await expect(mutate('vmBackups.restore', { id, as: 'ruled', start: true })).rejects.toThrow('!retired');
     await expectJobSucceeds('vmBackups.restore', { id, as: 'ruled' });
-    expect(await query(VmSchema, 'vms.get', { name: 'ruled' })).toMatchObject(SETTINGS);
+    expect(await getVm('ruled')).toMatchObject(SETTINGS);
   });
 
   it('show the console output of their verification to operators but not to viewers', async () => {
@@ -462,14 +471,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
       return readFile(join(getPoolDir(), name), 'utf8');
     };
     const cloudInit = { user: 'ada', password: 'secret' };
-    await expectJobSucceeds('vms.create', {
-      name: 'seeded',
-      image: 'tiny',
-      memoryBytes: 16 * 2 ** 20,
-      nics: [],
-      cloudInit,
-      start: false,
-    });
+    await createVm('seeded', { nics: [], cloudInit, powerState: 'stopped' });
     const [hash = 'no hash'] = /\$6\$[^"]+/.exec(await readSeedText('seeded')) ?? [];
     const id = await createBackup({ vm: 'seeded' });
     expect((await listBackups()).find((item) => item.id === id)).toMatchObject({
@@ -480,11 +482,11 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
 
     await expectJobSucceeds('vmBackups.restore', { id, as: 'restored' });
     await expectJobSucceeds('vms.clone', { name: 'restored', as: 'cloned' });
-    await expectChangeApplied('vms.edit', { name: 'cloned', nics: [{ network: 'default' }] });
+    await expectChangeApplied('vms.update', { name: 'cloned', spec: { nics: [{ network: 'default' }] } });
     await expectChangeApplied('vms.start', { name: 'cloned' });
-    const cloned = await query(VmSchema, 'vms.get', { name: 'cloned' });
-    expect(cloned.disks).toHaveLength(1);
-    for (const part of [hash, '"local-hostname": "cloned"', `"macaddress": "${cloned.nics[0]?.mac}"`])
+    const cloned = await getVm('cloned');
+    expect(cloned.status.disks).toHaveLength(1);
+    for (const part of [hash, '"local-hostname": "cloned"', `"macaddress": "${cloned.status.nics[0]?.mac}"`])
       expect(await readSeedText('cloned')).toContain(part);
 
     // The backup of a running VM reads a seed that QEMU has open.
@@ -495,9 +497,9 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
 
   it.each(['missing', 'corrupt'])('do not reuse %s packs, and report them', { tags: ['extended'] }, async (fault) => {
     const vm = fault;
-    await expectJobSucceeds('vms.create', { name: vm, image: 'tiny', memoryBytes: 16 * 2 ** 20, nics: [] });
+    await createVm(vm, { nics: [] });
     const first = await createBackup({ vm, verify: false });
-    const readConditions = async () => (await query(VmSchema, 'vms.get', { name: vm })).conditions;
+    const readConditions = async () => (await getVm(vm)).status.conditions;
     const failedVerification = expect.objectContaining({ reason: 'VerificationFailed' });
     for (const key of (await listBucketKeys()).filter((name) => name.includes('/data/')))
       if (fault === 'missing') await objects.remove(key, createTestPass(signal));

@@ -13,7 +13,6 @@ import { createNodeMembership, joinAsNode } from '@quorate/agent/node-membership
 import { getAgentDir, startAgent } from '@quorate/agent/run-agent';
 import { killQemusUnder } from '@quorate/agent/testing/test-node';
 import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
-import { VmSchema } from '@quorate/core/api/vms';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { parseInvitation } from '@quorate/core/join/invitation';
 import { describeDiskState, listVmDisks } from '@quorate/core/text/vm-disks';
@@ -25,7 +24,7 @@ import { openQmp } from '@quorate/qemu/qmp';
 import { connectSocket } from '@quorate/qemu/sockets';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { createApiHelpers, POLL_OPTIONS } from './testing/api-helpers';
+import { createApiHelpers, POLL_OPTIONS, toCreateInput } from './testing/api-helpers';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 
 const MIB = 2 ** 20;
@@ -35,10 +34,10 @@ const controller = new AbortController();
 const closer = createCloser();
 let replica: LocalReplica;
 
-const { query, mutate, runJob, expectJobSucceeds, expectChangeApplied, waitForReadyNodes } = createApiHelpers(
+const { getVm, mutate, runJob, expectJobSucceeds, expectChangeApplied, waitForReadyNodes } = createApiHelpers(
   () => replica,
 );
-const getVm = (name = 'web') => query(VmSchema, 'vms.get', { name });
+const getStatus = async () => (await getVm('web')).status;
 const listStates = async (name = 'web') =>
   listVmDisks(await getVm(name)).map((disk) => `${disk.slot} ${describeDiskState(disk)}`);
 const getPoolDir = (node: string, pool: string): string =>
@@ -48,11 +47,11 @@ const getPoolDir = (node: string, pool: string): string =>
 const getDiskPath = async (slot: number, name = 'web'): Promise<string> => {
   const vm = await getVm(name);
   const { pool = '', volume = '' } = listVmDisks(vm).find((disk) => disk.slot === slot) ?? {};
-  return join(getPoolDir(vm.node, pool), volume);
+  return join(getPoolDir(vm.status.node, pool), volume);
 };
 const qmp = async (command: string, args = {}) => {
   const monitor = openQmp(
-    await connectSocket(join(readlinkSync(`/proc/${(await getVm()).pid}/cwd`), 'qmp-spare.sock')),
+    await connectSocket(join(readlinkSync(`/proc/${(await getStatus()).pid}/cwd`), 'qmp-spare.sock')),
   );
   return monitor.run(command, args).finally(monitor.close);
 };
@@ -77,7 +76,8 @@ const importIso = async (name: string): Promise<void> => {
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   onTestFinished(() => void server.close());
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/${name}.iso`;
-  await expectJobSucceeds('images.add', { name, url, sha256: createHash('sha256').update(iso).digest('hex') });
+  const sha256 = createHash('sha256').update(iso).digest('hex');
+  await expectJobSucceeds('images.create', toCreateInput(name, { url, sha256 }));
 };
 
 describe.skipIf(installedQemu === null)('VMs with several disks', { timeout: 120_000 }, () => {
@@ -96,7 +96,7 @@ describe.skipIf(installedQemu === null)('VMs with several disks', { timeout: 120
     const connect = await startAgent(context, { config, membership: createNodeMembership(context, joined) });
     connect(joined.replicaUrls);
     await waitForReadyNodes(2);
-    await mutate('pools.create', { name: 'shared', path, nodes: ['r0', 'h1'], shared: true });
+    await mutate('pools.create', toCreateInput('shared', { path, nodes: ['r0', 'h1'], shared: true }));
   }, 100_000);
   afterAll(async () => {
     controller.abort();
@@ -106,8 +106,8 @@ describe.skipIf(installedQemu === null)('VMs with several disks', { timeout: 120
   });
 
   it('keeps a detached disk, and refuses to delete it while the guest has it', async () => {
-    const disks = [{ image: 'tiny' }, { sizeBytes: MIB }, { sizeBytes: MIB, pool: 'shared' }];
-    await expectJobSucceeds('vms.create', { ...WEB, memoryBytes: 16 * MIB, node: 'r0', nics: [], disks });
+    const disks = [{ image: 'tiny' }, { size: '1MiB' }, { size: '1MiB', pool: 'shared' }];
+    await expectJobSucceeds('vms.create', toCreateInput(WEB, { memory: '16MiB', node: 'r0', nics: [], disks }));
     await expect(mutate('vms.addDisk', { ...WEB, sizeBytes: 64 * MIB })).rejects.toThrow('disk space quota');
     await expect(mutate('vms.detachDisk', { ...WEB, disk: 0 })).rejects.toThrow('system disk');
     await expect(mutate('vms.deleteDisk', { ...WEB, disk: 1, confirm: 'web' })).rejects.toThrow('is attached');
@@ -124,11 +124,11 @@ describe.skipIf(installedQemu === null)('VMs with several disks', { timeout: 120
 
   it('live-migrates right after a hot-plug and a CD change, with a gap in the slots and two pools', async () => {
     await importIso('drivers');
-    await expectJobSucceeds('vms.edit', { ...WEB, secondIso: 'drivers' });
+    await expectJobSucceeds('vms.update', { ...WEB, spec: { secondIso: 'drivers' } });
     await expectJobSucceeds('vms.addDisk', { ...WEB, sizeBytes: 2 * MIB, limits: { iops: 500 } });
     await writePattern(3);
     await expectJobSucceeds('vms.migrate', { ...WEB, liveOnly: true });
-    expect(await getVm()).toMatchObject({ node: 'h1', state: 'running', isRestartNeeded: false });
+    expect(await getStatus()).toMatchObject({ node: 'h1', state: 'running', isRestartNeeded: false });
     await expectNode('disk3', { iops: 500 });
     await expectNode('iso1');
     for (const slot of [1, 2, 3]) await expectPattern(slot);
@@ -144,7 +144,7 @@ describe.skipIf(installedQemu === null)('VMs with several disks', { timeout: 120
     await expect(mutate('vms.deleteDisk', { ...WEB, disk: 3, confirm: 'web' })).rejects.toThrow('snapshots: before');
     await expectJobSucceeds('vms.revert', snapshot);
     expect(await listStates()).toEqual(['0 attached', '1 unused', '2 attached', '3 attached']);
-    expect(await getVm()).toMatchObject({ state: 'running', isRestartNeeded: false });
+    expect(await getStatus()).toMatchObject({ state: 'running', isRestartNeeded: false });
     await expectPattern(1);
     await expectJobSucceeds('vms.deleteSnapshot', snapshot);
   });
@@ -167,11 +167,12 @@ describe.skipIf(installedQemu === null)('VMs with several disks', { timeout: 120
     await expectJobSucceeds('vms.start', { ...WEB, bootIso: 'rescue' });
     await expect(mutate('images.delete', { name: 'rescue', confirm: 'rescue' })).rejects.toThrow('in use');
     await expectJobSucceeds('vms.migrate', { ...WEB, liveOnly: true });
-    expect(await getVm()).toMatchObject({ node: 'r0', iso: null, bootIso: 'rescue', isRestartNeeded: false });
+    expect(await getStatus()).toMatchObject({ node: 'r0', bootIso: 'rescue', isRestartNeeded: false });
+    expect((await getVm('web')).spec.iso).toBeUndefined();
     await expectNode('iso0');
     await expectChangeApplied('vms.stop', { ...WEB, force: true });
     await expectChangeApplied('vms.start', WEB);
-    expect((await getVm()).bootIso).toBeUndefined();
+    expect((await getStatus()).bootIso).toBeUndefined();
   });
 
   it('deletes the file of an unused disk, and gives its slot to the next disk', async () => {

@@ -9,12 +9,11 @@ import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { killQemusUnder } from '@quorate/agent/testing/test-node';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
-import { ListNodesOutputSchema } from '@quorate/core/api/nodes';
 import { installedQemu } from '@quorate/qemu/testing/installed';
-import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import type { VmRecord } from '../modules/compute/definitions/vm';
-import { keys, keysForKind, keysForResource, keysForStatus } from '../platform/store/keys';
-import { createApiHelpers } from './testing/api-helpers';
+import { keys, keysForResource, keysForStatus } from '../platform/store/keys';
+import { createApiHelpers, toCreateInput } from './testing/api-helpers';
 import { createLocalReplica, type LocalReplica, runEtcdctl } from './testing/local-replica';
 
 const POLL_OPTIONS = { timeout: 100_000, interval: 100 };
@@ -23,7 +22,7 @@ const SLOW_TEST = { tags: ['extended'], timeout: 150_000 };
 const LONG_AGO = '2020-01-01T00:00:00.000Z';
 
 let replica: LocalReplica;
-const { expectJobSucceeds, mutate } = createApiHelpers(() => replica);
+const { expectJobSucceeds, mutate, waitForReadyNodes } = createApiHelpers(() => replica);
 const alerts: unknown[] = [];
 const webhook = createServer((request, response) => {
   void json(request).then((alert) => {
@@ -70,8 +69,7 @@ beforeAll(async () => {
     node: { enabled: true, accel: 'tcg', allow_shared_user: true, watchdog_device: '/dev/watchdog999' },
     workers: { http_allow_local: true },
   });
-  const listNodes = async () => ListNodesOutputSchema.parse(await replica.call('query', 'nodes.list')).nodes;
-  await vi.waitFor(async () => expect(await listNodes()).toMatchObject([{ state: 'ready' }]), POLL_OPTIONS);
+  await waitForReadyNodes(1);
 }, 100_000);
 afterAll(async () => {
   if (replica) killQemusUnder(replica.dataDir);
@@ -107,8 +105,8 @@ it('reports an HA VM of a lost node that no other node can run', async () => {
 it.runIf(installedQemu)('reports an HA VM without failover capacity or a watchdog device', SLOW_TEST, async () => {
   const path = join(replica.poolsDir, 'shared');
   mkdirSync(path);
-  await mutate('pools.create', { name: 'shared', shared: true, path, nodes: ['r0'] });
-  await expectJobSucceeds('vms.create', { name: 'lone', ha: true, image: 'tiny', memoryBytes: 2 ** 24, nics: [] });
+  await mutate('pools.create', toCreateInput('shared', { shared: true, path, nodes: ['r0'] }));
+  await expectJobSucceeds('vms.create', toCreateInput('lone', { ha: true, image: 'tiny', memory: '16MiB', nics: [] }));
   await expect
     .poll(() => findCheck('VM_HA_CAPACITY_LOW'), POLL_OPTIONS)
     .toMatchObject({ evidence: 'without r0, lone would stay down' });
@@ -126,13 +124,13 @@ it('reports a nearly full pool, until space is freed', SLOW_TEST, async ({ skip 
     skip('this test cannot mount a tmpfs');
   onTestFinished(() => void spawnSync('umount', ['--lazy', path]));
   writeFileSync(join(path, 'filler'), Buffer.alloc(60 * 2 ** 20));
-  await mutate('pools.create', { name: 'small', path, nodes: ['r0'] });
+  await mutate('pools.create', toCreateInput('small', { path, nodes: ['r0'] }));
   // The file system of the other pools may also be nearly full.
   const readEvidence = async () => (await findCheck('POOL_NEARLY_FULL'))?.evidence ?? '';
   await expect.poll(readEvidence, POLL_OPTIONS).toContain('small on r0 has');
   rmSync(join(path, 'filler'));
   await expect.poll(readEvidence, POLL_OPTIONS).not.toContain('small on r0 has');
-  await runEtcdctl(replica, 'del', keysForKind('compute/pools').getKey('small'));
+  await runEtcdctl(replica, 'del', keysForResource('pools').getKey('small'));
 });
 
 it('reports a failed backup job, and a schedule that has created no backup', SLOW_TEST, async () => {
@@ -169,6 +167,8 @@ it('reports a pool whose directory is missing, until the pool is deleted', SLOW_
   const place = { name: 'nas', type: 'dir', path };
   const pool = {
     v: 1,
+    id: randomUUID(),
+    name: 'nas',
     place,
     nodes: ['r0'],
     isShared: false,
@@ -176,10 +176,10 @@ it('reports a pool whose directory is missing, until the pool is deleted', SLOW_
     createdAt: LONG_AGO,
     createdBy: 'ada',
   };
-  await put(keysForKind('compute/pools').getKey('nas'), pool);
+  await put(keysForResource('pools').getKey('nas'), pool);
   await expect
     .poll(() => findCheck('POOL_UNUSABLE'), POLL_OPTIONS)
     .toMatchObject({ title: 'Storage pool nas is unusable on 1 node.' });
-  await runEtcdctl(replica, 'del', keysForKind('compute/pools').getKey('nas'));
+  await runEtcdctl(replica, 'del', keysForResource('pools').getKey('nas'));
   await expect.poll(() => findCheck('POOL_UNUSABLE'), POLL_OPTIONS).toBeUndefined();
 });

@@ -341,17 +341,13 @@ describe.skipIf(installedQemu === null)('probePool', () => {
       call: (to, input, options) => links.call(to, withNodePath(to.node, input), options),
       open: (to, input, callSignal) => links.open(to, withNodePath(to.node, input), callSignal),
     };
-    let lockSupport: boolean | null | undefined;
-    const record = async (supportsLocks: boolean | null): Promise<void> => {
-      lockSupport = supportsLocks;
-    };
     const place = { name: 'fast', type: 'dir', path: '/srv/fast' } as const;
-    await probePool(
+    const { supportsLocks } = await probePool(
       { clock: { ...systemClock, sleep: async () => undefined } as never, links: redirectedLinks },
-      { place, nodes: ['n1', 'n2'], isShared, save: record },
+      { place, nodes: ['n1', 'n2'], isShared },
       signal,
     );
-    return lockSupport;
+    return supportsLocks;
   };
 
   it('detects that locks work in a shared directory, and leaves only the pool marker', async () => {

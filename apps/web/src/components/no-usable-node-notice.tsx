@@ -1,5 +1,6 @@
 import type { Node } from '@quorate/core/api/nodes';
 import { formatList } from '../lib/format';
+import { getFullName } from '../lib/resources';
 import { CopyBlock } from '../ui/copy-block';
 import { Notice } from '../ui/notice';
 import { Code, ENABLE_NODE_COMMAND, LINK_CLASSES } from './compute-components';
@@ -7,8 +8,8 @@ import { PageLink } from './page-link';
 
 /** Explains why no node can run VMs and how to fix that. Renders nothing if a ready node has QEMU. */
 export const NoUsableNodeNotice = ({ nodes }: { readonly nodes: readonly Node[] }) => {
-  if (nodes.some(({ state, qemuVersion }) => state === 'ready' && qemuVersion !== null)) return null;
-  const nodesWithoutQemu = nodes.filter(({ qemuVersion }) => qemuVersion === null).map(({ name }) => name);
+  if (nodes.some(({ status }) => status.state === 'ready' && status.qemuVersion !== null)) return null;
+  const nodesWithoutQemu = nodes.filter(({ status }) => status.qemuVersion === null).map(getFullName);
   if (nodes.length === 0)
     return (
       <Notice tone="info" title="This cluster has no nodes to run VMs on">

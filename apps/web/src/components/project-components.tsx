@@ -3,12 +3,13 @@
 // Components for creating a resource in a project, and for showing the project's quotas.
 
 import { canManageProject } from '@quorate/core/access/project-access';
-import type { Project } from '@quorate/core/api/projects';
+import { type Project, toQuotaLimits } from '@quorate/core/api/projects';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { toFullName } from '@quorate/core/resources/names';
 import { type ReactNode, useState } from 'react';
 import { formatBytes, formatCount } from '../lib/format';
 import { ProjectScope, useProject, useProjects, useRoles } from '../lib/project-context';
+import { getFullName } from '../lib/resources';
 import { Button } from '../ui/button';
 import { Dialog } from '../ui/dialog';
 import { Fact } from '../ui/fact';
@@ -27,8 +28,8 @@ type QuotaMeterProps = { readonly project: Project; readonly quota: (typeof QUOT
 
 /** Shows how much of one quota a project uses. */
 export const QuotaMeter = ({ project, quota: { key, label, format } }: QuotaMeterProps) => {
-  const used = project.used[key];
-  const limit = project.spec.quota[key];
+  const used = project.status.used[key];
+  const limit = toQuotaLimits(project.spec.quota)[key];
   if (limit === null)
     return (
       <span className="whitespace-nowrap tabular-nums">
@@ -36,7 +37,7 @@ export const QuotaMeter = ({ project, quota: { key, label, format } }: QuotaMete
       </span>
     );
   return (
-    <Meter label={`Quota of ${project.name}: ${label}`} used={used} total={limit}>
+    <Meter label={`Quota of ${project.metadata.name}: ${label}`} used={used} total={limit}>
       {format(used)} of {format(limit)}
     </Meter>
   );
@@ -70,7 +71,7 @@ export const CreateInProject = ({ onClose, children }: CreateInProjectProps) => 
   const [choice, setChoice] = useState<string | null>(null);
   if (project !== null) return <ProjectScope value={project}>{children}</ProjectScope>;
   if (query.isLoading && !query.isFetched) return null;
-  const visible = (query.data?.projects ?? []).map(({ name }) => name);
+  const visible = (query.data?.items ?? []).map(getFullName);
   const names = visible.filter((name) => canManageProject(roles, name));
   const value = choice ?? names[0] ?? visible[0] ?? DEFAULT_PROJECT;
   if (names.length <= 1) {

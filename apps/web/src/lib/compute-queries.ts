@@ -9,6 +9,7 @@ import { useLive } from './live/live-context';
 import { useIsMember, useProject, useProjectOptions, useProjects, useRoles } from './project-context';
 import { derivedQueryKey } from './query-options';
 import { reportResponseWarnings } from './request-warnings';
+import { findResource } from './resources';
 import { useApiMutation } from './use-api-mutation';
 
 export const POLL_MS = 3_000;
@@ -48,8 +49,10 @@ export const usePools = () => {
 /** Returns the storage pools that the current project may use. */
 export const useAllowedPools = () => {
   const project = useProject();
-  const allowed = useProjects().data?.projects.find(({ name }) => name === project)?.spec.pools ?? ['*'];
-  return (usePools().data?.pools ?? []).filter(({ name }) => allowed.includes('*') || allowed.includes(name));
+  const allowed = findResource(useProjects().data?.items, project)?.spec.pools ?? ['*'];
+  return (usePools().data?.items ?? []).filter(
+    ({ metadata }) => allowed.includes('*') || allowed.includes(metadata.name),
+  );
 };
 
 /** Polls the list of images. */
@@ -57,6 +60,10 @@ export const useImages = () => {
   const trpc = useTRPC();
   return useQuery(trpc.images.list.queryOptions(undefined, { ...useProjectOptions(), refetchInterval: POLL_MS }));
 };
+
+/** Returns the ISO images that can be inserted into a CD drive. */
+export const useIsoImages = () =>
+  (useImages().data?.items ?? []).filter(({ status }) => status.format === 'iso' && status.phase === 'ready');
 
 /** Polls the image catalogs. */
 export const useImageCatalogs = () => {

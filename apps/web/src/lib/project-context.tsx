@@ -10,6 +10,7 @@ import { createContext, type ReactNode, useContext, useEffect, useEffectEvent, u
 import { useTRPC } from './api-context';
 import { useLive } from './live/live-context';
 import { createTextPreference } from './preference';
+import { findResource } from './resources';
 import { useCurrentUser } from './session/session-context';
 
 type ProjectSelection = {
@@ -55,8 +56,8 @@ export const ProjectProvider = ({ children }: { readonly children: ReactNode }) 
   const roles = { role: user.role, projectRoles: (identity.data ?? user).projectRoles };
   // The preference is read only once, so that another tab cannot change the project of an open dialog.
   const [chosen, setChosen] = useState(projectPreference.read);
-  const projects = useProjects().data?.projects;
-  const isOffered = projects === undefined || (projects.length > 1 && projects.some(({ name }) => name === chosen));
+  const projects = useProjects().data?.items;
+  const isOffered = projects === undefined || (projects.length > 1 && findResource(projects, chosen) !== undefined);
   const selected = chosen !== '' && isOffered && canViewProject(roles, chosen) ? chosen : getOnlyProject(roles);
   const select = (project: string | null): void => {
     setChosen(project ?? '');
@@ -86,7 +87,7 @@ export const useProject = (): string | null => useContext(ProjectScope);
 export const useProjectOptions = () => {
   const current = useProject();
   // A cluster with only one project needs no header.
-  const hasOtherProjects = (useProjects().data?.projects.length ?? 0) > 1;
+  const hasOtherProjects = (useProjects().data?.items.length ?? 0) > 1;
   const project = current === null || (current === 'default' && !hasOtherProjects) ? undefined : current;
   return { trpc: { context: { project } }, queryKeyHashFn: (key: QueryKey) => hashKey([...key, project]) };
 };

@@ -24,14 +24,23 @@ type AddressRange struct {
 
 // CloudInitRequest defines model for CloudInitRequest.
 type CloudInitRequest struct {
-	AllowInvalid   *bool     `json:"allowInvalid,omitempty"`
-	NetworkConfig  *string   `json:"networkConfig,omitempty"`
-	Password       *string   `json:"password,omitempty"`
-	SshKeys        *[]string `json:"sshKeys,omitempty"`
-	UseSavedKeys   *bool     `json:"useSavedKeys,omitempty"`
-	User           *string   `json:"user,omitempty"`
-	UserData       *string   `json:"userData,omitempty"`
-	UserDataBase64 *string   `json:"userDataBase64,omitempty"`
+	AllowInvalid   *bool                     `json:"allowInvalid,omitempty"`
+	NetworkConfig  nullable.Nullable[string] `json:"networkConfig,omitempty"`
+	Password       *string                   `json:"password,omitempty"`
+	SshKeys        *[]string                 `json:"sshKeys,omitempty"`
+	UseSavedKeys   *bool                     `json:"useSavedKeys,omitempty"`
+	User           *string                   `json:"user,omitempty"`
+	UserData       nullable.Nullable[string] `json:"userData,omitempty"`
+	UserDataBase64 *string                   `json:"userDataBase64,omitempty"`
+}
+
+// Condition defines model for Condition.
+type Condition struct {
+	Message string `json:"message"`
+	Reason  string `json:"reason"`
+	Since   string `json:"since"`
+	Status  string `json:"status"`
+	Type    string `json:"type"`
 }
 
 // DiskLimits defines model for DiskLimits.
@@ -40,13 +49,21 @@ type DiskLimits struct {
 	Iops           *int64 `json:"iops,omitempty"`
 }
 
+// DiskLimitsRequest defines model for DiskLimitsRequest.
+type DiskLimitsRequest struct {
+	BytesPerSecond *string `json:"bytesPerSecond,omitempty"`
+	Iops           *int64  `json:"iops,omitempty"`
+}
+
 // DiskRequest defines model for DiskRequest.
 type DiskRequest struct {
-	Bus       *string     `json:"bus,omitempty"`
-	Image     *string     `json:"image,omitempty"`
-	Limits    *DiskLimits `json:"limits,omitempty"`
-	Pool      *string     `json:"pool,omitempty"`
-	SizeBytes *int64      `json:"sizeBytes,omitempty"`
+	Bus      *string            `json:"bus,omitempty"`
+	Detached *bool              `json:"detached,omitempty"`
+	Image    *string            `json:"image,omitempty"`
+	Limits   *DiskLimitsRequest `json:"limits,omitempty"`
+	Pool     *string            `json:"pool,omitempty"`
+	Size     *string            `json:"size,omitempty"`
+	Slot     *int64             `json:"slot,omitempty"`
 }
 
 // ForwardRequest defines model for ForwardRequest.
@@ -64,9 +81,79 @@ type HealthCheckRequest struct {
 
 // Image defines model for Image.
 type Image struct {
-	CreatedAt nullable.Nullable[string] `json:"createdAt"`
-	CreatedBy nullable.Nullable[string] `json:"createdBy"`
-	Defaults  struct {
+	ApiVersion string                `json:"apiVersion"`
+	Kind       string                `json:"kind"`
+	Metadata   ProjectScopedMetadata `json:"metadata"`
+	Spec       ImageSpec             `json:"spec"`
+	Status     ImageStatus           `json:"status"`
+}
+
+// ImageDefaultsRequest defines model for ImageDefaultsRequest.
+type ImageDefaultsRequest struct {
+	Arch     *string `json:"arch,omitempty"`
+	Cpus     *int64  `json:"cpus,omitempty"`
+	DiskSize *string `json:"diskSize,omitempty"`
+	Firmware *string `json:"firmware,omitempty"`
+	Memory   *string `json:"memory,omitempty"`
+	Profile  *string `json:"profile,omitempty"`
+	User     *string `json:"user,omitempty"`
+}
+
+// ImageMetadataRequest defines model for ImageMetadataRequest.
+type ImageMetadataRequest struct {
+	CreatedAt       any                `json:"createdAt,omitempty"`
+	CreatedBy       any                `json:"createdBy,omitempty"`
+	Description     *string            `json:"description,omitempty"`
+	FullName        any                `json:"fullName,omitempty"`
+	Generation      any                `json:"generation,omitempty"`
+	Id              any                `json:"id,omitempty"`
+	IsBuiltIn       any                `json:"isBuiltIn,omitempty"`
+	Labels          *map[string]string `json:"labels,omitempty"`
+	Name            string             `json:"name"`
+	Project         *string            `json:"project,omitempty"`
+	ResourceVersion any                `json:"resourceVersion,omitempty"`
+}
+
+// ImageSpec defines model for ImageSpec.
+type ImageSpec struct {
+	Defaults *ImageDefaultsRequest `json:"defaults,omitempty"`
+	File     *string               `json:"file,omitempty"`
+	Format   *string               `json:"format,omitempty"`
+	IsPublic *bool                 `json:"isPublic,omitempty"`
+	Length   *int64                `json:"length,omitempty"`
+	Offset   *int64                `json:"offset,omitempty"`
+	Sha256   *string               `json:"sha256,omitempty"`
+	Sha512   *string               `json:"sha512,omitempty"`
+	Url      *string               `json:"url,omitempty"`
+	Vm       *string               `json:"vm,omitempty"`
+}
+
+// ImageSpecRequest defines model for ImageSpecRequest.
+type ImageSpecRequest struct {
+	Defaults *ImageDefaultsRequest `json:"defaults,omitempty"`
+	Disk     *int64                `json:"disk,omitempty"`
+	File     *string               `json:"file,omitempty"`
+	Format   *string               `json:"format,omitempty"`
+	IsPublic *bool                 `json:"isPublic,omitempty"`
+	Length   *int64                `json:"length,omitempty"`
+	Node     *string               `json:"node,omitempty"`
+	Offset   *int64                `json:"offset,omitempty"`
+	Pool     *string               `json:"pool,omitempty"`
+	Sha256   *string               `json:"sha256,omitempty"`
+	Sha512   *string               `json:"sha512,omitempty"`
+	Url      *string               `json:"url,omitempty"`
+	Vm       *string               `json:"vm,omitempty"`
+}
+
+// ImageSpecUpdate defines model for ImageSpecUpdate.
+type ImageSpecUpdate struct {
+	IsPublic bool `json:"isPublic"`
+}
+
+// ImageStatus defines model for ImageStatus.
+type ImageStatus struct {
+	Conditions []Condition `json:"conditions"`
+	Defaults   struct {
 		Arch        *string `json:"arch,omitempty"`
 		Cpus        *int64  `json:"cpus,omitempty"`
 		DiskBytes   *int64  `json:"diskBytes,omitempty"`
@@ -75,31 +162,16 @@ type Image struct {
 		Profile     *string `json:"profile,omitempty"`
 		User        *string `json:"user,omitempty"`
 	} `json:"defaults"`
-	Description  string                    `json:"description"`
-	File         nullable.Nullable[string] `json:"file"`
-	Format       nullable.Nullable[string] `json:"format"`
-	IsPublic     bool                      `json:"isPublic"`
-	JobId        nullable.Nullable[string] `json:"jobId"`
-	Labels       map[string]string         `json:"labels"`
-	Name         string                    `json:"name"`
-	Phase        string                    `json:"phase"`
-	Sha256       nullable.Nullable[string] `json:"sha256"`
-	SizeBytes    nullable.Nullable[int64]  `json:"sizeBytes"`
-	SourceVm     *string                   `json:"sourceVm,omitempty"`
-	Url          nullable.Nullable[string] `json:"url"`
-	VirtualBytes nullable.Nullable[int64]  `json:"virtualBytes"`
-	Vms          []string                  `json:"vms"`
-}
-
-// ImageDefaultsRequest defines model for ImageDefaultsRequest.
-type ImageDefaultsRequest struct {
-	Arch        *string `json:"arch,omitempty"`
-	Cpus        *int64  `json:"cpus,omitempty"`
-	DiskBytes   *int64  `json:"diskBytes,omitempty"`
-	Firmware    *string `json:"firmware,omitempty"`
-	MemoryBytes *int64  `json:"memoryBytes,omitempty"`
-	Profile     *string `json:"profile,omitempty"`
-	User        *string `json:"user,omitempty"`
+	File               nullable.Nullable[string] `json:"file"`
+	Format             nullable.Nullable[string] `json:"format"`
+	IsPublic           bool                      `json:"isPublic"`
+	JobId              nullable.Nullable[string] `json:"jobId"`
+	ObservedGeneration int64                     `json:"observedGeneration"`
+	Phase              string                    `json:"phase"`
+	Sha256             nullable.Nullable[string] `json:"sha256"`
+	SizeBytes          nullable.Nullable[int64]  `json:"sizeBytes"`
+	VirtualBytes       nullable.Nullable[int64]  `json:"virtualBytes"`
+	Vms                []string                  `json:"vms"`
 }
 
 // ImageTask defines model for ImageTask.
@@ -117,40 +189,28 @@ type JobError struct {
 
 // LoadBalancer defines model for LoadBalancer.
 type LoadBalancer struct {
-	Address  string `json:"address"`
-	Backends []struct {
-		Address string  `json:"address"`
-		Detail  string  `json:"detail"`
-		Health  string  `json:"health"`
-		Node    string  `json:"node"`
-		Port    float64 `json:"port"`
-		Vm      string  `json:"vm"`
-	} `json:"backends"`
-	CreatedAt       string                    `json:"createdAt"`
-	CreatedBy       string                    `json:"createdBy"`
-	Description     string                    `json:"description"`
-	Endpoints       []string                  `json:"endpoints"`
-	Labels          map[string]string         `json:"labels"`
-	Message         string                    `json:"message"`
-	Name            string                    `json:"name"`
-	Node            nullable.Nullable[string] `json:"node"`
-	ResourceVersion string                    `json:"resourceVersion"`
-	Spec            struct {
-		Address     *string `json:"address,omitempty"`
-		HealthCheck struct {
-			HttpPath        *string `json:"httpPath,omitempty"`
-			IntervalSeconds int64   `json:"intervalSeconds"`
-		} `json:"healthCheck"`
-		Network   string `json:"network"`
-		Port      int64  `json:"port"`
-		Published nullable.Nullable[struct {
-			AllowedSources []string `json:"allowedSources"`
-			Port           int64    `json:"port"`
-		}] `json:"published"`
-		Selector   string `json:"selector"`
-		TargetPort *int64 `json:"targetPort,omitempty"`
-	} `json:"spec"`
-	State string `json:"state"`
+	ApiVersion string                `json:"apiVersion"`
+	Kind       string                `json:"kind"`
+	Metadata   ProjectScopedMetadata `json:"metadata"`
+	Spec       LoadBalancerSpec      `json:"spec"`
+	Status     LoadBalancerStatus    `json:"status"`
+}
+
+// LoadBalancerSpec defines model for LoadBalancerSpec.
+type LoadBalancerSpec struct {
+	Address     *string `json:"address,omitempty"`
+	HealthCheck struct {
+		HttpPath        *string `json:"httpPath,omitempty"`
+		IntervalSeconds int64   `json:"intervalSeconds"`
+	} `json:"healthCheck"`
+	Network   string `json:"network"`
+	Port      int64  `json:"port"`
+	Published nullable.Nullable[struct {
+		AllowedSources []string `json:"allowedSources"`
+		Port           int64    `json:"port"`
+	}] `json:"published"`
+	Selector   string `json:"selector"`
+	TargetPort *int64 `json:"targetPort,omitempty"`
 }
 
 // LoadBalancerSpecRequest defines model for LoadBalancerSpecRequest.
@@ -164,31 +224,118 @@ type LoadBalancerSpecRequest struct {
 	TargetPort  *int64                                  `json:"targetPort,omitempty"`
 }
 
+// LoadBalancerStatus defines model for LoadBalancerStatus.
+type LoadBalancerStatus struct {
+	Address  string `json:"address"`
+	Backends []struct {
+		Address string  `json:"address"`
+		Detail  string  `json:"detail"`
+		Health  string  `json:"health"`
+		Node    string  `json:"node"`
+		Port    float64 `json:"port"`
+		Vm      string  `json:"vm"`
+	} `json:"backends"`
+	Conditions         []Condition               `json:"conditions"`
+	Endpoints          []string                  `json:"endpoints"`
+	Message            string                    `json:"message"`
+	Node               nullable.Nullable[string] `json:"node"`
+	ObservedGeneration int64                     `json:"observedGeneration"`
+	State              string                    `json:"state"`
+}
+
+// MetadataPatch defines model for MetadataPatch.
+type MetadataPatch struct {
+	Description     *string             `json:"description,omitempty"`
+	Labels          *map[string]*string `json:"labels,omitempty"`
+	ResourceVersion *string             `json:"resourceVersion,omitempty"`
+}
+
+// MetadataUpdate defines model for MetadataUpdate.
+type MetadataUpdate struct {
+	CreatedAt       any                `json:"createdAt,omitempty"`
+	CreatedBy       any                `json:"createdBy,omitempty"`
+	Description     *string            `json:"description,omitempty"`
+	FullName        any                `json:"fullName,omitempty"`
+	Generation      any                `json:"generation,omitempty"`
+	Id              *string            `json:"id,omitempty"`
+	IsBuiltIn       any                `json:"isBuiltIn,omitempty"`
+	Labels          *map[string]string `json:"labels,omitempty"`
+	Name            any                `json:"name,omitempty"`
+	Project         any                `json:"project,omitempty"`
+	ResourceVersion *string            `json:"resourceVersion,omitempty"`
+}
+
 // Network defines model for Network.
 type Network struct {
-	Bridge      nullable.Nullable[string]        `json:"bridge"`
-	Cidr        nullable.Nullable[string]        `json:"cidr"`
-	CreatedAt   nullable.Nullable[string]        `json:"createdAt"`
-	CreatedBy   nullable.Nullable[string]        `json:"createdBy"`
-	Description string                           `json:"description"`
-	Dns         []string                         `json:"dns"`
-	Domain      *string                          `json:"domain,omitempty"`
-	Gateway     nullable.Nullable[string]        `json:"gateway"`
-	Ipv6Cidr    *string                          `json:"ipv6Cidr,omitempty"`
-	IsBuiltIn   bool                             `json:"isBuiltIn"`
-	Labels      map[string]string                `json:"labels"`
-	Mtu         *int64                           `json:"mtu,omitempty"`
-	Name        string                           `json:"name"`
-	Nodes       nullable.Nullable[[]NetworkNode] `json:"nodes"`
-	Range       nullable.Nullable[AddressRange]  `json:"range"`
-	Rules       struct {
-		Allow []string `json:"allow"`
-		Deny  []string `json:"deny"`
-	} `json:"rules"`
-	SearchDomains *[]string `json:"searchDomains,omitempty"`
-	Type          string    `json:"type"`
-	Vlan          *int64    `json:"vlan,omitempty"`
-	Vms           []struct {
+	ApiVersion string                `json:"apiVersion"`
+	Kind       string                `json:"kind"`
+	Metadata   ProjectScopedMetadata `json:"metadata"`
+	Spec       NetworkSpec           `json:"spec"`
+	Status     NetworkStatus         `json:"status"`
+}
+
+// NetworkNode defines model for NetworkNode.
+type NetworkNode struct {
+	HasBridge bool   `json:"hasBridge"`
+	Node      string `json:"node"`
+}
+
+// NetworkRules defines model for NetworkRules.
+type NetworkRules struct {
+	Allow []string `json:"allow"`
+	Deny  []string `json:"deny"`
+}
+
+// NetworkRulesRequest defines model for NetworkRulesRequest.
+type NetworkRulesRequest struct {
+	Allow *[]string `json:"allow,omitempty"`
+	Deny  *[]string `json:"deny,omitempty"`
+}
+
+// NetworkSpec defines model for NetworkSpec.
+type NetworkSpec struct {
+	Bridge        *string       `json:"bridge,omitempty"`
+	Cidr          *string       `json:"cidr,omitempty"`
+	Dns           []string      `json:"dns"`
+	Gateway       *string       `json:"gateway,omitempty"`
+	Mtu           *int64        `json:"mtu,omitempty"`
+	Range         *AddressRange `json:"range,omitempty"`
+	Rules         *NetworkRules `json:"rules,omitempty"`
+	SearchDomains *[]string     `json:"searchDomains,omitempty"`
+	Type          string        `json:"type"`
+	Vlan          *int64        `json:"vlan,omitempty"`
+}
+
+// NetworkSpecRequest defines model for NetworkSpecRequest.
+type NetworkSpecRequest struct {
+	Bridge        *string              `json:"bridge,omitempty"`
+	Cidr          *string              `json:"cidr,omitempty"`
+	Dns           *[]string            `json:"dns,omitempty"`
+	Gateway       *string              `json:"gateway,omitempty"`
+	Mtu           *int64               `json:"mtu,omitempty"`
+	Range         *AddressRange        `json:"range,omitempty"`
+	Rules         *NetworkRulesRequest `json:"rules,omitempty"`
+	SearchDomains *[]string            `json:"searchDomains,omitempty"`
+	Type          *string              `json:"type,omitempty"`
+	Vlan          *int64               `json:"vlan,omitempty"`
+}
+
+// NetworkSpecUpdate defines model for NetworkSpecUpdate.
+type NetworkSpecUpdate struct {
+	Rules NetworkRules `json:"rules"`
+}
+
+// NetworkStatus defines model for NetworkStatus.
+type NetworkStatus struct {
+	Conditions         []Condition                      `json:"conditions"`
+	Dns                *[]string                        `json:"dns,omitempty"`
+	Domain             *string                          `json:"domain,omitempty"`
+	Gateway            nullable.Nullable[string]        `json:"gateway"`
+	Ipv6Cidr           *string                          `json:"ipv6Cidr,omitempty"`
+	Mtu                *int64                           `json:"mtu,omitempty"`
+	Nodes              nullable.Nullable[[]NetworkNode] `json:"nodes"`
+	ObservedGeneration int64                            `json:"observedGeneration"`
+	Vms                []struct {
 		Address  nullable.Nullable[string] `json:"address"`
 		DnsName  *string                   `json:"dnsName,omitempty"`
 		Forwards []struct {
@@ -203,14 +350,21 @@ type Network struct {
 	} `json:"vms"`
 }
 
-// NetworkNode defines model for NetworkNode.
-type NetworkNode struct {
-	HasBridge bool   `json:"hasBridge"`
-	Node      string `json:"node"`
-}
-
 // NicRequest defines model for NicRequest.
 type NicRequest struct {
+	Address        *string                  `json:"address,omitempty"`
+	AntiSpoofing   *bool                    `json:"antiSpoofing,omitempty"`
+	Forwards       *[]ForwardRequest        `json:"forwards,omitempty"`
+	Mac            *string                  `json:"mac,omitempty"`
+	Model          *string                  `json:"model,omitempty"`
+	Network        string                   `json:"network"`
+	RateLimitMbps  nullable.Nullable[int64] `json:"rateLimitMbps,omitempty"`
+	SecurityGroups *bool                    `json:"securityGroups,omitempty"`
+	Vlan           nullable.Nullable[int64] `json:"vlan,omitempty"`
+}
+
+// NicUpdate defines model for NicUpdate.
+type NicUpdate struct {
 	Address        *string                  `json:"address,omitempty"`
 	AntiSpoofing   *bool                    `json:"antiSpoofing,omitempty"`
 	Forwards       *[]ForwardRequest        `json:"forwards,omitempty"`
@@ -242,36 +396,40 @@ type Problem struct {
 	Type      string         `json:"type"`
 }
 
+// ProjectScopedMetadata defines model for ProjectScopedMetadata.
+type ProjectScopedMetadata struct {
+	CreatedAt       nullable.Nullable[string] `json:"createdAt"`
+	CreatedBy       nullable.Nullable[string] `json:"createdBy"`
+	Description     string                    `json:"description"`
+	FullName        string                    `json:"fullName"`
+	Generation      int64                     `json:"generation"`
+	Id              string                    `json:"id"`
+	IsBuiltIn       *bool                     `json:"isBuiltIn,omitempty"`
+	Labels          map[string]string         `json:"labels"`
+	Name            string                    `json:"name"`
+	Project         string                    `json:"project"`
+	ResourceVersion string                    `json:"resourceVersion"`
+}
+
+// ProjectScopedMetadataRequest defines model for ProjectScopedMetadataRequest.
+type ProjectScopedMetadataRequest struct {
+	CreatedAt       any                `json:"createdAt,omitempty"`
+	CreatedBy       any                `json:"createdBy,omitempty"`
+	Description     *string            `json:"description,omitempty"`
+	FullName        any                `json:"fullName,omitempty"`
+	Generation      any                `json:"generation,omitempty"`
+	Id              any                `json:"id,omitempty"`
+	IsBuiltIn       any                `json:"isBuiltIn,omitempty"`
+	Labels          *map[string]string `json:"labels,omitempty"`
+	Name            string             `json:"name"`
+	Project         *string            `json:"project,omitempty"`
+	ResourceVersion any                `json:"resourceVersion,omitempty"`
+}
+
 // PublishedPortRequest defines model for PublishedPortRequest.
 type PublishedPortRequest struct {
 	AllowedSources *[]string `json:"allowedSources,omitempty"`
 	Port           int64     `json:"port"`
-}
-
-// Resource defines model for Resource.
-type Resource struct {
-	Kind     string `json:"kind"`
-	Metadata struct {
-		Description     string            `json:"description"`
-		Generation      int64             `json:"generation"`
-		Labels          map[string]string `json:"labels"`
-		Name            string            `json:"name"`
-		Project         string            `json:"project"`
-		ResourceVersion string            `json:"resourceVersion"`
-	} `json:"metadata"`
-	Spec   map[string]any `json:"spec"`
-	Status struct {
-		Conditions []struct {
-			Message string `json:"message"`
-			Reason  string `json:"reason"`
-			Since   string `json:"since"`
-			Status  string `json:"status"`
-			Type    string `json:"type"`
-		} `json:"conditions"`
-		ObservedGeneration int64                             `json:"observedGeneration"`
-		Report             nullable.Nullable[map[string]any] `json:"report"`
-		ReportedAt         nullable.Nullable[string]         `json:"reportedAt"`
-	} `json:"status"`
 }
 
 // RulePeer defines model for RulePeer.
@@ -325,22 +483,18 @@ type RulePeer5 struct {
 
 // SecurityGroup defines model for SecurityGroup.
 type SecurityGroup struct {
-	CreatedAt       string            `json:"createdAt"`
-	CreatedBy       string            `json:"createdBy"`
-	Description     string            `json:"description"`
-	Labels          map[string]string `json:"labels"`
-	Name            string            `json:"name"`
-	ResourceVersion string            `json:"resourceVersion"`
-	Spec            struct {
-		Inbound  nullable.Nullable[[]SecurityRule] `json:"inbound"`
-		Outbound nullable.Nullable[[]SecurityRule] `json:"outbound"`
-		Selector string                            `json:"selector"`
-	} `json:"spec"`
-	Vms []struct {
-		Name    string                    `json:"name"`
-		Node    string                    `json:"node"`
-		Warning nullable.Nullable[string] `json:"warning"`
-	} `json:"vms"`
+	ApiVersion string                `json:"apiVersion"`
+	Kind       string                `json:"kind"`
+	Metadata   ProjectScopedMetadata `json:"metadata"`
+	Spec       SecurityGroupSpec     `json:"spec"`
+	Status     SecurityGroupStatus   `json:"status"`
+}
+
+// SecurityGroupSpec defines model for SecurityGroupSpec.
+type SecurityGroupSpec struct {
+	Inbound  nullable.Nullable[[]SecurityRule] `json:"inbound"`
+	Outbound nullable.Nullable[[]SecurityRule] `json:"outbound"`
+	Selector string                            `json:"selector"`
 }
 
 // SecurityGroupSpecRequest defines model for SecurityGroupSpecRequest.
@@ -348,6 +502,17 @@ type SecurityGroupSpecRequest struct {
 	Inbound  nullable.Nullable[[]SecurityRuleRequest] `json:"inbound,omitempty"`
 	Outbound nullable.Nullable[[]SecurityRuleRequest] `json:"outbound,omitempty"`
 	Selector string                                   `json:"selector"`
+}
+
+// SecurityGroupStatus defines model for SecurityGroupStatus.
+type SecurityGroupStatus struct {
+	Conditions         []Condition `json:"conditions"`
+	ObservedGeneration int64       `json:"observedGeneration"`
+	Vms                []struct {
+		Name    string                    `json:"name"`
+		Node    string                    `json:"node"`
+		Warning nullable.Nullable[string] `json:"warning"`
+	} `json:"vms"`
 }
 
 // SecurityRule defines model for SecurityRule.
@@ -368,128 +533,11 @@ type SecurityRuleRequest struct {
 
 // Vm defines model for Vm.
 type Vm struct {
-	Arch      *string   `json:"arch,omitempty"`
-	BootIso   *string   `json:"bootIso,omitempty"`
-	BootOrder *[]string `json:"bootOrder,omitempty"`
-	CloudInit *struct {
-		HasNetworkConfig bool `json:"hasNetworkConfig"`
-		HasUserData      bool `json:"hasUserData"`
-	} `json:"cloudInit,omitempty"`
-	Conditions []struct {
-		Message string `json:"message"`
-		Reason  string `json:"reason"`
-		Since   string `json:"since"`
-		Status  string `json:"status"`
-		Type    string `json:"type"`
-	} `json:"conditions"`
-	CpuModel           *string                   `json:"cpuModel,omitempty"`
-	Cpus               int64                     `json:"cpus"`
-	CreatedAt          string                    `json:"createdAt"`
-	CreatedBy          string                    `json:"createdBy"`
-	DeletionProtection *bool                     `json:"deletionProtection,omitempty"`
-	Description        string                    `json:"description"`
-	Detail             nullable.Nullable[string] `json:"detail"`
-	Disks              []VmDisk                  `json:"disks"`
-	Emulate            *bool                     `json:"emulate,omitempty"`
-	Failure            nullable.Nullable[struct {
-		Code    string  `json:"code"`
-		Hint    *string `json:"hint,omitempty"`
-		JobId   string  `json:"jobId"`
-		Kind    string  `json:"kind"`
-		Message string  `json:"message"`
-	}] `json:"failure"`
-	Firmware        *string                   `json:"firmware,omitempty"`
-	Ha              bool                      `json:"ha"`
-	HardwareVersion *int64                    `json:"hardwareVersion,omitempty"`
-	HasGuestAgent   bool                      `json:"hasGuestAgent"`
-	Id              string                    `json:"id"`
-	IsRestartNeeded bool                      `json:"isRestartNeeded"`
-	IsStale         bool                      `json:"isStale"`
-	Iso             nullable.Nullable[string] `json:"iso"`
-	Labels          map[string]string         `json:"labels"`
-	LastMigration   *struct {
-		DurationMs  float64                    `json:"durationMs"`
-		FinishedAt  string                     `json:"finishedAt"`
-		From        string                     `json:"from"`
-		JobId       string                     `json:"jobId"`
-		PauseMs     nullable.Nullable[float64] `json:"pauseMs"`
-		RelayReason nullable.Nullable[string]  `json:"relayReason"`
-		To          string                     `json:"to"`
-	} `json:"lastMigration,omitempty"`
-	LoginUser   *string                  `json:"loginUser,omitempty"`
-	MemoryBytes int64                    `json:"memoryBytes"`
-	Name        string                   `json:"name"`
-	Nics        []VmNic                  `json:"nics"`
-	Node        string                   `json:"node"`
-	OnPanic     *string                  `json:"onPanic,omitempty"`
-	Pid         nullable.Nullable[int64] `json:"pid"`
-	Placement   *struct {
-		PreferredAntiAffinity  []string `json:"preferredAntiAffinity"`
-		PreferredNodeSelectors []string `json:"preferredNodeSelectors"`
-		RequiredAntiAffinity   []string `json:"requiredAntiAffinity"`
-		RequiredNodeSelectors  []string `json:"requiredNodeSelectors"`
-		Spread                 []string `json:"spread"`
-	} `json:"placement,omitempty"`
-	PlacementProblem *string                   `json:"placementProblem,omitempty"`
-	Profile          *string                   `json:"profile,omitempty"`
-	ReportedAt       nullable.Nullable[string] `json:"reportedAt"`
-	SecondIso        *string                   `json:"secondIso,omitempty"`
-	SecureBoot       *bool                     `json:"secureBoot,omitempty"`
-	Since            nullable.Nullable[string] `json:"since"`
-	Snapshots        []struct {
-		CreatedAt string `json:"createdAt"`
-		Disks     []struct {
-			Bus  string `json:"bus"`
-			Slot int64  `json:"slot"`
-		} `json:"disks"`
-		HasMemory bool `json:"hasMemory"`
-		Memory    *struct {
-			Accel          string `json:"accel"`
-			Cpus           int64  `json:"cpus"`
-			MachineType    string `json:"machineType"`
-			NetworkBackend string `json:"networkBackend"`
-			Nics           []struct {
-				Address nullable.Nullable[string] `json:"address"`
-				Mac     string                    `json:"mac"`
-				Model   *string                   `json:"model,omitempty"`
-				Slot    *int64                    `json:"slot,omitempty"`
-			} `json:"nics"`
-			Settings struct {
-				Arch               *string   `json:"arch,omitempty"`
-				BootOrder          *[]string `json:"bootOrder,omitempty"`
-				CpuModel           *string   `json:"cpuModel,omitempty"`
-				DeletionProtection *bool     `json:"deletionProtection,omitempty"`
-				Emulate            *bool     `json:"emulate,omitempty"`
-				Firmware           *string   `json:"firmware,omitempty"`
-				HardwareVersion    *int64    `json:"hardwareVersion,omitempty"`
-				OnPanic            *string   `json:"onPanic,omitempty"`
-				Profile            *string   `json:"profile,omitempty"`
-				SecureBoot         *bool     `json:"secureBoot,omitempty"`
-				StartOrder         *int64    `json:"startOrder,omitempty"`
-				Tpm                *bool     `json:"tpm,omitempty"`
-			} `json:"settings"`
-			SizeBytes int64 `json:"sizeBytes"`
-		} `json:"memory,omitempty"`
-		Name string `json:"name"`
-	} `json:"snapshots"`
-	Ssh nullable.Nullable[struct {
-		Command string                    `json:"command"`
-		Host    string                    `json:"host"`
-		Port    float64                   `json:"port"`
-		User    nullable.Nullable[string] `json:"user"`
-	}] `json:"ssh"`
-	StartOrder int64  `json:"startOrder"`
-	State      string `json:"state"`
-	Task       nullable.Nullable[struct {
-		JobId string `json:"jobId"`
-		Kind  string `json:"kind"`
-	}] `json:"task"`
-	Tpm         *bool     `json:"tpm,omitempty"`
-	UnusedDisks *[]VmDisk `json:"unusedDisks,omitempty"`
-	Usage       nullable.Nullable[struct {
-		CpuPercent  nullable.Nullable[float64] `json:"cpuPercent"`
-		MemoryBytes float64                    `json:"memoryBytes"`
-	}] `json:"usage"`
+	ApiVersion string                `json:"apiVersion"`
+	Kind       string                `json:"kind"`
+	Metadata   ProjectScopedMetadata `json:"metadata"`
+	Spec       VmSpec                `json:"spec"`
+	Status     VmStatus              `json:"status"`
 }
 
 // VmChange defines model for VmChange.
@@ -535,6 +583,211 @@ type VmNic struct {
 	Vlan           *int64   `json:"vlan,omitempty"`
 }
 
+// VmSpec defines model for VmSpec.
+type VmSpec struct {
+	Arch      *string   `json:"arch,omitempty"`
+	BootOrder *[]string `json:"bootOrder,omitempty"`
+	CloudInit *struct {
+		User string `json:"user"`
+	} `json:"cloudInit,omitempty"`
+	CpuModel           *string `json:"cpuModel,omitempty"`
+	Cpus               int64   `json:"cpus"`
+	DeletionProtection *bool   `json:"deletionProtection,omitempty"`
+	Disks              []struct {
+		Bus      *string `json:"bus,omitempty"`
+		Detached *bool   `json:"detached,omitempty"`
+		Image    *string `json:"image,omitempty"`
+		Limits   *struct {
+			BytesPerSecond *string `json:"bytesPerSecond,omitempty"`
+			Iops           *int64  `json:"iops,omitempty"`
+		} `json:"limits,omitempty"`
+		Pool string `json:"pool"`
+		Size string `json:"size"`
+		Slot int64  `json:"slot"`
+	} `json:"disks"`
+	Emulate         *bool   `json:"emulate,omitempty"`
+	Firmware        *string `json:"firmware,omitempty"`
+	Ha              bool    `json:"ha"`
+	HardwareVersion *int64  `json:"hardwareVersion,omitempty"`
+	Iso             *string `json:"iso,omitempty"`
+	Memory          string  `json:"memory"`
+	Nics            []struct {
+		Address      *string `json:"address,omitempty"`
+		AntiSpoofing *bool   `json:"antiSpoofing,omitempty"`
+		Forwards     *[]struct {
+			GuestPort int64  `json:"guestPort"`
+			HostPort  int64  `json:"hostPort"`
+			Protocol  string `json:"protocol"`
+		} `json:"forwards,omitempty"`
+		Mac            *string                  `json:"mac,omitempty"`
+		Model          *string                  `json:"model,omitempty"`
+		Network        string                   `json:"network"`
+		RateLimitMbps  nullable.Nullable[int64] `json:"rateLimitMbps,omitempty"`
+		SecurityGroups *bool                    `json:"securityGroups,omitempty"`
+		Vlan           nullable.Nullable[int64] `json:"vlan,omitempty"`
+	} `json:"nics"`
+	OnPanic   *string `json:"onPanic,omitempty"`
+	Placement *struct {
+		PreferredAntiAffinity  *[]string `json:"preferredAntiAffinity,omitempty"`
+		PreferredNodeSelectors *[]string `json:"preferredNodeSelectors,omitempty"`
+		RequiredAntiAffinity   *[]string `json:"requiredAntiAffinity,omitempty"`
+		RequiredNodeSelectors  *[]string `json:"requiredNodeSelectors,omitempty"`
+	} `json:"placement,omitempty"`
+	PowerState string    `json:"powerState"`
+	Profile    *string   `json:"profile,omitempty"`
+	SecondIso  *string   `json:"secondIso,omitempty"`
+	SecureBoot *bool     `json:"secureBoot,omitempty"`
+	Spread     *[]string `json:"spread,omitempty"`
+	StartOrder int64     `json:"startOrder"`
+	Tpm        *bool     `json:"tpm,omitempty"`
+}
+
+// VmSpecRequest defines model for VmSpecRequest.
+type VmSpecRequest struct {
+	Arch               *string           `json:"arch,omitempty"`
+	BootOrder          *[]string         `json:"bootOrder,omitempty"`
+	CloudInit          *CloudInitRequest `json:"cloudInit,omitempty"`
+	CpuModel           *string           `json:"cpuModel,omitempty"`
+	Cpus               *int64            `json:"cpus,omitempty"`
+	DeletionProtection *bool             `json:"deletionProtection,omitempty"`
+	DiskSize           *string           `json:"diskSize,omitempty"`
+	Disks              *[]DiskRequest    `json:"disks,omitempty"`
+	Emulate            *bool             `json:"emulate,omitempty"`
+	Firmware           *string           `json:"firmware,omitempty"`
+	ForwardSsh         *bool             `json:"forwardSsh,omitempty"`
+	Ha                 *bool             `json:"ha,omitempty"`
+	HardwareVersion    *int64            `json:"hardwareVersion,omitempty"`
+	Image              *string           `json:"image,omitempty"`
+	Iso                *string           `json:"iso,omitempty"`
+	Memory             *string           `json:"memory,omitempty"`
+	Nics               *[]NicRequest     `json:"nics,omitempty"`
+	Node               *string           `json:"node,omitempty"`
+	OnPanic            *string           `json:"onPanic,omitempty"`
+	Placement          *PlacementRequest `json:"placement,omitempty"`
+	Pool               *string           `json:"pool,omitempty"`
+	PowerState         *string           `json:"powerState,omitempty"`
+	Profile            *string           `json:"profile,omitempty"`
+	SecondIso          *string           `json:"secondIso,omitempty"`
+	SecureBoot         *bool             `json:"secureBoot,omitempty"`
+	Spread             *[]string         `json:"spread,omitempty"`
+	StartOrder         *int64            `json:"startOrder,omitempty"`
+	Tpm                *bool             `json:"tpm,omitempty"`
+}
+
+// VmSpecUpdate defines model for VmSpecUpdate.
+type VmSpecUpdate struct {
+	Arch               *string                   `json:"arch,omitempty"`
+	BootOrder          *[]string                 `json:"bootOrder,omitempty"`
+	CpuModel           *string                   `json:"cpuModel,omitempty"`
+	Cpus               *int64                    `json:"cpus,omitempty"`
+	DeletionProtection *bool                     `json:"deletionProtection,omitempty"`
+	Emulate            *bool                     `json:"emulate,omitempty"`
+	Firmware           *string                   `json:"firmware,omitempty"`
+	Ha                 *bool                     `json:"ha,omitempty"`
+	HardwareVersion    *int64                    `json:"hardwareVersion,omitempty"`
+	Iso                nullable.Nullable[string] `json:"iso,omitempty"`
+	Memory             *string                   `json:"memory,omitempty"`
+	Nics               *[]NicUpdate              `json:"nics,omitempty"`
+	OnPanic            *string                   `json:"onPanic,omitempty"`
+	Placement          *PlacementRequest         `json:"placement,omitempty"`
+	Profile            *string                   `json:"profile,omitempty"`
+	SecondIso          nullable.Nullable[string] `json:"secondIso,omitempty"`
+	SecureBoot         *bool                     `json:"secureBoot,omitempty"`
+	Spread             *[]string                 `json:"spread,omitempty"`
+	StartOrder         *int64                    `json:"startOrder,omitempty"`
+	Tpm                *bool                     `json:"tpm,omitempty"`
+}
+
+// VmStatus defines model for VmStatus.
+type VmStatus struct {
+	BootIso   *string `json:"bootIso,omitempty"`
+	CloudInit *struct {
+		HasNetworkConfig bool `json:"hasNetworkConfig"`
+		HasUserData      bool `json:"hasUserData"`
+	} `json:"cloudInit,omitempty"`
+	Conditions []Condition               `json:"conditions"`
+	Detail     nullable.Nullable[string] `json:"detail"`
+	Disks      []VmDisk                  `json:"disks"`
+	Failure    nullable.Nullable[struct {
+		Code    string  `json:"code"`
+		Hint    *string `json:"hint,omitempty"`
+		JobId   string  `json:"jobId"`
+		Kind    string  `json:"kind"`
+		Message string  `json:"message"`
+	}] `json:"failure"`
+	HasGuestAgent   bool `json:"hasGuestAgent"`
+	IsRestartNeeded bool `json:"isRestartNeeded"`
+	IsStale         bool `json:"isStale"`
+	LastMigration   *struct {
+		DurationMs  float64                    `json:"durationMs"`
+		FinishedAt  string                     `json:"finishedAt"`
+		From        string                     `json:"from"`
+		JobId       string                     `json:"jobId"`
+		PauseMs     nullable.Nullable[float64] `json:"pauseMs"`
+		RelayReason nullable.Nullable[string]  `json:"relayReason"`
+		To          string                     `json:"to"`
+	} `json:"lastMigration,omitempty"`
+	Nics               []VmNic                   `json:"nics"`
+	Node               string                    `json:"node"`
+	ObservedGeneration int64                     `json:"observedGeneration"`
+	Pid                nullable.Nullable[int64]  `json:"pid"`
+	PlacementProblem   *string                   `json:"placementProblem,omitempty"`
+	ReportedAt         nullable.Nullable[string] `json:"reportedAt"`
+	Since              nullable.Nullable[string] `json:"since"`
+	Snapshots          []struct {
+		CreatedAt string `json:"createdAt"`
+		Disks     []struct {
+			Bus  string `json:"bus"`
+			Slot int64  `json:"slot"`
+		} `json:"disks"`
+		HasMemory bool `json:"hasMemory"`
+		Memory    *struct {
+			Accel          string `json:"accel"`
+			Cpus           int64  `json:"cpus"`
+			MachineType    string `json:"machineType"`
+			NetworkBackend string `json:"networkBackend"`
+			Nics           []struct {
+				Address nullable.Nullable[string] `json:"address"`
+				Mac     string                    `json:"mac"`
+				Model   *string                   `json:"model,omitempty"`
+				Slot    *int64                    `json:"slot,omitempty"`
+			} `json:"nics"`
+			Settings struct {
+				Arch               *string   `json:"arch,omitempty"`
+				BootOrder          *[]string `json:"bootOrder,omitempty"`
+				CpuModel           *string   `json:"cpuModel,omitempty"`
+				DeletionProtection *bool     `json:"deletionProtection,omitempty"`
+				Emulate            *bool     `json:"emulate,omitempty"`
+				Firmware           *string   `json:"firmware,omitempty"`
+				HardwareVersion    *int64    `json:"hardwareVersion,omitempty"`
+				OnPanic            *string   `json:"onPanic,omitempty"`
+				Profile            *string   `json:"profile,omitempty"`
+				SecureBoot         *bool     `json:"secureBoot,omitempty"`
+				StartOrder         *int64    `json:"startOrder,omitempty"`
+				Tpm                *bool     `json:"tpm,omitempty"`
+			} `json:"settings"`
+			SizeBytes int64 `json:"sizeBytes"`
+		} `json:"memory,omitempty"`
+		Name string `json:"name"`
+	} `json:"snapshots"`
+	Ssh nullable.Nullable[struct {
+		Command string                    `json:"command"`
+		Host    string                    `json:"host"`
+		Port    float64                   `json:"port"`
+		User    nullable.Nullable[string] `json:"user"`
+	}] `json:"ssh"`
+	State string `json:"state"`
+	Task  nullable.Nullable[struct {
+		JobId string `json:"jobId"`
+		Kind  string `json:"kind"`
+	}] `json:"task"`
+	UnusedDisks *[]VmDisk `json:"unusedDisks,omitempty"`
+	Usage       nullable.Nullable[struct {
+		CpuPercent  nullable.Nullable[float64] `json:"cpuPercent"`
+		MemoryBytes float64                    `json:"memoryBytes"`
+	}] `json:"usage"`
+}
+
 // VmTask defines model for VmTask.
 type VmTask struct {
 	JobId    string     `json:"jobId"`
@@ -554,35 +807,28 @@ type ImageCatalogsListParams struct {
 	QuorateProject *string `json:"Quorate-Project,omitempty"`
 }
 
-// ImagesAddJSONBody defines body for ImagesAdd for application/json ContentType.
-type ImagesAddJSONBody struct {
-	Defaults *ImageDefaultsRequest `json:"defaults,omitempty"`
-	Disk     *int64                `json:"disk,omitempty"`
-	File     *string               `json:"file,omitempty"`
-	Format   *string               `json:"format,omitempty"`
-	IsPublic *bool                 `json:"isPublic,omitempty"`
-	Length   *int64                `json:"length,omitempty"`
-	Name     string                `json:"name"`
-	Node     *string               `json:"node,omitempty"`
-	Offset   *int64                `json:"offset,omitempty"`
-	Pool     *string               `json:"pool,omitempty"`
-	Sha256   *string               `json:"sha256,omitempty"`
-	Sha512   *string               `json:"sha512,omitempty"`
-	Url      *string               `json:"url,omitempty"`
-	Vm       *string               `json:"vm,omitempty"`
+// ImagesCreateJSONBody defines body for ImagesCreate for application/json ContentType.
+type ImagesCreateJSONBody struct {
+	ApiVersion *string              `json:"apiVersion,omitempty"`
+	Kind       *string              `json:"kind,omitempty"`
+	Metadata   ImageMetadataRequest `json:"metadata"`
+	Spec       ImageSpecRequest     `json:"spec"`
+	Status     any                  `json:"status,omitempty"`
+	Warnings   any                  `json:"warnings,omitempty"`
 }
 
-// ImagesAddParams defines parameters for ImagesAdd.
-type ImagesAddParams struct {
+// ImagesCreateParams defines parameters for ImagesCreate.
+type ImagesCreateParams struct {
 	IdempotencyKey *string `json:"Idempotency-Key,omitempty"`
 	QuorateProject *string `json:"Quorate-Project,omitempty"`
 }
 
 // ImagesDeleteParams defines parameters for ImagesDelete.
 type ImagesDeleteParams struct {
-	Confirm        *string `form:"confirm,omitempty" json:"confirm,omitempty"`
-	IdempotencyKey *string `json:"Idempotency-Key,omitempty"`
-	QuorateProject *string `json:"Quorate-Project,omitempty"`
+	ResourceVersion *string `form:"resourceVersion,omitempty" json:"resourceVersion,omitempty"`
+	Confirm         *string `form:"confirm,omitempty" json:"confirm,omitempty"`
+	IdempotencyKey  *string `json:"Idempotency-Key,omitempty"`
+	QuorateProject  *string `json:"Quorate-Project,omitempty"`
 }
 
 // ImagesGetParams defines parameters for ImagesGet.
@@ -592,11 +838,22 @@ type ImagesGetParams struct {
 
 // ImagesUpdateJSONBody defines body for ImagesUpdate for application/json ContentType.
 type ImagesUpdateJSONBody struct {
-	IsPublic bool `json:"isPublic"`
+	ApiVersion *string         `json:"apiVersion,omitempty"`
+	Kind       *string         `json:"kind,omitempty"`
+	Metadata   *MetadataUpdate `json:"metadata,omitempty"`
+	Spec       ImageSpecUpdate `json:"spec"`
+	Status     any             `json:"status,omitempty"`
+	Warnings   any             `json:"warnings,omitempty"`
 }
 
 // ImagesUpdateParams defines parameters for ImagesUpdate.
 type ImagesUpdateParams struct {
+	IdempotencyKey *string `json:"Idempotency-Key,omitempty"`
+	QuorateProject *string `json:"Quorate-Project,omitempty"`
+}
+
+// ImagesSetMetadataParams defines parameters for ImagesSetMetadata.
+type ImagesSetMetadataParams struct {
 	IdempotencyKey *string `json:"Idempotency-Key,omitempty"`
 	QuorateProject *string `json:"Quorate-Project,omitempty"`
 }
@@ -615,10 +872,12 @@ type JobsWaitParams struct {
 
 // LoadBalancersCreateJSONBody defines body for LoadBalancersCreate for application/json ContentType.
 type LoadBalancersCreateJSONBody struct {
-	Description *string                 `json:"description,omitempty"`
-	Labels      *map[string]string      `json:"labels,omitempty"`
-	Name        string                  `json:"name"`
-	Spec        LoadBalancerSpecRequest `json:"spec"`
+	ApiVersion *string                      `json:"apiVersion,omitempty"`
+	Kind       *string                      `json:"kind,omitempty"`
+	Metadata   ProjectScopedMetadataRequest `json:"metadata"`
+	Spec       LoadBalancerSpecRequest      `json:"spec"`
+	Status     any                          `json:"status,omitempty"`
+	Warnings   any                          `json:"warnings,omitempty"`
 }
 
 // LoadBalancersCreateParams defines parameters for LoadBalancersCreate.
@@ -629,8 +888,9 @@ type LoadBalancersCreateParams struct {
 
 // LoadBalancersDeleteParams defines parameters for LoadBalancersDelete.
 type LoadBalancersDeleteParams struct {
-	IdempotencyKey *string `json:"Idempotency-Key,omitempty"`
-	QuorateProject *string `json:"Quorate-Project,omitempty"`
+	ResourceVersion *string `form:"resourceVersion,omitempty" json:"resourceVersion,omitempty"`
+	IdempotencyKey  *string `json:"Idempotency-Key,omitempty"`
+	QuorateProject  *string `json:"Quorate-Project,omitempty"`
 }
 
 // LoadBalancersGetParams defines parameters for LoadBalancersGet.
@@ -640,10 +900,12 @@ type LoadBalancersGetParams struct {
 
 // LoadBalancersUpdateJSONBody defines body for LoadBalancersUpdate for application/json ContentType.
 type LoadBalancersUpdateJSONBody struct {
-	Description     *string                 `json:"description,omitempty"`
-	Labels          *map[string]string      `json:"labels,omitempty"`
-	ResourceVersion *string                 `json:"resourceVersion,omitempty"`
-	Spec            LoadBalancerSpecRequest `json:"spec"`
+	ApiVersion *string                 `json:"apiVersion,omitempty"`
+	Kind       *string                 `json:"kind,omitempty"`
+	Metadata   *MetadataUpdate         `json:"metadata,omitempty"`
+	Spec       LoadBalancerSpecRequest `json:"spec"`
+	Status     any                     `json:"status,omitempty"`
+	Warnings   any                     `json:"warnings,omitempty"`
 }
 
 // LoadBalancersUpdateParams defines parameters for LoadBalancersUpdate.
@@ -654,16 +916,12 @@ type LoadBalancersUpdateParams struct {
 
 // NetworksCreateJSONBody defines body for NetworksCreate for application/json ContentType.
 type NetworksCreateJSONBody struct {
-	Bridge        *string       `json:"bridge,omitempty"`
-	Cidr          *string       `json:"cidr,omitempty"`
-	Dns           *[]string     `json:"dns,omitempty"`
-	Gateway       *string       `json:"gateway,omitempty"`
-	Mtu           *int64        `json:"mtu,omitempty"`
-	Name          string        `json:"name"`
-	Range         *AddressRange `json:"range,omitempty"`
-	SearchDomains *[]string     `json:"searchDomains,omitempty"`
-	Type          *string       `json:"type,omitempty"`
-	Vlan          *int64        `json:"vlan,omitempty"`
+	ApiVersion *string                      `json:"apiVersion,omitempty"`
+	Kind       *string                      `json:"kind,omitempty"`
+	Metadata   ProjectScopedMetadataRequest `json:"metadata"`
+	Spec       *NetworkSpecRequest          `json:"spec,omitempty"`
+	Status     any                          `json:"status,omitempty"`
+	Warnings   any                          `json:"warnings,omitempty"`
 }
 
 // NetworksCreateParams defines parameters for NetworksCreate.
@@ -674,8 +932,9 @@ type NetworksCreateParams struct {
 
 // NetworksDeleteParams defines parameters for NetworksDelete.
 type NetworksDeleteParams struct {
-	IdempotencyKey *string `json:"Idempotency-Key,omitempty"`
-	QuorateProject *string `json:"Quorate-Project,omitempty"`
+	ResourceVersion *string `form:"resourceVersion,omitempty" json:"resourceVersion,omitempty"`
+	IdempotencyKey  *string `json:"Idempotency-Key,omitempty"`
+	QuorateProject  *string `json:"Quorate-Project,omitempty"`
 }
 
 // NetworksGetParams defines parameters for NetworksGet.
@@ -683,63 +942,36 @@ type NetworksGetParams struct {
 	QuorateProject *string `json:"Quorate-Project,omitempty"`
 }
 
-// NetworksSetRulesJSONBody defines body for NetworksSetRules for application/json ContentType.
-type NetworksSetRulesJSONBody struct {
-	Allow []string `json:"allow"`
-	Deny  []string `json:"deny"`
+// NetworksUpdateJSONBody defines body for NetworksUpdate for application/json ContentType.
+type NetworksUpdateJSONBody struct {
+	ApiVersion *string           `json:"apiVersion,omitempty"`
+	Kind       *string           `json:"kind,omitempty"`
+	Metadata   *MetadataUpdate   `json:"metadata,omitempty"`
+	Spec       NetworkSpecUpdate `json:"spec"`
+	Status     any               `json:"status,omitempty"`
+	Warnings   any               `json:"warnings,omitempty"`
 }
 
-// NetworksSetRulesParams defines parameters for NetworksSetRules.
-type NetworksSetRulesParams struct {
+// NetworksUpdateParams defines parameters for NetworksUpdate.
+type NetworksUpdateParams struct {
 	IdempotencyKey *string `json:"Idempotency-Key,omitempty"`
 	QuorateProject *string `json:"Quorate-Project,omitempty"`
 }
 
-// ResourcesImagesUpdateJSONBody defines body for ResourcesImagesUpdate for application/json ContentType.
-type ResourcesImagesUpdateJSONBody struct {
-	Description     *string             `json:"description,omitempty"`
-	Labels          *map[string]*string `json:"labels,omitempty"`
-	ResourceVersion *string             `json:"resourceVersion,omitempty"`
-}
-
-// ResourcesImagesUpdateParams defines parameters for ResourcesImagesUpdate.
-type ResourcesImagesUpdateParams struct {
-	IdempotencyKey *string `json:"Idempotency-Key,omitempty"`
-	QuorateProject *string `json:"Quorate-Project,omitempty"`
-}
-
-// ResourcesNetworksUpdateJSONBody defines body for ResourcesNetworksUpdate for application/json ContentType.
-type ResourcesNetworksUpdateJSONBody struct {
-	Description     *string             `json:"description,omitempty"`
-	Labels          *map[string]*string `json:"labels,omitempty"`
-	ResourceVersion *string             `json:"resourceVersion,omitempty"`
-}
-
-// ResourcesNetworksUpdateParams defines parameters for ResourcesNetworksUpdate.
-type ResourcesNetworksUpdateParams struct {
-	IdempotencyKey *string `json:"Idempotency-Key,omitempty"`
-	QuorateProject *string `json:"Quorate-Project,omitempty"`
-}
-
-// ResourcesVmsUpdateJSONBody defines body for ResourcesVmsUpdate for application/json ContentType.
-type ResourcesVmsUpdateJSONBody struct {
-	Description     *string             `json:"description,omitempty"`
-	Labels          *map[string]*string `json:"labels,omitempty"`
-	ResourceVersion *string             `json:"resourceVersion,omitempty"`
-}
-
-// ResourcesVmsUpdateParams defines parameters for ResourcesVmsUpdate.
-type ResourcesVmsUpdateParams struct {
+// NetworksSetMetadataParams defines parameters for NetworksSetMetadata.
+type NetworksSetMetadataParams struct {
 	IdempotencyKey *string `json:"Idempotency-Key,omitempty"`
 	QuorateProject *string `json:"Quorate-Project,omitempty"`
 }
 
 // SecurityGroupsCreateJSONBody defines body for SecurityGroupsCreate for application/json ContentType.
 type SecurityGroupsCreateJSONBody struct {
-	Description *string                  `json:"description,omitempty"`
-	Labels      *map[string]string       `json:"labels,omitempty"`
-	Name        string                   `json:"name"`
-	Spec        SecurityGroupSpecRequest `json:"spec"`
+	ApiVersion *string                      `json:"apiVersion,omitempty"`
+	Kind       *string                      `json:"kind,omitempty"`
+	Metadata   ProjectScopedMetadataRequest `json:"metadata"`
+	Spec       SecurityGroupSpecRequest     `json:"spec"`
+	Status     any                          `json:"status,omitempty"`
+	Warnings   any                          `json:"warnings,omitempty"`
 }
 
 // SecurityGroupsCreateParams defines parameters for SecurityGroupsCreate.
@@ -750,8 +982,9 @@ type SecurityGroupsCreateParams struct {
 
 // SecurityGroupsDeleteParams defines parameters for SecurityGroupsDelete.
 type SecurityGroupsDeleteParams struct {
-	IdempotencyKey *string `json:"Idempotency-Key,omitempty"`
-	QuorateProject *string `json:"Quorate-Project,omitempty"`
+	ResourceVersion *string `form:"resourceVersion,omitempty" json:"resourceVersion,omitempty"`
+	IdempotencyKey  *string `json:"Idempotency-Key,omitempty"`
+	QuorateProject  *string `json:"Quorate-Project,omitempty"`
 }
 
 // SecurityGroupsGetParams defines parameters for SecurityGroupsGet.
@@ -761,10 +994,12 @@ type SecurityGroupsGetParams struct {
 
 // SecurityGroupsUpdateJSONBody defines body for SecurityGroupsUpdate for application/json ContentType.
 type SecurityGroupsUpdateJSONBody struct {
-	Description     *string                  `json:"description,omitempty"`
-	Labels          *map[string]string       `json:"labels,omitempty"`
-	ResourceVersion *string                  `json:"resourceVersion,omitempty"`
-	Spec            SecurityGroupSpecRequest `json:"spec"`
+	ApiVersion *string                  `json:"apiVersion,omitempty"`
+	Kind       *string                  `json:"kind,omitempty"`
+	Metadata   *MetadataUpdate          `json:"metadata,omitempty"`
+	Spec       SecurityGroupSpecRequest `json:"spec"`
+	Status     any                      `json:"status,omitempty"`
+	Warnings   any                      `json:"warnings,omitempty"`
 }
 
 // SecurityGroupsUpdateParams defines parameters for SecurityGroupsUpdate.
@@ -775,37 +1010,12 @@ type SecurityGroupsUpdateParams struct {
 
 // VmsCreateJSONBody defines body for VmsCreate for application/json ContentType.
 type VmsCreateJSONBody struct {
-	Arch               *string            `json:"arch,omitempty"`
-	BootOrder          *[]string          `json:"bootOrder,omitempty"`
-	CloudInit          *CloudInitRequest  `json:"cloudInit,omitempty"`
-	CpuModel           *string            `json:"cpuModel,omitempty"`
-	Cpus               *int64             `json:"cpus,omitempty"`
-	DeletionProtection *bool              `json:"deletionProtection,omitempty"`
-	Description        *string            `json:"description,omitempty"`
-	DiskBytes          *int64             `json:"diskBytes,omitempty"`
-	Disks              *[]DiskRequest     `json:"disks,omitempty"`
-	Emulate            *bool              `json:"emulate,omitempty"`
-	Firmware           *string            `json:"firmware,omitempty"`
-	ForwardSsh         *bool              `json:"forwardSsh,omitempty"`
-	Ha                 *bool              `json:"ha,omitempty"`
-	HardwareVersion    *int64             `json:"hardwareVersion,omitempty"`
-	Image              *string            `json:"image,omitempty"`
-	Iso                *string            `json:"iso,omitempty"`
-	Labels             *map[string]string `json:"labels,omitempty"`
-	MemoryBytes        *int64             `json:"memoryBytes,omitempty"`
-	Name               string             `json:"name"`
-	Nics               *[]NicRequest      `json:"nics,omitempty"`
-	Node               *string            `json:"node,omitempty"`
-	OnPanic            *string            `json:"onPanic,omitempty"`
-	Placement          *PlacementRequest  `json:"placement,omitempty"`
-	Pool               *string            `json:"pool,omitempty"`
-	Profile            *string            `json:"profile,omitempty"`
-	SecondIso          *string            `json:"secondIso,omitempty"`
-	SecureBoot         *bool              `json:"secureBoot,omitempty"`
-	Spread             *[]string          `json:"spread,omitempty"`
-	Start              *bool              `json:"start,omitempty"`
-	StartOrder         *int64             `json:"startOrder,omitempty"`
-	Tpm                *bool              `json:"tpm,omitempty"`
+	ApiVersion *string                      `json:"apiVersion,omitempty"`
+	Kind       *string                      `json:"kind,omitempty"`
+	Metadata   ProjectScopedMetadataRequest `json:"metadata"`
+	Spec       *VmSpecRequest               `json:"spec,omitempty"`
+	Status     any                          `json:"status,omitempty"`
+	Warnings   any                          `json:"warnings,omitempty"`
 }
 
 // VmsCreateParams defines parameters for VmsCreate.
@@ -816,9 +1026,10 @@ type VmsCreateParams struct {
 
 // VmsDeleteParams defines parameters for VmsDelete.
 type VmsDeleteParams struct {
-	Confirm        *string `form:"confirm,omitempty" json:"confirm,omitempty"`
-	IdempotencyKey *string `json:"Idempotency-Key,omitempty"`
-	QuorateProject *string `json:"Quorate-Project,omitempty"`
+	ResourceVersion *string `form:"resourceVersion,omitempty" json:"resourceVersion,omitempty"`
+	Confirm         *string `form:"confirm,omitempty" json:"confirm,omitempty"`
+	IdempotencyKey  *string `json:"Idempotency-Key,omitempty"`
+	QuorateProject  *string `json:"Quorate-Project,omitempty"`
 }
 
 // VmsGetParams defines parameters for VmsGet.
@@ -826,28 +1037,14 @@ type VmsGetParams struct {
 	QuorateProject *string `json:"Quorate-Project,omitempty"`
 }
 
-// VmsEditJSONBody defines body for VmsEdit for application/json ContentType.
-type VmsEditJSONBody struct {
-	AddNic             *NicRequest               `json:"addNic,omitempty"`
-	Arch               *string                   `json:"arch,omitempty"`
-	BootOrder          *[]string                 `json:"bootOrder,omitempty"`
-	CpuModel           *string                   `json:"cpuModel,omitempty"`
-	Cpus               *int64                    `json:"cpus,omitempty"`
-	DeletionProtection *bool                     `json:"deletionProtection,omitempty"`
-	Emulate            *bool                     `json:"emulate,omitempty"`
-	Firmware           *string                   `json:"firmware,omitempty"`
-	Ha                 *bool                     `json:"ha,omitempty"`
-	HardwareVersion    *int64                    `json:"hardwareVersion,omitempty"`
-	Iso                nullable.Nullable[string] `json:"iso,omitempty"`
-	MemoryBytes        *int64                    `json:"memoryBytes,omitempty"`
-	Nics               *[]NicRequest             `json:"nics,omitempty"`
-	OnPanic            *string                   `json:"onPanic,omitempty"`
-	Placement          *PlacementRequest         `json:"placement,omitempty"`
-	Profile            *string                   `json:"profile,omitempty"`
-	RemoveNic          *int64                    `json:"removeNic,omitempty"`
-	SecondIso          nullable.Nullable[string] `json:"secondIso,omitempty"`
-	SecureBoot         *bool                     `json:"secureBoot,omitempty"`
-	SetNic             *struct {
+// VmsUpdateJSONBody defines body for VmsUpdate for application/json ContentType.
+type VmsUpdateJSONBody struct {
+	AddNic     *NicUpdate      `json:"addNic,omitempty"`
+	ApiVersion *string         `json:"apiVersion,omitempty"`
+	Kind       *string         `json:"kind,omitempty"`
+	Metadata   *MetadataUpdate `json:"metadata,omitempty"`
+	RemoveNic  *int64          `json:"removeNic,omitempty"`
+	SetNic     *struct {
 		Address        *string                  `json:"address,omitempty"`
 		AntiSpoofing   *bool                    `json:"antiSpoofing,omitempty"`
 		Forwards       *[]ForwardRequest        `json:"forwards,omitempty"`
@@ -858,13 +1055,13 @@ type VmsEditJSONBody struct {
 		Slot           int64                    `json:"slot"`
 		Vlan           nullable.Nullable[int64] `json:"vlan,omitempty"`
 	} `json:"setNic,omitempty"`
-	Spread     *[]string `json:"spread,omitempty"`
-	StartOrder *int64    `json:"startOrder,omitempty"`
-	Tpm        *bool     `json:"tpm,omitempty"`
+	Spec     *VmSpecUpdate `json:"spec,omitempty"`
+	Status   any           `json:"status,omitempty"`
+	Warnings any           `json:"warnings,omitempty"`
 }
 
-// VmsEditParams defines parameters for VmsEdit.
-type VmsEditParams struct {
+// VmsUpdateParams defines parameters for VmsUpdate.
+type VmsUpdateParams struct {
 	IdempotencyKey *string `json:"Idempotency-Key,omitempty"`
 	QuorateProject *string `json:"Quorate-Project,omitempty"`
 }
@@ -928,6 +1125,12 @@ type VmsDetachDiskParams struct {
 	QuorateProject *string `json:"Quorate-Project,omitempty"`
 }
 
+// VmsSetMetadataParams defines parameters for VmsSetMetadata.
+type VmsSetMetadataParams struct {
+	IdempotencyKey *string `json:"Idempotency-Key,omitempty"`
+	QuorateProject *string `json:"Quorate-Project,omitempty"`
+}
+
 // VmsMigrateJSONBody defines body for VmsMigrate for application/json ContentType.
 type VmsMigrateJSONBody struct {
 	BytesPerSecond *int64  `json:"bytesPerSecond,omitempty"`
@@ -984,11 +1187,14 @@ type VmsWaitParams struct {
 	QuorateProject *string `json:"Quorate-Project,omitempty"`
 }
 
-// ImagesAddJSONRequestBody defines body for ImagesAdd for application/json ContentType.
-type ImagesAddJSONRequestBody ImagesAddJSONBody
+// ImagesCreateJSONRequestBody defines body for ImagesCreate for application/json ContentType.
+type ImagesCreateJSONRequestBody ImagesCreateJSONBody
 
 // ImagesUpdateJSONRequestBody defines body for ImagesUpdate for application/json ContentType.
 type ImagesUpdateJSONRequestBody ImagesUpdateJSONBody
+
+// ImagesSetMetadataJSONRequestBody defines body for ImagesSetMetadata for application/json ContentType.
+type ImagesSetMetadataJSONRequestBody = MetadataPatch
 
 // JobsWaitJSONRequestBody defines body for JobsWait for application/json ContentType.
 type JobsWaitJSONRequestBody JobsWaitJSONBody
@@ -1002,17 +1208,11 @@ type LoadBalancersUpdateJSONRequestBody LoadBalancersUpdateJSONBody
 // NetworksCreateJSONRequestBody defines body for NetworksCreate for application/json ContentType.
 type NetworksCreateJSONRequestBody NetworksCreateJSONBody
 
-// NetworksSetRulesJSONRequestBody defines body for NetworksSetRules for application/json ContentType.
-type NetworksSetRulesJSONRequestBody NetworksSetRulesJSONBody
+// NetworksUpdateJSONRequestBody defines body for NetworksUpdate for application/json ContentType.
+type NetworksUpdateJSONRequestBody NetworksUpdateJSONBody
 
-// ResourcesImagesUpdateJSONRequestBody defines body for ResourcesImagesUpdate for application/json ContentType.
-type ResourcesImagesUpdateJSONRequestBody ResourcesImagesUpdateJSONBody
-
-// ResourcesNetworksUpdateJSONRequestBody defines body for ResourcesNetworksUpdate for application/json ContentType.
-type ResourcesNetworksUpdateJSONRequestBody ResourcesNetworksUpdateJSONBody
-
-// ResourcesVmsUpdateJSONRequestBody defines body for ResourcesVmsUpdate for application/json ContentType.
-type ResourcesVmsUpdateJSONRequestBody ResourcesVmsUpdateJSONBody
+// NetworksSetMetadataJSONRequestBody defines body for NetworksSetMetadata for application/json ContentType.
+type NetworksSetMetadataJSONRequestBody = MetadataPatch
 
 // SecurityGroupsCreateJSONRequestBody defines body for SecurityGroupsCreate for application/json ContentType.
 type SecurityGroupsCreateJSONRequestBody SecurityGroupsCreateJSONBody
@@ -1023,8 +1223,8 @@ type SecurityGroupsUpdateJSONRequestBody SecurityGroupsUpdateJSONBody
 // VmsCreateJSONRequestBody defines body for VmsCreate for application/json ContentType.
 type VmsCreateJSONRequestBody VmsCreateJSONBody
 
-// VmsEditJSONRequestBody defines body for VmsEdit for application/json ContentType.
-type VmsEditJSONRequestBody VmsEditJSONBody
+// VmsUpdateJSONRequestBody defines body for VmsUpdate for application/json ContentType.
+type VmsUpdateJSONRequestBody VmsUpdateJSONBody
 
 // VmsSetCloudInitJSONRequestBody defines body for VmsSetCloudInit for application/json ContentType.
 type VmsSetCloudInitJSONRequestBody VmsSetCloudInitJSONBody
@@ -1034,6 +1234,9 @@ type VmsAddDiskJSONRequestBody VmsAddDiskJSONBody
 
 // VmsEditDiskJSONRequestBody defines body for VmsEditDisk for application/json ContentType.
 type VmsEditDiskJSONRequestBody VmsEditDiskJSONBody
+
+// VmsSetMetadataJSONRequestBody defines body for VmsSetMetadata for application/json ContentType.
+type VmsSetMetadataJSONRequestBody = MetadataPatch
 
 // VmsMigrateJSONRequestBody defines body for VmsMigrate for application/json ContentType.
 type VmsMigrateJSONRequestBody VmsMigrateJSONBody
@@ -1369,13 +1572,13 @@ type ClientInterface interface {
 	// ImageCatalogsList performs a GET /v1/image-catalogs (the `ImageCatalogsList` operationId) request.
 	ImageCatalogsList(ctx context.Context, params *ImageCatalogsListParams, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ImagesAddWithBody performs a POST /v1/images (the `ImagesAdd` operationId) request,
+	// ImagesCreateWithBody performs a POST /v1/images (the `ImagesCreate` operationId) request,
 	// with any type of body and a specified content type.
-	ImagesAddWithBody(ctx context.Context, params *ImagesAddParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
+	ImagesCreateWithBody(ctx context.Context, params *ImagesCreateParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ImagesAdd performs a POST /v1/images (the `ImagesAdd` operationId) request.
+	// ImagesCreate performs a POST /v1/images (the `ImagesCreate` operationId) request.
 	// Takes a body of the `application/json` content type.
-	ImagesAdd(ctx context.Context, params *ImagesAddParams, body ImagesAddJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
+	ImagesCreate(ctx context.Context, params *ImagesCreateParams, body ImagesCreateJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
 	// ImagesDelete performs a DELETE /v1/images/{name} (the `ImagesDelete` operationId) request.
 	ImagesDelete(ctx context.Context, name string, params *ImagesDeleteParams, reqEditors ...RequestEditorFn) (*http.Response, error)
@@ -1390,6 +1593,14 @@ type ClientInterface interface {
 	// ImagesUpdate performs a PATCH /v1/images/{name} (the `ImagesUpdate` operationId) request.
 	// Takes a body of the `application/json` content type.
 	ImagesUpdate(ctx context.Context, name string, params *ImagesUpdateParams, body ImagesUpdateJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
+
+	// ImagesSetMetadataWithBody performs a PATCH /v1/images/{name}/metadata (the `ImagesSetMetadata` operationId) request,
+	// with any type of body and a specified content type.
+	ImagesSetMetadataWithBody(ctx context.Context, name string, params *ImagesSetMetadataParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
+
+	// ImagesSetMetadata performs a PATCH /v1/images/{name}/metadata (the `ImagesSetMetadata` operationId) request.
+	// Takes a body of the `application/json` content type.
+	ImagesSetMetadata(ctx context.Context, name string, params *ImagesSetMetadataParams, body ImagesSetMetadataJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
 	// JobsWaitWithBody performs a POST /v1/jobs/wait (the `JobsWait` operationId) request,
 	// with any type of body and a specified content type.
@@ -1435,37 +1646,21 @@ type ClientInterface interface {
 	// NetworksGet performs a GET /v1/networks/{name} (the `NetworksGet` operationId) request.
 	NetworksGet(ctx context.Context, name string, params *NetworksGetParams, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// NetworksSetRulesWithBody performs a PUT /v1/networks/{name}/rules (the `NetworksSetRules` operationId) request,
+	// NetworksUpdateWithBody performs a PATCH /v1/networks/{name} (the `NetworksUpdate` operationId) request,
 	// with any type of body and a specified content type.
-	NetworksSetRulesWithBody(ctx context.Context, name string, params *NetworksSetRulesParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
+	NetworksUpdateWithBody(ctx context.Context, name string, params *NetworksUpdateParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// NetworksSetRules performs a PUT /v1/networks/{name}/rules (the `NetworksSetRules` operationId) request.
+	// NetworksUpdate performs a PATCH /v1/networks/{name} (the `NetworksUpdate` operationId) request.
 	// Takes a body of the `application/json` content type.
-	NetworksSetRules(ctx context.Context, name string, params *NetworksSetRulesParams, body NetworksSetRulesJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
+	NetworksUpdate(ctx context.Context, name string, params *NetworksUpdateParams, body NetworksUpdateJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ResourcesImagesUpdateWithBody performs a PATCH /v1/resources/images/{name} (the `ResourcesImagesUpdate` operationId) request,
+	// NetworksSetMetadataWithBody performs a PATCH /v1/networks/{name}/metadata (the `NetworksSetMetadata` operationId) request,
 	// with any type of body and a specified content type.
-	ResourcesImagesUpdateWithBody(ctx context.Context, name string, params *ResourcesImagesUpdateParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
+	NetworksSetMetadataWithBody(ctx context.Context, name string, params *NetworksSetMetadataParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ResourcesImagesUpdate performs a PATCH /v1/resources/images/{name} (the `ResourcesImagesUpdate` operationId) request.
+	// NetworksSetMetadata performs a PATCH /v1/networks/{name}/metadata (the `NetworksSetMetadata` operationId) request.
 	// Takes a body of the `application/json` content type.
-	ResourcesImagesUpdate(ctx context.Context, name string, params *ResourcesImagesUpdateParams, body ResourcesImagesUpdateJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
-
-	// ResourcesNetworksUpdateWithBody performs a PATCH /v1/resources/networks/{name} (the `ResourcesNetworksUpdate` operationId) request,
-	// with any type of body and a specified content type.
-	ResourcesNetworksUpdateWithBody(ctx context.Context, name string, params *ResourcesNetworksUpdateParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
-
-	// ResourcesNetworksUpdate performs a PATCH /v1/resources/networks/{name} (the `ResourcesNetworksUpdate` operationId) request.
-	// Takes a body of the `application/json` content type.
-	ResourcesNetworksUpdate(ctx context.Context, name string, params *ResourcesNetworksUpdateParams, body ResourcesNetworksUpdateJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
-
-	// ResourcesVmsUpdateWithBody performs a PATCH /v1/resources/vms/{name} (the `ResourcesVmsUpdate` operationId) request,
-	// with any type of body and a specified content type.
-	ResourcesVmsUpdateWithBody(ctx context.Context, name string, params *ResourcesVmsUpdateParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
-
-	// ResourcesVmsUpdate performs a PATCH /v1/resources/vms/{name} (the `ResourcesVmsUpdate` operationId) request.
-	// Takes a body of the `application/json` content type.
-	ResourcesVmsUpdate(ctx context.Context, name string, params *ResourcesVmsUpdateParams, body ResourcesVmsUpdateJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
+	NetworksSetMetadata(ctx context.Context, name string, params *NetworksSetMetadataParams, body NetworksSetMetadataJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
 	// SecurityGroupsCreateWithBody performs a POST /v1/security-groups (the `SecurityGroupsCreate` operationId) request,
 	// with any type of body and a specified content type.
@@ -1503,13 +1698,13 @@ type ClientInterface interface {
 	// VmsGet performs a GET /v1/vms/{name} (the `VmsGet` operationId) request.
 	VmsGet(ctx context.Context, name string, params *VmsGetParams, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// VmsEditWithBody performs a PATCH /v1/vms/{name} (the `VmsEdit` operationId) request,
+	// VmsUpdateWithBody performs a PATCH /v1/vms/{name} (the `VmsUpdate` operationId) request,
 	// with any type of body and a specified content type.
-	VmsEditWithBody(ctx context.Context, name string, params *VmsEditParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
+	VmsUpdateWithBody(ctx context.Context, name string, params *VmsUpdateParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// VmsEdit performs a PATCH /v1/vms/{name} (the `VmsEdit` operationId) request.
+	// VmsUpdate performs a PATCH /v1/vms/{name} (the `VmsUpdate` operationId) request.
 	// Takes a body of the `application/json` content type.
-	VmsEdit(ctx context.Context, name string, params *VmsEditParams, body VmsEditJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
+	VmsUpdate(ctx context.Context, name string, params *VmsUpdateParams, body VmsUpdateJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
 	// VmsSetCloudInitWithBody performs a PATCH /v1/vms/{name}/cloud-init (the `VmsSetCloudInit` operationId) request,
 	// with any type of body and a specified content type.
@@ -1540,6 +1735,14 @@ type ClientInterface interface {
 
 	// VmsDetachDisk performs a POST /v1/vms/{name}/disks/{disk}/detach (the `VmsDetachDisk` operationId) request.
 	VmsDetachDisk(ctx context.Context, name string, disk int64, params *VmsDetachDiskParams, reqEditors ...RequestEditorFn) (*http.Response, error)
+
+	// VmsSetMetadataWithBody performs a PATCH /v1/vms/{name}/metadata (the `VmsSetMetadata` operationId) request,
+	// with any type of body and a specified content type.
+	VmsSetMetadataWithBody(ctx context.Context, name string, params *VmsSetMetadataParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
+
+	// VmsSetMetadata performs a PATCH /v1/vms/{name}/metadata (the `VmsSetMetadata` operationId) request.
+	// Takes a body of the `application/json` content type.
+	VmsSetMetadata(ctx context.Context, name string, params *VmsSetMetadataParams, body VmsSetMetadataJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
 	// VmsMigrateWithBody performs a POST /v1/vms/{name}/migrate (the `VmsMigrate` operationId) request,
 	// with any type of body and a specified content type.
@@ -1590,10 +1793,10 @@ func (c *Client) ImageCatalogsList(ctx context.Context, params *ImageCatalogsLis
 	return c.Client.Do(req)
 }
 
-// ImagesAddWithBody performs a POST /v1/images (the `ImagesAdd` operationId) request,
+// ImagesCreateWithBody performs a POST /v1/images (the `ImagesCreate` operationId) request,
 // with any type of body and a specified content type.
-func (c *Client) ImagesAddWithBody(ctx context.Context, params *ImagesAddParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error) {
-	req, err := NewImagesAddRequestWithBody(c.Server, params, contentType, body)
+func (c *Client) ImagesCreateWithBody(ctx context.Context, params *ImagesCreateParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewImagesCreateRequestWithBody(c.Server, params, contentType, body)
 	if err != nil {
 		return nil, err
 	}
@@ -1604,10 +1807,10 @@ func (c *Client) ImagesAddWithBody(ctx context.Context, params *ImagesAddParams,
 	return c.Client.Do(req)
 }
 
-// ImagesAdd performs a POST /v1/images (the `ImagesAdd` operationId) request.
+// ImagesCreate performs a POST /v1/images (the `ImagesCreate` operationId) request.
 // Takes a body of the `application/json` content type.
-func (c *Client) ImagesAdd(ctx context.Context, params *ImagesAddParams, body ImagesAddJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error) {
-	req, err := NewImagesAddRequest(c.Server, params, body)
+func (c *Client) ImagesCreate(ctx context.Context, params *ImagesCreateParams, body ImagesCreateJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewImagesCreateRequest(c.Server, params, body)
 	if err != nil {
 		return nil, err
 	}
@@ -1662,6 +1865,34 @@ func (c *Client) ImagesUpdateWithBody(ctx context.Context, name string, params *
 // Takes a body of the `application/json` content type.
 func (c *Client) ImagesUpdate(ctx context.Context, name string, params *ImagesUpdateParams, body ImagesUpdateJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error) {
 	req, err := NewImagesUpdateRequest(c.Server, name, params, body)
+	if err != nil {
+		return nil, err
+	}
+	req = req.WithContext(ctx)
+	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
+		return nil, err
+	}
+	return c.Client.Do(req)
+}
+
+// ImagesSetMetadataWithBody performs a PATCH /v1/images/{name}/metadata (the `ImagesSetMetadata` operationId) request,
+// with any type of body and a specified content type.
+func (c *Client) ImagesSetMetadataWithBody(ctx context.Context, name string, params *ImagesSetMetadataParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewImagesSetMetadataRequestWithBody(c.Server, name, params, contentType, body)
+	if err != nil {
+		return nil, err
+	}
+	req = req.WithContext(ctx)
+	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
+		return nil, err
+	}
+	return c.Client.Do(req)
+}
+
+// ImagesSetMetadata performs a PATCH /v1/images/{name}/metadata (the `ImagesSetMetadata` operationId) request.
+// Takes a body of the `application/json` content type.
+func (c *Client) ImagesSetMetadata(ctx context.Context, name string, params *ImagesSetMetadataParams, body ImagesSetMetadataJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewImagesSetMetadataRequest(c.Server, name, params, body)
 	if err != nil {
 		return nil, err
 	}
@@ -1836,10 +2067,10 @@ func (c *Client) NetworksGet(ctx context.Context, name string, params *NetworksG
 	return c.Client.Do(req)
 }
 
-// NetworksSetRulesWithBody performs a PUT /v1/networks/{name}/rules (the `NetworksSetRules` operationId) request,
+// NetworksUpdateWithBody performs a PATCH /v1/networks/{name} (the `NetworksUpdate` operationId) request,
 // with any type of body and a specified content type.
-func (c *Client) NetworksSetRulesWithBody(ctx context.Context, name string, params *NetworksSetRulesParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error) {
-	req, err := NewNetworksSetRulesRequestWithBody(c.Server, name, params, contentType, body)
+func (c *Client) NetworksUpdateWithBody(ctx context.Context, name string, params *NetworksUpdateParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewNetworksUpdateRequestWithBody(c.Server, name, params, contentType, body)
 	if err != nil {
 		return nil, err
 	}
@@ -1850,10 +2081,10 @@ func (c *Client) NetworksSetRulesWithBody(ctx context.Context, name string, para
 	return c.Client.Do(req)
 }
 
-// NetworksSetRules performs a PUT /v1/networks/{name}/rules (the `NetworksSetRules` operationId) request.
+// NetworksUpdate performs a PATCH /v1/networks/{name} (the `NetworksUpdate` operationId) request.
 // Takes a body of the `application/json` content type.
-func (c *Client) NetworksSetRules(ctx context.Context, name string, params *NetworksSetRulesParams, body NetworksSetRulesJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error) {
-	req, err := NewNetworksSetRulesRequest(c.Server, name, params, body)
+func (c *Client) NetworksUpdate(ctx context.Context, name string, params *NetworksUpdateParams, body NetworksUpdateJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewNetworksUpdateRequest(c.Server, name, params, body)
 	if err != nil {
 		return nil, err
 	}
@@ -1864,10 +2095,10 @@ func (c *Client) NetworksSetRules(ctx context.Context, name string, params *Netw
 	return c.Client.Do(req)
 }
 
-// ResourcesImagesUpdateWithBody performs a PATCH /v1/resources/images/{name} (the `ResourcesImagesUpdate` operationId) request,
+// NetworksSetMetadataWithBody performs a PATCH /v1/networks/{name}/metadata (the `NetworksSetMetadata` operationId) request,
 // with any type of body and a specified content type.
-func (c *Client) ResourcesImagesUpdateWithBody(ctx context.Context, name string, params *ResourcesImagesUpdateParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error) {
-	req, err := NewResourcesImagesUpdateRequestWithBody(c.Server, name, params, contentType, body)
+func (c *Client) NetworksSetMetadataWithBody(ctx context.Context, name string, params *NetworksSetMetadataParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewNetworksSetMetadataRequestWithBody(c.Server, name, params, contentType, body)
 	if err != nil {
 		return nil, err
 	}
@@ -1878,66 +2109,10 @@ func (c *Client) ResourcesImagesUpdateWithBody(ctx context.Context, name string,
 	return c.Client.Do(req)
 }
 
-// ResourcesImagesUpdate performs a PATCH /v1/resources/images/{name} (the `ResourcesImagesUpdate` operationId) request.
+// NetworksSetMetadata performs a PATCH /v1/networks/{name}/metadata (the `NetworksSetMetadata` operationId) request.
 // Takes a body of the `application/json` content type.
-func (c *Client) ResourcesImagesUpdate(ctx context.Context, name string, params *ResourcesImagesUpdateParams, body ResourcesImagesUpdateJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error) {
-	req, err := NewResourcesImagesUpdateRequest(c.Server, name, params, body)
-	if err != nil {
-		return nil, err
-	}
-	req = req.WithContext(ctx)
-	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
-		return nil, err
-	}
-	return c.Client.Do(req)
-}
-
-// ResourcesNetworksUpdateWithBody performs a PATCH /v1/resources/networks/{name} (the `ResourcesNetworksUpdate` operationId) request,
-// with any type of body and a specified content type.
-func (c *Client) ResourcesNetworksUpdateWithBody(ctx context.Context, name string, params *ResourcesNetworksUpdateParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error) {
-	req, err := NewResourcesNetworksUpdateRequestWithBody(c.Server, name, params, contentType, body)
-	if err != nil {
-		return nil, err
-	}
-	req = req.WithContext(ctx)
-	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
-		return nil, err
-	}
-	return c.Client.Do(req)
-}
-
-// ResourcesNetworksUpdate performs a PATCH /v1/resources/networks/{name} (the `ResourcesNetworksUpdate` operationId) request.
-// Takes a body of the `application/json` content type.
-func (c *Client) ResourcesNetworksUpdate(ctx context.Context, name string, params *ResourcesNetworksUpdateParams, body ResourcesNetworksUpdateJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error) {
-	req, err := NewResourcesNetworksUpdateRequest(c.Server, name, params, body)
-	if err != nil {
-		return nil, err
-	}
-	req = req.WithContext(ctx)
-	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
-		return nil, err
-	}
-	return c.Client.Do(req)
-}
-
-// ResourcesVmsUpdateWithBody performs a PATCH /v1/resources/vms/{name} (the `ResourcesVmsUpdate` operationId) request,
-// with any type of body and a specified content type.
-func (c *Client) ResourcesVmsUpdateWithBody(ctx context.Context, name string, params *ResourcesVmsUpdateParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error) {
-	req, err := NewResourcesVmsUpdateRequestWithBody(c.Server, name, params, contentType, body)
-	if err != nil {
-		return nil, err
-	}
-	req = req.WithContext(ctx)
-	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
-		return nil, err
-	}
-	return c.Client.Do(req)
-}
-
-// ResourcesVmsUpdate performs a PATCH /v1/resources/vms/{name} (the `ResourcesVmsUpdate` operationId) request.
-// Takes a body of the `application/json` content type.
-func (c *Client) ResourcesVmsUpdate(ctx context.Context, name string, params *ResourcesVmsUpdateParams, body ResourcesVmsUpdateJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error) {
-	req, err := NewResourcesVmsUpdateRequest(c.Server, name, params, body)
+func (c *Client) NetworksSetMetadata(ctx context.Context, name string, params *NetworksSetMetadataParams, body NetworksSetMetadataJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewNetworksSetMetadataRequest(c.Server, name, params, body)
 	if err != nil {
 		return nil, err
 	}
@@ -2084,10 +2259,10 @@ func (c *Client) VmsGet(ctx context.Context, name string, params *VmsGetParams, 
 	return c.Client.Do(req)
 }
 
-// VmsEditWithBody performs a PATCH /v1/vms/{name} (the `VmsEdit` operationId) request,
+// VmsUpdateWithBody performs a PATCH /v1/vms/{name} (the `VmsUpdate` operationId) request,
 // with any type of body and a specified content type.
-func (c *Client) VmsEditWithBody(ctx context.Context, name string, params *VmsEditParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error) {
-	req, err := NewVmsEditRequestWithBody(c.Server, name, params, contentType, body)
+func (c *Client) VmsUpdateWithBody(ctx context.Context, name string, params *VmsUpdateParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewVmsUpdateRequestWithBody(c.Server, name, params, contentType, body)
 	if err != nil {
 		return nil, err
 	}
@@ -2098,10 +2273,10 @@ func (c *Client) VmsEditWithBody(ctx context.Context, name string, params *VmsEd
 	return c.Client.Do(req)
 }
 
-// VmsEdit performs a PATCH /v1/vms/{name} (the `VmsEdit` operationId) request.
+// VmsUpdate performs a PATCH /v1/vms/{name} (the `VmsUpdate` operationId) request.
 // Takes a body of the `application/json` content type.
-func (c *Client) VmsEdit(ctx context.Context, name string, params *VmsEditParams, body VmsEditJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error) {
-	req, err := NewVmsEditRequest(c.Server, name, params, body)
+func (c *Client) VmsUpdate(ctx context.Context, name string, params *VmsUpdateParams, body VmsUpdateJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewVmsUpdateRequest(c.Server, name, params, body)
 	if err != nil {
 		return nil, err
 	}
@@ -2212,6 +2387,34 @@ func (c *Client) VmsAttachDisk(ctx context.Context, name string, disk int64, par
 // VmsDetachDisk performs a POST /v1/vms/{name}/disks/{disk}/detach (the `VmsDetachDisk` operationId) request.
 func (c *Client) VmsDetachDisk(ctx context.Context, name string, disk int64, params *VmsDetachDiskParams, reqEditors ...RequestEditorFn) (*http.Response, error) {
 	req, err := NewVmsDetachDiskRequest(c.Server, name, disk, params)
+	if err != nil {
+		return nil, err
+	}
+	req = req.WithContext(ctx)
+	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
+		return nil, err
+	}
+	return c.Client.Do(req)
+}
+
+// VmsSetMetadataWithBody performs a PATCH /v1/vms/{name}/metadata (the `VmsSetMetadata` operationId) request,
+// with any type of body and a specified content type.
+func (c *Client) VmsSetMetadataWithBody(ctx context.Context, name string, params *VmsSetMetadataParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewVmsSetMetadataRequestWithBody(c.Server, name, params, contentType, body)
+	if err != nil {
+		return nil, err
+	}
+	req = req.WithContext(ctx)
+	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
+		return nil, err
+	}
+	return c.Client.Do(req)
+}
+
+// VmsSetMetadata performs a PATCH /v1/vms/{name}/metadata (the `VmsSetMetadata` operationId) request.
+// Takes a body of the `application/json` content type.
+func (c *Client) VmsSetMetadata(ctx context.Context, name string, params *VmsSetMetadataParams, body VmsSetMetadataJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewVmsSetMetadataRequest(c.Server, name, params, body)
 	if err != nil {
 		return nil, err
 	}
@@ -2389,19 +2592,19 @@ func NewImageCatalogsListRequest(server string, params *ImageCatalogsListParams)
 	return req, nil
 }
 
-// NewImagesAddRequest calls the generic ImagesAdd builder with application/json body
-func NewImagesAddRequest(server string, params *ImagesAddParams, body ImagesAddJSONRequestBody) (*http.Request, error) {
+// NewImagesCreateRequest calls the generic ImagesCreate builder with application/json body
+func NewImagesCreateRequest(server string, params *ImagesCreateParams, body ImagesCreateJSONRequestBody) (*http.Request, error) {
 	var bodyReader io.Reader
 	buf, err := runtime.JSONMarshal(body)
 	if err != nil {
 		return nil, err
 	}
 	bodyReader = bytes.NewReader(buf)
-	return NewImagesAddRequestWithBody(server, params, "application/json", bodyReader)
+	return NewImagesCreateRequestWithBody(server, params, "application/json", bodyReader)
 }
 
-// NewImagesAddRequestWithBody constructs an http.Request for the ImagesAdd method, with any body, and a specified content type
-func NewImagesAddRequestWithBody(server string, params *ImagesAddParams, contentType string, body io.Reader) (*http.Request, error) {
+// NewImagesCreateRequestWithBody constructs an http.Request for the ImagesCreate method, with any body, and a specified content type
+func NewImagesCreateRequestWithBody(server string, params *ImagesCreateParams, contentType string, body io.Reader) (*http.Request, error) {
 	var err error
 
 	serverURL, err := url.Parse(server)
@@ -2489,6 +2692,18 @@ func NewImagesDeleteRequest(server string, name string, params *ImagesDeletePara
 		// styled parameters, preserving literal commas as delimiters
 		// per the OpenAPI spec (e.g. "color=blue,black,brown").
 		var rawQueryFragments []string
+
+		if params.ResourceVersion != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "resourceVersion", *params.ResourceVersion, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "string", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
 
 		if params.Confirm != nil {
 
@@ -2619,6 +2834,79 @@ func NewImagesUpdateRequestWithBody(server string, name string, params *ImagesUp
 	}
 
 	operationPath := "/v1/images/" + pathParam0
+	if operationPath[0] == '/' {
+		operationPath = "." + operationPath
+	}
+
+	queryURL, err := serverURL.Parse(operationPath)
+	if err != nil {
+		return nil, err
+	}
+
+	req, err := http.NewRequest(http.MethodPatch, queryURL.String(), body)
+	if err != nil {
+		return nil, err
+	}
+
+	req.Header.Add("Content-Type", contentType)
+
+	if params != nil {
+
+		if params.IdempotencyKey != nil {
+			var headerParam0 string
+
+			headerParam0, err = runtime.StyleParamWithOptions("simple", false, "Idempotency-Key", *params.IdempotencyKey, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationHeader, Type: "string", Format: ""})
+			if err != nil {
+				return nil, err
+			}
+
+			req.Header.Set("Idempotency-Key", headerParam0)
+		}
+
+		if params.QuorateProject != nil {
+			var headerParam1 string
+
+			headerParam1, err = runtime.StyleParamWithOptions("simple", false, "Quorate-Project", *params.QuorateProject, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationHeader, Type: "string", Format: ""})
+			if err != nil {
+				return nil, err
+			}
+
+			req.Header.Set("Quorate-Project", headerParam1)
+		}
+
+	}
+
+	return req, nil
+}
+
+// NewImagesSetMetadataRequest calls the generic ImagesSetMetadata builder with application/json body
+func NewImagesSetMetadataRequest(server string, name string, params *ImagesSetMetadataParams, body ImagesSetMetadataJSONRequestBody) (*http.Request, error) {
+	var bodyReader io.Reader
+	buf, err := runtime.JSONMarshal(body)
+	if err != nil {
+		return nil, err
+	}
+	bodyReader = bytes.NewReader(buf)
+	return NewImagesSetMetadataRequestWithBody(server, name, params, "application/json", bodyReader)
+}
+
+// NewImagesSetMetadataRequestWithBody constructs an http.Request for the ImagesSetMetadata method, with any body, and a specified content type
+func NewImagesSetMetadataRequestWithBody(server string, name string, params *ImagesSetMetadataParams, contentType string, body io.Reader) (*http.Request, error) {
+	var err error
+
+	var pathParam0 string
+
+	pathParam0, err = runtime.StyleParamWithOptions("simple", false, "name", name, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationPath, Type: "string", Format: ""})
+	if err != nil {
+		return nil, err
+	}
+
+	serverURL, err := url.Parse(server)
+	if err != nil {
+		return nil, err
+	}
+
+	operationPath := "/v1/images/" + pathParam0 + "/metadata"
 	if operationPath[0] == '/' {
 		operationPath = "." + operationPath
 	}
@@ -2820,6 +3108,33 @@ func NewLoadBalancersDeleteRequest(server string, name string, params *LoadBalan
 	queryURL, err := serverURL.Parse(operationPath)
 	if err != nil {
 		return nil, err
+	}
+
+	if params != nil {
+		// queryValues collects non-styled parameters (passthrough, JSON)
+		// that are safe to round-trip through url.Values.Encode().
+		queryValues := queryURL.Query()
+		// rawQueryFragments collects pre-encoded query fragments from
+		// styled parameters, preserving literal commas as delimiters
+		// per the OpenAPI spec (e.g. "color=blue,black,brown").
+		var rawQueryFragments []string
+
+		if params.ResourceVersion != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "resourceVersion", *params.ResourceVersion, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "string", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
+
+		if encoded := queryValues.Encode(); encoded != "" {
+			rawQueryFragments = append(rawQueryFragments, encoded)
+		}
+		queryURL.RawQuery = strings.Join(rawQueryFragments, "&")
 	}
 
 	req, err := http.NewRequest(http.MethodDelete, queryURL.String(), nil)
@@ -3070,6 +3385,33 @@ func NewNetworksDeleteRequest(server string, name string, params *NetworksDelete
 		return nil, err
 	}
 
+	if params != nil {
+		// queryValues collects non-styled parameters (passthrough, JSON)
+		// that are safe to round-trip through url.Values.Encode().
+		queryValues := queryURL.Query()
+		// rawQueryFragments collects pre-encoded query fragments from
+		// styled parameters, preserving literal commas as delimiters
+		// per the OpenAPI spec (e.g. "color=blue,black,brown").
+		var rawQueryFragments []string
+
+		if params.ResourceVersion != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "resourceVersion", *params.ResourceVersion, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "string", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
+
+		if encoded := queryValues.Encode(); encoded != "" {
+			rawQueryFragments = append(rawQueryFragments, encoded)
+		}
+		queryURL.RawQuery = strings.Join(rawQueryFragments, "&")
+	}
+
 	req, err := http.NewRequest(http.MethodDelete, queryURL.String(), nil)
 	if err != nil {
 		return nil, err
@@ -3153,19 +3495,19 @@ func NewNetworksGetRequest(server string, name string, params *NetworksGetParams
 	return req, nil
 }
 
-// NewNetworksSetRulesRequest calls the generic NetworksSetRules builder with application/json body
-func NewNetworksSetRulesRequest(server string, name string, params *NetworksSetRulesParams, body NetworksSetRulesJSONRequestBody) (*http.Request, error) {
+// NewNetworksUpdateRequest calls the generic NetworksUpdate builder with application/json body
+func NewNetworksUpdateRequest(server string, name string, params *NetworksUpdateParams, body NetworksUpdateJSONRequestBody) (*http.Request, error) {
 	var bodyReader io.Reader
 	buf, err := runtime.JSONMarshal(body)
 	if err != nil {
 		return nil, err
 	}
 	bodyReader = bytes.NewReader(buf)
-	return NewNetworksSetRulesRequestWithBody(server, name, params, "application/json", bodyReader)
+	return NewNetworksUpdateRequestWithBody(server, name, params, "application/json", bodyReader)
 }
 
-// NewNetworksSetRulesRequestWithBody constructs an http.Request for the NetworksSetRules method, with any body, and a specified content type
-func NewNetworksSetRulesRequestWithBody(server string, name string, params *NetworksSetRulesParams, contentType string, body io.Reader) (*http.Request, error) {
+// NewNetworksUpdateRequestWithBody constructs an http.Request for the NetworksUpdate method, with any body, and a specified content type
+func NewNetworksUpdateRequestWithBody(server string, name string, params *NetworksUpdateParams, contentType string, body io.Reader) (*http.Request, error) {
 	var err error
 
 	var pathParam0 string
@@ -3180,80 +3522,7 @@ func NewNetworksSetRulesRequestWithBody(server string, name string, params *Netw
 		return nil, err
 	}
 
-	operationPath := "/v1/networks/" + pathParam0 + "/rules"
-	if operationPath[0] == '/' {
-		operationPath = "." + operationPath
-	}
-
-	queryURL, err := serverURL.Parse(operationPath)
-	if err != nil {
-		return nil, err
-	}
-
-	req, err := http.NewRequest(http.MethodPut, queryURL.String(), body)
-	if err != nil {
-		return nil, err
-	}
-
-	req.Header.Add("Content-Type", contentType)
-
-	if params != nil {
-
-		if params.IdempotencyKey != nil {
-			var headerParam0 string
-
-			headerParam0, err = runtime.StyleParamWithOptions("simple", false, "Idempotency-Key", *params.IdempotencyKey, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationHeader, Type: "string", Format: ""})
-			if err != nil {
-				return nil, err
-			}
-
-			req.Header.Set("Idempotency-Key", headerParam0)
-		}
-
-		if params.QuorateProject != nil {
-			var headerParam1 string
-
-			headerParam1, err = runtime.StyleParamWithOptions("simple", false, "Quorate-Project", *params.QuorateProject, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationHeader, Type: "string", Format: ""})
-			if err != nil {
-				return nil, err
-			}
-
-			req.Header.Set("Quorate-Project", headerParam1)
-		}
-
-	}
-
-	return req, nil
-}
-
-// NewResourcesImagesUpdateRequest calls the generic ResourcesImagesUpdate builder with application/json body
-func NewResourcesImagesUpdateRequest(server string, name string, params *ResourcesImagesUpdateParams, body ResourcesImagesUpdateJSONRequestBody) (*http.Request, error) {
-	var bodyReader io.Reader
-	buf, err := runtime.JSONMarshal(body)
-	if err != nil {
-		return nil, err
-	}
-	bodyReader = bytes.NewReader(buf)
-	return NewResourcesImagesUpdateRequestWithBody(server, name, params, "application/json", bodyReader)
-}
-
-// NewResourcesImagesUpdateRequestWithBody constructs an http.Request for the ResourcesImagesUpdate method, with any body, and a specified content type
-func NewResourcesImagesUpdateRequestWithBody(server string, name string, params *ResourcesImagesUpdateParams, contentType string, body io.Reader) (*http.Request, error) {
-	var err error
-
-	var pathParam0 string
-
-	pathParam0, err = runtime.StyleParamWithOptions("simple", false, "name", name, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationPath, Type: "string", Format: ""})
-	if err != nil {
-		return nil, err
-	}
-
-	serverURL, err := url.Parse(server)
-	if err != nil {
-		return nil, err
-	}
-
-	operationPath := "/v1/resources/images/" + pathParam0
+	operationPath := "/v1/networks/" + pathParam0
 	if operationPath[0] == '/' {
 		operationPath = "." + operationPath
 	}
@@ -3299,19 +3568,19 @@ func NewResourcesImagesUpdateRequestWithBody(server string, name string, params 
 	return req, nil
 }
 
-// NewResourcesNetworksUpdateRequest calls the generic ResourcesNetworksUpdate builder with application/json body
-func NewResourcesNetworksUpdateRequest(server string, name string, params *ResourcesNetworksUpdateParams, body ResourcesNetworksUpdateJSONRequestBody) (*http.Request, error) {
+// NewNetworksSetMetadataRequest calls the generic NetworksSetMetadata builder with application/json body
+func NewNetworksSetMetadataRequest(server string, name string, params *NetworksSetMetadataParams, body NetworksSetMetadataJSONRequestBody) (*http.Request, error) {
 	var bodyReader io.Reader
 	buf, err := runtime.JSONMarshal(body)
 	if err != nil {
 		return nil, err
 	}
 	bodyReader = bytes.NewReader(buf)
-	return NewResourcesNetworksUpdateRequestWithBody(server, name, params, "application/json", bodyReader)
+	return NewNetworksSetMetadataRequestWithBody(server, name, params, "application/json", bodyReader)
 }
 
-// NewResourcesNetworksUpdateRequestWithBody constructs an http.Request for the ResourcesNetworksUpdate method, with any body, and a specified content type
-func NewResourcesNetworksUpdateRequestWithBody(server string, name string, params *ResourcesNetworksUpdateParams, contentType string, body io.Reader) (*http.Request, error) {
+// NewNetworksSetMetadataRequestWithBody constructs an http.Request for the NetworksSetMetadata method, with any body, and a specified content type
+func NewNetworksSetMetadataRequestWithBody(server string, name string, params *NetworksSetMetadataParams, contentType string, body io.Reader) (*http.Request, error) {
 	var err error
 
 	var pathParam0 string
@@ -3326,80 +3595,7 @@ func NewResourcesNetworksUpdateRequestWithBody(server string, name string, param
 		return nil, err
 	}
 
-	operationPath := "/v1/resources/networks/" + pathParam0
-	if operationPath[0] == '/' {
-		operationPath = "." + operationPath
-	}
-
-	queryURL, err := serverURL.Parse(operationPath)
-	if err != nil {
-		return nil, err
-	}
-
-	req, err := http.NewRequest(http.MethodPatch, queryURL.String(), body)
-	if err != nil {
-		return nil, err
-	}
-
-	req.Header.Add("Content-Type", contentType)
-
-	if params != nil {
-
-		if params.IdempotencyKey != nil {
-			var headerParam0 string
-
-			headerParam0, err = runtime.StyleParamWithOptions("simple", false, "Idempotency-Key", *params.IdempotencyKey, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationHeader, Type: "string", Format: ""})
-			if err != nil {
-				return nil, err
-			}
-
-			req.Header.Set("Idempotency-Key", headerParam0)
-		}
-
-		if params.QuorateProject != nil {
-			var headerParam1 string
-
-			headerParam1, err = runtime.StyleParamWithOptions("simple", false, "Quorate-Project", *params.QuorateProject, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationHeader, Type: "string", Format: ""})
-			if err != nil {
-				return nil, err
-			}
-
-			req.Header.Set("Quorate-Project", headerParam1)
-		}
-
-	}
-
-	return req, nil
-}
-
-// NewResourcesVmsUpdateRequest calls the generic ResourcesVmsUpdate builder with application/json body
-func NewResourcesVmsUpdateRequest(server string, name string, params *ResourcesVmsUpdateParams, body ResourcesVmsUpdateJSONRequestBody) (*http.Request, error) {
-	var bodyReader io.Reader
-	buf, err := runtime.JSONMarshal(body)
-	if err != nil {
-		return nil, err
-	}
-	bodyReader = bytes.NewReader(buf)
-	return NewResourcesVmsUpdateRequestWithBody(server, name, params, "application/json", bodyReader)
-}
-
-// NewResourcesVmsUpdateRequestWithBody constructs an http.Request for the ResourcesVmsUpdate method, with any body, and a specified content type
-func NewResourcesVmsUpdateRequestWithBody(server string, name string, params *ResourcesVmsUpdateParams, contentType string, body io.Reader) (*http.Request, error) {
-	var err error
-
-	var pathParam0 string
-
-	pathParam0, err = runtime.StyleParamWithOptions("simple", false, "name", name, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationPath, Type: "string", Format: ""})
-	if err != nil {
-		return nil, err
-	}
-
-	serverURL, err := url.Parse(server)
-	if err != nil {
-		return nil, err
-	}
-
-	operationPath := "/v1/resources/vms/" + pathParam0
+	operationPath := "/v1/networks/" + pathParam0 + "/metadata"
 	if operationPath[0] == '/' {
 		operationPath = "." + operationPath
 	}
@@ -3535,6 +3731,33 @@ func NewSecurityGroupsDeleteRequest(server string, name string, params *Security
 	queryURL, err := serverURL.Parse(operationPath)
 	if err != nil {
 		return nil, err
+	}
+
+	if params != nil {
+		// queryValues collects non-styled parameters (passthrough, JSON)
+		// that are safe to round-trip through url.Values.Encode().
+		queryValues := queryURL.Query()
+		// rawQueryFragments collects pre-encoded query fragments from
+		// styled parameters, preserving literal commas as delimiters
+		// per the OpenAPI spec (e.g. "color=blue,black,brown").
+		var rawQueryFragments []string
+
+		if params.ResourceVersion != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "resourceVersion", *params.ResourceVersion, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "string", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
+
+		if encoded := queryValues.Encode(); encoded != "" {
+			rawQueryFragments = append(rawQueryFragments, encoded)
+		}
+		queryURL.RawQuery = strings.Join(rawQueryFragments, "&")
 	}
 
 	req, err := http.NewRequest(http.MethodDelete, queryURL.String(), nil)
@@ -3794,6 +4017,18 @@ func NewVmsDeleteRequest(server string, name string, params *VmsDeleteParams) (*
 		// per the OpenAPI spec (e.g. "color=blue,black,brown").
 		var rawQueryFragments []string
 
+		if params.ResourceVersion != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "resourceVersion", *params.ResourceVersion, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "string", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
+
 		if params.Confirm != nil {
 
 			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "confirm", *params.Confirm, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "string", Format: ""}); err != nil {
@@ -3895,19 +4130,19 @@ func NewVmsGetRequest(server string, name string, params *VmsGetParams) (*http.R
 	return req, nil
 }
 
-// NewVmsEditRequest calls the generic VmsEdit builder with application/json body
-func NewVmsEditRequest(server string, name string, params *VmsEditParams, body VmsEditJSONRequestBody) (*http.Request, error) {
+// NewVmsUpdateRequest calls the generic VmsUpdate builder with application/json body
+func NewVmsUpdateRequest(server string, name string, params *VmsUpdateParams, body VmsUpdateJSONRequestBody) (*http.Request, error) {
 	var bodyReader io.Reader
 	buf, err := runtime.JSONMarshal(body)
 	if err != nil {
 		return nil, err
 	}
 	bodyReader = bytes.NewReader(buf)
-	return NewVmsEditRequestWithBody(server, name, params, "application/json", bodyReader)
+	return NewVmsUpdateRequestWithBody(server, name, params, "application/json", bodyReader)
 }
 
-// NewVmsEditRequestWithBody constructs an http.Request for the VmsEdit method, with any body, and a specified content type
-func NewVmsEditRequestWithBody(server string, name string, params *VmsEditParams, contentType string, body io.Reader) (*http.Request, error) {
+// NewVmsUpdateRequestWithBody constructs an http.Request for the VmsUpdate method, with any body, and a specified content type
+func NewVmsUpdateRequestWithBody(server string, name string, params *VmsUpdateParams, contentType string, body io.Reader) (*http.Request, error) {
 	var err error
 
 	var pathParam0 string
@@ -4298,6 +4533,79 @@ func NewVmsDetachDiskRequest(server string, name string, disk int64, params *Vms
 	if err != nil {
 		return nil, err
 	}
+
+	if params != nil {
+
+		if params.IdempotencyKey != nil {
+			var headerParam0 string
+
+			headerParam0, err = runtime.StyleParamWithOptions("simple", false, "Idempotency-Key", *params.IdempotencyKey, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationHeader, Type: "string", Format: ""})
+			if err != nil {
+				return nil, err
+			}
+
+			req.Header.Set("Idempotency-Key", headerParam0)
+		}
+
+		if params.QuorateProject != nil {
+			var headerParam1 string
+
+			headerParam1, err = runtime.StyleParamWithOptions("simple", false, "Quorate-Project", *params.QuorateProject, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationHeader, Type: "string", Format: ""})
+			if err != nil {
+				return nil, err
+			}
+
+			req.Header.Set("Quorate-Project", headerParam1)
+		}
+
+	}
+
+	return req, nil
+}
+
+// NewVmsSetMetadataRequest calls the generic VmsSetMetadata builder with application/json body
+func NewVmsSetMetadataRequest(server string, name string, params *VmsSetMetadataParams, body VmsSetMetadataJSONRequestBody) (*http.Request, error) {
+	var bodyReader io.Reader
+	buf, err := runtime.JSONMarshal(body)
+	if err != nil {
+		return nil, err
+	}
+	bodyReader = bytes.NewReader(buf)
+	return NewVmsSetMetadataRequestWithBody(server, name, params, "application/json", bodyReader)
+}
+
+// NewVmsSetMetadataRequestWithBody constructs an http.Request for the VmsSetMetadata method, with any body, and a specified content type
+func NewVmsSetMetadataRequestWithBody(server string, name string, params *VmsSetMetadataParams, contentType string, body io.Reader) (*http.Request, error) {
+	var err error
+
+	var pathParam0 string
+
+	pathParam0, err = runtime.StyleParamWithOptions("simple", false, "name", name, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationPath, Type: "string", Format: ""})
+	if err != nil {
+		return nil, err
+	}
+
+	serverURL, err := url.Parse(server)
+	if err != nil {
+		return nil, err
+	}
+
+	operationPath := "/v1/vms/" + pathParam0 + "/metadata"
+	if operationPath[0] == '/' {
+		operationPath = "." + operationPath
+	}
+
+	queryURL, err := serverURL.Parse(operationPath)
+	if err != nil {
+		return nil, err
+	}
+
+	req, err := http.NewRequest(http.MethodPatch, queryURL.String(), body)
+	if err != nil {
+		return nil, err
+	}
+
+	req.Header.Add("Content-Type", contentType)
 
 	if params != nil {
 
@@ -4753,15 +5061,15 @@ type ClientWithResponsesInterface interface {
 	// Returns a wrapper object for the known response body format(s).
 	ImageCatalogsListWithResponse(ctx context.Context, params *ImageCatalogsListParams, reqEditors ...RequestEditorFn) (*ImageCatalogsListResponse, error)
 
-	// ImagesAddWithBodyWithResponse performs a POST /v1/images (the `ImagesAdd` operationId) request,
+	// ImagesCreateWithBodyWithResponse performs a POST /v1/images (the `ImagesCreate` operationId) request,
 	// with any type of body and a specified content type.
 	//
 	// Returns a wrapper object for the known response body format(s).
-	ImagesAddWithBodyWithResponse(ctx context.Context, params *ImagesAddParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*ImagesAddResponse, error)
+	ImagesCreateWithBodyWithResponse(ctx context.Context, params *ImagesCreateParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*ImagesCreateResponse, error)
 
-	// ImagesAddWithResponse performs a POST /v1/images (the `ImagesAdd` operationId) request.
+	// ImagesCreateWithResponse performs a POST /v1/images (the `ImagesCreate` operationId) request.
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
-	ImagesAddWithResponse(ctx context.Context, params *ImagesAddParams, body ImagesAddJSONRequestBody, reqEditors ...RequestEditorFn) (*ImagesAddResponse, error)
+	ImagesCreateWithResponse(ctx context.Context, params *ImagesCreateParams, body ImagesCreateJSONRequestBody, reqEditors ...RequestEditorFn) (*ImagesCreateResponse, error)
 
 	// ImagesDeleteWithResponse performs a DELETE /v1/images/{name} (the `ImagesDelete` operationId) request.
 	//
@@ -4782,6 +5090,16 @@ type ClientWithResponsesInterface interface {
 	// ImagesUpdateWithResponse performs a PATCH /v1/images/{name} (the `ImagesUpdate` operationId) request.
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	ImagesUpdateWithResponse(ctx context.Context, name string, params *ImagesUpdateParams, body ImagesUpdateJSONRequestBody, reqEditors ...RequestEditorFn) (*ImagesUpdateResponse, error)
+
+	// ImagesSetMetadataWithBodyWithResponse performs a PATCH /v1/images/{name}/metadata (the `ImagesSetMetadata` operationId) request,
+	// with any type of body and a specified content type.
+	//
+	// Returns a wrapper object for the known response body format(s).
+	ImagesSetMetadataWithBodyWithResponse(ctx context.Context, name string, params *ImagesSetMetadataParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*ImagesSetMetadataResponse, error)
+
+	// ImagesSetMetadataWithResponse performs a PATCH /v1/images/{name}/metadata (the `ImagesSetMetadata` operationId) request.
+	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
+	ImagesSetMetadataWithResponse(ctx context.Context, name string, params *ImagesSetMetadataParams, body ImagesSetMetadataJSONRequestBody, reqEditors ...RequestEditorFn) (*ImagesSetMetadataResponse, error)
 
 	// JobsWaitWithBodyWithResponse performs a POST /v1/jobs/wait (the `JobsWait` operationId) request,
 	// with any type of body and a specified content type.
@@ -4843,45 +5161,25 @@ type ClientWithResponsesInterface interface {
 	// Returns a wrapper object for the known response body format(s).
 	NetworksGetWithResponse(ctx context.Context, name string, params *NetworksGetParams, reqEditors ...RequestEditorFn) (*NetworksGetResponse, error)
 
-	// NetworksSetRulesWithBodyWithResponse performs a PUT /v1/networks/{name}/rules (the `NetworksSetRules` operationId) request,
+	// NetworksUpdateWithBodyWithResponse performs a PATCH /v1/networks/{name} (the `NetworksUpdate` operationId) request,
 	// with any type of body and a specified content type.
 	//
 	// Returns a wrapper object for the known response body format(s).
-	NetworksSetRulesWithBodyWithResponse(ctx context.Context, name string, params *NetworksSetRulesParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*NetworksSetRulesResponse, error)
+	NetworksUpdateWithBodyWithResponse(ctx context.Context, name string, params *NetworksUpdateParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*NetworksUpdateResponse, error)
 
-	// NetworksSetRulesWithResponse performs a PUT /v1/networks/{name}/rules (the `NetworksSetRules` operationId) request.
+	// NetworksUpdateWithResponse performs a PATCH /v1/networks/{name} (the `NetworksUpdate` operationId) request.
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
-	NetworksSetRulesWithResponse(ctx context.Context, name string, params *NetworksSetRulesParams, body NetworksSetRulesJSONRequestBody, reqEditors ...RequestEditorFn) (*NetworksSetRulesResponse, error)
+	NetworksUpdateWithResponse(ctx context.Context, name string, params *NetworksUpdateParams, body NetworksUpdateJSONRequestBody, reqEditors ...RequestEditorFn) (*NetworksUpdateResponse, error)
 
-	// ResourcesImagesUpdateWithBodyWithResponse performs a PATCH /v1/resources/images/{name} (the `ResourcesImagesUpdate` operationId) request,
+	// NetworksSetMetadataWithBodyWithResponse performs a PATCH /v1/networks/{name}/metadata (the `NetworksSetMetadata` operationId) request,
 	// with any type of body and a specified content type.
 	//
 	// Returns a wrapper object for the known response body format(s).
-	ResourcesImagesUpdateWithBodyWithResponse(ctx context.Context, name string, params *ResourcesImagesUpdateParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*ResourcesImagesUpdateResponse, error)
+	NetworksSetMetadataWithBodyWithResponse(ctx context.Context, name string, params *NetworksSetMetadataParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*NetworksSetMetadataResponse, error)
 
-	// ResourcesImagesUpdateWithResponse performs a PATCH /v1/resources/images/{name} (the `ResourcesImagesUpdate` operationId) request.
+	// NetworksSetMetadataWithResponse performs a PATCH /v1/networks/{name}/metadata (the `NetworksSetMetadata` operationId) request.
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
-	ResourcesImagesUpdateWithResponse(ctx context.Context, name string, params *ResourcesImagesUpdateParams, body ResourcesImagesUpdateJSONRequestBody, reqEditors ...RequestEditorFn) (*ResourcesImagesUpdateResponse, error)
-
-	// ResourcesNetworksUpdateWithBodyWithResponse performs a PATCH /v1/resources/networks/{name} (the `ResourcesNetworksUpdate` operationId) request,
-	// with any type of body and a specified content type.
-	//
-	// Returns a wrapper object for the known response body format(s).
-	ResourcesNetworksUpdateWithBodyWithResponse(ctx context.Context, name string, params *ResourcesNetworksUpdateParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*ResourcesNetworksUpdateResponse, error)
-
-	// ResourcesNetworksUpdateWithResponse performs a PATCH /v1/resources/networks/{name} (the `ResourcesNetworksUpdate` operationId) request.
-	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
-	ResourcesNetworksUpdateWithResponse(ctx context.Context, name string, params *ResourcesNetworksUpdateParams, body ResourcesNetworksUpdateJSONRequestBody, reqEditors ...RequestEditorFn) (*ResourcesNetworksUpdateResponse, error)
-
-	// ResourcesVmsUpdateWithBodyWithResponse performs a PATCH /v1/resources/vms/{name} (the `ResourcesVmsUpdate` operationId) request,
-	// with any type of body and a specified content type.
-	//
-	// Returns a wrapper object for the known response body format(s).
-	ResourcesVmsUpdateWithBodyWithResponse(ctx context.Context, name string, params *ResourcesVmsUpdateParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*ResourcesVmsUpdateResponse, error)
-
-	// ResourcesVmsUpdateWithResponse performs a PATCH /v1/resources/vms/{name} (the `ResourcesVmsUpdate` operationId) request.
-	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
-	ResourcesVmsUpdateWithResponse(ctx context.Context, name string, params *ResourcesVmsUpdateParams, body ResourcesVmsUpdateJSONRequestBody, reqEditors ...RequestEditorFn) (*ResourcesVmsUpdateResponse, error)
+	NetworksSetMetadataWithResponse(ctx context.Context, name string, params *NetworksSetMetadataParams, body NetworksSetMetadataJSONRequestBody, reqEditors ...RequestEditorFn) (*NetworksSetMetadataResponse, error)
 
 	// SecurityGroupsCreateWithBodyWithResponse performs a POST /v1/security-groups (the `SecurityGroupsCreate` operationId) request,
 	// with any type of body and a specified content type.
@@ -4933,15 +5231,15 @@ type ClientWithResponsesInterface interface {
 	// Returns a wrapper object for the known response body format(s).
 	VmsGetWithResponse(ctx context.Context, name string, params *VmsGetParams, reqEditors ...RequestEditorFn) (*VmsGetResponse, error)
 
-	// VmsEditWithBodyWithResponse performs a PATCH /v1/vms/{name} (the `VmsEdit` operationId) request,
+	// VmsUpdateWithBodyWithResponse performs a PATCH /v1/vms/{name} (the `VmsUpdate` operationId) request,
 	// with any type of body and a specified content type.
 	//
 	// Returns a wrapper object for the known response body format(s).
-	VmsEditWithBodyWithResponse(ctx context.Context, name string, params *VmsEditParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*VmsEditResponse, error)
+	VmsUpdateWithBodyWithResponse(ctx context.Context, name string, params *VmsUpdateParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*VmsUpdateResponse, error)
 
-	// VmsEditWithResponse performs a PATCH /v1/vms/{name} (the `VmsEdit` operationId) request.
+	// VmsUpdateWithResponse performs a PATCH /v1/vms/{name} (the `VmsUpdate` operationId) request.
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
-	VmsEditWithResponse(ctx context.Context, name string, params *VmsEditParams, body VmsEditJSONRequestBody, reqEditors ...RequestEditorFn) (*VmsEditResponse, error)
+	VmsUpdateWithResponse(ctx context.Context, name string, params *VmsUpdateParams, body VmsUpdateJSONRequestBody, reqEditors ...RequestEditorFn) (*VmsUpdateResponse, error)
 
 	// VmsSetCloudInitWithBodyWithResponse performs a PATCH /v1/vms/{name}/cloud-init (the `VmsSetCloudInit` operationId) request,
 	// with any type of body and a specified content type.
@@ -4982,6 +5280,16 @@ type ClientWithResponsesInterface interface {
 	//
 	// Returns a wrapper object for the known response body format(s).
 	VmsDetachDiskWithResponse(ctx context.Context, name string, disk int64, params *VmsDetachDiskParams, reqEditors ...RequestEditorFn) (*VmsDetachDiskResponse, error)
+
+	// VmsSetMetadataWithBodyWithResponse performs a PATCH /v1/vms/{name}/metadata (the `VmsSetMetadata` operationId) request,
+	// with any type of body and a specified content type.
+	//
+	// Returns a wrapper object for the known response body format(s).
+	VmsSetMetadataWithBodyWithResponse(ctx context.Context, name string, params *VmsSetMetadataParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*VmsSetMetadataResponse, error)
+
+	// VmsSetMetadataWithResponse performs a PATCH /v1/vms/{name}/metadata (the `VmsSetMetadata` operationId) request.
+	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
+	VmsSetMetadataWithResponse(ctx context.Context, name string, params *VmsSetMetadataParams, body VmsSetMetadataJSONRequestBody, reqEditors ...RequestEditorFn) (*VmsSetMetadataResponse, error)
 
 	// VmsMigrateWithBodyWithResponse performs a POST /v1/vms/{name}/migrate (the `VmsMigrate` operationId) request,
 	// with any type of body and a specified content type.
@@ -5084,7 +5392,7 @@ func (r ImageCatalogsListResponse) StatusCode() int {
 	return 0
 }
 
-type ImagesAddResponse struct {
+type ImagesCreateResponse struct {
 	Body         []byte
 	HTTPResponse *http.Response
 	// JSON202 the response for an HTTP 202 `application/json` response
@@ -5094,7 +5402,7 @@ type ImagesAddResponse struct {
 }
 
 // Status returns HTTPResponse.Status
-func (r ImagesAddResponse) Status() string {
+func (r ImagesCreateResponse) Status() string {
 	if r.HTTPResponse != nil {
 		return r.HTTPResponse.Status
 	}
@@ -5102,7 +5410,7 @@ func (r ImagesAddResponse) Status() string {
 }
 
 // StatusCode returns HTTPResponse.StatusCode
-func (r ImagesAddResponse) StatusCode() int {
+func (r ImagesCreateResponse) StatusCode() int {
 	if r.HTTPResponse != nil {
 		return r.HTTPResponse.StatusCode
 	}
@@ -5163,7 +5471,14 @@ type ImagesUpdateResponse struct {
 	Body         []byte
 	HTTPResponse *http.Response
 	// JSON200 the response for an HTTP 200 `application/json` response
-	JSON200 *Image
+	JSON200 *struct {
+		ApiVersion string                `json:"apiVersion"`
+		Kind       string                `json:"kind"`
+		Metadata   ProjectScopedMetadata `json:"metadata"`
+		Spec       ImageSpec             `json:"spec"`
+		Status     ImageStatus           `json:"status"`
+		Warnings   *[]Warning            `json:"warnings,omitempty"`
+	}
 	// ApplicationproblemJSONDefault the response for an HTTP default `application/problem+json` response
 	ApplicationproblemJSONDefault *Problem
 }
@@ -5178,6 +5493,31 @@ func (r ImagesUpdateResponse) Status() string {
 
 // StatusCode returns HTTPResponse.StatusCode
 func (r ImagesUpdateResponse) StatusCode() int {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.StatusCode
+	}
+	return 0
+}
+
+type ImagesSetMetadataResponse struct {
+	Body         []byte
+	HTTPResponse *http.Response
+	// JSON200 the response for an HTTP 200 `application/json` response
+	JSON200 *Image
+	// ApplicationproblemJSONDefault the response for an HTTP default `application/problem+json` response
+	ApplicationproblemJSONDefault *Problem
+}
+
+// Status returns HTTPResponse.Status
+func (r ImagesSetMetadataResponse) Status() string {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.Status
+	}
+	return http.StatusText(0)
+}
+
+// StatusCode returns HTTPResponse.StatusCode
+func (r ImagesSetMetadataResponse) StatusCode() int {
 	if r.HTTPResponse != nil {
 		return r.HTTPResponse.StatusCode
 	}
@@ -5230,7 +5570,14 @@ type LoadBalancersCreateResponse struct {
 	Body         []byte
 	HTTPResponse *http.Response
 	// JSON201 the response for an HTTP 201 `application/json` response
-	JSON201 *LoadBalancer
+	JSON201 *struct {
+		ApiVersion string                `json:"apiVersion"`
+		Kind       string                `json:"kind"`
+		Metadata   ProjectScopedMetadata `json:"metadata"`
+		Spec       LoadBalancerSpec      `json:"spec"`
+		Status     LoadBalancerStatus    `json:"status"`
+		Warnings   *[]Warning            `json:"warnings,omitempty"`
+	}
 	// ApplicationproblemJSONDefault the response for an HTTP default `application/problem+json` response
 	ApplicationproblemJSONDefault *Problem
 }
@@ -5307,7 +5654,14 @@ type LoadBalancersUpdateResponse struct {
 	Body         []byte
 	HTTPResponse *http.Response
 	// JSON200 the response for an HTTP 200 `application/json` response
-	JSON200 *LoadBalancer
+	JSON200 *struct {
+		ApiVersion string                `json:"apiVersion"`
+		Kind       string                `json:"kind"`
+		Metadata   ProjectScopedMetadata `json:"metadata"`
+		Spec       LoadBalancerSpec      `json:"spec"`
+		Status     LoadBalancerStatus    `json:"status"`
+		Warnings   *[]Warning            `json:"warnings,omitempty"`
+	}
 	// ApplicationproblemJSONDefault the response for an HTTP default `application/problem+json` response
 	ApplicationproblemJSONDefault *Problem
 }
@@ -5332,7 +5686,14 @@ type NetworksCreateResponse struct {
 	Body         []byte
 	HTTPResponse *http.Response
 	// JSON201 the response for an HTTP 201 `application/json` response
-	JSON201 *Network
+	JSON201 *struct {
+		ApiVersion string                `json:"apiVersion"`
+		Kind       string                `json:"kind"`
+		Metadata   ProjectScopedMetadata `json:"metadata"`
+		Spec       NetworkSpec           `json:"spec"`
+		Status     NetworkStatus         `json:"status"`
+		Warnings   *[]Warning            `json:"warnings,omitempty"`
+	}
 	// ApplicationproblemJSONDefault the response for an HTTP default `application/problem+json` response
 	ApplicationproblemJSONDefault *Problem
 }
@@ -5405,7 +5766,39 @@ func (r NetworksGetResponse) StatusCode() int {
 	return 0
 }
 
-type NetworksSetRulesResponse struct {
+type NetworksUpdateResponse struct {
+	Body         []byte
+	HTTPResponse *http.Response
+	// JSON200 the response for an HTTP 200 `application/json` response
+	JSON200 *struct {
+		ApiVersion string                `json:"apiVersion"`
+		Kind       string                `json:"kind"`
+		Metadata   ProjectScopedMetadata `json:"metadata"`
+		Spec       NetworkSpec           `json:"spec"`
+		Status     NetworkStatus         `json:"status"`
+		Warnings   *[]Warning            `json:"warnings,omitempty"`
+	}
+	// ApplicationproblemJSONDefault the response for an HTTP default `application/problem+json` response
+	ApplicationproblemJSONDefault *Problem
+}
+
+// Status returns HTTPResponse.Status
+func (r NetworksUpdateResponse) Status() string {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.Status
+	}
+	return http.StatusText(0)
+}
+
+// StatusCode returns HTTPResponse.StatusCode
+func (r NetworksUpdateResponse) StatusCode() int {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.StatusCode
+	}
+	return 0
+}
+
+type NetworksSetMetadataResponse struct {
 	Body         []byte
 	HTTPResponse *http.Response
 	// JSON200 the response for an HTTP 200 `application/json` response
@@ -5415,7 +5808,7 @@ type NetworksSetRulesResponse struct {
 }
 
 // Status returns HTTPResponse.Status
-func (r NetworksSetRulesResponse) Status() string {
+func (r NetworksSetMetadataResponse) Status() string {
 	if r.HTTPResponse != nil {
 		return r.HTTPResponse.Status
 	}
@@ -5423,82 +5816,7 @@ func (r NetworksSetRulesResponse) Status() string {
 }
 
 // StatusCode returns HTTPResponse.StatusCode
-func (r NetworksSetRulesResponse) StatusCode() int {
-	if r.HTTPResponse != nil {
-		return r.HTTPResponse.StatusCode
-	}
-	return 0
-}
-
-type ResourcesImagesUpdateResponse struct {
-	Body         []byte
-	HTTPResponse *http.Response
-	// JSON200 the response for an HTTP 200 `application/json` response
-	JSON200 *Resource
-	// ApplicationproblemJSONDefault the response for an HTTP default `application/problem+json` response
-	ApplicationproblemJSONDefault *Problem
-}
-
-// Status returns HTTPResponse.Status
-func (r ResourcesImagesUpdateResponse) Status() string {
-	if r.HTTPResponse != nil {
-		return r.HTTPResponse.Status
-	}
-	return http.StatusText(0)
-}
-
-// StatusCode returns HTTPResponse.StatusCode
-func (r ResourcesImagesUpdateResponse) StatusCode() int {
-	if r.HTTPResponse != nil {
-		return r.HTTPResponse.StatusCode
-	}
-	return 0
-}
-
-type ResourcesNetworksUpdateResponse struct {
-	Body         []byte
-	HTTPResponse *http.Response
-	// JSON200 the response for an HTTP 200 `application/json` response
-	JSON200 *Resource
-	// ApplicationproblemJSONDefault the response for an HTTP default `application/problem+json` response
-	ApplicationproblemJSONDefault *Problem
-}
-
-// Status returns HTTPResponse.Status
-func (r ResourcesNetworksUpdateResponse) Status() string {
-	if r.HTTPResponse != nil {
-		return r.HTTPResponse.Status
-	}
-	return http.StatusText(0)
-}
-
-// StatusCode returns HTTPResponse.StatusCode
-func (r ResourcesNetworksUpdateResponse) StatusCode() int {
-	if r.HTTPResponse != nil {
-		return r.HTTPResponse.StatusCode
-	}
-	return 0
-}
-
-type ResourcesVmsUpdateResponse struct {
-	Body         []byte
-	HTTPResponse *http.Response
-	// JSON200 the response for an HTTP 200 `application/json` response
-	JSON200 *Resource
-	// ApplicationproblemJSONDefault the response for an HTTP default `application/problem+json` response
-	ApplicationproblemJSONDefault *Problem
-}
-
-// Status returns HTTPResponse.Status
-func (r ResourcesVmsUpdateResponse) Status() string {
-	if r.HTTPResponse != nil {
-		return r.HTTPResponse.Status
-	}
-	return http.StatusText(0)
-}
-
-// StatusCode returns HTTPResponse.StatusCode
-func (r ResourcesVmsUpdateResponse) StatusCode() int {
+func (r NetworksSetMetadataResponse) StatusCode() int {
 	if r.HTTPResponse != nil {
 		return r.HTTPResponse.StatusCode
 	}
@@ -5509,7 +5827,14 @@ type SecurityGroupsCreateResponse struct {
 	Body         []byte
 	HTTPResponse *http.Response
 	// JSON201 the response for an HTTP 201 `application/json` response
-	JSON201 *SecurityGroup
+	JSON201 *struct {
+		ApiVersion string                `json:"apiVersion"`
+		Kind       string                `json:"kind"`
+		Metadata   ProjectScopedMetadata `json:"metadata"`
+		Spec       SecurityGroupSpec     `json:"spec"`
+		Status     SecurityGroupStatus   `json:"status"`
+		Warnings   *[]Warning            `json:"warnings,omitempty"`
+	}
 	// ApplicationproblemJSONDefault the response for an HTTP default `application/problem+json` response
 	ApplicationproblemJSONDefault *Problem
 }
@@ -5586,7 +5911,14 @@ type SecurityGroupsUpdateResponse struct {
 	Body         []byte
 	HTTPResponse *http.Response
 	// JSON200 the response for an HTTP 200 `application/json` response
-	JSON200 *SecurityGroup
+	JSON200 *struct {
+		ApiVersion string                `json:"apiVersion"`
+		Kind       string                `json:"kind"`
+		Metadata   ProjectScopedMetadata `json:"metadata"`
+		Spec       SecurityGroupSpec     `json:"spec"`
+		Status     SecurityGroupStatus   `json:"status"`
+		Warnings   *[]Warning            `json:"warnings,omitempty"`
+	}
 	// ApplicationproblemJSONDefault the response for an HTTP default `application/problem+json` response
 	ApplicationproblemJSONDefault *Problem
 }
@@ -5682,7 +6014,7 @@ func (r VmsGetResponse) StatusCode() int {
 	return 0
 }
 
-type VmsEditResponse struct {
+type VmsUpdateResponse struct {
 	Body         []byte
 	HTTPResponse *http.Response
 	// JSON202 the response for an HTTP 202 `application/json` response
@@ -5692,7 +6024,7 @@ type VmsEditResponse struct {
 }
 
 // Status returns HTTPResponse.Status
-func (r VmsEditResponse) Status() string {
+func (r VmsUpdateResponse) Status() string {
 	if r.HTTPResponse != nil {
 		return r.HTTPResponse.Status
 	}
@@ -5700,7 +6032,7 @@ func (r VmsEditResponse) Status() string {
 }
 
 // StatusCode returns HTTPResponse.StatusCode
-func (r VmsEditResponse) StatusCode() int {
+func (r VmsUpdateResponse) StatusCode() int {
 	if r.HTTPResponse != nil {
 		return r.HTTPResponse.StatusCode
 	}
@@ -5826,6 +6158,31 @@ func (r VmsDetachDiskResponse) Status() string {
 
 // StatusCode returns HTTPResponse.StatusCode
 func (r VmsDetachDiskResponse) StatusCode() int {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.StatusCode
+	}
+	return 0
+}
+
+type VmsSetMetadataResponse struct {
+	Body         []byte
+	HTTPResponse *http.Response
+	// JSON200 the response for an HTTP 200 `application/json` response
+	JSON200 *Vm
+	// ApplicationproblemJSONDefault the response for an HTTP default `application/problem+json` response
+	ApplicationproblemJSONDefault *Problem
+}
+
+// Status returns HTTPResponse.Status
+func (r VmsSetMetadataResponse) Status() string {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.Status
+	}
+	return http.StatusText(0)
+}
+
+// StatusCode returns HTTPResponse.StatusCode
+func (r VmsSetMetadataResponse) StatusCode() int {
 	if r.HTTPResponse != nil {
 		return r.HTTPResponse.StatusCode
 	}
@@ -5972,26 +6329,26 @@ func (c *ClientWithResponses) ImageCatalogsListWithResponse(ctx context.Context,
 	return ParseImageCatalogsListResponse(rsp)
 }
 
-// ImagesAddWithBodyWithResponse performs a POST /v1/images (the `ImagesAdd` operationId) request,
+// ImagesCreateWithBodyWithResponse performs a POST /v1/images (the `ImagesCreate` operationId) request,
 // with any type of body and a specified content type.
 //
 // Returns a wrapper object for the known response body format(s).
-func (c *ClientWithResponses) ImagesAddWithBodyWithResponse(ctx context.Context, params *ImagesAddParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*ImagesAddResponse, error) {
-	rsp, err := c.ImagesAddWithBody(ctx, params, contentType, body, reqEditors...)
+func (c *ClientWithResponses) ImagesCreateWithBodyWithResponse(ctx context.Context, params *ImagesCreateParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*ImagesCreateResponse, error) {
+	rsp, err := c.ImagesCreateWithBody(ctx, params, contentType, body, reqEditors...)
 	if err != nil {
 		return nil, err
 	}
-	return ParseImagesAddResponse(rsp)
+	return ParseImagesCreateResponse(rsp)
 }
 
-// ImagesAddWithResponse performs a POST /v1/images (the `ImagesAdd` operationId) request.
+// ImagesCreateWithResponse performs a POST /v1/images (the `ImagesCreate` operationId) request.
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
-func (c *ClientWithResponses) ImagesAddWithResponse(ctx context.Context, params *ImagesAddParams, body ImagesAddJSONRequestBody, reqEditors ...RequestEditorFn) (*ImagesAddResponse, error) {
-	rsp, err := c.ImagesAdd(ctx, params, body, reqEditors...)
+func (c *ClientWithResponses) ImagesCreateWithResponse(ctx context.Context, params *ImagesCreateParams, body ImagesCreateJSONRequestBody, reqEditors ...RequestEditorFn) (*ImagesCreateResponse, error) {
+	rsp, err := c.ImagesCreate(ctx, params, body, reqEditors...)
 	if err != nil {
 		return nil, err
 	}
-	return ParseImagesAddResponse(rsp)
+	return ParseImagesCreateResponse(rsp)
 }
 
 // ImagesDeleteWithResponse performs a DELETE /v1/images/{name} (the `ImagesDelete` operationId) request.
@@ -6036,6 +6393,28 @@ func (c *ClientWithResponses) ImagesUpdateWithResponse(ctx context.Context, name
 		return nil, err
 	}
 	return ParseImagesUpdateResponse(rsp)
+}
+
+// ImagesSetMetadataWithBodyWithResponse performs a PATCH /v1/images/{name}/metadata (the `ImagesSetMetadata` operationId) request,
+// with any type of body and a specified content type.
+//
+// Returns a wrapper object for the known response body format(s).
+func (c *ClientWithResponses) ImagesSetMetadataWithBodyWithResponse(ctx context.Context, name string, params *ImagesSetMetadataParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*ImagesSetMetadataResponse, error) {
+	rsp, err := c.ImagesSetMetadataWithBody(ctx, name, params, contentType, body, reqEditors...)
+	if err != nil {
+		return nil, err
+	}
+	return ParseImagesSetMetadataResponse(rsp)
+}
+
+// ImagesSetMetadataWithResponse performs a PATCH /v1/images/{name}/metadata (the `ImagesSetMetadata` operationId) request.
+// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
+func (c *ClientWithResponses) ImagesSetMetadataWithResponse(ctx context.Context, name string, params *ImagesSetMetadataParams, body ImagesSetMetadataJSONRequestBody, reqEditors ...RequestEditorFn) (*ImagesSetMetadataResponse, error) {
+	rsp, err := c.ImagesSetMetadata(ctx, name, params, body, reqEditors...)
+	if err != nil {
+		return nil, err
+	}
+	return ParseImagesSetMetadataResponse(rsp)
 }
 
 // JobsWaitWithBodyWithResponse performs a POST /v1/jobs/wait (the `JobsWait` operationId) request,
@@ -6170,92 +6549,48 @@ func (c *ClientWithResponses) NetworksGetWithResponse(ctx context.Context, name 
 	return ParseNetworksGetResponse(rsp)
 }
 
-// NetworksSetRulesWithBodyWithResponse performs a PUT /v1/networks/{name}/rules (the `NetworksSetRules` operationId) request,
+// NetworksUpdateWithBodyWithResponse performs a PATCH /v1/networks/{name} (the `NetworksUpdate` operationId) request,
 // with any type of body and a specified content type.
 //
 // Returns a wrapper object for the known response body format(s).
-func (c *ClientWithResponses) NetworksSetRulesWithBodyWithResponse(ctx context.Context, name string, params *NetworksSetRulesParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*NetworksSetRulesResponse, error) {
-	rsp, err := c.NetworksSetRulesWithBody(ctx, name, params, contentType, body, reqEditors...)
+func (c *ClientWithResponses) NetworksUpdateWithBodyWithResponse(ctx context.Context, name string, params *NetworksUpdateParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*NetworksUpdateResponse, error) {
+	rsp, err := c.NetworksUpdateWithBody(ctx, name, params, contentType, body, reqEditors...)
 	if err != nil {
 		return nil, err
 	}
-	return ParseNetworksSetRulesResponse(rsp)
+	return ParseNetworksUpdateResponse(rsp)
 }
 
-// NetworksSetRulesWithResponse performs a PUT /v1/networks/{name}/rules (the `NetworksSetRules` operationId) request.
+// NetworksUpdateWithResponse performs a PATCH /v1/networks/{name} (the `NetworksUpdate` operationId) request.
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
-func (c *ClientWithResponses) NetworksSetRulesWithResponse(ctx context.Context, name string, params *NetworksSetRulesParams, body NetworksSetRulesJSONRequestBody, reqEditors ...RequestEditorFn) (*NetworksSetRulesResponse, error) {
-	rsp, err := c.NetworksSetRules(ctx, name, params, body, reqEditors...)
+func (c *ClientWithResponses) NetworksUpdateWithResponse(ctx context.Context, name string, params *NetworksUpdateParams, body NetworksUpdateJSONRequestBody, reqEditors ...RequestEditorFn) (*NetworksUpdateResponse, error) {
+	rsp, err := c.NetworksUpdate(ctx, name, params, body, reqEditors...)
 	if err != nil {
 		return nil, err
 	}
-	return ParseNetworksSetRulesResponse(rsp)
+	return ParseNetworksUpdateResponse(rsp)
 }
 
-// ResourcesImagesUpdateWithBodyWithResponse performs a PATCH /v1/resources/images/{name} (the `ResourcesImagesUpdate` operationId) request,
+// NetworksSetMetadataWithBodyWithResponse performs a PATCH /v1/networks/{name}/metadata (the `NetworksSetMetadata` operationId) request,
 // with any type of body and a specified content type.
 //
 // Returns a wrapper object for the known response body format(s).
-func (c *ClientWithResponses) ResourcesImagesUpdateWithBodyWithResponse(ctx context.Context, name string, params *ResourcesImagesUpdateParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*ResourcesImagesUpdateResponse, error) {
-	rsp, err := c.ResourcesImagesUpdateWithBody(ctx, name, params, contentType, body, reqEditors...)
+func (c *ClientWithResponses) NetworksSetMetadataWithBodyWithResponse(ctx context.Context, name string, params *NetworksSetMetadataParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*NetworksSetMetadataResponse, error) {
+	rsp, err := c.NetworksSetMetadataWithBody(ctx, name, params, contentType, body, reqEditors...)
 	if err != nil {
 		return nil, err
 	}
-	return ParseResourcesImagesUpdateResponse(rsp)
+	return ParseNetworksSetMetadataResponse(rsp)
 }
 
-// ResourcesImagesUpdateWithResponse performs a PATCH /v1/resources/images/{name} (the `ResourcesImagesUpdate` operationId) request.
+// NetworksSetMetadataWithResponse performs a PATCH /v1/networks/{name}/metadata (the `NetworksSetMetadata` operationId) request.
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
-func (c *ClientWithResponses) ResourcesImagesUpdateWithResponse(ctx context.Context, name string, params *ResourcesImagesUpdateParams, body ResourcesImagesUpdateJSONRequestBody, reqEditors ...RequestEditorFn) (*ResourcesImagesUpdateResponse, error) {
-	rsp, err := c.ResourcesImagesUpdate(ctx, name, params, body, reqEditors...)
+func (c *ClientWithResponses) NetworksSetMetadataWithResponse(ctx context.Context, name string, params *NetworksSetMetadataParams, body NetworksSetMetadataJSONRequestBody, reqEditors ...RequestEditorFn) (*NetworksSetMetadataResponse, error) {
+	rsp, err := c.NetworksSetMetadata(ctx, name, params, body, reqEditors...)
 	if err != nil {
 		return nil, err
 	}
-	return ParseResourcesImagesUpdateResponse(rsp)
-}
-
-// ResourcesNetworksUpdateWithBodyWithResponse performs a PATCH /v1/resources/networks/{name} (the `ResourcesNetworksUpdate` operationId) request,
-// with any type of body and a specified content type.
-//
-// Returns a wrapper object for the known response body format(s).
-func (c *ClientWithResponses) ResourcesNetworksUpdateWithBodyWithResponse(ctx context.Context, name string, params *ResourcesNetworksUpdateParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*ResourcesNetworksUpdateResponse, error) {
-	rsp, err := c.ResourcesNetworksUpdateWithBody(ctx, name, params, contentType, body, reqEditors...)
-	if err != nil {
-		return nil, err
-	}
-	return ParseResourcesNetworksUpdateResponse(rsp)
-}
-
-// ResourcesNetworksUpdateWithResponse performs a PATCH /v1/resources/networks/{name} (the `ResourcesNetworksUpdate` operationId) request.
-// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
-func (c *ClientWithResponses) ResourcesNetworksUpdateWithResponse(ctx context.Context, name string, params *ResourcesNetworksUpdateParams, body ResourcesNetworksUpdateJSONRequestBody, reqEditors ...RequestEditorFn) (*ResourcesNetworksUpdateResponse, error) {
-	rsp, err := c.ResourcesNetworksUpdate(ctx, name, params, body, reqEditors...)
-	if err != nil {
-		return nil, err
-	}
-	return ParseResourcesNetworksUpdateResponse(rsp)
-}
-
-// ResourcesVmsUpdateWithBodyWithResponse performs a PATCH /v1/resources/vms/{name} (the `ResourcesVmsUpdate` operationId) request,
-// with any type of body and a specified content type.
-//
-// Returns a wrapper object for the known response body format(s).
-func (c *ClientWithResponses) ResourcesVmsUpdateWithBodyWithResponse(ctx context.Context, name string, params *ResourcesVmsUpdateParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*ResourcesVmsUpdateResponse, error) {
-	rsp, err := c.ResourcesVmsUpdateWithBody(ctx, name, params, contentType, body, reqEditors...)
-	if err != nil {
-		return nil, err
-	}
-	return ParseResourcesVmsUpdateResponse(rsp)
-}
-
-// ResourcesVmsUpdateWithResponse performs a PATCH /v1/resources/vms/{name} (the `ResourcesVmsUpdate` operationId) request.
-// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
-func (c *ClientWithResponses) ResourcesVmsUpdateWithResponse(ctx context.Context, name string, params *ResourcesVmsUpdateParams, body ResourcesVmsUpdateJSONRequestBody, reqEditors ...RequestEditorFn) (*ResourcesVmsUpdateResponse, error) {
-	rsp, err := c.ResourcesVmsUpdate(ctx, name, params, body, reqEditors...)
-	if err != nil {
-		return nil, err
-	}
-	return ParseResourcesVmsUpdateResponse(rsp)
+	return ParseNetworksSetMetadataResponse(rsp)
 }
 
 // SecurityGroupsCreateWithBodyWithResponse performs a POST /v1/security-groups (the `SecurityGroupsCreate` operationId) request,
@@ -6368,26 +6703,26 @@ func (c *ClientWithResponses) VmsGetWithResponse(ctx context.Context, name strin
 	return ParseVmsGetResponse(rsp)
 }
 
-// VmsEditWithBodyWithResponse performs a PATCH /v1/vms/{name} (the `VmsEdit` operationId) request,
+// VmsUpdateWithBodyWithResponse performs a PATCH /v1/vms/{name} (the `VmsUpdate` operationId) request,
 // with any type of body and a specified content type.
 //
 // Returns a wrapper object for the known response body format(s).
-func (c *ClientWithResponses) VmsEditWithBodyWithResponse(ctx context.Context, name string, params *VmsEditParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*VmsEditResponse, error) {
-	rsp, err := c.VmsEditWithBody(ctx, name, params, contentType, body, reqEditors...)
+func (c *ClientWithResponses) VmsUpdateWithBodyWithResponse(ctx context.Context, name string, params *VmsUpdateParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*VmsUpdateResponse, error) {
+	rsp, err := c.VmsUpdateWithBody(ctx, name, params, contentType, body, reqEditors...)
 	if err != nil {
 		return nil, err
 	}
-	return ParseVmsEditResponse(rsp)
+	return ParseVmsUpdateResponse(rsp)
 }
 
-// VmsEditWithResponse performs a PATCH /v1/vms/{name} (the `VmsEdit` operationId) request.
+// VmsUpdateWithResponse performs a PATCH /v1/vms/{name} (the `VmsUpdate` operationId) request.
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
-func (c *ClientWithResponses) VmsEditWithResponse(ctx context.Context, name string, params *VmsEditParams, body VmsEditJSONRequestBody, reqEditors ...RequestEditorFn) (*VmsEditResponse, error) {
-	rsp, err := c.VmsEdit(ctx, name, params, body, reqEditors...)
+func (c *ClientWithResponses) VmsUpdateWithResponse(ctx context.Context, name string, params *VmsUpdateParams, body VmsUpdateJSONRequestBody, reqEditors ...RequestEditorFn) (*VmsUpdateResponse, error) {
+	rsp, err := c.VmsUpdate(ctx, name, params, body, reqEditors...)
 	if err != nil {
 		return nil, err
 	}
-	return ParseVmsEditResponse(rsp)
+	return ParseVmsUpdateResponse(rsp)
 }
 
 // VmsSetCloudInitWithBodyWithResponse performs a PATCH /v1/vms/{name}/cloud-init (the `VmsSetCloudInit` operationId) request,
@@ -6476,6 +6811,28 @@ func (c *ClientWithResponses) VmsDetachDiskWithResponse(ctx context.Context, nam
 		return nil, err
 	}
 	return ParseVmsDetachDiskResponse(rsp)
+}
+
+// VmsSetMetadataWithBodyWithResponse performs a PATCH /v1/vms/{name}/metadata (the `VmsSetMetadata` operationId) request,
+// with any type of body and a specified content type.
+//
+// Returns a wrapper object for the known response body format(s).
+func (c *ClientWithResponses) VmsSetMetadataWithBodyWithResponse(ctx context.Context, name string, params *VmsSetMetadataParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*VmsSetMetadataResponse, error) {
+	rsp, err := c.VmsSetMetadataWithBody(ctx, name, params, contentType, body, reqEditors...)
+	if err != nil {
+		return nil, err
+	}
+	return ParseVmsSetMetadataResponse(rsp)
+}
+
+// VmsSetMetadataWithResponse performs a PATCH /v1/vms/{name}/metadata (the `VmsSetMetadata` operationId) request.
+// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
+func (c *ClientWithResponses) VmsSetMetadataWithResponse(ctx context.Context, name string, params *VmsSetMetadataParams, body VmsSetMetadataJSONRequestBody, reqEditors ...RequestEditorFn) (*VmsSetMetadataResponse, error) {
+	rsp, err := c.VmsSetMetadata(ctx, name, params, body, reqEditors...)
+	if err != nil {
+		return nil, err
+	}
+	return ParseVmsSetMetadataResponse(rsp)
 }
 
 // VmsMigrateWithBodyWithResponse performs a POST /v1/vms/{name}/migrate (the `VmsMigrate` operationId) request,
@@ -6640,15 +6997,15 @@ func ParseImageCatalogsListResponse(rsp *http.Response) (*ImageCatalogsListRespo
 	return response, nil
 }
 
-// ParseImagesAddResponse parses an HTTP response from a ImagesAddWithResponse call
-func ParseImagesAddResponse(rsp *http.Response) (*ImagesAddResponse, error) {
+// ParseImagesCreateResponse parses an HTTP response from a ImagesCreateWithResponse call
+func ParseImagesCreateResponse(rsp *http.Response) (*ImagesCreateResponse, error) {
 	bodyBytes, err := io.ReadAll(rsp.Body)
 	defer func() { _ = rsp.Body.Close() }()
 	if err != nil {
 		return nil, err
 	}
 
-	response := &ImagesAddResponse{
+	response := &ImagesCreateResponse{
 		Body:         bodyBytes,
 		HTTPResponse: rsp,
 	}
@@ -6754,6 +7111,46 @@ func ParseImagesUpdateResponse(rsp *http.Response) (*ImagesUpdateResponse, error
 
 	switch {
 	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
+		var dest struct {
+			ApiVersion string                `json:"apiVersion"`
+			Kind       string                `json:"kind"`
+			Metadata   ProjectScopedMetadata `json:"metadata"`
+			Spec       ImageSpec             `json:"spec"`
+			Status     ImageStatus           `json:"status"`
+			Warnings   *[]Warning            `json:"warnings,omitempty"`
+		}
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.JSON200 = &dest
+
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && true:
+		var dest Problem
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.ApplicationproblemJSONDefault = &dest
+
+	}
+
+	return response, nil
+}
+
+// ParseImagesSetMetadataResponse parses an HTTP response from a ImagesSetMetadataWithResponse call
+func ParseImagesSetMetadataResponse(rsp *http.Response) (*ImagesSetMetadataResponse, error) {
+	bodyBytes, err := io.ReadAll(rsp.Body)
+	defer func() { _ = rsp.Body.Close() }()
+	if err != nil {
+		return nil, err
+	}
+
+	response := &ImagesSetMetadataResponse{
+		Body:         bodyBytes,
+		HTTPResponse: rsp,
+	}
+
+	switch {
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
 		var dest Image
 		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
 			return nil, err
@@ -6837,7 +7234,14 @@ func ParseLoadBalancersCreateResponse(rsp *http.Response) (*LoadBalancersCreateR
 
 	switch {
 	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 201:
-		var dest LoadBalancer
+		var dest struct {
+			ApiVersion string                `json:"apiVersion"`
+			Kind       string                `json:"kind"`
+			Metadata   ProjectScopedMetadata `json:"metadata"`
+			Spec       LoadBalancerSpec      `json:"spec"`
+			Status     LoadBalancerStatus    `json:"status"`
+			Warnings   *[]Warning            `json:"warnings,omitempty"`
+		}
 		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
 			return nil, err
 		}
@@ -6938,7 +7342,14 @@ func ParseLoadBalancersUpdateResponse(rsp *http.Response) (*LoadBalancersUpdateR
 
 	switch {
 	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
-		var dest LoadBalancer
+		var dest struct {
+			ApiVersion string                `json:"apiVersion"`
+			Kind       string                `json:"kind"`
+			Metadata   ProjectScopedMetadata `json:"metadata"`
+			Spec       LoadBalancerSpec      `json:"spec"`
+			Status     LoadBalancerStatus    `json:"status"`
+			Warnings   *[]Warning            `json:"warnings,omitempty"`
+		}
 		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
 			return nil, err
 		}
@@ -6971,7 +7382,14 @@ func ParseNetworksCreateResponse(rsp *http.Response) (*NetworksCreateResponse, e
 
 	switch {
 	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 201:
-		var dest Network
+		var dest struct {
+			ApiVersion string                `json:"apiVersion"`
+			Kind       string                `json:"kind"`
+			Metadata   ProjectScopedMetadata `json:"metadata"`
+			Spec       NetworkSpec           `json:"spec"`
+			Status     NetworkStatus         `json:"status"`
+			Warnings   *[]Warning            `json:"warnings,omitempty"`
+		}
 		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
 			return nil, err
 		}
@@ -7057,15 +7475,55 @@ func ParseNetworksGetResponse(rsp *http.Response) (*NetworksGetResponse, error) 
 	return response, nil
 }
 
-// ParseNetworksSetRulesResponse parses an HTTP response from a NetworksSetRulesWithResponse call
-func ParseNetworksSetRulesResponse(rsp *http.Response) (*NetworksSetRulesResponse, error) {
+// ParseNetworksUpdateResponse parses an HTTP response from a NetworksUpdateWithResponse call
+func ParseNetworksUpdateResponse(rsp *http.Response) (*NetworksUpdateResponse, error) {
 	bodyBytes, err := io.ReadAll(rsp.Body)
 	defer func() { _ = rsp.Body.Close() }()
 	if err != nil {
 		return nil, err
 	}
 
-	response := &NetworksSetRulesResponse{
+	response := &NetworksUpdateResponse{
+		Body:         bodyBytes,
+		HTTPResponse: rsp,
+	}
+
+	switch {
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
+		var dest struct {
+			ApiVersion string                `json:"apiVersion"`
+			Kind       string                `json:"kind"`
+			Metadata   ProjectScopedMetadata `json:"metadata"`
+			Spec       NetworkSpec           `json:"spec"`
+			Status     NetworkStatus         `json:"status"`
+			Warnings   *[]Warning            `json:"warnings,omitempty"`
+		}
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.JSON200 = &dest
+
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && true:
+		var dest Problem
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.ApplicationproblemJSONDefault = &dest
+
+	}
+
+	return response, nil
+}
+
+// ParseNetworksSetMetadataResponse parses an HTTP response from a NetworksSetMetadataWithResponse call
+func ParseNetworksSetMetadataResponse(rsp *http.Response) (*NetworksSetMetadataResponse, error) {
+	bodyBytes, err := io.ReadAll(rsp.Body)
+	defer func() { _ = rsp.Body.Close() }()
+	if err != nil {
+		return nil, err
+	}
+
+	response := &NetworksSetMetadataResponse{
 		Body:         bodyBytes,
 		HTTPResponse: rsp,
 	}
@@ -7073,105 +7531,6 @@ func ParseNetworksSetRulesResponse(rsp *http.Response) (*NetworksSetRulesRespons
 	switch {
 	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
 		var dest Network
-		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
-			return nil, err
-		}
-		response.JSON200 = &dest
-
-	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && true:
-		var dest Problem
-		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
-			return nil, err
-		}
-		response.ApplicationproblemJSONDefault = &dest
-
-	}
-
-	return response, nil
-}
-
-// ParseResourcesImagesUpdateResponse parses an HTTP response from a ResourcesImagesUpdateWithResponse call
-func ParseResourcesImagesUpdateResponse(rsp *http.Response) (*ResourcesImagesUpdateResponse, error) {
-	bodyBytes, err := io.ReadAll(rsp.Body)
-	defer func() { _ = rsp.Body.Close() }()
-	if err != nil {
-		return nil, err
-	}
-
-	response := &ResourcesImagesUpdateResponse{
-		Body:         bodyBytes,
-		HTTPResponse: rsp,
-	}
-
-	switch {
-	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
-		var dest Resource
-		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
-			return nil, err
-		}
-		response.JSON200 = &dest
-
-	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && true:
-		var dest Problem
-		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
-			return nil, err
-		}
-		response.ApplicationproblemJSONDefault = &dest
-
-	}
-
-	return response, nil
-}
-
-// ParseResourcesNetworksUpdateResponse parses an HTTP response from a ResourcesNetworksUpdateWithResponse call
-func ParseResourcesNetworksUpdateResponse(rsp *http.Response) (*ResourcesNetworksUpdateResponse, error) {
-	bodyBytes, err := io.ReadAll(rsp.Body)
-	defer func() { _ = rsp.Body.Close() }()
-	if err != nil {
-		return nil, err
-	}
-
-	response := &ResourcesNetworksUpdateResponse{
-		Body:         bodyBytes,
-		HTTPResponse: rsp,
-	}
-
-	switch {
-	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
-		var dest Resource
-		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
-			return nil, err
-		}
-		response.JSON200 = &dest
-
-	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && true:
-		var dest Problem
-		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
-			return nil, err
-		}
-		response.ApplicationproblemJSONDefault = &dest
-
-	}
-
-	return response, nil
-}
-
-// ParseResourcesVmsUpdateResponse parses an HTTP response from a ResourcesVmsUpdateWithResponse call
-func ParseResourcesVmsUpdateResponse(rsp *http.Response) (*ResourcesVmsUpdateResponse, error) {
-	bodyBytes, err := io.ReadAll(rsp.Body)
-	defer func() { _ = rsp.Body.Close() }()
-	if err != nil {
-		return nil, err
-	}
-
-	response := &ResourcesVmsUpdateResponse{
-		Body:         bodyBytes,
-		HTTPResponse: rsp,
-	}
-
-	switch {
-	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
-		var dest Resource
 		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
 			return nil, err
 		}
@@ -7204,7 +7563,14 @@ func ParseSecurityGroupsCreateResponse(rsp *http.Response) (*SecurityGroupsCreat
 
 	switch {
 	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 201:
-		var dest SecurityGroup
+		var dest struct {
+			ApiVersion string                `json:"apiVersion"`
+			Kind       string                `json:"kind"`
+			Metadata   ProjectScopedMetadata `json:"metadata"`
+			Spec       SecurityGroupSpec     `json:"spec"`
+			Status     SecurityGroupStatus   `json:"status"`
+			Warnings   *[]Warning            `json:"warnings,omitempty"`
+		}
 		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
 			return nil, err
 		}
@@ -7305,7 +7671,14 @@ func ParseSecurityGroupsUpdateResponse(rsp *http.Response) (*SecurityGroupsUpdat
 
 	switch {
 	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
-		var dest SecurityGroup
+		var dest struct {
+			ApiVersion string                `json:"apiVersion"`
+			Kind       string                `json:"kind"`
+			Metadata   ProjectScopedMetadata `json:"metadata"`
+			Spec       SecurityGroupSpec     `json:"spec"`
+			Status     SecurityGroupStatus   `json:"status"`
+			Warnings   *[]Warning            `json:"warnings,omitempty"`
+		}
 		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
 			return nil, err
 		}
@@ -7422,15 +7795,15 @@ func ParseVmsGetResponse(rsp *http.Response) (*VmsGetResponse, error) {
 	return response, nil
 }
 
-// ParseVmsEditResponse parses an HTTP response from a VmsEditWithResponse call
-func ParseVmsEditResponse(rsp *http.Response) (*VmsEditResponse, error) {
+// ParseVmsUpdateResponse parses an HTTP response from a VmsUpdateWithResponse call
+func ParseVmsUpdateResponse(rsp *http.Response) (*VmsUpdateResponse, error) {
 	bodyBytes, err := io.ReadAll(rsp.Body)
 	defer func() { _ = rsp.Body.Close() }()
 	if err != nil {
 		return nil, err
 	}
 
-	response := &VmsEditResponse{
+	response := &VmsUpdateResponse{
 		Body:         bodyBytes,
 		HTTPResponse: rsp,
 	}
@@ -7607,6 +7980,39 @@ func ParseVmsDetachDiskResponse(rsp *http.Response) (*VmsDetachDiskResponse, err
 			return nil, err
 		}
 		response.JSON202 = &dest
+
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && true:
+		var dest Problem
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.ApplicationproblemJSONDefault = &dest
+
+	}
+
+	return response, nil
+}
+
+// ParseVmsSetMetadataResponse parses an HTTP response from a VmsSetMetadataWithResponse call
+func ParseVmsSetMetadataResponse(rsp *http.Response) (*VmsSetMetadataResponse, error) {
+	bodyBytes, err := io.ReadAll(rsp.Body)
+	defer func() { _ = rsp.Body.Close() }()
+	if err != nil {
+		return nil, err
+	}
+
+	response := &VmsSetMetadataResponse{
+		Body:         bodyBytes,
+		HTTPResponse: rsp,
+	}
+
+	switch {
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
+		var dest Vm
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.JSON200 = &dest
 
 	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && true:
 		var dest Problem

@@ -14,9 +14,10 @@ output-options:
       default: { type: float64 }
   include-operation-ids:
     - imageCatalogs.list
-    - images.add
+    - images.create
     - images.delete
     - images.get
+    - images.setMetadata
     - images.update
     - jobs.wait
     - loadBalancers.create
@@ -26,10 +27,8 @@ output-options:
     - networks.create
     - networks.delete
     - networks.get
-    - networks.setRules
-    - resources.images.update
-    - resources.networks.update
-    - resources.vms.update
+    - networks.setMetadata
+    - networks.update
     - securityGroups.create
     - securityGroups.delete
     - securityGroups.get
@@ -39,12 +38,13 @@ output-options:
     - vms.create
     - vms.delete
     - vms.detachDisk
-    - vms.edit
     - vms.editDisk
     - vms.get
     - vms.migrate
     - vms.resize
     - vms.setCloudInit
+    - vms.setMetadata
     - vms.start
     - vms.stop
+    - vms.update
     - vms.wait

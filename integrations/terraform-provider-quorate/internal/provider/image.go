@@ -99,28 +99,28 @@ func checkImage(_ context.Context, op *operation, change *change[imageModel]) er
 }
 
 func createImage(ctx context.Context, op *operation, planned imageModel) error {
-	response, err := op.ImagesAddWithResponse(ctx, nil, api.ImagesAddJSONRequestBody{
-		Name:   op.name,
-		Url:    planned.URL,
-		File:   planned.File,
-		Vm:     planned.VM,
-		Disk:   planned.VMDisk,
-		Sha256: planned.SHA256,
-		Sha512: planned.SHA512,
-		Format: planned.SourceFormat,
-		Pool:   planned.Pool,
-		Defaults: &api.ImageDefaultsRequest{
-			Arch: planned.Arch, Firmware: planned.Firmware, Profile: planned.Profile, User: planned.User,
+	response, err := op.ImagesCreateWithResponse(ctx, nil, api.ImagesCreateJSONRequestBody{
+		Metadata: api.ImageMetadataRequest(planned.toRequest(op.name)),
+		Spec: api.ImageSpecRequest{
+			Url:      planned.URL,
+			File:     planned.File,
+			Vm:       planned.VM,
+			Disk:     planned.VMDisk,
+			Sha256:   planned.SHA256,
+			Sha512:   planned.SHA512,
+			Format:   planned.SourceFormat,
+			Pool:     planned.Pool,
+			IsPublic: planned.Public,
+			Defaults: &api.ImageDefaultsRequest{
+				Arch: planned.Arch, Firmware: planned.Firmware, Profile: planned.Profile, User: planned.User,
+			},
 		},
 	})
 	if err != nil {
 		return err
 	}
 	op.isCreated = true
-	if err := op.waitForJob(ctx, response.JSON202.JobId); err != nil {
-		return err
-	}
-	return updateImage(ctx, op, imageModel{}, planned)
+	return op.waitForJob(ctx, response.JSON202.JobId)
 }
 
 func readImage(ctx context.Context, op *operation, prior imageModel) (imageModel, error) {
@@ -129,38 +129,36 @@ func readImage(ctx context.Context, op *operation, prior imageModel) (imageModel
 		return prior, err
 	}
 	image := response.JSON200
-	defaults := image.Defaults
+	status := image.Status
+	defaults := status.Defaults
 	current := prior
-	current.Metadata = prior.refreshed(image.Name, image.Labels, image.Description)
-	current.File = fromNullable(image.File)
-	current.VM = resourceNames.toReference(prior.VM, image.SourceVm)
-	current.SHA256 = fromNullable(image.Sha256)
-	current.Public = &image.IsPublic
+	current.Metadata = prior.refreshed(image.Metadata)
+	current.File = fromNullable(status.File)
+	current.VM = resourceNames.toReference(prior.VM, image.Spec.Vm)
+	current.SHA256 = fromNullable(status.Sha256)
+	current.Public = &status.IsPublic
 	current.Arch = defaults.Arch
 	current.Firmware = defaults.Firmware
 	current.Profile = defaults.Profile
 	current.User = defaults.User
-	current.Format = fromNullable(image.Format)
-	current.SizeBytes = fromNullable(image.SizeBytes)
-	current.VirtualBytes = fromNullable(image.VirtualBytes)
+	current.Format = fromNullable(status.Format)
+	current.SizeBytes = fromNullable(status.SizeBytes)
+	current.VirtualBytes = fromNullable(status.VirtualBytes)
 	// The checksum identifies the content. The reported URL is normalized, and has no credentials or query string.
 	if prior.URL == nil || ifChanged(current.SHA256, prior.SHA256) != nil {
-		current.URL = fromNullable(image.Url)
+		current.URL = image.Spec.Url
 	}
 	return current, nil
 }
 
-func updateImage(ctx context.Context, op *operation, prior, planned imageModel) (err error) {
+func updateImage(ctx context.Context, op *operation, prior, planned imageModel) error {
 	if *planned.Public != deref(prior.Public) {
-		body := api.ImagesUpdateJSONRequestBody{IsPublic: *planned.Public}
+		body := api.ImagesUpdateJSONRequestBody{Spec: api.ImageSpecUpdate{IsPublic: *planned.Public}}
 		if _, err := op.ImagesUpdateWithResponse(ctx, op.name, nil, body); err != nil {
 			return err
 		}
 	}
-	if patch := api.ResourcesImagesUpdateJSONRequestBody(planned.patchFrom(prior.Metadata)); !isZero(patch) {
-		_, err = op.ResourcesImagesUpdateWithResponse(ctx, op.name, nil, patch)
-	}
-	return err
+	return setMetadata(ctx, op.name, prior.Metadata, planned.Metadata, op.ImagesSetMetadataWithResponse)
 }
 
 func deleteImage(ctx context.Context, op *operation) error {

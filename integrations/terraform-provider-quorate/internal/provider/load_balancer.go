@@ -78,7 +78,7 @@ func (m loadBalancerModel) toSpec() api.LoadBalancerSpecRequest {
 
 func createLoadBalancer(ctx context.Context, op *operation, planned loadBalancerModel) error {
 	_, err := op.LoadBalancersCreateWithResponse(ctx, nil, api.LoadBalancersCreateJSONRequestBody{
-		Name: op.name, Spec: planned.toSpec(), Labels: &planned.Labels, Description: planned.Description,
+		Metadata: planned.toRequest(op.name), Spec: planned.toSpec(),
 	})
 	return err
 }
@@ -91,15 +91,15 @@ func readLoadBalancer(ctx context.Context, op *operation, prior loadBalancerMode
 	balancer := response.JSON200
 	spec := balancer.Spec
 	current := loadBalancerModel{
-		Metadata:     prior.refreshed(balancer.Name, balancer.Labels, balancer.Description),
+		Metadata:     prior.refreshed(balancer.Metadata),
 		Network:      resourceNames.toReference(prior.Network, &spec.Network),
-		Address:      &balancer.Address,
+		Address:      &balancer.Status.Address,
 		Port:         &spec.Port,
 		TargetPort:   spec.TargetPort,
 		Selector:     &spec.Selector,
 		CheckPath:    spec.HealthCheck.HttpPath,
 		CheckSeconds: &spec.HealthCheck.IntervalSeconds,
-		Endpoints:    balancer.Endpoints,
+		Endpoints:    balancer.Status.Endpoints,
 	}
 	if published := fromNullable(spec.Published); published != nil {
 		current.Published = &publishedModel{&published.Port, published.AllowedSources}
@@ -109,7 +109,7 @@ func readLoadBalancer(ctx context.Context, op *operation, prior loadBalancerMode
 
 func updateLoadBalancer(ctx context.Context, op *operation, _, planned loadBalancerModel) error {
 	_, err := op.LoadBalancersUpdateWithResponse(ctx, op.name, nil, api.LoadBalancersUpdateJSONRequestBody{
-		Spec: planned.toSpec(), Labels: &planned.Labels, Description: planned.Description,
+		Metadata: planned.toUpdate(), Spec: planned.toSpec(),
 	})
 	return err
 }

@@ -57,28 +57,41 @@ func metadataAttributes(names naming) attributes {
 func (m Metadata) metadata() Metadata { return m }
 
 // refreshed returns a copy with the values that Quorate reports.
-func (m Metadata) refreshed(fullName string, labels map[string]string, description string) Metadata {
-	m.ID = &fullName
-	m.Labels = labels
-	m.Description = &description
+func (m Metadata) refreshed(reported api.ProjectScopedMetadata) Metadata {
+	m.ID = &reported.FullName
+	m.Labels = reported.Labels
+	m.Description = &reported.Description
 	return m
 }
 
-// patchFrom returns the request that changes the labels and the description. It is zero if nothing has changed.
-func (m Metadata) patchFrom(prior Metadata) (patch api.ResourcesVmsUpdateJSONRequestBody) {
-	patch.Description = ifChanged(new(deref(prior.Description)), m.Description)
-	if maps.Equal(prior.Labels, m.Labels) {
-		return patch
+func (m Metadata) toRequest(fullName string) api.ProjectScopedMetadataRequest {
+	return api.ProjectScopedMetadataRequest{Name: fullName, Labels: &m.Labels, Description: m.Description}
+}
+
+func (m Metadata) toUpdate() *api.MetadataUpdate {
+	return &api.MetadataUpdate{Labels: &m.Labels, Description: m.Description}
+}
+
+// setMetadata sends the labels and the description that have changed, if any. send is the operation of one kind.
+func setMetadata[Params, Response any](
+	ctx context.Context, name string, prior, planned Metadata,
+	send func(context.Context, string, *Params, api.MetadataPatch, ...api.RequestEditorFn) (Response, error),
+) (err error) {
+	patch := api.MetadataPatch{Description: ifChanged(new(deref(prior.Description)), planned.Description)}
+	if !maps.Equal(prior.Labels, planned.Labels) {
+		labels := map[string]*string{}
+		for key := range prior.Labels {
+			labels[key] = nil
+		}
+		for key, value := range planned.Labels {
+			labels[key] = &value
+		}
+		patch.Labels = &labels
 	}
-	labels := map[string]*string{}
-	for key := range prior.Labels {
-		labels[key] = nil
+	if !isZero(patch) {
+		_, err = send(ctx, name, nil, patch)
 	}
-	for key, value := range m.Labels {
-		labels[key] = &value
-	}
-	patch.Labels = &labels
-	return patch
+	return err
 }
 
 func withTimeout(ctx context.Context, configured *string) (context.Context, context.CancelFunc) {

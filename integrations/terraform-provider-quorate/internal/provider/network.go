@@ -1,6 +1,7 @@
 package provider
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -61,8 +62,7 @@ func newNetwork() resource.Resource {
 }
 
 func createNetwork(ctx context.Context, op *operation, planned networkModel) error {
-	body := api.NetworksCreateJSONRequestBody{
-		Name:    op.name,
+	spec := api.NetworkSpecRequest{
 		Bridge:  planned.Bridge,
 		Cidr:    planned.CIDR,
 		Gateway: planned.Gateway,
@@ -71,19 +71,20 @@ func createNetwork(ctx context.Context, op *operation, planned networkModel) err
 		Vlan:    planned.VLAN,
 	}
 	if len(planned.SearchDomains) > 0 {
-		body.SearchDomains = &planned.SearchDomains
+		spec.SearchDomains = &planned.SearchDomains
 	}
 	if planned.Bridge != nil {
-		body.Type = new("bridge")
+		spec.Type = new("bridge")
 	}
 	if planned.Range != nil {
-		body.Range = &api.AddressRange{First: *planned.Range.First, Last: *planned.Range.Last}
+		spec.Range = &api.AddressRange{First: *planned.Range.First, Last: *planned.Range.Last}
 	}
-	if _, err := op.NetworksCreateWithResponse(ctx, nil, body); err != nil {
-		return err
+	if len(planned.Allow)+len(planned.Deny) > 0 {
+		spec.Rules = &api.NetworkRulesRequest{Allow: &planned.Allow, Deny: &planned.Deny}
 	}
-	op.isCreated = true
-	return updateNetwork(ctx, op, networkModel{}, planned)
+	body := api.NetworksCreateJSONRequestBody{Metadata: planned.toRequest(op.name), Spec: &spec}
+	_, err := op.NetworksCreateWithResponse(ctx, nil, body)
+	return err
 }
 
 func readNetwork(ctx context.Context, op *operation, prior networkModel) (networkModel, error) {
@@ -91,40 +92,38 @@ func readNetwork(ctx context.Context, op *operation, prior networkModel) (networ
 	if err != nil {
 		return prior, err
 	}
-	network := response.JSON200
+	spec := response.JSON200.Spec
+	status := response.JSON200.Status
 	current := networkModel{
-		Metadata:      prior.refreshed(network.Name, network.Labels, network.Description),
-		Bridge:        fromNullable(network.Bridge),
-		CIDR:          fromNullable(network.Cidr),
-		Gateway:       fromNullable(network.Gateway),
-		SearchDomains: orEmpty(deref(network.SearchDomains)),
-		MTU:           network.Mtu,
-		VLAN:          network.Vlan,
-		Allow:         network.Rules.Allow,
-		Deny:          network.Rules.Deny,
-		IPv6CIDR:      network.Ipv6Cidr,
-		Domain:        network.Domain,
+		Metadata:      prior.refreshed(response.JSON200.Metadata),
+		Bridge:        spec.Bridge,
+		CIDR:          spec.Cidr,
+		Gateway:       fromNullable(status.Gateway),
+		SearchDomains: orEmpty(deref(spec.SearchDomains)),
+		MTU:           cmp.Or(status.Mtu, spec.Mtu),
+		VLAN:          spec.Vlan,
+		Allow:         orEmpty(deref(spec.Rules).Allow),
+		Deny:          orEmpty(deref(spec.Rules).Deny),
+		IPv6CIDR:      status.Ipv6Cidr,
+		Domain:        status.Domain,
 	}
-	if len(network.Dns) > 0 {
-		current.DNS = network.Dns
+	if servers := *cmp.Or(status.Dns, &spec.Dns); len(servers) > 0 {
+		current.DNS = servers
 	}
-	if addresses := fromNullable(network.Range); addresses != nil {
-		current.Range = &rangeModel{&addresses.First, &addresses.Last}
+	if spec.Range != nil {
+		current.Range = &rangeModel{&spec.Range.First, &spec.Range.Last}
 	}
 	return current, nil
 }
 
-func updateNetwork(ctx context.Context, op *operation, prior, planned networkModel) (err error) {
+func updateNetwork(ctx context.Context, op *operation, prior, planned networkModel) error {
 	if !slices.Equal(prior.Allow, planned.Allow) || !slices.Equal(prior.Deny, planned.Deny) {
-		rules := api.NetworksSetRulesJSONRequestBody{Allow: planned.Allow, Deny: planned.Deny}
-		if _, err := op.NetworksSetRulesWithResponse(ctx, op.name, nil, rules); err != nil {
+		spec := api.NetworkSpecUpdate{Rules: api.NetworkRules{Allow: planned.Allow, Deny: planned.Deny}}
+		if _, err := op.NetworksUpdateWithResponse(ctx, op.name, nil, api.NetworksUpdateJSONRequestBody{Spec: spec}); err != nil {
 			return err
 		}
 	}
-	if patch := api.ResourcesNetworksUpdateJSONRequestBody(planned.patchFrom(prior.Metadata)); !isZero(patch) {
-		_, err = op.ResourcesNetworksUpdateWithResponse(ctx, op.name, nil, patch)
-	}
-	return err
+	return setMetadata(ctx, op.name, prior.Metadata, planned.Metadata, op.NetworksSetMetadataWithResponse)
 }
 
 func deleteNetwork(ctx context.Context, op *operation) error {

@@ -58,3 +58,14 @@ func TestNICsAreMatchedByMACAndThenByNetwork(t *testing.T) {
 		t.Errorf("got the MAC addresses %q, %q and %q", deref(got[0].MAC), deref(got[1].MAC), deref(got[2].MAC))
 	}
 }
+
+func TestParseMiB(t *testing.T) {
+	for size, want := range map[string]int64{"16MiB": 16, "1536MiB": 1536, "2GiB": 2048, "4TiB": 4 << 20} {
+		if got, err := parseMiB(size); got != want || err != nil {
+			t.Errorf("%s: got %d, %v", size, got, err)
+		}
+	}
+	if _, err := parseMiB("2GB"); err == nil {
+		t.Error("a decimal unit was accepted")
+	}
+}

@@ -120,7 +120,7 @@ func createSecurityGroup(ctx context.Context, op *operation, planned securityGro
 		return err
 	}
 	_, err = op.SecurityGroupsCreateWithResponse(ctx, nil, api.SecurityGroupsCreateJSONRequestBody{
-		Name: op.name, Spec: spec, Labels: &planned.Labels, Description: planned.Description,
+		Metadata: planned.toRequest(op.name), Spec: spec,
 	})
 	return err
 }
@@ -134,7 +134,7 @@ func readSecurityGroup(ctx context.Context, op *operation, prior securityGroupMo
 	inbound, inboundErr := toRuleModels(prior.Inbound, fromNullable(group.Spec.Inbound))
 	outbound, outboundErr := toRuleModels(prior.Outbound, fromNullable(group.Spec.Outbound))
 	return securityGroupModel{
-		Metadata:        prior.refreshed(group.Name, group.Labels, group.Description),
+		Metadata:        prior.refreshed(group.Metadata),
 		Selector:        &group.Spec.Selector,
 		RestrictInbound: new(inbound != nil),
 		Inbound:         orEmpty(inbound),
@@ -148,7 +148,7 @@ func updateSecurityGroup(ctx context.Context, op *operation, _, planned security
 		return err
 	}
 	_, err = op.SecurityGroupsUpdateWithResponse(ctx, op.name, nil, api.SecurityGroupsUpdateJSONRequestBody{
-		Spec: spec, Labels: &planned.Labels, Description: planned.Description,
+		Metadata: planned.toUpdate(), Spec: spec,
 	})
 	return err
 }

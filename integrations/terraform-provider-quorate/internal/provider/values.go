@@ -2,7 +2,9 @@ package provider
 
 import (
 	"cmp"
+	"fmt"
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/oapi-codegen/nullable"
@@ -65,6 +67,26 @@ func toBytes(mebibytes *int64) *int64 {
 		return nil
 	}
 	return new(*mebibytes * mib)
+}
+
+// toSize formats an amount as the size in a spec, such as "512MiB".
+func toSize(amount *int64, unit string) *string {
+	if amount == nil {
+		return nil
+	}
+	return new(fmt.Sprintf("%d%s", *amount, unit))
+}
+
+// parseMiB converts a size that Quorate reports, which is an integer with a unit. The result is rounded down.
+func parseMiB(size string) (int64, error) {
+	var amount int64
+	var unit string
+	_, err := fmt.Sscanf(size, "%d%s", &amount, &unit)
+	power := slices.Index([]string{"B", "KiB", "MiB", "GiB", "TiB"}, unit)
+	if err != nil || power < 0 {
+		return 0, fmt.Errorf("the size %q in Quorate's response is not valid", size)
+	}
+	return (amount << (10 * power)) / mib, nil
 }
 
 // durationOr parses a duration that isDuration has validated, or returns the fallback for nil.

@@ -25,12 +25,9 @@ func createVM(ctx context.Context, op *operation, planned vmModel) error {
 		disks = append(disks, planned.Disks[slot].toRequest())
 	}
 	cloudInit := deref(planned.CloudInit)
-	response, err := op.VmsCreateWithResponse(ctx, nil, api.VmsCreateJSONRequestBody{
-		Name:               op.name,
-		Labels:             &planned.Labels,
-		Description:        planned.Description,
+	spec := api.VmSpecRequest{
 		Cpus:               planned.CPUs,
-		MemoryBytes:        toBytes(planned.MemoryMiB),
+		Memory:             toSize(planned.MemoryMiB, "MiB"),
 		Arch:               planned.Arch,
 		BootOrder:          planned.BootOrder,
 		CpuModel:           planned.CPUModel,
@@ -44,7 +41,7 @@ func createVM(ctx context.Context, op *operation, planned vmModel) error {
 		Nics:               toNICRequests(planned.NICs),
 		Iso:                planned.ISO,
 		SecondIso:          planned.SecondISO,
-		Start:              new(*planned.PowerState == running),
+		PowerState:         planned.PowerState,
 		Ha:                 planned.HA,
 		DeletionProtection: planned.DeletionProtection,
 		OnPanic:            planned.OnPanic,
@@ -58,10 +55,12 @@ func createVM(ctx context.Context, op *operation, planned vmModel) error {
 			User:          cloudInit.User,
 			Password:      cloudInit.Password,
 			SshKeys:       omitNil(cloudInit.SSHKeys),
-			UserData:      cloudInit.UserData,
-			NetworkConfig: cloudInit.NetworkConfig,
+			UserData:      nullableIfChanged(nil, cloudInit.UserData),
+			NetworkConfig: nullableIfChanged(nil, cloudInit.NetworkConfig),
 		},
-	})
+	}
+	body := api.VmsCreateJSONRequestBody{Metadata: planned.toRequest(op.name), Spec: &spec}
+	response, err := op.VmsCreateWithResponse(ctx, nil, body)
 	if err != nil {
 		return err
 	}
@@ -91,7 +90,7 @@ func (op *operation) getVM(ctx context.Context) (*api.Vm, error) {
 }
 
 func isStopped(vm *api.Vm) bool {
-	return slices.Contains([]string{stopped, "powered-off", "crashed"}, vm.State)
+	return slices.Contains([]string{stopped, "powered-off", "crashed"}, vm.Status.State)
 }
 
 func readVM(ctx context.Context, op *operation, prior vmModel) (vmModel, error) {
@@ -99,42 +98,47 @@ func readVM(ctx context.Context, op *operation, prior vmModel) (vmModel, error) 
 	if err != nil {
 		return prior, err
 	}
-	current := prior
-	current.Metadata = prior.refreshed(vm.Name, vm.Labels, vm.Description)
-	current.Hardware = Hardware{
-		CPUs:            &vm.Cpus,
-		MemoryMiB:       new(vm.MemoryBytes / mib),
-		Arch:            vm.Arch,
-		BootOrder:       vm.BootOrder,
-		CPUModel:        vm.CpuModel,
-		Emulate:         vm.Emulate,
-		Firmware:        vm.Firmware,
-		HardwareVersion: vm.HardwareVersion,
-		Profile:         vm.Profile,
-		SecureBoot:      vm.SecureBoot,
-		TPM:             vm.Tpm,
+	memoryMiB, err := parseMiB(vm.Spec.Memory)
+	if err != nil {
+		return prior, err
 	}
-	current.Disks = toDiskModels(prior.Disks, vm.Disks)
-	current.NICs = toNICModels(prior.NICs, vm.Nics)
-	current.ISO = imageNames.toReference(prior.ISO, fromNullable(vm.Iso))
-	current.SecondISO = imageNames.toReference(prior.SecondISO, vm.SecondIso)
-	current.HA = &vm.Ha
-	current.DeletionProtection = new(deref(vm.DeletionProtection))
-	current.OnPanic = vm.OnPanic
-	current.StartOrder = &vm.StartOrder
-	current.CurrentNode = &vm.Node
-	current.RestartNeeded = &vm.IsRestartNeeded
+	current := prior
+	current.Metadata = prior.refreshed(vm.Metadata)
+	current.Hardware = Hardware{
+		CPUs:            &vm.Spec.Cpus,
+		MemoryMiB:       &memoryMiB,
+		Arch:            vm.Spec.Arch,
+		BootOrder:       vm.Spec.BootOrder,
+		CPUModel:        vm.Spec.CpuModel,
+		Emulate:         vm.Spec.Emulate,
+		Firmware:        vm.Spec.Firmware,
+		HardwareVersion: vm.Spec.HardwareVersion,
+		Profile:         vm.Spec.Profile,
+		SecureBoot:      vm.Spec.SecureBoot,
+		TPM:             vm.Spec.Tpm,
+	}
+	current.Disks = toDiskModels(prior.Disks, vm.Status.Disks)
+	current.NICs = toNICModels(prior.NICs, vm.Status.Nics)
+	current.ISO = imageNames.toReference(prior.ISO, vm.Spec.Iso)
+	current.SecondISO = imageNames.toReference(prior.SecondISO, vm.Spec.SecondIso)
+	current.HA = &vm.Spec.Ha
+	current.DeletionProtection = new(deref(vm.Spec.DeletionProtection))
+	current.OnPanic = vm.Spec.OnPanic
+	current.StartOrder = &vm.Spec.StartOrder
+	current.CurrentNode = &vm.Status.Node
+	current.RestartNeeded = &vm.Status.IsRestartNeeded
 	if prior.Node != nil {
-		current.Node = &vm.Node
+		current.Node = &vm.Status.Node
 	}
 	if isStopped(vm) {
 		current.PowerState = new(stopped)
-	} else if vm.State != "unknown" {
+	} else if vm.Status.State != "unknown" {
 		current.PowerState = new(running)
 	}
-	rules := deref(vm.Placement)
+	rules := deref(vm.Spec.Placement)
 	placement := &placementModel{
-		rules.RequiredNodeSelectors, rules.PreferredNodeSelectors, rules.RequiredAntiAffinity, rules.PreferredAntiAffinity,
+		orEmpty(deref(rules.RequiredNodeSelectors)), orEmpty(deref(rules.PreferredNodeSelectors)),
+		orEmpty(deref(rules.RequiredAntiAffinity)), orEmpty(deref(rules.PreferredAntiAffinity)),
 	}
 	if placementChange(prior.Placement, placement) != nil {
 		current.Placement = placement

@@ -58,8 +58,8 @@ func sortedSlots(disks map[string]diskModel) []string {
 }
 
 func (d diskModel) toRequest() api.DiskRequest {
-	limits := &api.DiskLimits{Iops: d.IOPS, BytesPerSecond: d.BytesPerSecond}
-	return api.DiskRequest{Image: d.Image, SizeBytes: toBytes(d.SizeMiB), Pool: d.Pool, Bus: d.Bus, Limits: limits}
+	limits := &api.DiskLimitsRequest{Iops: d.IOPS, BytesPerSecond: toSize(d.BytesPerSecond, "B")}
+	return api.DiskRequest{Image: d.Image, Size: toSize(d.SizeMiB, "MiB"), Pool: d.Pool, Bus: d.Bus, Limits: limits}
 }
 
 func toDiskModels(prior map[string]diskModel, disks []api.VmDisk) map[string]diskModel {
@@ -83,7 +83,7 @@ func toDiskModels(prior map[string]diskModel, disks []api.VmDisk) map[string]dis
 
 // allDisks returns the attached and the unused disks of a VM.
 func allDisks(prior map[string]diskModel, vm *api.Vm) map[string]diskModel {
-	return toDiskModels(prior, slices.Concat(vm.Disks, deref(vm.UnusedDisks)))
+	return toDiskModels(prior, slices.Concat(vm.Status.Disks, deref(vm.Status.UnusedDisks)))
 }
 
 func hasNewImage(prior, planned diskModel) bool {
@@ -142,14 +142,14 @@ func (u vmUpdate) updateDisks(ctx context.Context) error {
 }
 
 func (u vmUpdate) addDisk(ctx context.Context, slot string) error {
-	disk := u.planned.Disks[slot].toRequest()
+	disk := u.planned.Disks[slot]
 	response, err := u.VmsAddDiskWithResponse(ctx, u.name, nil, api.VmsAddDiskJSONRequestBody{
 		Slot:      new(slotNumber(slot)),
 		Image:     disk.Image,
-		SizeBytes: disk.SizeBytes,
+		SizeBytes: toBytes(disk.SizeMiB),
 		Pool:      disk.Pool,
 		Bus:       disk.Bus,
-		Limits:    disk.Limits,
+		Limits:    &api.DiskLimits{Iops: disk.IOPS, BytesPerSecond: disk.BytesPerSecond},
 	})
 	if err != nil {
 		return err

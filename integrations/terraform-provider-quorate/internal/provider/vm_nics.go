@@ -103,6 +103,15 @@ func toNICRequests(nics []nicModel) *[]api.NicRequest {
 	return &requests
 }
 
+// toNICUpdates is like toNICRequests. The two types differ only in the default of a field that is always sent.
+func toNICUpdates(nics []nicModel) *[]api.NicUpdate {
+	updates := []api.NicUpdate{}
+	for _, request := range *toNICRequests(nics) {
+		updates = append(updates, api.NicUpdate(request))
+	}
+	return &updates
+}
+
 func toNICModels(prior []nicModel, nics []api.VmNic) []nicModel {
 	models := make([]nicModel, len(nics))
 	copy(models, prior)

@@ -31,11 +31,8 @@ func updateVM(ctx context.Context, op *operation, prior, planned vmModel) error 
 	return nil
 }
 
-func (u vmUpdate) updateMetadata(ctx context.Context) (err error) {
-	if patch := u.planned.patchFrom(u.prior.Metadata); !isZero(patch) {
-		_, err = u.ResourcesVmsUpdateWithResponse(ctx, u.name, nil, patch)
-	}
-	return err
+func (u vmUpdate) updateMetadata(ctx context.Context) error {
+	return setMetadata(ctx, u.name, u.prior.Metadata, u.planned.Metadata, u.VmsSetMetadataWithResponse)
 }
 
 func (u vmUpdate) stopIfRequired(ctx context.Context) error {
@@ -53,7 +50,7 @@ func (u vmUpdate) stopIfRequired(ctx context.Context) error {
 		return err
 	}
 	// Quorate changes HA and adds the first cloud-init seed only while the VM is stopped.
-	if vm.Ha != *u.planned.HA || (vm.CloudInit == nil && !isZero(cloudInitChange(u.prior, u.planned))) {
+	if vm.Spec.Ha != *u.planned.HA || (vm.Status.CloudInit == nil && !isZero(cloudInitChange(u.prior, u.planned))) {
 		return u.stop(ctx)
 	}
 	return nil
@@ -84,9 +81,9 @@ func (u vmUpdate) migrate(ctx context.Context) error {
 
 func (u vmUpdate) edit(ctx context.Context) error {
 	prior, planned := u.prior, u.planned
-	body := api.VmsEditJSONRequestBody{
+	spec := api.VmSpecUpdate{
 		Cpus:               ifChanged(prior.CPUs, planned.CPUs),
-		MemoryBytes:        toBytes(ifChanged(prior.MemoryMiB, planned.MemoryMiB)),
+		Memory:             toSize(ifChanged(prior.MemoryMiB, planned.MemoryMiB), "MiB"),
 		Arch:               ifChanged(prior.Arch, planned.Arch),
 		BootOrder:          ifChanged(prior.BootOrder, planned.BootOrder),
 		CpuModel:           ifChanged(prior.CPUModel, planned.CPUModel),
@@ -96,7 +93,7 @@ func (u vmUpdate) edit(ctx context.Context) error {
 		Profile:            ifChanged(prior.Profile, planned.Profile),
 		SecureBoot:         ifChanged(prior.SecureBoot, planned.SecureBoot),
 		Tpm:                ifChanged(prior.TPM, planned.TPM),
-		Nics:               ifChanged(toNICRequests(prior.NICs), toNICRequests(planned.NICs)),
+		Nics:               ifChanged(toNICUpdates(prior.NICs), toNICUpdates(planned.NICs)),
 		Iso:                nullableIfChanged(prior.ISO, planned.ISO),
 		SecondIso:          nullableIfChanged(prior.SecondISO, planned.SecondISO),
 		Ha:                 ifChanged(prior.HA, planned.HA),
@@ -105,10 +102,10 @@ func (u vmUpdate) edit(ctx context.Context) error {
 		StartOrder:         ifChanged(prior.StartOrder, planned.StartOrder),
 		Placement:          placementChange(prior.Placement, planned.Placement),
 	}
-	if isZero(body) {
+	if isZero(spec) {
 		return nil
 	}
-	response, err := u.VmsEditWithResponse(ctx, u.name, nil, body)
+	response, err := u.VmsUpdateWithResponse(ctx, u.name, nil, api.VmsUpdateJSONRequestBody{Spec: &spec})
 	if err != nil {
 		return err
 	}
@@ -147,7 +144,7 @@ func (u vmUpdate) startOrRestart(ctx context.Context) error {
 		return err
 	case isStopped(vm) || deref(u.prior.PowerState) != running:
 		return u.start(ctx)
-	case !vm.IsRestartNeeded:
+	case !vm.Status.IsRestartNeeded:
 		return nil
 	case !deref(u.planned.AllowRestart):
 		u.warnAboutRestart()

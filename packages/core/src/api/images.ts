@@ -2,10 +2,11 @@
 
 import { z } from 'zod';
 import { ComputeNameSchema, FullNameSchema } from '../compute/vm';
-import { LABEL_FIELDS } from '../resources/metadata';
 import { PROJECT_PATTERN } from '../resources/names';
+import { sizeSchema, toBytes, toSize } from '../resources/size';
 import { FileNameSchema, Sha256Schema } from './files';
 import { JobIdSchema } from './jobs';
+import { defineKind, type ResourceOf } from './resources';
 
 /** The name of the built-in test image, whose guest consists of a single boot sector. */
 export const TINY_IMAGE = 'tiny';
@@ -51,46 +52,28 @@ const IsPublicSchema = z
   .boolean()
   .describe('Lets all projects use the image. Only an image of the project `default` can be public.');
 
-export const ImageSchema = z.object({
-  name: z.string(),
-  ...LABEL_FIELDS,
-  /** True if all projects can use the image. */
-  isPublic: z.boolean(),
-  /**
-   * `failed` means that the job was canceled or ran out of attempts. The image can then be created again or deleted. A
-   * rejected image is not listed, and its job reports the reason.
-   */
-  phase: z.enum(['importing', 'ready', 'failed', 'deleting']),
-  /** The format and the sizes are null until the image has been inspected. */
-  format: ImageFormatSchema.nullable(),
-  sizeBytes: z.number().int().nullable(),
-  /** The disk size that a guest sees, or null for an ISO image. */
-  virtualBytes: z.number().int().nullable(),
-  /** The checksum of the source. Null during an import that was requested without it. */
-  sha256: z.string().nullable(),
-  /** The default settings of VMs. */
-  defaults: ImageDefaultsSchema,
-  /** The name of the VM from which the image was saved. */
-  sourceVm: z.string().optional(),
-  /** The name of the replicated file that is the source. Null if the image is stored only in storage pools. */
-  file: z.string().nullable(),
-  /** The URL from which the image was downloaded, without credentials and query string. */
-  url: z.string().nullable(),
-  /** The names of the VMs that use the image. */
-  vms: z.array(z.string()),
-  /** The job that is importing or deleting the image. */
-  jobId: z.string().nullable(),
-  createdAt: z.string().nullable(),
-  createdBy: z.string().nullable(),
+const SpecDefaultsSchema = ImageDefaultsSchema.omit({ memoryBytes: true, diskBytes: true }).extend({
+  memory: sizeSchema(ImageDefaultsSchema.shape.memoryBytes).optional().describe('Memory size, such as `2GiB`.'),
+  diskSize: sizeSchema(ImageDefaultsSchema.shape.diskBytes).optional().describe('Disk size, such as `20GiB`.'),
 });
-export type Image = z.infer<typeof ImageSchema>;
+type SpecDefaults = z.infer<typeof SpecDefaultsSchema>;
 
-export const ListImagesOutputSchema = z.object({ images: z.array(ImageSchema) });
-export type ListImagesOutput = z.infer<typeof ListImagesOutputSchema>;
-export const NamedImageSchema = z.object({ name: ImageNameSchema });
+/** Converts the sizes in the `defaults` of a spec to bytes. */
+export const toImageDefaults = ({ memory, diskSize, ...settings }: SpecDefaults = {}): ImageDefaults => ({
+  ...settings,
+  ...(memory !== undefined && { memoryBytes: toBytes(memory) }),
+  ...(diskSize !== undefined && { diskBytes: toBytes(diskSize) }),
+});
 
-/** A request to create an image. It must contain `file`, `vm`, or `url` and a checksum. */
-export const AddImageInputSchema = NamedImageSchema.extend({
+/** The inverse of `toImageDefaults`. */
+export const toSpecDefaults = ({ memoryBytes, diskBytes, ...settings }: ImageDefaults): SpecDefaults => ({
+  ...settings,
+  ...(memoryBytes !== undefined && { memory: toSize(memoryBytes) }),
+  ...(diskBytes !== undefined && { diskSize: toSize(diskBytes) }),
+});
+
+/** The spec of a new image must contain `file`, `vm`, or `url` and a checksum. */
+const ImageSpecSchema = z.strictObject({
   file: FileNameSchema.optional().describe(
     'Name of an uploaded file to import. A file named `<name>.image` is deleted together with the image.',
   ),
@@ -113,20 +96,66 @@ export const AddImageInputSchema = NamedImageSchema.extend({
     .optional()
     .describe('Size of the image within `file`, in bytes. The checksums then apply to this range.'),
   isPublic: IsPublicSchema.optional(),
-  defaults: ImageDefaultsSchema.optional().describe('Default settings for VMs that are created from the image.'),
+  defaults: SpecDefaultsSchema.strict()
+    .optional()
+    .describe('Default settings for VMs that are created from the image.'),
   format: SourceFormatSchema.optional().describe(
     'Format after decompression. Default: detected from the content. Required for a raw disk without a boot sector.',
   ),
 });
-export type AddImageInput = z.output<typeof AddImageInputSchema>;
-export const UpdateImageInputSchema = NamedImageSchema.extend({ isPublic: IsPublicSchema });
-export type UpdateImageInput = z.output<typeof UpdateImageInputSchema>;
-export const CopyImageInputSchema = NamedImageSchema.extend({
+export type ImageSpec = z.output<typeof ImageSpecSchema>;
+
+export const imageKind = defineKind({
+  kind: 'Image',
+  plural: 'images',
+  noun: 'image',
+  command: 'image',
+  scope: 'project',
+  names: { local: ImageNameSchema.regex(/^[^@]*$/, 'must not contain a project'), full: ImageNameSchema },
+  restoreRejection: 'refers to an image file that backups do not include; use "quorate image create" instead',
+  example: { name: 'debian-13', spec: { file: 'debian-13.image', isPublic: true } },
+  spec: ImageSpecSchema,
+  updateSpec: z.strictObject({ isPublic: IsPublicSchema }),
+  responseSpec: z.object({
+    ...ImageSpecSchema.omit({ disk: true, node: true, pool: true }).shape,
+    /** Without credentials and query string. */
+    url: z.string().optional(),
+    defaults: SpecDefaultsSchema.optional(),
+  }),
+  status: {
+    /** True if all projects can use the image, which includes the built-in image and the images of catalogs. */
+    isPublic: z.boolean(),
+    /**
+     * `failed` means that the job was canceled or ran out of attempts. The image can then be created again or deleted. A
+     * rejected image is not listed, and its job reports the reason.
+     */
+    phase: z.enum(['importing', 'ready', 'failed', 'deleting']),
+    /** The format and the sizes are null until the image has been inspected. */
+    format: ImageFormatSchema.nullable(),
+    sizeBytes: z.number().int().nullable(),
+    /** The disk size that a guest sees, or null for an ISO image. */
+    virtualBytes: z.number().int().nullable(),
+    /** The checksum of the source. Null during an import that was requested without it. */
+    sha256: z.string().nullable(),
+    /** The default settings of VMs, including those that were detected. */
+    defaults: ImageDefaultsSchema,
+    /** The name of the replicated file that is the source. Null if the image is stored only in storage pools. */
+    file: z.string().nullable(),
+    /** The names of the VMs that use the image. */
+    vms: z.array(z.string()),
+    /** The job that is importing or deleting the image. */
+    jobId: z.string().nullable(),
+  },
+});
+export type Image = ResourceOf<typeof imageKind>;
+export type CreateImageInput = z.output<typeof imageKind.createSchema>;
+export type UpdateImageInput = z.output<typeof imageKind.updateSchema>;
+export const CopyImageInputSchema = imageKind.namedSchema.extend({
   node: z.string().max(64).describe('Node that gets a copy of the image.'),
   pool: ComputeNameSchema.optional().describe('Storage pool on that node. Default: `local`.'),
 });
 export type CopyImageInput = z.output<typeof CopyImageInputSchema>;
-export const DeleteImageInputSchema = NamedImageSchema.extend({
+export const DeleteImageInputSchema = imageKind.deleteSchema.extend({
   confirm: z
     .string()
     .max(128)

@@ -1,9 +1,10 @@
 /** API schemas for manifests. The schemas of the documents themselves are in `manifests/documents.ts`. */
+
 import { z } from 'zod';
 import { ComputeNameSchema } from '../compute/vm';
-import { MANIFEST_API_VERSION, MANIFEST_KINDS, ManifestKindSchema } from '../manifests/kinds';
+import { MANIFEST_KINDS, ManifestKindSchema } from '../manifests/kinds';
 import { JobIdSchema } from './jobs';
-import { SelectorSchema } from './resources';
+import { API_VERSION, SelectorSchema } from './resources';
 import { WarningsSchema } from './warnings';
 
 export const MAX_DOCUMENTS = 5_000;
@@ -126,7 +127,7 @@ export const ExportManifestInputSchema = z.strictObject({
 export type ExportManifestInput = z.output<typeof ExportManifestInputSchema>;
 
 const ManifestDocumentSchema = z.object({
-  apiVersion: z.literal(MANIFEST_API_VERSION),
+  apiVersion: z.literal(API_VERSION),
   kind: ManifestKindSchema,
   metadata: z.object({
     name: z.string(),

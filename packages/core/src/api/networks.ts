@@ -1,65 +1,103 @@
 /** API schemas for VM networks, shared by the daemon, the CLI and the dashboard. */
 import { z } from 'zod';
 import { NetworkModeSchema, ProbeSchema } from '../compute/network-report';
-import { NetworkRulesSchema, NO_RULES } from '../compute/network-rules';
-import { ForwardSchema, FullNameSchema, MtuSchema, NetworkConfigSchema, VlanSchema } from '../compute/vm';
-import { LABEL_FIELDS } from '../resources/metadata';
+import { NetworkRulesSchema } from '../compute/network-rules';
+import { ForwardSchema, MtuSchema, NetworkConfigSchema, VlanSchema } from '../compute/vm';
+import { defineKind, type ResourceOf } from './resources';
 
 const TypeSchema = NetworkConfigSchema.shape.type;
 const RangeSchema = z.strictObject({ first: z.ipv4(), last: z.ipv4() });
 
-export const NetworkSchema = z.object({
-  name: z.string(),
-  ...LABEL_FIELDS,
-  type: TypeSchema,
-  /** The name of the Linux bridge on each host, or null for an overlay network. */
-  bridge: z.string().nullable(),
-  /** The subnet, or null if an external DHCP server assigns the addresses. */
-  cidr: z.string().nullable(),
-  /** Only overlay networks have `ipv6Cidr` and `domain`. VMs and load balancers resolve as `NAME.DOMAIN`. */
-  ipv6Cidr: z.string().optional(),
-  domain: z.string().optional(),
-  gateway: z.string().nullable(),
-  dns: z.array(z.string()),
-  searchDomains: z.array(z.string()).optional(),
-  /** Absent if the guests use the default of 1500 bytes. */
-  mtu: z.number().int().optional(),
-  /** The VLAN of all NICs in a bridge network. */
-  vlan: z.number().int().optional(),
-  /** The addresses that are assigned to VMs, or null if the whole subnet is used. */
-  range: RangeSchema.nullable(),
-  /**
-   * Firewall rules in addition to the protected endpoints, which are blocked by default. Always empty for a bridge
-   * network.
-   */
-  rules: NetworkRulesSchema.default(NO_RULES),
-  /** True for the built-in network, which always exists and cannot be deleted. */
-  isBuiltIn: z.boolean(),
-  /**
-   * The nodes that responded, and whether each has the bridge. Null for an overlay network, which is available on every
-   * node.
-   */
-  nodes: z.array(z.object({ node: z.string(), hasBridge: z.boolean() })).nullable(),
-  /** The attached VMs, with one entry for each NIC. */
-  vms: z.array(
-    z.object({
-      name: z.string(),
-      node: z.string(),
-      mac: z.string(),
-      address: z.string().nullable(),
-      ipv6Address: z.string().optional(),
-      dnsName: z.string().optional(),
-      forwards: z.array(ForwardSchema),
-    }),
-  ),
-  createdAt: z.string().nullable(),
-  createdBy: z.string().nullable(),
+const RulesSchema = z.strictObject({
+  allow: NetworkRulesSchema.shape.allow.default([]),
+  deny: NetworkRulesSchema.shape.deny.default([]),
 });
-export type Network = z.infer<typeof NetworkSchema>;
+
+const NetworkSpecSchema = z.strictObject({
+  type: TypeSchema.default('overlay').describe(
+    'Network type. An `overlay` network is private and spans all nodes. With `bridge`, VMs are attached to an existing Linux bridge on the nodes.',
+  ),
+  bridge: z
+    .string()
+    .regex(/^[A-Za-z0-9][\w.-]{0,14}$/, 'must be an interface name of 1 to 15 letters, digits, "_", "." or "-"')
+    .optional()
+    .describe('Name of the Linux bridge on the nodes, for example br0. Only for bridge networks.'),
+  cidr: z
+    .cidrv4()
+    .optional()
+    .describe(
+      "Subnet, for example 10.93.0.0/24. By default, an overlay network gets a free subnet, and VMs on a bridge network use that network's DHCP server.",
+    ),
+  gateway: z.ipv4().optional().describe('Default gateway. Only for bridge networks with `cidr`.'),
+  dns: z
+    .array(z.ipv4())
+    .max(3)
+    .default([])
+    .describe(
+      "DNS servers. An overlay network uses them for outside names instead of the host's resolver. A bridge network requires `cidr`.",
+    ),
+  searchDomains: NetworkConfigSchema.shape.searchDomains.describe('DNS search domains of the guests.'),
+  mtu: MtuSchema.optional().describe(
+    "MTU of the guests in bytes: 1280 to 1370 (the default) in an overlay network, or at most the bridge's MTU.",
+  ),
+  vlan: VlanSchema.optional().describe('VLAN of all NICs in the network. Requires a VLAN-aware bridge.'),
+  range: RangeSchema.optional().describe(
+    'Range of IP addresses to assign to VMs. Required for bridge networks with `cidr`, because other devices share the subnet.',
+  ),
+  rules: RulesSchema.optional().describe(
+    'Outbound rules of an overlay network. If a manifest omits them, the current rules are kept.',
+  ),
+});
+export type NetworkSpec = z.output<typeof NetworkSpecSchema>;
+
+export const networkKind = defineKind({
+  kind: 'Network',
+  plural: 'networks',
+  noun: 'network',
+  command: 'network',
+  scope: 'project',
+  restoreRejection: 'has an address range that another network may now use; use "quorate network create" instead',
+  example: { name: 'office', spec: { cidr: '10.20.0.0/24', rules: { allow: ['api'], deny: ['192.168.0.0/16'] } } },
+  spec: NetworkSpecSchema.prefault({}),
+  // Both lists are required, so that a request removes no rule by mistake.
+  updateSpec: z.strictObject({ rules: NetworkRulesSchema.strict() }),
+  // `cidr` is absent if an external DHCP server assigns the addresses, and `rules` if the network has none.
+  responseSpec: z.object({ ...NetworkSpecSchema.shape, rules: NetworkRulesSchema.optional() }),
+  status: {
+    /** The default gateway of the guests, which Quorate chooses in an overlay network. */
+    gateway: z.string().nullable(),
+    /** Only overlay networks have `ipv6Cidr` and `domain`. VMs and load balancers resolve as `NAME.DOMAIN`. */
+    ipv6Cidr: z.string().optional(),
+    domain: z.string().optional(),
+    /** The DNS servers and the MTU of an overlay network, including the defaults that `spec` omits. */
+    dns: z.array(z.string()).optional(),
+    mtu: z.number().int().optional(),
+    /**
+     * The nodes that responded, and whether each has the bridge. Null for an overlay network, which is available on every
+     * node.
+     */
+    nodes: z.array(z.object({ node: z.string(), hasBridge: z.boolean() })).nullable(),
+    /** The attached VMs, with one entry for each NIC. */
+    vms: z.array(
+      z.object({
+        name: z.string(),
+        node: z.string(),
+        mac: z.string(),
+        address: z.string().nullable(),
+        ipv6Address: z.string().optional(),
+        dnsName: z.string().optional(),
+        forwards: z.array(ForwardSchema),
+      }),
+    ),
+  },
+});
+export type Network = ResourceOf<typeof networkKind>;
+export type CreateNetworkInput = z.output<typeof networkKind.createSchema>;
+export type UpdateNetworkInput = z.output<typeof networkKind.updateSchema>;
 
 /** A network with the nodes that it spans and its load balancers. */
 export const NetworkTopologySchema = z.object({
-  network: NetworkSchema,
+  network: networkKind.resourceSchema,
   /** The nodes that have a VM or a load balancer of the network, sorted by name. */
   nodes: z.array(
     z.object({
@@ -94,46 +132,3 @@ export const NetworkTopologySchema = z.object({
   ),
 });
 export type NetworkTopology = z.infer<typeof NetworkTopologySchema>;
-
-/** All networks: `default` first, then the others by name. */
-export const ListNetworksOutputSchema = z.object({ networks: z.array(NetworkSchema) });
-export type ListNetworksOutput = z.infer<typeof ListNetworksOutputSchema>;
-
-export const NamedNetworkSchema = z.object({ name: FullNameSchema });
-
-export const SetNetworkRulesInputSchema = NamedNetworkSchema.extend(NetworkRulesSchema.shape);
-export type SetNetworkRulesInput = z.output<typeof SetNetworkRulesInputSchema>;
-
-export const CreateNetworkInputSchema = NamedNetworkSchema.extend({
-  type: TypeSchema.default('overlay').describe(
-    'Network type. An `overlay` network is private and spans all nodes. With `bridge`, VMs are attached to an existing Linux bridge on the nodes.',
-  ),
-  bridge: z
-    .string()
-    .regex(/^[A-Za-z0-9][\w.-]{0,14}$/, 'must be an interface name of 1 to 15 letters, digits, "_", "." or "-"')
-    .optional()
-    .describe('Name of the Linux bridge on the nodes, for example br0. Only for bridge networks.'),
-  cidr: z
-    .cidrv4()
-    .optional()
-    .describe(
-      "Subnet, for example 10.93.0.0/24. By default, an overlay network gets a free subnet, and VMs on a bridge network use that network's DHCP server.",
-    ),
-  gateway: z.ipv4().optional().describe('Default gateway. Only for bridge networks with `cidr`.'),
-  dns: z
-    .array(z.ipv4())
-    .max(3)
-    .default([])
-    .describe(
-      "DNS servers. An overlay network uses them for outside names instead of the host's resolver. A bridge network requires `cidr`.",
-    ),
-  searchDomains: NetworkConfigSchema.shape.searchDomains.describe('DNS search domains of the guests.'),
-  mtu: MtuSchema.optional().describe(
-    "MTU of the guests in bytes: 1280 to 1370 (the default) in an overlay network, or at most the bridge's MTU.",
-  ),
-  vlan: VlanSchema.optional().describe('VLAN of all NICs in the network. Requires a VLAN-aware bridge.'),
-  range: RangeSchema.optional().describe(
-    'Range of IP addresses to assign to VMs. Required for bridge networks with `cidr`, because other devices share the subnet.',
-  ),
-});
-export type CreateNetworkInput = z.output<typeof CreateNetworkInputSchema>;

@@ -6,11 +6,10 @@ import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { NetworkModeSchema } from '../compute/network-report';
 import { NodeInfoSchema } from '../compute/node';
-import { SelectorSchema } from './resources';
-import { SearchSchema } from './search';
+import { defineKind, type ResourceOf } from './resources';
 import { VmTaskSchema } from './vms';
 
-export const NodeSchema = NodeInfoSchema.extend({
+const NodeStatusSchema = NodeInfoSchema.omit({ name: true, labels: true, description: true }).extend({
   /**
    * The free space on the disk of the node's data directory. This and `freeMemoryBytes` are cached for 10 seconds, and
    * are null if the node does not respond.
@@ -26,20 +25,28 @@ export const NodeSchema = NodeInfoSchema.extend({
     .object({ mode: NetworkModeSchema, missing: z.array(z.string()), problems: z.array(z.string()) })
     .optional(),
 });
-export type Node = z.infer<typeof NodeSchema>;
 
-export const ListNodesInputSchema = z.object({ search: SearchSchema, selector: SelectorSchema });
-export type ListNodesInput = z.output<typeof ListNodesInputSchema>;
-/** All nodes, sorted by name. */
-export const ListNodesOutputSchema = z.object({ nodes: z.array(NodeSchema) });
-export type ListNodesOutput = z.infer<typeof ListNodesOutputSchema>;
+/** Cordoning and draining are not part of the spec, so that a manifest never interrupts the maintenance of a node. */
+export const nodeKind = defineKind({
+  kind: 'Node',
+  plural: 'nodes',
+  noun: 'node',
+  command: 'node',
+  scope: 'cluster',
+  names: { local: MemberNameSchema, full: MemberNameSchema },
+  example: { name: 'n1', spec: {} },
+  restoreRejection: 'authorizes the key of a node; a running node is registered again automatically',
+  spec: z.strictObject({}).prefault({}),
+  responseSpec: z.object({}),
+  status: NodeStatusSchema.shape,
+});
+export type Node = ResourceOf<typeof nodeKind>;
 
-export const NamedNodeSchema = z.object({ name: MemberNameSchema });
 /** `tasks` lists the jobs that migrate or stop the node's VMs. */
-export const DrainNodeOutputSchema = z.object({ node: NodeSchema, tasks: z.array(VmTaskSchema) });
+export const DrainNodeOutputSchema = z.object({ node: nodeKind.resourceSchema, tasks: z.array(VmTaskSchema) });
 export type DrainNodeOutput = z.infer<typeof DrainNodeOutputSchema>;
 
-export const RemoveNodeInputSchema = NamedNodeSchema.extend({
+export const RemoveNodeInputSchema = nodeKind.deleteSchema.extend({
   force: z
     .boolean()
     .default(false)

@@ -7,52 +7,12 @@ import { MemberNameSchema } from '../cluster/member';
 import { PoolFileSystemSchema } from '../compute/pool-file-system';
 import { findSettingsProblem, POOL_TYPES } from '../compute/pool-types';
 import { CephConnectionSchema } from '../compute/rbd';
-import { ComputeNameSchema, PoolLocationSchema } from '../compute/vm';
-import { LABEL_FIELDS } from '../resources/metadata';
+import { PoolLocationSchema } from '../compute/vm';
 import { JobIdSchema } from './jobs';
+import { defineKind, type ResourceOf } from './resources';
 
 /** The name of the built-in pool that every node has in its data directory. */
 export const LOCAL_POOL = 'local';
-
-export const PoolSchema = z.object({
-  name: z.string(),
-  ...LABEL_FIELDS,
-  type: PoolLocationSchema.shape.type,
-  /** The directory or the Ceph pool. Null for the `local` pool, which cannot be changed or deleted. */
-  path: z.string().nullable(),
-  /** The Ceph cluster of an RBD pool. `fsid` is that cluster's ID. */
-  ceph: z.object({ fsid: z.string(), monitors: z.array(z.string()), user: z.string() }).optional(),
-  /** True if Quorate verified that all of the pool's nodes see the same directory. */
-  isShared: z.boolean(),
-  /**
-   * Whether file locks work across nodes: QEMU on one node could not open a disk that was open on another. Null if the
-   * pool is not a shared directory or has only one node.
-   */
-  supportsLocks: z.boolean().nullable(),
-  /**
-   * The state on each node. It is `unknown` if the node does not respond. `problem` explains why the state is not
-   * `ready`.
-   */
-  nodes: z.array(
-    z.object({
-      node: z.string(),
-      state: z.enum(['ready', 'unusable', 'unknown']),
-      problem: z.string().nullable(),
-      freeBytes: z.number().nullable(),
-      totalBytes: z.number().nullable(),
-      volumes: z.number().nullable(),
-      /** How the node has mounted a directory pool. Absent unless the state is `ready`. */
-      fileSystem: PoolFileSystemSchema.optional(),
-    }),
-  ),
-  /** The names of the VMs that have a volume in the pool. */
-  vms: z.array(z.string()),
-  /** The time of the last scan, and the numbers of new and missing volumes that it found. */
-  lastScan: z.object({ at: z.string(), appeared: z.number(), missing: z.number() }).nullable(),
-  createdAt: z.string().nullable(),
-  createdBy: z.string().nullable(),
-});
-export type Pool = z.infer<typeof PoolSchema>;
 
 export const PoolVolumeSchema = z.object({
   name: z.string(),
@@ -74,16 +34,9 @@ export const PoolVolumeSchema = z.object({
 });
 export type PoolVolume = z.infer<typeof PoolVolumeSchema>;
 
-export const ListPoolsOutputSchema = z.object({ pools: z.array(PoolSchema) });
-export type ListPoolsOutput = z.infer<typeof ListPoolsOutputSchema>;
-export const NamedPoolSchema = z.object({ name: ComputeNameSchema });
-/** A pool with its volumes. `isComplete` is false if a node did not respond or truncated its list of volumes. */
-export const GetPoolOutputSchema = z.object({
-  pool: PoolSchema,
-  volumes: z.array(PoolVolumeSchema),
-  isComplete: z.boolean(),
-});
-export type GetPoolOutput = z.infer<typeof GetPoolOutputSchema>;
+/** `isComplete` is false if a node did not respond or truncated its list of volumes. */
+export const PoolVolumesSchema = z.object({ volumes: z.array(PoolVolumeSchema), isComplete: z.boolean() });
+export type PoolVolumes = z.infer<typeof PoolVolumesSchema>;
 
 /** Deleting a pool deletes one scan record per node, and a transaction has at most 1,024 operations. */
 const MAX_POOL_NODES = 1_000;
@@ -93,7 +46,7 @@ const PoolNodesSchema = z
   .max(MAX_POOL_NODES)
   .refine((nodes) => new Set(nodes).size === nodes.length, 'must not contain duplicate nodes');
 
-export const CreatePoolInputSchema = NamedPoolSchema.extend({
+const NewPoolSpecSchema = z.strictObject({
   type: PoolLocationSchema.shape.type.default('dir').describe('A directory, or RBD images in a Ceph cluster.'),
   path: z
     .string()
@@ -109,21 +62,77 @@ export const CreatePoolInputSchema = NamedPoolSchema.extend({
     .describe(
       'Whether all nodes mount the same shared directory at this path. Quorate verifies this setting by writing a test file. An RBD pool is always shared.',
     ),
-}).superRefine((pool, context) => {
-  for (const { message } of POOL_TYPES[pool.type].pathSchema.safeParse(pool.path).error?.issues ?? [])
-    context.addIssue({ code: 'custom', path: ['path'], message });
-  const problem = findSettingsProblem(pool);
-  if (problem !== null) context.addIssue({ code: 'custom', path: [problem.field], message: problem.message });
 });
-export type CreatePoolInput = z.output<typeof CreatePoolInputSchema>;
-export const EditPoolInputSchema = NamedPoolSchema.extend({
-  ceph: CephConnectionSchema.partial().strict().optional().describe('The Ceph settings to change in an RBD pool.'),
-  nodes: PoolNodesSchema.optional().describe(
-    'The complete new list of nodes for the pool. Quorate tests the pool on these nodes again.',
-  ),
+
+export const poolKind = defineKind({
+  kind: 'StoragePool',
+  plural: 'pools',
+  noun: 'storage pool',
+  command: 'pool',
+  scope: 'cluster',
+  restoreRejection:
+    'is a storage pool, which must be checked on its nodes; create the pool again to access its volumes',
+  storedSecrets: ['encryptedSecret'],
+  example: { name: 'fast', spec: { path: '/srv/fast', nodes: ['n1'] } },
+  // An existing pool keeps the values of the optional fields.
+  spec: NewPoolSpecSchema.extend({
+    ceph: CephConnectionSchema.partial({ secret: true }).strict().describe('Required for the type rbd.'),
+  }).partial({ path: true, nodes: true, ceph: true }),
+  createSpec: NewPoolSpecSchema.superRefine((pool, context) => {
+    for (const { message } of POOL_TYPES[pool.type].pathSchema.safeParse(pool.path).error?.issues ?? [])
+      context.addIssue({ code: 'custom', path: ['path'], message });
+    const problem = findSettingsProblem(pool);
+    if (problem !== null) context.addIssue({ code: 'custom', path: [problem.field], message: problem.message });
+  }),
+  updateSpec: z.strictObject({
+    ceph: CephConnectionSchema.partial().strict().optional().describe('The Ceph settings to change in an RBD pool.'),
+    nodes: PoolNodesSchema.optional().describe(
+      'The complete new list of nodes for the pool. Quorate tests the pool on these nodes again.',
+    ),
+  }),
+  responseSpec: z.object({
+    type: PoolLocationSchema.shape.type,
+    /** Absent for the pool `local`, and for a caller who has only project roles. */
+    path: z.string().optional(),
+    ceph: z.object({ monitors: z.array(z.string()), user: z.string() }).optional(),
+    /** Absent for the pool `local`, which exists on every node. */
+    nodes: z.array(z.string()).optional(),
+    shared: z.boolean(),
+  }),
+  status: {
+    /** The ID of the Ceph cluster of an RBD pool. */
+    cephFsid: z.string().optional(),
+    /**
+     * Whether file locks work across nodes: QEMU on one node could not open a disk that was open on another. Null if the
+     * pool is not a shared directory or has only one node.
+     */
+    supportsLocks: z.boolean().nullable(),
+    /**
+     * The state on each node. It is `unknown` if the node does not respond. `problem` explains why the state is not
+     * `ready`.
+     */
+    nodes: z.array(
+      z.object({
+        node: z.string(),
+        state: z.enum(['ready', 'unusable', 'unknown']),
+        problem: z.string().nullable(),
+        freeBytes: z.number().nullable(),
+        totalBytes: z.number().nullable(),
+        volumes: z.number().nullable(),
+        /** How the node has mounted a directory pool. Absent unless the state is `ready`. */
+        fileSystem: PoolFileSystemSchema.optional(),
+      }),
+    ),
+    /** The names of the VMs that have a volume in the pool. */
+    vms: z.array(z.string()),
+    /** The time of the last scan, and the numbers of new and missing volumes that it found. */
+    lastScan: z.object({ at: z.string(), appeared: z.number(), missing: z.number() }).nullable(),
+  },
 });
-export type EditPoolInput = z.output<typeof EditPoolInputSchema>;
-export const DeletePoolInputSchema = NamedPoolSchema.extend({
+export type Pool = ResourceOf<typeof poolKind>;
+export type CreatePoolInput = z.output<typeof poolKind.createSchema>;
+export type UpdatePoolInput = z.output<typeof poolKind.updateSchema>;
+export const DeletePoolInputSchema = poolKind.deleteSchema.extend({
   confirm: z
     .string()
     .max(64)

@@ -1,11 +1,10 @@
 /** API schemas for projects, shared by the daemon, the CLI and the dashboard. */
 import { z } from 'zod';
 import { ComputeNameSchema } from '../compute/vm';
-import { DescriptionSchema, LABEL_FIELDS, LabelsSchema } from '../resources/metadata';
 import { ProjectNameSchema } from '../resources/names';
+import { sizeSchema, toBytes } from '../resources/size';
 import { LOCAL_POOL } from './pools';
-import { UpdateResourceInputSchema } from './resources';
-import { WarningsSchema } from './warnings';
+import { defineKind, type ResourceOf } from './resources';
 
 /** The entry in a list of pools or bridge networks that allows all of them. */
 export const ALLOW_ALL = '*';
@@ -40,16 +39,26 @@ const rangeList = (max: number, example: string) => {
     .default('');
 };
 
-export const ProjectQuotaSchema = z.strictObject({
+const sizeLimit = (description: string) =>
+  sizeSchema(z.number().int().min(0)).nullable().default(null).describe(`${description} Null means unlimited.`);
+
+const ProjectQuotaSchema = z.strictObject({
   vms: limit('Maximum number of VMs.'),
   cpus: limit('Maximum number of vCPUs of all VMs, including stopped VMs.'),
-  memoryBytes: limit('Maximum memory of all VMs in bytes, including stopped VMs.'),
-  diskBytes: limit('Maximum size of all VM disks and private images in bytes.'),
+  memory: sizeLimit('Maximum memory of all VMs, including stopped VMs, such as `64GiB`.'),
+  disk: sizeLimit('Maximum size of all VM disks and private images, such as `1TiB`.'),
 });
-export type ProjectQuota = z.output<typeof ProjectQuotaSchema>;
+
+/** Converts a quota to the fields of `ProjectUsage`. Null means unlimited. */
+export const toQuotaLimits = ({ memory, disk, ...counts }: ProjectSpec['quota']) => ({
+  ...counts,
+  memoryBytes: toBytes(memory),
+  diskBytes: toBytes(disk),
+});
+export type QuotaLimits = ReturnType<typeof toQuotaLimits>;
 
 /** What a project may use. The defaults are those of a new project. */
-export const ProjectSpecSchema = z.strictObject({
+const ProjectSpecSchema = z.strictObject({
   quota: ProjectQuotaSchema.prefault({}),
   pools: AllowedNamesSchema.default([LOCAL_POOL]).describe(
     'Storage pools for disks, images and backups. `*` allows all pools.',
@@ -71,7 +80,7 @@ export type ProjectSpec = z.output<typeof ProjectSpecSchema>;
 
 /** The spec of the project `default` until an administrator changes it. */
 export const UNRESTRICTED_PROJECT_SPEC: ProjectSpec = {
-  quota: { vms: null, cpus: null, memoryBytes: null, diskBytes: null },
+  quota: { vms: null, cpus: null, memory: null, disk: null },
   pools: [ALLOW_ALL],
   bridges: [ALLOW_ALL],
   vlans: '1-4094',
@@ -87,41 +96,23 @@ const ProjectUsageSchema = z.object({
 });
 export type ProjectUsage = z.infer<typeof ProjectUsageSchema>;
 
-/** The spec in records and responses, which may contain fields of a newer version. */
-export const StoredProjectSpecSchema = z.object({
-  ...ProjectSpecSchema.shape,
-  quota: z.object(ProjectQuotaSchema.shape),
-});
-
-export const ProjectSchema = z.object({
-  name: z.string(),
-  ...LABEL_FIELDS,
-  /** `0` for the project `default` until it is changed. */
-  resourceVersion: z.string(),
-  spec: StoredProjectSpecSchema,
-  /** What counts toward `spec.quota`. */
-  used: ProjectUsageSchema,
-  /** Both are null for the project `default`. */
-  createdAt: z.string().nullable(),
-  createdBy: z.string().nullable(),
-});
-export type Project = z.infer<typeof ProjectSchema>;
-export const SavedProjectSchema = ProjectSchema.extend({ warnings: WarningsSchema });
-export type SavedProject = z.infer<typeof SavedProjectSchema>;
-
-export const ListProjectsOutputSchema = z.object({ projects: z.array(ProjectSchema) });
-export const NamedProjectSchema = z.object({ name: ProjectNameSchema });
-
-export const CreateProjectInputSchema = NamedProjectSchema.extend({
+export const projectKind = defineKind({
+  kind: 'Project',
+  plural: 'projects',
+  noun: 'project',
+  command: 'project',
+  scope: 'cluster',
+  names: { local: ProjectNameSchema, full: ProjectNameSchema },
+  restoreRejection:
+    'grants pools, bridges and ports that other projects may use now; use "quorate project create" instead',
+  example: { name: 'shop', spec: { quota: { vms: 10, memory: '64GiB' } } },
   spec: ProjectSpecSchema.prefault({}),
-  labels: LabelsSchema.optional(),
-  description: DescriptionSchema.optional(),
+  // An update must have a spec, because the defaults of a new project would remove the pools and the quota.
+  updateSpec: ProjectSpecSchema,
+  responseSpec: z.object({ ...ProjectSpecSchema.shape, quota: z.object(ProjectQuotaSchema.shape) }),
+  status: {
+    /** What counts toward `spec.quota`. */
+    used: ProjectUsageSchema,
+  },
 });
-export type CreateProjectInput = z.output<typeof CreateProjectInputSchema>;
-
-/** An update replaces the whole spec. The labels and the description are kept if they are omitted. */
-export const UpdateProjectInputSchema = CreateProjectInputSchema.extend({
-  spec: ProjectSpecSchema,
-  resourceVersion: UpdateResourceInputSchema.shape.resourceVersion,
-});
-export type UpdateProjectInput = z.output<typeof UpdateProjectInputSchema>;
+export type Project = ResourceOf<typeof projectKind>;

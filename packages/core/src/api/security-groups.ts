@@ -2,36 +2,27 @@
 import { z } from 'zod';
 import { SecurityGroupSpecSchema } from '../compute/security-rules';
 import { FullNameSchema } from '../compute/vm';
-import { DescriptionSchema, LABEL_FIELDS, LabelsSchema } from '../resources/metadata';
-import { UpdateResourceInputSchema } from './resources';
+import { defineKind, type ResourceOf } from './resources';
 
-export const SecurityGroupSchema = z.object({
-  name: z.string(),
-  ...LABEL_FIELDS,
-  resourceVersion: z.string(),
+export const securityGroupKind = defineKind({
+  kind: 'SecurityGroup',
+  plural: 'security-groups',
+  noun: 'security group',
+  command: 'security-group',
+  scope: 'project',
+  restoreRejection: 'changes the firewall of running VMs; use "quorate security-group create" instead',
+  example: {
+    name: 'db',
+    spec: { selector: 'app=db', inbound: [{ protocol: 'any', peer: { type: 'network' } }] },
+  },
   spec: SecurityGroupSpecSchema,
-  /** The VMs that the selector matches. `warning` says why the rules do not cover all traffic of a VM. */
-  vms: z.array(z.object({ name: z.string(), node: z.string(), warning: z.string().nullable() })),
-  createdAt: z.string(),
-  createdBy: z.string(),
+  responseSpec: SecurityGroupSpecSchema,
+  status: {
+    /** The VMs that the selector matches. `warning` says why the rules do not cover all traffic of a VM. */
+    vms: z.array(z.object({ name: z.string(), node: z.string(), warning: z.string().nullable() })),
+  },
 });
-export type SecurityGroup = z.infer<typeof SecurityGroupSchema>;
-
-export const ListSecurityGroupsOutputSchema = z.object({ groups: z.array(SecurityGroupSchema) });
-export const NamedSecurityGroupSchema = z.object({ name: FullNameSchema });
-
-export const CreateSecurityGroupInputSchema = NamedSecurityGroupSchema.extend({
-  spec: SecurityGroupSpecSchema,
-  labels: LabelsSchema.optional().describe('Labels of the security group itself.'),
-  description: DescriptionSchema.optional(),
-});
-export type CreateSecurityGroupInput = z.output<typeof CreateSecurityGroupInputSchema>;
-
-/** An update replaces the whole spec. The labels and the description are kept if they are omitted. */
-export const UpdateSecurityGroupInputSchema = CreateSecurityGroupInputSchema.extend({
-  resourceVersion: UpdateResourceInputSchema.shape.resourceVersion,
-});
-export type UpdateSecurityGroupInput = z.output<typeof UpdateSecurityGroupInputSchema>;
+export type SecurityGroup = ResourceOf<typeof securityGroupKind>;
 
 /** The `from` value for connections that a node opens for a load balancer, a port forward or a tunnel. */
 export const PROXY_SOURCE = '@proxy';

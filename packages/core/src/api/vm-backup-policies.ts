@@ -5,11 +5,9 @@
 import { z } from 'zod';
 import { FullNameSchema } from '../compute/vm';
 import { LabelSelectorSchema } from '../resources/label-selector';
-import { DescriptionSchema, LabelsSchema, MetadataSchema } from '../resources/metadata';
 import { JobIdSchema } from './jobs';
-import { ListResourcesInputSchema } from './resources';
+import { defineKind, type ResourceOf, SelectorSchema } from './resources';
 import { VmBackupDestinationSchema, VmBackupRetentionSchema } from './vm-backups';
-import { WarningsSchema } from './warnings';
 
 export const DEFAULT_POLICY_RETENTION = { newest: 3, hourly: 0, daily: 7, weekly: 4, monthly: 0 };
 
@@ -31,8 +29,10 @@ export type VmBackupPolicySpec = z.output<typeof VmBackupPolicySpecSchema>;
 /** Requests reject unknown fields, because a misspelled retention tier would delete backups. */
 const SpecInputSchema = VmBackupPolicySpecSchema.extend({
   schedule: VmBackupPolicySpecSchema.shape.schedule.strict(),
-  destination: VmBackupDestinationSchema.strict(),
-  retention: VmBackupRetentionSchema.strict(),
+  destination: VmBackupDestinationSchema.strict().default({}),
+  retention: VmBackupRetentionSchema.strict().default(DEFAULT_POLICY_RETENTION),
+  verify: VmBackupPolicySpecSchema.shape.verify.default(true),
+  isPaused: VmBackupPolicySpecSchema.shape.isPaused.default(false),
 }).strict();
 
 /** One run of a policy. The numbers count the run's backup jobs. */
@@ -48,48 +48,45 @@ export const PolicyRunSchema = z.object({
 });
 export type PolicyRun = z.infer<typeof PolicyRunSchema>;
 
-export const VmBackupPolicySchema = z.object({
-  metadata: MetadataSchema,
-  spec: VmBackupPolicySpecSchema,
-  status: z.object({
+export const vmBackupPolicyKind = defineKind({
+  kind: 'BackupPolicy',
+  plural: 'vm-backup-policies',
+  noun: 'VM backup policy',
+  command: 'vm backup policy',
+  scope: 'project',
+  restoreRejection: 'has a destination that must be checked; use "quorate vm backup policy create" instead',
+  example: {
+    name: 'nightly',
+    spec: {
+      selector: 'env=prod',
+      schedule: { cron: '0 3 * * *' },
+      destination: {},
+      retention: DEFAULT_POLICY_RETENTION,
+    },
+  },
+  spec: SpecInputSchema,
+  // The default retention could delete backups that the current retention keeps.
+  updateSpec: SpecInputSchema.extend({
+    destination: VmBackupDestinationSchema.strict(),
+    retention: VmBackupRetentionSchema.strict(),
+  }),
+  responseSpec: VmBackupPolicySpecSchema,
+  status: {
     vmCount: z.number().int().describe('The number of VMs that match the selector.'),
     vms: z.array(z.string()).describe('The names of the first 50 matching VMs.'),
     nextRunAt: z.string().nullable().describe('Null while the policy is paused.'),
     lastRun: PolicyRunSchema.nullable(),
-  }),
+  },
 });
-export type VmBackupPolicy = z.infer<typeof VmBackupPolicySchema>;
-export const SavedVmBackupPolicySchema = VmBackupPolicySchema.extend({ warnings: WarningsSchema });
-export type SavedVmBackupPolicy = z.infer<typeof SavedVmBackupPolicySchema>;
-export const ListVmBackupPoliciesOutputSchema = z.object({ policies: z.array(VmBackupPolicySchema) });
-
-export const NamedVmBackupPolicySchema = z.object({ name: FullNameSchema });
-export const CreateVmBackupPolicyInputSchema = NamedVmBackupPolicySchema.extend({
-  labels: LabelsSchema.optional(),
-  description: DescriptionSchema.optional(),
-  spec: SpecInputSchema.extend({
-    destination: SpecInputSchema.shape.destination.default({}),
-    retention: SpecInputSchema.shape.retention.default(DEFAULT_POLICY_RETENTION),
-    verify: SpecInputSchema.shape.verify.default(true),
-    isPaused: SpecInputSchema.shape.isPaused.default(false),
-  }),
-});
-export type CreateVmBackupPolicyInput = z.output<typeof CreateVmBackupPolicyInputSchema>;
-
-export const UpdateVmBackupPolicyInputSchema = NamedVmBackupPolicySchema.extend({
-  spec: SpecInputSchema.partial().describe('The fields to replace. Omitted fields are kept.'),
-  resourceVersion: z
-    .string()
-    .max(20)
-    .optional()
-    .describe('If set, the update fails with CONFLICT unless the policy still has this `metadata.resourceVersion`.'),
-});
-export type UpdateVmBackupPolicyInput = z.output<typeof UpdateVmBackupPolicyInputSchema>;
+export type VmBackupPolicy = ResourceOf<typeof vmBackupPolicyKind>;
 
 /** The job enqueues one backup job for each VM. The policy's `status.lastRun` then reports their results. */
-export const RunVmBackupPolicyOutputSchema = NamedVmBackupPolicySchema.extend({ jobId: JobIdSchema });
+export const RunVmBackupPolicyOutputSchema = z.object({ name: z.string(), jobId: JobIdSchema });
 
-export const BackupCoverageInputSchema = ListResourcesInputSchema.extend({
+export const BackupCoverageInputSchema = z.object({
+  selector: SelectorSchema,
+  limit: z.number().int().min(1).max(200).default(50),
+  cursor: z.string().max(128).optional().describe('The `nextCursor` of the previous page.'),
   vm: FullNameSchema.optional().describe('Return only this VM.'),
   without: z
     .enum(['backup', 'policy'])

@@ -8,7 +8,7 @@ import { VerificationOutcomeSchema } from '../compute/backup-calls';
 import { ComputeNameSchema, FullNameSchema } from '../compute/vm';
 import { pluralize } from '../text/format';
 import { JobIdSchema } from './jobs';
-import { NicRequestSchema } from './vms';
+import { NicRequestSchema } from './vm-spec';
 
 /**
  * The job kind that creates a VM backup. For regular backups, use a schedule of this kind with

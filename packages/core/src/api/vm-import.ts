@@ -4,7 +4,7 @@ import { MemberNameSchema } from '../cluster/member';
 import { ComputeNameSchema, FullNameSchema, MAX_DISKS, MAX_NICS } from '../compute/vm';
 import { VM_SETTING_FIELDS } from '../compute/vm-settings';
 import { FileNameSchema } from './files';
-import { EditVmInputSchema, NicRequestSchema } from './vms';
+import { NicRequestSchema, VmMemoryBytesSchema, VmRequestSpecSchema } from './vm-spec';
 
 const SourceNetworkSchema = z.string().max(100);
 const TargetNetworkSchema = FullNameSchema.nullable();
@@ -25,6 +25,12 @@ export const ExportedHardwareSchema = z.object({
 });
 export type ExportedHardware = z.infer<typeof ExportedHardwareSchema>;
 
+/** The sizes that an imported VM can have. */
+export const ImportedSizeSchema = z.object({
+  cpus: VmRequestSpecSchema.shape.cpus.describe('Number of vCPUs. Default: as exported.'),
+  memoryBytes: VmMemoryBytesSchema.optional().describe('Memory size. Default: as exported.'),
+});
+
 const ImportOptionsSchema = z.object({
   name: FullNameSchema.describe('Name of the new VM.'),
   configuration: z
@@ -32,8 +38,7 @@ const ImportOptionsSchema = z.object({
     .max(256)
     .optional()
     .describe('Deployment option. Default: the one that the export prefers.'),
-  cpus: EditVmInputSchema.shape.cpus.describe('Number of vCPUs. Default: as exported.'),
-  memoryBytes: EditVmInputSchema.shape.memoryBytes.describe('Memory size. Default: as exported.'),
+  ...ImportedSizeSchema.shape,
   network: TargetNetworkSchema.default('default').describe(
     'Network of the NICs that `networkMap` does not cover. Use null to omit those NICs.',
   ),

@@ -9,6 +9,8 @@
  * keys, which belong to other applications, have the path "other:<key>".
  */
 
+import { type KnownKind, RESOURCE_KINDS } from '../api/resource-kinds';
+
 type KindTraits = {
   /**
    * The reason why a record cannot be restored individually, or null if it can. If this is absent, the record cannot be
@@ -40,6 +42,17 @@ const PART_OF_USER_REASON = 'is restored together with its user record (access/u
 const JOB_REASON = 'is a job that would run again if restored; enqueue a new job instead';
 const HISTORY_REASON = 'is part of the history, which cannot be modified';
 const FILES_ON_DISK_REASON = 'describes the files that are currently on disk';
+
+const RESOURCE_RECORDS = Object.fromEntries(
+  Object.values(RESOURCE_KINDS).map(({ plural, restoreRejection, storedSecrets }): [string, KindTraits] => [
+    `compute/${plural}`,
+    {
+      rejection:
+        restoreRejection ?? 'is a resource that must be validated again; create it with "quorate apply" instead',
+      ...(storedSecrets && { secrets: storedSecrets }),
+    },
+  ]),
+) as Readonly<Record<`compute/${KnownKind['plural']}`, { readonly rejection: string }>>;
 
 const KINDS = {
   ca: { rejection: CLUSTER_STATE_REASON },
@@ -128,21 +141,10 @@ const KINDS = {
   // A restore deletes these markers, because the same contents may have been uploaded again after the snapshot.
   'files/deleted': { category: 'internal', restored: 'always-deleted' },
 
-  'compute/vms': {
-    rejection:
-      'describes the current state of a node; a VM that still exists on its node is registered again automatically',
-  },
-  'compute/networks': {
-    rejection: 'has an address range that another network may now use; use "quorate network create" instead',
-  },
-  'compute/network-rules': {
-    rejection: 'may contain addresses that other hosts use now; set the rules again with "quorate network set-rules"',
-  },
+  ...RESOURCE_RECORDS,
+  // Nodes join and report their facts without a user's request.
+  'compute/nodes': { ...RESOURCE_RECORDS['compute/nodes'], category: 'status' },
   'compute/vnis': { category: 'internal' },
-  'compute/pools': {
-    rejection: 'is a storage pool, which must be checked on its nodes; create the pool again to access its volumes',
-    secrets: ['encryptedSecret'],
-  },
   'compute/vm-backups': {
     rejection: 'describes the current contents of a storage pool or bucket; use "quorate vm backup scan" instead',
     secrets: ['disks'],
@@ -153,32 +155,13 @@ const KINDS = {
   },
   'compute/ssh-keys': { rejection: CREDENTIAL_REASON },
   'compute/scans': { category: 'internal' },
-  'compute/images': {
-    rejection: 'refers to an image file that backups do not include; use "quorate image create" instead',
-  },
   'compute/project-deletions': { category: 'internal' },
-  'compute/projects': {
-    rejection: 'grants pools, bridges and ports that other projects may use now; use "quorate project create" instead',
-  },
-  'compute/security-groups': {
-    rejection: 'changes the firewall of running VMs; use "quorate security-group create" instead',
-  },
-  'compute/load-balancers': {
-    rejection: 'has an address and a port that may be in use now; use "quorate load-balancer create" instead',
-  },
   'compute/catalogs': {
     rejection: 'names a server that new VMs trust; check its URL, and use "quorate image catalog set" instead',
-  },
-  'compute/vm-backup-policies': {
-    rejection: 'has a destination that must be checked; use "quorate vm backup policy create" instead',
   },
   'compute/operations': { category: 'internal' },
   'compute/deleted': { category: 'internal' },
   'compute/allocation-guard': { category: 'internal' },
-  'compute/nodes': {
-    rejection: 'authorizes the key of a node; a running node is registered again automatically',
-    category: 'status',
-  },
   'compute/status': { category: 'internal', restored: 'deleted' },
   'compute/claims': { category: 'internal', restored: 'deleted' },
   'compute/node-leases': { category: 'internal', restored: 'deleted' },

@@ -1,8 +1,12 @@
 import { expect, it } from 'vitest';
-import { ProjectSpecSchema } from '../api/projects';
+import { projectKind } from '../api/projects';
 import { type DemandChange, findProjectViolations, NO_USAGE } from './project-limits';
 
-const spec = ProjectSpecSchema.parse({ quota: { cpus: 4, vms: 0 }, vlans: '10', publishedPorts: '443,8000-8009' });
+const spec = projectKind.spec.parse({
+  quota: { cpus: 4, vms: 0, memory: '1KiB' },
+  vlans: '10',
+  publishedPorts: '443,8000-8009',
+});
 const project = { name: 'shop', spec, used: { ...NO_USAGE, cpus: 2, vms: 1 } };
 const oneCpu = { after: { cpus: 1 } };
 
@@ -10,6 +14,7 @@ it.each<[string, DemandChange[], string[]]>([
   ['allows exactly the quota', [oneCpu, oneCpu], []],
   ['reports the first change above the quota', [oneCpu, oneCpu, oneCpu, oneCpu], ['2 cpus']],
   ['counts what a later change releases', [{ after: { cpus: 4 } }, { before: { cpus: 2 } }], []],
+  ['compares a size in bytes', [{ after: { memoryBytes: 1_024 } }, { after: { memoryBytes: 1 } }], ['1 memoryBytes']],
   ['treats a quota of 0 as a limit', [{ after: { vms: 1 } }], ['0 vms']],
   ['lets a resource keep what it has', [{ before: { vms: 1, pools: ['nas'] }, after: { vms: 1, pools: ['nas'] } }], []],
   [
@@ -28,5 +33,5 @@ it.each<[string, DemandChange[], string[]]>([
 });
 
 it.each(['0', '9-8', '65536', '80,', '1-2-3', 'http'])('rejects the port list "%s"', (publishedPorts) => {
-  expect(ProjectSpecSchema.safeParse({ publishedPorts }).success).toBe(false);
+  expect(projectKind.spec.safeParse({ publishedPorts }).success).toBe(false);
 });

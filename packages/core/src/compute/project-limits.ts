@@ -1,5 +1,5 @@
 /** Checks changes against the quota of a project and against the pools, bridges, VLANs and ports that it may use. Pure. */
-import { ALLOW_ALL, type ProjectSpec, type ProjectUsage } from '../api/projects';
+import { ALLOW_ALL, type ProjectSpec, type ProjectUsage, toQuotaLimits } from '../api/projects';
 import { formatBytes } from '../text/format';
 import { isPortInRanges } from './load-balancer';
 import type { VmSpec } from './vm';
@@ -124,7 +124,7 @@ const findExceededQuota = (
   changes: readonly DemandChange[],
   field: keyof ProjectUsage,
 ): ProjectViolation | null => {
-  const limit = spec.quota[field];
+  const limit = toQuotaLimits(spec.quota)[field];
   if (limit === null) return null;
   const growths = changes.map((change) => getGrowth(change, field));
   const required = growths.reduce((sum, growth) => sum + growth, used[field]);

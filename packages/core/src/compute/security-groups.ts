@@ -1,6 +1,6 @@
 /** Decides which security groups apply to a NIC, and resolves their label selectors to the addresses that nodes filter. */
 import { compileSelector } from '../resources/label-selector';
-import type { Labels } from '../resources/metadata';
+import type { Metadata } from '../resources/metadata';
 import { toFullName } from '../resources/names';
 import { getEui64Address, LINK_LOCAL_CIDR, toHostCidr } from './ip-ranges';
 import type { ResolvedGroup, ResolvedRule } from './network-state';
@@ -9,7 +9,7 @@ import { type RulePeer, type SecurityGroupSpec, type SecurityRule, toPortRange }
 import type { VmNic } from './vm';
 
 export type GroupDefinition = { readonly name: string; readonly project: string; readonly spec: SecurityGroupSpec };
-export type LabeledVm = { readonly project: string; readonly labels: Labels; readonly nics: readonly VmNic[] };
+export type LabeledVm = Pick<Metadata, 'project' | 'labels'> & { readonly nics: readonly VmNic[] };
 /** The network in which rules are resolved. `ipv6Cidr` is null for a bridge network. */
 export type GroupNetwork = {
   readonly name: string;

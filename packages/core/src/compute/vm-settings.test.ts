@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { CreateVmInputSchema, EditVmInputSchema, VmSchema } from '../api/vms';
+import { UpdateVmInputSchema, vmKind } from '../api/vms';
 import { VmSpecSchema } from './vm';
 import {
   formatVmSetting,
@@ -23,7 +23,7 @@ const settingOf = (schema: z.ZodType): VmSetting => ({
 
 describe('VM settings', () => {
   it.each(VM_SETTING_ENTRIES)('%s is a field of the spec and of the API, with a valid fallback', (name, setting) => {
-    for (const { shape } of [VmSpecSchema, VmSchema, CreateVmInputSchema, EditVmInputSchema])
+    for (const { shape } of [VmSpecSchema, vmKind.responseSpec, vmKind.spec, UpdateVmInputSchema.shape.spec.unwrap()])
       expect(Object.keys(shape)).toContain(name);
     expect(setting.schema.parse(parseVmSetting(setting, formatVmSetting(setting.fallback)))).toEqual(setting.fallback);
   });

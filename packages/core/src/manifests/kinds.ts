@@ -1,35 +1,22 @@
-/** The kinds of resources that a manifest can describe. */
+/** The kinds that a manifest can describe: all resources, and four kinds of settings that are not resources. */
 import { z } from 'zod';
+import { type KnownKind, RESOURCE_KINDS } from '../api/resource-kinds';
 
-export const MANIFEST_API_VERSION = 'quorate/v1';
+const listKinds = (scope: KnownKind['scope']) =>
+  Object.values(RESOURCE_KINDS).flatMap((kind) => (kind.scope === scope ? [kind.kind] : []));
+const PROJECT_KINDS = listKinds('project');
 
 /** The kinds in the order of their creation. A kind refers only to kinds before it. Deletion uses the reverse order. */
 export const MANIFEST_KINDS = [
-  'Node',
-  'StoragePool',
-  'Project',
+  ...listKinds('cluster'),
   'ImageCatalog',
   'SSHKey',
   'AlertChannel',
-  'Network',
-  'SecurityGroup',
-  'Image',
-  'VM',
-  'LoadBalancer',
-  'BackupPolicy',
+  ...PROJECT_KINDS,
   'Schedule',
 ] as const;
 export const ManifestKindSchema = z.enum(MANIFEST_KINDS);
 export type ManifestKind = z.infer<typeof ManifestKindSchema>;
 
-const PROJECT_KINDS: readonly ManifestKind[] = [
-  'Network',
-  'SecurityGroup',
-  'Image',
-  'VM',
-  'LoadBalancer',
-  'BackupPolicy',
-];
-
 /** Returns true if the documents of a kind have `metadata.project`. */
-export const isProjectKind = (kind: ManifestKind): boolean => PROJECT_KINDS.includes(kind);
+export const isProjectKind = (kind: ManifestKind): boolean => PROJECT_KINDS.some((other) => other === kind);

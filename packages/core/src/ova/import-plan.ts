@@ -1,6 +1,5 @@
 /** Maps the hardware of an exported VM and the options of an import to the hardware of the new VM. Pure. */
-import type { ExportedHardware, ImportVmOptions, VmImportPlan } from '../api/vm-import';
-import { EditVmInputSchema } from '../api/vms';
+import { type ExportedHardware, ImportedSizeSchema, type ImportVmOptions, type VmImportPlan } from '../api/vm-import';
 import type { SomeVmSettings } from '../compute/vm-settings';
 import { AppError } from '../errors/app-error';
 import { formatBytes } from '../text/format';
@@ -30,7 +29,7 @@ const planNics = ({ nics }: ExportedHardware, { network, networkMap, keepMacs }:
  */
 export const planImportedHardware = (exported: ExportedHardware, options: ImportVmOptions): ImportedHardware => {
   const { cpus = exported.cpus, memoryBytes = exported.memoryBytes, keepMacs } = options;
-  if (!EditVmInputSchema.pick({ cpus: true, memoryBytes: true }).safeParse({ cpus, memoryBytes }).success)
+  if (!ImportedSizeSchema.safeParse({ cpus, memoryBytes }).success)
     throw new AppError('INVALID_INPUT', {
       message: `the exported VM has an unsupported size: ${cpus} vCPUs and ${formatBytes(memoryBytes)} of memory`,
       hint: 'Specify another size with --cpus and --memory.',

@@ -25,7 +25,6 @@ export const LabelsSchema = z
 export type Labels = z.infer<typeof LabelsSchema>;
 export const DescriptionSchema = z.string().max(1_024);
 
-/** The fields that the API adds to a node, pool, image or network. */
 export const LABEL_FIELDS = {
   labels: z.record(z.string(), z.string()),
   description: z.string(),
@@ -38,14 +37,25 @@ export const getLabelFields = (metadata?: {
 }) => ({ labels: metadata?.labels ?? {}, description: metadata?.description ?? '' });
 
 export const MetadataSchema = z.object({
+  /** Identifies the resource. It never changes, and a later resource with the same name has another ID. */
+  id: z.string(),
+  /** Unique among the resources of the same kind and project. */
   name: z.string(),
-  project: z.string(),
+  /** Absent for a resource of the cluster, such as a node. */
+  project: z.string().optional(),
+  /** The name by which requests and other resources refer to the resource, such as `web.shop`. See `names.ts`. */
+  fullName: z.string(),
   labels: z.record(z.string(), z.string()),
   description: z.string(),
   /** Increases whenever the spec changes. */
   generation: z.number().int().positive(),
   /** Changes whenever the resource, apart from its status, is written. An update can require a version. */
   resourceVersion: z.string(),
+  /** Both are null for a built-in resource. */
+  createdAt: z.string().nullable(),
+  createdBy: z.string().nullable(),
+  /** Present for a resource that always exists, such as the project `default`. */
+  isBuiltIn: z.literal(true).optional(),
 });
 export type Metadata = z.infer<typeof MetadataSchema>;
 

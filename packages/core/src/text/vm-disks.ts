@@ -6,7 +6,7 @@ import { formatBytes } from './format';
 export type ListedDisk = VmDiskInfo & { readonly isAttached: boolean };
 
 /** Returns the attached and the unused disks, ordered by slot. */
-export const listVmDisks = ({ disks, unusedDisks = [] }: Pick<Vm, 'disks' | 'unusedDisks'>): ListedDisk[] =>
+export const listVmDisks = ({ status: { disks, unusedDisks = [] } }: Pick<Vm, 'status'>): ListedDisk[] =>
   [...disks, ...unusedDisks]
     .map((disk, index) => ({ ...disk, isAttached: index < disks.length }))
     .sort((a, b) => a.slot - b.slot);

@@ -140,6 +140,13 @@ describe.skipIf(installedQemu === null).each(Object.entries<DeviceCase>(CASES))(
   });
 });
 
+describe.skipIf(installedQemu === null)('the boot order', () => {
+  it('gives a disk and a NIC different positions when a VM boots once from an ISO image', async () => {
+    const { node, vm } = await setUp({ bootOrder: ['disk', 'network'], nics: [NIC] });
+    expect(await node.call(vmCalls.start, { ...vm, bootIso: ISO })).toMatchObject({ state: 'running' });
+  });
+});
+
 describe.skipIf(installedQemu === null || !hasOvmf || !hasSwtpm)('hardware version 2', () => {
   const everything: Partial<VmSpec> = {
     ...{ firmware: 'uefi', secureBoot: true, tpm: true, bootOrder: ['cdrom', 'disk', 'network'] },

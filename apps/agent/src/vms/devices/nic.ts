@@ -14,6 +14,7 @@ import { listSlottedNics, type SlottedNic } from '../../networks/nic-plan';
 import { TUN_DEVICE, VHOST_DEVICE } from '../../networks/taps';
 import type { ActiveRun } from '../active-run';
 import type { Device, DeviceVm } from './device';
+import { withBootIso } from './live-storage';
 
 /** Linux releases a NIC within about 2 seconds, or 5 seconds with native PCIe hot-plug. */
 const RELEASE_WAIT_MS = 8_000;
@@ -36,8 +37,8 @@ export const NIC_DEVICE: Device = {
     // QEMU needs the host's network namespace to open a TAP device.
     return spec.nics.length === 0 ? 'none' : 'tap';
   },
-  prepare: async ({ context, spec, accel, signal }) => {
-    const { args } = await context.networks.connect(spec, { accel }, signal);
+  prepare: async ({ context, spec, bootIso, accel, signal }) => {
+    const { args } = await context.networks.connect(withBootIso(spec, bootIso), { accel }, signal);
     return { trailingArgs: args, hostDevices: [TUN_DEVICE, VHOST_DEVICE] };
   },
   needsActivation: hasOverlayNic,
@@ -108,7 +109,13 @@ const openSession = (
 ): Session => ({
   hotPlug,
   desired: listSlottedNics(vm.record.spec),
-  running: () => ({ ...activeRun.run, dir: vm.dir, qmp, signal }),
+  running: () => ({
+    ...activeRun.run,
+    spec: withBootIso(activeRun.run.spec, activeRun.run.bootIso),
+    dir: vm.dir,
+    qmp,
+    signal,
+  }),
   record: (slot, nic) => {
     const others = listSlottedNics(activeRun.run.spec).filter((entry) => entry.slot !== slot);
     return saveRunNics(vm, activeRun, listSlottedNics({ nics: nic === null ? others : [...others, nic] }));

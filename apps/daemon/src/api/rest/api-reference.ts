@@ -1,7 +1,8 @@
 /** Generates `docs/reference/api.md` from the procedure declarations. A test checks that the page is up to date. */
+import { UpdateMetadataSchema } from '@quorate/core/api/resources';
 import { z } from 'zod';
 import { HEALTH_ROUTES, HEALTH_TIMEOUT_MS } from '../health-routes';
-import { describeAccess, type RestOperation, restOperations } from './operations';
+import { describeAccess, listResourceKinds, type RestOperation, restOperations } from './operations';
 
 /** Renders the API reference as Markdown. */
 export const renderApiReference = (): string =>
@@ -28,7 +29,10 @@ contains the response schemas.
   from other origins fail with \`CROSS_SITE\`.
 - **Idempotency.** A write request with an \`Idempotency-Key\` header (1 to 128 printable characters) is applied only once, even if you retry
   it on another replica. A retry returns the original response. Endpoints that require no authentication, such as sign-in, ignore the key.
-- **Optimistic locking.** A response that contains a single editable record has an \`ETag\` header. If you send this value in \`If-Match\`
+- **Resources.** VMs, nodes and the other [resources](../guides/labels.md#the-structure-of-a-resource) consist of \`apiVersion\`, \`kind\`,
+  \`metadata\`, \`spec\` and \`status\`. A request can contain the fields that only Quorate sets, which the tables below omit. If an update
+  or a deletion has an outdated \`resourceVersion\`, the request fails with 409 \`CONFLICT\`.
+- **Optimistic locking.** A response with another editable record, such as a user, has an \`ETag\` header. If you send this value in \`If-Match\`
   and the record has changed, the request fails with 412 \`STALE_EDIT\`.
 - **Pagination.** List endpoints accept \`limit\` and \`cursor\` and return \`nextCursor\`, which is null on the last page. Lists that accept
   \`search\` return the number of matches in \`total\`. The key list uses \`count\` instead, and the job list returns no total.
@@ -94,18 +98,29 @@ const describeBodyLimit = ({ rest }: RestOperation): string =>
 
 const renderInputTable = ({ input, pathParams, rest }: RestOperation): readonly string[] => {
   if (input === null) return [];
-  const { properties = {}, required = [] } = z.toJSONSchema(input, { io: 'input', unrepresentable: 'any' });
-  const rows = Object.entries(properties).map(([name, schema]) => {
+  const rows = listFields(toInputSchema(input)).map(({ name, schema, isRequired }) => {
     const location = pathParams.includes(name)
       ? 'path'
       : { GET: 'query', POST: 'body', PUT: 'body', PATCH: 'body', DELETE: 'query or body' }[rest.method];
     const description = typeof schema === 'object' ? (schema.description ?? '') : '';
-    return `| \`${name}\` | ${location} | ${describeType(schema)} | ${required.includes(name) ? 'yes' : describeDefault(schema)} | ${description} |`;
+    return `| \`${name}\` | ${location} | ${describeType(schema)} | ${isRequired ? 'yes' : describeDefault(schema)} | ${description} |`;
   });
   return ['| Parameter | Location | Type | Required | Description |', '|---|---|---|---|---|', ...rows, ''];
 };
 
 type Schema = z.core.JSONSchema.JSONSchema | boolean;
+type Field = { readonly name: string; readonly schema: Schema; readonly isRequired: boolean };
+
+const toInputSchema = (schema: z.ZodType) => z.toJSONSchema(schema, { io: 'input', unrepresentable: 'any' });
+
+/** Lists the fields of an input, including those in `metadata` and `spec`. Omits the fields that Quorate ignores. */
+const listFields = ({ properties = {}, required = [] }: Exclude<Schema, boolean>, prefix = ''): Field[] =>
+  Object.entries(properties).flatMap(([name, schema]) => {
+    const field = { name: prefix + name, schema, isRequired: required.includes(name) };
+    if (typeof schema === 'boolean') return [field];
+    if (schema.description === UpdateMetadataSchema.shape.createdAt.description) return [];
+    return ['metadata', 'spec'].includes(field.name) ? [field, ...listFields(schema, `${name}.`)] : [field];
+  });
 
 const describeType = (schema: Schema): string => {
   if (typeof schema === 'boolean') return 'anything';
@@ -151,12 +166,11 @@ const describeDefault = (schema: Schema): string =>
     : 'no';
 
 const SNAPSHOT = 'quorate-20260606T031500Z.db';
-const LABELS_BODY = '{"labels":{"env":"prod","canary":null}}';
 const MANIFEST_BODY =
   '{"documents":[{"apiVersion":"quorate/v1","kind":"Network","metadata":{"name":"backend"},"spec":{}}]}';
 const HEX_ID = '8e9e05c52164694d';
 
-/** Example request bodies by procedure. */
+/** Example request bodies by procedure, except those that `buildResourceBody` derives. */
 const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'cluster.simulate': '{"down":["quorate-1"],"links":["quorate-0-quorate-2"]}',
   'vms.simulateFailure': '{"nodes":["n1"]}',
@@ -209,51 +223,29 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
     '{"enabled":true,"interval":"6h","retention":7,"keep_hourly":0,"keep_daily":14,"keep_weekly":0,"keep_monthly":0,"time_zone":"UTC","per_replica":false,"copies":true,"target_age":"24h","compression":"gzip","encryption":"none","rate_limit":0}',
   'alerts.putChannel': '{"kind":"webhook","url":"https://example.net/alerts"}',
   'alerts.mute': '{"for":"2h","reason":"the backup disk is being replaced"}',
-  'vms.create': '{"name":"web1","image":"tiny","memoryBytes":268435456}',
   'vmBackups.create': '{"vm":"web1"}',
   'vmBackups.restore': '{"as":"web1-again"}',
   'vms.import': '{"name":"erp","file":"erp.ova"}',
   'vms.planImport': '{"name":"erp","file":"erp.ova"}',
   'vms.clone': '{"as":"web2"}',
-  'vms.edit': '{"cpus":2}',
   'vms.stop': '{"wait":"30s","force":true}',
   'vms.addDisk': '{"sizeBytes":10737418240}',
   'vms.editDisk': '{"iops":5000}',
   'vms.resize': '{"sizeBytes":2147483648}',
   'kv.put': '{"value":"10.0.0.5"}',
-  'pools.create': '{"name":"fast","path":"/srv/fast","nodes":["n1"]}',
-  'pools.edit': '{"nodes":["n1","n2"]}',
-  'projects.create': '{"name":"shop"}',
-  'projects.update': '{"spec":{"quota":{"vms":10}}}',
   'access.projectMembers.grant': '{"kind":"user","name":"grace","role":"developer"}',
   'access.projectMembers.revoke': '{"kind":"user","name":"grace"}',
   'manifests.plan': MANIFEST_BODY,
   'manifests.applyRound': MANIFEST_BODY,
   'vms.tunnel': '{"port":22}',
-  'images.update': '{"isPublic":true}',
   'images.copy': '{"node":"n2"}',
-  'loadBalancers.create': '{"name":"shop","spec":{"selector":"app=web","port":80}}',
-  'loadBalancers.update': '{"spec":{"selector":"app=web","port":80,"published":{"port":30080}}}',
-  'securityGroups.create':
-    '{"name":"db","spec":{"selector":"app=db","inbound":[{"protocol":"tcp","ports":["5432"],"peer":{"type":"selector","selector":"app=web"}}]}}',
-  'securityGroups.update': '{"spec":{"selector":"app=db","inbound":[{"protocol":"any","peer":{"type":"network"}}]}}',
-  'vmBackupPolicies.create': '{"name":"nightly","spec":{"selector":"env=prod","schedule":{"cron":"0 3 * * *"}}}',
-  'vmBackupPolicies.update': '{"spec":{"isPaused":true}}',
   'vmBackups.restoreInPlace': '{"confirm":"web1"}',
   'imageCatalogs.set': '{"url":"https://mirror.example.net/debian-cloud/"}',
   'imageCatalogs.fetch': '{"image":"debian/13"}',
-  'images.add': '{"name":"debian-13","file":"debian-13.qcow2"}',
   'files.upload': `{"sizeBytes":4711,"sha256":"${HEX_ID.repeat(4)}"}`,
   'vms.setCloudInit': '{"useSavedKeys":true}',
   'site.restore': '{"lostNodes":["node-1"],"confirm":"restore-site"}',
   'sshKeys.create': `{"name":"laptop","publicKey":"ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${'A'.repeat(43)}"}`,
-  'networks.setRules': '{"allow":["api"],"deny":["192.168.0.0/16"]}',
-  'networks.create': '{"name":"office","type":"overlay","cidr":"10.20.0.0/24"}',
-  'resources.vms.update': LABELS_BODY,
-  'resources.nodes.update': LABELS_BODY,
-  'resources.pools.update': LABELS_BODY,
-  'resources.images.update': LABELS_BODY,
-  'resources.networks.update': LABELS_BODY,
   'browse.reveal': '{"path":"schedules/nightly"}',
   'recordRestore.plan': '{"prefix":"schedules/"}',
   'recordRestore.start': '{"prefix":"schedules/","revision":"4711"}',
@@ -275,23 +267,19 @@ const EXAMPLE_QUERIES: Readonly<Record<string, string>> = {
   'restore/plan': `name=${SNAPSHOT}`,
 };
 
-/** Example values for path parameters, by the path segment that precedes the parameter. */
+/** Example values for path parameters, by the path segment that precedes the parameter. Kinds have their own. */
 const EXAMPLE_NAMES: Readonly<Record<string, string>> = {
   'api-tokens': 'k3v7x2m4qd',
   backups: SNAPSHOT,
   channels: 'on-call',
   disks: '1',
   files: 'debian.iso',
-  'storage-pools': 'fast',
-  images: 'debian-13',
   'image-catalogs': 'debian',
   replicas: 'k3v7x2m4qd',
   keys: 'db/main/master',
   logs: 'quorate-1',
   'join-tokens': 'k3v7x2m4qd',
   mutes: 'BACKUP_FAILING',
-  networks: 'office',
-  pools: 'fast',
   'ssh-keys': 'laptop',
   queues: 'default',
   'record-restores': HEX_ID.repeat(2),
@@ -300,21 +288,34 @@ const EXAMPLE_NAMES: Readonly<Record<string, string>> = {
   sessions: 'd5a7bcek3v',
   snapshots: 'before-upgrade',
   users: 'uk3v7x2m4qd5a7bce',
-  vms: 'web1',
-  projects: 'shop',
   'project-members': 'shop',
-  'load-balancers': 'shop',
-  'security-groups': 'db',
-  'vm-backup-policies': 'nightly',
   'vm-backup-repositories': HEX_ID.slice(0, 12),
   'vm-backups': '1k2j3h4g5f0a5m9x8c7v6b0001a',
 };
 
+/** Derives the example body of a resource's `create`, `update` or `setMetadata` from the example of its kind. */
+const buildResourceBody = ({ procedure, input }: RestOperation): object | undefined => {
+  const [router, verb] = procedure.split('.');
+  const example = listResourceKinds().find((kind) => kind.router === router)?.example;
+  if (example === undefined || input === null) return undefined;
+  if (verb === 'create') return { metadata: { name: example.name }, spec: example.spec };
+  if (verb === 'setMetadata') return { labels: { env: 'prod', canary: null } };
+  if (verb !== 'update') return undefined;
+  // An update may accept only some fields of the spec.
+  const { properties } = toInputSchema(input.shape.spec);
+  const fields = Object.entries(example.spec).filter(([name]) => properties === undefined || name in properties);
+  return { spec: Object.fromEntries(fields) };
+};
+
+const getExampleName = (segment: string): string =>
+  listResourceKinds().find(({ plural }) => plural === segment)?.example.name ?? EXAMPLE_NAMES[segment] ?? HEX_ID;
+
 /** Renders the example curl command of an operation. The `lab` drill runs every example against a real replica. */
-const renderExample = ({ procedure, rest, type, access }: RestOperation): string => {
+const renderExample = (operation: RestOperation): string => {
+  const { procedure, rest, type, access } = operation;
   const path = rest.path.replaceAll(
     /([a-z-]+)\/\{\w+\}/g,
-    (_, segment: string) => `${segment}/${EXAMPLE_NAMES[segment] ?? HEX_ID}`,
+    (_, segment: string) => `${segment}/${getExampleName(segment)}`,
   );
   const query = EXAMPLE_QUERIES[path.split('/').slice(-2).join('/')];
   const url = `https://10.0.0.10:8080${path}`;
@@ -322,7 +323,7 @@ const renderExample = ({ procedure, rest, type, access }: RestOperation): string
     .filter((flag) => flag !== '')
     .map((flag) => `${flag} `);
   const credentials = access === 'open' ? '' : ' -H "authorization: Bearer $QUORATE_TOKEN"';
-  const body = EXAMPLE_BODIES[procedure];
+  const body: string | undefined = EXAMPLE_BODIES[procedure] ?? JSON.stringify(buildResourceBody(operation));
   const bodyFlags = body === undefined ? '' : ` -H 'content-type: application/json' -d '${body}'`;
   return `curl ${flags.join('')}--cacert cluster-ca.crt${credentials}${bodyFlags} ${query === undefined ? url : `'${url}?${query}'`}`;
 };

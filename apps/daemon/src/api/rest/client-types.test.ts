@@ -1,5 +1,8 @@
+import { readFile } from 'node:fs/promises';
+import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';
 import { renderClientTypes } from './client-types';
+import { listResourceKinds } from './operations';
 
 it('renders the input and output of each procedure as TypeScript types', () => {
   const text = renderClientTypes();
@@ -10,4 +13,25 @@ it('renders the input and output of each procedure as TypeScript types', () => {
   expect(text).toMatch(/export type ErrorCode = "[A-Z_]+" \| /);
   // The declarations must be self-contained.
   expect(text).not.toMatch(/\bimport\b.*\bfrom\b|\$ref|\bzod\b/);
+});
+
+it('exports a type for each kind of resource, and uses it in the procedures', () => {
+  const text = renderClientTypes();
+  for (const { kind, typeName } of listResourceKinds()) {
+    expect(text).toContain(
+      `export type ${typeName} = {\nreadonly apiVersion: "quorate/v1";\nreadonly kind: "${kind}";`,
+    );
+    expect(text).toContain(`readonly items: readonly (${typeName})[];`);
+  }
+  for (const name of ['Vm', 'Pool', 'SecurityGroup', 'VmBackupPolicy'])
+    expect(text).toContain(`export type ${name} = `);
+});
+
+it('declares no name twice in the package', async () => {
+  const published = await readFile(
+    fileURLToPath(new URL('../../../../../packages/client/src/published.ts', import.meta.url)),
+    'utf8',
+  );
+  const names = `${published}${renderClientTypes()}`.match(/^export type \w+/gm) ?? [];
+  expect(names).toEqual([...new Set(names)]);
 });

@@ -4,7 +4,7 @@
  */
 import { errorTable } from '@quorate/core/errors/codes';
 import { z } from 'zod';
-import { describeAccess, type RestOperation, restOperations } from './operations';
+import { describeAccess, listResourceKinds, type RestOperation, restOperations } from './operations';
 
 type Schema = z.core.JSONSchema.JSONSchema | boolean;
 type Tree = { [name: string]: Tree | RestOperation };
@@ -23,11 +23,20 @@ export const renderClientTypes = (): string => {
     }
     node[names.at(-1) ?? ''] = operation;
   }
+  const resources = listResourceKinds().map((kind) => ({
+    ...kind,
+    text: renderType(toJsonSchema(kind.resourceSchema, 'output')),
+  }));
+  const apiText = resources.reduce((result, { text, typeName }) => result.replaceAll(text, typeName), renderTree(api));
   return [
     `export type ErrorCode = ${union(Object.keys(errorTable).map((code) => JSON.stringify(code)))};`,
     '',
+    ...resources.map(
+      ({ kind, typeName, text }) =>
+        `${renderComment(`A resource of the kind ${kind}.`)}export type ${typeName} = ${text};\n`,
+    ),
     '/** All API procedures, grouped by resource. */',
-    `export type QuorateApi = ${renderTree(api)};`,
+    `export type QuorateApi = ${apiText};`,
     '',
     '/** Creates a client. Throws INVALID_INPUT if an endpoint is missing or invalid. */',
     'export declare const createQuorateClient: (options: QuorateClientOptions) => QuorateClient<QuorateApi>;',

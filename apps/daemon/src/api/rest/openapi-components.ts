@@ -2,90 +2,123 @@
  * Names the schemas of compute resources in the OpenAPI document. Client generators create one type for each named
  * schema, but a separate anonymous type for every occurrence of an inline schema.
  */
-import { CloudInitSchema } from '@quorate/core/api/cloud-init';
-import { ImageDefaultsSchema, ImageSchema, ImageTaskSchema } from '@quorate/core/api/images';
+import { ImageTaskSchema, imageKind } from '@quorate/core/api/images';
 import { JobErrorSchema } from '@quorate/core/api/jobs';
-import { LoadBalancerSchema } from '@quorate/core/api/load-balancers';
-import { NetworkSchema } from '@quorate/core/api/networks';
-import { ResourceSchema } from '@quorate/core/api/resources';
-import { SecurityGroupSchema } from '@quorate/core/api/security-groups';
-import { DiskRequestSchema, VmDiskInfoSchema } from '@quorate/core/api/vm-disks';
-import { NicRequestSchema, VmChangeSchema, VmSchema, VmTaskSchema } from '@quorate/core/api/vms';
+import { networkKind } from '@quorate/core/api/networks';
+import { UpdateMetadataSchema } from '@quorate/core/api/resources';
+import { VmDiskInfoSchema } from '@quorate/core/api/vm-disks';
+import { NicRequestSchema, VmRequestSpecSchema } from '@quorate/core/api/vm-spec';
+import { VmChangeSchema, VmTaskSchema, vmKind } from '@quorate/core/api/vms';
 import { WarningsSchema } from '@quorate/core/api/warnings';
 import { LoadBalancerSpecSchema } from '@quorate/core/compute/load-balancer';
+import { NetworkRulesSchema } from '@quorate/core/compute/network-rules';
 import { BackendCheckSchema } from '@quorate/core/compute/network-state';
 import { PlacementRulesInputSchema } from '@quorate/core/compute/placement-rules';
 import { SecurityGroupSpecSchema } from '@quorate/core/compute/security-rules';
 import { DiskLimitsSchema, ForwardSchema } from '@quorate/core/compute/vm';
+import { ConditionSchema } from '@quorate/core/resources/metadata';
 import type { z } from 'zod';
+import { listResourceKinds, restOperations } from './operations';
 
 type Json = { readonly [key: string]: unknown };
 type Direction = 'input' | 'output';
+/** Requests and responses have separate schemas, because a field with a default is optional only in a request. */
+type NamedSchemas = Readonly<Record<Direction, Readonly<Record<string, z.ZodType | undefined>>>>;
 
 const SecurityRuleSchema = SecurityGroupSpecSchema.shape.inbound.unwrap().unwrap().element;
+const DiskSpecSchema = VmRequestSpecSchema.shape.disks.unwrap().element;
 
-/** Requests and responses have separate schemas, because a field with a default is optional only in a request. */
-const NAMED_SCHEMAS: Readonly<Record<Direction, Readonly<Record<string, z.ZodType>>>> = {
+/** The schemas that are nested in a spec or a status, or that belong to no kind. A name here is optional. */
+const OTHER_SCHEMAS: NamedSchemas = {
   input: {
-    CloudInitRequest: CloudInitSchema,
-    DiskRequest: DiskRequestSchema,
+    CloudInitRequest: VmRequestSpecSchema.shape.cloudInit.unwrap(),
+    DiskLimitsRequest: DiskSpecSchema.shape.limits.unwrap(),
+    DiskRequest: DiskSpecSchema,
     ForwardRequest: ForwardSchema.strict(),
     HealthCheckRequest: BackendCheckSchema,
-    ImageDefaultsRequest: ImageDefaultsSchema,
-    LoadBalancerSpecRequest: LoadBalancerSpecSchema,
-    NicRequest: NicRequestSchema,
+    ImageDefaultsRequest: imageKind.spec.shape.defaults.unwrap(),
+    MetadataUpdate: UpdateMetadataSchema,
+    NetworkRulesRequest: networkKind.spec.unwrap().shape.rules.unwrap(),
+    NicRequest: VmRequestSpecSchema.shape.nics.unwrap().element,
+    NicUpdate: NicRequestSchema,
     PlacementRequest: PlacementRulesInputSchema,
     PublishedPortRequest: LoadBalancerSpecSchema.shape.published.unwrap().unwrap(),
-    SecurityGroupSpecRequest: SecurityGroupSpecSchema,
     SecurityRuleRequest: SecurityRuleSchema,
   },
   output: {
-    AddressRange: NetworkSchema.shape.range.unwrap(),
+    AddressRange: networkKind.responseSpec.shape.range.unwrap(),
+    Condition: ConditionSchema,
     DiskLimits: DiskLimitsSchema,
-    Image: ImageSchema,
     ImageTask: ImageTaskSchema,
     JobError: JobErrorSchema,
-    LoadBalancer: LoadBalancerSchema,
-    Network: NetworkSchema,
     // Without this name, oapi-codegen generates a wrong type. See findings/oapi-codegen-nullable-array.sh.
-    NetworkNode: NetworkSchema.shape.nodes.unwrap().element,
-    Resource: ResourceSchema,
+    NetworkNode: networkKind.status.nodes.unwrap().element,
+    NetworkRules: NetworkRulesSchema,
     RulePeer: SecurityRuleSchema.shape.peer,
-    SecurityGroup: SecurityGroupSchema,
     SecurityRule: SecurityRuleSchema,
-    Vm: VmSchema,
     VmChange: VmChangeSchema,
     VmDisk: VmDiskInfoSchema,
-    VmNic: VmSchema.shape.nics.element,
+    VmNic: vmKind.status.nics.element,
     VmTask: VmTaskSchema,
     Warning: WarningsSchema.unwrap().element,
   },
 };
 
+/** Names each kind's resource with its parts, and the parts of the requests that the kind's router serves. */
+const listKindSchemas = (): NamedSchemas[] => {
+  const inputs = new Map(restOperations().map(({ procedure, input }) => [procedure, input]));
+  return listResourceKinds().map(({ typeName, router, scope, names, resourceSchema }) => {
+    const { metadata, spec, status } = (resourceSchema as unknown as z.ZodObject).shape;
+    const create = inputs.get(`${router}.create`)?.shape;
+    const scoped = scope === 'project' ? 'ProjectScoped' : 'ClusterScoped';
+    return {
+      input: {
+        // Kinds share the metadata of a request unless they have their own syntax for names.
+        [`${names === undefined ? scoped : typeName}MetadataRequest`]: create?.metadata,
+        [`${typeName}SpecRequest`]: create?.spec,
+        [`${typeName}SpecUpdate`]: inputs.get(`${router}.update`)?.shape.spec,
+        MetadataPatch: inputs.get(`${router}.setMetadata`)?.omit({ name: true }),
+      },
+      output: {
+        [typeName]: resourceSchema,
+        [`${scoped}Metadata`]: metadata,
+        [`${typeName}Spec`]: spec,
+        [`${typeName}Status`]: status,
+      },
+    };
+  });
+};
+
 /**
  * Replaces every occurrence of a named schema in `paths` with a reference. Schemas are compared by structure, because
- * zod methods such as `strict` and `describe` return copies.
+ * zod methods such as `strict` and `describe` return copies. Schemas with the same structure get the first name.
  *
  * @returns The new paths, and the entries for `components.schemas`.
  */
 export const extractComponents = (paths: Json, toJsonSchema: (schema: z.ZodType, io: Direction) => Json) => {
-  const components = (['input', 'output'] as const).flatMap((io) =>
-    Object.entries(NAMED_SCHEMAS[io]).map(([name, schema]) => ({ name, schema: toJsonSchema(schema, io) })),
-  );
-  const names = new Map(components.map(({ name, schema }) => [describeStructure(schema), name]));
+  const components = new Map<string, { readonly name: string; readonly schema: Json }>();
+  for (const named of [OTHER_SCHEMAS, ...listKindSchemas()])
+    for (const io of ['output', 'input'] as const)
+      for (const [name, zodSchema] of Object.entries(named[io])) {
+        const schema = zodSchema === undefined ? {} : toJsonSchema(zodSchema, io);
+        const structure = describeStructure(schema);
+        // A schema without fields, such as the spec of a node, would match unrelated schemas.
+        const hasFields = Object.keys(schema.properties ?? schema.oneOf ?? {}).length > 0;
+        if (hasFields && !components.has(structure)) components.set(structure, { name, schema });
+      }
   const replaceChildren = (node: Json): Json =>
     Object.fromEntries(Object.entries(node).map(([key, child]) => [key, replace(child)]));
   const replace = (value: unknown): unknown => {
     if (Array.isArray(value)) return value.map(replace);
     if (typeof value !== 'object' || value === null) return value;
     const node = value as Json;
-    const name = names.get(describeStructure(node));
+    const name = components.get(describeStructure(node))?.name;
     if (name === undefined) return replaceChildren(node);
     return { $ref: `#/components/schemas/${name}`, description: node.description, default: node.default };
   };
   return {
     paths: replaceChildren(paths),
-    schemas: Object.fromEntries(components.map(({ name, schema }) => [name, replaceChildren(schema)])),
+    schemas: Object.fromEntries([...components.values()].map(({ name, schema }) => [name, replaceChildren(schema)])),
   };
 };
 

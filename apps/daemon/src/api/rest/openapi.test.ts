@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type ServedPublic, servePublic } from '../testing/serve-public';
-import { restOperations } from './operations';
+import { listResourceKinds, restOperations } from './operations';
 
 type Operation = {
   operationId: string;
@@ -42,6 +42,13 @@ describe('OpenAPI document', () => {
       const names = parameters.map(({ name }) => name.replaceAll('-', '').toLowerCase());
       expect(new Set(names).size).toBe(names.length);
     }
+  });
+
+  it('names the schema of each kind of resource', () => {
+    for (const { plural, typeName } of listResourceKinds())
+      expect(document.paths[`/v1/${plural}/{name}`]?.['get']?.responses['200']).toMatchObject({
+        content: { 'application/json': { schema: { $ref: `#/components/schemas/${typeName}` } } },
+      });
   });
 
   it('uses OpenAPI 3.1 and has unique operation IDs', () => {

@@ -2,6 +2,8 @@
 // and the client types are all generated from this list.
 
 import type { AccessRule, ProjectRole, Scope } from '@quorate/core/access/role';
+import { RESOURCE_KINDS } from '@quorate/core/api/resource-kinds';
+import type { ResourceKind } from '@quorate/core/api/resources';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { TRPCProcedureType } from '@trpc/server';
 import { z } from 'zod';
@@ -94,6 +96,16 @@ const createAlias = (operation: RestOperation, path: `/v1/${string}`): RestOpera
     throw declarationError(operation.procedure, `has an alias with different path parameters (${path})`);
   return { ...operation, rest: { ...operation.rest, path }, aliasOf: operation.rest.path };
 };
+
+/**
+ * Lists the kinds of resources for the generators. `typeName` is the name of a kind's type in the OpenAPI document and
+ * in the client package, such as "Vm" or "SecurityGroup".
+ */
+export const listResourceKinds = (): readonly (ResourceKind & { readonly typeName: string })[] =>
+  Object.values<ResourceKind>(RESOURCE_KINDS).map((kind) => ({
+    ...kind,
+    typeName: kind.command.replaceAll(/(?:^|[ -])(.)/g, (_, letter: string) => letter.toUpperCase()),
+  }));
 
 /** Describes who may call an operation, for the generated documentation. */
 export const describeAccess = ({

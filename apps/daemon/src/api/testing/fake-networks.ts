@@ -1,13 +1,14 @@
-import type { Network } from '@quorate/core/api/networks';
-import { DEFAULT_NETWORK, getNatAddresses, type NetworkPlan } from '@quorate/core/compute/network';
+import { type Network, networkKind } from '@quorate/core/api/networks';
+import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
 import { NetworkReportSchema } from '@quorate/core/compute/network-report';
-import { NO_RULES } from '@quorate/core/compute/network-rules';
 import { getOverlayNames } from '@quorate/core/compute/overlay';
 import { AppError } from '@quorate/core/errors/app-error';
-import { getOverlayFields } from '../../modules/compute/networks/describe';
+import { getNetworkSpec, type NetworkWithRules, omitEmptyRules } from '../../modules/compute/definitions/network';
+import { getAddressing } from '../../modules/compute/networks/describe';
 import { planNetwork } from '../../modules/compute/networks/plan-network';
 import { describeTopology, type ReportingNode } from '../../modules/compute/networks/topology';
 import type { ApiServices } from '../../platform/rpc/services';
+import { buildResource, createFakeResources } from './fake-resources';
 
 const NODE_NAMES = ['quorate-0', 'quorate-1', 'quorate-2'];
 
@@ -22,18 +23,19 @@ const buildNode = (name: string, position: number): ReportingNode => {
   return { name, isAlive: true, overlay: { index, identity, generation: 1 }, report };
 };
 
-const buildNetwork = (plan: NetworkPlan, vms: Network['vms'] = []): Network => ({
-  ...plan,
-  ...getOverlayFields(plan),
-  labels: {},
-  description: '',
-  dns: plan.type === 'overlay' ? [getNatAddresses(plan.cidr ?? '').dns] : (plan.dns ?? []),
-  nodes: plan.bridge === null ? null : [0, 1, 2].map((index) => ({ node: `quorate-${index}`, hasBridge: index < 2 })),
-  vms: vms.map((vm) => ({ ...vm, ...getOverlayNames(vm.name, { network: plan, mac: vm.mac }) })),
-  rules: NO_RULES,
-  ...(plan === DEFAULT_NETWORK
-    ? { isBuiltIn: true, createdAt: null, createdBy: null }
-    : { isBuiltIn: false, createdAt: new Date().toISOString(), createdBy: 'ada' }),
+const describe = (network: NetworkWithRules, vms: Network['status']['vms'] = []) => ({
+  spec: getNetworkSpec(network),
+  status: {
+    ...getAddressing(network),
+    nodes: network.bridge === null ? null : NODE_NAMES.map((node, index) => ({ node, hasBridge: index < 2 })),
+    vms: vms.map((vm) => ({ ...vm, ...getOverlayNames(vm.name, { network, mac: vm.mac }) })),
+  },
+});
+
+const toSubnet = ({ metadata, spec: { cidr, bridge } }: Network) => ({
+  name: metadata.fullName,
+  cidr: cidr ?? null,
+  bridge: bridge ?? null,
 });
 
 /**
@@ -44,39 +46,27 @@ export const fakeNetworks = (hasSampleData = false): ApiServices['networks'] => 
   const web = { name: 'web', node: 'quorate-0', mac: '52:54:3a:91:0c:7e', address: '10.92.0.3', forwards };
   const db = { name: 'db', node: 'quorate-1', mac: '52:54:c4:18:5b:02', address: null, forwards: [] };
   const office = { name: 'office', type: 'bridge', bridge: 'br0', cidr: null, gateway: null, range: null } as const;
-  const networks = new Map(
-    (hasSampleData
-      ? [buildNetwork(DEFAULT_NETWORK, [web]), buildNetwork(office, [db])]
-      : [buildNetwork(DEFAULT_NETWORK)]
-    ).map((network) => [network.name, network]),
-  );
-  const get = async (name: string): Promise<Network> => {
-    const network = networks.get(name);
-    if (network === undefined) throw new AppError('NOT_FOUND', { message: `network ${name} does not exist` });
-    return network;
-  };
+  const builtIn = { name: DEFAULT_NETWORK.name, isBuiltIn: true, createdAt: null, createdBy: null } as const;
+  const initial = [buildResource(networkKind, builtIn, describe(DEFAULT_NETWORK, hasSampleData ? [web] : []))];
+  if (hasSampleData)
+    initial.push(buildResource(networkKind, { name: office.name, createdBy: 'ada' }, describe(office, [db])));
+  const listNetworks = (): Network[] => networks.all();
+  const networks = createFakeResources(networkKind, {
+    initial,
+    describe: ({ name, spec }, current) =>
+      current === undefined
+        ? describe({ ...planNetwork({ ...spec, name }, listNetworks().map(toSubnet)), rules: spec.rules })
+        : { spec: { ...current.spec, rules: omitEmptyRules(spec.rules) }, status: current.status },
+  });
   return {
-    get,
+    ...networks.service,
     topology: async (name) =>
-      describeTopology(await get(name), { nodes: NODE_NAMES.map(buildNode), vms: [], balancers: [] }),
-    list: async () => ({ networks: [...networks.values()] }),
-    create: async (input) => {
-      if (networks.has(input.name)) throw new AppError('IN_USE', { message: `network ${input.name} already exists` });
-      networks.set(input.name, buildNetwork(planNetwork(input, [...networks.values()])));
-      return get(input.name);
-    },
-    setRules: async ({ name, ...rules }) => {
-      networks.set(name, { ...(await get(name)), rules });
-      return get(name);
-    },
-    remove: async ({ name }) => {
-      const { vms } = await get(name);
-      if (vms.length > 0)
-        throw new AppError('IN_USE', {
-          message: `network ${name} is used by these VMs: ${vms.map((vm) => vm.name).join(', ')}`,
-        });
-      networks.delete(name);
-      return { name };
+      describeTopology(networks.get(name), { nodes: NODE_NAMES.map(buildNode), vms: [], balancers: [] }),
+    delete: async (input, mutation) => {
+      const users = networks.get(input.name).status.vms.map(({ name }) => name);
+      if (users.length > 0)
+        throw new AppError('IN_USE', { message: `network ${input.name} is used by these VMs: ${users.join(', ')}` });
+      return networks.service.delete(input, mutation);
     },
   };
 };

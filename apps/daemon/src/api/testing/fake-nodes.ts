@@ -1,34 +1,39 @@
-import type { Node } from '@quorate/core/api/nodes';
-import { filterBySearch } from '@quorate/core/api/search';
+import { type Node, nodeKind } from '@quorate/core/api/nodes';
 import { AppError } from '@quorate/core/errors/app-error';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import type { ApiServices } from '../../platform/rpc/services';
+import { buildResource, createFakeResources } from './fake-resources';
 
 const GIB = 1024 ** 3;
 
-const buildNode = (name: string, overrides: Partial<Node> = {}): Node => ({
-  name,
-  state: 'ready',
-  isAlive: true,
-  since: new Date(Date.now() - 3_600_000).toISOString(),
-  isReplica: true,
-  labels: {},
-  description: '',
-  joinedAt: new Date(Date.now() - 86_400_000).toISOString(),
-  cpus: 8,
-  memoryBytes: 32 * GIB,
-  arch: 'x64',
-  accel: 'kvm',
-  qemuVersion: '7.2.22',
-  quorateVersion: QUORATE_VERSION,
-  freeDiskBytes: 410 * GIB,
-  freeMemoryBytes: 24 * GIB,
-  used: { vms: 0, cpus: 0, memoryBytes: 0 },
-  pools: ['local'],
-  networks: ['default'],
-  network: { mode: 'kernel', missing: [], problems: [] },
-  ...overrides,
-});
+const buildNode = (name: string, overrides: Partial<Node['status']> = {}): Node =>
+  buildResource(
+    nodeKind,
+    { name },
+    {
+      spec: {},
+      status: {
+        state: 'ready',
+        isAlive: true,
+        since: new Date(Date.now() - 3_600_000).toISOString(),
+        isReplica: true,
+        joinedAt: new Date(Date.now() - 86_400_000).toISOString(),
+        cpus: 8,
+        memoryBytes: 32 * GIB,
+        arch: 'x64',
+        accel: 'kvm',
+        qemuVersion: '7.2.22',
+        quorateVersion: QUORATE_VERSION,
+        freeDiskBytes: 410 * GIB,
+        freeMemoryBytes: 24 * GIB,
+        used: { vms: 0, cpus: 0, memoryBytes: 0 },
+        pools: ['local'],
+        networks: ['default'],
+        network: { mode: 'kernel', missing: [], problems: [] },
+        ...overrides,
+      },
+    },
+  );
 
 /**
  * Creates an in-memory nodes service with three replicas. `hasSampleData` adds VM usage and an unreachable fourth node.
@@ -49,30 +54,26 @@ export const fakeNodes = (hasSampleData = false): ApiServices['nodes'] => {
     buildNode('quorate-2'),
     ...(hasSampleData ? [buildNode('rack-4', unreachable)] : []),
   ];
-  const nodes = new Map(initialNodes.map((node) => [node.name, node]));
-  const get = (name: string): Node => {
-    const node = nodes.get(name);
-    if (node === undefined) throw new AppError('NOT_FOUND', { message: `node ${name} does not exist` });
-    return node;
+  const { service, get, set } = createFakeResources(nodeKind, { initial: initialNodes });
+  const setState = (name: string, getState: (status: Node['status']) => Node['status']['state']): Node => {
+    const node = get(name);
+    set(name, { ...node, status: { ...node.status, state: getState(node.status) } });
+    return get(name);
   };
-  const setState = (name: string, state: Node['state']): Node =>
-    nodes.set(name, { ...get(name), state }).get(name) ?? get(name);
   return {
-    list: async ({ search }) => ({
-      nodes: [...filterBySearch([...nodes.values()], search, ({ name, state }) => [name, state])],
-    }),
-    get: async (name) => get(name),
-    drain: async (name) => ({ node: setState(name, 'maintenance'), tasks: [] }),
-    cordon: async (name) => setState(name, get(name).state === 'ready' ? 'cordoned' : get(name).state),
-    uncordon: async (name) => setState(name, get(name).isAlive ? 'ready' : 'not-ready'),
-    remove: async ({ name, force, confirm }) => {
+    ...service,
+    drain: async (name) => ({ node: setState(name, () => 'maintenance'), tasks: [] }),
+    cordon: async (name) => setState(name, ({ state }) => (state === 'ready' ? 'cordoned' : state)),
+    uncordon: async (name) => setState(name, ({ isAlive }) => (isAlive ? 'ready' : 'not-ready')),
+    delete: async (input, mutation) => {
+      const { name, force, confirm } = input;
       if (force && confirm !== name)
         throw new AppError('CONFIRMATION_REQUIRED', {
           message: `deleting node ${name} removes its VMs from the cluster, and requires confirmation`,
         });
-      if (get(name).used.vms > 0 && !force) throw new AppError('IN_USE', { message: `node ${name} still has VMs` });
-      nodes.delete(name);
-      return { name, forgotten: [] };
+      if (get(name).status.used.vms > 0 && !force)
+        throw new AppError('IN_USE', { message: `node ${name} still has VMs` });
+      return { ...(await service.delete(input, mutation)), forgotten: [] };
     },
   };
 };

@@ -1,5 +1,6 @@
 import type { NodeVerdict } from '@quorate/core/api/placement';
 import type { Vm } from '@quorate/core/api/vms';
+import { toBytes } from '@quorate/core/resources/size';
 import type { ApiServices } from '../../platform/rpc/services';
 
 const NODES = ['quorate-0', 'quorate-1', 'quorate-2'];
@@ -11,7 +12,7 @@ export const fakePlacement = (
   get: (name: string) => Vm,
 ): Pick<ApiServices['vms'], 'explain' | 'planRebalance' | 'simulateFailure'> => ({
   explain: async (name) => {
-    const { node } = get(name);
+    const { node } = get(name).status;
     const [suitable = '', full = ''] = otherNodes(node);
     const nodes: NodeVerdict[] = [
       { node, verdict: 'chosen', rank: 1, reasons: ['12% of the memory is allocated, including this VM'] },
@@ -22,9 +23,15 @@ export const fakePlacement = (
   },
   planRebalance: async ({ maxMigrations }) => ({
     migrations: list()
-      .filter(({ node }) => node === 'quorate-0')
+      .filter(({ status }) => status.node === 'quorate-0')
       .slice(0, maxMigrations)
-      .map(({ name, node, memoryBytes }) => ({ name, from: node, to: 'quorate-1', memoryBytes, reason: 'it is full' })),
+      .map(({ metadata, spec, status }) => ({
+        name: metadata.fullName,
+        from: status.node,
+        to: 'quorate-1',
+        memoryBytes: toBytes(spec.memory),
+        reason: 'it is full',
+      })),
     nodes: [],
     unresolved: [],
     isTruncated: false,
@@ -33,9 +40,9 @@ export const fakePlacement = (
     const failed = NODES.filter((name) => nodes.includes(name) || replicas.includes(name));
     const survivor = isQuorumLost ? null : (NODES.find((name) => !failed.includes(name)) ?? null);
     const vms = list()
-      .filter(({ node, pid }) => pid !== null && failed.includes(node))
-      .map(({ name, node, ha }) => ({
-        name,
+      .filter(({ status: { node, pid } }) => pid !== null && failed.includes(node))
+      .map(({ metadata, spec: { ha }, status: { node } }) => ({
+        name: metadata.fullName,
         node,
         ha,
         restartsOn: ha ? survivor : null,

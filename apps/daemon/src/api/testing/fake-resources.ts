@@ -1,48 +1,140 @@
-import type { ApiResource, ApiResourceKind } from '@quorate/core/api/resources';
-import { AppError } from '@quorate/core/errors/app-error';
-import { compileSelector } from '@quorate/core/resources/label-selector';
-import type { Labels } from '@quorate/core/resources/metadata';
-import type { ResourceApi } from '../../platform/resources/resource-api';
-import type { ApiServices } from '../../platform/rpc/services';
+/** In-memory services for resources. The fake of a kind adds its initial resources and its further operations. */
+import { RESOURCE_KINDS, type ResourceRouterName } from '@quorate/core/api/resource-kinds';
+import {
+  type AnyResource,
+  API_VERSION,
+  type NewMetadata,
+  type ResourceKind,
+  type ResourceOf,
+} from '@quorate/core/api/resources';
+import { DEFAULT_PROJECT, type Labels, type Metadata } from '@quorate/core/resources/metadata';
+import { getLocalName } from '@quorate/core/resources/names';
+import type { Description, ResourceService } from '../../modules/compute/resources/service';
+import {
+  alreadyExistsError,
+  getBuiltInFields,
+  notFoundError,
+  requireUnchanged,
+} from '../../modules/compute/resources/writer';
 
-const fakeKind = (kind: ApiResourceKind, name: string): ResourceApi => {
-  let resource: ApiResource = {
-    kind,
-    metadata: { name, project: 'default', labels: {}, description: '', generation: 1, resourceVersion: '1' },
-    spec: {},
-    status: { report: null, reportedAt: null, observedGeneration: 0, conditions: [] },
-  };
-  const select = (selector: string | undefined) =>
-    compileSelector(selector)(resource.metadata.labels) ? [resource] : [];
-  const get = async (requested: string): Promise<ApiResource> => {
-    if (requested !== name) throw new AppError('NOT_FOUND', { message: `${kind} ${requested} does not exist` });
-    return resource;
-  };
-  return {
-    get,
-    list: async ({ selector }) => ({ items: select(selector), nextCursor: null, unreadable: [] }),
-    watch: async function* (selector) {
-      yield { isReset: true, isSynced: true, changed: select(selector), deleted: [] };
+type Parts<Kind extends ResourceKind> = Required<Description<Kind>>;
+
+/** Builds a resource for a fake or a test. `metadata.name` is the full name. */
+export const buildResource = <Kind extends ResourceKind>(
+  kind: Kind,
+  {
+    name,
+    project = DEFAULT_PROJECT,
+    labels = {},
+    description = '',
+    ...rest
+  }: NewMetadata & Partial<Omit<Metadata, keyof NewMetadata>>,
+  { spec, status }: Parts<Kind>,
+): ResourceOf<Kind> => {
+  const resource: AnyResource = {
+    apiVersion: API_VERSION,
+    kind: kind.kind,
+    metadata: {
+      id: getBuiltInFields(kind, name).id,
+      ...(kind.scope === 'project' ? { name: getLocalName(name, kind.plural), project } : { name }),
+      fullName: name,
+      labels,
+      description,
+      generation: 1,
+      resourceVersion: '1',
+      createdAt: '2026-01-01T00:00:00.000Z',
+      createdBy: 'admin',
+      ...rest,
     },
-    update: async (input) => {
-      const { metadata } = await get(input.name);
-      const entries = Object.entries({ ...metadata.labels, ...input.labels }).filter(([, value]) => value !== null);
-      const labels = Object.fromEntries(entries) as Labels;
-      const description = input.description ?? metadata.description;
-      resource = { ...resource, metadata: { ...metadata, labels, description } };
-      return resource;
-    },
+    spec,
+    status: { observedGeneration: 0, conditions: [], ...status },
   };
+  return resource as ResourceOf<Kind>;
 };
 
-/** Creates an in-memory resource API with one resource of each kind. */
-export const fakeResources = (): ApiServices['resources'] => ({
-  vm: fakeKind('vm', 'web1'),
-  node: fakeKind('node', 'quorate-0'),
-  pool: fakeKind('pool', 'shared'),
-  image: fakeKind('image', 'debian-13'),
-  'load-balancer': fakeKind('load-balancer', 'shop'),
-  network: fakeKind('network', 'office'),
-  'security-group': fakeKind('security-group', 'db'),
-  'vm-backup-policy': fakeKind('vm-backup-policy', 'nightly'),
+type FakeOptions<Kind extends ResourceKind> = {
+  readonly initial?: readonly ResourceOf<Kind>[];
+  /** Returns the spec and the status that follow from a creation or an update. Default: the requested spec. */
+  readonly describe?: (
+    request: { readonly name: string; readonly spec: ResourceOf<Kind>['spec'] },
+    current: ResourceOf<Kind> | undefined,
+  ) => Description<Kind>;
+};
+
+/** Creates a service, and the functions with which a fake's further operations read and change its resources. */
+export const createFakeResources = <Kind extends ResourceKind>(
+  kind: Kind,
+  options: NoInfer<FakeOptions<Kind>> = {},
+) => {
+  type Item = ResourceOf<Kind>;
+  const items = new Map((options.initial ?? []).map((item) => [item.metadata.fullName, item]));
+  const listeners = new Set<(change: { readonly name: string }) => void>();
+  const get = (name: string): Item => {
+    const item = items.get(name);
+    if (item === undefined) throw notFoundError(kind, name);
+    return item;
+  };
+  const set = (name: string, item: Item | null): void => {
+    if (item === null) items.delete(name);
+    else items.set(name, item);
+    for (const listener of listeners) listener({ name });
+  };
+  const getUnchanged = (name: string, preconditions: Parameters<typeof requireUnchanged>[2]): Item => {
+    requireUnchanged(kind, { name, metadata: get(name).metadata }, preconditions);
+    return get(name);
+  };
+  const save = (metadata: NewMetadata, requested: Item['spec'], current?: Item) => {
+    const { spec = requested, status = {} } =
+      options.describe?.({ name: metadata.name, spec: requested }, current) ?? {};
+    const { labels = current?.metadata.labels, description = current?.metadata.description } = metadata;
+    const { name, project } = metadata;
+    const fields = { project, ...(current && nextVersion(current)), name, labels, description };
+    set(name, buildResource(kind, fields, { spec, status } as Parts<Kind>));
+    return get(name);
+  };
+  const service: ResourceService<ResourceKind> = {
+    list: async (_signal, filter = () => true) => ({
+      items: [...items.values()].filter(({ metadata }) => filter(metadata)).sort(byListOrder),
+      unreadable: [],
+    }),
+    get: async (name) => get(name),
+    subscribe: (listener) => {
+      listeners.add(listener);
+      return () => void listeners.delete(listener);
+    },
+    create: async ({ metadata, spec }) =>
+      items.has(metadata.name) ? Promise.reject(alreadyExistsError(kind, metadata.name)) : save(metadata, spec),
+    update: async ({ name, metadata, spec }) =>
+      save({ name, labels: metadata?.labels, description: metadata?.description }, spec, getUnchanged(name, metadata)),
+    setMetadata: async (input) => {
+      const current = getUnchanged(input.name, input);
+      const entries = Object.entries({ ...current.metadata.labels, ...input.labels }).filter(
+        ([, value]) => value !== null,
+      );
+      const { description = current.metadata.description } = input;
+      const metadata = { ...nextVersion(current), labels: Object.fromEntries(entries) as Labels, description };
+      set(input.name, { ...current, metadata });
+      return get(input.name);
+    },
+    delete: async (input) => {
+      getUnchanged(input.name, input);
+      set(input.name, null);
+      return { name: input.name };
+    },
+  };
+  return { service: service as unknown as ResourceService<Kind>, get, set, all: () => [...items.values()] };
+};
+
+const nextVersion = ({ metadata }: AnyResource): Metadata => ({
+  ...metadata,
+  resourceVersion: String(Number(metadata.resourceVersion) + 1),
 });
+
+const byListOrder = ({ metadata: a }: AnyResource, { metadata: b }: AnyResource): number =>
+  Number(b.isBuiltIn ?? false) - Number(a.isBuiltIn ?? false) || (a.fullName < b.fullName ? -1 : 1);
+
+/** Creates an empty service for every kind, so that a new kind needs no fake of its own. */
+export const fakeResourceServices = () =>
+  Object.fromEntries(
+    Object.entries(RESOURCE_KINDS).map(([router, kind]) => [router, createFakeResources<ResourceKind>(kind).service]),
+  ) as unknown as { readonly [Router in ResourceRouterName]: ResourceService<(typeof RESOURCE_KINDS)[Router]> };

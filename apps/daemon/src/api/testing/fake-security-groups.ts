@@ -1,12 +1,12 @@
-import type { CreateSecurityGroupInput, SecurityGroup } from '@quorate/core/api/security-groups';
+import { securityGroupKind } from '@quorate/core/api/security-groups';
 import { explainConnection } from '@quorate/core/compute/explain-connection';
 import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
 import { compileFilter } from '@quorate/core/compute/network-rules';
 import { selectVms } from '@quorate/core/compute/security-groups';
-import { parseSecurityRule } from '@quorate/core/compute/security-rules';
-import { AppError } from '@quorate/core/errors/app-error';
+import { parseSecurityRule, type SecurityGroupSpec } from '@quorate/core/compute/security-rules';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import type { ApiServices } from '../../platform/rpc/services';
+import { buildResource, createFakeResources } from './fake-resources';
 
 const VMS = Object.entries({ web1: 'web', db1: 'db', logs: 'logs' }).map(([name, app], index) => ({
   name,
@@ -19,31 +19,23 @@ const VMS = Object.entries({ web1: 'web', db1: 'db', logs: 'logs' }).map(([name,
 
 /** Creates an in-memory service for security groups. It starts with the group `db`, which admits web1 to db1. */
 export const fakeSecurityGroups = (): ApiServices['securityGroups'] => {
-  const groups = new Map<string, SecurityGroup>();
-  const get = (name: string): SecurityGroup => {
-    const group = groups.get(name);
-    if (group === undefined) throw new AppError('NOT_FOUND', { message: `security group ${name} does not exist` });
-    return group;
-  };
-  const save = ({ name, spec, labels = {}, description = '' }: CreateSecurityGroupInput): SecurityGroup => {
-    const vms = selectVms(VMS, DEFAULT_PROJECT, spec.selector);
-    const created = { createdAt: '2026-01-01T00:00:00.000Z', createdBy: 'admin' };
-    groups.set(name, { name, spec, labels, description, resourceVersion: '1', vms, ...created });
-    return get(name);
-  };
+  const describe = ({ spec }: { readonly spec: SecurityGroupSpec }) => ({
+    spec,
+    status: { vms: selectVms(VMS, DEFAULT_PROJECT, spec.selector) },
+  });
   const inbound = ['tcp:5432 from app=web', 'tcp:22 from proxy'].map((text) => parseSecurityRule(text, 'inbound'));
-  save({ name: 'db', spec: { selector: 'app=db', inbound, outbound: null } });
+  const db = buildResource(
+    securityGroupKind,
+    { name: 'db' },
+    describe({ spec: { selector: 'app=db', inbound, outbound: null } }),
+  );
+  const groups = createFakeResources(securityGroupKind, { initial: [db], describe });
   return {
-    list: async () => [...groups.values()],
-    get: async (name) => get(name),
-    create: async (input) => save(input),
-    update: async (input) => save({ ...get(input.name), ...input }),
-    remove: async (name) => {
-      groups.delete(get(name).name);
-      return { name };
-    },
+    ...groups.service,
     explain: async (input) => {
-      const definitions = [...groups.values()].map((group) => ({ ...group, project: DEFAULT_PROJECT }));
+      const definitions = groups
+        .all()
+        .map(({ metadata: { fullName, project }, spec }) => ({ name: fullName, project, spec }));
       return explainConnection(input, { vms: VMS, groups: definitions, balancers: [], filter: compileFilter([], []) });
     },
   };

@@ -26,7 +26,7 @@ import { fakeProjects } from './fake-projects';
 import { fakeRecovery } from './fake-recovery';
 import { fakeRecoveryKit } from './fake-recovery-kit';
 import { fakeRejoins } from './fake-rejoins';
-import { fakeResources } from './fake-resources';
+import { fakeResourceServices } from './fake-resources';
 import { fakeRestore } from './fake-restore';
 import { fakeSecurityGroups } from './fake-security-groups';
 import { fakeSite } from './fake-site';
@@ -166,6 +166,7 @@ type RecordCall = <T>(name: string, args: unknown[], result: T) => T;
 /** Combines the fakes that are defined in other files with a few constant ones. */
 const fakeFeatureServices = (record: RecordCall) =>
   ({
+    ...fakeResourceServices(),
     active: {
       trackConnection: () => false,
       fence: () => ({ kind: 'create-revision', key: 'active', equals: 0n }),
@@ -187,7 +188,6 @@ const fakeFeatureServices = (record: RecordCall) =>
     vmBackupPolicies: fakeVmBackupPolicies(),
     imageCatalogs: fakeImageCatalogs(),
     nodes: fakeNodes(),
-    resources: fakeResources(),
     manifests: fakeManifests(),
     maxAgeMs: () => 42_000,
     duties: fakeDuties(clusterStatus),

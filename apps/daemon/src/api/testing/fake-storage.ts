@@ -1,11 +1,12 @@
 // In-memory fakes of the storage pool, image and VM backup services, for API and dashboard tests.
 
-import type { Image } from '@quorate/core/api/images';
-import type { Pool, PoolVolume } from '@quorate/core/api/pools';
+import { type Image, imageKind, toImageDefaults } from '@quorate/core/api/images';
+import { type Pool, type PoolVolume, poolKind } from '@quorate/core/api/pools';
 import type { VmBackup } from '@quorate/core/api/vm-backups';
 import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ApiServices } from '../../platform/rpc/services';
+import { buildResource, createFakeResources } from './fake-resources';
 
 const REPOSITORY_ID = '3fa85f645717';
 const GIB = 1024 ** 3;
@@ -16,8 +17,9 @@ export type FakeJob = (kind: string, payload: Record<string, string>) => Promise
 /** Returns the same job ID for every job. */
 export const defaultJob: FakeJob = async () => 'job000000001';
 
-const creationFields = () => ({ createdAt: new Date().toISOString(), createdBy: 'ada' });
-const readyOnNodes = (nodes: readonly string[]): Pool['nodes'] =>
+const BUILT_IN = { isBuiltIn: true, createdAt: null, createdBy: null } as const;
+const BY_ADA = { createdBy: 'ada' };
+const readyOnNodes = (nodes: readonly string[]): Pool['status']['nodes'] =>
   nodes.map((node) => ({
     node,
     state: 'ready',
@@ -32,10 +34,7 @@ const find = <T>(items: ReadonlyMap<string, T>, name: string): T => {
   if (found === undefined) throw new AppError('NOT_FOUND', { message: `${name} does not exist` });
   return found;
 };
-const requireNew = (items: ReadonlyMap<string, unknown>, name: string): void => {
-  if (items.has(name)) throw new AppError('CONFLICT', { message: `${name} already exists` });
-};
-const requireUnused = ({ name, vms }: Pool | Image, confirm: string | undefined): void => {
+const requireUnused = ({ metadata: { fullName: name }, status: { vms } }: Pool | Image, confirm?: string): void => {
   if (vms.length > 0) throw new AppError('IN_USE', { message: `${name} is used by ${vms.join(', ')}` });
   if (confirm !== name)
     throw new AppError('CONFIRMATION_REQUIRED', { message: `deleting ${name} requires its name as confirmation` });
@@ -61,69 +60,61 @@ const VOLUMES: PoolVolume[] = [
  * shared pool.
  */
 export const fakePools = (hasSampleData = false, job = defaultJob): ApiServices['pools'] => {
-  const defaults = {
-    labels: {},
-    description: '',
-    type: 'dir',
-    isShared: false,
-    supportsLocks: null,
-    nodes: readyOnNodes(NODES),
-    vms: [],
-    lastScan: null,
-  } satisfies Partial<Pool>;
-  const pools = new Map<string, Pool>([
-    ['local', { ...defaults, name: 'local', path: null, createdAt: null, createdBy: null }],
-  ]);
-  if (hasSampleData) {
-    const problem =
-      '/mnt/vms does not contain the marker file .quorate-pool of storage pool shared; its file system may not be mounted';
-    const unusableNode = {
-      node: 'quorate-2',
-      state: 'unusable',
-      problem,
-      freeBytes: null,
-      totalBytes: null,
-      volumes: null,
-    } as const;
-    const lastScan = { at: new Date().toISOString(), appeared: 1, missing: 1 };
-    const shared = { name: 'shared', path: '/mnt/vms', isShared: true, supportsLocks: false, vms: ['web1'], lastScan };
-    pools.set('shared', {
-      ...defaults,
-      ...creationFields(),
-      ...shared,
-      nodes: [...readyOnNodes(NODES.slice(0, 2)), unusableNode],
-    });
-  }
-  const save = (pool: Pool): Pool => find(pools.set(pool.name, pool), pool.name);
-  return {
-    list: async () => ({ pools: [...pools.values()] }),
-    get: async (name) => ({ pool: find(pools, name), volumes: name === 'shared' ? VOLUMES : [], isComplete: true }),
-    create: async ({ name, type, path, nodes, shared, ceph }) => {
-      requireNew(pools, name);
-      if (path.endsWith('/away'))
-        throw new AppError('POOL_UNUSABLE', { message: `${nodes[0]}: directory ${path} does not exist` });
-      return save({
-        ...defaults,
-        ...creationFields(),
-        name,
-        path,
+  const describe = (spec: Pool['spec'], status: Partial<Pool['status']> = {}) => {
+    const { ceph, nodes = NODES } = spec;
+    return {
+      spec: {
+        ...spec,
+        ...(ceph && { ceph: { monitors: ceph.monitors, user: ceph.user } }),
+        shared: spec.shared || getPoolCapabilities(spec).isAlwaysShared,
+      },
+      status: {
+        ...(ceph && { cephFsid: '6f1c0a52-7d0e-4b7b-9a55-3c1f0f6f2a10' }),
+        supportsLocks: spec.shared && nodes.length > 1 ? true : null,
         nodes: readyOnNodes(nodes),
-        type,
-        ...(ceph && {
-          ceph: { fsid: '6f1c0a52-7d0e-4b7b-9a55-3c1f0f6f2a10', monitors: ceph.monitors, user: ceph.user },
-        }),
-        isShared: shared || getPoolCapabilities({ type }).isAlwaysShared,
-        supportsLocks: shared && nodes.length > 1 ? true : null,
-      });
+        vms: [],
+        lastScan: null,
+        ...status,
+      },
+    };
+  };
+  const problem =
+    '/mnt/vms does not contain the marker file .quorate-pool of storage pool shared; its file system may not be mounted';
+  const unusable = { state: 'unusable', problem, freeBytes: null, totalBytes: null, volumes: null } as const;
+  const shared = describe(
+    { type: 'dir', path: '/mnt/vms', nodes: NODES, shared: true },
+    {
+      supportsLocks: false,
+      nodes: [...readyOnNodes(NODES.slice(0, 2)), { node: 'quorate-2', ...unusable }],
+      vms: ['web1'],
+      lastScan: { at: new Date().toISOString(), appeared: 1, missing: 1 },
     },
-    edit: async ({ name, nodes }) => save({ ...find(pools, name), ...(nodes && { nodes: readyOnNodes(nodes) }) }),
-    remove: async ({ name, confirm }) => {
-      requireUnused(find(pools, name), confirm);
-      pools.delete(name);
-      return { name };
+  );
+  const pools = createFakeResources(poolKind, {
+    initial: [
+      buildResource(poolKind, { name: 'local', ...BUILT_IN }, describe({ type: 'dir', shared: false })),
+      ...(hasSampleData ? [buildResource(poolKind, { name: 'shared', ...BY_ADA }, shared)] : []),
+    ],
+    describe: ({ spec }, current) => {
+      if (spec.path?.endsWith('/away'))
+        throw new AppError('POOL_UNUSABLE', { message: `${spec.nodes?.[0]}: directory ${spec.path} does not exist` });
+      if (current === undefined) return describe(spec);
+      const { nodes = current.spec.nodes } = spec;
+      const changed = spec.nodes && { nodes: readyOnNodes(spec.nodes) };
+      return describe({ ...current.spec, nodes }, { ...current.status, ...changed });
+    },
+  });
+  return {
+    ...pools.service,
+    volumes: async (name) => ({ volumes: pools.get(name).metadata.name === 'shared' ? VOLUMES : [], isComplete: true }),
+    delete: async (input, mutation) => {
+      requireUnused(pools.get(input.name), input.confirm);
+      return pools.service.delete(input, mutation);
     },
     scan: async (name) => {
-      save({ ...find(pools, name), lastScan: { at: new Date().toISOString(), appeared: 0, missing: 0 } });
+      const pool = pools.get(name);
+      const lastScan = { at: new Date().toISOString(), appeared: 0, missing: 0 };
+      pools.set(name, { ...pool, status: { ...pool.status, lastScan } });
       return { name, jobId: await job('storage-pool.scan', { pool: name }) };
     },
   };
@@ -131,49 +122,44 @@ export const fakePools = (hasSampleData = false, job = defaultJob): ApiServices[
 
 /** Creates an in-memory images service, in which a new image is ready immediately. `hasSampleData` adds two images. */
 export const fakeImages = (hasSampleData = false, job = defaultJob): ApiServices['images'] => {
-  const buildImage = (name: string, overrides: Partial<Image> = {}): Image => ({
-    ...{
-      name,
-      labels: {},
-      description: '',
-      phase: 'ready',
-      format: 'qcow2',
+  const describe = (name: string, spec: Image['spec'], status: Partial<Image['status']> = {}) => ({
+    spec,
+    status: {
+      phase: 'ready' as const,
+      format: spec.format === 'iso' || spec.format === 'raw' ? spec.format : ('qcow2' as const),
       sizeBytes: Math.round(GIB / 3),
       virtualBytes: 3 * GIB,
       sha256: '5f1c2d3e4a5b6c7d'.repeat(4),
+      defaults: toImageDefaults(spec.defaults),
+      file: `${name}.image`,
+      vms: [],
+      jobId: null,
+      isPublic: spec.isPublic ?? false,
+      ...status,
     },
-    isPublic: false,
-    defaults: {},
-    ...{ file: `${name}.image`, url: null, vms: [], jobId: null, ...creationFields(), ...overrides },
   });
-  const tiny = buildImage('tiny', {
-    isPublic: true,
-    format: 'raw',
-    sizeBytes: 2 ** 20,
-    virtualBytes: 2 ** 20,
-    file: null,
-    createdAt: null,
-    createdBy: null,
-  });
+  const buildImage = (name: string, spec: Image['spec'], status: Partial<Image['status']>): Image =>
+    buildResource(imageKind, { name, ...(name === 'tiny' ? BUILT_IN : BY_ADA) }, describe(name, spec, status));
+  const tiny = { isPublic: true, format: 'raw', sizeBytes: 2 ** 20, virtualBytes: 2 ** 20, file: null } as const;
   const sampleImages = [
-    buildImage('debian-13', { url: 'https://images.example/debian-13.qcow2', vms: ['web1'] }),
-    buildImage('installer', { format: 'iso', virtualBytes: null }),
+    buildImage('debian-13', { url: 'https://images.example/debian-13.qcow2' }, { vms: ['web1'] }),
+    buildImage('installer', { file: 'installer.image' }, { format: 'iso', virtualBytes: null }),
   ];
-  const images = new Map([tiny, ...(hasSampleData ? sampleImages : [])].map((image) => [image.name, image]));
+  const images = createFakeResources(imageKind, {
+    initial: [buildImage('tiny', {}, tiny), ...(hasSampleData ? sampleImages : [])],
+    describe: ({ name, spec }, current) =>
+      describe(name, { ...current?.spec, ...spec }, { ...current?.status, isPublic: spec.isPublic ?? false }),
+  });
+  const toTask = async (kind: string, name: string) => ({ name, jobId: await job(kind, { name }) });
   return {
-    list: async () => ({ images: [...images.values()] }),
-    get: async (name) => find(images, name),
-    update: async ({ name, isPublic }) => Object.assign(find(images, name), { isPublic }),
-    add: async ({ name, url = null, format = 'qcow2' }) => {
-      requireNew(images, name);
-      images.set(name, buildImage(name, { url, format: format === 'iso' || format === 'raw' ? format : 'qcow2' }));
-      return { name, jobId: await job('image.import', { name }) };
-    },
-    copy: async ({ name }) => ({ name: find(images, name).name, jobId: await job('image.copy', { name }) }),
-    remove: async ({ name, confirm }) => {
-      requireUnused(find(images, name), confirm);
-      images.delete(name);
-      return { name, jobId: await job('image.delete', { name }) };
+    ...images.service,
+    create: (input, mutation) =>
+      images.service.create(input, mutation).then(() => toTask('image.import', input.metadata.name)),
+    copy: async ({ name }) => toTask('image.copy', images.get(name).metadata.fullName),
+    delete: async (input, mutation) => {
+      requireUnused(images.get(input.name), input.confirm);
+      await images.service.delete(input, mutation);
+      return toTask('image.delete', input.name);
     },
   };
 };

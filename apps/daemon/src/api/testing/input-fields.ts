@@ -16,6 +16,12 @@ const NEUTRAL_FIELDS = [
   // Free text, versions and positions.
   ...['confirm', 'cursor', 'description', 'lastEventId', 'resourceVersion', 'search', 'sha256', 'sha512', 'wait'],
   ...['schedule.cron', 'schedule.zone', 'labels.*'],
+  // Sizes.
+  ...['memory', 'diskSize', 'size', 'bytesPerSecond'],
+  // The fields of a response that a client can send back. They are ignored, or compared with the resource in `name`.
+  ...['create.status', 'create.warnings', 'update.status', 'update.warnings', 'update.metadata.name'],
+  ...['update.metadata.project', 'metadata.id', 'metadata.fullName', 'metadata.generation', 'metadata.createdAt'],
+  ...['metadata.createdBy', 'metadata.isBuiltIn'],
   // The cluster's resources. The project's limits decide which pools it may use.
   ...['node', 'pool', 'requiredNodeSelectors', 'preferredNodeSelectors'],
   // These are evaluated within one VM or one project.
@@ -25,7 +31,7 @@ const NEUTRAL_FIELDS = [
   ...['userDataBase64', 'networkConfig', 'httpPath'],
   // Addresses. The rules in `modules/compute/projects` restrict the dangerous ones.
   ...['address', 'allowedSources', 'bridge', 'cidr', 'dns', 'gateway', 'mac', 'ports', 'range.first', 'range.last'],
-  ...['searchDomains', 'images.add.url'],
+  ...['searchDomains', 'images.create.spec.url', 'rules.allow', 'rules.deny'],
 ];
 
 /** Returns true if a field cannot name a resource of another project. */

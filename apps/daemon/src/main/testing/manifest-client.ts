@@ -1,22 +1,23 @@
 /** Applies manifests through the REST API of a replica, for integration tests. */
+
 import {
   ExportManifestOutputSchema,
   ManifestPlanSchema,
   type ManifestRound,
   ManifestRoundSchema,
 } from '@quorate/core/api/manifests';
-import { MANIFEST_API_VERSION, type ManifestKind } from '@quorate/core/manifests/kinds';
+import { API_VERSION } from '@quorate/core/api/resources';
+import type { ManifestKind } from '@quorate/core/manifests/kinds';
 import { expect, vi } from 'vitest';
 import { z } from 'zod';
-import { POLL_OPTIONS } from './api-helpers';
+import { POLL_OPTIONS, toCreateInput } from './api-helpers';
 import type { LocalReplica } from './local-replica';
 
 /** Builds a document. `metadata` can be just the name. */
 export const toDocument = (kind: ManifestKind, metadata: string | object, spec: object = {}) => ({
-  apiVersion: MANIFEST_API_VERSION,
+  apiVersion: API_VERSION,
   kind,
-  metadata: typeof metadata === 'string' ? { name: metadata } : metadata,
-  spec,
+  ...toCreateInput(metadata, spec),
 });
 
 /** Creates an API token from the input `token`, and returns a client that uses it. */

@@ -1,17 +1,18 @@
-// Seeds projects on a real replica, and calls its routes with an API token, for `project-access.int.test.ts`.
+// Seeds projects on a real replica, and calls its routes with an API token.
 
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
 import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
-import { VmSchema } from '@quorate/core/api/vms';
+import { RESOURCE_KINDS } from '@quorate/core/api/resource-kinds';
 import { PROJECT_HEADER, toFullName } from '@quorate/core/resources/names';
+import { toBytes } from '@quorate/core/resources/size';
 import { expect } from 'vitest';
 import { type RestOperation, restOperations } from '../../api/rest/operations';
 import { createBackupRecord } from '../../modules/compute/backups/testing/backup-record';
 import { vmBackupCodec } from '../../modules/compute/definitions/vm-backup';
 import { keysForKind } from '../../platform/store/keys';
-import { createApiHelpers } from './api-helpers';
+import { createApiHelpers, toCreateInput } from './api-helpers';
 import { type LocalReplica, runEtcdctl } from './local-replica';
 
 /** One call. `project` is the value of the header. The default transport is tRPC. */
@@ -28,7 +29,9 @@ export type Answer = { readonly code: string; readonly text: string };
 /** A project with one resource of each kind. All have the local name `name`. The backup and a job have the ID `id`. */
 export type SeededProject = { readonly project: string; readonly name: string; readonly id: string };
 
-export const SMALL_VM = { memoryBytes: 16 * 2 ** 20, start: false, image: 'tiny' };
+export const SMALL_VM = { memory: '16MiB', powerState: 'stopped', image: 'tiny' };
+/** The kinds whose resources belong to a project. */
+export const PROJECT_KINDS = Object.values(RESOURCE_KINDS).filter(({ scope }) => scope === 'project');
 
 /** Returns the content and the checksum of a raw disk image that is unique for `seed`. */
 export const createImageContent = (seed: string) => {
@@ -101,42 +104,53 @@ export const createMemberToken = async (replica: LocalReplica, name: string, pro
     await replica.call('mutation', 'access.tokens.create', { name, role: 'member', projectRoles }),
   ).plaintext;
 
-/** Creates one resource of each kind in a project. Returns a developer's token and the text that identifies the VM. */
+/** Creates the bridge network `lan`, which `seedProject` requires. */
+export const seedBridge = (replica: LocalReplica) => {
+  const range = { first: '192.0.2.10', last: '192.0.2.20' };
+  const spec = { type: 'bridge', bridge: 'br0', cidr: '192.0.2.0/24', range };
+  return replica.call('mutation', 'networks.create', toCreateInput('lan', spec));
+};
+
+/** Creates one resource of each kind in a project, on the node `n1`. Returns a developer's token and the VM. */
 export const seedProject = async (replica: LocalReplica, project: string, name: string) => {
-  const { mutate, query, runJob, expectJobSucceeds } = createApiHelpers(() => replica);
+  const { getVm, mutate, runJob, expectJobSucceeds } = createApiHelpers(() => replica);
   const { call, putFile } = createRouteClient(replica.address);
   const spec = { bridges: ['lan'], publishedPorts: '23000-23009', backupRetentionDays: 0 };
-  if (project !== 'default') await mutate('projects.create', { name: project, spec });
+  if (project !== 'default') await mutate('projects.create', toCreateInput(project, spec));
   const token = await createMemberToken(replica, `${name} ${project}`, { [project]: 'developer' });
-  const create = async (procedure: string, input: object) => {
-    const { code, text } = await call({ token, procedure, input: { name, ...input } });
+  const change = async (procedure: string, input: Record<string, unknown>) => {
+    const { code, text } = await call({ token, procedure, input });
     expect(code, text).toBe('OK');
   };
   const upload = await putFile(token, `${name}.image`, createImageContent(project));
   expect(upload.status, upload.text).toBe(201);
-  const image = { name: toFullName(name, project, 'image'), file: `${name}.image`, format: 'raw' };
+  const image = toCreateInput({ name, project }, { file: `${name}.image`, format: 'raw' });
   const fullName = toFullName(name, project);
   const nics = [{ network: 'default', forwards: [{ hostPort: 23_000 + project.length, guestPort: 22 }] }];
   const [{ id, error }] = await Promise.all([
-    runJob('vms.create', { ...SMALL_VM, name: fullName, labels: { app: 'web' }, nics }),
-    expectJobSucceeds('images.add', image),
+    runJob('vms.create', toCreateInput({ name, project, labels: { app: 'web' } }, { ...SMALL_VM, nics })),
+    expectJobSucceeds('images.create', image),
   ]);
   expect(error).toBeNull();
-  await create('networks.create', {});
-  await create('vms.edit', { addNic: { network: 'lan' } });
-  await create('securityGroups.create', { spec: { selector: 'app=web' } });
-  await create('loadBalancers.create', { spec: { selector: 'app=web', port: 80, network: name } });
-  await create('vmBackupPolicies.create', {
-    spec: { selector: '', schedule: { cron: '0 3 29 2 *' }, destination: { node: 'n1' } },
-  });
-  const vm = await query(VmSchema, 'vms.get', { name: fullName });
+  await change('vms.update', { name, addNic: { network: 'lan' } });
+  // A kind that is not listed here gets the spec of its example.
+  const specs: Readonly<Record<string, object>> = {
+    networks: {},
+    securityGroups: { selector: 'app=web' },
+    loadBalancers: { selector: 'app=web', port: 80, network: name },
+    vmBackupPolicies: { selector: '', schedule: { cron: '0 3 29 2 *' }, destination: { node: 'n1' } },
+  };
+  for (const { router, example } of PROJECT_KINDS)
+    if (router !== 'vms' && router !== 'images')
+      await change(`${router}.create`, toCreateInput(name, specs[router] ?? example.spec));
+  const vm = await getVm(fullName);
   // Only the record of the backup is written, because restic needs seconds to create a repository.
   const sample = createBackupRecord(1, { id, takenBy: name });
   const backup = vmBackupCodec.encode({
     ...sample,
     vm: {
       ...sample.vm,
-      ...{ id: vm.id, name: fullName, memoryBytes: vm.memoryBytes },
+      ...{ id: vm.metadata.id, name: fullName, memoryBytes: toBytes(vm.spec.memory) },
       devices: { ...sample.vm.devices, disks: [{ slot: 0 }] },
     },
     content: sample.content && { ...sample.content, files: [{ name: 'disk0.raw', sizeBytes: 2 ** 20 }] },

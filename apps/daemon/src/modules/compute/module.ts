@@ -10,6 +10,7 @@ import { startVmBackupPoliciesService } from './backup-policies/service';
 import { createVmBackupsService } from './backups/service';
 import { createCatalogsService } from './catalogs/service';
 import { createConsolesService } from './consoles/service';
+import { startReadinessChecks } from './health/readiness';
 import { startComputeHealth } from './health/service';
 import { startLoadBalancersService } from './load-balancers/service';
 import { startNetworksService } from './networks/service';
@@ -20,8 +21,6 @@ import { storagePoolScanKind, withDirectoryScans } from './pools/jobs/storage-po
 import { createPoolsService } from './pools/service';
 import { renderProjectMetrics } from './projects/metrics';
 import { createProjectsService } from './projects/service';
-import { startReadinessChecks } from './resources/readiness';
-import { createResourceRegistry } from './resources/registry';
 import { createSecurityGroupsService } from './security-groups/service';
 import { startSiteService } from './site/service';
 import { createSshKeysService } from './ssh-keys/service';
@@ -116,7 +115,7 @@ export const startComputeModule = (
   const site = startSiteService(context, {
     links,
     nodes: nodes.all,
-    removeNode: nodesApi.remove,
+    removeNode: nodesApi.delete,
     files: data.files.internalApi,
     pools,
     vms: { ...vms.lostVms, restore: vms.vms.restore },
@@ -141,7 +140,6 @@ export const startComputeModule = (
       nodes: nodesApi,
       pools: pools.pools,
       projects,
-      resources: createResourceRegistry(context, store),
       securityGroups: createSecurityGroupsService(context, { nodes: nodes.all, readFilter: networks.readFilter }),
       site: site.api,
       vmBackupPolicies: policies.api,

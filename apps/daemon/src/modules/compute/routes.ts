@@ -8,7 +8,6 @@ import { nodesRouter } from './node-operations/router';
 import { imagesRouter } from './pools/images-router';
 import { poolsRouter } from './pools/router';
 import { projectsRouter } from './projects/router';
-import { resourcesRouter } from './resources/router';
 import { securityGroupsRouter } from './security-groups/router';
 import { siteRouter } from './site/router';
 import { sshKeysRouter } from './ssh-keys/router';
@@ -31,5 +30,4 @@ export const computeRoutes = {
   vmBackupPolicies: vmBackupPoliciesRouter,
   sshKeys: sshKeysRouter,
   projects: projectsRouter,
-  resources: resourcesRouter,
 };

@@ -1,7 +1,9 @@
 /** Converts existing resources to the documents of a manifest. */
+
 import type { ExportManifestInput, ManifestDocument } from '@quorate/core/api/manifests';
+import { API_VERSION } from '@quorate/core/api/resources';
 import { AppError } from '@quorate/core/errors/app-error';
-import { isProjectKind, MANIFEST_API_VERSION, MANIFEST_KINDS, type ManifestKind } from '@quorate/core/manifests/kinds';
+import { isProjectKind, MANIFEST_KINDS, type ManifestKind } from '@quorate/core/manifests/kinds';
 import { compileSelector } from '@quorate/core/resources/label-selector';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { getLocalName, toFullName } from '@quorate/core/resources/names';
@@ -52,7 +54,7 @@ const toDocument = (kind: ManifestKind, resource: Existing<ManifestKind>, contex
   const project = findProject({ kind, name });
   const showsProject = project !== null && (project !== DEFAULT_PROJECT || context.existing('Project').size > 1);
   return {
-    apiVersion: MANIFEST_API_VERSION,
+    apiVersion: API_VERSION,
     kind,
     metadata: {
       name: project === null ? name : getLocalName(name, kind.toLowerCase()),

@@ -1,4 +1,5 @@
 import type { ManifestKind } from '@quorate/core/manifests/kinds';
+import { RESOURCE_DEFINITIONS } from '../compute/definitions/resources';
 import type { KindHandler } from './kind-handler';
 import { alertChannelHandler } from './kinds/alert-channel';
 import { backupPolicyHandler } from './kinds/backup-policy';
@@ -9,12 +10,13 @@ import { networkHandler } from './kinds/network';
 import { nodeHandler } from './kinds/node';
 import { projectHandler } from './kinds/project';
 import { scheduleHandler } from './kinds/schedule';
-import { securityGroupHandler } from './kinds/security-group';
 import { sshKeyHandler } from './kinds/ssh-key';
+import { createStandardHandler } from './kinds/standard';
 import { storagePoolHandler } from './kinds/storage-pool';
 import { vmHandler } from './kinds/vm';
 
-const HANDLERS: { readonly [Kind in ManifestKind]: KindHandler<Kind> } = {
+/** The kinds that need more than the standard handler. */
+const HANDLERS: { readonly [Kind in ManifestKind]?: KindHandler<Kind> } = {
   Node: nodeHandler,
   StoragePool: storagePoolHandler,
   Project: projectHandler,
@@ -22,7 +24,6 @@ const HANDLERS: { readonly [Kind in ManifestKind]: KindHandler<Kind> } = {
   SSHKey: sshKeyHandler,
   AlertChannel: alertChannelHandler,
   Network: networkHandler,
-  SecurityGroup: securityGroupHandler,
   Image: imageHandler,
   VM: vmHandler,
   LoadBalancer: loadBalancerHandler,
@@ -30,5 +31,10 @@ const HANDLERS: { readonly [Kind in ManifestKind]: KindHandler<Kind> } = {
   Schedule: scheduleHandler,
 };
 
+const STANDARD_HANDLERS = new Map(
+  RESOURCE_DEFINITIONS.map((definition) => [definition.kind.kind, createStandardHandler(definition as never)]),
+);
+
 /** Returns the handler of a kind. The caller must pass it only resources of that kind. */
-export const getHandler = <Kind extends ManifestKind>(kind: Kind): KindHandler<Kind> => HANDLERS[kind];
+export const getHandler = <Kind extends ManifestKind>(kind: Kind): KindHandler<Kind> =>
+  HANDLERS[kind] ?? (STANDARD_HANDLERS.get(kind) as unknown as KindHandler<Kind>);

@@ -34,10 +34,10 @@ export type Existing<Kind extends ManifestKind> = Described<Kind> & {
   readonly change?: { readonly message: string; readonly errorCode?: string | undefined } | undefined;
 };
 
-/** One call of an ordinary API procedure, such as `vms.edit`, on behalf of the caller. */
+/** One call of an ordinary API procedure, such as `vms.update`, on behalf of the caller. */
 export type Step = {
   readonly procedure: string;
-  readonly input: { readonly name: string; readonly [field: string]: unknown };
+  readonly input: Readonly<Record<string, unknown>>;
   /** The field to which an error is attributed. */
   readonly path?: FieldPath;
   readonly destroysData?: boolean;
@@ -74,7 +74,7 @@ export type Update<Kind extends ManifestKind> = Described<Kind> & {
 export type KindHandler<Kind extends ManifestKind> = {
   /** The query whose permissions a caller needs to see a resource. It is authorized with the input `{ name }`. */
   readonly readProcedure: string;
-  /** The mutation that accepts `UpdateResourceInputSchema`. Without it, `update` also receives changes of metadata. */
+  /** The kind's `setMetadata` mutation. It is absent for a kind without labels. */
   readonly labelProcedure?: string;
   /** The other kinds that the handler reads or refers to. */
   readonly uses?: readonly ManifestKind[];
@@ -98,7 +98,7 @@ export type KindHandler<Kind extends ManifestKind> = {
   needsReplacement?(update: Update<Kind>): boolean;
   /** Returns the stored secrets that are lost in a replacement, because the new resource does not specify them. */
   listLostSecrets?(replacement: Described<Kind>, context: PlanContext): Promise<readonly FieldPath[]>;
-  /** If the input of the first step has no `labels`, the planner adds a call of `labelProcedure`. */
+  /** The first step must set the labels and the description. */
   create(resource: Described<Kind>, context: PlanContext): readonly Step[] | Promise<readonly Step[]>;
   update(update: Update<Kind>, context: PlanContext): readonly Step[] | Promise<readonly Step[]>;
   /** An empty list means that manifests leave the resource in place. */

@@ -64,10 +64,9 @@ export const planDocument = async (parsed: ParsedDocument, context: PlanContext)
     ]);
     return { ...creation, action: 'replace', changes: replaced, current, steps };
   }
-  const needsUpdate = (handler.labelProcedure === undefined ? changes : specChanges).length > 0;
   const steps = [
     ...(metadataChanges.length > 0 ? planLabels(parsed, current) : []),
-    ...(needsUpdate ? await handler.update(update, context) : []),
+    ...(specChanges.length > 0 ? await handler.update(update, context) : []),
   ];
   return { kind, name, document, action: steps.length > 0 ? 'update' : 'none', changes, current, desired, steps };
 };
@@ -81,8 +80,7 @@ const planCreation = async (
   const spec = (await handler.resolve?.({ ...resource, current: undefined }, context)) ?? resource.spec;
   const desired = { ...resource, spec };
   const metadataChanges = compareMetadata(undefined, desired);
-  const steps = [...(await handler.create(desired, context))];
-  if (metadataChanges.length > 0 && steps[0]?.input.labels === undefined) steps.push(...planLabels(parsed, undefined));
+  const steps = await handler.create(desired, context);
   const changes = hideSecrets(kind, [...metadataChanges, ...compareValues(undefined, resource.spec, ['spec'])]);
   return { kind, name, document, action: 'create', changes, current: undefined, desired, steps };
 };
@@ -92,12 +90,14 @@ const compareMetadata = (current: Described<ManifestKind> | undefined, desired: 
   ...compareValues(current?.description || undefined, desired.description || undefined, ['metadata', 'description']),
 ];
 
-const planLabels = ({ kind, resource }: ParsedDocument, current: Existing<ManifestKind> | undefined): Step[] => {
+const planLabels = ({ kind, resource }: ParsedDocument, current: Existing<ManifestKind>): Step[] => {
   const { labelProcedure: procedure } = getHandler(kind);
   const { name, labels, description } = resource;
   if (procedure === undefined) return [];
-  if (current?.isBuiltIn) throw fieldError(['metadata'], `${name} is built in and cannot have labels or a description`);
-  const removed = Object.fromEntries(Object.keys(current?.labels ?? {}).map((key) => [key, null]));
+  // The project `default` is the only built-in resource that can be changed.
+  if (current.isBuiltIn && kind !== 'Project')
+    throw fieldError(['metadata'], `${name} is built in and cannot have labels or a description`);
+  const removed = Object.fromEntries(Object.keys(current.labels).map((key) => [key, null]));
   return [{ procedure, input: { name, labels: { ...removed, ...labels }, description }, path: ['metadata'] }];
 };
 

@@ -12,14 +12,13 @@ import {
 } from '@quorate/core/compute/project-limits';
 import { getDefaultSize } from '@quorate/core/compute/vm-defaults';
 import type { ManifestKind } from '@quorate/core/manifests/kinds';
-import { toBytes } from '@quorate/core/manifests/size';
+import { toBytes } from '@quorate/core/resources/size';
 import { getCountedUsage, readUsage } from '../compute/admission/usage';
 import { getQuota, getUsedAmounts } from '../compute/admission/vm-quota';
 import { createVmsStore } from '../compute/definitions/vm';
 import { getMinDiskBytes } from '../compute/vms/lifecycle/new-vm-image';
 import { findProject } from './documents';
 import type { Described, PlanContext } from './kind-handler';
-import { toProjectSpec } from './kinds/project';
 import { findSpec } from './kinds/references';
 import { findImage } from './kinds/vm-checks';
 import { listDiskPools } from './kinds/vm-disks';
@@ -133,13 +132,11 @@ export const findLimitProblems = async (
     const spec = findSpec(context, 'Project', name);
     if (spec === undefined) return [];
     const own = changes.filter(({ project }) => project === name);
-    return findProjectViolations({ name, spec: toProjectSpec(spec), used: getUsage(name) }, own).map(
-      ({ index, field, ...problem }) => ({
-        ...problem,
-        document: own[index]?.document ?? null,
-        path: own[index]?.paths?.[field] ?? ['spec'],
-      }),
-    );
+    return findProjectViolations({ name, spec, used: getUsage(name) }, own).map(({ index, field, ...problem }) => ({
+      ...problem,
+      document: own[index]?.document ?? null,
+      path: own[index]?.paths?.[field] ?? ['spec'],
+    }));
   });
   return [...problems, ...findClusterQuotaProblems(changes, context)];
 };

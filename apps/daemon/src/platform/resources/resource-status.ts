@@ -7,7 +7,7 @@ import { type Condition, ConditionSchema } from '@quorate/core/resources/metadat
 import type { Compare, EtcdClient, Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import { z } from 'zod';
-import { keysForResource, keysForStatus, type ResourceKind } from '../store/keys';
+import { keysForResource, keysForStatus } from '../store/keys';
 import { createCodec, tryDecode } from '../store/records';
 import { commit } from '../store/txn';
 import { createIndexedCopy } from './indexed-copy';
@@ -40,10 +40,10 @@ const STATUSES_PER_TRANSACTION = 60;
 
 /** Creates the status store of one kind of resource. */
 export const createStatusStore = <T extends Revisions, Report>(
-  { kind, reportSchema }: { readonly kind: ResourceKind; readonly reportSchema: z.ZodType<Report> },
+  { plural, reportSchema }: { readonly plural: string; readonly reportSchema: z.ZodType<Report> },
   { etcd, clock, getResource, sync, onChange }: StatusDeps<T>,
 ) => {
-  const { prefix, getKey } = keysForStatus(kind);
+  const { prefix, getKey } = keysForStatus(plural);
   const codec = createCodec(
     z.object({
       v: z.literal(1),
@@ -77,7 +77,7 @@ export const createStatusStore = <T extends Revisions, Report>(
     return {
       compares: [
         { kind: 'mod-revision', key: getKey(name), equals: copy.get(name)?.modRevision ?? 0n },
-        { kind: 'mod-revision', key: keysForResource(kind).getKey(name), equals: resource.modRevision },
+        { kind: 'mod-revision', key: keysForResource(plural).getKey(name), equals: resource.modRevision },
       ],
       put: {
         kind: 'put',

@@ -4,6 +4,7 @@ import type { EtcdClient } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { keysForResource, keysForStatus } from '../store/keys';
+import type { Txn } from '../store/txn';
 import type { ResourceStatus } from './resource-status';
 import { buildItem, openItemStore, putRaw } from './testing/test-resources';
 
@@ -63,9 +64,9 @@ describe('the cache', () => {
     await write(...['changed', 'deleted', 'same'].map((name) => store.put(buildItem(name))));
     await store.read(signal);
     const changes: unknown[] = [];
-    store.subscribe(({ name, before, after }) => changes.push([name, before?.value.size, after?.value.size]));
+    store.subscribe(({ name, before, after }) => changes.push([name, before?.value.spec.size, after?.value.spec.size]));
     await write(...store.remove('deleted'));
-    await write(store.put(buildItem('changed', { size: 2 })));
+    await write(store.put(buildItem('changed', { spec: { size: 2 } })));
     await server.client.compact((await write(store.put(buildItem('new')))).revision);
     release();
     expect(namesOf((await store.read(signal)).all())).toEqual(['changed', 'new', 'same']);
@@ -99,21 +100,66 @@ describe('the generation', () => {
     const readGeneration = async () => (await store.get('a', signal))?.metadata.generation;
     await write(putRaw('a', JSON.stringify(buildItem('a'))));
     expect(await readGeneration()).toBe(1);
-    await write(store.put({ ...(await readRecord()), size: 2 }));
+    await write(store.put({ ...(await readRecord()), spec: { size: 2 } }));
     expect(await readGeneration()).toBe(2);
     await write(store.put({ ...(await readRecord()), zone: 'b' }));
     expect(await readGeneration()).toBe(2);
-    await write(putRaw('a', JSON.stringify({ ...(await readRecord()), size: 3 })));
+    await write(putRaw('a', JSON.stringify({ ...(await readRecord()), spec: { size: 3 } })));
     expect(await readGeneration()).toBe(3);
     await write(store.put(await readRecord()));
     expect(await readGeneration()).toBe(3);
   });
 });
 
+describe('modify', () => {
+  it('plans again after a conflict, and commits the operations of the last plan only', async () => {
+    const { store, signal, write } = openItemStore(server.client);
+    await write(store.put(buildItem('a')));
+    const written = await store.modify(
+      'a',
+      async (current) => {
+        const { value } = current ?? expect.unreachable();
+        const { size } = value.spec;
+        if (size === 1) await write(store.put({ ...value, spec: { size: 10 } }));
+        return { record: { ...value, spec: { size: size + 1 } }, then: [store.put(buildItem(`after-${size}`))] };
+      },
+      { signal },
+    );
+    expect(written).toMatchObject({ value: { spec: { size: 11 } }, metadata: { generation: 3 } });
+    expect(await store.get('a', signal)).toEqual(written);
+    expect(namesOf((await store.read(signal)).all())).toEqual(['a', 'after-10']);
+  });
+
+  it('renames a resource in one transaction, keeps its ID and generation, and drops its status', async () => {
+    const { store, signal, write } = openItemStore(server.client);
+    await write(store.put(buildItem('a', { metadata: { generation: 4, labels: { app: 'web' } } })));
+    await store.updateStatuses(new Map([['a', (status) => ({ ...status, report: { state: 'up' } })]]), signal);
+    const renamed = await store.modify('a', (current) => current && { record: { ...current.value, name: 'b' } }, {
+      signal,
+    });
+    expect(renamed?.metadata).toMatchObject({ id: 'id-a', fullName: 'b', generation: 4, labels: { app: 'web' } });
+    expect((await store.read(signal)).all()).toEqual([renamed]);
+    expect(await server.client.get(keysForStatus('items').getKey('a'))).toBeNull();
+  });
+
+  it('does not overwrite a resource that takes the new name just before a rename', async () => {
+    const { store, signal, write } = openItemStore(server.client);
+    await write(store.put(buildItem('a')));
+    const commit = async (toTxn: () => Txn) => {
+      await write(store.put(buildItem('b')));
+      return (await server.client.txn(toTxn())).succeeded;
+    };
+    await expect(
+      store.modify('a', (current) => current && { record: { ...current.value, name: 'b' }, commit }, { signal }),
+    ).rejects.toMatchObject({ code: 'CONFLICT', message: 'item b already exists' });
+    expect((await store.read(signal)).all().map(({ metadata }) => metadata.id)).toEqual(['id-a', 'id-b']);
+  });
+});
+
 describe('the status', () => {
   const report = (name: string, state: string) =>
     new Map([[name, (status: ResourceStatus<{ state: string }>) => ({ ...status, report: { state } })]]);
-  const readStored = (name: string) => server.client.get(keysForStatus('networks').getKey(name));
+  const readStored = (name: string) => server.client.get(keysForStatus('items').getKey(name));
 
   it('is written only when it changes, and does not change the resource version', async () => {
     const { store, signal, write } = openItemStore(server.client);
@@ -152,7 +198,7 @@ describe('the status', () => {
     const { store, signal, write } = openItemStore(server.client);
     await write(store.put(buildItem('a')));
     await store.updateStatuses(report('a', 'up'), signal);
-    await write({ kind: 'delete', key: keysForResource('networks').getKey('a') });
+    await write({ kind: 'delete', key: keysForResource('items').getKey('a') });
     await write(store.put(buildItem('a')));
     expect((await store.read(signal)).status('a').report).toBeNull();
   });

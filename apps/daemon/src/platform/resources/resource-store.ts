@@ -3,15 +3,18 @@
  * A kind of resource supplies a `ResourceDefinition`. See DESIGN.md.
  */
 import { createHash } from 'node:crypto';
+import type { ResourceKind } from '@quorate/core/api/resources';
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
+import { AppError } from '@quorate/core/errors/app-error';
 import type { Metadata } from '@quorate/core/resources/metadata';
-import { getProjectOf } from '@quorate/core/resources/names';
+import { getLocalName } from '@quorate/core/resources/names';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import { z } from 'zod';
 import { confirmedRead } from '../store/confirmed-read';
-import { keysForResource, type ResourceKind } from '../store/keys';
+import { keysForResource } from '../store/keys';
 import { createCodec, tryDecode } from '../store/records';
+import { commit, type Txn } from '../store/txn';
 import { createIndexedCopy } from './indexed-copy';
 import { createStatusStore } from './resource-status';
 import { createSharedWatch, type SharedWatch, type SharedWatchDeps } from './shared-watch';
@@ -26,10 +29,31 @@ export const StoredMetadataSchema = z
     specDigest: z.string(),
     /** The manifest set that created the resource and may prune it. A copy of the resource must not inherit this. */
     createdBySet: z.string(),
+    /** Identifies a retry of the request that last changed the resource. It is derived from the idempotency key. */
+    requestId: z.string(),
   })
   .partial()
   .optional();
 export type ResourceRecord = { readonly metadata?: z.infer<typeof StoredMetadataSchema> };
+
+const IdentitySchema = z.object({
+  id: z.string(),
+  /** The full name, which is also the end of the record's key. */
+  name: z.string(),
+  /** Absent for a resource of the cluster. */
+  project: z.string().optional(),
+  createdAt: z.string().nullable(),
+  createdBy: z.string().nullable(),
+});
+export type Identity = z.infer<typeof IdentitySchema>;
+
+/** The base of the record schema of a resource of the cluster. */
+export const ClusterRecordSchema = IdentitySchema.omit({ project: true }).extend({
+  v: z.literal(1),
+  metadata: StoredMetadataSchema,
+});
+/** The base of the record schema of a resource in a project. */
+export const ProjectRecordSchema = ClusterRecordSchema.extend({ project: z.string() });
 
 export type ResourceDefinition<R extends ResourceRecord, Report, Index extends string> = {
   readonly kind: ResourceKind;
@@ -37,7 +61,8 @@ export type ResourceDefinition<R extends ResourceRecord, Report, Index extends s
   readonly schema: z.ZodType<R>;
   /** The schema of what is observed about the resource. */
   readonly reportSchema: z.ZodType<Report>;
-  readonly getName: (record: R) => string;
+  /** Returns the record itself if its schema extends one of the base schemas. */
+  readonly getIdentity: (record: R) => Identity;
   /** Returns the desired state as a JSON value. The generation increases whenever that value changes. */
   readonly getSpec: (record: R) => unknown;
   /** Each index returns the keys under which a record is found. */
@@ -46,6 +71,7 @@ export type ResourceDefinition<R extends ResourceRecord, Report, Index extends s
 
 /** A resource's record with its etcd revisions. `metadata` is complete even if the record has none. */
 export type Resource<R> = {
+  /** The full name. */
   readonly name: string;
   readonly value: R;
   readonly metadata: Metadata;
@@ -58,6 +84,24 @@ export type ResourceChange<R> = {
   readonly before: Resource<R> | undefined;
   readonly after: Resource<R> | undefined;
 };
+
+/**
+ * One write of a resource, with further comparisons and operations of the same transaction. Null in `record` deletes
+ * the resource. A record with another name renames the resource, provided that the name is free.
+ */
+export type ResourceWrite<R> = Partial<Txn> & {
+  readonly record: R | null;
+  /**
+   * Commits the write in place of the store, for example together with a new job, and returns false after a conflict.
+   * `toTxn` accepts the fields of the record that are known only then, such as the job's ID.
+   */
+  readonly commit?: (toTxn: (fields?: Partial<R>) => Txn) => Promise<boolean>;
+};
+/** Returns a write, or null to leave the resource as it is. The function runs again after each conflict. */
+export type PlanWrite<R> = (
+  current: Resource<R> | null,
+  state: { readonly isUnreadable: boolean },
+) => ResourceWrite<R> | null | Promise<ResourceWrite<R> | null>;
 
 type ResourcesEtcd = Pick<EtcdClient, 'txn' | 'status' | 'range' | 'get' | 'watch'>;
 type StoreDeps = { readonly etcd: ResourcesEtcd; readonly clock: Pick<Clock, 'now'>; readonly watch: SharedWatch };
@@ -73,43 +117,145 @@ const getCurrentMetadata = ({ metadata = {} }: ResourceRecord, spec: unknown) =>
   return { ...metadata, labels, description, generation, specDigest };
 };
 
+/** Converts a record to a resource. A record that is not stored has the revisions 0. */
+export const toResource = <R extends ResourceRecord>(
+  { kind, getIdentity, getSpec }: Pick<ResourceDefinition<R, unknown, never>, 'kind' | 'getIdentity' | 'getSpec'>,
+  record: R,
+  { modRevision, createRevision }: Pick<KeyValue, 'modRevision' | 'createRevision'>,
+): Resource<R> => {
+  const stored = getCurrentMetadata(record, getSpec(record));
+  const { id, name, project, createdAt, createdBy } = getIdentity(record);
+  const metadata = {
+    id,
+    name: kind.scope === 'project' ? getLocalName(name, kind.plural) : name,
+    ...(project !== undefined && { project }),
+    fullName: name,
+    labels: stored.labels,
+    description: stored.description,
+    generation: stored.generation,
+    resourceVersion: String(modRevision),
+    createdAt,
+    createdBy,
+  };
+  // The record carries its digest, so that the next write notices a change of the spec.
+  return { name, value: { ...record, metadata: stored }, metadata, modRevision, createRevision };
+};
+
+/** Creates the operations that read and write single records in etcd, without the cache. */
+const createRecordAccess = <R extends ResourceRecord, Report, Index extends string>(
+  definition: ResourceDefinition<R, Report, Index>,
+  etcd: ResourcesEtcd,
+  removeStatus: (name: string) => Op,
+) => {
+  const { getKey } = keysForResource(definition.kind.plural);
+  const codec = createCodec(definition.schema);
+  const readKey = (name: string, signal: AbortSignal) => confirmedRead(etcd, () => etcd.get(getKey(name), { signal }));
+  const unchanged = (name: string, equals: bigint): Compare => ({ kind: 'mod-revision', key: getKey(name), equals });
+  const put = (record: R): Op => ({
+    kind: 'put',
+    key: getKey(definition.getIdentity(record).name),
+    value: codec.encode({ ...record, metadata: getCurrentMetadata(record, definition.getSpec(record)) }),
+  });
+  const remove = (name: string): readonly Op[] => [{ kind: 'delete', key: getKey(name) }, removeStatus(name)];
+  const toTxn = (name: string, record: R | null): Txn => {
+    if (record === null) return { compares: [], then: remove(name) };
+    const newName = definition.getIdentity(record).name;
+    if (newName === name) return { compares: [], then: [put(record)] };
+    return { compares: [unchanged(newName, 0n)], then: [put(record), ...remove(name)] };
+  };
+  const get = async (name: string, signal: AbortSignal): Promise<Resource<R> | null> => {
+    const kv = await readKey(name, signal);
+    return kv && toResource(definition, codec.decode(kv).value, kv);
+  };
+  /** Replaces the key-value pair `kv`. Returns the new resource, or undefined after a conflict. */
+  const commitWrite = async (
+    { name, kv }: { readonly name: string; readonly kv: KeyValue | null },
+    write: ResourceWrite<R>,
+    signal: AbortSignal,
+  ): Promise<Resource<R> | null | undefined> => {
+    const buildTxn = (fields?: Partial<R>): Txn => {
+      const own = toTxn(name, write.record && { ...write.record, ...fields });
+      const compares = [unchanged(name, kv?.modRevision ?? 0n), ...own.compares, ...(write.compares ?? [])];
+      return { compares, then: [...own.then, ...(write.then ?? [])] };
+    };
+    const newName = write.record === null ? name : definition.getIdentity(write.record).name;
+    if (newName !== name && (await readKey(newName, signal)) !== null)
+      throw new AppError('CONFLICT', { message: `${definition.kind.noun} ${newName} already exists` });
+    if (write.commit !== undefined) return (await write.commit(buildTxn)) ? get(newName, signal) : undefined;
+    const result = await commit({ etcd }, buildTxn(), { signal });
+    if (!result.ok) return undefined;
+    const createRevision = newName === name && kv !== null ? kv.createRevision : result.revision;
+    return write.record && toResource(definition, write.record, { modRevision: result.revision, createRevision });
+  };
+  return {
+    /** Reads one resource from etcd. Throws `RECORD_UNREADABLE`. */
+    get,
+    /**
+     * Reads a resource, plans a write, and commits the write if the resource is unchanged. After a conflict, all three
+     * steps are repeated. The model is `UpdateWithConflicts` of COSI (`pkg/state/wrap.go`).
+     *
+     * @param options.acceptsUnreadable - Passes an unreadable record to `plan` as null, so that it can be deleted.
+     * @returns The resource as it was written or left, or null if it does not exist. After a write with its own
+     *   `commit`, the resource is read again.
+     * @throws The errors of `plan` and `commit`, or AppError `RECORD_UNREADABLE`, or `CONFLICT` for a taken name.
+     */
+    modify: async (
+      name: string,
+      plan: PlanWrite<R>,
+      { signal, acceptsUnreadable }: { readonly signal: AbortSignal; readonly acceptsUnreadable?: boolean },
+    ): Promise<Resource<R> | null> => {
+      for (;;) {
+        const kv = await readKey(name, signal);
+        const stored = kv && (acceptsUnreadable ? tryDecode(codec, kv) : codec.decode(kv).value);
+        const current = kv && stored && toResource(definition, stored, kv);
+        const write = await plan(current, { isUnreadable: kv !== null && stored === null });
+        if (write === null) return current;
+        const written = await commitWrite({ name, kv }, write, signal);
+        if (written !== undefined) return written;
+      }
+    },
+    /** Compares a record's revision. A revision of 0 means that the record must not exist. */
+    unchanged,
+    /** Builds the operation that writes a record. The generation increases if the spec has changed. */
+    put,
+    /** Builds the two operations that delete a record and its status. */
+    remove,
+  };
+};
+
 const createResourceStore = <R extends ResourceRecord, Report, Index extends string>(
   definition: ResourceDefinition<R, Report, Index>,
   { etcd, clock, watch }: StoreDeps,
 ) => {
-  const { prefix, getKey } = keysForResource(definition.kind);
+  const { plural } = definition.kind;
+  const { prefix } = keysForResource(plural);
   const codec = createCodec(definition.schema);
   const listeners = new Set<(change: ResourceChange<R>) => void>();
   const notify = (change: ResourceChange<R>): void => {
     for (const listener of listeners) listener(change);
-  };
-  const toResource = (record: R, { modRevision, createRevision }: KeyValue, name: string): Resource<R> => {
-    const stored = getCurrentMetadata(record, definition.getSpec(record));
-    const { labels, description, generation } = stored;
-    const project = getProjectOf(name, definition.kind);
-    const metadata = { name, project, labels, description, generation, resourceVersion: String(modRevision) };
-    // The record carries its digest, so that the next write notices a change of the spec.
-    return { name, value: { ...record, metadata: stored }, metadata, modRevision, createRevision };
   };
   const indexes = Object.entries<(record: R) => readonly string[]>(definition.indexes).map(
     ([name, getKeys]) => [name, ({ value }: Resource<R>) => getKeys(value)] as const,
   );
   const records = createIndexedCopy<Resource<R>, Index>({
     prefix,
-    decode: (kv, name) => {
+    decode: (kv) => {
       const record = tryDecode(codec, kv);
-      return record && toResource(record, kv, name);
+      return record && toResource(definition, record, kv);
     },
     indexes: Object.fromEntries(indexes) as Record<Index, (typeof indexes)[number][1]>,
     onChange: notify,
   });
-  const statuses = createStatusStore(definition, {
-    etcd,
-    clock,
-    getResource: records.get,
-    sync: (signal) => sync(signal),
-    onChange: (name) => notify({ name, before: records.get(name), after: records.get(name) }),
-  });
+  const statuses = createStatusStore(
+    { ...definition, plural },
+    {
+      etcd,
+      clock,
+      getResource: records.get,
+      sync: (signal) => sync(signal),
+      onChange: (name) => notify({ name, before: records.get(name), after: records.get(name) }),
+    },
+  );
   const sync = (signal: AbortSignal): Promise<void> => watch.sync([records.source, statuses.source], signal);
   const cache = {
     get: records.get,
@@ -132,27 +278,13 @@ const createResourceStore = <R extends ResourceRecord, Report, Index extends str
      * @throws The errors of `confirmedRead`, or AppError `TIMEOUT`.
      */
     read: (signal: AbortSignal) => sync(signal).then(() => cache),
-    /** Reads one resource from etcd. Throws `RECORD_UNREADABLE`. */
-    get: async (name: string, signal: AbortSignal): Promise<Resource<R> | null> => {
-      const kv = await confirmedRead(etcd, () => etcd.get(getKey(name), { signal }));
-      return kv && toResource(codec.decode(kv).value, kv, name);
-    },
     /** Calls `listener` after each change of the cache, until the returned function is called. It must not throw. */
     subscribe: (listener: (change: ResourceChange<R>) => void): (() => void) => {
       listeners.add(listener);
       return () => void listeners.delete(listener);
     },
     updateStatuses: statuses.update,
-    /** Compares a record's revision. A revision of 0 means that the record must not exist. */
-    unchanged: (name: string, equals: bigint): Compare => ({ kind: 'mod-revision', key: getKey(name), equals }),
-    /** Builds the operation that writes a record. The generation increases if the spec has changed. */
-    put: (record: R): Op => ({
-      kind: 'put',
-      key: getKey(definition.getName(record)),
-      value: codec.encode({ ...record, metadata: getCurrentMetadata(record, definition.getSpec(record)) }),
-    }),
-    /** Builds the two operations that delete a record and its status. */
-    remove: (name: string): readonly Op[] => [{ kind: 'delete', key: getKey(name) }, statuses.remove(name)],
+    ...createRecordAccess(definition, etcd, statuses.remove),
   };
 };
 export type ResourceStore<R extends ResourceRecord, Report, Index extends string> = ReturnType<
@@ -165,16 +297,16 @@ export const createResources = (
 ) => {
   const { etcd, clock = { now: Date.now } } = deps;
   const watch = createSharedWatch(deps);
-  const stores = new Map<ResourceKind, unknown>();
+  const stores = new Map<string, unknown>();
   return {
     etcd,
     /** Keeps copies of other records current with the same watch. See `SharedWatch`. */
     sync: watch.sync,
     /** Returns the store for a kind of resource. */
     of: <R extends ResourceRecord, Report, Index extends string>(definition: ResourceDefinition<R, Report, Index>) => {
-      if (!stores.has(definition.kind))
-        stores.set(definition.kind, createResourceStore(definition, { etcd, clock, watch }));
-      return stores.get(definition.kind) as ResourceStore<R, Report, Index>;
+      const { plural } = definition.kind;
+      if (!stores.has(plural)) stores.set(plural, createResourceStore(definition, { etcd, clock, watch }));
+      return stores.get(plural) as ResourceStore<R, Report, Index>;
     },
   };
 };

@@ -102,12 +102,11 @@ export const restTags = {
   vms: 'vms',
   'SSH keys': 'vms',
   projects: 'vms',
-  resources: 'vms',
   // Each resource in a manifest requires the scope of its own routes.
   manifests: null,
   diagnostics: 'cluster',
 } as const satisfies Record<string, Scope | null>;
-type RestTag = keyof typeof restTags;
+export type RestTag = keyof typeof restTags;
 
 /** The argument of the functions in a `ProjectRule`. `input` has not been validated yet. */
 export type ProjectCall = {
@@ -127,9 +126,12 @@ export type ProjectRule = {
    * `cluster-only`, names are resolved, but no project role gives access.
    */
   readonly role?: ProjectRole | 'cluster-only';
-  /** The input fields that name a project's resource. The procedure receives full names, all in one project. */
+  /**
+   * The input fields that name a project's resource, such as `name` or `spec.vm`. The procedure receives full names, all
+   * in one project. With `metadata.name`, it also receives that project in `metadata.project`.
+   */
   readonly names?: readonly string[];
-  /** Set if the field `name` is the name of an image, whose full name has a different syntax. */
+  /** Set if the field `name` or `metadata.name` is the name of an image, whose full name has a different syntax. */
   readonly kind?: 'images';
   /** If true, the selected project must exist. Otherwise, a misspelled project would look like an empty one. */
   readonly requiresProject?: boolean;

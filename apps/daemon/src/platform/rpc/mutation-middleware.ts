@@ -303,8 +303,13 @@ export const getCallerIdentity = ({ actor }: Pick<ApiContext, 'actor'>): string 
 
 /** Derives the audit entry's target from the input. A procedure can override it with `audit.change`. */
 const findTarget = (rawInput: unknown): string => {
+  const { metadata } = (rawInput ?? {}) as { readonly metadata?: unknown };
   const found =
-    getStringField(rawInput, 'id') ?? getStringField(rawInput, 'name') ?? getStringField(rawInput, 'userName') ?? '';
+    getStringField(rawInput, 'id') ??
+    getStringField(rawInput, 'name') ??
+    getStringField(rawInput, 'userName') ??
+    getStringField(metadata, 'name') ??
+    '';
   // Redact the value, because users sometimes paste a token into a name field.
   return toAuditString(found);
 };

@@ -13,6 +13,9 @@ import type { ProcedureMeta, ProjectCall, ProjectRule } from './init';
 import { createProjectFilter, type ProjectScope } from './project-scope';
 import type { ApiServices } from './services';
 
+/** The field that names a new resource. It must come first in `ProjectRule.names`. */
+export const NEW_NAME = 'metadata.name';
+
 /** The caller of a procedure. `project` is the value of the `Quorate-Project` header. */
 export type ProjectRequest = {
   readonly actor: Actor;
@@ -99,6 +102,22 @@ export const createOwnerLookup = async (
     project !== null && createdAtMs >= (deletionTimes.get(project) ?? 0) ? project : null;
 };
 
+/** Returns the fields of a value that has not been validated. A value that is not an object has none. */
+export const asObject = (value: unknown): Readonly<Record<string, unknown>> =>
+  typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : {};
+
+/** Reads a field of `ProjectRule.names`, and the project that a new resource declares. */
+const readName = (input: ProjectCall['input'], field: string): { name: unknown; project?: string } => {
+  const [parent = field, child] = field.split('.');
+  if (child === undefined) return { name: input[parent] };
+  const { [child]: name, project } = asObject(input[parent]);
+  if (field !== NEW_NAME || project === undefined) return { name };
+  // The resolved project replaces this value, so the input schema cannot reject it.
+  const declared = ProjectNameSchema.safeParse(project);
+  if (declared.success) return { name, project: declared.data };
+  throw new AppError('INVALID_INPUT', { message: 'metadata.project: must be a valid project name' });
+};
+
 /** Replaces the names in `call.input` with full names. Returns their project, or null if the input names nothing. */
 const resolveNames = async (
   rule: ProjectRule,
@@ -110,10 +129,12 @@ const resolveNames = async (
   let owner = knownOwner;
   if (owner !== null) requireRole(owner);
   for (const field of rule.names ?? []) {
-    const name = input[field];
+    const { name, project: declared } = readName(input, field);
     // The input schema rejects a name that is not a string.
-    if (typeof name !== 'string' || (await rule.isShared?.(name, call))) continue;
-    const kind = field === 'name' ? rule.kind : undefined;
+    if (typeof name !== 'string') continue;
+    if ((declared ?? DEFAULT_PROJECT) === DEFAULT_PROJECT && (await rule.isShared?.(name, call))) continue;
+    const kind = field === 'name' || field === NEW_NAME ? rule.kind : undefined;
+    owner = declared ?? owner;
     const fullName = toFullName(name.slice(0, name.length - suffix.length), owner ?? call.projects.current, kind);
     const project = getProjectOf(fullName, kind);
     if (!ProjectNameSchema.safeParse(project).success)
@@ -126,7 +147,12 @@ const resolveNames = async (
         message: `${field} must be in project ${owner}, because one request cannot span two projects`,
       });
     owner = project;
-    input[field] = `${fullName}${suffix}`;
+    const [parent = field, child] = field.split('.');
+    const resolved = `${fullName}${suffix}`;
+    input[parent] =
+      child === undefined
+        ? resolved
+        : { ...asObject(input[parent]), [child]: resolved, ...(field === NEW_NAME && { project }) };
   }
   if (owner !== null && typeof input.confirm === 'string') input.confirm = toFullName(input.confirm, owner, rule.kind);
   return owner;

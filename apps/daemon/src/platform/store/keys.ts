@@ -16,26 +16,15 @@ export const keysForKind = (kind: StoredKind) => ({
   getKey: (id: string): string => `${ROOT}/${kind}/${id}`,
 });
 
-export type ResourceKind =
-  | 'vms'
-  | 'nodes'
-  | 'pools'
-  | 'images'
-  | 'load-balancers'
-  | 'networks'
-  | 'projects'
-  | 'security-groups'
-  | 'vm-backup-policies';
-
-/** Returns the keys of the resources of one kind, by full name. */
-export const keysForResource = (kind: ResourceKind) => {
-  const prefix = `${ROOT}/compute/${kind}/`;
+/** Returns the keys of the resources of one kind, by full name. `plural` is that of `defineKind`. */
+export const keysForResource = (plural: string) => {
+  const prefix = `${ROOT}/compute/${plural}/`;
   return { prefix, getKey: (name: string): string => `${prefix}${name}` };
 };
 
 /** Returns the keys of the statuses of the resources of one kind. */
-export const keysForStatus = (kind: ResourceKind) => {
-  const prefix = `${ROOT}/compute/status/${kind}/`;
+export const keysForStatus = (plural: string) => {
+  const prefix = `${ROOT}/compute/status/${plural}/`;
   return { prefix, getKey: (name: string): string => `${prefix}${name}` };
 };
 

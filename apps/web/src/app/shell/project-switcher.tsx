@@ -3,11 +3,12 @@
 import { FolderKanban } from 'lucide-react';
 import { replaceQuery } from '../../lib/navigate';
 import { useProjectSelection, useProjects } from '../../lib/project-context';
+import { getFullName } from '../../lib/resources';
 
 /** Selects the project that lists show. Renders nothing while the user sees only the project `default`. */
 export const ProjectSwitcher = ({ path }: { readonly path: string }) => {
   const { selected, select } = useProjectSelection();
-  const names = useProjects().data?.projects.map(({ name }) => name) ?? (selected === null ? [] : [selected]);
+  const names = useProjects().data?.items.map(getFullName) ?? (selected === null ? [] : [selected]);
   if (names.every((name) => name === 'default')) return null;
   const switchTo = (project: string): void => {
     select(project || null);

@@ -4,6 +4,7 @@
 
 import type { AccessRule, Role } from '@quorate/core/access/role';
 import { roleAllows } from '@quorate/core/access/role-allows';
+import { RESOURCE_KINDS, type ResourceRouterName } from '@quorate/core/api/resource-kinds';
 import { parseJobId } from '@quorate/core/jobs/job-id';
 import { type QueryKey, useQueries } from '@tanstack/react-query';
 import {
@@ -22,10 +23,11 @@ import {
   UserRound,
 } from 'lucide-react';
 import { useEffect, useState } from 'react';
+import { vmPagePath } from '../../components/compute-components';
 import { describePayload } from '../../components/jobs/describe-payload';
 import { loadBalancerPath, networkPath, securityGroupPath } from '../../components/network-display';
 import { type ApiClient, type Trpc, useApi, useTRPC } from '../../lib/api-context';
-import { formatList } from '../../lib/format';
+import { capitalize, formatList } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
 import { useProject, useRoles } from '../../lib/project-context';
 import { derivedQueryKey } from '../../lib/query-options';
@@ -60,30 +62,22 @@ type ResourceType = {
 
 const encode = encodeURIComponent;
 
-/** Searches a list that the API returns as a whole. */
-const findByName = (
-  items: readonly { readonly name: string }[],
-  search: string,
-  toPath: (name: string) => string,
-): SearchResult => ({
-  nextCursor: null,
-  resources: items
-    .filter(({ name }) => name.toLowerCase().includes(search.toLowerCase()))
-    .map(({ name }) => [name, toPath(name)]),
+type KindPage = Pick<ResourceType, 'icon' | 'list'> & { readonly toPath: (fullName: string) => string };
+
+/** Searches one of the `RESOURCE_KINDS`. The palette lists only the kinds for which it has a link. */
+const searchKind = (router: ResourceRouterName, { toPath, ...page }: KindPage): ResourceType => ({
+  ...page,
+  group: capitalize(RESOURCE_KINDS[router].nouns),
+  isInProject: RESOURCE_KINDS[router].scope === 'project',
+  procedure: (trpc) => trpc[router].list,
+  find: async (api, ...args) => {
+    const { items, nextCursor } = await api[router].list.query(...args);
+    return { nextCursor, resources: items.map(({ metadata: { fullName } }) => [fullName, toPath(fullName)]) };
+  },
 });
 
 const RESOURCE_TYPES: readonly ResourceType[] = [
-  {
-    group: 'VMs',
-    isInProject: true,
-    icon: Monitor,
-    list: '/vms?',
-    procedure: (trpc) => trpc.vms.list,
-    find: (api, ...args) =>
-      api.vms.list
-        .query(...args)
-        .then((page) => ({ ...page, resources: page.vms.map(({ name }) => [name, `/vms?name=${name}`]) })),
-  },
+  searchKind('vms', { icon: Monitor, list: '/vms?', toPath: vmPagePath }),
   {
     group: 'Users',
     icon: UserRound,
@@ -124,7 +118,8 @@ const RESOURCE_TYPES: readonly ResourceType[] = [
     procedure: (trpc) => trpc.files.list,
     find: async (api, { search }, options) => {
       const { files } = await api.files.list.query(undefined, options);
-      return findByName(files, search, (name) => `/files?search=${encode(name)}`);
+      const found = files.filter(({ name }) => name.toLowerCase().includes(search.toLowerCase()));
+      return { nextCursor: null, resources: found.map(({ name }) => [name, `/files?search=${encode(name)}`]) };
     },
   },
   {
@@ -160,33 +155,9 @@ const RESOURCE_TYPES: readonly ResourceType[] = [
         resources: page.tokens.map(({ name, id }) => [name ?? id, `/?show=tokens&search=${id}`]),
       })),
   },
-  {
-    group: 'Security groups',
-    isInProject: true,
-    icon: Shield,
-    list: '/networks?tab=security-groups&',
-    procedure: (trpc) => trpc.securityGroups.list,
-    find: async (api, { search }, options) =>
-      findByName((await api.securityGroups.list.query({}, options)).groups, search, securityGroupPath),
-  },
-  {
-    group: 'Load balancers',
-    isInProject: true,
-    icon: Split,
-    list: '/networks?tab=load-balancers&',
-    procedure: (trpc) => trpc.loadBalancers.list,
-    find: async (api, { search }, options) =>
-      findByName((await api.loadBalancers.list.query({}, options)).loadBalancers, search, loadBalancerPath),
-  },
-  {
-    group: 'Networks',
-    isInProject: true,
-    icon: Network,
-    list: '/networks?',
-    procedure: (trpc) => trpc.networks.list,
-    find: async (api, { search }, options) =>
-      findByName((await api.networks.list.query(undefined, options)).networks, search, networkPath),
-  },
+  searchKind('securityGroups', { icon: Shield, list: '/networks?tab=security-groups&', toPath: securityGroupPath }),
+  searchKind('loadBalancers', { icon: Split, list: '/networks?tab=load-balancers&', toPath: loadBalancerPath }),
+  searchKind('networks', { icon: Network, list: '/networks?', toPath: networkPath }),
   {
     group: 'Jobs',
     icon: ListTodo,

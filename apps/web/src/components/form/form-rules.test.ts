@@ -1,12 +1,15 @@
-import { CreateNetworkInputSchema } from '@quorate/core/api/networks';
+import { networkKind } from '@quorate/core/api/networks';
 import { StopVmInputSchema } from '@quorate/core/api/vms';
 import { describe, expect, it } from 'vitest';
 import { type FormRules, pickDirty, readForm, toList, toNumber } from './form-rules';
 
 const valid = { name: 'lan', dns: '10.0.0.1, 10.0.0.2', first: '10.0.0.10' };
 const rules: FormRules<typeof valid, object> = {
-  schema: CreateNetworkInputSchema,
-  toInput: ({ name, dns, first }) => ({ name, dns: toList(dns), range: { first, last: '10.0.0.99' } }),
+  schema: networkKind.createSchema,
+  toInput: ({ name, dns, first }) => ({
+    metadata: { name },
+    spec: { dns: toList(dns), range: { first, last: '10.0.0.99' } },
+  }),
   fields: { 'range.first': 'first' },
 };
 
@@ -31,7 +34,7 @@ describe('readForm', () => {
     const result = readForm({ ...rules, fields: {} }, { ...valid, first: 'y' });
     expect(result).toEqual({
       ok: false,
-      errors: { form: 'The request is not valid: range.first must be an IPv4 address.' },
+      errors: { form: 'The request is not valid: spec.range.first must be an IPv4 address.' },
     });
   });
 

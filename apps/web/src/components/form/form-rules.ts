@@ -15,7 +15,10 @@ export type FormRules<Values extends FieldValues, Input, Schema extends z.ZodTyp
   readonly schema: Schema;
   /** Builds the request from the form's values. It must not throw, even if the values are invalid. */
   readonly toInput: (values: Values) => Input;
-  /** Maps paths in the request to form fields, where the two differ: `{ memoryBytes: 'memoryMib' }`. */
+  /**
+   * Maps paths in the request to form fields, where the two differ: `{ memory: 'memoryMib' }`. Both a path and the name
+   * of a field can omit the prefix `metadata` or `spec` of a resource.
+   */
   readonly fields?: Readonly<Record<string, FieldPath<NoInfer<Values>>>>;
   /** Replaces the schema's messages for a field, for example because the field uses a different unit. */
   readonly messages?: FieldMessages<NoInfer<Values>>;
@@ -63,9 +66,9 @@ const findField = <Values extends FieldValues>(
 ): FieldPath<Values> | null => {
   const prefixes = path.map((_, index) => path.slice(0, index + 1).join('.'));
   const mapped = prefixes.map((prefix) => fields[prefix]).findLast((field) => field !== undefined);
-  return (
-    mapped ?? (prefixes.find((prefix) => isFieldValue(get(values, prefix))) as FieldPath<Values> | undefined) ?? null
-  );
+  const field = mapped ?? prefixes.find((prefix) => isFieldValue(get(values, prefix)));
+  if (field !== undefined) return field as FieldPath<Values>;
+  return path[0] === 'metadata' || path[0] === 'spec' ? findField(path.slice(1), values, fields) : null;
 };
 
 const isFieldValue = (value: unknown): boolean =>

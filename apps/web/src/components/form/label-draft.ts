@@ -1,5 +1,11 @@
 /** Converts between labels and the text that a user edits, which has one `key=value` pair per line. */
-import { LabelKeySchema, type Labels, LabelValueSchema, MAX_LABELS } from '@quorate/core/resources/metadata';
+import {
+  LabelKeySchema,
+  type Labels,
+  LabelValueSchema,
+  MAX_LABELS,
+  type Metadata,
+} from '@quorate/core/resources/metadata';
 
 /** Formats labels as lines, sorted by key. */
 export const toLabelText = (labels: Labels): string =>
@@ -7,6 +13,13 @@ export const toLabelText = (labels: Labels): string =>
     .map(([key, value]) => `${key}=${value}`)
     .sort()
     .join('\n');
+
+/** Returns the form values `name`, `labels` and `description` of a resource, or empty values for a new resource. */
+export const toMetadataDraft = ({ fullName = '', labels = {}, description = '' }: Partial<Metadata> = {}) => ({
+  name: fullName,
+  labels: toLabelText(labels),
+  description,
+});
 
 /** Returns the key and value of each line. A line without "=" has an empty value. */
 const parseLines = (text: string): readonly (readonly [key: string, value: string])[] =>

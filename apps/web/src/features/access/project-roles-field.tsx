@@ -18,7 +18,7 @@ export const ProjectRolesField = () => {
   const { field, fieldState } = useController<RoleValues, 'projectRoles'>({ name: 'projectRoles' });
   const role = useWatch<RoleValues, 'role'>({ name: 'role' });
   const ownRoles = useRoles();
-  const projects = useProjects().data?.projects ?? [];
+  const projects = useProjects().data?.items ?? [];
   const isUseful = role === 'member' || (role === 'viewer' && projects.length > 1);
   if (!isUseful && Object.keys(field.value).length === 0) return null;
   const setRole = (project: string, projectRole: ProjectRole | ''): void => {
@@ -28,7 +28,7 @@ export const ProjectRolesField = () => {
   return (
     <fieldset className="grid grid-cols-2 gap-3 sm:grid-cols-3">
       <legend className="mb-1 text-sm font-medium">Project roles</legend>
-      {projects.map(({ name }) => (
+      {projects.map(({ metadata: { name } }) => (
         <SelectField<ProjectRole | ''>
           key={name}
           label={name}

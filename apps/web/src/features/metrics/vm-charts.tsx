@@ -17,7 +17,10 @@ const POLL_MS = 5_000;
 const MIN_RANGE_SECONDS = 300;
 
 /** The Metrics tab of a VM. Charts the CPU, memory, disk and network usage that the VM's node measures. */
-export const VmCharts = ({ vm: { id, name, node, cpus, pid } }: { readonly vm: Vm }) => {
+export const VmCharts = ({ vm }: { readonly vm: Vm }) => {
+  const { id, fullName: name } = vm.metadata;
+  const { cpus } = vm.spec;
+  const { node, pid } = vm.status;
   const api = useApi();
   const trpc = useTRPC();
   const query = useQuery({

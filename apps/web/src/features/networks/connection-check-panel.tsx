@@ -20,6 +20,7 @@ import { useTRPC } from '../../lib/api-context';
 import { POLL_MS, useLoadBalancers, useNetworks } from '../../lib/compute-queries';
 import { capitalizeSentence } from '../../lib/format';
 import { useProjectOptions } from '../../lib/project-context';
+import { getFullName, toNameOption } from '../../lib/resources';
 import { useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
@@ -62,9 +63,9 @@ export const ConnectionCheckPanel = () => {
     messages: { port: 'Enter a port from 1 to 65535.' },
   });
   const submitted = ExplainConnectionInputSchema.safeParse(toInput(toDraft(params))).data;
-  const networks = useNetworks().data?.networks ?? [];
-  const balancers = useLoadBalancers().data?.loadBalancers.map(({ name }) => name) ?? [];
-  const vms = networks.flatMap((network) => network.vms.map(({ name }) => name));
+  const networks = useNetworks().data?.items ?? [];
+  const balancers = useLoadBalancers().data?.items.map(getFullName) ?? [];
+  const vms = networks.flatMap((network) => network.status.vms.map(({ name }) => name));
   const id = useId();
   return (
     <Panel title="Connection check" note="Evaluates the configured rules. No packets are sent.">
@@ -101,7 +102,7 @@ export const ConnectionCheckPanel = () => {
           control={control}
           name="network"
           label="Network"
-          options={[{ value: '', label: 'Automatic' }, ...networks.map(({ name }) => ({ value: name, label: name }))]}
+          options={[{ value: '', label: 'Automatic' }, ...networks.map(toNameOption)]}
         />
         <div className="col-span-full">
           <Button type="submit" variant="primary" icon={Route}>

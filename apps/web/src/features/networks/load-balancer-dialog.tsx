@@ -1,33 +1,25 @@
 'use client';
 
-import {
-  type CreateLoadBalancerInput,
-  CreateLoadBalancerInputSchema,
-  type LoadBalancer,
-} from '@quorate/core/api/load-balancers';
+import { type LoadBalancer, loadBalancerKind } from '@quorate/core/api/load-balancers';
 import { Split } from 'lucide-react';
 import { useFormContext } from 'react-hook-form';
 import { AdvancedOptions } from '../../components/form/advanced-options';
 import { FormCheckbox, FormSelect, FormText } from '../../components/form/fields';
 import { FormDialog, NameField } from '../../components/form/form-dialog';
 import { toList, toNumber, toOptional } from '../../components/form/form-rules';
-import { toLabels, toLabelText, validateLabelText } from '../../components/form/label-draft';
+import { toLabels, toMetadataDraft, validateLabelText } from '../../components/form/label-draft';
 import { useApiForm } from '../../components/form/use-api-form';
 import { useToFullName } from '../../components/project-components';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation, useNetworks } from '../../lib/compute-queries';
+import { toNameOption, toUpdateInput, withFullName } from '../../lib/resources';
 import { MetadataFields, SelectorPreview } from './network-components';
 
 const PORT_MESSAGE = 'Enter a port from 1 to 65535.';
 
 /** The form values have the same paths as the request, so that each validation error appears under its field. */
-const toDraft = (
-  { name = '', labels = {}, description = '', spec }: Partial<LoadBalancer>,
-  defaultNetwork: string,
-) => ({
-  name,
-  labels: toLabelText(labels),
-  description,
+const toDraft = ({ metadata, spec }: Partial<LoadBalancer>, defaultNetwork: string) => ({
+  ...toMetadataDraft(metadata),
   isPublished: Boolean(spec?.published),
   spec: {
     network: spec?.network ?? defaultNetwork,
@@ -47,10 +39,8 @@ const toDraft = (
 });
 type Draft = ReturnType<typeof toDraft>;
 
-const toInput = ({ name, labels, description, isPublished, spec }: Draft): CreateLoadBalancerInput => ({
-  name,
-  labels: toLabels(labels),
-  description,
+const toInput = ({ name, labels, description, isPublished, spec }: Draft) => ({
+  metadata: { name, labels: toLabels(labels), description },
   spec: {
     network: spec.network,
     address: toOptional(spec.address),
@@ -74,26 +64,26 @@ export const LoadBalancerDialog = ({ balancer, onClose }: LoadBalancerDialogProp
   const api = useApi();
   const qualify = useToFullName();
   const { form, control, values } = useApiForm({
-    schema: CreateLoadBalancerInputSchema,
+    schema: loadBalancerKind.createSchema,
     defaultValues: toDraft(balancer ?? {}, qualify('default')),
     toInput,
     check: ({ labels }) => ({ labels: validateLabelText(labels) }),
     messages: { 'spec.port': PORT_MESSAGE, 'spec.targetPort': PORT_MESSAGE, 'spec.published.port': PORT_MESSAGE },
   });
-  const networkOptions = (useNetworks().data?.networks ?? [])
-    .filter(({ type }) => type === 'overlay')
-    .map(({ name }) => ({ value: name, label: name }));
+  const networkOptions = (useNetworks().data?.items ?? [])
+    .filter(({ spec }) => spec.type === 'overlay')
+    .map(toNameOption);
   const save = useComputeMutation({
-    run: (input: CreateLoadBalancerInput, idempotency) =>
+    run: (input: ReturnType<typeof toInput>, idempotency) =>
       balancer
-        ? api.loadBalancers.update.mutate({ ...input, resourceVersion: balancer.resourceVersion }, idempotency)
-        : api.loadBalancers.create.mutate({ ...input, name: qualify(input.name) }, idempotency),
+        ? api.loadBalancers.update.mutate(toUpdateInput(balancer, input), idempotency)
+        : api.loadBalancers.create.mutate(withFullName(input, qualify), idempotency),
     onSuccess: onClose,
   });
   return (
     <FormDialog
       form={form}
-      title={balancer ? `Edit load balancer ${balancer.name}` : 'Create load balancer'}
+      title={balancer ? `Edit load balancer ${balancer.metadata.fullName}` : 'Create load balancer'}
       description="Distributes TCP connections among the healthy VMs in its network that match the selector."
       verb={balancer ? 'Save' : 'Create'}
       icon={Split}

@@ -5,7 +5,6 @@
 import type { LoadBalancer } from '@quorate/core/api/load-balancers';
 import { PROXY_SOURCE } from '@quorate/core/api/security-groups';
 import { getNetworkDomain } from '@quorate/core/compute/overlay';
-import { getLocalName, getProjectOf } from '@quorate/core/resources/names';
 import { Monitor, Split } from 'lucide-react';
 import { ColumnHeads, LINK_CLASSES, VmLink } from '../../components/compute-components';
 import { ListSearch, NothingFound, useSearch } from '../../components/list-search';
@@ -16,6 +15,7 @@ import { CreateInProject } from '../../components/project-components';
 import { useLoadBalancers } from '../../lib/compute-queries';
 import { capitalizeSentence } from '../../lib/format';
 import { ProjectScope } from '../../lib/project-context';
+import { findResource } from '../../lib/resources';
 import { useOpenDialog, useQueryParams } from '../../lib/use-query-params';
 import { CopyButton } from '../../ui/copy-button';
 import { Drawer } from '../../ui/drawer';
@@ -42,7 +42,7 @@ const VISIBLE_BACKENDS = 25;
 const VISIBLE_ENDPOINTS = 4;
 
 /** Shows the state of a load balancer. */
-export const BalancerState = ({ state }: Pick<LoadBalancer, 'state'>) => (
+export const BalancerState = ({ state }: Pick<LoadBalancer['status'], 'state'>) => (
   <StatusLabel tone={STATE_TONES[state]}>{state}</StatusLabel>
 );
 
@@ -53,11 +53,11 @@ export const LoadBalancersPanel = () => {
   const [params, updateQuery] = useQueryParams();
   const [dialog, setDialog] = useOpenDialog<OpenDialog<LoadBalancer>>({ action: 'create' });
   const onClose = (): void => setDialog(null);
-  const all = query.data?.loadBalancers ?? [];
-  const balancers = all.filter(({ spec, address, backends, ...resource }) =>
-    matchesResource(search, resource, [spec.network, spec.selector, address, ...backends.map(({ vm }) => vm)]),
+  const all = query.data?.items ?? [];
+  const balancers = all.filter(({ metadata, spec, status: { address, backends } }) =>
+    matchesResource(search, metadata, [spec.network, spec.selector, address, ...backends.map(({ vm }) => vm)]),
   );
-  const selected = all.find(({ name }) => name === params.get('name'));
+  const selected = findResource(all, params.get('name'));
   const empty = (
     <Empty icon={Split} title="No load balancers">
       <p>Give your VMs a label such as app=web. Then create a load balancer to reach them under one name and port.</p>
@@ -81,19 +81,19 @@ export const LoadBalancersPanel = () => {
           head={<ColumnHeads names={['Name', 'State', 'Backends', 'Network', 'Address', 'Published port']} actions />}
         >
           {balancers.map((balancer) => (
-            <tr key={balancer.name}>
+            <tr key={balancer.metadata.fullName}>
               <RowHead>
                 <button
                   type="button"
                   className={`text-left ${LINK_CLASSES}`}
-                  onClick={() => updateQuery({ name: balancer.name })}
+                  onClick={() => updateQuery({ name: balancer.metadata.fullName })}
                 >
-                  {balancer.name}
+                  {balancer.metadata.fullName}
                 </button>
-                <DescriptionAndLabels resource={balancer} />
+                <DescriptionAndLabels metadata={balancer.metadata} />
               </RowHead>
-              <BalancerCells balancer={balancer} />
-              <EditMenu kind="LoadBalancer" item={balancer} onOpen={setDialog} />
+              <BalancerCells {...balancer} />
+              <EditMenu item={balancer} onOpen={setDialog} />
             </tr>
           ))}
         </Table>
@@ -101,13 +101,13 @@ export const LoadBalancersPanel = () => {
       {selected && (
         <Drawer
           open
-          title={`Load balancer ${selected.name}`}
-          description={<BalancerState state={selected.state} />}
+          title={`Load balancer ${selected.metadata.fullName}`}
+          description={<BalancerState state={selected.status.state} />}
           onClose={() => updateQuery({ name: null })}
         >
-          {selected.message && <p className="wrap-anywhere">{capitalizeSentence(selected.message)}</p>}
+          {selected.status.message && <p className="wrap-anywhere">{capitalizeSentence(selected.status.message)}</p>}
           <BalancerFacts balancer={selected} />
-          <BackendsPanel backends={selected.backends} />
+          <BackendsPanel backends={selected.status.backends} />
         </Drawer>
       )}
       {dialog?.action === 'create' && (
@@ -116,12 +116,12 @@ export const LoadBalancersPanel = () => {
         </CreateInProject>
       )}
       {dialog?.action === 'edit' && (
-        <ProjectScope value={getProjectOf(dialog.item.name)}>
+        <ProjectScope value={dialog.item.metadata.project}>
           <LoadBalancerDialog balancer={dialog.item} onClose={onClose} />
         </ProjectScope>
       )}
       {dialog?.action === 'delete' && (
-        <DeleteDialog kind="loadBalancers" name={dialog.item.name} onClose={onClose}>
+        <DeleteDialog kind="loadBalancers" name={dialog.item.metadata.fullName} onClose={onClose}>
           Clients can no longer connect to the load balancer's name, address or published port. The backend VMs keep
           running.
         </DeleteDialog>
@@ -130,11 +130,7 @@ export const LoadBalancersPanel = () => {
   );
 };
 
-const BalancerCells = ({
-  balancer: { state, message, backends, spec, address },
-}: {
-  readonly balancer: LoadBalancer;
-}) => (
+const BalancerCells = ({ spec, status: { state, message, backends, address } }: LoadBalancer) => (
   <>
     <Cell>
       <BalancerState state={state} />
@@ -155,13 +151,14 @@ const BalancerCells = ({
   </>
 );
 
-const BalancerFacts = ({ balancer: { name, spec, address, node, endpoints } }: { readonly balancer: LoadBalancer }) => {
+const BalancerFacts = ({ balancer: { metadata, spec, status } }: { readonly balancer: LoadBalancer }) => {
+  const { address, node, endpoints } = status;
   const { visible, moreButton } = useShowMore(endpoints, VISIBLE_ENDPOINTS, 'addresses');
   const { httpPath, intervalSeconds } = spec.healthCheck;
   return (
     <dl className="grid grid-cols-2 gap-4 wrap-anywhere">
       <Fact name={`Addresses in network ${spec.network}`} wide>
-        <Endpoint text={`${getLocalName(name)}.${getNetworkDomain(spec.network)}:${spec.port}`} />
+        <Endpoint text={`${metadata.name}.${getNetworkDomain(spec.network)}:${spec.port}`} />
         <Endpoint text={`${address}:${spec.port}`} />
       </Fact>
       <Fact name="Published addresses" wide>
@@ -192,7 +189,7 @@ const Endpoint = ({ text }: { readonly text: string }) => (
   </span>
 );
 
-const BackendsPanel = ({ backends }: Pick<LoadBalancer, 'backends'>) => {
+const BackendsPanel = ({ backends }: Pick<LoadBalancer['status'], 'backends'>) => {
   const failedFirst = backends.toSorted((a, b) => Number(a.health === 'up') - Number(b.health === 'up'));
   const { visible, moreButton } = useShowMore(failedFirst, VISIBLE_BACKENDS, 'backends');
   if (backends.length === 0) return <Empty icon={Monitor} title="No VM in the network matches the selector" />;

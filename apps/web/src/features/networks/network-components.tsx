@@ -3,9 +3,11 @@
 // Components that the lists and dialogs of networks, security groups and load balancers share.
 
 import { getGrantedRole } from '@quorate/core/access/project-access';
+import type { LoadBalancer } from '@quorate/core/api/load-balancers';
+import { RESOURCE_KINDS } from '@quorate/core/api/resource-kinds';
+import type { SecurityGroup } from '@quorate/core/api/security-groups';
 import { LabelSelectorSchema } from '@quorate/core/resources/label-selector';
-import type { Labels } from '@quorate/core/resources/metadata';
-import { getProjectOf } from '@quorate/core/resources/names';
+import type { Metadata } from '@quorate/core/resources/metadata';
 import { useQuery } from '@tanstack/react-query';
 import { Plus, Trash2 } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
@@ -21,16 +23,15 @@ import { useApi, useTRPC } from '../../lib/api-context';
 import { useComputeMutation } from '../../lib/compute-queries';
 import { formatList } from '../../lib/format';
 import { useProject, useProjectOptions, useRoles } from '../../lib/project-context';
+import { getFullName } from '../../lib/resources';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { ActionsCell } from '../../ui/table';
 import { containsText } from './plan-drawing';
 
-const NOUNS = { networks: 'network', securityGroups: 'security group', loadBalancers: 'load balancer' } as const;
 const PREVIEW_LIMIT = 5;
 
-type Kind = keyof typeof NOUNS;
-type Described = { readonly name: string; readonly labels: Labels; readonly description: string };
+type Kind = 'networks' | 'securityGroups' | 'loadBalancers';
 
 /** The open dialog of a list. `item` is the row as it was when the dialog opened. */
 export type OpenDialog<Item> =
@@ -40,15 +41,15 @@ export type OpenDialog<Item> =
 /** Returns whether the name, the description, a label or one of `texts` contains the search text. */
 export const matchesResource = (
   search: string,
-  { name, labels, description }: Described,
+  { fullName, labels, description }: Metadata,
   texts: readonly string[],
-): boolean => containsText(search, [name, description, toLabelText(labels), ...texts]);
+): boolean => containsText(search, [fullName, description, toLabelText(labels), ...texts]);
 
 /** Shows a resource's description and labels below its name. */
-export const DescriptionAndLabels = ({ resource }: { readonly resource: Described }) => (
+export const DescriptionAndLabels = ({ metadata }: { readonly metadata: Metadata }) => (
   <span className="flex max-w-64 flex-wrap gap-1 text-xs text-soft wrap-anywhere">
-    {resource.description && <span className="w-full">{resource.description}</span>}
-    {Object.entries(resource.labels).map(([key, value]) => (
+    {metadata.description && <span className="w-full">{metadata.description}</span>}
+    {Object.entries(metadata.labels).map(([key, value]) => (
       <Code key={key}>{`${key}=${value}`}</Code>
     ))}
   </span>
@@ -70,7 +71,7 @@ export const SelectorPreview = ({ selector }: { readonly selector: string | null
       { ...useProjectOptions(), enabled },
     ),
   );
-  const names = data?.vms.map(({ name }) => name) ?? [];
+  const names = data?.items.map(getFullName) ?? [];
   if (data && data.total > names.length) names.push(`${data.total - names.length} more`);
   return (
     <p role="status" className="min-h-4 text-xs text-soft">
@@ -108,28 +109,27 @@ export const CreateButton = ({ kind, onClick }: { readonly kind: Kind; readonly 
       disabledReason={usePageContext().disabledReasonFor(kind === 'networks' ? networkRule : 'developer')}
       onClick={onClick}
     >
-      Create {NOUNS[kind]}
+      Create {RESOURCE_KINDS[kind].noun}
     </Button>
   );
 };
 
 type EditMenuProps<Item> = {
-  readonly kind: 'SecurityGroup' | 'LoadBalancer';
   readonly item: Item;
   readonly onOpen: (dialog: OpenDialog<Item>) => void;
 };
 
 /** The actions cell of a security group or a load balancer. */
-export const EditMenu = <Item extends Described>({ kind, item, onOpen }: EditMenuProps<Item>) => {
-  const disabledReason = usePageContext().disabledReasonFor('developer', getProjectOf(item.name));
-  const yaml = useYamlView(kind);
+export const EditMenu = <Item extends SecurityGroup | LoadBalancer>({ item, onOpen }: EditMenuProps<Item>) => {
+  const disabledReason = usePageContext().disabledReasonFor('developer', item.metadata.project);
+  const yaml = useYamlView(item.kind);
   return (
     <ActionsCell>
       <ActionMenu
-        name={item.name}
+        name={item.metadata.fullName}
         actions={[
           { label: 'Edit…', disabledReason, onSelect: () => onOpen({ action: 'edit', item }) },
-          yaml.getAction(item.name),
+          yaml.getAction(item.metadata.fullName),
           { label: 'Delete…', disabledReason, isDanger: true, onSelect: () => onOpen({ action: 'delete', item }) },
         ]}
       />
@@ -149,7 +149,7 @@ type DeleteDialogProps = {
 /** Deletes a resource after the user has typed its name. */
 export const DeleteDialog = ({ kind, name, onClose, children }: DeleteDialogProps) => {
   const api = useApi();
-  const noun = NOUNS[kind];
+  const { noun } = RESOURCE_KINDS[kind];
   const remove = useComputeMutation({
     run: (_input: undefined, idempotency): Promise<unknown> => api[kind].delete.mutate({ name }, idempotency),
     onSuccess: onClose,

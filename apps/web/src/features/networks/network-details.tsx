@@ -1,6 +1,7 @@
 'use client';
 
 import type { Network, NetworkTopology } from '@quorate/core/api/networks';
+import { NO_RULES } from '@quorate/core/compute/network-rules';
 import { useQuery } from '@tanstack/react-query';
 import { ColumnHeads, formatForward, VmLink } from '../../components/compute-components';
 import { ReadFailure } from '../../components/failure-notice';
@@ -38,7 +39,7 @@ const TopologyPanels = ({ topology }: { readonly topology: NetworkTopology }) =>
   const { network } = topology;
   return (
     <>
-      <Panel title={`Network ${network.name}`} note={NETWORK_TYPE_DESCRIPTIONS[network.type]} flush>
+      <Panel title={`Network ${network.metadata.fullName}`} note={NETWORK_TYPE_DESCRIPTIONS[network.spec.type]} flush>
         <div className="px-4 py-3 sm:max-w-104">
           <FilterField
             type="search"
@@ -56,20 +57,20 @@ const TopologyPanels = ({ topology }: { readonly topology: NetworkTopology }) =>
         />
         <NetworkFacts network={network} />
       </Panel>
-      {vms.length > 0 && <AddressPanel name={network.name} vms={vms} />}
+      {vms.length > 0 && <AddressPanel name={network.metadata.fullName} vms={vms} />}
     </>
   );
 };
 
 const NetworkFacts = ({ network }: { readonly network: Network }) => {
   const facts = {
-    Gateway: network.gateway,
-    'DNS domain': network.domain,
-    'DNS servers': network.dns.join(', '),
-    'Search domains': network.searchDomains?.join(', '),
-    'Address range': network.range && `${network.range.first} to ${network.range.last}`,
-    VLAN: network.vlan,
-    MTU: network.mtu,
+    Gateway: network.status.gateway,
+    'DNS domain': network.status.domain,
+    'DNS servers': (network.status.dns ?? network.spec.dns).join(', '),
+    'Search domains': network.spec.searchDomains?.join(', '),
+    'Address range': network.spec.range && `${network.spec.range.first} to ${network.spec.range.last}`,
+    VLAN: network.spec.vlan,
+    MTU: network.status.mtu ?? network.spec.mtu,
   };
   return (
     <dl className="grid grid-cols-2 gap-4 p-4 wrap-anywhere sm:grid-cols-4 xl:grid-cols-6">
@@ -87,7 +88,8 @@ const NetworkFacts = ({ network }: { readonly network: Network }) => {
   );
 };
 
-const describeRules = ({ type, rules: { allow, deny } }: Network): string => {
+const describeRules = ({ spec: { type, rules = NO_RULES } }: Network): string => {
+  const { allow, deny } = rules;
   if (type === 'bridge')
     return 'Guests can reach the management ports, unless their NICs apply security groups that restrict outbound traffic.';
   return [
@@ -97,7 +99,7 @@ const describeRules = ({ type, rules: { allow, deny } }: Network): string => {
   ].join(' ');
 };
 
-const AddressPanel = ({ name, vms }: Pick<Network, 'name' | 'vms'>) => {
+const AddressPanel = ({ name, vms }: { readonly name: string; readonly vms: Network['status']['vms'] }) => {
   const { visible, moreButton } = useShowMore(vms, VISIBLE_ROWS, 'addresses');
   return (
     <Panel title="Addresses" note="A VM keeps its addresses when it is migrated." flush>

@@ -2,7 +2,8 @@
 
 // The dialogs that create a network and edit its traffic rules.
 
-import { CreateNetworkInputSchema, type Network, SetNetworkRulesInputSchema } from '@quorate/core/api/networks';
+import { type Network, networkKind, type UpdateNetworkInput } from '@quorate/core/api/networks';
+import { NO_RULES } from '@quorate/core/compute/network-rules';
 import { OVERLAY_MTU } from '@quorate/core/compute/network-state';
 import { Network as NetworkIcon, Shield } from 'lucide-react';
 import { FormSelect, FormText, FormTextArea } from '../../components/form/fields';
@@ -13,6 +14,7 @@ import { useToFullName } from '../../components/project-components';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation } from '../../lib/compute-queries';
 import { useProject, useRoles } from '../../lib/project-context';
+import { toUpdateInput, withFullName } from '../../lib/resources';
 import { useNetworkRule } from './network-components';
 
 const TYPES = [
@@ -26,27 +28,24 @@ export const NETWORK_TYPE_DESCRIPTIONS = {
 } as const;
 
 /** Edits the outside destinations that the VMs of an overlay network may reach. */
-export const RulesDialog = ({
-  network: { name, rules },
-  onClose,
-}: {
-  readonly network: Network;
-  readonly onClose: () => void;
-}) => {
+export const RulesDialog = ({ network, onClose }: { readonly network: Network; readonly onClose: () => void }) => {
+  const { rules = NO_RULES } = network.spec;
   const api = useApi();
   const { form, control } = useApiForm({
-    schema: SetNetworkRulesInputSchema,
+    schema: networkKind.updateSchema,
     defaultValues: { allow: rules.allow.join('\n'), deny: rules.deny.join('\n') },
-    toInput: ({ allow, deny }) => ({ name, allow: toList(allow), deny: toList(deny) }),
+    toInput: ({ allow, deny }) =>
+      toUpdateInput(network, { spec: { rules: { allow: toList(allow), deny: toList(deny) } } }),
+    fields: { 'rules.allow': 'allow', 'rules.deny': 'deny' },
   });
   const save = useComputeMutation({
-    run: (edited: Network['rules'], idempotency) => api.networks.setRules.mutate({ name, ...edited }, idempotency),
+    run: (input: UpdateNetworkInput, idempotency) => api.networks.update.mutate(input, idempotency),
     onSuccess: onClose,
   });
   return (
     <FormDialog
       form={form}
-      title={`Traffic rules for network ${name}`}
+      title={`Traffic rules for network ${network.metadata.fullName}`}
       description="Enter one destination per line, such as 10.0.0.5, 10.0.0.0/24:443 or 10.0.0.5:8000-8099. The most specific rule applies."
       verb="Save rules"
       icon={Shield}
@@ -74,7 +73,7 @@ export const RulesDialog = ({
 
 const NEW_NETWORK = {
   name: '',
-  type: 'overlay' as Network['type'],
+  type: 'overlay' as Network['spec']['type'],
   bridge: 'br0',
   cidr: '',
   gateway: '',
@@ -91,8 +90,7 @@ const isManagedBridge = ({ type, cidr }: typeof NEW_NETWORK): boolean => type ==
 
 const toNetworkInput = (values: typeof NEW_NETWORK) => {
   const { name, type, bridge, cidr, gateway, dns, first, last, searchDomains, mtu, vlan } = values;
-  return {
-    name,
+  const spec = {
     type,
     cidr: toOptional(cidr),
     searchDomains: searchDomains.trim() === '' ? undefined : toList(searchDomains),
@@ -100,13 +98,14 @@ const toNetworkInput = (values: typeof NEW_NETWORK) => {
     ...(type === 'bridge' ? { bridge, vlan: vlan.trim() === '' ? undefined : toNumber(vlan) } : { dns: toList(dns) }),
     ...(isManagedBridge(values) ? { range: { first, last }, dns: toList(dns), gateway: toOptional(gateway) } : {}),
   };
+  return { metadata: { name }, spec };
 };
 
 /** Creates an overlay network or a bridge network. */
 export const CreateNetworkDialog = ({ onClose }: { readonly onClose: () => void }) => {
   const api = useApi();
   const { form, control, values } = useApiForm({
-    schema: CreateNetworkInputSchema,
+    schema: networkKind.createSchema,
     defaultValues: NEW_NETWORK,
     toInput: toNetworkInput,
     fields: { 'range.first': 'first', 'range.last': 'last' },
@@ -127,7 +126,7 @@ export const CreateNetworkDialog = ({ onClose }: { readonly onClose: () => void 
       rule={useNetworkRule(useProject())}
       mutation={create}
       errorTitle="Failed to create the network"
-      onSubmit={(input) => create.mutate(type === 'bridge' ? input : { ...input, name: qualify(input.name) })}
+      onSubmit={(input) => create.mutate(type === 'bridge' ? input : withFullName(input, qualify))}
       onClose={onClose}
     >
       <NameField control={control} name="name" />

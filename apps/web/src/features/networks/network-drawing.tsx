@@ -42,18 +42,20 @@ export const NetworkDrawing = ({
 }: NetworkDrawingProps) => {
   const shownNodes = useShowMore(nodes, VISIBLE_NODES, 'nodes');
   const shownBalancers = useShowMore(loadBalancers, VISIBLE_BALANCERS, 'load balancers');
-  const states = new Map(useLoadBalancers().data?.loadBalancers.map(({ name, state }) => [name, state]));
-  const isOverlay = network.type === 'overlay';
+  const states = new Map(
+    useLoadBalancers().data?.items.map(({ metadata, status }) => [metadata.fullName, status.state]),
+  );
+  const isOverlay = network.spec.type === 'overlay';
   return (
-    <figure aria-label={`Diagram of network ${network.name}`} className="bg-canvas p-4">
+    <figure aria-label={`Diagram of network ${network.metadata.fullName}`} className="bg-canvas p-4">
       {shownBalancers.moreButton}
       <ul aria-label="Gateway and load balancers" className={GRID_CLASSES}>
         <UpperCard isSelected={false}>
           <CardTitle icon={Globe}>{isOverlay ? 'External networks' : 'Physical network'}</CardTitle>
           <p className="text-xs text-soft">
             {isOverlay
-              ? `NAT through gateway ${network.gateway} on each node`
-              : `Bridge ${network.bridge} on each node`}
+              ? `NAT through gateway ${network.status.gateway} on each node`
+              : `Bridge ${network.spec.bridge} on each node`}
           </p>
         </UpperCard>
         {shownBalancers.visible.map(({ name, address, port, publishedPort, node, backends }) => (
@@ -77,13 +79,13 @@ export const NetworkDrawing = ({
         ))}
       </ul>
       <p className="flex flex-wrap items-baseline justify-center gap-x-4 border-x-2 border-accent bg-accent-soft px-3 py-1.5">
-        <span className="font-semibold wrap-anywhere">{network.name}</span>
-        <span className="font-mono text-xs">{network.cidr ?? 'external DHCP'}</span>
-        {network.ipv6Cidr && <span className="font-mono text-xs">{network.ipv6Cidr}</span>}
+        <span className="font-semibold wrap-anywhere">{network.metadata.fullName}</span>
+        <span className="font-mono text-xs">{network.spec.cidr ?? 'external DHCP'}</span>
+        {network.status.ipv6Cidr && <span className="font-mono text-xs">{network.status.ipv6Cidr}</span>}
       </p>
       {nodes.length === 0 ? (
         <p className="border-t-2 border-accent pt-4 text-center text-soft">
-          {network.vms.length === 0 ? 'No VMs are attached to this network.' : 'No VMs match the filter.'}
+          {network.status.vms.length === 0 ? 'No VMs are attached to this network.' : 'No VMs match the filter.'}
         </p>
       ) : (
         <ul aria-label="Nodes" className={GRID_CLASSES}>

@@ -2,7 +2,6 @@
 
 import { canViewProject } from '@quorate/core/access/project-access';
 import type { Network } from '@quorate/core/api/networks';
-import { getProjectOf } from '@quorate/core/resources/names';
 import { ColumnHeads, LINK_CLASSES } from '../../components/compute-components';
 import { ListSearch, NothingFound, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
@@ -13,6 +12,7 @@ import { CreateInProject } from '../../components/project-components';
 import { useYamlView } from '../../components/yaml-view';
 import { useNetworks } from '../../lib/compute-queries';
 import { useRoles } from '../../lib/project-context';
+import { findResource } from '../../lib/resources';
 import { useOpenDialog, useQueryParams } from '../../lib/use-query-params';
 import { ActionMenu } from '../../ui/action-menu';
 import { Panel } from '../../ui/panel';
@@ -37,10 +37,10 @@ export const NetworksPanel = () => {
   const [params] = useQueryParams();
   const [dialog, setDialog] = useOpenDialog<OpenDialog<Network>>({ action: 'create' });
   const onClose = (): void => setDialog(null);
-  const networks = (query.data?.networks ?? []).filter((network) =>
-    matchesResource(search, network, [network.type, network.cidr ?? '']),
+  const networks = (query.data?.items ?? []).filter(({ metadata, spec }) =>
+    matchesResource(search, metadata, [spec.type, spec.cidr ?? '']),
   );
-  const selected = networks.find(({ name }) => name === params.get('name')) ?? networks[0];
+  const selected = findResource(networks, params.get('name')) ?? networks[0];
   return (
     <>
       <Panel
@@ -58,12 +58,17 @@ export const NetworksPanel = () => {
         >
           <Table label="Networks" head={<ColumnHeads names={['Name', 'Type', 'Subnet', 'VMs']} actions />}>
             {networks.map((network) => (
-              <NetworkRow key={network.name} network={network} isSelected={network === selected} onOpen={setDialog} />
+              <NetworkRow
+                key={network.metadata.fullName}
+                network={network}
+                isSelected={network === selected}
+                onOpen={setDialog}
+              />
             ))}
           </Table>
         </ListState>
       </Panel>
-      {selected && <NetworkDetails key={selected.name} name={selected.name} />}
+      {selected && <NetworkDetails key={selected.metadata.fullName} name={selected.metadata.fullName} />}
       {dialog?.action === 'create' && (
         <CreateInProject onClose={onClose}>
           <CreateNetworkDialog onClose={onClose} />
@@ -71,9 +76,9 @@ export const NetworksPanel = () => {
       )}
       {dialog?.action === 'edit' && <RulesDialog network={dialog.item} onClose={onClose} />}
       {dialog?.action === 'delete' && (
-        <DeleteDialog kind="networks" name={dialog.item.name} onClose={onClose}>
+        <DeleteDialog kind="networks" name={dialog.item.metadata.fullName} onClose={onClose}>
           The network will be deleted from the cluster.
-          {dialog.item.type === 'bridge' && ' The Linux bridges on the nodes are not changed.'}
+          {dialog.item.spec.type === 'bridge' && ' The Linux bridges on the nodes are not changed.'}
         </DeleteDialog>
       )}
     </>
@@ -88,18 +93,20 @@ type NetworkRowProps = {
 
 const NetworkRow = ({ network, isSelected, onOpen }: NetworkRowProps) => {
   const { disabledReasonFor } = usePageContext();
-  const networkRule = useNetworkRule(getProjectOf(network.name));
-  const hasManifest = canViewProject(useRoles(), getProjectOf(network.name));
+  const { fullName: name, project } = network.metadata;
+  const networkRule = useNetworkRule(project);
+  const hasManifest = canViewProject(useRoles(), project);
   const yaml = useYamlView('Network');
-  const { name, type, bridge, cidr, vms } = network;
-  const nodesWithoutBridge = network.nodes?.filter(({ hasBridge }) => !hasBridge).map(({ node }) => node) ?? [];
+  const { type, bridge, cidr } = network.spec;
+  const { vms, nodes } = network.status;
+  const nodesWithoutBridge = nodes?.filter(({ hasBridge }) => !hasBridge).map(({ node }) => node) ?? [];
   return (
     <tr className={isSelected ? 'bg-accent-soft' : undefined}>
       <RowHead>
         <PageLink href={networkPath(name)} aria-current={isSelected} className={LINK_CLASSES}>
           {name}
         </PageLink>
-        <DescriptionAndLabels resource={network} />
+        <DescriptionAndLabels metadata={network.metadata} />
       </RowHead>
       <Cell>
         {type === 'overlay' ? 'Overlay' : `Bridge ${bridge}`}
@@ -125,7 +132,7 @@ const NetworkRow = ({ network, isSelected, onOpen }: NetworkRowProps) => {
             {
               label: 'Delete…',
               disabledReason:
-                disabledReasonFor(type === 'bridge' ? 'admin' : networkRule, getProjectOf(name)) ??
+                disabledReasonFor(type === 'bridge' ? 'admin' : networkRule, project) ??
                 getDeleteBlockedReason(network),
               isDanger: true,
               onSelect: () => onOpen({ action: 'delete', item: network }),
@@ -138,7 +145,7 @@ const NetworkRow = ({ network, isSelected, onOpen }: NetworkRowProps) => {
   );
 };
 
-const getDeleteBlockedReason = ({ isBuiltIn, vms }: Network): string | null => {
-  if (isBuiltIn) return 'Built-in networks cannot be deleted.';
-  return vms.length > 0 ? 'VMs are attached to this network.' : null;
+const getDeleteBlockedReason = ({ metadata, status }: Network): string | null => {
+  if (metadata.isBuiltIn) return 'Built-in networks cannot be deleted.';
+  return status.vms.length > 0 ? 'VMs are attached to this network.' : null;
 };

@@ -5,7 +5,7 @@ import { capitalizeSentence, formatList } from '../../lib/format';
 const MAX_NAMED_ITEMS = 3;
 
 type TopologyNode = NetworkTopology['nodes'][number];
-export type DrawnNode = TopologyNode & { readonly vms: Network['vms']; readonly warnings: readonly string[] };
+export type DrawnNode = TopologyNode & { readonly vms: Network['status']['vms']; readonly warnings: readonly string[] };
 type DrawingFilter = {
   /** Matches names, nodes and addresses. */
   readonly search: string;
@@ -27,10 +27,10 @@ export const planDrawing = (
 ) => {
   const selected = loadBalancers.find(({ name }) => name === balancer);
   const backends = selected && new Set(selected.backends);
-  const vms = network.vms
+  const vms = network.status.vms
     .filter((vm) => backends?.has(vm.name) ?? true)
     .filter((vm) => containsText(search, [vm.name, vm.node, vm.address, vm.ipv6Address, vm.mac]));
-  const vmsByNode = new Map<string, Network['vms']>(nodes.map(({ name }) => [name, []]));
+  const vmsByNode = new Map<string, Network['status']['vms']>(nodes.map(({ name }) => [name, []]));
   for (const vm of vms) vmsByNode.get(vm.node)?.push(vm);
   const drawnNodes = nodes
     .map((node): DrawnNode => ({ ...node, vms: vmsByNode.get(node.name) ?? [], warnings: listWarnings(node) }))

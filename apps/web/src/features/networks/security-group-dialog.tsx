@@ -1,10 +1,6 @@
 'use client';
 
-import {
-  type CreateSecurityGroupInput,
-  CreateSecurityGroupInputSchema,
-  type SecurityGroup,
-} from '@quorate/core/api/security-groups';
+import { type SecurityGroup, securityGroupKind } from '@quorate/core/api/security-groups';
 import { DIRECTIONS, type Direction, type RulePeer } from '@quorate/core/compute/security-rules';
 import { Plus, Shield, X } from 'lucide-react';
 import { useFieldArray, useFormContext } from 'react-hook-form';
@@ -17,6 +13,7 @@ import { useToFullName } from '../../components/project-components';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation } from '../../lib/compute-queries';
 import { capitalize } from '../../lib/format';
+import { toUpdateInput, withFullName } from '../../lib/resources';
 import { Button } from '../../ui/button';
 import { IconButton } from '../../ui/icon-button';
 import { MetadataFields, SelectorPreview } from './network-components';
@@ -55,7 +52,7 @@ type SecurityGroupDialogProps = { readonly group: SecurityGroup | null; readonly
 export const SecurityGroupDialog = ({ group, onClose }: SecurityGroupDialogProps) => {
   const api = useApi();
   const { form, control, values } = useApiForm({
-    schema: CreateSecurityGroupInputSchema,
+    schema: securityGroupKind.createSchema,
     defaultValues: toGroupDraft(group),
     toInput: toGroupInput,
     check: ({ labels, isForAllVms, spec }) => ({
@@ -66,16 +63,16 @@ export const SecurityGroupDialog = ({ group, onClose }: SecurityGroupDialogProps
   });
   const qualify = useToFullName();
   const save = useComputeMutation({
-    run: (input: CreateSecurityGroupInput, idempotency) =>
+    run: (input: ReturnType<typeof toGroupInput>, idempotency) =>
       group
-        ? api.securityGroups.update.mutate({ ...input, resourceVersion: group.resourceVersion }, idempotency)
-        : api.securityGroups.create.mutate({ ...input, name: qualify(input.name) }, idempotency),
+        ? api.securityGroups.update.mutate(toUpdateInput(group, input), idempotency)
+        : api.securityGroups.create.mutate(withFullName(input, qualify), idempotency),
     onSuccess: onClose,
   });
   return (
     <FormDialog
       form={form}
-      title={group ? `Edit security group ${group.name}` : 'Create security group'}
+      title={group ? `Edit security group ${group.metadata.fullName}` : 'Create security group'}
       description="The rules take effect immediately, also on running VMs."
       verb={group ? 'Save' : 'Create'}
       icon={Shield}

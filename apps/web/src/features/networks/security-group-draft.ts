@@ -3,7 +3,7 @@
 import type { SecurityGroup } from '@quorate/core/api/security-groups';
 import type { RulePeer, SecurityRule } from '@quorate/core/compute/security-rules';
 import { toList, toOptional } from '../../components/form/form-rules';
-import { toLabels, toLabelText } from '../../components/form/label-draft';
+import { toLabels, toMetadataDraft } from '../../components/form/label-draft';
 
 /** `peer` is the CIDR block, selector or load balancer name, for the peer types that have a value. */
 type RuleDraft = {
@@ -31,12 +31,10 @@ export const hasPorts = (protocol: SecurityRule['protocol']): boolean => protoco
  * Returns the form values of a group, or of a new group for null. The values have the same paths as the request, so
  * that each validation error appears under its field.
  */
-export const toGroupDraft = (group: Pick<SecurityGroup, 'name' | 'spec' | 'labels' | 'description'> | null) => {
+export const toGroupDraft = (group: SecurityGroup | null) => {
   const { selector, inbound, outbound } = group?.spec ?? NEW_SPEC;
   return {
-    name: group?.name ?? '',
-    labels: toLabelText(group?.labels ?? {}),
-    description: group?.description ?? '',
+    ...toMetadataDraft(group?.metadata),
     isForAllVms: group !== null && selector.trim() === '',
     isRestricted: { inbound: inbound !== null, outbound: outbound !== null },
     spec: { selector, inbound: (inbound ?? []).map(toRuleDraft), outbound: (outbound ?? []).map(toRuleDraft) },
@@ -45,9 +43,7 @@ export const toGroupDraft = (group: Pick<SecurityGroup, 'name' | 'spec' | 'label
 
 /** Converts the form values to the input of `securityGroups.create`. Hidden fields are ignored. */
 export const toGroupInput = ({ name, labels, description, isForAllVms, isRestricted, spec }: GroupDraft) => ({
-  name,
-  labels: toLabels(labels),
-  description,
+  metadata: { name, labels: toLabels(labels), description },
   spec: {
     selector: isForAllVms ? '' : spec.selector.trim(),
     inbound: isRestricted.inbound ? spec.inbound.map(toRule) : null,

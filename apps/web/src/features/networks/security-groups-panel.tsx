@@ -7,7 +7,6 @@ import {
   formatSecurityRule,
   type SecurityRule,
 } from '@quorate/core/compute/security-rules';
-import { getProjectOf } from '@quorate/core/resources/names';
 import { Shield } from 'lucide-react';
 import { ColumnHeads, VmLinks } from '../../components/compute-components';
 import { ListSearch, NothingFound, useSearch } from '../../components/list-search';
@@ -41,8 +40,8 @@ export const SecurityGroupsPanel = () => {
   const search = useSearch();
   const [dialog, setDialog] = useOpenDialog<OpenDialog<SecurityGroup>>({ action: 'create' });
   const onClose = (): void => setDialog(null);
-  const groups = (query.data?.groups ?? []).filter((group) =>
-    matchesResource(search, group, [group.spec.selector, ...group.vms.map(({ name }) => name)]),
+  const groups = (query.data?.items ?? []).filter(({ metadata, spec, status }) =>
+    matchesResource(search, metadata, [spec.selector, ...status.vms.map(({ name }) => name)]),
   );
   const empty = (
     <Empty icon={Shield} title="No security groups">
@@ -71,10 +70,10 @@ export const SecurityGroupsPanel = () => {
           head={<ColumnHeads names={['Name', 'Applies to', 'Inbound', 'Outbound', 'VMs']} actions />}
         >
           {groups.map((group) => (
-            <tr key={group.name}>
+            <tr key={group.metadata.fullName}>
               <RowHead>
-                <span className="font-semibold">{group.name}</span>
-                <DescriptionAndLabels resource={group} />
+                <span className="font-semibold">{group.metadata.fullName}</span>
+                <DescriptionAndLabels metadata={group.metadata} />
               </RowHead>
               <Cell>
                 <SelectorLink selector={group.spec.selector} />
@@ -85,9 +84,9 @@ export const SecurityGroupsPanel = () => {
                 </Cell>
               ))}
               <Cell>
-                <MatchedVms vms={group.vms} />
+                <MatchedVms vms={group.status.vms} />
               </Cell>
-              <EditMenu kind="SecurityGroup" item={group} onOpen={setDialog} />
+              <EditMenu item={group} onOpen={setDialog} />
             </tr>
           ))}
         </Table>
@@ -98,14 +97,15 @@ export const SecurityGroupsPanel = () => {
         </CreateInProject>
       )}
       {dialog?.action === 'edit' && (
-        <ProjectScope value={getProjectOf(dialog.item.name)}>
+        <ProjectScope value={dialog.item.metadata.project}>
           <SecurityGroupDialog group={dialog.item} onClose={onClose} />
         </ProjectScope>
       )}
       {dialog?.action === 'delete' && (
-        <DeleteDialog kind="securityGroups" name={dialog.item.name} onClose={onClose}>
-          The group applies to {formatPlural(dialog.item.vms.length, 'VM')}. A VM that has no other group will accept
-          all traffic from its network. A VM that has other groups can lose the connections that only this group allows.
+        <DeleteDialog kind="securityGroups" name={dialog.item.metadata.fullName} onClose={onClose}>
+          The group applies to {formatPlural(dialog.item.status.vms.length, 'VM')}. A VM that has no other group will
+          accept all traffic from its network. A VM that has other groups can lose the connections that only this group
+          allows.
         </DeleteDialog>
       )}
     </Panel>
@@ -133,7 +133,7 @@ const RuleList = ({
   );
 };
 
-const MatchedVms = ({ vms }: Pick<SecurityGroup, 'vms'>) => {
+const MatchedVms = ({ vms }: Pick<SecurityGroup['status'], 'vms'>) => {
   const { visible, moreButton } = useShowMore(
     vms.filter(({ warning }) => warning !== null),
     VISIBLE_WARNINGS,

@@ -16,6 +16,7 @@ import { RelativeTime } from '../../components/time-text';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation, useNodes, usePools, useVmBackups } from '../../lib/compute-queries';
 import { formatList, formatPlural } from '../../lib/format';
+import { getFullName } from '../../lib/resources';
 import { Button } from '../../ui/button';
 import { CopyBlock } from '../../ui/copy-block';
 import { Dialog } from '../../ui/dialog';
@@ -61,7 +62,7 @@ const JoinCommandDialog = ({
   readonly issued: CreateJoinTokenOutput;
   readonly onClose: () => void;
 }) => {
-  const names = useNodes().data?.nodes.map(({ name }) => name) ?? [];
+  const names = useNodes().data?.items.map(getFullName) ?? [];
   const [initialNames] = useState(names);
   const joinedNames = names.filter((name) => !initialNames.includes(name));
   return (
@@ -93,7 +94,9 @@ const JoinCommandDialog = ({
 type Props = { readonly node: Node; readonly onClose: () => void };
 
 /** Confirms draining a node, which cordons the node and migrates its VMs. */
-export const DrainNodeDialog = ({ node: { name, used }, onClose }: Props) => {
+export const DrainNodeDialog = ({ node, onClose }: Props) => {
+  const { name } = node.metadata;
+  const { used } = node.status;
   const api = useApi();
   const drain = useComputeMutation({
     run: (_input: undefined, idempotency) => api.nodes.drain.mutate({ name }, idempotency),
@@ -126,15 +129,17 @@ export const DrainNodeDialog = ({ node: { name, used }, onClose }: Props) => {
  * Confirms deleting a node. If the node still has VMs or the only copy of a VM backup, the dialog shows a warning and
  * forces the deletion.
  */
-export const DeleteNodeDialog = ({ node: { name, used, isReplica }, onClose }: Props) => {
+export const DeleteNodeDialog = ({ node, onClose }: Props) => {
+  const { name } = node.metadata;
+  const { used, isReplica } = node.status;
   const api = useApi();
   const pools = usePools();
   const backupsQuery = useVmBackups();
-  const sharedPools = (pools.data?.pools ?? []).flatMap((pool) => (pool.isShared ? [pool.name] : []));
+  const sharedPools = (pools.data?.items ?? []).filter(({ spec }) => spec.shared).map(getFullName);
   const backups = backupsQuery.data ? findBackupsOnlyOnNode(name, backupsQuery.data, sharedPools) : [];
   const force = used.vms > 0 || backups.length > 0;
   const remove = useComputeMutation({
-    run: (_input: undefined, idempotency) => api.nodes.remove.mutate({ name, force, confirm: name }, idempotency),
+    run: (_input: undefined, idempotency) => api.nodes.delete.mutate({ name, force, confirm: name }, idempotency),
     onSuccess: onClose,
   });
   return (

@@ -36,7 +36,7 @@ const STATES = {
   'not-ready': ['not ready', 'critical'],
   cordoned: ['cordoned', 'info'],
   maintenance: ['maintenance', 'info'],
-} as const satisfies Record<Node['state'], readonly [string, Tone]>;
+} as const satisfies Record<Node['status']['state'], readonly [string, Tone]>;
 type NodeAction = 'cordon' | 'uncordon' | 'drain' | 'remove';
 type OpenDialog = { readonly action: 'add' } | { readonly action: NodeAction; readonly node: Node };
 
@@ -55,11 +55,11 @@ export const NodesPanel = () => {
     run: (name: string, idempotency) => api.nodes.uncordon.mutate({ name }, idempotency),
   });
   const handleAction = (node: Node, action: NodeAction): void => {
-    if (action === 'cordon') cordon.mutate(node.name);
-    else if (action === 'uncordon') uncordon.mutate(node.name);
+    if (action === 'cordon') cordon.mutate(node.metadata.name);
+    else if (action === 'uncordon') uncordon.mutate(node.metadata.name);
     else setOpenDialog({ action, node });
   };
-  const nodes = query.data?.nodes ?? [];
+  const nodes = query.data?.items ?? [];
   const onClose = (): void => setOpenDialog(null);
   const addButton = (
     <Button
@@ -74,12 +74,15 @@ export const NodesPanel = () => {
   );
   return (
     <>
-      {query.data && !nodes.some(({ qemuVersion }) => qemuVersion !== null) && <NoUsableNodeNotice nodes={nodes} />}
+      {query.data && !nodes.some(({ status }) => status.qemuVersion !== null) && <NoUsableNodeNotice nodes={nodes} />}
       <ComputeFailure failure={cordon.failure} errorTitle={`Failed to cordon node ${cordon.variables}`} />
       <ComputeFailure failure={uncordon.failure} errorTitle={`Failed to uncordon node ${uncordon.variables}`} />
       <Panel
         title="All nodes"
-        note={nodes.length > 0 && `${nodes.filter(({ state }) => state === 'ready').length} of ${nodes.length} ready`}
+        note={
+          nodes.length > 0 &&
+          `${nodes.filter(({ status }) => status.state === 'ready').length} of ${nodes.length} ready`
+        }
         actions={addButton}
         flush
       >
@@ -99,7 +102,7 @@ export const NodesPanel = () => {
             }
           >
             {nodes.map((node) => (
-              <NodeRow key={node.name} node={node} onAction={(action) => handleAction(node, action)} />
+              <NodeRow key={node.metadata.name} node={node} onAction={(action) => handleAction(node, action)} />
             ))}
           </Table>
         </ListState>
@@ -113,30 +116,32 @@ export const NodesPanel = () => {
 
 const NodeRow = ({ node, onAction }: { readonly node: Node; readonly onAction: (action: NodeAction) => void }) => {
   const { disabledReasonFor } = usePageContext();
-  const { name, used, cpus, memoryBytes, freeMemoryBytes, freeDiskBytes } = node;
-  const [stateLabel, tone] = STATES[node.state];
-  const isCordoned = node.isCordoned || node.state === 'cordoned' || node.state === 'maintenance';
+  const { name } = node.metadata;
+  const { status } = node;
+  const { used, cpus, memoryBytes, freeMemoryBytes, freeDiskBytes } = status;
+  const [stateLabel, tone] = STATES[status.state];
+  const isCordoned = status.isCordoned || status.state === 'cordoned' || status.state === 'maintenance';
   const yaml = useYamlView('Node');
   return (
     <tr>
       <RowHead>
         <span className="font-semibold whitespace-nowrap">{name}</span>
         <span className="block text-xs whitespace-nowrap text-soft">
-          {node.isReplica ? 'replica and node' : 'node only'}, {node.quorateVersion}
+          {status.isReplica ? 'replica and node' : 'node only'}, {status.quorateVersion}
         </span>
       </RowHead>
       <Cell>
         <StatusLabel tone={tone}>{stateLabel}</StatusLabel>
         {isCordoned && <span className="block text-xs whitespace-nowrap text-soft">accepts no new VMs</span>}
-        {node.isAlive &&
-          node.lostPools?.map((pool) => (
+        {status.isAlive &&
+          status.lostPools?.map((pool) => (
             <div key={pool}>
               <StatusLabel tone="critical">lost pool {pool}</StatusLabel>
             </div>
           ))}
-        {!node.isAlive && (
+        {!status.isAlive && (
           <span className="block text-xs whitespace-nowrap text-soft">
-            last seen <RelativeTime at={node.since} />
+            last seen <RelativeTime at={status.since} />
           </span>
         )}
         <PageLink
@@ -148,7 +153,7 @@ const NodeRow = ({ node, onAction }: { readonly node: Node; readonly onAction: (
       </Cell>
       <Cell>
         <Meter label={`vCPUs allocated on ${name}`} used={used.cpus} total={cpus}>
-          {used.cpus} of {cpus} <span className="text-xs text-soft">{node.arch}</span>
+          {used.cpus} of {cpus} <span className="text-xs text-soft">{status.arch}</span>
         </Meter>
       </Cell>
       <Cell>
@@ -165,10 +170,10 @@ const NodeRow = ({ node, onAction }: { readonly node: Node; readonly onAction: (
         </span>
       </Cell>
       <Cell>
-        <Virtualization {...node} />
+        <Virtualization {...status} />
       </Cell>
       <Cell>
-        <Networking network={node.network} />
+        <Networking network={status.network} />
       </Cell>
       <ActionsCell>
         <ActionMenu
@@ -198,7 +203,11 @@ const NodeRow = ({ node, onAction }: { readonly node: Node; readonly onAction: (
 };
 
 /** Shows whether the node runs VMs with KVM or with emulation (TCG), or has no QEMU. */
-const Virtualization = ({ accel, kvmFailure, qemuVersion }: Pick<Node, 'accel' | 'kvmFailure' | 'qemuVersion'>) => (
+const Virtualization = ({
+  accel,
+  kvmFailure,
+  qemuVersion,
+}: Pick<Node['status'], 'accel' | 'kvmFailure' | 'qemuVersion'>) => (
   <>
     <StatusLabel tone={kvmFailure || accel === null ? 'warning' : accel === 'kvm' ? 'ok' : 'info'}>
       {accel === 'kvm' ? 'KVM' : accel === 'tcg' ? 'emulation' : 'QEMU not installed'}
@@ -215,7 +224,7 @@ const Virtualization = ({ accel, kvmFailure, qemuVersion }: Pick<Node, 'accel' |
 );
 
 /** Shows whether the node provides overlay networks, and which programs or kernel features it lacks. */
-const Networking = ({ network }: Pick<Node, 'network'>) => {
+const Networking = ({ network }: Pick<Node['status'], 'network'>) => {
   if (!network) return <span className="text-faint">unknown</span>;
   const { label, tone, detail } = NETWORK_MODES[network.mode];
   return (

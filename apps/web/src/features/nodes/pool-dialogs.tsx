@@ -2,10 +2,10 @@
 
 // The dialogs of the Storage page, which create, edit and delete a storage pool.
 
-import type { Pool } from '@quorate/core/api/pools';
-import { CreatePoolInputSchema, EditPoolInputSchema } from '@quorate/core/api/pools';
+import { type Pool, poolKind } from '@quorate/core/api/pools';
 import { POOL_TYPES, type PoolType } from '@quorate/core/compute/pool-types';
 import { HardDrive, Trash2 } from 'lucide-react';
+import type { z } from 'zod';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FormCheckbox, FormCheckboxList, FormSelect, FormText } from '../../components/form/fields';
 import { FormDialog, NameField } from '../../components/form/form-dialog';
@@ -13,8 +13,9 @@ import { useApiForm } from '../../components/form/use-api-form';
 import { usePageContext } from '../../components/page-context';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation, useNodes } from '../../lib/compute-queries';
+import { getFullName, toUpdateInput } from '../../lib/resources';
 
-type PoolInput = { readonly nodes: string[]; readonly ceph: ReturnType<typeof toCephInput> | undefined };
+type PoolInput = z.input<typeof poolKind.createSchema | typeof poolKind.updateSchema>;
 
 const TYPE_OPTIONS = Object.entries(POOL_TYPES).map(([value, { label }]) => ({ value, label }));
 const DESCRIPTIONS: Record<PoolType, string> = {
@@ -25,27 +26,30 @@ const DESCRIPTIONS: Record<PoolType, string> = {
 const toCephInput = ({ monitors, user, secret }: Record<'monitors' | 'user' | 'secret', string>) => ({
   monitors: monitors.split(/[\s,]+/).filter(Boolean),
   user: user.trim().replace(/^client\./, ''),
-  secret: secret.trim() || undefined,
+  secret: secret.trim(),
 });
 
 const usePoolForm = (pool: Pool | null, aliveNodes: string[]) =>
   useApiForm({
-    schema: pool ? EditPoolInputSchema : CreatePoolInputSchema,
+    schema: pool ? poolKind.updateSchema : poolKind.createSchema,
     // For a new pool, `nodes` is null until the user changes the selection, because the nodes may still be loading.
     defaultValues: {
-      name: pool?.name ?? '',
-      type: pool?.type ?? 'dir',
-      ceph: { monitors: pool?.ceph?.monitors.join(', ') ?? '', user: pool?.ceph?.user ?? '', secret: '' },
+      name: pool?.metadata.fullName ?? '',
+      type: pool?.spec.type ?? 'dir',
+      ceph: { monitors: pool?.spec.ceph?.monitors.join(', ') ?? '', user: pool?.spec.ceph?.user ?? '', secret: '' },
       path: '',
       shared: false,
-      nodes: pool?.nodes.map(({ node }) => node) ?? null,
+      nodes: pool?.spec.nodes ?? null,
     },
-    toInput: (draft) => ({
-      ...draft,
-      ceph: draft.type === 'rbd' ? toCephInput(draft.ceph) : undefined,
-      path: draft.path.trim().replace(/(?<=.)\/+$/, ''),
-      nodes: draft.nodes ?? aliveNodes,
-    }),
+    toInput: ({ name, ...draft }): PoolInput => {
+      const ceph = draft.type === 'rbd' ? toCephInput(draft.ceph) : undefined;
+      const nodes = draft.nodes ?? aliveNodes;
+      // An update without a key keeps the current key.
+      if (pool)
+        return toUpdateInput(pool, { spec: { nodes, ceph: ceph && { ...ceph, secret: ceph.secret || undefined } } });
+      const path = draft.path.trim().replace(/(?<=.)\/+$/, '');
+      return { metadata: { name }, spec: { ...draft, ceph, nodes, path } };
+    },
   });
 
 type FieldsProps = Pick<ReturnType<typeof usePoolForm>, 'control'>;
@@ -111,25 +115,27 @@ const CephFields = ({ control, isNew }: FieldsProps & { readonly isNew: boolean 
 /** Creates a storage pool if `pool` is null. Otherwise, changes the pool's nodes and Ceph settings. */
 export const PoolDialog = ({ pool, onClose }: { readonly pool: Pool | null; readonly onClose: () => void }) => {
   const api = useApi();
-  const allNodes = useNodes().data?.nodes ?? [];
-  const aliveNodes = allNodes.filter(({ isAlive }) => isAlive).map(({ name }) => name);
+  const allNodes = useNodes().data?.items ?? [];
+  const aliveNodes = allNodes.filter(({ status }) => status.isAlive).map(getFullName);
   const { form, control, values } = usePoolForm(pool, aliveNodes);
   const nodes = values.nodes ?? aliveNodes;
-  const nodeOptions = [...new Set([...allNodes.map(({ name }) => name), ...nodes])].map((name) => ({
+  const nodeOptions = [...new Set([...allNodes.map(getFullName), ...nodes])].map((name) => ({
     value: name,
     label: name,
   }));
   const save = useComputeMutation({
-    run: async (input: PoolInput, idempotency): Promise<unknown> =>
-      pool
-        ? api.pools.edit.mutate({ name: pool.name, nodes: input.nodes, ceph: input.ceph }, idempotency)
-        : api.pools.create.mutate(CreatePoolInputSchema.parse(input), idempotency),
+    run: (input: PoolInput, idempotency) =>
+      'name' in input ? api.pools.update.mutate(input, idempotency) : api.pools.create.mutate(input, idempotency),
     onSuccess: onClose,
   });
   return (
     <FormDialog
       form={form}
-      title={pool ? `${pool.ceph ? 'Edit' : 'Select nodes for'} storage pool ${pool.name}` : 'Create storage pool'}
+      title={
+        pool
+          ? `${pool.spec.ceph ? 'Edit' : 'Select nodes for'} storage pool ${pool.metadata.fullName}`
+          : 'Create storage pool'
+      }
       description={DESCRIPTIONS[values.type]}
       verb={pool ? 'Check and save' : 'Check and create'}
       icon={HardDrive}

@@ -54,12 +54,12 @@ export const PoolsPanel = () => {
     run: (name: string, idempotency) => api.pools.scan.mutate({ name }, idempotency),
     onSuccess: (task) => setScanTask(task),
   });
-  const pools = query.data?.pools ?? [];
+  const pools = query.data?.items ?? [];
   const selectedPool = searchParams.get('pool');
   const onClose = (): void => setOpenDialog(null);
   const handleAction = (pool: Pool, action: PoolAction): void => {
-    if (action === 'show') updateSearchParams({ pool: pool.name });
-    else if (action === 'scan') scan.mutate(pool.name);
+    if (action === 'show') updateSearchParams({ pool: pool.metadata.name });
+    else if (action === 'scan') scan.mutate(pool.metadata.name);
     else setOpenDialog({ action, pool });
   };
   const createButton = (
@@ -91,14 +91,14 @@ export const PoolsPanel = () => {
             head={<ColumnHeads names={['Name', 'Shared', 'Capacity', 'VMs', 'Last scan']} actions />}
           >
             {pools.map((pool) => (
-              <PoolRow key={pool.name} pool={pool} onAction={(action) => handleAction(pool, action)} />
+              <PoolRow key={pool.metadata.name} pool={pool} onAction={(action) => handleAction(pool, action)} />
             ))}
           </Table>
         </ListState>
       </Panel>
       {selectedPool && <VolumesDrawer name={selectedPool} onClose={() => updateSearchParams({ pool: null })} />}
       {openDialog?.action === 'edit' && <PoolDialog pool={openDialog.pool} onClose={onClose} />}
-      {openDialog?.action === 'delete' && <DeletePoolDialog name={openDialog.pool.name} onClose={onClose} />}
+      {openDialog?.action === 'delete' && <DeletePoolDialog name={openDialog.pool.metadata.name} onClose={onClose} />}
     </>
   );
 };
@@ -115,10 +115,11 @@ const ScanResultNotice = ({ pool, volumes, appeared, missing, unanswered }: Pool
 
 const PoolRow = ({ pool, onAction }: { readonly pool: Pool; readonly onAction: (action: PoolAction) => void }) => {
   const { disabledReasonFor } = usePageContext();
-  const { name, path, vms, lastScan } = pool;
+  const { name, isBuiltIn } = pool.metadata;
+  const { path } = pool.spec;
+  const { vms, lastScan } = pool.status;
   const editDisabledReason =
-    disabledReasonFor('admin') ??
-    (path === null ? 'The built-in pool exists on every node and cannot be changed.' : null);
+    disabledReasonFor('admin') ?? (isBuiltIn ? 'The built-in pool exists on every node and cannot be changed.' : null);
   const inUseReason = vms.length > 0 ? 'The pool contains VM disks.' : null;
   const yaml = useYamlView('StoragePool');
   return (
@@ -170,10 +171,10 @@ const PoolRow = ({ pool, onAction }: { readonly pool: Pool; readonly onAction: (
   );
 };
 
-const SharingStatus = ({ type, isShared, supportsLocks }: Pool) => {
+const SharingStatus = ({ spec: { type, shared }, status: { supportsLocks } }: Pool) => {
   const { capabilities, label } = POOL_TYPES[type];
   if (capabilities.isAlwaysShared) return <StatusLabel tone="ok">{`Yes, ${label}`}</StatusLabel>;
-  if (!isShared) return <span className="block min-w-32 text-soft">No, local to each node</span>;
+  if (!shared) return <span className="block min-w-32 text-soft">No, local to each node</span>;
   const explanation = supportsLocks
     ? 'File locking prevents a second node from opening a disk that is in use.'
     : supportsLocks === null
@@ -197,12 +198,12 @@ const SharingStatus = ({ type, isShared, supportsLocks }: Pool) => {
  * Shows a pool's free space, once for a shared pool and per node for a local pool, and the nodes on which the pool is
  * not ready.
  */
-const PoolCapacity = ({ name, path, isShared, nodes }: Pool) => {
+const PoolCapacity = ({ metadata: { name, isBuiltIn }, spec: { shared }, status: { nodes } }: Pool) => {
   const ready = nodes.filter(({ state }) => state === 'ready');
   return (
     <div className="flex flex-col gap-2">
       {nodes.length === 0 && <span className="text-faint">not available on any node</span>}
-      {(isShared ? ready.slice(0, 1) : ready).map(({ node, freeBytes, totalBytes }) => (
+      {(shared ? ready.slice(0, 1) : ready).map(({ node, freeBytes, totalBytes }) => (
         <div key={node} className="flex items-start gap-x-3 max-sm:flex-col">
           <Meter
             label={`Space used in pool ${name} on ${node}`}
@@ -212,7 +213,7 @@ const PoolCapacity = ({ name, path, isShared, nodes }: Pool) => {
             {formatBytes(freeBytes ?? 0)} free
           </Meter>
           <span className="min-w-20 text-xs leading-5 text-soft">
-            on {isShared ? formatList(ready.map((poolNode) => poolNode.node)) : node}
+            on {shared ? formatList(ready.map((poolNode) => poolNode.node)) : node}
           </span>
         </div>
       ))}
@@ -230,7 +231,7 @@ const PoolCapacity = ({ name, path, isShared, nodes }: Pool) => {
             <StatusLabel tone={state === 'unusable' ? 'critical' : 'warning'}>
               {state === 'unusable'
                 ? `unusable on ${node}`
-                : `${node} ${path === null ? '' : 'or its storage '}is not responding`}
+                : `${node} ${isBuiltIn ? '' : 'or its storage '}is not responding`}
             </StatusLabel>
             {state === 'unusable' && <span className="block text-xs text-soft">{problem}</span>}
           </div>
@@ -246,7 +247,7 @@ const VOLUME_SORT_ORDER = { missing: 0, appeared: 1, present: 2 } as const satis
 
 const VolumesDrawer = ({ name, onClose }: { readonly name: string; readonly onClose: () => void }) => {
   const trpc = useTRPC();
-  const query = useQuery(trpc.pools.get.queryOptions({ name }));
+  const query = useQuery(trpc.pools.volumes.queryOptions({ name }));
   const [visibleCount, setVisibleCount] = useState(VOLUMES_PER_PAGE);
   const volumes = query.data?.volumes.toSorted((a, b) => VOLUME_SORT_ORDER[a.state] - VOLUME_SORT_ORDER[b.state]) ?? [];
   const pages = {

@@ -2,13 +2,8 @@
 
 // The dialogs that create, edit and delete a project.
 
-import {
-  ALLOW_ALL,
-  type CreateProjectInput,
-  CreateProjectInputSchema,
-  type Project,
-  ProjectSpecSchema,
-} from '@quorate/core/api/projects';
+import { ALLOW_ALL, type Project, projectKind } from '@quorate/core/api/projects';
+import { toBytes, toSize } from '@quorate/core/resources/size';
 import { useQuery } from '@tanstack/react-query';
 import { FolderKanban, Trash2 } from 'lucide-react';
 import { useFormContext } from 'react-hook-form';
@@ -20,46 +15,48 @@ import { useApiForm } from '../../components/form/use-api-form';
 import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { useComputeMutation, usePools } from '../../lib/compute-queries';
+import { getFullName, toUpdateInput } from '../../lib/resources';
 
 const GIB = 2 ** 30;
 const QUOTA_FIELDS = [
   ['vms', 'VMs'],
   ['cpus', 'vCPUs'],
-  ['memoryBytes', 'Memory (GiB)'],
-  ['diskBytes', 'Disk (GiB)'],
+  ['memory', 'Memory (GiB)'],
+  ['disk', 'Disk (GiB)'],
 ] as const;
+/** The API's message asks for a unit, but the fields are in GiB. */
+const SIZE_MESSAGE = 'Enter a number, or leave the field empty.';
 
-const formatGib = (bytes: number | null): string => (bytes === null ? '' : String(bytes / GIB));
-const parseGib = (text: string): number | null => (text.trim() === '' ? null : Math.round(Number(text) * GIB));
+const formatGib = (size: string | null): string => (size === null ? '' : String(toBytes(size) / GIB));
+const parseGib = (text: string): string | null => (text.trim() === '' ? null : toSize(Math.round(Number(text) * GIB)));
 const parseCount = (text: string): number | null => (text.trim() === '' ? null : Number(text));
 
 /** The form values have the same paths as the request, so that each validation error appears under its field. */
-const toDraft = ({ name = '', description = '', spec = ProjectSpecSchema.parse({}) }: Partial<Project>) => ({
-  name,
-  description,
+const toDraft = ({ metadata, spec = projectKind.spec.parse({}) }: Partial<Project>) => ({
+  name: metadata?.name ?? '',
+  description: metadata?.description ?? '',
   spec: {
     ...spec,
     quota: {
       vms: String(spec.quota.vms ?? ''),
       cpus: String(spec.quota.cpus ?? ''),
-      memoryBytes: formatGib(spec.quota.memoryBytes),
-      diskBytes: formatGib(spec.quota.diskBytes),
+      memory: formatGib(spec.quota.memory),
+      disk: formatGib(spec.quota.disk),
     },
     backupRetentionDays: String(spec.backupRetentionDays),
   },
 });
 type Draft = ReturnType<typeof toDraft>;
 
-const toInput = ({ name, description, spec }: Draft): CreateProjectInput => ({
-  name,
-  description,
+const toInput = ({ name, description, spec }: Draft) => ({
+  metadata: { name, description },
   spec: {
     ...spec,
     quota: {
       vms: parseCount(spec.quota.vms),
       cpus: parseCount(spec.quota.cpus),
-      memoryBytes: parseGib(spec.quota.memoryBytes),
-      diskBytes: parseGib(spec.quota.diskBytes),
+      memory: parseGib(spec.quota.memory),
+      disk: parseGib(spec.quota.disk),
     },
     vlans: toList(spec.vlans).join(','),
     publishedPorts: toList(spec.publishedPorts).join(','),
@@ -72,24 +69,25 @@ type ProjectDialogProps = { readonly project: Project | null; readonly onClose: 
 /** Creates a project if `project` is null, and otherwise edits it. An edit fails if the project has changed. */
 export const ProjectDialog = ({ project, onClose }: ProjectDialogProps) => {
   const api = useApi();
-  const pools = usePools().data?.pools ?? [];
-  const networks = useQuery(useTRPC().networks.list.queryOptions()).data?.networks ?? [];
+  const pools = usePools().data?.items ?? [];
+  const networks = useQuery(useTRPC().networks.list.queryOptions()).data?.items ?? [];
   const { form, control } = useApiForm({
-    schema: CreateProjectInputSchema,
+    schema: projectKind.createSchema,
     defaultValues: toDraft(project ?? {}),
     toInput,
+    messages: { 'spec.quota.memory': SIZE_MESSAGE, 'spec.quota.disk': SIZE_MESSAGE },
   });
   const save = useComputeMutation({
-    run: (input: CreateProjectInput, idempotency) =>
+    run: (input: ReturnType<typeof toInput>, idempotency) =>
       project
-        ? api.projects.update.mutate({ ...input, resourceVersion: project.resourceVersion }, idempotency)
+        ? api.projects.update.mutate(toUpdateInput(project, input), idempotency)
         : api.projects.create.mutate(input, idempotency),
     onSuccess: onClose,
   });
   return (
     <FormDialog
       form={form}
-      title={project ? `Edit project ${project.name}` : 'Create project'}
+      title={project ? `Edit project ${project.metadata.name}` : 'Create project'}
       verb={project ? 'Save' : 'Create'}
       icon={FolderKanban}
       rule="admin"
@@ -125,11 +123,11 @@ export const ProjectDialog = ({ project, onClose }: ProjectDialogProps) => {
         ))}
       </fieldset>
       <div className="grid items-start gap-3 sm:grid-cols-2">
-        <AllowedField name="spec.pools" noun="storage pools" choices={pools} />
+        <AllowedField name="spec.pools" noun="storage pools" choices={pools.map(getFullName)} />
         <AllowedField
           name="spec.bridges"
           noun="bridge networks"
-          choices={networks.filter(({ type }) => type === 'bridge')}
+          choices={networks.filter(({ spec }) => spec.type === 'bridge').map(getFullName)}
         />
         <FormText
           control={control}
@@ -163,13 +161,13 @@ export const ProjectDialog = ({ project, onClose }: ProjectDialogProps) => {
 type AllowedFieldProps = {
   readonly name: 'spec.pools' | 'spec.bridges';
   readonly noun: string;
-  readonly choices: readonly { readonly name: string }[];
+  readonly choices: readonly string[];
 };
 
 const AllowedField = ({ name, noun, choices }: AllowedFieldProps) => {
   const { control, watch } = useFormContext<Draft>();
   const checked = watch(name);
-  const names = checked.includes(ALLOW_ALL) ? [] : [...new Set([...choices.map((choice) => choice.name), ...checked])];
+  const names = checked.includes(ALLOW_ALL) ? [] : [...new Set([...choices, ...checked])];
   return (
     <fieldset className="flex flex-col gap-1.5">
       <legend className="mb-1 text-sm font-medium">Allowed {noun}</legend>

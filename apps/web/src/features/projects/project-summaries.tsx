@@ -26,21 +26,21 @@ export const ProjectSummaries = () => {
   const query = useProjects();
   const selected = useProject();
   const { projectRoles } = useRoles();
-  const projects = query.data?.projects.filter(({ name }) => selected === null || name === selected);
+  const projects = query.data?.items.filter(({ metadata }) => selected === null || metadata.name === selected);
   return (
     <>
       {query.isLoading && <Skeleton className="h-40" />}
       <ReadFailure error={query.error} subject="The projects" hasStaleData={projects !== undefined} />
       {projects?.map((project) => (
         <Panel
-          key={project.name}
-          title={`Project ${project.name}`}
-          note={project.description}
-          actions={<YamlButton kind="Project" name={project.name} />}
+          key={project.metadata.name}
+          title={`Project ${project.metadata.name}`}
+          note={project.metadata.description}
+          actions={<YamlButton kind="Project" name={project.metadata.name} />}
         >
           <QuotaUse project={project} />
           <dl className="mt-4 grid grid-cols-2 gap-3 sm:grid-cols-4">
-            <Fact name="Your role">{getGrantedRole(projectRoles, project.name)}</Fact>
+            <Fact name="Your role">{getGrantedRole(projectRoles, project.metadata.name)}</Fact>
             {listAllowances(project.spec).map(([label, value]) => (
               <Fact key={label} name={`Allowed ${label.toLowerCase()}`}>
                 {value}

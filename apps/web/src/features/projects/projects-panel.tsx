@@ -1,7 +1,6 @@
 'use client';
 
 import type { Project } from '@quorate/core/api/projects';
-import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { Plus } from 'lucide-react';
 import { ColumnHeads, LINK_CLASSES } from '../../components/compute-components';
 import { ListState } from '../../components/list-state';
@@ -29,7 +28,7 @@ const COLUMNS = ['Name', ...QUOTAS.map(({ label }) => label), 'May use'];
 export const ProjectsPanel = () => {
   const { disabledReasonFor, readBlockedReason } = usePageContext();
   const query = useProjects();
-  const projects = query.data?.projects ?? [];
+  const projects = query.data?.items ?? [];
   const [dialog, setDialog] = useOpenDialog<OpenDialog>({ action: 'create' });
   const onClose = (): void => setDialog(null);
   const createButton = (
@@ -51,22 +50,22 @@ export const ProjectsPanel = () => {
         <ListState query={query} subject="The projects" isEmpty={projects.length === 0}>
           <Table label="Projects" head={<ColumnHeads names={COLUMNS} actions />}>
             {projects.map((project) => (
-              <ProjectRow key={project.name} project={project} onOpen={setDialog} />
+              <ProjectRow key={project.metadata.name} project={project} onOpen={setDialog} />
             ))}
           </Table>
         </ListState>
       )}
       {dialog?.action === 'create' && <ProjectDialog project={null} onClose={onClose} />}
       {dialog?.action === 'edit' && <ProjectDialog project={dialog.project} onClose={onClose} />}
-      {dialog?.action === 'members' && <MembersDialog project={dialog.project.name} onClose={onClose} />}
-      {dialog?.action === 'delete' && <DeleteProjectDialog name={dialog.project.name} onClose={onClose} />}
+      {dialog?.action === 'members' && <MembersDialog project={dialog.project.metadata.name} onClose={onClose} />}
+      {dialog?.action === 'delete' && <DeleteProjectDialog name={dialog.project.metadata.name} onClose={onClose} />}
     </Panel>
   );
 };
 
-const getDeleteBlockedReason = ({ name, used }: Project): string | null => {
-  if (name === DEFAULT_PROJECT) return 'The default project cannot be deleted.';
-  return used.vms > 0 ? "Delete the project's VMs first." : null;
+const getDeleteBlockedReason = ({ metadata, status }: Project): string | null => {
+  if (metadata.isBuiltIn) return 'The default project cannot be deleted.';
+  return status.used.vms > 0 ? "Delete the project's VMs first." : null;
 };
 
 const ProjectRow = ({
@@ -79,7 +78,7 @@ const ProjectRow = ({
   const disabledReason = usePageContext().disabledReasonFor('admin');
   const { select } = useProjectSelection();
   const yaml = useYamlView('Project');
-  const { name, description, spec } = project;
+  const { name, description } = project.metadata;
   return (
     <tr>
       <RowHead>
@@ -94,7 +93,7 @@ const ProjectRow = ({
         </Cell>
       ))}
       <Cell>
-        {listAllowances(spec).map(([label, value]) => (
+        {listAllowances(project.spec).map(([label, value]) => (
           <span key={label} className="block min-w-32 text-xs">
             <span className="text-soft">{label}:</span> {value}
           </span>

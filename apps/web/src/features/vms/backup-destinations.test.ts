@@ -2,9 +2,9 @@ import { describe, expect, it } from 'vitest';
 import { listBackupDestinations } from './backup-destinations';
 
 const createPool = (name: string, ...nodes: string[]) => ({
-  name,
-  isShared: name !== 'local',
-  nodes: nodes.map((node) => ({ node, state: 'ready' as const })),
+  metadata: { name },
+  spec: { shared: name !== 'local' },
+  status: { nodes: nodes.map((node) => ({ node, state: 'ready' as const })) },
 });
 
 describe('listBackupDestinations', () => {

@@ -14,9 +14,11 @@ export type BackupDestination = {
 
 type Storage = {
   readonly hasObjectStore: boolean;
-  readonly pools: readonly (Pick<Pool, 'name' | 'isShared'> & {
-    readonly nodes: readonly Pick<Pool['nodes'][number], 'node' | 'state'>[];
-  })[];
+  readonly pools: readonly {
+    readonly metadata: Pick<Pool['metadata'], 'name'>;
+    readonly spec: Pick<Pool['spec'], 'shared'>;
+    readonly status: { readonly nodes: readonly Pick<Pool['status']['nodes'][number], 'node' | 'state'>[] };
+  }[];
 };
 
 /** Describes where a backup or a repository is stored. */
@@ -34,9 +36,9 @@ export const listBackupDestinations = (
   vmNode: string,
   { hasObjectStore, pools }: Storage,
 ): readonly BackupDestination[] => {
-  const poolDestinations = pools.flatMap(({ name: pool, isShared, nodes }): BackupDestination[] => {
-    const ready = nodes.filter(({ state }) => state === 'ready');
-    if (isShared && ready.length > 0)
+  const poolDestinations = pools.flatMap(({ metadata: { name: pool }, spec, status }): BackupDestination[] => {
+    const ready = status.nodes.filter(({ state }) => state === 'ready');
+    if (spec.shared && ready.length > 0)
       return [{ value: pool, label: `Pool ${pool} (shared)`, input: { to: 'node', pool }, isOnSameNode: false }];
     return ready.map(
       ({ node }): BackupDestination => ({
@@ -48,7 +50,8 @@ export const listBackupDestinations = (
     );
   });
   const hasOtherNode = pools.some(
-    ({ name, nodes }) => name === 'local' && nodes.some(({ node, state }) => node !== vmNode && state === 'ready'),
+    ({ metadata, status }) =>
+      metadata.name === 'local' && status.nodes.some(({ node, state }) => node !== vmNode && state === 'ready'),
   );
   const objectStore: BackupDestination = {
     value: 'object-store',

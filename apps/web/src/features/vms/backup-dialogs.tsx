@@ -43,12 +43,12 @@ export const CreateBackupDialog = ({
   onClose,
 }: VmProps & { readonly onStarted: (task: VmBackupTask) => void }) => {
   const api = useApi();
-  const destination = useBackupDestination(vm);
+  const destination = useBackupDestination(vm.status.node);
   const { form, control } = useApiForm({
     schema: TakeVmBackupInputSchema,
     defaultValues: { destination: '', verify: true, full: false },
     toInput: (values) => ({
-      vm: vm.name,
+      vm: vm.metadata.fullName,
       verify: values.verify,
       full: values.full || undefined,
       ...destination.toInput(values.destination),
@@ -62,7 +62,7 @@ export const CreateBackupDialog = ({
   return (
     <FormDialog
       form={form}
-      title={`Back up ${vm.name}`}
+      title={`Back up ${vm.metadata.fullName}`}
       description="A running VM keeps running during the backup. Quorate stores only the data that the destination does not have yet."
       verb="Create backup"
       icon={Archive}
@@ -86,8 +86,8 @@ export const CreateBackupDialog = ({
 /** A dialog that creates or replaces the schedule `backup-<VM name>`, in the browser's time zone. */
 export const ScheduleBackupsDialog = ({ vm, onClose }: VmProps) => {
   const api = useApi();
-  const { name } = vm;
-  const destination = useBackupDestination(vm);
+  const name = vm.metadata.fullName;
+  const destination = useBackupDestination(vm.status.node);
   const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
   const schedule = `backup-${name}`;
   const { form, control } = useApiForm({
@@ -186,7 +186,7 @@ export const CopyBackupDialog = ({
 }: Props & { readonly onStarted: (task: VmBackupTask) => void }) => {
   const api = useApi();
   // A copy does not depend on the VM's node, so no destination needs a warning.
-  const destination = useBackupDestination({ node: '' });
+  const destination = useBackupDestination('');
   const { form } = useApiForm({
     schema: CopyVmBackupInputSchema,
     defaultValues: { destination: '' },

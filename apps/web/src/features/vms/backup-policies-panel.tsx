@@ -6,7 +6,6 @@ import {
   describePolicyRetention,
   describePolicyRun,
 } from '@quorate/core/compute/describe-backup-policy';
-import { getProjectOf } from '@quorate/core/resources/names';
 import { useQuery } from '@tanstack/react-query';
 import { CalendarClock, Plus } from 'lucide-react';
 import {
@@ -28,6 +27,7 @@ import { POLL_MS, useComputeMutation } from '../../lib/compute-queries';
 import { describeTiming } from '../../lib/describe-timing';
 import { capitalizeSentence } from '../../lib/format';
 import { ProjectScope, useProjectOptions } from '../../lib/project-context';
+import { toUpdateInput } from '../../lib/resources';
 import { useOpenDialog } from '../../lib/use-query-params';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
@@ -53,14 +53,16 @@ export const BackupPoliciesPanel = () => {
   const query = useQuery(
     useTRPC().vmBackupPolicies.list.queryOptions(undefined, { ...useProjectOptions(), refetchInterval: POLL_MS }),
   );
-  const policies = query.data?.policies ?? [];
+  const policies = query.data?.items ?? [];
   const [dialog, setDialog] = useOpenDialog<OpenDialog>(CREATE_DIALOG);
   const run = useComputeMutation({
     run: (name: string, idempotency) => api.vmBackupPolicies.run.mutate({ name }, idempotency),
   });
   const togglePause = useComputeMutation({
-    run: ({ metadata: { name }, spec }: VmBackupPolicy, idempotency) =>
-      api.vmBackupPolicies.update.mutate({ name, spec: { isPaused: !spec.isPaused } }, idempotency),
+    run: (policy: VmBackupPolicy, idempotency) => {
+      const spec = { ...policy.spec, isPaused: !policy.spec.isPaused };
+      return api.vmBackupPolicies.update.mutate(toUpdateInput(policy, { spec }), idempotency);
+    },
   });
   const createButton = (
     <Button
@@ -81,8 +83,8 @@ export const BackupPoliciesPanel = () => {
     </Empty>
   );
   const renderRow = (policy: VmBackupPolicy) => {
-    const { name } = policy.metadata;
-    const disabledReason = disabledReasonFor('developer', getProjectOf(name));
+    const { fullName: name, project } = policy.metadata;
+    const disabledReason = disabledReasonFor('developer', project);
     const actions = [
       { label: 'Run now', onSelect: () => run.mutate(name) },
       { label: policy.spec.isPaused ? 'Resume' : 'Pause', onSelect: () => togglePause.mutate(policy) },
@@ -125,7 +127,7 @@ export const BackupPoliciesPanel = () => {
         </CreateInProject>
       )}
       {dialog?.action === 'edit' && dialog.policy !== null && (
-        <ProjectScope value={getProjectOf(dialog.policy.metadata.name)}>
+        <ProjectScope value={dialog.policy.metadata.project}>
           <BackupPolicyDialog policy={dialog.policy} onClose={() => setDialog(null)} />
         </ProjectScope>
       )}
@@ -139,7 +141,7 @@ export const BackupPoliciesPanel = () => {
 const PolicyCells = ({ policy: { metadata, spec, status } }: { readonly policy: VmBackupPolicy }) => (
   <>
     <RowHead>
-      <span className="font-medium">{metadata.name}</span>
+      <span className="font-medium">{metadata.fullName}</span>
       {metadata.description && <span className="block text-xs text-soft">{metadata.description}</span>}
     </RowHead>
     <Cell>

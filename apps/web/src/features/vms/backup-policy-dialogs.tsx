@@ -2,7 +2,7 @@
 
 // The dialogs that create, edit and delete VM backup policies.
 
-import { CreateVmBackupPolicyInputSchema, type VmBackupPolicy } from '@quorate/core/api/vm-backup-policies';
+import { type VmBackupPolicy, vmBackupPolicyKind } from '@quorate/core/api/vm-backup-policies';
 import { LabelSelectorSchema } from '@quorate/core/resources/label-selector';
 import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { CalendarClock, Trash2 } from 'lucide-react';
@@ -16,6 +16,7 @@ import { useApi, useTRPC } from '../../lib/api-context';
 import { useAllowedPools, useComputeMutation } from '../../lib/compute-queries';
 import { describeCron } from '../../lib/describe-timing';
 import { useProjectOptions } from '../../lib/project-context';
+import { toUpdateInput, withFullName } from '../../lib/resources';
 import { listPolicyDestinations, toPolicyDraft, toPolicyInput } from './backup-policy-draft';
 
 const CODE_FIELD = { mono: true, autoCapitalize: 'none', autoComplete: 'off', spellCheck: false } as const;
@@ -35,7 +36,7 @@ export const BackupPolicyDialog = ({ policy, onClose }: Props<VmBackupPolicy | n
   const api = useApi();
   const destinations = listPolicyDestinations(useAllowedPools(), policy?.spec.destination);
   const { form, control, values } = useApiForm({
-    schema: CreateVmBackupPolicyInputSchema,
+    schema: vmBackupPolicyKind.createSchema,
     defaultValues: toPolicyDraft(policy),
     toInput: toPolicyInput,
   });
@@ -43,18 +44,15 @@ export const BackupPolicyDialog = ({ policy, onClose }: Props<VmBackupPolicy | n
   const save = useComputeMutation({
     run: (input: ReturnType<typeof toPolicyInput>, idempotency) =>
       policy === null
-        ? api.vmBackupPolicies.create.mutate({ ...input, name: qualify(input.name) }, idempotency)
-        : api.vmBackupPolicies.update.mutate(
-            { ...input, resourceVersion: policy.metadata.resourceVersion },
-            idempotency,
-          ),
+        ? api.vmBackupPolicies.create.mutate(withFullName(input, qualify), idempotency)
+        : api.vmBackupPolicies.update.mutate(toUpdateInput(policy, input), idempotency),
     onSuccess: onClose,
   });
   const cronHint = describeCron(values.spec.schedule.cron) ?? 'Minute, hour, day, month and weekday.';
   return (
     <FormDialog
       form={form}
-      title={policy === null ? 'Create a VM backup policy' : `Edit VM backup policy ${policy.metadata.name}`}
+      title={policy === null ? 'Create a VM backup policy' : `Edit VM backup policy ${policy.metadata.fullName}`}
       description="Quorate checks the destination before it saves the policy."
       verb="Save policy"
       icon={CalendarClock}
@@ -122,7 +120,7 @@ const MatchingVms = ({ selector }: { readonly selector: string }) => {
 /** A dialog that asks for confirmation and then deletes a policy. */
 export const DeleteBackupPolicyDialog = ({ policy, onClose }: Props<VmBackupPolicy>) => {
   const api = useApi();
-  const { name } = policy.metadata;
+  const name = policy.metadata.fullName;
   const remove = useComputeMutation({
     run: (_input: undefined, idempotency) => api.vmBackupPolicies.delete.mutate({ name }, idempotency),
     onSuccess: onClose,

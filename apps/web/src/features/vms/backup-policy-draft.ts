@@ -21,7 +21,7 @@ export const toPolicyDraft = (policy: VmBackupPolicy | null) => {
   const spec = policy?.spec;
   const { newest, hourly, daily, weekly, monthly } = spec?.retention ?? DEFAULT_POLICY_RETENTION;
   return {
-    name: policy?.metadata.name ?? '',
+    name: policy?.metadata.fullName ?? '',
     spec: {
       selector: spec?.selector ?? '',
       schedule: spec?.schedule ?? { cron: '0 3 * * *', zone: Intl.DateTimeFormat().resolvedOptions().timeZone },
@@ -34,6 +34,8 @@ export const toPolicyDraft = (policy: VmBackupPolicy | null) => {
         monthly: `${monthly}`,
       },
       verify: spec?.verify ?? true,
+      // The form has no field for this value, but an update replaces the whole spec.
+      isPaused: spec?.isPaused ?? false,
     },
   };
 };
@@ -41,7 +43,7 @@ type PolicyDraft = ReturnType<typeof toPolicyDraft>;
 
 /** Builds the request that creates or updates a policy. */
 export const toPolicyInput = ({ name, spec }: PolicyDraft) => ({
-  name,
+  metadata: { name },
   spec: {
     ...spec,
     selector: spec.selector.trim(),
@@ -53,9 +55,9 @@ export const toPolicyInput = ({ name, spec }: PolicyDraft) => ({
 /** Lists the destinations for a policy. The current destination is always included, even if it is unavailable. */
 export const listPolicyDestinations = (pools: readonly Pool[], current: Destination = {}) => {
   const inPools = pools
-    .filter((pool) => getPoolCapabilities(pool).storesFiles)
-    .flatMap(({ name: pool, isShared, nodes }): Destination[] =>
-      isShared ? [{ pool }] : nodes.map(({ node }) => ({ node, pool })),
+    .filter(({ spec }) => getPoolCapabilities(spec).storesFiles)
+    .flatMap(({ metadata: { name: pool }, spec, status }): Destination[] =>
+      spec.shared ? [{ pool }] : status.nodes.map(({ node }) => ({ node, pool })),
     );
   const destinations: Destination[] = [{}, { to: 'object-store' }, { to: 'node' }, ...inPools, current];
   const byValue = new Map(destinations.map((destination) => [encodeDestination(destination), destination]));

@@ -37,7 +37,7 @@ const toChanges = (draft: typeof INITIAL_DRAFT) => ({
 export const CloudInitDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onClose: () => void }) => {
   const api = useApi();
   const savedKeyNames = useSavedSshKeys().data?.keys.map(({ name }) => name) ?? [];
-  const toInput = (draft: typeof INITIAL_DRAFT) => ({ name: vm.name, ...toChanges(draft) });
+  const toInput = (draft: typeof INITIAL_DRAFT) => ({ name: vm.metadata.fullName, ...toChanges(draft) });
   const { form, control, values } = useApiForm({
     schema: SetCloudInitInputSchema,
     defaultValues: INITIAL_DRAFT,
@@ -51,7 +51,7 @@ export const CloudInitDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onC
   return (
     <FormDialog
       form={form}
-      title={`Reset the SSH keys or password of ${vm.name}`}
+      title={`Reset the SSH keys or password of ${vm.metadata.fullName}`}
       description="Empty fields keep their values. The guest applies the change when you next start or reboot the VM in Quorate. Its SSH host keys are kept, and one-time scripts do not run again."
       verb="Save"
       icon={KeyRound}
@@ -77,12 +77,12 @@ export const CloudInitDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onC
       <AdvancedOptions>
         <FormText control={control} name="user" label="Guest user" mono placeholder="Current user" autoComplete="off" />
         <CloudInitFileFields />
-        {vm.cloudInit?.hasUserData !== false && (
+        {vm.status.cloudInit?.hasUserData !== false && (
           <FormCheckbox control={control} name="removesUserData">
             Remove the current cloud-init user data
           </FormCheckbox>
         )}
-        {vm.cloudInit?.hasNetworkConfig !== false && (
+        {vm.status.cloudInit?.hasNetworkConfig !== false && (
           <FormCheckbox control={control} name="removesNetworkConfig">
             Let Quorate configure the guest's NICs
           </FormCheckbox>

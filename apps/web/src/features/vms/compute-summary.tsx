@@ -26,10 +26,10 @@ const WARNING_PERCENT = 90;
 export const ComputeSummary = () => {
   const trpc = useTRPC();
   const summary = useVmSummary().data;
-  const nodes = useQuery(trpc.nodes.list.queryOptions({}, { refetchInterval: NODES_REFRESH_MS })).data?.nodes;
+  const nodes = useQuery(trpc.nodes.list.queryOptions({}, { refetchInterval: NODES_REFRESH_MS })).data?.items;
   if (nodes?.length === 0 && !summary?.total) return null;
-  const ready = nodes?.filter(({ state }) => state === 'ready').length;
-  const notReady = nodes?.filter(({ state }) => state === 'not-ready').length ?? 0;
+  const ready = nodes?.filter(({ status }) => status.state === 'ready').length;
+  const notReady = nodes?.filter(({ status }) => status.state === 'not-ready').length ?? 0;
   return (
     <section aria-label="VMs and nodes">
       <ul className="grid grid-cols-2 gap-px overflow-hidden rounded-xl border border-line bg-line shadow-panel md:grid-cols-4 xl:grid-cols-6">

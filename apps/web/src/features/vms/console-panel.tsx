@@ -5,7 +5,6 @@
 import { canManageProject } from '@quorate/core/access/project-access';
 import type { VmConsoleInput } from '@quorate/core/api/vm-console';
 import type { Vm } from '@quorate/core/api/vms';
-import { getProjectOf } from '@quorate/core/resources/names';
 import { KeyRound, Maximize } from 'lucide-react';
 import { type ComponentProps, type KeyboardEvent, Suspense, useRef, useState } from 'react';
 import { Code } from '../../components/compute-components';
@@ -39,12 +38,12 @@ type ConsoleKind = VmConsoleInput['kind'];
 
 /** Returns the reason why the console cannot be opened now, or null if it can be opened. */
 const getUnavailableReason = (vm: Vm, kind: ConsoleKind): string | null => {
-  const isUnavailable = isUnreported(vm) || (kind === 'vnc' && (isOff(vm) || vm.state === 'starting'));
+  const isUnavailable = isUnreported(vm) || (kind === 'vnc' && (isOff(vm) || vm.status.state === 'starting'));
   if (!isUnavailable) return null;
-  if (vm.task) return `${describeRunningJob(vm.task.kind)}…`;
+  if (vm.status.task) return `${describeRunningJob(vm.status.task.kind)}…`;
   return isUnreported(vm)
-    ? `Waiting for node ${vm.node}. The console reconnects automatically when the node responds.`
-    : `${vm.name} is not running. Start the VM to use the VNC console.`;
+    ? `Waiting for node ${vm.status.node}. The console reconnects automatically when the node responds.`
+    : `${vm.metadata.fullName} is not running. Start the VM to use the VNC console.`;
 };
 
 const describeConnectionFailure = ({ failures, failure }: ConsoleConnection): string | null => {
@@ -55,8 +54,8 @@ const describeConnectionFailure = ({ failures, failure }: ConsoleConnection): st
 };
 
 const describeEmptyConsole = (vm: Vm): string => {
-  if (vm.task) return `${describeRunningJob(vm.task.kind)}…`;
-  if (isOff(vm)) return `${vm.name} is not running. Start the VM to see its console output.`;
+  if (vm.status.task) return `${describeRunningJob(vm.status.task.kind)}…`;
+  if (isOff(vm)) return `${vm.metadata.fullName} is not running. Start the VM to see its console output.`;
   return 'The guest has not written anything to the serial console yet. Press Enter, or try the VNC console. Some guests do not use the serial port.';
 };
 
@@ -82,7 +81,7 @@ export const ConsolePanel = ({
   const container = useRef<HTMLDivElement>(null);
   const keyboardHint = useRef<HTMLParagraphElement>(null);
   const title = kind === 'serial' ? 'Serial console' : 'VNC console';
-  if (!canManageProject(useRoles(), getProjectOf(vm.name)))
+  if (!canManageProject(useRoles(), vm.metadata.project))
     return (
       <Panel title={title}>
         <Empty icon={KeyRound} title="Console access requires the operator or developer role">

@@ -3,9 +3,9 @@
 import type { CloudInit } from '@quorate/core/api/cloud-init';
 import type { Catalog } from '@quorate/core/api/image-catalogs';
 import type { Image } from '@quorate/core/api/images';
-import { CreateVmInputSchema } from '@quorate/core/api/vms';
+import { toQuotaLimits } from '@quorate/core/api/projects';
+import { type Vm, vmKind } from '@quorate/core/api/vms';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
-import { toFullName } from '@quorate/core/resources/names';
 import { Plus } from 'lucide-react';
 import { useFormContext } from 'react-hook-form';
 import { LINK_CLASSES } from '../../components/compute-components';
@@ -14,10 +14,11 @@ import { FormCheckbox, FormSelect, FormText, FormTextArea } from '../../componen
 import { FormDialog, NameField } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
 import { PageLink } from '../../components/page-link';
-import { QUOTAS, QuotaUse } from '../../components/project-components';
+import { QUOTAS, QuotaUse, useToFullName } from '../../components/project-components';
 import { useApi } from '../../lib/api-context';
 import { useAllowedPools, useComputeMutation, useNodes, useSavedSshKeys } from '../../lib/compute-queries';
 import { useProject, useProjects } from '../../lib/project-context';
+import { findResource, withFullName } from '../../lib/resources';
 import { CloudInitFileFields } from './cloud-init-dialog';
 import { listImageChoices } from './image-choices';
 import {
@@ -42,22 +43,24 @@ export type CreatedVm = {
   readonly name: string;
   readonly jobId: string;
   readonly hasIso: boolean;
-  readonly signIn: CloudInit | undefined;
+  readonly signIn: Pick<CloudInit, 'user' | 'password'> | undefined;
 };
 
 type CreateProps = {
   readonly images: readonly Image[];
   readonly catalogs: readonly Catalog[];
-  /** The names of existing VMs, which the suggested name avoids. */
-  readonly existingNames: readonly string[];
+  /** The suggested name avoids the names of these VMs. */
+  readonly existingVms: readonly Vm[];
   readonly onCreated: (createdVm: CreatedVm) => void;
   readonly onClose: () => void;
 };
 
 /** The Create VM dialog. Every field has a default, so the form can be submitted unchanged. */
-export const CreateVmDialog = ({ images, catalogs, existingNames, onCreated, onClose }: CreateProps) => {
+export const CreateVmDialog = ({ images, catalogs, existingVms, onCreated, onClose }: CreateProps) => {
   const api = useApi();
   const project = useProject() ?? DEFAULT_PROJECT;
+  const qualify = useToFullName();
+  const existingNames = existingVms.flatMap(({ metadata }) => (metadata.project === project ? [metadata.name] : []));
   const choices = listImageChoices(images, catalogs);
   const findImage = (name: string) => choices.find((candidate) => candidate.name === name);
   const {
@@ -65,12 +68,12 @@ export const CreateVmDialog = ({ images, catalogs, existingNames, onCreated, onC
     control,
     values: draft,
   } = useApiForm({
-    schema: CreateVmInputSchema,
+    schema: vmKind.createSchema,
     defaultValues: createInitialDraft(choices, existingNames, project),
     toInput: (values) => toCreateVmInput(values, findImage(values.image)),
     fields: {
-      memoryBytes: 'memoryMib',
-      diskBytes: 'diskGib',
+      memory: 'memoryMib',
+      diskSize: 'diskGib',
       'cloudInit.user': 'user',
       'cloudInit.password': 'password',
       'cloudInit.sshKeys': 'sshKeys',
@@ -87,12 +90,12 @@ export const CreateVmDialog = ({ images, catalogs, existingNames, onCreated, onC
     for (const field of ['cpus', 'memoryMib', 'diskGib', 'user'] as const)
       if (draft[field] === previous[field]) form.setValue(field, defaults[field]);
   };
-  const nodes = useNodes().data?.nodes ?? [];
+  const nodes = useNodes().data?.items ?? [];
   const pools = useAllowedPools();
-  const pool = pools.find(({ name, isShared }) => (draft.pool === '' ? isShared : name === draft.pool));
+  const pool = draft.pool === '' ? pools.find(({ spec }) => spec.shared) : findResource(pools, draft.pool);
   const create = useComputeMutation({
     run: (input: ReturnType<typeof toCreateVmInput>, idempotency) => api.vms.create.mutate(input, idempotency),
-    onSuccess: ({ name, jobId }, { cloudInit, iso }) =>
+    onSuccess: ({ name, jobId }, { spec: { cloudInit, iso } }) =>
       onCreated({ name, jobId, hasIso: iso !== undefined, signIn: cloudInit }),
     gcTime: 0,
   });
@@ -105,7 +108,7 @@ export const CreateVmDialog = ({ images, catalogs, existingNames, onCreated, onC
       incompleteReason={validateNics(draft.nics)}
       mutation={create}
       errorTitle="Failed to create the VM"
-      onSubmit={(input) => create.mutate({ ...input, name: toFullName(input.name, project) })}
+      onSubmit={(input) => create.mutate(withFullName(input, qualify))}
       onClose={onClose}
     >
       <NameField control={control} name="name" />
@@ -167,8 +170,10 @@ export const CreateVmDialog = ({ images, catalogs, existingNames, onCreated, onC
 /** Shows the project's quota use, and warns if the new VM would exceed a quota. Renders nothing without quotas. */
 const QuotaPreview = ({ draft }: { readonly draft: VmDraft }) => {
   const projectName = useProject();
-  const project = useProjects().data?.projects.find(({ name }) => name === projectName);
-  if (project === undefined || QUOTAS.every(({ key }) => project.spec.quota[key] === null)) return null;
+  const project = findResource(useProjects().data?.items, projectName);
+  if (project === undefined) return null;
+  const limits = toQuotaLimits(project.spec.quota);
+  if (QUOTAS.every(({ key }) => limits[key] === null)) return null;
   const requested = {
     vms: 1,
     cpus: Number(draft.cpus),
@@ -176,7 +181,7 @@ const QuotaPreview = ({ draft }: { readonly draft: VmDraft }) => {
     diskBytes: gibToBytes(draft.diskGib),
   };
   const exceeded = QUOTAS.filter(
-    ({ key }) => project.used[key] + requested[key] > (project.spec.quota[key] ?? Number.POSITIVE_INFINITY),
+    ({ key }) => project.status.used[key] + requested[key] > (limits[key] ?? Number.POSITIVE_INFINITY),
   );
   return (
     <div className="flex flex-col gap-2 rounded-md border border-line px-3 py-2 text-xs">

@@ -101,11 +101,11 @@ export const describeRunningJob = (kind: string): string => getJobLabels(kind)[0
 export const describeFailedJob = (kind: string): string => `Failed to ${getJobLabels(kind)[1]}`;
 
 /** Returns whether the VM is stopped, powered off or crashed. */
-export const isOff = ({ state }: Pick<Vm, 'state'>): boolean =>
+export const isOff = ({ status: { state } }: Vm): boolean =>
   state === 'stopped' || state === 'powered-off' || state === 'crashed';
 
 /** Returns whether the VM's node is not reporting the VM, so that the VM's current state is not known. */
-export const isUnreported = ({ state, isStale }: Pick<Vm, 'isStale' | 'state'>): boolean =>
+export const isUnreported = ({ status: { state, isStale } }: Vm): boolean =>
   isStale || state === 'unknown' || state === 'missing';
 
 /** An operation that a user can request on a VM. `shutdown` is graceful, whereas `stop` powers the VM off. */
@@ -129,10 +129,10 @@ export type VmOperation =
 /** Creates a check that returns `reason` unless the VM is in one of `states`. */
 const requireState =
   (states: readonly VmState[], reason: string) =>
-  ({ state }: Pick<Vm, 'state'>): string | null =>
+  ({ status: { state } }: Vm): string | null =>
     states.includes(state) ? null : reason;
 
-const STATE_CHECKS: Partial<Record<VmOperation, (vm: Pick<Vm, 'state'>) => string | null>> = {
+const STATE_CHECKS: Partial<Record<VmOperation, (vm: Vm) => string | null>> = {
   start: (vm) => (isOff(vm) ? null : 'The VM has already been started.'),
   stop: (vm) => (isOff(vm) ? 'The VM is not running.' : null),
   shutdown: requireState(['running'], 'The VM is not running.'),
@@ -148,32 +148,27 @@ const STATE_CHECKS: Partial<Record<VmOperation, (vm: Pick<Vm, 'state'>) => strin
 const SPEC_OPERATIONS: readonly VmOperation[] = ['start', 'shutdown', 'stop', 'edit'];
 
 /** Returns the reason why the operation is not possible on the VM now, or null if it is possible. */
-export const getBlockedReason = (
-  vm: Pick<Vm, 'conditions' | 'ha' | 'isStale' | 'node' | 'state' | 'task'> & {
-    readonly deletionProtection?: boolean | undefined;
-  },
-  operation: VmOperation,
-): string | null => {
-  if (operation === 'delete' && vm.deletionProtection)
+export const getBlockedReason = (vm: Vm, operation: VmOperation): string | null => {
+  if (operation === 'delete' && vm.spec.deletionProtection)
     return 'The VM is protected from deletion. Remove the protection first.';
   // A VM can be powered off even while another job is running.
-  if (vm.task !== null && operation !== 'stop')
-    return `The VM is busy (${describeRunningJob(vm.task.kind).toLowerCase()}). Wait for the job to finish, or cancel it.`;
-  if (vm.state === 'missing') return operation === 'delete' ? null : 'No node has this VM.';
+  if (vm.status.task !== null && operation !== 'stop')
+    return `The VM is busy (${describeRunningJob(vm.status.task.kind).toLowerCase()}). Wait for the job to finish, or cancel it.`;
+  if (vm.status.state === 'missing') return operation === 'delete' ? null : 'No node has this VM.';
   const changesSpec = SPEC_OPERATIONS.includes(operation);
-  const unmet = findUnmetSpec(vm);
+  const unmet = findUnmetSpec(vm.status);
   // A power-off also withdraws a start that is pending, or that has failed and is retried.
   if (unmet !== null && operation === 'stop') return null;
   if (unmet !== null && !unmet.isFailed && !changesSpec && operation !== 'delete')
     return `The VM is busy (${unmet.summary}). Wait until the change is applied.`;
-  if (changesSpec ? vm.state === 'unknown' : isUnreported(vm))
-    return operation === 'delete' || (operation === 'stop' && vm.ha)
+  if (changesSpec ? vm.status.state === 'unknown' : isUnreported(vm))
+    return operation === 'delete' || (operation === 'stop' && vm.spec.ha)
       ? null
-      : `Node ${vm.node} is not reporting the state of this VM.`;
+      : `Node ${vm.status.node} is not reporting the state of this VM.`;
   return STATE_CHECKS[operation]?.(vm) ?? null;
 };
 
-const describeFileLocking = ({ name, supportsLocks }: Pick<Pool, 'name' | 'supportsLocks'>): string => {
+const describeFileLocking = ({ metadata: { name }, status: { supportsLocks } }: Pool): string => {
   if (supportsLocks === true)
     return `File locking works between nodes on pool ${name}, which adds a second layer of protection.`;
   if (supportsLocks === false)
@@ -184,12 +179,10 @@ const describeFileLocking = ({ name, supportsLocks }: Pick<Pool, 'name' | 'suppo
 /**
  * Explains what prevents an HA VM in this pool from running on two nodes at once, and the limits of that protection.
  */
-export const describeFencing = (
-  pool: Pick<Pool, 'name' | 'type' | 'isShared' | 'supportsLocks'> | undefined,
-): string => {
-  if (!pool?.isShared)
+export const describeFencing = (pool: Pool | undefined): string => {
+  if (!pool?.spec.shared)
     return "High availability requires a shared storage pool, so that another node can access the VM's disks.";
-  const { capabilities, label } = POOL_TYPES[pool.type];
+  const { capabilities, label } = POOL_TYPES[pool.spec.type];
   const storage =
     capabilities.fencing === 'blocklist'
       ? `${label} also blocklists the previous process, so a guest on a node that freezes and then resumes cannot write to this pool.`

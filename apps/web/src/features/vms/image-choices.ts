@@ -4,7 +4,8 @@ import type { Image, ImageDefaults } from '@quorate/core/api/images';
 import { isBuildName } from '@quorate/core/catalog/catalogs';
 
 /** An image that a VM can be created from. A catalog image has no size. */
-export type ImageChoice = Pick<Image, 'format' | 'name'> & {
+export type ImageChoice = Pick<Image['status'], 'format'> & {
+  readonly name: string;
   readonly sizeBytes?: number | null;
   readonly defaults?: ImageDefaults | undefined;
 };
@@ -14,7 +15,7 @@ type LabeledChoice = ImageChoice & {
   readonly needsDownload: boolean;
 };
 
-const formatLabel = ({ name, format }: Image): string => {
+const formatLabel = ({ metadata: { fullName: name }, status: { format } }: Image): string => {
   if (name === 'tiny') return 'tiny (minimal boot sector for testing)';
   if (name === 'tiny-linux') return 'tiny-linux (small Linux for testing)';
   return format === 'iso' ? `${name} (installer ISO)` : name;
@@ -23,10 +24,16 @@ const formatLabel = ({ name, format }: Image): string => {
 /** Lists the choices. The downloaded builds of a catalog image are represented by that image. */
 export const listImageChoices = (images: readonly Image[], catalogs: readonly Catalog[]): LabeledChoice[] => [
   ...images
-    .filter(({ name, phase }) => phase === 'ready' && !isBuildName(name))
+    .filter(({ metadata, status }) => status.phase === 'ready' && !isBuildName(metadata.fullName))
     // The replica resolves a name in the project first, so a public image with the same local name is not offered.
-    .filter(({ name }) => !images.some((other) => other.name.startsWith(`${name}@`)))
-    .map((image) => ({ ...image, label: formatLabel(image), group: 'In this cluster', needsDownload: false })),
+    .filter(({ metadata }) => !images.some((other) => other.metadata.fullName.startsWith(`${metadata.fullName}@`)))
+    .map((image) => ({
+      ...image.status,
+      name: image.metadata.fullName,
+      label: formatLabel(image),
+      group: 'In this cluster',
+      needsDownload: false,
+    })),
   ...catalogs
     .flatMap((catalog) => catalog.images)
     .map(({ name, title, defaults, builds }) => ({

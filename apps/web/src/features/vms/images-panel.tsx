@@ -4,10 +4,8 @@
 
 import { canViewProject } from '@quorate/core/access/project-access';
 import { roleAllows } from '@quorate/core/access/role-allows';
-import type { AddImageInput, Image, ImageTask } from '@quorate/core/api/images';
-import { AddImageInputSchema } from '@quorate/core/api/images';
+import { type CreateImageInput, type Image, type ImageTask, imageKind } from '@quorate/core/api/images';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
-import { getProjectOf } from '@quorate/core/resources/names';
 import { isPublicImage } from '@quorate/core/resources/references';
 import { Disc, Plus, Trash2 } from 'lucide-react';
 import { useEffect, useRef, useState } from 'react';
@@ -26,6 +24,7 @@ import { useApi } from '../../lib/api-context';
 import { useComputeMutation, useImages } from '../../lib/compute-queries';
 import { formatBytes, formatPlural } from '../../lib/format';
 import { useIsMember, useProjects, useRoles } from '../../lib/project-context';
+import { findResource } from '../../lib/resources';
 import { useOpenDialog } from '../../lib/use-query-params';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
@@ -40,7 +39,7 @@ const PHASES = {
   importing: ['importing', 'info'],
   deleting: ['deleting', 'info'],
   failed: ['failed', 'critical'],
-} as const satisfies Record<Image['phase'], readonly [string, Tone]>;
+} as const satisfies Record<Image['status']['phase'], readonly [string, Tone]>;
 const SOURCES = [
   { value: 'file', label: 'Upload a file' },
   { value: 'url', label: 'Download from a URL' },
@@ -53,8 +52,8 @@ export const ImagesPanel = () => {
   const [openDialog, setOpenDialog] = useOpenDialog<Image | 'add'>('add');
   // A rejected image disappears from the list, so keep its import job, which is the only source of the error.
   const [importTask, setImportTask] = useState<ImageTask | null>(null);
-  const images = query.data?.images ?? [];
-  const runningJobs = images.flatMap(({ name, jobId, phase }) =>
+  const images = query.data?.items ?? [];
+  const runningJobs = images.flatMap(({ metadata: { fullName: name }, status: { jobId, phase } }) =>
     jobId !== null && phase !== 'ready' && jobId !== importTask?.jobId ? [{ name, jobId, phase }] : [],
   );
   const onClose = (): void => setOpenDialog(null);
@@ -84,7 +83,7 @@ export const ImagesPanel = () => {
             head={<ColumnHeads names={['Name', 'State', 'Format', 'Size', 'Used by', 'Added']} actions />}
           >
             {images.map((image) => (
-              <ImageRow key={image.name} image={image} onDelete={() => setOpenDialog(image)} />
+              <ImageRow key={image.metadata.fullName} image={image} onDelete={() => setOpenDialog(image)} />
             ))}
           </Table>
         </ListState>
@@ -94,7 +93,7 @@ export const ImagesPanel = () => {
           <AddImageDialog onStarted={setImportTask} onClose={onClose} />
         </CreateInProject>
       ) : (
-        openDialog && <DeleteImageDialog name={openDialog.name} onClose={onClose} />
+        openDialog && <DeleteImageDialog name={openDialog.metadata.fullName} onClose={onClose} />
       )}
     </>
   );
@@ -103,17 +102,17 @@ export const ImagesPanel = () => {
 const ImageRow = ({ image, onDelete }: { readonly image: Image; readonly onDelete: () => void }) => {
   const api = useApi();
   const { disabledReasonFor } = usePageContext();
-  const project = getProjectOf(image.name, 'image');
-  const isPublic = isPublicImage(image);
-  const hasProjects = useProjects().data?.projects.some((other) => other.name !== DEFAULT_PROJECT) === true;
+  const { fullName: name, project, createdAt, isBuiltIn } = image.metadata;
+  const { isPublic, format, sizeBytes, virtualBytes, vms } = image.status;
+  const hasProjects = useProjects().data?.items.some(({ metadata }) => metadata.name !== DEFAULT_PROJECT) === true;
   const isMember = useIsMember();
   const yaml = useYamlView('Image');
   const togglePublic = useComputeMutation({
     run: (_input: undefined, idempotency) =>
-      api.images.update.mutate({ name: image.name, isPublic: !isPublic }, idempotency),
+      api.images.update.mutate({ name, spec: { isPublic: !isPublic } }, idempotency),
   });
   // Built-in images and catalog images are always public, and have no manifest.
-  const isCustom = !isPublicImage({ name: image.name, isPublic: false });
+  const isCustom = !isPublicImage({ name, isPublic: false });
   const shareAction = {
     label: isPublic ? 'Make private' : 'Make public',
     disabledReason: disabledReasonFor('operator'),
@@ -121,9 +120,7 @@ const ImageRow = ({ image, onDelete }: { readonly image: Image; readonly onDelet
   };
   const canShare = hasProjects && !isMember && project === DEFAULT_PROJECT;
   const hasMenu = canViewProject(useRoles(), project) && isCustom;
-  const { name, format, sizeBytes, virtualBytes, vms, createdAt } = image;
-  const [phaseLabel, tone] = PHASES[image.phase];
-  const isBuiltIn = image.file === null && createdAt === null;
+  const [phaseLabel, tone] = PHASES[image.status.phase];
   const blockedReason = isBuiltIn
     ? 'Built-in images cannot be deleted.'
     : vms.length > 0
@@ -134,8 +131,8 @@ const ImageRow = ({ image, onDelete }: { readonly image: Image; readonly onDelet
       <RowHead>
         <span className="font-medium whitespace-nowrap">{name}</span>
         {hasProjects && isPublic && <span className="block text-xs text-soft">Public (all projects)</span>}
-        {image.url && <span className="block max-w-80 truncate text-xs text-soft">{image.url}</span>}
-        {image.sourceVm && <span className="block text-xs text-soft">Saved from VM {image.sourceVm}</span>}
+        {image.spec.url && <span className="block max-w-80 truncate text-xs text-soft">{image.spec.url}</span>}
+        {image.spec.vm && <span className="block text-xs text-soft">Saved from VM {image.spec.vm}</span>}
         <ComputeFailure failure={togglePublic.failure} errorTitle="Failed to change the image" />
       </RowHead>
       <Cell>
@@ -200,16 +197,16 @@ const AddImageDialog = ({
   const api = useApi();
   const qualify = useToFullName('image');
   const canUseUrl = roleAllows(useRoles().role, 'operator');
-  const existingImages = useImages().data?.images.filter(({ phase }) => phase !== 'failed') ?? [];
+  const existingImages = useImages().data?.items.filter(({ status }) => status.phase !== 'failed') ?? [];
   const [file, setFile] = useState<File | null>(null);
   const { form, control, values } = useApiForm({
-    schema: AddImageInputSchema,
+    schema: imageKind.createSchema,
     defaultValues: { source: 'file' as 'file' | 'url', url: '', checksum: '', name: '' },
     // An uploaded file that is named after the image is deleted together with the image.
-    toInput: ({ source, name, url, checksum }) =>
-      source === 'file'
-        ? { name: qualify(name), file: `${qualify(name)}.image` }
-        : { name: qualify(name), url: url.trim(), ...toChecksumField(checksum) },
+    toInput: ({ source, name, url, checksum }) => ({
+      metadata: { name: qualify(name) },
+      spec: source === 'file' ? { file: `${qualify(name)}.image` } : { url: url.trim(), ...toChecksumField(checksum) },
+    }),
     fields: { file: 'name', sha256: 'checksum', sha512: 'checksum' },
     messages: {
       checksum: 'Enter a SHA-256 or SHA-512 checksum (64 or 128 hexadecimal digits).',
@@ -226,16 +223,16 @@ const AddImageDialog = ({
   }, [setValue, suggestedName]);
   const upload = useUpload(file, () => undefined);
   const add = useComputeMutation({
-    run: async (input: AddImageInput, idempotency) => {
-      if (input.file !== undefined) await upload.mutation.mutateAsync(input.file);
-      return api.images.add.mutate(input, idempotency);
+    run: async (input: CreateImageInput, idempotency) => {
+      if (input.spec.file !== undefined) await upload.mutation.mutateAsync(input.spec.file);
+      return api.images.create.mutate(input, idempotency);
     },
     onSuccess: onStarted,
   });
   const submitBlockedReason =
     source === 'file' && file === null
       ? 'Choose a file first.'
-      : existingImages.some((image) => image.name === qualify(name))
+      : findResource(existingImages, qualify(name))
         ? `An image named ${name} already exists.`
         : null;
   return (

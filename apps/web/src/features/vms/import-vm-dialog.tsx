@@ -21,6 +21,7 @@ import { useApi } from '../../lib/api-context';
 import { useComputeMutation, useNetworks } from '../../lib/compute-queries';
 import { formatBytes, formatPlural } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
+import { toNameOption } from '../../lib/resources';
 import { FileField } from '../../ui/file-field';
 import { PlacementFields } from './vm-fields';
 
@@ -40,7 +41,7 @@ const listSourceNetworks = (chosen: Chosen | null): string[] => [
 export const ImportVmDialog = ({ onClose }: { readonly onClose: () => void }) => {
   const api = useApi();
   const qualify = useToFullName();
-  const networks = useNetworks().data?.networks ?? [];
+  const networks = useNetworks().data?.items ?? [];
   const [chosen, setChosen] = useState<Chosen | null>(null);
   const [problem, setProblem] = useState<string | null>(null);
   const sources = listSourceNetworks(chosen);
@@ -80,7 +81,7 @@ export const ImportVmDialog = ({ onClose }: { readonly onClose: () => void }) =>
     },
     onSuccess: ({ name }) => navigate(vmPagePath(name)),
   });
-  const targets = [...networks.map(({ name }) => ({ value: name, label: name })), { value: '', label: 'No NIC' }];
+  const targets = [...networks.map(toNameOption), { value: '', label: 'No NIC' }];
   return (
     <FormDialog
       form={form}

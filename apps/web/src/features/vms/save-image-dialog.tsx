@@ -1,8 +1,8 @@
 'use client';
 
-import { type AddImageInput, AddImageInputSchema } from '@quorate/core/api/images';
+import { type CreateImageInput, imageKind } from '@quorate/core/api/images';
 import type { Vm } from '@quorate/core/api/vms';
-import { getLocalName, getProjectOf, toFullName } from '@quorate/core/resources/names';
+import { toFullName } from '@quorate/core/resources/names';
 import { listVmDisks } from '@quorate/core/text/vm-disks';
 import { Disc } from 'lucide-react';
 import { FormSelect, FormText } from '../../components/form/fields';
@@ -12,33 +12,36 @@ import { useApi } from '../../lib/api-context';
 import { useComputeMutation } from '../../lib/compute-queries';
 import { formatBytes } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
+import { withFullName } from '../../lib/resources';
 
 /** Saves a disk of a stopped VM as an image, and then opens the job, which shows the progress and any error. */
 export const SaveImageDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onClose: () => void }) => {
   const api = useApi();
   const { form, control } = useApiForm({
-    schema: AddImageInputSchema,
-    defaultValues: { name: `${getLocalName(vm.name)}-template`, disk: '0' },
-    toInput: ({ name, disk }) => ({ name, vm: vm.name, disk: Number(disk) }),
+    schema: imageKind.createSchema,
+    defaultValues: { name: `${vm.metadata.name}-template`, disk: '0' },
+    toInput: ({ name, disk }) => ({ metadata: { name }, spec: { vm: vm.metadata.fullName, disk: Number(disk) } }),
   });
   const save = useComputeMutation({
-    run: (input: AddImageInput, idempotency) => api.images.add.mutate(input, idempotency),
+    run: (input: CreateImageInput, idempotency) => api.images.create.mutate(input, idempotency),
     onSuccess: ({ jobId }) => navigate(`/jobs?id=${jobId}`),
   });
-  const disks = listVmDisks({ disks: vm.disks }).map(({ slot, sizeBytes }) => ({
-    value: String(slot),
-    label: `Disk ${slot} (${formatBytes(sizeBytes)})`,
-  }));
+  const disks = listVmDisks(vm)
+    .filter(({ isAttached }) => isAttached)
+    .map(({ slot, sizeBytes }) => ({
+      value: String(slot),
+      label: `Disk ${slot} (${formatBytes(sizeBytes)})`,
+    }));
   return (
     <FormDialog
       form={form}
-      title={`Save ${vm.name} as an image`}
+      title={`Save ${vm.metadata.fullName} as an image`}
       description="Creates an image from which you can create new VMs. The image contains everything on the disk, including passwords and SSH host keys."
       verb="Save"
       icon={Disc}
       mutation={save}
       errorTitle="Failed to save the VM as an image"
-      onSubmit={(input) => save.mutate({ ...input, name: toFullName(input.name, getProjectOf(vm.name), 'image') })}
+      onSubmit={(input) => save.mutate(withFullName(input, (name) => toFullName(name, vm.metadata.project, 'image')))}
       onClose={onClose}
     >
       <FormText

@@ -20,6 +20,7 @@ import { useApi, useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { useComputeMutation, usePools } from '../../lib/compute-queries';
 import { capitalizeSentence } from '../../lib/format';
+import { toNameOption } from '../../lib/resources';
 import { Button } from '../../ui/button';
 import { Checkbox } from '../../ui/checkbox';
 import { Empty } from '../../ui/empty';
@@ -166,7 +167,7 @@ type DialogProps = {
 
 const RestoreSiteDialog = ({ status: { unreachableNodes: lostNodes }, onStarted, onClose }: DialogProps) => {
   const api = useApi();
-  const pools = (usePools().data?.pools ?? []).map(({ name }) => ({ value: name, label: name }));
+  const pools = (usePools().data?.items ?? []).map(toNameOption);
   const [options, setOptions] = useState({ start: true, includeDeleted: false, fallbackPool: '' });
   const change = (changes: Partial<typeof options>) => setOptions({ ...options, ...changes });
   const restore = useComputeMutation({

@@ -1,6 +1,5 @@
 'use client';
 
-import type { Vm } from '@quorate/core/api/vms';
 import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import { useQuery } from '@tanstack/react-query';
 import { useController } from 'react-hook-form';
@@ -19,7 +18,7 @@ const AUTOMATIC: BackupDestination = { value: 'automatic', label: 'Automatic', i
  * @returns `toInput` gives the request fields for a value of the form's `destination` field. `blockedReason` says why
  *   the form cannot be submitted yet, or is null.
  */
-export const useBackupDestination = (vm: Pick<Vm, 'node'>) => {
+export const useBackupDestination = (vmNode: string) => {
   const trpc = useTRPC();
   const pools = usePools();
   const isMember = useIsMember();
@@ -27,8 +26,8 @@ export const useBackupDestination = (vm: Pick<Vm, 'node'>) => {
   const hasObjectStore = backups.data?.status.replicas.some(({ offSite }) => offSite !== undefined) ?? false;
   const isLoading = pools.isPending || backups.isLoading;
   // Only a directory can hold a repository.
-  const directories = useAllowedPools().filter((pool) => getPoolCapabilities(pool).storesFiles);
-  const known = listBackupDestinations(vm.node, { hasObjectStore, pools: directories });
+  const directories = useAllowedPools().filter(({ spec }) => getPoolCapabilities(spec).storesFiles);
+  const known = listBackupDestinations(vmNode, { hasObjectStore, pools: directories });
   // A member cannot read whether the cluster has an object store, so the replica chooses by default.
   const destinations = isMember ? [AUTOMATIC, ...known.filter(({ value }) => value !== AUTOMATIC.value)] : known;
   // The field is empty until the user chooses, which selects the first destination.

@@ -40,10 +40,12 @@ type Attach = (socket: WebSocket) => () => void;
  * connects to the replica that serves the dashboard, which relays it to the VM's node.
  */
 export const useConsole = (
-  { vm: { name, node }, canConnect, onConnectionChange }: ConsoleProps,
+  { vm, canConnect, onConnectionChange }: ConsoleProps,
   kind: VmConsoleInput['kind'],
   attach: Attach,
 ): void => {
+  const name = vm.metadata.fullName;
+  const { node } = vm.status;
   const api = useApi();
   const { url } = useServing();
   const [isConnected, setIsConnected] = useState(false);

@@ -2,7 +2,8 @@
 
 // The hooks with which the VM list and the page of one VM follow `vms.watch`.
 
-import type { VmsMessage } from '@quorate/core/api/vms';
+import type { ResourceChanges } from '@quorate/core/api/resources';
+import type { Vm } from '@quorate/core/api/vms';
 import { focusManager } from '@tanstack/react-query';
 import { useEffect, useEffectEvent, useReducer, useRef, useState, useSyncExternalStore } from 'react';
 import { useApi } from '../../lib/api-context';
@@ -38,7 +39,7 @@ export const useDeadline = (onDue: () => void): ((delayMs: number) => void) => {
  * Subscribes to the changes of the project's VMs, or of the named VM, and returns whether the stream is live. A hidden
  * tab closes its stream, because a browser allows only six connections to a replica for all tabs together.
  */
-export const useVmStream = (onMessage: (message: VmsMessage) => void, name?: string): boolean => {
+export const useVmStream = (onMessage: (message: ResourceChanges<Vm>) => void, name?: string): boolean => {
   const api = useApi();
   const { project } = useProjectOptions().trpc.context;
   const isVisible = useSyncExternalStore(focusManager.subscribe, isTabVisible, isTabVisible);
@@ -57,7 +58,7 @@ export const useVmStream = (onMessage: (message: VmsMessage) => void, name?: str
       { changesOnly: true, name },
       {
         context: { project },
-        onData: ({ data }) => {
+        onData: (data) => {
           setIsLive(true);
           handleMessage(data);
         },

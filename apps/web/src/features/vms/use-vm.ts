@@ -23,20 +23,20 @@ export const useVm = (name: string) => {
     if (queryClient.isFetching({ queryKey }) > 0) scheduleRefetch(REFETCH_DELAY_MS);
     else void queryClient.invalidateQueries({ queryKey });
   });
-  const isLive = useVmStream(({ isReset, vms, deleted }) => {
-    if (isReset || vms.length + deleted.length > 0) scheduleRefetch(REFETCH_DELAY_MS);
+  const isLive = useVmStream(({ isReset, changed, deleted }) => {
+    if (isReset || changed.length + deleted.length > 0) scheduleRefetch(REFETCH_DELAY_MS);
   }, name);
   return useQuery({
     queryKey,
     queryFn: async ({ signal }) => {
       const vm = await api.vms.get.query({ name }, { signal }).catch(nullIfNotFound);
       // For a member of one project, the replica resolves a name of the project `default` in the member's project.
-      return vm !== null && isSameProject(vm.name, name) ? vm : null;
+      return vm !== null && isSameProject(vm.metadata.fullName, name) ? vm : null;
     },
     refetchInterval: ({ state }) => {
       if (state.status === 'error') return POLL_MS;
       if (isLive) return false;
-      return state.data?.task ? POLL_BUSY_MS : POLL_MS;
+      return state.data?.status.task ? POLL_BUSY_MS : POLL_MS;
     },
   });
 };

@@ -2,7 +2,6 @@
 
 /** The actions on a VM, shared by the list of VMs and the page of one VM. */
 import type { Vm } from '@quorate/core/api/vms';
-import { getProjectOf } from '@quorate/core/resources/names';
 import {
   ArrowRightLeft,
   Copy,
@@ -78,7 +77,7 @@ const needsDialog = (action: VmAction): action is ConfirmedAction => action in D
 
 /** The actions to offer, most common first. The first action is the one that changes the VM's current power state. */
 const listOfferedActions = (vm: Vm): readonly VmAction[] => {
-  const isPaused = getBlockedReason({ ...vm, task: null, conditions: [] }, 'resume') === null;
+  const isPaused = getBlockedReason({ ...vm, status: { ...vm.status, task: null, conditions: [] } }, 'resume') === null;
   const power = isOff(vm) ? 'start' : isPaused ? 'resume' : 'shutdown';
   return [
     power,
@@ -92,7 +91,7 @@ const listOfferedActions = (vm: Vm): readonly VmAction[] => {
     ...(isPaused ? [] : (['pause'] as const)),
     'reset',
     'stop',
-    vm.deletionProtection ? 'unprotect' : 'protect',
+    vm.spec.deletionProtection ? 'unprotect' : 'protect',
   ];
 };
 
@@ -110,17 +109,19 @@ export const useVmActions = (vms: readonly Vm[]) => {
   const mutation = useComputeMutation({
     run: ({ action, name }: { action: ImmediateAction; name: string }, idempotency): Promise<unknown> =>
       changesProtection(action)
-        ? api.vms.edit.mutate({ name, deletionProtection: action === 'protect' }, idempotency)
+        ? api.vms.update.mutate({ name, spec: { deletionProtection: action === 'protect' } }, idempotency)
         : api.vms[action].mutate({ name }, idempotency),
   });
   const getAction = (vm: Vm, action: VmAction): MenuAction & { readonly isBusy: boolean } => ({
     ...ACTION_DISPLAY[action],
     disabledReason:
-      disabledReasonFor('developer', getProjectOf(vm.name)) ??
+      disabledReasonFor('developer', vm.metadata.project) ??
       getBlockedReason(vm, changesProtection(action) ? 'edit' : action),
     isDanger: action === 'delete',
-    isBusy: mutation.isPending && mutation.variables?.action === action && mutation.variables.name === vm.name,
-    onSelect: () => (needsDialog(action) ? setOpen({ action, vm }) : mutation.mutate({ action, name: vm.name })),
+    isBusy:
+      mutation.isPending && mutation.variables?.action === action && mutation.variables.name === vm.metadata.fullName,
+    onSelect: () =>
+      needsDialog(action) ? setOpen({ action, vm }) : mutation.mutate({ action, name: vm.metadata.fullName }),
   });
   const Dialog = open && DIALOGS[open.action];
   return {
@@ -129,12 +130,15 @@ export const useVmActions = (vms: readonly Vm[]) => {
       ...listOfferedActions(vm)
         .filter((action) => !isMember || action !== 'migrate')
         .map((action) => getAction(vm, action)),
-      { ...yaml.getAction(vm.name), icon: FileCode, isBusy: false },
+      { ...yaml.getAction(vm.metadata.fullName), icon: FileCode, isBusy: false },
       getAction(vm, 'delete'),
     ],
     dialog: Dialog ? (
-      <ProjectScope value={getProjectOf(open.vm.name)}>
-        <Dialog vm={vms.find(({ id }) => id === open.vm.id) ?? open.vm} onClose={() => setOpen(null)} />
+      <ProjectScope value={open.vm.metadata.project}>
+        <Dialog
+          vm={vms.find(({ metadata }) => metadata.id === open.vm.metadata.id) ?? open.vm}
+          onClose={() => setOpen(null)}
+        />
       </ProjectScope>
     ) : (
       yaml.dialog

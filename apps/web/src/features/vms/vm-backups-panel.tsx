@@ -44,7 +44,7 @@ export const VmBackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
   const disabledReason = usePageContext().disabledReasonFor('developer');
   const operatorReason = usePageContext().disabledReasonFor('operator');
   const isMember = useIsMember();
-  const query = useVmBackups(vm?.name);
+  const query = useVmBackups(vm?.metadata.fullName);
   const [openDialog, setOpenDialog] = useState<OpenDialog | null>(null);
   const [trackedJob, setTrackedJob] = useState<TrackedJob | null>(null);
   const trackJob = (label: string) => (task: { readonly jobId: string }) =>
@@ -125,12 +125,14 @@ export const VmBackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
   );
   return (
     <>
-      {trackedJob && trackedJob.jobId !== vm?.task?.jobId && <JobNotice key={trackedJob.jobId} {...trackedJob} />}
+      {trackedJob && trackedJob.jobId !== vm?.status.task?.jobId && (
+        <JobNotice key={trackedJob.jobId} {...trackedJob} />
+      )}
       <ComputeFailure failure={scan.failure} errorTitle="Failed to scan for backups" />
       <ComputeFailure failure={verify.failure} errorTitle="Failed to verify the backup" />
       <Panel
         title={vm ? 'Backups' : 'All VM backups'}
-        note={vm ? <VmPolicyNote name={vm.name} /> : undefined}
+        note={vm ? <VmPolicyNote name={vm.metadata.fullName} /> : undefined}
         actions={actions}
         flush
       >

@@ -1,7 +1,6 @@
 import type { RoleHolder } from '@quorate/core/access/project-access';
 import { canManageProject } from '@quorate/core/access/project-access';
 import type { Vm } from '@quorate/core/api/vms';
-import { getProjectOf } from '@quorate/core/resources/names';
 import { Play, Power, PowerOff, RotateCw, Trash2 } from 'lucide-react';
 import type { BulkAction } from '../../components/bulk/bulk-action';
 import type { ApiClient } from '../../lib/api-context';
@@ -19,7 +18,7 @@ export const listVmBulkActions = (
   roles: RoleHolder,
 ): readonly BulkAction<Vm>[] => {
   const allows = (operation: VmOperation) => (vm: Vm) =>
-    canManageProject(roles, getProjectOf(vm.name)) && getBlockedReason(vm, operation) === null;
+    canManageProject(roles, vm.metadata.project) && getBlockedReason(vm, operation) === null;
   return [
     {
       verb: 'Start',
@@ -29,7 +28,7 @@ export const listVmBulkActions = (
       word: null,
       isHarmless: true,
       appliesTo: allows('start'),
-      run: ({ name }, idempotency) => api.vms.start.mutate({ name }, idempotency),
+      run: ({ metadata: { fullName: name } }, idempotency) => api.vms.start.mutate({ name }, idempotency),
     },
     {
       verb: 'Shut down',
@@ -39,7 +38,7 @@ export const listVmBulkActions = (
         'Each selected VM receives an ACPI shutdown request. A VM that does not shut down within two minutes keeps running and reports an error.',
       word: null,
       appliesTo: allows('shutdown'),
-      run: ({ name }, idempotency) => api.vms.stop.mutate({ name }, idempotency),
+      run: ({ metadata: { fullName: name } }, idempotency) => api.vms.stop.mutate({ name }, idempotency),
     },
     {
       verb: 'Reboot',
@@ -49,7 +48,7 @@ export const listVmBulkActions = (
         'Each selected VM shuts down and starts again with its pending changes. The VMs reboot concurrently, not one after another.',
       word: null,
       appliesTo: allows('reboot'),
-      run: ({ name }, idempotency) => api.vms.reboot.mutate({ name }, idempotency),
+      run: ({ metadata: { fullName: name } }, idempotency) => api.vms.reboot.mutate({ name }, idempotency),
     },
     {
       verb: 'Power off',
@@ -58,7 +57,7 @@ export const listVmBulkActions = (
       consequence: 'Each selected VM stops immediately. Data that a guest has not written to its disks is lost.',
       word: null,
       appliesTo: (vm) => isSelected(vm) && allows('stop')(vm),
-      run: ({ name }, idempotency) => api.vms.stop.mutate({ name, force: true }, idempotency),
+      run: ({ metadata: { fullName: name } }, idempotency) => api.vms.stop.mutate({ name, force: true }, idempotency),
     },
     {
       verb: 'Delete',
@@ -68,7 +67,8 @@ export const listVmBulkActions = (
         'Each selected VM is powered off and permanently deleted, together with its disks and snapshots. Its backups are kept.',
       word: 'delete',
       appliesTo: (vm) => isSelected(vm) && allows('delete')(vm),
-      run: ({ name }, idempotency) => api.vms.delete.mutate({ name, confirm: name }, idempotency),
+      run: ({ metadata: { fullName: name } }, idempotency) =>
+        api.vms.delete.mutate({ name, confirm: name }, idempotency),
     },
   ];
 };

@@ -5,14 +5,16 @@
 import type { Vm } from '@quorate/core/api/vms';
 import {
   CloneVmInputSchema,
-  EditVmInputSchema,
   MigrateVmInputSchema,
   ResizeVmInputSchema,
+  UpdateVmInputSchema,
 } from '@quorate/core/api/vms';
 import { ComputeNameSchema } from '@quorate/core/compute/vm';
-import { getLocalName, getProjectOf, toFullName } from '@quorate/core/resources/names';
+import { toFullName } from '@quorate/core/resources/names';
+import { toBytes, toSize } from '@quorate/core/resources/size';
 import { listVmDisks } from '@quorate/core/text/vm-disks';
 import { ArrowRightLeft, Camera, Copy, HardDrive, Save, Trash2 } from 'lucide-react';
+import { useState } from 'react';
 import { z } from 'zod';
 import { vmPagePath } from '../../components/compute-components';
 import { ConfirmDialog } from '../../components/confirm-dialog';
@@ -23,9 +25,10 @@ import { pickDirty, toNumber, toOptional } from '../../components/form/form-rule
 import { useApiForm } from '../../components/form/use-api-form';
 import { usePageContext } from '../../components/page-context';
 import { useApi } from '../../lib/api-context';
-import { useComputeMutation, useImages, useNodes, usePools } from '../../lib/compute-queries';
+import { useComputeMutation, useIsoImages, useNodes, usePools } from '../../lib/compute-queries';
 import { formatBytes, formatPlural } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
+import { findResource, toNameOption, toUpdateInput } from '../../lib/resources';
 import { isOff } from './describe-vm';
 import {
   DISK_MESSAGE,
@@ -46,41 +49,47 @@ import { SettingFields } from './vm-setting-fields';
 type Props = { readonly vm: Vm; readonly onClose: () => void };
 
 const toEditValues = (vm: Vm) => ({
-  cpus: String(vm.cpus),
-  memoryMib: String(vm.memoryBytes / MIB),
-  iso: vm.iso ?? '',
+  cpus: String(vm.spec.cpus),
+  memoryMib: String(toBytes(vm.spec.memory) / MIB),
+  iso: vm.spec.iso ?? '',
   nics: toNicDrafts(vm),
-  ha: vm.ha,
-  ...toSettingDrafts(vm),
+  ha: vm.spec.ha,
+  ...toSettingDrafts(vm.spec),
 });
 
 const toSettings = ({ cpus, memoryMib, iso, nics, ha, ...settings }: ReturnType<typeof toEditValues>) => ({
   cpus: toNumber(cpus),
-  memoryBytes: toNumber(memoryMib) * MIB,
+  memory: toSize(toNumber(memoryMib) * MIB),
   iso: iso || null,
   nics: toNicRequests(nics),
   ha,
   ...toSettingRequests(settings),
 });
 
-const EDIT_FIELDS = { memoryBytes: 'memoryMib' } as const;
+const EDIT_FIELDS = { memory: 'memoryMib' } as const;
 
 /** Edits a VM's vCPUs, memory, first CD drive, NICs and other settings. */
 export const EditDialog = ({ vm, onClose }: Props) => {
   const api = useApi();
+  const [original] = useState(vm);
   const { form, control, values } = useApiForm({
-    schema: EditVmInputSchema.omit({ name: true }),
-    defaultValues: toEditValues(vm),
+    schema: UpdateVmInputSchema.shape.spec,
+    defaultValues: toEditValues(original),
     toInput: toSettings,
     fields: EDIT_FIELDS,
     messages: { memoryMib: MEMORY_MESSAGE },
   });
-  const isos = (useImages().data?.images ?? []).filter(({ format, phase }) => format === 'iso' && phase === 'ready');
-  const pool = usePools().data?.pools.find(({ name }) => name === vm.disks[0]?.pool);
+  const isoOptions = useIsoImages().map(toNameOption);
+  const pool = findResource(usePools().data?.items, vm.status.disks[0]?.pool);
   // Only the changed settings are sent, because another user may have changed the others in the meantime.
   const changes = pickDirty(toSettings(values), form.formState.dirtyFields, EDIT_FIELDS);
   const edit = useComputeMutation({
-    run: (input: typeof changes, idempotency) => api.vms.edit.mutate({ name: vm.name, ...input }, idempotency),
+    run: (spec: typeof changes, idempotency) => {
+      // Every job and every start changes the version, so it is required only where a whole list is replaced.
+      const replacesList = Object.values(spec).some(Array.isArray);
+      const input = replacesList ? toUpdateInput(original, { spec }) : { name: vm.metadata.fullName, spec };
+      return api.vms.update.mutate(input, idempotency);
+    },
     onSuccess: onClose,
   });
   const submitBlockedReason =
@@ -90,7 +99,7 @@ export const EditDialog = ({ vm, onClose }: Props) => {
   return (
     <FormDialog
       form={form}
-      title={`Edit ${vm.name}`}
+      title={`Edit ${vm.metadata.fullName}`}
       description="If the VM is running, most changes to NICs and the CD take effect immediately, and most other changes at the next reboot."
       verb="Save"
       icon={Save}
@@ -106,7 +115,7 @@ export const EditDialog = ({ vm, onClose }: Props) => {
           control={control}
           name="iso"
           label="CD drive"
-          options={[{ value: '', label: 'Empty' }, ...isos.map(({ name }) => ({ value: name, label: name }))]}
+          options={[{ value: '', label: 'Empty' }, ...isoOptions]}
         />
       </div>
       <NicFields />
@@ -119,16 +128,17 @@ export const EditDialog = ({ vm, onClose }: Props) => {
 };
 
 /** Clones a VM and then opens the page of the clone. */
-export const CloneDialog = ({ vm: { name }, onClose }: Props) => {
+export const CloneDialog = ({ vm, onClose }: Props) => {
+  const name = vm.metadata.fullName;
   const api = useApi();
   const { form, control } = useApiForm({
     schema: CloneVmInputSchema,
-    defaultValues: { as: `${getLocalName(name).slice(0, 35)}-copy`, start: false },
+    defaultValues: { as: `${vm.metadata.name.slice(0, 35)}-copy`, start: false },
     toInput: (options) => ({ name, ...options }),
   });
   const clone = useComputeMutation({
     run: (input: { as: string; start: boolean }, idempotency) => api.vms.clone.mutate({ name, ...input }, idempotency),
-    onSuccess: (_task, { as }) => navigate(vmPagePath(toFullName(as, getProjectOf(name)))),
+    onSuccess: (_task, { as }) => navigate(vmPagePath(toFullName(as, vm.metadata.project))),
   });
   return (
     <FormDialog
@@ -157,7 +167,7 @@ export const MigrateDialog = ({ vm, onClose }: Props) => {
     schema: MigrateVmInputSchema,
     defaultValues: { node: '', pool: '', mibPerSecond: '' },
     toInput: ({ node, pool, mibPerSecond }) => ({
-      name: vm.name,
+      name: vm.metadata.fullName,
       node: toOptional(node),
       pool: toOptional(pool),
       bytesPerSecond: mibPerSecond === '' ? undefined : Math.round(Number(mibPerSecond) * 2 ** 20),
@@ -165,11 +175,11 @@ export const MigrateDialog = ({ vm, onClose }: Props) => {
     fields: { bytesPerSecond: 'mibPerSecond' },
     messages: { mibPerSecond: 'Enter at least 1 MiB/s, or leave the field empty.' },
   });
-  const currentPool = vm.disks[0]?.pool ?? '';
+  const currentPool = vm.status.disks[0]?.pool ?? '';
   const staysOnSharedPool =
-    usePools().data?.pools.some(({ name, isShared }) => name === currentPool && isShared) === true &&
-    [currentPool, ''].includes(values.pool);
-  const hasNoTargetNode = useNodes().data?.nodes.every((node) => node.name === vm.node || !canRunVms(node)) === true;
+    findResource(usePools().data?.items, currentPool)?.spec.shared === true && [currentPool, ''].includes(values.pool);
+  const hasNoTargetNode =
+    useNodes().data?.items.every((node) => node.metadata.name === vm.status.node || !canRunVms(node)) === true;
   const migrate = useComputeMutation({
     run: (input: z.input<typeof MigrateVmInputSchema>, idempotency) => api.vms.migrate.mutate(input, idempotency),
     onSuccess: onClose,
@@ -177,7 +187,7 @@ export const MigrateDialog = ({ vm, onClose }: Props) => {
   return (
     <FormDialog
       form={form}
-      title={`Migrate ${vm.name} from ${vm.node}`}
+      title={`Migrate ${vm.metadata.fullName} from ${vm.status.node}`}
       verb="Migrate"
       icon={ArrowRightLeft}
       incompleteReason={hasNoTargetNode ? 'No other node is ready.' : null}
@@ -186,7 +196,7 @@ export const MigrateDialog = ({ vm, onClose }: Props) => {
       onSubmit={(input) => migrate.mutate(input)}
       onClose={onClose}
     >
-      <PlacementFields from={vm.node} defaultPoolLabel={`Current pool (${currentPool})`} />
+      <PlacementFields from={vm.status.node} defaultPoolLabel={`Current pool (${currentPool})`} />
       <FormText
         control={control}
         name="mibPerSecond"
@@ -202,8 +212,8 @@ export const MigrateDialog = ({ vm, onClose }: Props) => {
       </p>
       {!isOff(vm) && (
         <p className="text-soft">
-          {vm.isRestartNeeded || (!staysOnSharedPool && vm.snapshots.length > 0)
-            ? `The VM will be shut down and restarted on the target node. Live migration is not possible because ${vm.isRestartNeeded ? 'the VM has pending changes' : 'its disks have snapshots'}.`
+          {vm.status.isRestartNeeded || (!staysOnSharedPool && vm.status.snapshots.length > 0)
+            ? `The VM will be shut down and restarted on the target node. Live migration is not possible because ${vm.status.isRestartNeeded ? 'the VM has pending changes' : 'its disks have snapshots'}.`
             : 'The VM keeps running during live migration, with a brief pause at the end. If the nodes differ in CPU, KVM support or QEMU version, the VM is shut down and started on the target node instead.'}
         </p>
       )}
@@ -214,7 +224,8 @@ export const MigrateDialog = ({ vm, onClose }: Props) => {
 /** Confirms the deletion of a VM. If the VM's own page is open, the dialog then returns to the list of VMs. */
 export const DeleteDialog = ({ vm, onClose }: Props) => {
   const api = useApi();
-  const { name, disks, snapshots } = vm;
+  const name = vm.metadata.fullName;
+  const { disks, snapshots } = vm.status;
   const remove = useComputeMutation({
     run: (_input: undefined, idempotency) => api.vms.delete.mutate({ name, confirm: name }, idempotency),
     onSuccess: () => {
@@ -251,18 +262,19 @@ export const ResizeDiskDialog = ({ vm, disk = 0, onClose }: Props & { readonly d
   const { form, control, values } = useApiForm({
     schema: ResizeVmInputSchema,
     defaultValues: { gib: String(Math.floor(currentBytes / GIB) + 1) },
-    toInput: ({ gib }) => ({ name: vm.name, disk, sizeBytes: gibToBytes(gib) }),
+    toInput: ({ gib }) => ({ name: vm.metadata.fullName, disk, sizeBytes: gibToBytes(gib) }),
     fields: { sizeBytes: 'gib' },
     messages: { gib: DISK_MESSAGE },
   });
   const resize = useComputeMutation({
-    run: (sizeBytes: number, idempotency) => api.vms.resize.mutate({ name: vm.name, disk, sizeBytes }, idempotency),
+    run: (sizeBytes: number, idempotency) =>
+      api.vms.resize.mutate({ name: vm.metadata.fullName, disk, sizeBytes }, idempotency),
     onSuccess: onClose,
   });
   return (
     <FormDialog
       form={form}
-      title={`Resize disk ${disk} of ${vm.name}`}
+      title={`Resize disk ${disk} of ${vm.metadata.fullName}`}
       description="Disks can be enlarged but not shrunk. The guest must extend its partition and file system. Cloud images do this automatically at boot."
       verb="Resize"
       icon={HardDrive}
@@ -290,20 +302,21 @@ export const ResizeDiskDialog = ({ vm, disk = 0, onClose }: Props & { readonly d
 /** Creates a snapshot of a VM. The dialog suggests an unused name. */
 export const SnapshotDialog = ({ vm, onClose }: Props) => {
   const api = useApi();
-  const existingNames = vm.snapshots.map(({ name }) => name);
+  const existingNames = vm.status.snapshots.map(({ name }) => name);
   const { form, control } = useApiForm({
     schema: z.object({ snapshot: ComputeNameSchema }),
     defaultValues: { snapshot: findUnusedName('snapshot', existingNames) },
     toInput: (values) => values,
   });
   const create = useComputeMutation({
-    run: (snapshot: string, idempotency) => api.vms.snapshot.mutate({ name: vm.name, snapshot }, idempotency),
+    run: (snapshot: string, idempotency) =>
+      api.vms.snapshot.mutate({ name: vm.metadata.fullName, snapshot }, idempotency),
     onSuccess: onClose,
   });
   return (
     <FormDialog
       form={form}
-      title={`Create a snapshot of ${vm.name}`}
+      title={`Create a snapshot of ${vm.metadata.fullName}`}
       description={
         isOff(vm)
           ? "The snapshot contains the VM's disks."

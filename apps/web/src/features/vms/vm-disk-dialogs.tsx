@@ -3,7 +3,7 @@
 // The dialogs that add, change, detach and delete a VM's disks, and that change or boot from a CD.
 
 import { AddVmDiskInputSchema, EditVmDiskInputSchema } from '@quorate/core/api/vm-disks';
-import { EditVmInputSchema, StartVmInputSchema, type Vm } from '@quorate/core/api/vms';
+import { StartVmInputSchema, UpdateVmInputSchema, type Vm } from '@quorate/core/api/vms';
 import type { ListedDisk } from '@quorate/core/text/vm-disks';
 import { Disc3, Play, Plus, Save, Trash2, Unplug } from 'lucide-react';
 import type { z } from 'zod';
@@ -13,8 +13,9 @@ import { FormDialog } from '../../components/form/form-dialog';
 import { toOptional } from '../../components/form/form-rules';
 import { useApiForm } from '../../components/form/use-api-form';
 import { useApi } from '../../lib/api-context';
-import { useAllowedPools, useComputeMutation, useImages } from '../../lib/compute-queries';
+import { useAllowedPools, useComputeMutation, useIsoImages } from '../../lib/compute-queries';
 import { formatBytes } from '../../lib/format';
+import { toNameOption } from '../../lib/resources';
 import { DISK_MESSAGE, gibToBytes, MIB } from './vm-draft';
 
 type Props = { readonly vm: Vm; readonly onClose: () => void };
@@ -27,20 +28,14 @@ const BUS_OPTIONS = [
 
 const ISO_HINT = 'You can add ISO images on the Images page.';
 
-const toOptions = (entries: readonly { readonly name: string }[]) =>
-  entries.map(({ name }) => ({ value: name, label: name }));
-
-const useIsoOptions = () =>
-  toOptions((useImages().data?.images ?? []).filter(({ format, phase }) => format === 'iso' && phase === 'ready'));
-
 /** Creates an empty disk and attaches it. */
 export const AddDiskDialog = ({ vm, onClose }: Props) => {
   const api = useApi();
   const pools = useAllowedPools();
   const { form, control } = useApiForm({
     schema: AddVmDiskInputSchema,
-    defaultValues: { gib: '10', pool: vm.disks[0]?.pool ?? 'local', bus: vm.disks[0]?.bus ?? 'virtio' },
-    toInput: ({ gib, pool, bus }) => ({ name: vm.name, sizeBytes: gibToBytes(gib), pool, bus }),
+    defaultValues: { gib: '10', pool: vm.status.disks[0]?.pool ?? 'local', bus: vm.status.disks[0]?.bus ?? 'virtio' },
+    toInput: ({ gib, pool, bus }) => ({ name: vm.metadata.fullName, sizeBytes: gibToBytes(gib), pool, bus }),
     fields: { sizeBytes: 'gib' },
     messages: { gib: DISK_MESSAGE },
   });
@@ -51,7 +46,7 @@ export const AddDiskDialog = ({ vm, onClose }: Props) => {
   return (
     <FormDialog
       form={form}
-      title={`Add a disk to ${vm.name}`}
+      title={`Add a disk to ${vm.metadata.fullName}`}
       description="A running VM gets a VirtIO disk immediately, and a SATA disk at its next start."
       verb="Add disk"
       icon={Plus}
@@ -61,7 +56,7 @@ export const AddDiskDialog = ({ vm, onClose }: Props) => {
       onClose={onClose}
     >
       <FormText control={control} name="gib" label="Size (GiB)" inputMode="decimal" />
-      <FormSelect control={control} name="pool" label="Storage pool" options={toOptions(pools)} />
+      <FormSelect control={control} name="pool" label="Storage pool" options={pools.map(toNameOption)} />
       <FormSelect control={control} name="bus" label="Bus" options={BUS_OPTIONS} />
     </FormDialog>
   );
@@ -78,7 +73,7 @@ export const EditDiskDialog = ({ vm, disk: { slot, bus, limits }, onClose }: Dis
       iops: String(limits?.iops ?? ''),
     },
     toInput: (values) => ({
-      name: vm.name,
+      name: vm.metadata.fullName,
       disk: slot,
       bus: values.bus,
       bytesPerSecond: values.mibPerSecond === '' ? null : Math.round(Number(values.mibPerSecond) * MIB),
@@ -94,7 +89,7 @@ export const EditDiskDialog = ({ vm, disk: { slot, bus, limits }, onClose }: Dis
   return (
     <FormDialog
       form={form}
-      title={`Edit disk ${slot} of ${vm.name}`}
+      title={`Edit disk ${slot} of ${vm.metadata.fullName}`}
       description="Limits count reads and writes together, and apply immediately. A new bus applies at the next start."
       verb="Save"
       icon={Save}
@@ -117,7 +112,8 @@ export const EditDiskDialog = ({ vm, disk: { slot, bus, limits }, onClose }: Dis
 };
 
 /** Detaches an attached disk, or attaches an unused disk. */
-export const DiskAttachmentDialog = ({ vm: { name }, disk: { slot, isAttached, bus }, onClose }: DiskProps) => {
+export const DiskAttachmentDialog = ({ vm, disk: { slot, isAttached, bus }, onClose }: DiskProps) => {
+  const name = vm.metadata.fullName;
   const api = useApi();
   const verb = isAttached ? 'Detach' : 'Attach';
   const change = useComputeMutation({
@@ -150,7 +146,8 @@ export const DiskAttachmentDialog = ({ vm: { name }, disk: { slot, isAttached, b
 };
 
 /** Deletes an unused disk. */
-export const DeleteDiskDialog = ({ vm: { name }, disk: { slot, sizeBytes }, onClose }: DiskProps) => {
+export const DeleteDiskDialog = ({ vm, disk: { slot, sizeBytes }, onClose }: DiskProps) => {
+  const name = vm.metadata.fullName;
   const api = useApi();
   const remove = useComputeMutation({
     run: (_input: undefined, idempotency) =>
@@ -175,24 +172,24 @@ export const DeleteDiskDialog = ({ vm: { name }, disk: { slot, sizeBytes }, onCl
   );
 };
 
-/** Inserts an ISO image into a CD drive, or ejects it. `drive` is the field of the VM that names the image. */
+/** Inserts an ISO image into a CD drive, or ejects it. `drive` is the field of the spec that names the image. */
 export const ChangeCdDialog = ({ vm, drive, onClose }: Props & { readonly drive: 'iso' | 'secondIso' }) => {
   const api = useApi();
-  const options = [{ value: '', label: 'Empty' }, ...useIsoOptions()];
+  const options = [{ value: '', label: 'Empty' }, ...useIsoImages().map(toNameOption)];
   const { form, control } = useApiForm({
-    schema: EditVmInputSchema,
-    defaultValues: { image: vm[drive] ?? '' },
-    toInput: ({ image }) => ({ name: vm.name, [drive]: toOptional(image) ?? null }),
+    schema: UpdateVmInputSchema,
+    defaultValues: { image: vm.spec[drive] ?? '' },
+    toInput: ({ image }) => ({ name: vm.metadata.fullName, spec: { [drive]: toOptional(image) ?? null } }),
     fields: { [drive]: 'image' },
   });
   const edit = useComputeMutation({
-    run: (input: z.input<typeof EditVmInputSchema>, idempotency) => api.vms.edit.mutate(input, idempotency),
+    run: (input: z.input<typeof UpdateVmInputSchema>, idempotency) => api.vms.update.mutate(input, idempotency),
     onSuccess: onClose,
   });
   return (
     <FormDialog
       form={form}
-      title={`Change the CD in drive ${drive === 'iso' ? 1 : 2} of ${vm.name}`}
+      title={`Change the CD in drive ${drive === 'iso' ? 1 : 2} of ${vm.metadata.fullName}`}
       description="The change applies immediately."
       verb="Save"
       icon={Disc3}
@@ -207,9 +204,10 @@ export const ChangeCdDialog = ({ vm, drive, onClose }: Props & { readonly drive:
 };
 
 /** Starts a stopped VM from an ISO image, without changing its configuration. */
-export const BootIsoDialog = ({ vm: { name }, onClose }: Props) => {
+export const BootIsoDialog = ({ vm, onClose }: Props) => {
+  const name = vm.metadata.fullName;
   const api = useApi();
-  const options = [{ value: '', label: 'Select an image' }, ...useIsoOptions()];
+  const options = [{ value: '', label: 'Select an image' }, ...useIsoImages().map(toNameOption)];
   const { form, control } = useApiForm({
     schema: StartVmInputSchema,
     defaultValues: { bootIso: '' },

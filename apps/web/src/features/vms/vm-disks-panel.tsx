@@ -119,14 +119,15 @@ export const CdDrivesPanel = ({ vm }: Props) => {
       Start from ISO
     </Button>
   );
-  const note = vm.bootIso && `The VM has booted from ${vm.bootIso}, which stays in drive 1 until the VM is stopped.`;
+  const note =
+    vm.status.bootIso && `The VM has booted from ${vm.status.bootIso}, which stays in drive 1 until the VM is stopped.`;
   return (
     <Panel title="CD drives" note={note} actions={bootButton} flush>
       <Table label="CD drives" head={<ColumnHeads names={['Drive', 'ISO image']} actions />}>
         {CD_DRIVES.map((drive, index) => (
           <tr key={drive}>
             <RowHead>Drive {index + 1}</RowHead>
-            <Cell>{vm[drive] ?? <span className="text-faint">empty</span>}</Cell>
+            <Cell>{vm.spec[drive] ?? <span className="text-faint">empty</span>}</Cell>
             <ActionsCell>
               <RowButton
                 verb="Change…"

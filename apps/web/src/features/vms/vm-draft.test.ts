@@ -1,10 +1,9 @@
-import { CreateVmInputSchema } from '@quorate/core/api/vms';
+import { vmKind } from '@quorate/core/api/vms';
 import { mergeCatalogs } from '@quorate/core/catalog/catalogs';
 import { describe, expect, it } from 'vitest';
 import { listImageChoices } from './image-choices';
 import {
   createInitialDraft,
-  GIB,
   getImageDefaults,
   getOvercommitWarnings,
   parseForwards,
@@ -18,13 +17,13 @@ const iso = { name: 'installer', format: 'iso' } as const;
 
 describe('the Create VM form', () => {
   it('has valid defaults: an unused name, the tiny-linux image and a cloud-init user', () => {
-    const input = CreateVmInputSchema.strict().parse(
+    const input = vmKind.createSchema.parse(
       toCreateVmInput(createInitialDraft([debian, tiny, linux], ['vm-1']), linux),
     );
-    expect(input).toMatchObject({
-      name: 'vm-2',
+    expect(input.metadata).toEqual({ name: 'vm-2' });
+    expect(input.spec).toMatchObject({
       image: 'tiny-linux',
-      start: true,
+      powerState: 'running',
       cloudInit: { user: 'quorate', password: expect.stringMatching(/^[a-z]{15}$/) },
     });
   });
@@ -32,24 +31,24 @@ describe('the Create VM form', () => {
   it('falls back to the built-in tiny image, which does not use cloud-init', () => {
     const draft = createInitialDraft([iso, tiny], []);
     expect(draft.image).toBe('tiny');
-    expect(toCreateVmInput(draft, tiny)).not.toHaveProperty('cloudInit');
+    expect(toCreateVmInput(draft, tiny).spec).not.toHaveProperty('cloudInit');
   });
 
   it('prefers a catalog image to the tiny image, and takes its sizes and its user', () => {
     const choices = listImageChoices([], mergeCatalogs([], []));
     const draft = { ...createInitialDraft([tiny, ...choices], []), sshKeys: 'key\n' };
-    expect(toCreateVmInput(draft, choices[0])).toMatchObject({
+    expect(toCreateVmInput(draft, choices[0]).spec).toMatchObject({
       image: 'debian/13',
-      memoryBytes: GIB,
-      diskBytes: 10 * GIB,
+      memory: '1GiB',
+      diskSize: '10GiB',
       cloudInit: { user: 'debian', sshKeys: ['key'] },
     });
   });
 
   it('attaches an ISO as the CD-ROM and creates an empty disk', () => {
-    const input = toCreateVmInput({ ...createInitialDraft([tiny], []), ...getImageDefaults(iso) }, iso);
-    expect(input).toMatchObject({ iso: 'installer', diskBytes: 16 * GIB });
-    expect(input).not.toHaveProperty('image');
+    const { spec } = toCreateVmInput({ ...createInitialDraft([tiny], []), ...getImageDefaults(iso) }, iso);
+    expect(spec).toMatchObject({ iso: 'installer', diskSize: '16GiB' });
+    expect(spec).not.toHaveProperty('image');
   });
 
   it('parses port forwarding rules and rejects invalid ones', () => {
@@ -63,8 +62,8 @@ describe('the Create VM form', () => {
 
 describe('getOvercommitWarnings', () => {
   const capacity = {
-    nodes: [{ cpus: 2 }, { cpus: 4 }],
-    pools: [{ nodes: [{ freeBytes: 2 ** 30 }, { freeBytes: null }] }],
+    nodes: [{ status: { cpus: 2 } }, { status: { cpus: 4 } }],
+    pools: [{ status: { nodes: [{ freeBytes: 2 ** 30 }, { freeBytes: null }] } }],
   };
 
   it('warns when the vCPU count or the disk size exceeds the available capacity', () => {

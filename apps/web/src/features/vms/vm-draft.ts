@@ -3,7 +3,8 @@
  * except that the initial draft contains a random password.
  */
 
-import type { CreateVmInput, NicRequest, Vm } from '@quorate/core/api/vms';
+import type { NicRequest } from '@quorate/core/api/vm-spec';
+import type { CreateVmInput, Vm } from '@quorate/core/api/vms';
 import type { Forward } from '@quorate/core/compute/vm';
 import { FALLBACK_USER, getDefaultSize } from '@quorate/core/compute/vm-defaults';
 import {
@@ -15,7 +16,8 @@ import {
   type VmSettingName,
 } from '@quorate/core/compute/vm-settings';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
-import { getLocalName, getProjectOf, toFullName } from '@quorate/core/resources/names';
+import { toFullName } from '@quorate/core/resources/names';
+import { toSize } from '@quorate/core/resources/size';
 import { formatForward } from '../../components/compute-components';
 import { toNumber } from '../../components/form/form-rules';
 import { formatBytes, formatPlural } from '../../lib/format';
@@ -40,7 +42,7 @@ export type NicDraft = {
   readonly securityGroups: boolean;
   readonly antiSpoofing: boolean;
   /** Absent for a new NIC. */
-  readonly existing?: Pick<Vm['nics'][number], 'mac' | 'model' | 'securityGroups' | 'antiSpoofing'>;
+  readonly existing?: Pick<Vm['status']['nics'][number], 'mac' | 'model' | 'securityGroups' | 'antiSpoofing'>;
 };
 export const NEW_NIC: NicDraft = {
   network: 'default',
@@ -99,7 +101,11 @@ export const supportsUserData = (image: ImageChoice | undefined): boolean =>
 export const supportsCloudInit = (image: ImageChoice | undefined): boolean =>
   image !== undefined && image.format !== 'iso' && image.name !== TINY;
 
-/** Returns the initial form values. They are complete, so submitting them unchanged creates a running VM. */
+/**
+ * Returns the initial form values. They are complete, so submitting them unchanged creates a running VM.
+ *
+ * @param existingNames - The local names of the VMs in `project`.
+ */
 export const createInitialDraft = (
   images: readonly ImageChoice[],
   existingNames: readonly string[],
@@ -111,10 +117,7 @@ export const createInitialDraft = (
       images.find(({ name }) => name === TINY),
   ),
   ...toSettingDrafts(null),
-  name: findUnusedName(
-    'vm',
-    existingNames.filter((name) => getProjectOf(name) === project).map((name) => getLocalName(name)),
-  ),
+  name: findUnusedName('vm', existingNames),
   password: generatePassword(),
   sshKeys: '',
   ...EMPTY_CLOUD_INIT_FILES,
@@ -155,12 +158,12 @@ export const parseForwards = (text: string): Forward[] | null => {
 export const validateNics = (nics: readonly NicDraft[]): string | null =>
   nics.some(({ forwards }) => parseForwards(forwards) === null) ? 'Correct the port forwarding rules.' : null;
 
-/** The API's messages about sizes are in bytes, but the form's fields are in MiB and GiB. */
+/** The API's messages about sizes contain units, but the form's fields are in MiB and GiB. */
 export const MEMORY_MESSAGE = 'Enter a whole number from 16 to 4194304.';
 export const DISK_MESSAGE = 'Enter a size from 0.001 to 65536 GiB.';
 
 /** Converts a VM's NICs to form values. */
-export const toNicDrafts = ({ nics }: Pick<Vm, 'nics'>): NicDraft[] =>
+export const toNicDrafts = ({ status: { nics } }: Vm): NicDraft[] =>
   nics.map(({ network, forwards, mac, model, vlan, rateLimitMbps, securityGroups = false, antiSpoofing = false }) => ({
     network,
     forwards: forwards.map(formatForward).join(', '),
@@ -209,20 +212,19 @@ export const gibToBytes = (text: string): number => Math.ceil((Number(text) * GI
 /**
  * Converts the form values to the input of `vms.create`. `image` is the selected image, or undefined for an empty disk.
  */
-export const toCreateVmInput = (draft: VmDraft, image: ImageChoice | undefined): Omit<CreateVmInput, 'spread'> => {
+export const toCreateVmInput = (draft: VmDraft, image: ImageChoice | undefined): CreateVmInput => {
   const { name, user, password, node, pool, ha, start } = draft;
   const sshKeys = supportsCloudInit(image) ? toSshKeys(draft.sshKeys) : [];
   const files = supportsUserData(image) ? toCloudInitFiles(draft) : {};
-  return {
-    name,
+  const spec: CreateVmInput['spec'] = {
     cpus: toNumber(draft.cpus),
-    memoryBytes: toNumber(draft.memoryMib) * MIB,
+    memory: toSize(toNumber(draft.memoryMib) * MIB),
     nics: toNicRequests(draft.nics),
     ha,
-    start,
+    powerState: start ? 'running' : 'stopped',
     ...toSettingRequests(draft),
     ...(image === undefined ? {} : image.format === 'iso' ? { iso: image.name } : { image: image.name }),
-    ...(draft.diskGib === '' ? {} : { diskBytes: gibToBytes(draft.diskGib) }),
+    ...(draft.diskGib === '' ? {} : { diskSize: toSize(gibToBytes(draft.diskGib)) }),
     ...(supportsCloudInit(image)
       ? {
           cloudInit: {
@@ -236,11 +238,12 @@ export const toCreateVmInput = (draft: VmDraft, image: ImageChoice | undefined):
     ...(node === '' ? {} : { node }),
     ...(pool === '' ? {} : { pool }),
   };
+  return { metadata: { name }, spec };
 };
 
 type Capacity = {
-  readonly nodes: readonly { readonly cpus: number }[];
-  readonly pools: readonly { readonly nodes: readonly { readonly freeBytes: number | null }[] }[];
+  readonly nodes: readonly { readonly status: { readonly cpus: number } }[];
+  readonly pools: readonly { readonly status: { readonly nodes: readonly { readonly freeBytes: number | null }[] } }[];
 };
 
 /**
@@ -251,8 +254,11 @@ export const getOvercommitWarnings = (
   { cpus, diskGib }: Pick<VmDraft, 'cpus' | 'diskGib'>,
   { nodes, pools }: Capacity,
 ): string[] => {
-  const maxCpus = Math.max(0, ...nodes.map((node) => node.cpus));
-  const maxFreeBytes = Math.max(0, ...pools.flatMap((pool) => pool.nodes.map(({ freeBytes }) => freeBytes ?? 0)));
+  const maxCpus = Math.max(0, ...nodes.map(({ status }) => status.cpus));
+  const maxFreeBytes = Math.max(
+    0,
+    ...pools.flatMap(({ status }) => status.nodes.map(({ freeBytes }) => freeBytes ?? 0)),
+  );
   return [
     maxCpus > 0 &&
       Number(cpus) > maxCpus &&

@@ -15,6 +15,7 @@ import { useToFullName } from '../../components/project-components';
 import { useAllowedPools, useNetworks, useNodes } from '../../lib/compute-queries';
 import { formatBytes } from '../../lib/format';
 import { useIsMember, useRoles } from '../../lib/project-context';
+import { findResource, getFullName } from '../../lib/resources';
 import { Button } from '../../ui/button';
 import { IconButton } from '../../ui/icon-button';
 import { describeFencing } from './describe-vm';
@@ -26,7 +27,7 @@ const NIC_MODELS = NicModelSchema.options.map((value) => ({ value, label: value 
 const useVmForm = <Keys extends keyof VmDraft>() => useFormContext<Pick<VmDraft, Keys>>();
 
 /** Returns whether a node is ready and has QEMU installed. */
-export const canRunVms = ({ state, qemuVersion }: Pick<Node, 'state' | 'qemuVersion'>): boolean =>
+export const canRunVms = ({ status: { state, qemuVersion } }: Node): boolean =>
   state === 'ready' && qemuVersion !== null;
 
 /** The vCPU and memory fields. */
@@ -50,10 +51,10 @@ type PlacementProps = {
 /** The fields that select a node and a storage pool. */
 export const PlacementFields = ({ from, defaultPoolLabel }: PlacementProps) => {
   const { control } = useVmForm<'node' | 'pool'>();
-  const nodes = (useNodes().data?.nodes ?? []).filter((node) => canRunVms(node) && node.name !== from);
+  const nodes = (useNodes().data?.items ?? []).filter((node) => canRunVms(node) && node.metadata.name !== from);
   const pools = useAllowedPools();
   const isMember = useIsMember();
-  const nodeOptions = nodes.map(({ name, freeMemoryBytes: free }) => ({
+  const nodeOptions = nodes.map(({ metadata: { name }, status: { freeMemoryBytes: free } }) => ({
     value: name,
     label: free === null ? name : `${name} (${formatBytes(free)} of memory free)`,
   }));
@@ -73,7 +74,10 @@ export const PlacementFields = ({ from, defaultPoolLabel }: PlacementProps) => {
         label="Storage pool"
         options={[
           { value: '', label: defaultPoolLabel },
-          ...pools.map(({ name, isShared }) => ({ value: name, label: isShared ? `${name} (shared)` : name })),
+          ...pools.map(({ metadata: { name }, spec }) => ({
+            value: name,
+            label: spec.shared ? `${name} (shared)` : name,
+          })),
         ]}
       />
     </div>
@@ -86,7 +90,7 @@ export const HaField = ({ pool }: { readonly pool: Pool | undefined }) => {
   return (
     <FormCheckbox control={control} name="ha">
       High availability (HA): restart the VM on another node if its node fails
-      {(watch('ha') || !pool?.isShared) && (
+      {(watch('ha') || !pool?.spec.shared) && (
         <span className="block text-xs text-soft">
           {describeFencing(pool)} <DocumentLink to="guides/vm-high-availability">Learn more</DocumentLink>
         </span>
@@ -102,8 +106,8 @@ export const NicFields = () => {
   const defaultNetwork = useToFullName()(NEW_NIC.network);
   const current = watch('nics');
   const nics = fields.map((field, index) => ({ ...field, ...current[index] }));
-  const networks = useNetworks().data?.networks ?? [];
-  const isOverlay = (network: string): boolean => networks.find(({ name }) => name === network)?.type !== 'bridge';
+  const networks = useNetworks().data?.items ?? [];
+  const isOverlay = (network: string): boolean => findResource(networks, network)?.spec.type !== 'bridge';
   return (
     <>
       {nics.map((nic, index) => (
@@ -117,7 +121,7 @@ export const NicFields = () => {
               control={control}
               name={`nics.${index}.network`}
               label="Network"
-              options={[...new Set([...networks.map(({ name }) => name), nic.network])].map((name) => ({
+              options={[...new Set([...networks.map(getFullName), nic.network])].map((name) => ({
                 value: name,
                 label: name,
               }))}

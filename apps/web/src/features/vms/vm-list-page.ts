@@ -1,6 +1,8 @@
 /** Applies the messages of `vms.watch` to the one page of VMs that the list displays. */
-import type { ListVmsInput, ListVmsOutput, Vm, VmsMessage } from '@quorate/core/api/vms';
+import type { ResourceChanges } from '@quorate/core/api/resources';
+import type { ListVmsInput, ListVmsOutput, Vm } from '@quorate/core/api/vms';
 import { compileSelector } from '@quorate/core/resources/label-selector';
+import { getFullName } from '../../lib/resources';
 
 /** The parameters of `vms.list` that determine which VMs are on a page. */
 export type PageInput = Pick<ListVmsInput, 'cursor' | 'node' | 'selector' | 'state'>;
@@ -19,16 +21,18 @@ export type PageUpdate = {
  * Updates the VMs that are on a page. It never adds a row, because only the replica evaluates the search text and knows
  * where the page ends.
  */
-export const applyVmsMessage = (page: ListVmsOutput, message: VmsMessage, input: PageInput): PageUpdate => {
-  const changed = new Map(message.vms.map((vm) => [vm.name, vm]));
+export const applyVmsMessage = (page: ListVmsOutput, message: ResourceChanges<Vm>, input: PageInput): PageUpdate => {
+  const changed = new Map(message.changed.map((vm) => [getFullName(vm), vm]));
   const deleted = new Set(message.deleted);
-  const vms = page.vms.filter(({ name }) => !deleted.has(name)).map((vm) => changed.get(vm.name) ?? vm);
-  const hasLostRows = vms.length < page.vms.length;
-  const updated = hasLostRows || vms.some((vm, index) => vm !== page.vms[index]) ? { ...page, vms } : page;
+  const items = page.items
+    .filter((vm) => !deleted.has(getFullName(vm)))
+    .map((vm) => changed.get(getFullName(vm)) ?? vm);
+  const hasLostRows = items.length < page.items.length;
+  const updated = hasLostRows || items.some((vm, index) => vm !== page.items[index]) ? { ...page, items } : page;
 
-  const listed = new Set(page.vms.map(({ name }) => name));
+  const listed = new Set(page.items.map(getFullName));
   const belongsOnPage = createPageMatcher(page, input);
-  if (message.isReset || hasLostRows || message.vms.some((vm) => belongsOnPage(vm) !== listed.has(vm.name)))
+  if (message.isReset || hasLostRows || message.changed.some((vm) => belongsOnPage(vm) !== listed.has(getFullName(vm))))
     return { page: updated, outdated: 'rows' };
   return { page: updated, outdated: changed.size + deleted.size > 0 ? 'totals' : null };
 };
@@ -36,8 +40,9 @@ export const applyVmsMessage = (page: ListVmsOutput, message: VmsMessage, input:
 /** Returns a predicate for the VMs that match the filters and are in the page's range of names. */
 const createPageMatcher = ({ nextCursor }: ListVmsOutput, { cursor = '', node, selector, state }: PageInput) => {
   const matchesLabels = compileSelector(selector);
-  return (vm: Vm): boolean => {
-    const isInRange = vm.name > cursor && (nextCursor === null || vm.name <= nextCursor);
-    return isInRange && vm.node === (node ?? vm.node) && vm.state === (state ?? vm.state) && matchesLabels(vm.labels);
+  return ({ metadata: { fullName, labels }, status }: Vm): boolean => {
+    const isInRange = fullName > cursor && (nextCursor === null || fullName <= nextCursor);
+    const matchesStatus = status.node === (node ?? status.node) && status.state === (state ?? status.state);
+    return isInRange && matchesStatus && matchesLabels(labels);
   };
 };

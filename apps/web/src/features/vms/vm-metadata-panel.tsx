@@ -1,7 +1,7 @@
 'use client';
 
-import { type UpdateResourceInput, UpdateResourceInputSchema } from '@quorate/core/api/resources';
-import type { Vm } from '@quorate/core/api/vms';
+import type { SetMetadataInput } from '@quorate/core/api/resources';
+import { type Vm, vmKind } from '@quorate/core/api/vms';
 import { Pencil, Save } from 'lucide-react';
 import { useState } from 'react';
 import { FormTextArea } from '../../components/form/fields';
@@ -29,9 +29,11 @@ export const VmMetadataPanel = ({ vm }: { readonly vm: Vm }) => {
   return (
     <Panel title="Labels and description" actions={editButton}>
       <dl className="flex flex-col gap-4">
-        <Fact name="Labels">{Object.keys(vm.labels).length === 0 ? 'None' : <VmLabels labels={vm.labels} />}</Fact>
+        <Fact name="Labels">
+          {Object.keys(vm.metadata.labels).length === 0 ? 'None' : <VmLabels labels={vm.metadata.labels} />}
+        </Fact>
         <Fact name="Description">
-          <span className="whitespace-pre-wrap wrap-anywhere">{vm.description || 'None'}</span>
+          <span className="whitespace-pre-wrap wrap-anywhere">{vm.metadata.description || 'None'}</span>
         </Fact>
       </dl>
       {editedVm && <MetadataDialog vm={editedVm} onClose={() => setEditedVm(null)} />}
@@ -42,23 +44,23 @@ export const VmMetadataPanel = ({ vm }: { readonly vm: Vm }) => {
 const MetadataDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onClose: () => void }) => {
   const api = useApi();
   const { form, control } = useApiForm({
-    schema: UpdateResourceInputSchema,
-    defaultValues: { labels: toLabelText(vm.labels), description: vm.description },
+    schema: vmKind.setMetadataSchema,
+    defaultValues: { labels: toLabelText(vm.metadata.labels), description: vm.metadata.description },
     check: ({ labels }) => ({ labels: validateLabelText(labels) }),
     toInput: ({ labels, description }) => ({
-      name: vm.name,
-      labels: toLabelChanges(vm.labels, labels),
-      ...(description === vm.description ? {} : { description }),
+      name: vm.metadata.fullName,
+      labels: toLabelChanges(vm.metadata.labels, labels),
+      ...(description === vm.metadata.description ? {} : { description }),
     }),
   });
   const update = useComputeMutation({
-    run: (input: UpdateResourceInput, idempotency) => api.resources.vms.update.mutate(input, idempotency),
+    run: (input: SetMetadataInput, idempotency) => api.vms.setMetadata.mutate(input, idempotency),
     onSuccess: onClose,
   });
   return (
     <FormDialog
       form={form}
-      title={`Edit the labels and description of ${vm.name}`}
+      title={`Edit the labels and description of ${vm.metadata.fullName}`}
       verb="Save"
       icon={Save}
       mutation={update}

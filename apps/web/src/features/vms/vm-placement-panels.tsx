@@ -2,7 +2,7 @@
 
 import type { NodeVerdict } from '@quorate/core/api/placement';
 import type { Vm } from '@quorate/core/api/vms';
-import { listPlacementRules } from '@quorate/core/compute/placement-rules';
+import { listPlacementRules, mergePlacementRules } from '@quorate/core/compute/placement-rules';
 import { useQuery } from '@tanstack/react-query';
 import { ColumnHeads } from '../../components/compute-components';
 import { DocumentLink } from '../../components/document-link';
@@ -20,9 +20,12 @@ const VERDICT_TONES = { chosen: 'ok', suitable: 'info', rejected: 'neutral' } as
 /** The Placement tab of a VM: its placement rules, and why the scheduler would choose or reject each node now. */
 export const VmPlacementPanels = ({ vm }: { readonly vm: Vm }) => {
   const trpc = useTRPC();
-  const query = useQuery(trpc.vms.explain.queryOptions({ name: vm.name }, { refetchInterval: REFRESH_MS }));
+  const query = useQuery(
+    trpc.vms.explain.queryOptions({ name: vm.metadata.fullName }, { refetchInterval: REFRESH_MS }),
+  );
   const nodes = query.data?.nodes ?? [];
-  const rules = vm.placement ? listPlacementRules(vm.placement) : [];
+  const placement = mergePlacementRules(undefined, { ...vm.spec.placement, spread: vm.spec.spread });
+  const rules = placement ? listPlacementRules(placement) : [];
   const guideLink = (
     <DocumentLink to="guides/vm-placement" className="text-xs text-soft underline underline-offset-4">
       How to set rules

@@ -24,7 +24,8 @@ const TIMEOUT_OPTIONS = [
 type Timeout = (typeof TIMEOUT_OPTIONS)[number]['value'];
 
 /** Asks the guest to shut down (ACPI), and optionally powers off the VM if the guest does not. */
-export const ShutdownDialog = ({ vm: { name }, onClose }: Props) => {
+export const ShutdownDialog = ({ vm, onClose }: Props) => {
+  const name = vm.metadata.fullName;
   const api = useApi();
   const { form, control, values } = useApiForm({
     schema: StopVmInputSchema,
@@ -59,7 +60,8 @@ export const ShutdownDialog = ({ vm: { name }, onClose }: Props) => {
 };
 
 /** Shuts the guest down gracefully and starts the VM again, which applies pending changes. */
-export const RebootDialog = ({ vm: { name }, onClose }: Props) => {
+export const RebootDialog = ({ vm, onClose }: Props) => {
+  const name = vm.metadata.fullName;
   const api = useApi();
   const { form, control } = useApiForm({
     schema: RebootVmInputSchema,
@@ -88,7 +90,8 @@ export const RebootDialog = ({ vm: { name }, onClose }: Props) => {
 };
 
 /** Stops the VM immediately, without involving the guest. */
-export const PowerOffDialog = ({ vm: { name }, onClose }: Props) => {
+export const PowerOffDialog = ({ vm, onClose }: Props) => {
+  const name = vm.metadata.fullName;
   const api = useApi();
   const stop = useComputeMutation({
     run: (_input: undefined, idempotency) => api.vms.stop.mutate({ name, force: true }, idempotency),
@@ -115,7 +118,8 @@ export const PowerOffDialog = ({ vm: { name }, onClose }: Props) => {
 };
 
 /** Confirms a hard reset, which restarts the VM without shutting down the guest. */
-export const ResetDialog = ({ vm: { name }, onClose }: Props) => {
+export const ResetDialog = ({ vm, onClose }: Props) => {
+  const name = vm.metadata.fullName;
   const api = useApi();
   const reset = useComputeMutation({
     run: (_input: undefined, idempotency) => api.vms.reset.mutate({ name }, idempotency),

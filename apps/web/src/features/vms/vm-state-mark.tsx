@@ -13,13 +13,13 @@ import { describeFailedJob, describeRunningJob, VM_STATE_DISPLAY } from './descr
  * detail. If the node is not responding, the state is marked as the last known state.
  */
 export const VmStateMark = ({ vm, pill = false }: { readonly vm: Vm; readonly pill?: boolean }) => {
-  const { state, task, isStale, reportedAt } = vm;
+  const { state, task, isStale, reportedAt } = vm.status;
   const { label, tone } = VM_STATE_DISPLAY[state];
   // The node does not know a VM that is still being created, so the reported state is `unknown`.
   const isNew = state === 'unknown' && hasTaskTrait(task?.kind, 'createsVm');
   const icon = isNew ? LoaderCircle : state === 'paused' ? CirclePause : undefined;
   const isLastKnown = isStale && state !== 'unknown';
-  const note = getNote(vm);
+  const note = getNote(vm.status);
   return (
     <>
       {isLastKnown ? (
@@ -44,13 +44,13 @@ export const VmStateMark = ({ vm, pill = false }: { readonly vm: Vm; readonly pi
   );
 };
 
-const getNote = (vm: Vm): { readonly text: string; readonly isError: boolean } | null => {
-  if (vm.task) return { text: `${describeRunningJob(vm.task.kind)}…`, isError: false };
-  const unmet = findUnmetSpec(vm);
+const getNote = (status: Vm['status']): { readonly text: string; readonly isError: boolean } | null => {
+  if (status.task) return { text: `${describeRunningJob(status.task.kind)}…`, isError: false };
+  const unmet = findUnmetSpec(status);
   if (unmet?.isFailed) return { text: `${capitalizeSentence(unmet.summary)}: ${unmet.message}`, isError: true };
   if (unmet) return { text: `${capitalizeSentence(unmet.summary)}…`, isError: false };
-  if (vm.failure) return { text: describeFailedJob(vm.failure.kind), isError: true };
-  return vm.isRestartNeeded ? { text: 'Pending changes', isError: false } : null;
+  if (status.failure) return { text: describeFailedJob(status.failure.kind), isError: true };
+  return status.isRestartNeeded ? { text: 'Pending changes', isError: false } : null;
 };
 
 /** This is a separate component, so that the clock's ticks render only the VMs of unresponsive nodes. */

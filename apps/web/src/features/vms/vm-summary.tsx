@@ -4,12 +4,14 @@ import type { Vm } from '@quorate/core/api/vms';
 import { listNicAddresses } from '@quorate/core/compute/guest-addresses';
 import { describeMigration, describeRelay } from '@quorate/core/compute/migration-report';
 import { formatVmSetting, getVmSettings, VM_SETTING_ENTRIES } from '@quorate/core/compute/vm-settings';
+import { toBytes } from '@quorate/core/resources/size';
 import { useNow } from '../../components/clock';
 import { ClusterLink, Code, LINK_CLASSES, vmPagePath } from '../../components/compute-components';
 import { PageLink } from '../../components/page-link';
 import { RelativeTime } from '../../components/time-text';
 import { usePools, useVmBackups } from '../../lib/compute-queries';
 import { formatBytes, formatSpan } from '../../lib/format';
+import { findResource } from '../../lib/resources';
 import { Fact } from '../../ui/fact';
 import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
@@ -40,13 +42,13 @@ export const VmSummary = ({ vm, signIn }: { readonly vm: Vm; readonly signIn: Cr
       </Panel>
     </div>
     <Panel title="Conditions" flush>
-      <Conditions vm={vm} />
+      <Conditions conditions={vm.status.conditions} />
     </Panel>
     <VmMetadataPanel vm={vm} />
   </div>
 );
 
-const Conditions = ({ vm: { conditions } }: { readonly vm: Vm }) => {
+const Conditions = ({ conditions }: Pick<Vm['status'], 'conditions'>) => {
   if (conditions.length === 0) return <p className="p-4 text-soft">No conditions have been reported.</p>;
   return (
     <ul className="divide-y divide-line">
@@ -76,41 +78,46 @@ const StatusFacts = ({ vm }: { readonly vm: Vm }) => {
         <VmStateMark vm={vm} />
       </Fact>
       <Fact name="Node">
-        <ClusterLink href="/nodes">{vm.node}</ClusterLink>
+        <ClusterLink href="/nodes">{vm.status.node}</ClusterLink>
       </Fact>
       <Fact name="IP addresses" wide>
-        {vm.nics.length === 0 && 'None (no NICs)'}
-        {vm.nics.map(({ mac, network, ...nic }) => (
+        {vm.status.nics.length === 0 && 'None (no NICs)'}
+        {vm.status.nics.map(({ mac, network, ...nic }) => (
           <span key={mac} className="block wrap-anywhere">
             {listNicAddresses(nic).join(', ') || 'External DHCP'} <span className="text-soft">({network})</span>
           </span>
         ))}
       </Fact>
-      <Fact name="Guest agent">{vm.hasGuestAgent ? 'Connected' : 'Not connected'}</Fact>
+      <Fact name="Guest agent">{vm.status.hasGuestAgent ? 'Connected' : 'Not connected'}</Fact>
       <Fact name="Uptime">
-        {vm.state === 'running' && !vm.isStale && vm.since !== null ? formatSpan(nowMs - Date.parse(vm.since)) : '–'}
+        {vm.status.state === 'running' && !vm.status.isStale && vm.status.since !== null
+          ? formatSpan(nowMs - Date.parse(vm.status.since))
+          : '–'}
         <span className="block text-xs text-soft">since the last start, resume or migration</span>
       </Fact>
       <Fact name="Pending changes">
-        {vm.isRestartNeeded ? <StatusLabel tone="info">Reboot required</StatusLabel> : 'None'}
+        {vm.status.isRestartNeeded ? <StatusLabel tone="info">Reboot required</StatusLabel> : 'None'}
       </Fact>
       <Fact name="Last backup">
-        <LastBackup name={vm.name} />
+        <LastBackup name={vm.metadata.fullName} />
       </Fact>
       <Fact name="Created">
-        <RelativeTime at={vm.createdAt} /> <span className="text-soft">by {vm.createdBy}</span>
+        {vm.metadata.createdAt && <RelativeTime at={vm.metadata.createdAt} />}{' '}
+        <span className="text-soft">by {vm.metadata.createdBy}</span>
       </Fact>
-      <Fact name="QEMU process ID">{vm.pid ?? '–'}</Fact>
-      {vm.lastMigration && (
+      <Fact name="QEMU process ID">{vm.status.pid ?? '–'}</Fact>
+      {vm.status.lastMigration && (
         <Fact name="Last migration" wide>
-          <RelativeTime at={vm.lastMigration.finishedAt} />: {describeMigration(vm.lastMigration)}
-          {vm.lastMigration.relayReason && (
-            <span className="block text-xs text-soft wrap-anywhere">{describeRelay(vm.lastMigration.relayReason)}</span>
+          <RelativeTime at={vm.status.lastMigration.finishedAt} />: {describeMigration(vm.status.lastMigration)}
+          {vm.status.lastMigration.relayReason && (
+            <span className="block text-xs text-soft wrap-anywhere">
+              {describeRelay(vm.status.lastMigration.relayReason)}
+            </span>
           )}
         </Fact>
       )}
       <Fact name="VM ID" wide>
-        <span className="font-mono text-xs wrap-anywhere">{vm.id}</span>
+        <span className="font-mono text-xs wrap-anywhere">{vm.metadata.id}</span>
       </Fact>
     </dl>
   );
@@ -134,24 +141,26 @@ const LastBackup = ({ name }: { readonly name: string }) => {
 };
 
 const ConfigurationFacts = ({ vm }: { readonly vm: Vm }) => {
-  const pool = usePools().data?.pools.find(({ name }) => name === vm.disks[0]?.pool);
+  const pool = findResource(usePools().data?.items, vm.status.disks[0]?.pool);
   return (
     <dl className={FACT_GRID_CLASSES}>
-      <Fact name="vCPUs">{vm.cpus}</Fact>
-      <Fact name="Memory">{formatBytes(vm.memoryBytes)}</Fact>
+      <Fact name="vCPUs">{vm.spec.cpus}</Fact>
+      <Fact name="Memory">{formatBytes(toBytes(vm.spec.memory))}</Fact>
       <Fact name="Disks">
-        {vm.disks.map((disk) => (
+        {vm.status.disks.map((disk) => (
           <span key={disk.volume} className="block">
             {formatBytes(disk.sizeBytes)} <span className="text-soft">(pool {disk.pool})</span>
           </span>
         ))}
       </Fact>
-      <Fact name="Image">{vm.disks[0]?.image ?? 'None'}</Fact>
-      <Fact name="CD drives">{[vm.bootIso ?? vm.iso, vm.secondIso].filter(Boolean).join(', ') || 'Empty'}</Fact>
+      <Fact name="Image">{vm.status.disks[0]?.image ?? 'None'}</Fact>
+      <Fact name="CD drives">
+        {[vm.status.bootIso ?? vm.spec.iso, vm.spec.secondIso].filter(Boolean).join(', ') || 'Empty'}
+      </Fact>
       <Fact name="High availability (HA)" wide>
-        {vm.ha ? 'Enabled' : 'Disabled'}
+        {vm.spec.ha ? 'Enabled' : 'Disabled'}
         <span className="block text-xs text-soft">
-          {vm.ha
+          {vm.spec.ha
             ? `If its node fails, the VM is restarted on another node. ${pool ? describeFencing(pool) : ''}`
             : 'If its node fails, the VM stays down until the node is back. The VM then starts automatically if it was running.'}
         </span>
@@ -161,7 +170,7 @@ const ConfigurationFacts = ({ vm }: { readonly vm: Vm }) => {
 };
 
 const SettingFacts = ({ vm }: { readonly vm: Vm }) => {
-  const settings = getVmSettings(vm);
+  const settings = getVmSettings(vm.spec);
   return (
     <dl className={`${FACT_GRID_CLASSES} sm:grid-cols-4 xl:grid-cols-6`}>
       {VM_SETTING_ENTRIES.map(([name, { label }]) => (

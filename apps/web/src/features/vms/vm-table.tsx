@@ -2,6 +2,7 @@
 
 import type { Vm } from '@quorate/core/api/vms';
 import { listNicAddresses } from '@quorate/core/compute/guest-addresses';
+import { toBytes } from '@quorate/core/resources/size';
 import { SquareTerminal } from 'lucide-react';
 import { memo } from 'react';
 import { type Selection, SelectionCheckbox } from '../../components/bulk/selection';
@@ -23,29 +24,29 @@ type VmTableProps = { readonly selection: Selection<Vm>; readonly actions: VmAct
 export const VmTable = ({ selection, actions }: VmTableProps) => (
   <Table label="VMs" head={<ColumnHeads names={COLUMNS} actions />}>
     {selection.items.map((vm) => (
-      <tr key={vm.id} className={selection.has(vm) ? 'bg-raised' : ''}>
+      <tr key={vm.metadata.id} className={selection.has(vm) ? 'bg-raised' : ''}>
         <RowHead>
           <span className="flex items-center gap-4 whitespace-nowrap">
-            <SelectionCheckbox selection={selection} item={vm} name={vm.name} />
-            <VmLink name={vm.name} />
+            <SelectionCheckbox selection={selection} item={vm} name={vm.metadata.fullName} />
+            <VmLink name={vm.metadata.fullName} />
           </span>
         </RowHead>
         <MemoizedVmCells vm={vm} />
         <ActionsCell>
-          <ActionMenu name={vm.name} actions={[createConsoleAction(vm), ...actions.getActions(vm)]} />
+          <ActionMenu name={vm.metadata.fullName} actions={[createConsoleAction(vm), ...actions.getActions(vm)]} />
         </ActionsCell>
       </tr>
     ))}
   </Table>
 );
 
-const createConsoleAction = ({ name, iso }: Vm): MenuAction => ({
+const createConsoleAction = ({ metadata, spec }: Vm): MenuAction => ({
   label: 'Open console',
   icon: SquareTerminal,
-  onSelect: () => navigate(vmPagePath(name, iso ? 'screen' : 'console')),
+  onSelect: () => navigate(vmPagePath(metadata.fullName, spec.iso ? 'screen' : 'console')),
 });
 
-const formatCpuUsage = ({ usage }: Vm): string | null =>
+const formatCpuUsage = ({ status: { usage } }: Vm): string | null =>
   usage === null || usage.cpuPercent === null ? null : `${Math.round(usage.cpuPercent)}% used`;
 
 const VmCells = ({ vm }: { readonly vm: Vm }) => (
@@ -54,25 +55,32 @@ const VmCells = ({ vm }: { readonly vm: Vm }) => (
       <VmStateMark vm={vm} />
     </Cell>
     <Cell>
-      <TwoLines first={vm.node} second={vm.ha ? 'HA enabled' : null} />
+      <TwoLines first={vm.status.node} second={vm.spec.ha ? 'HA enabled' : null} />
     </Cell>
     <Cell>
-      <TwoLines first={formatPlural(vm.cpus, 'vCPU')} second={formatCpuUsage(vm)} />
+      <TwoLines first={formatPlural(vm.spec.cpus, 'vCPU')} second={formatCpuUsage(vm)} />
     </Cell>
     <Cell>
-      <TwoLines first={formatBytes(vm.memoryBytes)} second={vm.usage && `${formatBytes(vm.usage.memoryBytes)} used`} />
+      <TwoLines
+        first={formatBytes(toBytes(vm.spec.memory))}
+        second={vm.status.usage && `${formatBytes(vm.status.usage.memoryBytes)} used`}
+      />
     </Cell>
     <Cell>
-      {vm.disks.map(({ volume, sizeBytes, pool }) => (
+      {vm.status.disks.map(({ volume, sizeBytes, pool }) => (
         <TwoLines key={volume} first={formatBytes(sizeBytes)} second={`on ${pool}`} />
       ))}
     </Cell>
     <Cell>
-      {vm.nics.map((nic) => (
+      {vm.status.nics.map((nic) => (
         <TwoLines key={nic.mac} first={listNicAddresses(nic)[0] ?? 'External DHCP'} second={`on ${nic.network}`} />
       ))}
     </Cell>
-    <Cell>{Object.keys(vm.labels).length > 0 && <VmLabels labels={vm.labels} limit={MAX_LABELS_PER_ROW} />}</Cell>
+    <Cell>
+      {Object.keys(vm.metadata.labels).length > 0 && (
+        <VmLabels labels={vm.metadata.labels} limit={MAX_LABELS_PER_ROW} />
+      )}
+    </Cell>
   </>
 );
 

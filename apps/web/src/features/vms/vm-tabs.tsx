@@ -33,11 +33,11 @@ export const HardwarePanels = ({ vm }: { readonly vm: Vm }) => (
   <>
     <DisksPanel vm={vm} />
     <CdDrivesPanel vm={vm} />
-    <NicsPanel vm={vm} />
+    <NicsPanel nics={vm.status.nics} node={vm.status.node} />
   </>
 );
 
-const NicsPanel = ({ vm: { nics, node } }: { readonly vm: Vm }) => (
+const NicsPanel = ({ nics, node }: Pick<Vm['status'], 'nics' | 'node'>) => (
   <Panel title="Network interfaces" note="Edit the VM to change its NICs or port forwarding." flush={nics.length > 0}>
     {nics.length === 0 ? (
       <Empty icon={Network} title="The VM has no NICs" />
@@ -110,15 +110,15 @@ export const SnapshotsPanel = ({ vm }: { readonly vm: Vm }) => {
       title="Snapshots"
       note="Snapshots are stored in the VM's disks. To protect against disk loss, use backups."
       actions={createButton}
-      flush={vm.snapshots.length > 0}
+      flush={vm.status.snapshots.length > 0}
     >
-      {vm.snapshots.length === 0 ? (
+      {vm.status.snapshots.length === 0 ? (
         <Empty icon={Camera} title="No snapshots">
           <p>Create a snapshot before making a change that you may want to roll back.</p>
         </Empty>
       ) : (
         <Table label="Snapshots" head={<ColumnHeads names={['Name', 'Created', 'Contents']} actions />}>
-          {vm.snapshots.toReversed().map((snapshot) => (
+          {vm.status.snapshots.toReversed().map((snapshot) => (
             <tr key={snapshot.name}>
               <RowHead>
                 <span className="font-medium">{snapshot.name}</span>
@@ -152,7 +152,7 @@ export const SnapshotsPanel = ({ vm }: { readonly vm: Vm }) => {
       {openDialog === 'create' ? (
         <SnapshotDialog vm={vm} onClose={onClose} />
       ) : (
-        openDialog && <SnapshotActionDialog name={vm.name} {...openDialog} onClose={onClose} />
+        openDialog && <SnapshotActionDialog name={vm.metadata.fullName} {...openDialog} onClose={onClose} />
       )}
     </Panel>
   );

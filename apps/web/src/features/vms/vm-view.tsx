@@ -64,7 +64,7 @@ export const VmView = ({ name, createdVm, charts }: VmViewProps) => {
   const tab = tabs.find(([tabId]) => tabId === searchParams.get('tab'))?.[0] ?? 'summary';
   // A VM whose creation failed leaves no record, so remember the last job, which is the only source of the error.
   const [lastTask, setLastTask] = useState(createdVm && { jobId: createdVm.jobId, kind: 'vm.create' });
-  if (vm?.task && vm.task.jobId !== lastTask?.jobId) setLastTask(vm.task);
+  if (vm?.status.task && vm.status.task.jobId !== lastTask?.jobId) setLastTask(vm.status.task);
   return (
     <>
       <div className="flex flex-wrap items-end gap-x-4 gap-y-2">
@@ -84,7 +84,7 @@ export const VmView = ({ name, createdVm, charts }: VmViewProps) => {
       {vm && (
         <>
           <Notices vm={vm} actions={actions} />
-          {vm.nics.length > 0 && (tab === 'summary' || createdVm !== null) && <SshCommands vm={vm} />}
+          {vm.status.nics.length > 0 && (tab === 'summary' || createdVm !== null) && <SshCommands {...vm} />}
           <PageTabs
             label="VM sections"
             tabs={tabs.map(([tabId, label]) => ({ href: vmPagePath(name, tabId), label, isCurrent: tabId === tab }))}
@@ -92,7 +92,7 @@ export const VmView = ({ name, createdVm, charts }: VmViewProps) => {
           {tab === 'summary' && <VmSummary vm={vm} signIn={createdVm?.signIn} />}
           {(tab === 'console' || tab === 'screen') && (
             <ConsolePanel
-              key={`${vm.id} ${tab}`}
+              key={`${vm.metadata.id} ${tab}`}
               vm={vm}
               kind={tab === 'screen' ? 'vnc' : 'serial'}
               signIn={createdVm?.signIn}
@@ -124,8 +124,8 @@ const Heading = ({ name, vm }: { readonly name: string; readonly vm: Vm | undefi
       <span role="status" aria-label="State" className="flex">
         {vm && <VmStateMark vm={vm} pill />}
       </span>
-      {vm && <span className="text-soft">on {vm.node}</span>}
-      {vm?.deletionProtection && (
+      {vm && <span className="text-soft">on {vm.status.node}</span>}
+      {vm?.spec.deletionProtection && (
         <StatusLabel tone="info" icon={Lock} pill>
           protected from deletion
         </StatusLabel>
@@ -134,9 +134,13 @@ const Heading = ({ name, vm }: { readonly name: string; readonly vm: Vm | undefi
   </div>
 );
 
-const SshCommands = ({ vm: { name, ssh } }: { readonly vm: Vm }) => (
+const SshCommands = ({ metadata, status: { ssh } }: Vm) => (
   <div className="grid gap-4 lg:auto-cols-fr lg:grid-flow-col">
-    <CopyBlock label="SSH through the API" text={`quorate ssh ${name}`} hint="Works when the guest has booted" />
+    <CopyBlock
+      label="SSH through the API"
+      text={`quorate ssh ${metadata.fullName}`}
+      hint="Works when the guest has booted"
+    />
     {ssh && <CopyBlock label="Direct SSH command" text={ssh.command} />}
   </div>
 );
@@ -151,7 +155,7 @@ const ActionBar = ({ vm, actions }: ActionProps) => {
         // biome-ignore lint/suspicious/noArrayIndexKey: the button keeps the focus when Start becomes Shut down
         <ActionButton key={position} action={action} />
       ))}
-      <ActionMenu name={vm.name} size="normal" actions={vmActions.slice(VISIBLE_ACTIONS)} />
+      <ActionMenu name={vm.metadata.fullName} size="normal" actions={vmActions.slice(VISIBLE_ACTIONS)} />
     </div>
   );
 };
@@ -176,7 +180,7 @@ const ActionButton = ({
 );
 
 const UnmetSpecNotice = ({ vm, actions }: ActionProps) => {
-  const unmet = findUnmetSpec(vm);
+  const unmet = findUnmetSpec(vm.status);
   if (unmet === null) return null;
   const { isFailed, reason, summary, message } = unmet;
   const canPowerOff = reason === 'ShuttingDown' || reason === 'ShutdownTimeout';
@@ -196,20 +200,20 @@ const UnmetSpecNotice = ({ vm, actions }: ActionProps) => {
   );
 };
 
-const describeSilence = ({ state, detail }: Vm): string | undefined => {
+const describeSilence = ({ status: { state, detail } }: Vm): string | undefined => {
   if (state === 'unknown' || (state !== 'missing' && hasProcess(state))) return VM_STATE_DISPLAY.unknown.meaning;
   return detail ? `${capitalizeSentence(detail).replace(/\.$/, '')}.` : undefined;
 };
 
 const Notices = ({ vm, actions }: ActionProps) => {
-  const { name, task, failure, detail } = vm;
-  const { label, tone, meaning } = VM_STATE_DISPLAY[vm.state];
-  const restartProblem = findRestartProblem(vm);
+  const { task, failure, detail } = vm.status;
+  const { label, tone, meaning } = VM_STATE_DISPLAY[vm.status.state];
+  const restartProblem = findRestartProblem(vm.status);
   if (task) return <JobNotice key={task.jobId} jobId={task.jobId} title={describeRunningJob(task.kind)} hideFailure />;
   return (
     <>
-      {vm.isStale && (
-        <Notice tone="warning" role="status" title={`Node ${vm.node} is not responding`}>
+      {vm.status.isStale && (
+        <Notice tone="warning" role="status" title={`Node ${vm.status.node} is not responding`}>
           <p>This page shows the last known state of the VM. {describeSilence(vm)}</p>
         </Notice>
       )}
@@ -218,8 +222,8 @@ const Notices = ({ vm, actions }: ActionProps) => {
           <p className="wrap-anywhere">{capitalizeSentence(restartProblem)}</p>
         </Notice>
       )}
-      {meaning && !vm.isStale && (
-        <Notice tone={tone} role="status" title={`State of ${name}: ${label}`}>
+      {meaning && !vm.status.isStale && (
+        <Notice tone={tone} role="status" title={`State of ${vm.metadata.fullName}: ${label}`}>
           <p className="wrap-anywhere">
             {detail && `${capitalizeSentence(detail).replace(/\.$/, '')}. `}
             {meaning}
@@ -234,12 +238,12 @@ const Notices = ({ vm, actions }: ActionProps) => {
           )}
         </JobFailure>
       )}
-      {vm.placementProblem && (
+      {vm.status.placementProblem && (
         <Notice tone="warning" title="This VM violates a placement rule">
-          <p className="wrap-anywhere">{vm.placementProblem}</p>
+          <p className="wrap-anywhere">{vm.status.placementProblem}</p>
         </Notice>
       )}
-      {vm.isRestartNeeded && (
+      {vm.status.isRestartNeeded && (
         <Notice
           tone="info"
           title="This VM has pending changes. Reboot the VM to apply them. A reset does not apply them."

@@ -1,6 +1,6 @@
 'use client';
 
-import type { ListVmsOutput } from '@quorate/core/api/vms';
+import type { ListVmsOutput, Vm } from '@quorate/core/api/vms';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { ChevronLeft, ChevronRight, Import, Monitor, Plus, SearchX } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
@@ -17,6 +17,7 @@ import { POLL_MS, useImageCatalogs, useImages, useRefreshCompute, vmKey } from '
 import { formatBytes, formatCount, formatPlural } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
 import { useIsMember, useRoles } from '../../lib/project-context';
+import { getFullName } from '../../lib/resources';
 import { useQueryFlag } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
@@ -50,9 +51,9 @@ export const VmsPanel = ({ onCreated }: { readonly onCreated?: CreatedHandler })
   const list = useVmList(filter);
   const { query } = list;
   const page = isInvalid ? undefined : query.data;
-  const vms = page?.vms ?? [];
+  const vms = page?.items ?? [];
   const nodes = useSlowlyPolledNodes();
-  const selection = useSelection(vms, ({ id }) => id);
+  const selection = useSelection(vms, ({ metadata }) => metadata.id);
   const [isCreateOpen, setIsCreateOpen] = useQueryFlag('new');
   const actions = useVmActions(vms);
   const refresh = useRefreshCompute();
@@ -91,12 +92,12 @@ export const VmsPanel = ({ onCreated }: { readonly onCreated?: CreatedHandler })
         flush
       >
         {(hasVms || isFiltered || query.isError) && (
-          <VmFilters filter={filter} nodeNames={nodes?.map(({ name }) => name) ?? []} />
+          <VmFilters filter={filter} nodeNames={nodes?.map(getFullName) ?? []} />
         )}
         <BulkBar
           selection={selection}
           noun="VM"
-          getName={({ name }) => name}
+          getName={getFullName}
           actions={listVmBulkActions(api, selection.has, roles)}
           isFiltered={isFiltered && !query.isPlaceholderData}
           disabledReason={disabledReason}
@@ -112,11 +113,7 @@ export const VmsPanel = ({ onCreated }: { readonly onCreated?: CreatedHandler })
       </Panel>
       {isCreateOpen && onCreated && (isInvalid || query.isFetchedAfterMount) && (
         <CreateInProject onClose={() => setIsCreateOpen(false)}>
-          <CreateVm
-            existingNames={vms.map(({ name }) => name)}
-            onCreated={onCreated}
-            onClose={() => setIsCreateOpen(false)}
-          />
+          <CreateVm existingVms={vms} onCreated={onCreated} onClose={() => setIsCreateOpen(false)} />
         </CreateInProject>
       )}
       {actions.dialog}
@@ -131,10 +128,10 @@ const useSlowlyPolledNodes = () =>
       {},
       {
         enabled: !useIsMember(),
-        refetchInterval: ({ state }) => (state.data?.nodes.some(canRunVms) ? READY_NODES_POLL_MS : POLL_MS),
+        refetchInterval: ({ state }) => (state.data?.items.some(canRunVms) ? READY_NODES_POLL_MS : POLL_MS),
       },
     ),
-  ).data?.nodes;
+  ).data?.items;
 
 const ImportVmButton = ({ disabledReason }: { readonly disabledReason: string | null }) => {
   const [isOpen, setIsOpen] = useState(false);
@@ -155,7 +152,7 @@ const ImportVmButton = ({ disabledReason }: { readonly disabledReason: string | 
 };
 
 type CreateVmProps = {
-  readonly existingNames: readonly string[];
+  readonly existingVms: readonly Vm[];
   readonly onCreated: CreatedHandler;
   readonly onClose: () => void;
 };
@@ -177,7 +174,7 @@ const CreateVm = ({ onCreated, ...dialog }: CreateVmProps) => {
   return (
     <CreateVmDialog
       {...dialog}
-      images={images.data.images}
+      images={images.data.items}
       catalogs={catalogs.data?.catalogs ?? []}
       onCreated={handleCreated}
     />

@@ -22,7 +22,11 @@ export const VncConsole = ({ ref, ...props }: ConsoleProps & { readonly ref: Ref
     if (!container.current) return () => undefined;
     const rfb = Object.assign(new Rfb(container.current, socket), { scaleViewport: true, background: 'transparent' });
     const canvas = container.current.querySelector('canvas');
-    Object.assign(canvas ?? {}, { tabIndex: 0, role: 'application', ariaLabel: `VNC console of ${props.vm.name}` });
+    Object.assign(canvas ?? {}, {
+      tabIndex: 0,
+      role: 'application',
+      ariaLabel: `VNC console of ${props.vm.metadata.fullName}`,
+    });
     // The shortcut that leaves the console includes Ctrl, so the guest would never receive the key release.
     canvas?.addEventListener('blur', () => {
       for (const [keysym, code] of CONTROL_KEYS) rfb.sendKey(keysym, code, false);

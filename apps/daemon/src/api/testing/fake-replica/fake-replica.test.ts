@@ -1,3 +1,4 @@
+import { RESOURCE_KINDS } from '@quorate/core/api/resource-kinds';
 import { afterEach, describe, expect, it } from 'vitest';
 import { type FakeReplica, type FakeReplicaOptions, startFakeReplica } from './fake-replica';
 
@@ -33,6 +34,7 @@ describe('fake replica', () => {
       'certificates',
       'settings',
       'metrics',
+      ...Object.values(RESOURCE_KINDS).map(({ plural }) => plural),
     ];
     for (const list of lists) expect([list, await fetchStatus(fake, `/v1/${list}`)]).toEqual([list, 200]);
     expect(fake.faults()).toEqual([]);
@@ -49,11 +51,11 @@ describe('fake replica', () => {
   it('applies the settings, ISO images and NICs of a VM edit', async () => {
     const fake = await start();
     const edit = (body: object) => fetchStatus(fake, '/v1/vms/web1', { method: 'PATCH', body: JSON.stringify(body) });
-    const fields = { cpus: 2, startOrder: 5, deletionProtection: true, iso: 'installer', secondIso: 'drivers' };
+    const spec = { cpus: 2, startOrder: 5, deletionProtection: true, iso: 'installer', secondIso: 'drivers' };
     const addNic = { network: 'office', vlan: 30 };
-    expect(await edit({ ...fields, addNic, setNic: { slot: 0, model: 'e1000e' } })).toBe(202);
+    expect(await edit({ spec, addNic, setNic: { slot: 0, model: 'e1000e' } })).toBe(202);
     const response = await fetch(`${fake.url}/v1/vms/web1`, { headers: { authorization: `Bearer ${fake.apiToken}` } });
-    expect(await response.json()).toMatchObject({ ...fields, nics: [{ model: 'e1000e' }, addNic] });
+    expect(await response.json()).toMatchObject({ spec, status: { nics: [{ model: 'e1000e' }, addNic] } });
     expect(await edit({ removeNic: 3 })).toBe(404);
   });
 

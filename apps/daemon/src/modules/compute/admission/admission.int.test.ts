@@ -1,7 +1,7 @@
 /** Tests the limits of projects under concurrent requests on several replicas, against real etcd and with a fake node. */
 import { createHash, randomUUID } from 'node:crypto';
-import { CreateProjectInputSchema } from '@quorate/core/api/projects';
-import { CreateVmInputSchema } from '@quorate/core/api/vms';
+import { projectKind } from '@quorate/core/api/projects';
+import { vmKind } from '@quorate/core/api/vms';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
@@ -29,10 +29,11 @@ const request = (key: string = randomUUID()) => {
   const seed = (label: string) => createHash('sha256').update(`${key} ${label}`).digest();
   return { actor: { name: 'ada' }, signal, idempotency: { seed, isRetry: false }, audit: { change: () => undefined } };
 };
-const shop = (quota: object) => CreateProjectInputSchema.parse({ name: 'shop', spec: { quota, pools: ['nas'] } });
+const shop = (quota: object) => ({ name: 'shop', spec: projectKind.spec.parse({ quota, pools: ['nas'] }) });
 const createVm = ({ vms }: Replica, name: string, key?: string) => {
-  const input = { name: `${name}.shop`, cpus: 2, memoryBytes: 32 * MIB, diskBytes: MIB, nics: [], start: false };
-  return vms.create(CreateVmInputSchema.parse(input), request(key));
+  const metadata = { name: `${name}.shop`, project: 'shop' };
+  const spec = { cpus: 2, memory: '32MiB', diskSize: '1MiB', nics: [], powerState: 'stopped' };
+  return vms.create(vmKind.createSchema.parse({ metadata, spec }), request(key));
 };
 const toOutcome = (call: Promise<unknown>) =>
   call.then(
@@ -53,8 +54,8 @@ const setUp = async (quota: object) => {
   const addReplica = (beforeCommit = async (): Promise<unknown> => undefined) =>
     startReplica(server.client, { nodes: [node], beforeCommit });
   const replica = addReplica();
-  await replica.projects.create(shop(quota), request());
-  return { node, replica, addReplica, readUsed: async () => (await replica.projects.get('shop', signal)).used };
+  await replica.projects.create({ metadata: { name: 'shop' }, spec: shop(quota).spec }, request());
+  return { node, replica, addReplica, readUsed: async () => (await replica.projects.get('shop', signal)).status.used };
 };
 
 describe('the quota of a project', () => {
@@ -79,8 +80,8 @@ describe('the quota of a project', () => {
     it.each([
       [{ vms: 20 }, 20],
       [{ cpus: 9 }, 4],
-      [{ memoryBytes: 64 * MIB }, 2],
-      [{ diskBytes: 5 * MIB }, 5],
+      [{ memory: '64MiB' }, 2],
+      [{ disk: '5MiB' }, 5],
     ])('with %j admits %i VMs', expectAccepted);
   });
 
@@ -91,7 +92,7 @@ describe('the quota of a project', () => {
   });
 
   it('reserves the space of a resize before the disk grows, and releases the space after a failure', async () => {
-    const { node, replica, addReplica, readUsed } = await setUp({ diskBytes: 6 * MIB });
+    const { node, replica, addReplica, readUsed } = await setUp({ disk: '6MiB' });
     await Promise.all([createVm(replica, 'web'), createVm(replica, 'db')]);
     await waitForJobs();
     let isPoolFull = false;
@@ -110,7 +111,8 @@ describe('the quota of a project', () => {
     const { replica, addReplica, readUsed } = await setUp({ cpus: 5 });
     await Promise.all([createVm(replica, 'web'), createVm(replica, 'db')]);
     await waitForJobs();
-    const edit = ({ vms }: Replica, name: string, cpus: number) => toOutcome(vms.edit({ name, cpus }, request()));
+    const edit = ({ vms }: Replica, name: string, cpus: number) =>
+      toOutcome(vms.update({ name, spec: { cpus } }, request()));
     const outcomes = await Promise.all([edit(replica, 'web.shop', 3), edit(addReplica(), 'db.shop', 3)]);
     expect(outcomes.sort()).toEqual(['QUOTA_EXCEEDED', 'accepted']);
     await replica.projects.update(shop({ vms: 0, cpus: 0 }), request());
@@ -128,7 +130,7 @@ describe('the quota of a project', () => {
 describe('the deletion of a project', () => {
   it('fails a concurrent request to create a VM', async () => {
     const { replica, addReplica } = await setUp({});
-    const slow = addReplica(() => replica.projects.remove('shop', request()));
+    const slow = addReplica(() => replica.projects.delete({ name: 'shop' }, request()));
     await expect(createVm(slow, 'web')).rejects.toThrow('project shop does not exist');
   });
 
@@ -138,6 +140,6 @@ describe('the deletion of a project', () => {
     const compares = await requireEmpty(resources, 'shop', signal);
     await createVm(replica, 'web');
     expect((await commit(resources, { compares, then: createProjectsStore(resources).remove('shop') })).ok).toBe(false);
-    await expect(replica.projects.remove('shop', request())).rejects.toThrow('still contains VMs (web.shop)');
+    await expect(replica.projects.delete({ name: 'shop' }, request())).rejects.toThrow('still contains VMs (web.shop)');
   });
 });

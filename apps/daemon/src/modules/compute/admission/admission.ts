@@ -1,6 +1,6 @@
 /** Admits a new or changed resource to its project. Every write that needs more from a project calls this file. */
 import { LOCAL_POOL } from '@quorate/core/api/pools';
-import type { ProjectSpec } from '@quorate/core/api/projects';
+import { type ProjectSpec, toQuotaLimits } from '@quorate/core/api/projects';
 import {
   addUsage,
   type DemandChange,
@@ -41,7 +41,8 @@ export const admitToProject = async (
   const { spec, unchanged } = await requireProject(resources, name, signal);
   let guard = allocationGuard;
   let used = NO_USAGE;
-  if (QUOTA_FIELDS.some((field) => spec.quota[field] !== null && getGrowth(change, field) > 0)) {
+  const limits = toQuotaLimits(spec.quota);
+  if (QUOTA_FIELDS.some((field) => limits[field] !== null && getGrowth(change, field) > 0)) {
     // The guard is read before the usage, so any growth that the usage does not include fails the guard.
     guard ??= (await createVmsStore(resources).inventory(signal)).allocationGuard;
     used = (await readUsage(resources, signal, vm))(name);

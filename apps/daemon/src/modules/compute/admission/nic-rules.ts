@@ -2,7 +2,8 @@
  * Keeps a developer's VM from impersonating other devices on a bridge network, which projects share with each other and
  * with the hosts. A developer can keep the settings that an operator gave a NIC.
  */
-import { type NicRequest, NicRequestSchema, type Vm } from '@quorate/core/api/vms';
+import { type NicRequest, NicRequestSchema } from '@quorate/core/api/vm-spec';
+import type { Vm } from '@quorate/core/api/vms';
 import { ipv4ToNumber } from '@quorate/core/compute/network';
 import { MAX_NICS } from '@quorate/core/compute/vm';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
@@ -13,7 +14,10 @@ import { findOrNull } from './route-rules';
 type Nic = { readonly [Field in 'network' | 'mac' | 'address' | 'antiSpoofing']?: NicRequest[Field] | undefined } & {
   readonly slot?: unknown;
 };
+type CurrentNics = Vm['status']['nics'];
+/** A creation and an update have `spec.nics`, and a restore has `nics`. */
 type NicInput = {
+  readonly spec?: { readonly nics?: readonly Nic[] | undefined };
   readonly nics?: readonly Nic[] | undefined;
   readonly addNic?: Nic | undefined;
   readonly setNic?: Nic | undefined;
@@ -24,15 +28,15 @@ const NicSchema = NicRequestSchema.pick({ network: true, mac: true, address: tru
   .partial()
   .loose();
 
-const readCurrentNics = async ({ input, services, signal }: ProjectCall): Promise<Vm['nics']> =>
-  typeof input.name === 'string' ? ((await findOrNull(services.vms.get(input.name, signal)))?.nics ?? []) : [];
+const readCurrentNics = async ({ input, services, signal }: ProjectCall): Promise<CurrentNics> =>
+  typeof input.name === 'string' ? ((await findOrNull(services.vms.get(input.name, signal)))?.status.nics ?? []) : [];
 
 /** Returns the name that the NIC's network has if it is a bridge network. Bridges take precedence over overlays. */
-const getBridgeName = (nic: Nic, current: Vm['nics']): string =>
+const getBridgeName = (nic: Nic, current: CurrentNics): string =>
   toFullName(nic.network ?? current.find(({ slot }) => slot === nic.slot)?.network ?? '', DEFAULT_PROJECT);
 
 /** Returns true if the VM already has a NIC without anti-spoofing in the same bridge network. */
-const isExempt = (nic: Nic, current: Vm['nics']): boolean =>
+const isExempt = (nic: Nic, current: CurrentNics): boolean =>
   current.some(
     ({ network, antiSpoofing, dnsName }) =>
       // Only NICs in overlay networks have a DNS name.
@@ -40,21 +44,23 @@ const isExempt = (nic: Nic, current: Vm['nics']): boolean =>
   );
 
 /** Other devices own the addresses of a bridge network that are outside its range. */
-const isOutsideRange = async (nic: Nic, current: Vm['nics'], call: ProjectCall): Promise<boolean> => {
+const isOutsideRange = async (nic: Nic, current: CurrentNics, call: ProjectCall): Promise<boolean> => {
   if (nic.address === undefined) return false;
   const name = getBridgeName(nic, current);
-  const { networks } = await call.services.networks.list(call.signal);
-  const network = networks.find((entry) => entry.name === name);
-  if (network?.type !== 'bridge' || network.range === null) return false;
-  if (current.some((entry) => entry.network === network.name && entry.address === nic.address)) return false;
+  const { items } = await call.services.networks.list(call.signal, ({ fullName }) => fullName === name);
+  const { type, range } = items[0]?.spec ?? {};
+  if (type !== 'bridge' || range === undefined) return false;
+  if (current.some((entry) => entry.network === name && entry.address === nic.address)) return false;
   const address = ipv4ToNumber(nic.address);
-  return address < ipv4ToNumber(network.range.first) || address > ipv4ToNumber(network.range.last);
+  return address < ipv4ToNumber(range.first) || address > ipv4ToNumber(range.last);
 };
 
 /** Implements `findRestricted` for the routes that accept NICs. */
 export const findRestrictedNicSetting = async (call: ProjectCall): Promise<string | null> => {
-  const { nics, addNic, setNic } = call.input;
-  const requested = [nics, addNic, setNic].flat().flatMap((nic): Nic[] => [NicSchema.safeParse(nic).data ?? []].flat());
+  const { spec, nics, addNic, setNic } = call.input;
+  const requested = [(spec as NicInput['spec'] | null)?.nics, nics, addNic, setNic]
+    .flat()
+    .flatMap((nic): Nic[] => [NicSchema.safeParse(nic).data ?? []].flat());
   if (requested.length === 0) return null;
   const current = await readCurrentNics(call);
   // The schemas reject a longer list, and each NIC can cost a request to the nodes.
@@ -69,19 +75,20 @@ export const findRestrictedNicSetting = async (call: ProjectCall): Promise<strin
 
 /** A new VM cannot keep the settings of an existing VM with its name, such as a VM that a manifest replaces. */
 export const findRestrictedSettingOfNewVm = (call: ProjectCall): Promise<string | null> =>
-  findRestrictedNicSetting({ ...call, input: { nics: call.input.nics } });
+  findRestrictedNicSetting({ ...call, input: { spec: call.input.spec } });
 
 /** Turns on anti-spoofing, which is off by default on a bridge, for the NICs in a developer's request. */
 export const withAntiSpoofing = async <Input extends NicInput>(
   input: Input,
   ctx: Pick<ProjectCall, 'services' | 'projects'> & { readonly closing: AbortSignal },
 ): Promise<Input> => {
-  const { nics, addNic, setNic } = input;
-  if (!ctx.projects.isRestricted || (nics ?? addNic ?? setNic) === undefined) return input;
+  const { spec, nics, addNic, setNic } = input;
+  if (!ctx.projects.isRestricted || (spec?.nics ?? nics ?? addNic ?? setNic) === undefined) return input;
   const current = await readCurrentNics({ ...ctx, input, signal: ctx.closing });
   const protect = (nic: Nic): Nic => (isExempt(nic, current) ? nic : { ...nic, antiSpoofing: true });
   return {
     ...input,
+    ...(spec?.nics && { spec: { ...spec, nics: spec.nics.map(protect) } }),
     ...(nics && { nics: nics.map(protect) }),
     ...(addNic && { addNic: protect(addNic) }),
     ...(setNic && { setNic: protect(setNic) }),

@@ -8,6 +8,7 @@ import { isAppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { getLocalName, getProjectOf, toFullName } from '@quorate/core/resources/names';
 import type { ProjectCall, ProjectRule } from '../../../platform/rpc/init';
+import { asObject, NEW_NAME } from '../../../platform/rpc/project-access';
 
 /** The rule of a route that names no resource. The route must filter its response with `ctx.projects`. */
 export const FILTERED: ProjectRule = { requiresProject: true };
@@ -33,15 +34,15 @@ export const BY_BACKUP_ID: ProjectRule = {
 export const findOrNull = <T>(read: Promise<T>): Promise<T | null> =>
   read.catch((error: unknown) => (isAppError(error, 'NOT_FOUND') ? null : Promise.reject(error)));
 
-const isPublicImage = async ({ input, services, projects, signal }: ProjectCall): Promise<boolean> =>
+const isPublicImage = async (name: unknown, { services, projects, signal }: ProjectCall): Promise<boolean> =>
   projects.current === DEFAULT_PROJECT &&
-  (await services.images.list(signal)).images.some(({ name, isPublic }) => isPublic && name === input.name);
+  (await services.images.list(signal, ({ fullName }) => fullName === name)).items.some(({ status }) => status.isPublic);
 
 /** The rule of a route that changes an image. Public images are in the default project, but all projects use them. */
 export const BY_PRIVATE_IMAGE: ProjectRule = {
   names: ['name'],
   kind: 'images',
-  findRestricted: async (call) => ((await isPublicImage(call)) ? 'changing a public image' : null),
+  findRestricted: async (call) => ((await isPublicImage(call.input.name, call)) ? 'changing a public image' : null),
 };
 
 /** Returns true if `file` is the upload of an image. A client may have used the image's local name for the file. */
@@ -50,20 +51,22 @@ export const isUploadOf = (image: string, file: unknown): boolean => {
   return file === imageFileName(localName) || file === imageFileName(`${localName}@${getProjectOf(image, 'images')}`);
 };
 
-/** The rule of `images.add`. A URL would let the caller send requests from a host's own address. */
+/** The rule of `images.create`. A URL would let the caller send requests from a host's own address. */
 export const NEW_IMAGE: ProjectRule = {
-  names: ['name', 'vm'],
+  names: [NEW_NAME, 'spec.vm'],
   kind: 'images',
   findRestricted: async (call) => {
-    const { name, url, file, isPublic } = call.input;
+    const { name } = asObject(call.input.metadata);
+    const { url, file, isPublic } = asObject(call.input.spec);
     if (url !== undefined) return 'importing an image from a URL instead of uploading it';
     if (file !== undefined && typeof name === 'string' && !isUploadOf(name, file)) return 'importing a cluster file';
-    return isPublic || (await isPublicImage(call)) ? 'creating a public image' : null;
+    return isPublic || (await isPublicImage(name, call)) ? 'creating a public image' : null;
   },
 };
 
-const findNetwork = (name: unknown, { services, signal }: ProjectCall) =>
-  typeof name === 'string' ? findOrNull(services.resources.network.get(name, signal)) : null;
+/** An unreadable network has no type, so that it can be deleted. */
+const findNetworkType = async (name: unknown, { services, signal }: ProjectCall) =>
+  (await services.networks.list(signal, ({ fullName }) => fullName === name)).items[0]?.spec.type;
 
 /** The rule of a route for an existing network. The name of a bridge network has no project. */
 export const BY_NETWORK: ProjectRule = {
@@ -71,18 +74,20 @@ export const BY_NETWORK: ProjectRule = {
   isShared: async (name, call) =>
     !call.projects.isRestricted &&
     call.projects.current !== DEFAULT_PROJECT &&
-    (await findNetwork(name, call))?.spec.type === 'bridge' &&
-    (await findNetwork(toFullName(name, call.projects.current), call)) === null,
+    (await findNetworkType(name, call)) === 'bridge' &&
+    (await findNetworkType(toFullName(name, call.projects.current), call)) === undefined,
   findRestricted: async (call) =>
-    (await findNetwork(call.input.name, call))?.spec.type === 'bridge' ? 'managing a bridge network' : null,
+    (await findNetworkType(call.input.name, call)) === 'bridge' ? 'managing a bridge network' : null,
 };
 
 /** The rule of `networks.create`. Nodes forward the guests' DNS queries to the servers in `dns`. */
 export const NEW_NETWORK: ProjectRule = {
-  names: ['name'],
-  isShared: (_name, { input }) => input.type === 'bridge',
-  findRestricted: ({ input: { type, dns } }) => {
+  names: [NEW_NAME],
+  isShared: (name, { input }) => asObject(input.spec).type === 'bridge' && name === getLocalName(name),
+  findRestricted: ({ input }) => {
+    const { type, dns, rules } = asObject(input.spec);
     if (type === 'bridge') return 'creating a bridge network';
+    if (rules !== undefined) return 'setting the outbound rules of a network';
     return Array.isArray(dns) && dns.length > 0 ? 'choosing DNS servers' : null;
   },
 };

@@ -16,53 +16,70 @@ type Caller = Pick<ProjectCall, 'services' | 'projects'>;
 /** Returns a test for the pools or the bridge networks that one of the request's projects may use. */
 const readAllowed = async ({ services, projects }: Caller, field: 'pools' | 'bridges', signal: AbortSignal) => {
   const allowed = projects.isRestricted
-    ? (await services.projects.list(signal)).flatMap(({ name, spec }) => (projects.includes(name) ? spec[field] : []))
+    ? (await services.projects.list(signal, ({ name }) => projects.includes(name))).items.flatMap(
+        ({ spec }) => spec[field],
+      )
     : [ALLOW_ALL];
   return (name: string): boolean => allowed.includes(ALLOW_ALL) || allowed.includes(name);
 };
 
-/** Lists the storage pools that the request may see. */
-export const listVisiblePools = async (caller: Caller, signal: AbortSignal): Promise<Pool[]> => {
-  const { pools } = await caller.services.pools.list(signal);
-  if (!caller.projects.isRestricted) return pools;
+/** Returns a function that hides the storage pools that the request may not see, and the details of the other pools. */
+export const prepareRedactPool = async (caller: Caller, signal: AbortSignal) => {
   const isAllowed = await readAllowed(caller, 'pools', signal);
-  return pools
-    .filter(({ name }) => isAllowed(name))
-    .map(({ ceph: _, ...pool }) => ({
+  return (pool: Pool): Pool | undefined => {
+    const { metadata, spec, status } = pool;
+    if (!caller.projects.isRestricted) return pool;
+    if (!isAllowed(metadata.name)) return undefined;
+    return {
       ...pool,
-      path: null,
-      nodes: pool.nodes.map((node) => ({ ...node, problem: null, volumes: null })),
-      vms: pool.vms.filter((vm) => caller.projects.includesName(vm)),
-      lastScan: null,
-      createdBy: null,
-    }));
+      metadata: { ...metadata, createdBy: null },
+      spec: { type: spec.type, nodes: spec.nodes, shared: spec.shared },
+      status: {
+        supportsLocks: status.supportsLocks,
+        nodes: status.nodes.map((node) => ({ ...node, problem: null, volumes: null })),
+        vms: status.vms.filter((vm) => caller.projects.includesName(vm)),
+        lastScan: null,
+        observedGeneration: 0,
+        conditions: [],
+      },
+    };
+  };
 };
 
-/** Removes other projects' VMs and the source from a public image, if the caller has only project roles. */
-export const redactImage = (image: Image, projects: ProjectFilter): Image => {
+/**
+ * Hides the private images of other projects. If the caller has only project roles, it also removes other projects'
+ * VMs, and the source of another project's public image.
+ */
+export const redactImage = (image: Image, projects: ProjectFilter): Image | undefined => {
+  const { metadata, spec } = image;
+  const isOwn = projects.includes(metadata.project);
+  if (!isOwn && !image.status.isPublic) return undefined;
   if (!projects.isRestricted) return image;
-  const vms = image.vms.filter((vm) => projects.includesName(vm));
-  if (projects.includesName(image.name, 'images')) return { ...image, vms };
-  const { sourceVm: _, ...rest } = image;
-  return { ...rest, vms, file: null, url: null, jobId: null, createdBy: null };
+  const status = { ...image.status, vms: image.status.vms.filter((vm) => projects.includesName(vm)) };
+  if (isOwn) return { ...image, status };
+  return {
+    ...image,
+    metadata: { ...metadata, createdBy: null },
+    spec: { sha256: spec.sha256, isPublic: spec.isPublic, defaults: spec.defaults },
+    status: { ...status, file: null, jobId: null },
+  };
 };
-
-/** Lists the images of the request's projects, and the public images. */
-export const listVisibleImages = async ({ services, projects }: Caller, signal: AbortSignal): Promise<Image[]> =>
-  (await services.images.list(signal)).images
-    .filter(({ name, isPublic }) => isPublic || projects.includesName(name, 'images'))
-    .map((image) => redactImage(image, projects));
 
 /** Removes other projects' VMs from a network, if the caller has only project roles. */
-export const redactNetwork = (network: Network, projects: ProjectFilter): Network =>
-  projects.isRestricted ? { ...network, vms: network.vms.filter(({ name }) => projects.includesName(name)) } : network;
+export const redactNetwork = (network: Network, projects: ProjectFilter): Network => {
+  if (!projects.isRestricted) return network;
+  const vms = network.status.vms.filter(({ name }) => projects.includesName(name));
+  return { ...network, status: { ...network.status, vms } };
+};
 
-/** Lists the overlay networks of the request's projects, and the bridge networks that those projects may use. */
-export const listVisibleNetworks = async (caller: Caller, signal: AbortSignal): Promise<Network[]> => {
+/** A request sees the overlay networks of its projects, and the bridge networks that those projects may use. */
+export const prepareRedactNetwork = async (caller: Caller, signal: AbortSignal) => {
   const isAllowed = await readAllowed(caller, 'bridges', signal);
-  return (await caller.services.networks.list(signal)).networks
-    .filter(({ name, type }) => (type === 'bridge' ? isAllowed(name) : caller.projects.includesName(name)))
-    .map((network) => redactNetwork(network, caller.projects));
+  return (network: Network): Network | undefined => {
+    const { fullName, project } = network.metadata;
+    const isVisible = network.spec.type === 'bridge' ? isAllowed(fullName) : caller.projects.includes(project);
+    return isVisible ? redactNetwork(network, caller.projects) : undefined;
+  };
 };
 
 /** The rule of a route that reads an image. A local name means a public image unless the project has that name. */
@@ -72,10 +89,11 @@ export const BY_VISIBLE_IMAGE: ProjectRule = {
   isShared: async (name, call) => {
     const { current, isRestricted } = call.projects;
     if (current === DEFAULT_PROJECT && !isRestricted) return false;
-    const images = await listVisibleImages(call, call.signal);
-    const find = (fullName: string) => images.find((image) => image.name === fullName);
-    const found = find(toFullName(name, current, 'images')) ?? find(name);
-    return found?.name === name && found.isPublic === true;
+    const names = [toFullName(name, current, 'images'), name];
+    const { items } = await call.services.images.list(call.signal, ({ fullName }) => names.includes(fullName));
+    const images = items.flatMap((image) => redactImage(image, call.projects) ?? []);
+    const [found] = names.flatMap((fullName) => images.filter(({ metadata }) => metadata.fullName === fullName));
+    return found?.metadata.fullName === name && found.status.isPublic;
   },
 };
 
@@ -85,9 +103,15 @@ export const BY_VISIBLE_NETWORK: ProjectRule = {
   isShared: async (name, call) => {
     const { current, isRestricted } = call.projects;
     if (current === DEFAULT_PROJECT && !isRestricted) return false;
-    const networks = await listVisibleNetworks(call, call.signal);
-    const find = (fullName: string) => networks.find((network) => network.name === fullName);
-    const found = find(toFullName(name, current)) ?? find(name);
-    return found?.name === name && found.type === 'bridge';
+    const candidates = [toFullName(name, current), name];
+    const [{ items }, redact] = await Promise.all([
+      call.services.networks.list(call.signal, ({ fullName }) => candidates.includes(fullName)),
+      prepareRedactNetwork(call, call.signal),
+    ]);
+    const visible = items.flatMap((network) => redact(network) ?? []);
+    const [found] = candidates.flatMap((candidate) =>
+      visible.filter(({ metadata }) => metadata.fullName === candidate),
+    );
+    return found?.metadata.fullName === name && found.spec.type === 'bridge';
   },
 };

@@ -1,6 +1,6 @@
 /** Computes what each project counts toward its quota. No total is stored, so the totals cannot drift. */
 
-import type { ProjectUsage } from '@quorate/core/api/projects';
+import { type ProjectUsage, toQuotaLimits } from '@quorate/core/api/projects';
 import {
   addUsage,
   formatQuotaAmount,
@@ -9,6 +9,7 @@ import {
   QUOTA_LABELS,
 } from '@quorate/core/compute/project-limits';
 import { hasProcess } from '@quorate/core/compute/vm';
+import { DEFAULT_PROJECT, type Metadata } from '@quorate/core/resources/metadata';
 import { isPublicImage } from '@quorate/core/resources/references';
 import type { Resources } from '../../../platform/resources/resource-store';
 import { createPoolsStore, type ImageRecord } from '../definitions/pool';
@@ -53,11 +54,11 @@ export const readUsage = async (resources: Resources, signal: AbortSignal, exclu
   ]);
   const totals = new Map<string, ProjectUsage>();
   const getUsage = (project: string): ProjectUsage => totals.get(project) ?? NO_USAGE;
-  const add = (project: string, usage: Partial<ProjectUsage>) =>
+  const add = ({ project = DEFAULT_PROJECT }: Metadata, usage: Partial<ProjectUsage>) =>
     totals.set(project, addUsage(getUsage(project), usage));
   for (const { name, metadata, value } of vms.all())
-    if (name !== excludedVm && value.isAdopted !== true) add(metadata.project, getCountedUsage(value, vms));
-  for (const { metadata, value } of images.all()) add(metadata.project, getImageUsage(value));
+    if (name !== excludedVm && value.isAdopted !== true) add(metadata, getCountedUsage(value, vms));
+  for (const { metadata, value } of images.all()) add(metadata, getImageUsage(value));
   return getUsage;
 };
 
@@ -69,7 +70,7 @@ export const findExceededQuotas = async (resources: Resources, signal: AbortSign
   return projects.flatMap(({ name, value }) =>
     QUOTA_FIELDS.flatMap((field) => {
       const used = getUsage(name)[field];
-      const limit = value.spec.quota[field];
+      const limit = toQuotaLimits(value.spec.quota)[field];
       if (limit === null || used <= limit) return [];
       return {
         project: name,

@@ -2,7 +2,6 @@
 import type { BackupCoverage, BackupCoverageInput, VmCoverage } from '@quorate/core/api/vm-backup-policies';
 import { VM_BACKUP_KIND } from '@quorate/core/api/vm-backups';
 import { compileSelector } from '@quorate/core/resources/label-selector';
-import { isSameProject } from '@quorate/core/resources/names';
 import type { ProjectFilter } from '../../../platform/rpc/project-scope';
 import type { ScheduleRecord, SchedulesStore } from '../../jobs/schedules/store';
 import { getVmBackupIndex, type VmBackupIndex } from '../definitions/vm-backup-index';
@@ -73,7 +72,7 @@ export const getCoverage = async (
   const policies = policyCache
     .all()
     .filter(({ value }) => !value.spec.isPaused)
-    .map(({ name, value }) => ({ name, matches: compileSelector(value.spec.selector) }));
+    .map(({ name, value }) => ({ name, project: value.project, matches: compileSelector(value.spec.selector) }));
   const schedulesByVm = new Map<unknown, string[]>();
   for (const { name, job } of schedules)
     schedulesByVm.set(job.payload['vm'], [...(schedulesByVm.get(job.payload['vm']) ?? []), name]);
@@ -83,7 +82,7 @@ export const getCoverage = async (
       name,
       lastBackupAt: latest === undefined ? null : new Date(Math.max(...latest.values())).toISOString(),
       policies: policies
-        .filter((policy) => isSameProject(policy.name, name) && policy.matches(metadata.labels))
+        .filter((policy) => policy.project === metadata.project && policy.matches(metadata.labels))
         .map((policy) => policy.name),
       schedules: schedulesByVm.get(name) ?? [],
     };

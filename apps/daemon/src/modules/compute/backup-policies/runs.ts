@@ -6,7 +6,6 @@ import { FullNameSchema } from '@quorate/core/compute/vm';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import { compileSelector } from '@quorate/core/resources/label-selector';
-import { isSameProject } from '@quorate/core/resources/names';
 import { z } from 'zod';
 import { startReconciler } from '../../../platform/resources/reconciler';
 import type { StatusUpdate } from '../../../platform/resources/resource-status';
@@ -32,8 +31,8 @@ export const selectVms = (vms: readonly VmResource[], selector: string | undefin
 };
 
 /** Returns the VMs that a policy backs up: those of its own project that match its selector. */
-export const selectPolicyVms = (vms: readonly VmResource[], { name, spec }: PolicyRecord): VmResource[] =>
-  selectVms(vms, spec.selector).filter((vm) => isSameProject(vm.name, name));
+export const selectPolicyVms = (vms: readonly VmResource[], { project, spec }: PolicyRecord): VmResource[] =>
+  selectVms(vms, spec.selector).filter(({ metadata }) => metadata.project === project);
 
 /** Runs the job `vm.backup-policy`. A repeated attempt enqueues no backup twice. */
 export const runPolicy = async (

@@ -1,4 +1,5 @@
 /** Chooses where a backup is stored, and finds the nodes that can access a location. */
+import { poolKind } from '@quorate/core/api/pools';
 import type { VmBackupDestination } from '@quorate/core/api/vm-backups';
 import { findMissingCapabilities } from '@quorate/core/compute/capabilities';
 import { isInService } from '@quorate/core/compute/node';
@@ -6,7 +7,8 @@ import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import { AppError } from '@quorate/core/errors/app-error';
 import { requireAllowedPool } from '../admission/admission';
 import type { BackupLocation, PoolBackupLocation } from '../definitions/vm-backup';
-import { type KnownPool, poolNotFoundError } from '../pools/deps';
+import type { KnownPool } from '../pools/deps';
+import { notFoundError } from '../resources/writer';
 import type { BackupsDeps } from './deps';
 
 /** Describes a backup location for messages. */
@@ -15,7 +17,7 @@ export const describeLocation = (location: BackupLocation): string =>
 
 /** Returns a pool by name. Throws `NOT_FOUND`. */
 export const getPool = async ({ pools }: BackupsDeps, name: string, signal: AbortSignal): Promise<KnownPool> =>
-  (await pools.known(signal)).find(({ place }) => place.name === name) ?? Promise.reject(poolNotFoundError(name));
+  (await pools.known(signal)).find(({ place }) => place.name === name) ?? Promise.reject(notFoundError(poolKind, name));
 
 /** Returns a lineage's folder in the configured object store, or null if `place` is not in that object store. */
 const findBucket = async ({ policy }: BackupsDeps, place: string, signal: AbortSignal) => {

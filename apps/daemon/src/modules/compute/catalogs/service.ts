@@ -109,7 +109,11 @@ const listCatalogs = async ({ store, resources }: CatalogsDeps, signal: AbortSig
   const [customs, images] = await Promise.all([store.all(signal), createPoolsStore(resources).images.read(signal)]);
   return mergeCatalogs(
     customs.map(({ value }) => value),
-    images.all().flatMap(({ value }) => (value.phase === 'ready' ? [value] : [])),
+    images
+      .all()
+      .flatMap(({ value: { name, phase, createdAt } }) =>
+        phase === 'ready' && createdAt !== null ? [{ name, createdAt }] : [],
+      ),
   );
 };
 

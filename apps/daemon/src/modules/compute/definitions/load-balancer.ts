@@ -1,31 +1,19 @@
 /** Stores load balancers, by name. */
-import { BalancerReportSchema, LoadBalancerSpecSchema } from '@quorate/core/compute/load-balancer';
+import { loadBalancerKind } from '@quorate/core/api/load-balancers';
+import { BalancerReportSchema } from '@quorate/core/compute/load-balancer';
 import { FullNameSchema } from '@quorate/core/compute/vm';
 import { z } from 'zod';
-import {
-  type ResourceDefinition,
-  type Resources,
-  StoredMetadataSchema,
-} from '../../../platform/resources/resource-store';
-import { createCodec } from '../../../platform/store/records';
+import { ProjectRecordSchema, type Resources } from '../../../platform/resources/resource-store';
+import type { KindDefinition } from './standard';
 
-const LoadBalancerRecordSchema = z.object({
-  v: z.literal(1),
-  metadata: StoredMetadataSchema,
+const LoadBalancerRecordSchema = ProjectRecordSchema.extend({
   name: FullNameSchema,
-  /** Derived from the idempotency key of the creating request, so that a retry recognizes the record. */
-  id: z.string(),
-  /** The same for the last update. */
-  changeId: z.string().optional(),
-  spec: z.object(LoadBalancerSpecSchema.shape),
+  spec: loadBalancerKind.responseSpec,
   address: z.ipv4(),
   /** The node that serves the address, or null if no node can. */
   owner: z.string().nullable(),
-  createdAt: z.string(),
-  createdBy: z.string(),
 });
 export type LoadBalancerRecord = z.infer<typeof LoadBalancerRecordSchema>;
-export const loadBalancerCodec = createCodec(LoadBalancerRecordSchema);
 
 /** The health of the backends as the owner sees it, and the nodes that do not serve the load balancer. */
 const LoadBalancerReportSchema = BalancerReportSchema.pick({ backends: true }).extend({
@@ -33,11 +21,16 @@ const LoadBalancerReportSchema = BalancerReportSchema.pick({ backends: true }).e
 });
 export type LoadBalancerReport = z.infer<typeof LoadBalancerReportSchema>;
 
-const loadBalancerResource: ResourceDefinition<LoadBalancerRecord, LoadBalancerReport, 'network' | 'port'> = {
-  kind: 'load-balancers',
+export const loadBalancerResource: KindDefinition<
+  typeof loadBalancerKind,
+  LoadBalancerRecord,
+  LoadBalancerReport,
+  'network' | 'port'
+> = {
+  kind: loadBalancerKind,
   schema: LoadBalancerRecordSchema,
   reportSchema: LoadBalancerReportSchema,
-  getName: ({ name }) => name,
+  getIdentity: (record) => record,
   getSpec: ({ spec }) => spec,
   indexes: {
     network: ({ spec }) => [spec.network],

@@ -1,84 +1,102 @@
 /**
- * Stores network records, by name. A network's configuration never changes, because each attached VM has a copy of it.
+ * Stores network records, by name. Only a network's rules can change, because each attached VM has a copy of the rest.
+ * A project's default network has a record only after its rules have been changed.
  */
 
-import { getDefaultNetwork, type NetworkPlan } from '@quorate/core/compute/network';
+import { type NetworkSpec, networkKind } from '@quorate/core/api/networks';
+import { DEFAULT_NETWORK, getDefaultNetwork, type NetworkPlan } from '@quorate/core/compute/network';
+import { type NetworkRules, NetworkRulesSchema } from '@quorate/core/compute/network-rules';
 import { NetworkConfigSchema } from '@quorate/core/compute/vm';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
+import { getLocalName } from '@quorate/core/resources/names';
 import { z } from 'zod';
-import {
-  type ResourceDefinition,
-  type Resources,
-  StoredMetadataSchema,
-} from '../../../platform/resources/resource-store';
-import { createCodec } from '../../../platform/store/records';
+import { ProjectRecordSchema, type Resources } from '../../../platform/resources/resource-store';
+import { confirmedRead } from '../../../platform/store/confirmed-read';
+import { keysForResource } from '../../../platform/store/keys';
+import { createCodec, type RecordsEtcd, tryDecode } from '../../../platform/store/records';
 import { createProjectsStore } from './project';
+import type { KindDefinition } from './standard';
 
-const NetworkRecordSchema = NetworkConfigSchema.extend({
-  v: z.literal(1),
-  metadata: StoredMetadataSchema,
+const NetworkRecordSchema = ProjectRecordSchema.extend({
+  ...NetworkConfigSchema.shape,
   range: z.object({ first: z.ipv4(), last: z.ipv4() }).nullable(),
-  /** Derived from the idempotency key of the creating request, so that a retry recognizes the record. */
-  id: z.string(),
-  createdAt: z.string(),
-  createdBy: z.string(),
+  rules: NetworkRulesSchema.optional(),
 });
 export type NetworkRecord = z.infer<typeof NetworkRecordSchema>;
-export const networkCodec = createCodec(NetworkRecordSchema);
+export type NetworkWithRules = NetworkPlan & Pick<NetworkRecord, 'rules'>;
 
 /** The nodes that do not have the bridge of a bridge network. */
 const NetworkReportSchema = z.object({ nodesWithoutBridge: z.array(z.string()) });
 export type NetworkReport = z.infer<typeof NetworkReportSchema>;
 
-/** Returns the configuration of a network, without the other fields of its record. */
-export const getNetworkSpec = ({
-  type,
-  bridge,
-  cidr,
-  gateway,
-  dns = [],
-  range,
-  mtu,
-  searchDomains,
-  vlan,
-}: NetworkPlan) => ({
-  type,
-  bridge,
-  cidr,
-  gateway,
-  dns,
-  range,
-  ...(mtu && { mtu }),
-  ...(searchDomains && { searchDomains }),
-  ...(vlan && { vlan }),
+/** The rules that apply to a network whose record cannot be read. */
+const DENY_ALL: NetworkRules = { allow: [], deny: ['0.0.0.0/0'] };
+const codec = createCodec(NetworkRecordSchema);
+
+/** Returns true for the name of any project's built-in network. */
+export const isDefaultNetwork = (name: string): boolean => getLocalName(name) === DEFAULT_NETWORK.name;
+
+/** Returns undefined if both lists are empty. */
+export const omitEmptyRules = (rules: NetworkRules | undefined): NetworkRules | undefined =>
+  rules?.allow.length || rules?.deny.length ? rules : undefined;
+
+/** Returns the spec with which a request or a manifest would create the same network. */
+export const getNetworkSpec = (network: NetworkWithRules): NetworkSpec => ({
+  type: network.type,
+  bridge: network.bridge ?? undefined,
+  cidr: network.cidr ?? undefined,
+  gateway: network.type === 'overlay' ? undefined : (network.gateway ?? undefined),
+  dns: network.dns ?? [],
+  searchDomains: network.searchDomains,
+  mtu: network.mtu,
+  vlan: network.vlan,
+  range: network.range ?? undefined,
+  rules: omitEmptyRules(network.rules),
 });
 
-const networkResource: ResourceDefinition<NetworkRecord, NetworkReport, never> = {
-  kind: 'networks',
+export const networkResource: KindDefinition<typeof networkKind, NetworkRecord, NetworkReport> = {
+  kind: networkKind,
   schema: NetworkRecordSchema,
   reportSchema: NetworkReportSchema,
-  getName: ({ name }) => name,
+  getIdentity: (record) => record,
   getSpec: getNetworkSpec,
   indexes: {},
 };
 
-/** Returns the store of networks. A network is created and deleted together with the allocation guard of the VMs. */
+/** Returns the store of networks. A network's spec is written together with the allocation guard of the VMs. */
 export const createNetworksStore = (resources: Resources) => {
   const store = resources.of(networkResource);
   const projects = createProjectsStore(resources);
-  const listBuiltIn = (): NetworkPlan[] => {
-    const stored = projects.cache.all().map(({ name }) => name);
-    return [...new Set([DEFAULT_PROJECT, ...stored, ...projects.cache.unreadable()])].map(getDefaultNetwork);
+  const getBuiltIn = (project: string): NetworkWithRules => {
+    const network = getDefaultNetwork(project);
+    const isUnreadable = store.cache.unreadable().includes(network.name);
+    return { ...network, rules: isUnreadable ? DENY_ALL : store.cache.get(network.name)?.value.rules };
   };
+  const listProjects = (): string[] => [
+    ...new Set([DEFAULT_PROJECT, ...projects.cache.all().map(({ name }) => name), ...projects.cache.unreadable()]),
+  ];
+  const listCached = (): NetworkWithRules[] => [
+    ...listProjects().map(getBuiltIn),
+    ...store.cache.all().flatMap(({ name, value }) => (isDefaultNetwork(name) ? [] : [value])),
+  ];
   return {
     ...store,
-    /** Returns the default network of each project, from the cache of the projects. */
-    listBuiltIn,
-    /** Returns all records, the names of unreadable records, and `networks`, which includes the default networks. */
-    all: async (signal: AbortSignal) => {
-      const [cache] = await Promise.all([store.read(signal), projects.read(signal)]);
-      const records = cache.all().map(({ value }) => value);
-      return { records, networks: [...listBuiltIn(), ...records], unreadable: cache.unreadable() };
-    },
+    /** Returns a project's default network from the cache, without checking that the project exists. */
+    getBuiltIn,
+    /** Like `all`, but does not wait for the caches of the networks and the projects. */
+    listCached,
+    /** Returns the default network of each project, followed by the other readable networks. */
+    all: (signal: AbortSignal) => Promise.all([store.read(signal), projects.read(signal)]).then(listCached),
   };
+};
+
+/** Returns the rules of the networks that have any, and the etcd revision. The read works without a quorum. */
+export const readNetworkRules = async (etcd: RecordsEtcd, signal: AbortSignal) => {
+  const { prefix } = keysForResource(networkKind.plural);
+  const { kvs, revision } = await confirmedRead(etcd, () => etcd.range({ prefix, serializable: true }, { signal }));
+  const networks = kvs.flatMap((kv) => {
+    const { rules } = tryDecode(codec, kv) ?? { rules: DENY_ALL };
+    return rules === undefined ? [] : [{ network: kv.key.slice(prefix.length), allow: rules.allow, deny: rules.deny }];
+  });
+  return { networks, revision };
 };

@@ -3,15 +3,16 @@
  * write.
  */
 import { randomUUID } from 'node:crypto';
+import { nodeKind } from '@quorate/core/api/nodes';
 import { NetworkReportSchema } from '@quorate/core/compute/network-report';
 import { NodeIndexSchema } from '@quorate/core/compute/network-state';
 import { NodeFactsSchema } from '@quorate/core/compute/node';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import {
+  ClusterRecordSchema,
   type ResourceDefinition,
   type Resources,
-  StoredMetadataSchema,
 } from '../../../platform/resources/resource-store';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keysForKind } from '../../../platform/store/keys';
@@ -23,10 +24,7 @@ const ALIVE = keysForKind('compute/nodes-alive');
 /** The common prefix of the records and the liveness keys. */
 const WATCH_PREFIX = NODES.prefix.slice(0, -1);
 
-const NodeRecordSchema = z.object({
-  v: z.literal(1),
-  metadata: StoredMetadataSchema,
-  name: z.string(),
+const NodeRecordSchema = ClusterRecordSchema.extend({
   /** The public key that identifies the node, or null if the node is the replica of this name. */
   publicKeyPem: z.string().nullable(),
   facts: NodeFactsSchema,
@@ -44,17 +42,33 @@ const NodeRecordSchema = z.object({
 });
 export type NodeRecord = z.infer<typeof NodeRecordSchema>;
 /** A node record with the etcd revision of its last change. */
-export type StoredNode = Pick<Stored<NodeRecord>, 'value' | 'modRevision'>;
-export const nodeCodec = createCodec(NodeRecordSchema);
+type StoredNode = Pick<Stored<NodeRecord>, 'value' | 'modRevision'>;
+const nodeCodec = createCodec(NodeRecordSchema);
 
-const nodeResource: ResourceDefinition<NodeRecord, never, never> = {
-  kind: 'nodes',
+export const nodeResource: ResourceDefinition<NodeRecord, never, never> & { readonly kind: typeof nodeKind } = {
+  kind: nodeKind,
   schema: NodeRecordSchema,
   reportSchema: z.never(),
-  getName: ({ name }) => name,
-  getSpec: ({ isDrained, isCordoned = false }) => ({ isDrained, isCordoned }),
+  getIdentity: (record) => record,
+  getSpec: () => ({}),
   indexes: {},
 };
+
+/** Returns the record of a node that has just joined, and has not sent a heartbeat yet. */
+export const buildNodeRecord = (
+  host: Pick<NodeRecord, 'name' | 'publicKeyPem' | 'facts'>,
+  nowMs: number,
+): NodeRecord => ({
+  v: 1,
+  id: randomUUID(),
+  ...host,
+  isAlive: false,
+  sinceMs: nowMs,
+  isDrained: false,
+  joinedAtMs: nowMs,
+  createdAt: new Date(nowMs).toISOString(),
+  createdBy: 'quorate',
+});
 
 /** The watch cache of the nodes, by name. `leases` contains the lease IDs of the nodes that send heartbeats. */
 export type KnownNodes = {
@@ -102,7 +116,8 @@ export const createNodesStore = (
 
     silent: (name: string): Compare => absent(ALIVE.getKey(name)),
     notRevoked: (serial: string): Compare => absent(keysForKind('revoked-certificates').getKey(serial)),
-    remove: (name: string): readonly Op[] => [...store.remove(name), { kind: 'delete', key: ALIVE.getKey(name) }],
+    /** Deletes the liveness key. Every deletion of a node must include this operation. */
+    removeLiveness: (name: string): Op => ({ kind: 'delete', key: ALIVE.getKey(name) }),
     /** Grants a new lease, and returns the transaction fragment that writes the liveness key with it. */
     alive: async (name: string, ttlSeconds: number, signal: AbortSignal): Promise<Txn> => {
       const key = ALIVE.getKey(name);

@@ -3,60 +3,66 @@
  * record.
  */
 import { Sha256Schema } from '@quorate/core/api/files';
-import { ImageDefaultsSchema, ImageFormatSchema, SourceFormatSchema } from '@quorate/core/api/images';
-import { PoolSchema } from '@quorate/core/api/pools';
+import {
+  ImageDefaultsSchema,
+  ImageFormatSchema,
+  type ImageSpec,
+  imageKind,
+  SourceFormatSchema,
+  toSpecDefaults,
+} from '@quorate/core/api/images';
+import { type Pool, poolKind } from '@quorate/core/api/pools';
 import { CephDaemonsSchema } from '@quorate/core/compute/rbd';
 import { PoolLocationSchema, VolumeSchema } from '@quorate/core/compute/vm';
 import type { Compare, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import {
+  ClusterRecordSchema,
+  ProjectRecordSchema,
   type ResourceDefinition,
   type Resources,
-  StoredMetadataSchema,
 } from '../../../platform/resources/resource-store';
 import { keysForKind } from '../../../platform/store/keys';
-import { createCodec, createRecords, type RecordsEtcd } from '../../../platform/store/records';
+import { createRecords, type RecordsEtcd } from '../../../platform/store/records';
 
 /**
  * A storage pool. `supportsLocks` says whether file locks work across its nodes, and is null if that was not tested.
  */
-const PoolRecordSchema = z.object({
-  v: z.literal(1),
-  metadata: StoredMetadataSchema,
+const PoolRecordSchema = ClusterRecordSchema.extend({
   place: PoolLocationSchema,
   nodes: z.array(z.string()),
   isShared: z.boolean(),
   supportsLocks: z.boolean().nullable(),
-  ceph: PoolSchema.shape.ceph,
+  /** The Ceph cluster of an RBD pool. `fsid` is that cluster's ID. */
+  ceph: z.object({ fsid: z.string(), monitors: z.array(z.string()), user: z.string() }).optional(),
   /** Where the daemons of an RBD pool's cluster listen. Guests must not reach these endpoints. */
   cephDaemons: CephDaemonsSchema.optional(),
   /** The cephx key of an RBD pool, encrypted with the cluster key. */
   encryptedSecret: z.string().optional(),
-  createdAt: z.string(),
-  createdBy: z.string(),
 });
 export type PoolRecord = z.infer<typeof PoolRecordSchema>;
-export const poolCodec = createCodec(PoolRecordSchema);
 
 /** The nodes on which the last check found the pool unusable, and the nodes that did not respond. */
 const PoolReportSchema = z.object({ unusableNodes: z.array(z.string()), unreachableNodes: z.array(z.string()) });
 export type PoolReport = z.infer<typeof PoolReportSchema>;
 
-/** The definition of storage pools for the generic resource store. */
-export const poolResource = {
-  kind: 'pools',
+/** The pool `local` has neither a path nor a list of nodes in its spec, because it exists on every node. */
+export const getPoolSpec = ({ place: { type, path }, nodes, isShared, ceph }: PoolRecord): Pool['spec'] => ({
+  type,
+  ...(path !== null && { path }),
+  ...(ceph && { ceph: { monitors: ceph.monitors, user: ceph.user } }),
+  ...(path !== null && nodes.length > 0 && { nodes }),
+  shared: isShared,
+});
+
+export const poolResource: ResourceDefinition<PoolRecord, PoolReport, never> & { readonly kind: typeof poolKind } = {
+  kind: poolKind,
   schema: PoolRecordSchema,
   reportSchema: PoolReportSchema,
-  getName: ({ place }) => place.name,
-  getSpec: ({ place: { type, path }, nodes, isShared, ceph }) => ({
-    type,
-    path,
-    nodes,
-    isShared,
-    ...(ceph && { ceph }),
-  }),
+  getIdentity: (record) => record,
+  getSpec: getPoolSpec,
   indexes: {},
-} satisfies ResourceDefinition<PoolRecord, PoolReport, never>;
+};
 
 /**
  * The last scan of one directory. `unknownVolumes` lists the volumes without an owner. `jobId` lets a later attempt of
@@ -78,10 +84,7 @@ export type ScanRecord = z.infer<typeof ScanRecordSchema>;
  * An image. `content` is null until the image has been inspected. `jobId` is its latest job, and no other job may
  * change it.
  */
-const ImageRecordSchema = z.object({
-  v: z.literal(1),
-  metadata: StoredMetadataSchema,
-  name: z.string(),
+const ImageRecordSchema = ProjectRecordSchema.extend({
   phase: z.enum(['importing', 'ready', 'deleting']),
   /** The checksum of the source. It is null during an import that was requested without it. */
   sha256: Sha256Schema.nullable(),
@@ -107,21 +110,30 @@ const ImageRecordSchema = z.object({
   /** Read it with `isPublicImage`, because catalog images are public without this field. */
   isPublic: z.boolean().optional(),
   jobId: z.string(),
-  createdAt: z.string(),
-  createdBy: z.string(),
 });
 export type ImageRecord = z.infer<typeof ImageRecordSchema>;
-export const imageCodec = createCodec(ImageRecordSchema);
 
-/** The definition of images for the generic resource store. */
-export const imageResource = {
-  kind: 'images',
+const getSource = ({ disk, url, file, range, sha256, sha512, declaredFormat }: ImageRecord): ImageSpec => {
+  if (disk !== undefined) return { vm: disk.vm };
+  const location = url === null ? { file: file ?? undefined, offset: range?.offset, length: range?.length } : { url };
+  return { ...location, sha256: sha256 ?? undefined, sha512, format: declaredFormat };
+};
+
+/** After the import, the spec includes the checksum and the defaults that the import has determined. */
+export const getImageSpec = (record: ImageRecord): ImageSpec => ({
+  ...getSource(record),
+  isPublic: record.isPublic || undefined,
+  defaults: record.defaults && toSpecDefaults(record.defaults),
+});
+
+export const imageResource: ResourceDefinition<ImageRecord, never, 'file'> & { readonly kind: typeof imageKind } = {
+  kind: imageKind,
   schema: ImageRecordSchema,
   reportSchema: z.never(),
-  getName: ({ name }) => name,
-  getSpec: ({ sha256, file, url }) => ({ sha256, file, url }),
+  getIdentity: (record) => record,
+  getSpec: getImageSpec,
   indexes: { file: ({ file }) => (file === null ? [] : [file]) },
-} satisfies ResourceDefinition<ImageRecord, never, 'file'>;
+};
 
 /** Creates the reads and the transaction parts for one kind of record. */
 export const createRecordStore = <S extends z.ZodType>(
@@ -154,9 +166,9 @@ export const createRecordStore = <S extends z.ZodType>(
 
 /** Returns the stores of pools, scans and images. */
 export const createPoolsStore = (resources: Resources) => ({
-  pools: resources.of<PoolRecord, PoolReport, never>(poolResource),
+  pools: resources.of(poolResource),
   scans: createRecordStore(resources.etcd, { schema: ScanRecordSchema, kind: 'compute/scans' }),
-  images: resources.of<ImageRecord, never, 'file'>(imageResource),
+  images: resources.of(imageResource),
 });
 export type PoolsStore = ReturnType<typeof createPoolsStore>;
 

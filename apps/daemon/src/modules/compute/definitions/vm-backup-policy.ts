@@ -1,27 +1,16 @@
 /** Stores VM backup policies as resources. The report in a policy's status describes the policy's latest run. */
-import { type PolicyRun, PolicyRunSchema, VmBackupPolicySpecSchema } from '@quorate/core/api/vm-backup-policies';
+import { type PolicyRun, PolicyRunSchema, vmBackupPolicyKind } from '@quorate/core/api/vm-backup-policies';
 import { z } from 'zod';
-import {
-  type Resource,
-  type ResourceDefinition,
-  type Resources,
-  StoredMetadataSchema,
-} from '../../../platform/resources/resource-store';
-import { createCodec } from '../../../platform/store/records';
+import { ProjectRecordSchema, type Resource, type Resources } from '../../../platform/resources/resource-store';
+import type { KindDefinition } from './standard';
 
-const PolicyRecordSchema = z.object({
-  v: z.literal(1),
-  metadata: StoredMetadataSchema,
-  name: z.string(),
-  spec: VmBackupPolicySpecSchema,
+const PolicyRecordSchema = ProjectRecordSchema.extend({
+  spec: vmBackupPolicyKind.responseSpec,
   /** When the policy was created or resumed, or got its selector or schedule. No backup was due before this time. */
   activeSinceMs: z.number(),
-  /** Identifies a retry of the request that last saved the policy. It is derived from the idempotency key. */
-  requestId: z.string(),
 });
 export type PolicyRecord = z.infer<typeof PolicyRecordSchema>;
 export type PolicyResource = Resource<PolicyRecord>;
-export const vmBackupPolicyCodec = createCodec(PolicyRecordSchema);
 
 const RunReportSchema = PolicyRunSchema.omit({ pending: true }).extend({ pendingJobIds: z.array(z.string()) });
 export type RunReport = z.infer<typeof RunReportSchema>;
@@ -32,11 +21,11 @@ export const toPolicyRun = ({ pendingJobIds, ...run }: RunReport): PolicyRun => 
   pending: pendingJobIds.length,
 });
 
-const policyResource: ResourceDefinition<PolicyRecord, RunReport, never> = {
-  kind: 'vm-backup-policies',
+export const policyResource: KindDefinition<typeof vmBackupPolicyKind, PolicyRecord, RunReport> = {
+  kind: vmBackupPolicyKind,
   schema: PolicyRecordSchema,
   reportSchema: RunReportSchema,
-  getName: ({ name }) => name,
+  getIdentity: (record) => record,
   getSpec: ({ spec }) => spec,
   indexes: {},
 };

@@ -7,9 +7,11 @@
  */
 
 import { randomUUID } from 'node:crypto';
+import { vmKind } from '@quorate/core/api/vms';
 import { MigrationReportSchema } from '@quorate/core/compute/migration-report';
 import { ChangeResultSchema, DesiredPowerSchema, type VmSpec, VmSpecSchema } from '@quorate/core/compute/vm';
 import { ListedVmStatusSchema } from '@quorate/core/compute/vm-calls';
+import { getProjectOf } from '@quorate/core/resources/names';
 import type { Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import {
@@ -123,11 +125,17 @@ export type VmResource = Resource<VmRecord>;
 export const getAllocatedNodes = ({ node, task }: VmRecord): readonly string[] =>
   task?.targetNode === undefined || task.targetNode === node ? [node] : [node, task.targetNode];
 
-const vmResource: ResourceDefinition<VmRecord, VmReport, 'id' | 'node' | 'port'> = {
-  kind: 'vms',
+export const vmResource: ResourceDefinition<VmRecord, VmReport, 'id' | 'node' | 'port'> = {
+  kind: vmKind,
   schema: VmRecordSchema,
   reportSchema: VmReportSchema,
-  getName: ({ spec }) => spec.name,
+  getIdentity: ({ spec: { id, name, createdAt, createdBy } }) => ({
+    id,
+    name,
+    project: getProjectOf(name),
+    createdAt,
+    createdBy,
+  }),
   // The ID gives every request a new generation, even a start of a VM that should already be running.
   getSpec: ({ spec: { snapshots: _, ...spec }, desired, change }) => ({
     ...spec,

@@ -1,8 +1,7 @@
-/** Derives the API view and the metrics of load balancers from their records and reports. */
+/** Derives the status and the metrics of load balancers from their records and reports. */
 import type { LoadBalancer } from '@quorate/core/api/load-balancers';
 import { BackendHealthSchema, type BackendVm, listBackends } from '@quorate/core/compute/load-balancer';
 import type { NodeInfo } from '@quorate/core/compute/node';
-import { getLabelFields } from '@quorate/core/resources/metadata';
 import { Gauge, Registry } from 'prom-client';
 import type { Resource } from '../../../platform/resources/resource-store';
 import type { LoadBalancerRecord, LoadBalancerReport } from '../definitions/load-balancer';
@@ -14,13 +13,15 @@ export type ClusterView = {
   readonly virtualIps: readonly string[];
 };
 
+type Status = Omit<LoadBalancer['status'], 'conditions' | 'observedGeneration'>;
+
 const MAX_ENDPOINTS = 16;
 
 const summarize = (
   { owner, spec }: LoadBalancerRecord,
-  backends: LoadBalancer['backends'],
+  backends: Status['backends'],
   report: LoadBalancerReport | null,
-): Pick<LoadBalancer, 'message' | 'state'> => {
+): Pick<Status, 'message' | 'state'> => {
   const count = (health: string): number => backends.filter((backend) => backend.health === health).length;
   if (owner === null) return { state: 'unavailable', message: 'No ready node supports overlay networks.' };
   if (backends.length === 0)
@@ -43,35 +44,31 @@ const listEndpoints = (port: number, { nodes, virtualIps }: ClusterView): string
   return hosts.slice(0, MAX_ENDPOINTS).map((host) => `${host}:${port}`);
 };
 
-/** Returns a load balancer as the API shows it. A backend that is missing from the report has unknown health. */
+/** Returns a load balancer's status. A backend that is missing from the report has unknown health. */
 export const describeLoadBalancer = (
   balancer: Resource<LoadBalancerRecord>,
   report: LoadBalancerReport | null,
   cluster: ClusterView,
-): LoadBalancer => {
-  const { name, spec, address, owner, createdAt, createdBy } = balancer.value;
+): Status => {
+  const { spec, address, owner } = balancer.value;
   const reported = new Map(report?.backends.map((backend) => [`${backend.address}:${backend.port}`, backend]));
   const backends = listBackends(balancer, cluster.vms).map((backend) => ({
     ...backend,
     ...(reported.get(`${backend.address}:${backend.port}`) ?? { health: 'unknown' as const, detail: '' }),
   }));
   return {
-    name,
-    ...getLabelFields(balancer.metadata),
-    resourceVersion: balancer.metadata.resourceVersion,
-    spec,
     address,
     node: owner,
     ...summarize(balancer.value, backends, report),
     backends,
     endpoints: spec.published === null ? [] : listEndpoints(spec.published.port, cluster),
-    createdAt,
-    createdBy,
   };
 };
 
 /** Returns the metrics of load balancers in the Prometheus text format. */
-export const renderLoadBalancerMetrics = async (balancers: readonly LoadBalancer[]): Promise<string> => {
+export const renderLoadBalancerMetrics = async (
+  balancers: readonly (Status & { readonly name: string })[],
+): Promise<string> => {
   const registry = new Registry();
   const gauge = new Gauge({
     name: 'quorate_load_balancer_backends',

@@ -1,12 +1,12 @@
 /** Converts networks to the form that the API returns. */
-import type { Network } from '@quorate/core/api/networks';
+import type { Network, networkKind } from '@quorate/core/api/networks';
 import { getNatAddresses, type NetworkPlan } from '@quorate/core/compute/network';
-import type { NetworkRules } from '@quorate/core/compute/network-rules';
 import { getIpv6Cidr, getNetworkDomain, getOverlayMtu, getOverlayNames } from '@quorate/core/compute/overlay';
 import { NetworkConfigSchema } from '@quorate/core/compute/vm';
-import { getLabelFields } from '@quorate/core/resources/metadata';
+import type { Resource } from '../../../platform/resources/resource-store';
 import type { NetworkRecord } from '../definitions/network';
 import type { VmInventory } from '../definitions/vm';
+import type { Description } from '../resources/service';
 
 /** Returns a network's configuration without the other fields of its record. */
 export const toNetworkPlan = (network: NetworkPlan): NetworkPlan => ({
@@ -14,14 +14,23 @@ export const toNetworkPlan = (network: NetworkPlan): NetworkPlan => ({
   range: network.range,
 });
 
-/** Returns the API fields that only an overlay network has. */
-export const getOverlayFields = (network: NetworkPlan): Pick<Network, 'ipv6Cidr' | 'domain' | 'mtu'> =>
-  network.type === 'overlay'
-    ? { ipv6Cidr: getIpv6Cidr(network), domain: getNetworkDomain(network.name), mtu: getOverlayMtu(network) }
-    : {};
+/** Returns the fields of the status that follow from a network's configuration. */
+export const getAddressing = (
+  network: NetworkPlan,
+): Pick<Network['status'], 'gateway' | 'ipv6Cidr' | 'domain' | 'dns' | 'mtu'> => {
+  const { type, cidr, gateway, dns = [] } = network;
+  if (type !== 'overlay') return { gateway };
+  return {
+    gateway,
+    ipv6Cidr: getIpv6Cidr(network),
+    domain: getNetworkDomain(network.name),
+    dns: cidr !== null && dns.length === 0 ? [getNatAddresses(cidr).dns] : dns,
+    mtu: getOverlayMtu(network),
+  };
+};
 
 /** Lists the NICs in a network. */
-export const listAttachedVms = (name: string, { vms }: VmInventory): Network['vms'] =>
+export const listAttachedVms = (name: string, vms: VmInventory['vms']): Network['status']['vms'] =>
   vms.flatMap(({ value: { spec, node } }) =>
     spec.nics
       .filter(({ network }) => network.name === name)
@@ -36,32 +45,25 @@ export const listAttachedVms = (name: string, { vms }: VmInventory): Network['vm
   );
 
 type NetworkState = {
-  readonly rules: NetworkRules;
-  readonly inventory: VmInventory;
+  readonly vms: VmInventory['vms'];
   readonly nodeBridges: readonly { readonly node: string; readonly bridges: readonly string[] | null }[];
 };
 
-/** Builds the API's description of a network. */
-export const toApiNetwork = (
-  network: NetworkPlan | NetworkRecord,
-  { inventory, nodeBridges, rules }: NetworkState,
-): Network => {
-  const { type, bridge, cidr, dns = [] } = network;
-  return {
-    ...toNetworkPlan(network),
-    ...getOverlayFields(network),
-    ...getLabelFields('id' in network ? network.metadata : undefined),
-    dns: type === 'overlay' && cidr !== null && dns.length === 0 ? [getNatAddresses(cidr).dns] : dns,
-    rules,
-    isBuiltIn: !('id' in network),
-    nodes:
-      bridge === null
-        ? null
-        : nodeBridges.flatMap(({ node, bridges }) =>
-            bridges === null ? [] : [{ node, hasBridge: bridges.includes(bridge) }],
-          ),
-    vms: listAttachedVms(network.name, inventory),
-    createdAt: 'id' in network ? network.createdAt : null,
-    createdBy: 'id' in network ? network.createdBy : null,
-  };
+/** A bridge network has stored conditions. An overlay network is always ready. */
+export const describeNetwork = (
+  { name, value, metadata }: Resource<NetworkRecord>,
+  { vms, nodeBridges }: NetworkState,
+): Description<typeof networkKind> => {
+  const { bridge, createdAt } = value;
+  const common = { ...getAddressing(value), vms: listAttachedVms(name, vms) };
+  if (bridge !== null) {
+    const nodes = nodeBridges.flatMap(({ node, bridges }) =>
+      bridges === null ? [] : [{ node, hasBridge: bridges.includes(bridge) }],
+    );
+    return { status: { ...common, nodes } };
+  }
+  const reason = metadata.isBuiltIn ? 'BuiltIn' : 'OverlayNetwork';
+  const since = createdAt ?? new Date(0).toISOString();
+  const ready = { type: 'Ready', status: 'true', reason, message: '', since } as const;
+  return { status: { ...common, nodes: null, observedGeneration: metadata.generation, conditions: [ready] } };
 };

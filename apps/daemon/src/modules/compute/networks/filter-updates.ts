@@ -12,7 +12,7 @@ import { localIpv4Networks } from '@quorate/host/local-addresses';
 import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
-import type { NetworkRulesStore } from '../definitions/network-rules';
+import { readNetworkRules } from '../definitions/network';
 import { poolResource } from '../definitions/pool';
 import {
   type ObjectStoreAddress,
@@ -29,6 +29,7 @@ export type FilterUpdatesContext = Pick<
   | 'clock'
   | 'clusterId'
   | 'config'
+  | 'etcd'
   | 'generation'
   | 'logger'
   | 'observer'
@@ -44,10 +45,7 @@ export type FilterSources = {
   /** Resolves once the cluster's backup policy is known. */
   readonly objectStore: (signal: AbortSignal) => Promise<ObjectStoreAddress | undefined>;
 };
-type FilterDeps = FilterSources & {
-  readonly store: NetworkRulesStore;
-  readonly listNodes: () => readonly ReportingNode[];
-};
+type FilterDeps = FilterSources & { readonly listNodes: () => readonly ReportingNode[] };
 
 const CHECK_EVERY_MS = 2_000;
 const SEND_TIMEOUT_MS = 15_000;
@@ -57,7 +55,7 @@ const RESEND_EVERY_MS = 600_000;
 /** Starts the update loop. `updateFilters` makes the loop check for changes immediately. */
 export const startFilterUpdates = (
   context: FilterUpdatesContext,
-  { links, nodes, objectStore, store, listNodes }: FilterDeps,
+  { links, nodes, objectStore, listNodes }: FilterDeps,
 ) => {
   const { clock, config, logger, observer, signal } = context;
   const resolveAddresses = createAddressHistory(clock);
@@ -82,7 +80,7 @@ export const startFilterUpdates = (
       nodes(runSignal),
       localIpv4Networks(),
     ]);
-    const { byNetwork, revision } = await store.all({ signal: runSignal, serializable: true });
+    const { networks, revision } = await readNetworkRules(context.etcd, runSignal);
     const members = observer.members();
     const selfName = context.self().name;
     const nodeAddresses = allNodes.flatMap(({ addresses }) => addresses ?? []);
@@ -97,7 +95,6 @@ export const startFilterUpdates = (
     const tunnels = new Map(listNodes().map(({ name, overlay }) => [name, overlay?.identity?.endpoint]));
     const pools = (await context.resources.of(poolResource).read(runSignal)).all().map(({ value }) => value);
     endpoints.push(...planNodeEndpoints(allNodes, tunnels), ...planPoolEndpoints(pools), ...planNfsEndpoints(allNodes));
-    const networks = [...byNetwork].map(([network, rules]) => ({ network, ...rules }));
     return {
       replica: selfName,
       members: members.map(({ name }) => name),

@@ -50,7 +50,7 @@ export const startOverlayControl = (context: StateUpdatesContext, { links, publi
     listNodes,
     metricsText: (): Promise<string> => renderNetworkMetrics(listNodes()),
     /** Returns the networking status of a node, or undefined if the node has not reported. */
-    describeNodeNetwork: (record: NodeRecord): Node['network'] => {
+    describeNodeNetwork: (record: NodeRecord): Node['status']['network'] => {
       const node = withReport(record);
       return node.report && { mode: node.report.mode, missing: node.report.missing, problems: listNodeProblems(node) };
     },
@@ -59,7 +59,7 @@ export const startOverlayControl = (context: StateUpdatesContext, { links, publi
       reports.get(node)?.serviceError ? ((await reports.fetch(node))?.serviceError ?? null) : null,
     getTopology: async (network: Network, signal: AbortSignal): Promise<NetworkTopology> => {
       const [cache] = await Promise.all([createLoadBalancersStore(resources).read(signal), nodes.read(signal)]);
-      const balancers = cache.all().filter(({ value }) => value.spec.network === network.name);
+      const balancers = cache.all().filter(({ value }) => value.spec.network === network.metadata.fullName);
       return describeTopology(network, { nodes: listNodes(), vms: vms.cache.all(), balancers });
     },
   };

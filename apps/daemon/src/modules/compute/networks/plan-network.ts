@@ -1,5 +1,5 @@
 /** Validates a request to create a network and fills in its defaults. */
-import type { CreateNetworkInput } from '@quorate/core/api/networks';
+import type { NetworkSpec } from '@quorate/core/api/networks';
 import {
   getNatAddresses,
   ipv4ToNumber,
@@ -14,6 +14,8 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { getLocalName, getProjectOf, isSameProject } from '@quorate/core/resources/names';
 import type { ReportingNode } from './topology';
 
+/** `name` is the full name. */
+type NetworkRequest = NetworkSpec & { readonly name: string };
 type Subnet = Pick<NetworkPlan, 'name' | 'cidr' | 'bridge'>;
 type HostRoute = { readonly node: string; readonly route: string };
 
@@ -38,10 +40,10 @@ export const findHiddenRoute = (cidr: string, routes: readonly HostRoute[]): Hos
  * Returns the network that the request describes. An overlay network without a subnet gets a free /24 in 10.93.0.0/16.
  * Overlay networks may overlap with each other, but not with a bridge network or a host's route.
  *
- * @throws AppError `INVALID_INPUT`, or `IN_USE` for an overlap.
+ * @throws AppError `INVALID_INPUT`, `CONFLICT` for a reserved name, or `IN_USE` for an overlap.
  */
 export const planNetwork = (
-  input: CreateNetworkInput,
+  input: NetworkRequest,
   networks: readonly Subnet[],
   routes: readonly HostRoute[] = [],
 ): NetworkPlan => {
@@ -86,7 +88,7 @@ export const planNetwork = (
   return plan;
 };
 
-const requireUsableName = ({ name, type }: CreateNetworkInput, others: readonly Subnet[]): void => {
+const requireUsableName = ({ name, type }: NetworkRequest, others: readonly Subnet[]): void => {
   if (type === 'bridge' && name !== getLocalName(name))
     throw new AppError('INVALID_INPUT', {
       message: `a bridge network belongs to the cluster, and cannot be created in project ${getProjectOf(name)}`,
@@ -94,14 +96,14 @@ const requireUsableName = ({ name, type }: CreateNetworkInput, others: readonly 
     });
   const other = others.find((network) => getLocalName(network.name) === getLocalName(name));
   if (other !== undefined)
-    throw new AppError('IN_USE', {
+    throw new AppError('CONFLICT', {
       message: `network ${other.name} already exists`,
       hint: 'Choose a different name. The name of a bridge network is reserved in all projects.',
     });
 };
 
 const planOverlay = (
-  { name, bridge, gateway, dns, range, ...input }: CreateNetworkInput,
+  { name, bridge, gateway, dns, range, ...input }: NetworkRequest,
   others: readonly Subnet[],
   routes: readonly HostRoute[],
 ): NetworkPlan => {
@@ -136,7 +138,7 @@ const planOverlay = (
   };
 };
 
-const planBridge = ({ name, bridge, cidr, gateway, dns, range }: CreateNetworkInput): NetworkPlan => {
+const planBridge = ({ name, bridge, cidr, gateway, dns, range }: NetworkRequest): NetworkPlan => {
   if (bridge === undefined)
     throw invalidInput('a bridge network requires the name of a bridge on the hosts, for example br0');
   if (cidr === undefined && (gateway !== undefined || range !== undefined || dns.length > 0))

@@ -4,33 +4,34 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import type {
-  CreateNetworkInput,
-  ListNetworksOutput,
-  Network,
-  NetworkTopology,
-  SetNetworkRulesInput,
-} from '@quorate/core/api/networks';
-import type { NicRequest } from '@quorate/core/api/vms';
-import { DEFAULT_NETWORK, getDefaultNetwork, type NetworkPlan, planNics } from '@quorate/core/compute/network';
+import { isDeepStrictEqual } from 'node:util';
+import { type NetworkTopology, networkKind } from '@quorate/core/api/networks';
+import type { NicRequest } from '@quorate/core/api/vm-spec';
+import { getDefaultNetwork, type NetworkPlan, planNics } from '@quorate/core/compute/network';
 import { networkCalls } from '@quorate/core/compute/network-calls';
-import { NO_RULES } from '@quorate/core/compute/network-rules';
 import type { NodeBridges } from '@quorate/core/compute/nic-options';
 import { AppError } from '@quorate/core/errors/app-error';
-import { getLocalName, getProjectOf, isSameProject, toFullName } from '@quorate/core/resources/names';
+import { getLabelFields } from '@quorate/core/resources/metadata';
+import { getProjectOf, isSameProject } from '@quorate/core/resources/names';
 import { resolveNetworkName } from '@quorate/core/resources/references';
-import type { Op } from '@quorate/etcd/api';
 import { withTimeout } from '@quorate/kit/abort';
 import type { ServiceContext } from '../../../platform/context';
-import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
-import { admitToProject, requireFreeShare } from '../admission/admission';
+import type { Txn } from '../../../platform/store/txn';
 import { createLoadBalancersStore } from '../definitions/load-balancer';
-import { createNetworksStore, type NetworkRecord } from '../definitions/network';
-import { createNetworkRulesStore } from '../definitions/network-rules';
+import {
+  createNetworksStore,
+  isDefaultNetwork,
+  type NetworkRecord,
+  networkResource,
+  omitEmptyRules,
+} from '../definitions/network';
+import { createProjectsStore } from '../definitions/project';
 import { createVmsStore, type VmInventory } from '../definitions/vm';
 import { requireNoBalancerConflict, requireNoBalancers, withBalancerAddresses } from '../load-balancers/conflicts';
 import { createNodeQueryCache } from '../nodes/query-cache';
-import { listAttachedVms, toApiNetwork, toNetworkPlan } from './describe';
+import { createBasicResourceService, type ResourceService } from '../resources/service';
+import { builtInError, getBuiltInFields, notFoundError, type ResourceWriter } from '../resources/writer';
+import { describeNetwork, listAttachedVms, toNetworkPlan } from './describe';
 import { type FilterSources, type FilterUpdatesContext, startFilterUpdates } from './filter-updates';
 import { type OverlayDeps, startOverlayControl } from './overlay-control';
 import { listHostRoutes, planNetwork } from './plan-network';
@@ -49,49 +50,55 @@ type NicsRequest = Omit<Parameters<typeof planNics>[0], 'newMac' | 'requests'> &
 
 /** Creates the network service, and starts sending the filters and the network state to the nodes. */
 export const startNetworksService = (context: NetworksContext, sources: FilterSources & OverlayDeps) => {
-  const { etcd } = context;
   const { getBridges, fetchAllBridges } = createBridgeQueries(context, sources);
-  const rulesStore = createNetworkRulesStore(etcd);
   const { listNodes, getTopology, ...nodeQueries } = startOverlayControl(context, sources);
-  const { updateFilters, readFilter } = startFilterUpdates(context, { ...sources, store: rulesStore, listNodes });
+  const { updateFilters, readFilter } = startFilterUpdates(context, { ...sources, listNodes });
   const store = createNetworksStore(context.resources);
-  const vms = createVmsStore(context.resources);
-
-  const describeAll = async (
-    networks: readonly (NetworkPlan | NetworkRecord)[],
-    signal: AbortSignal,
-  ): Promise<Network[]> => {
-    const [inventory, nodeBridges, { byNetwork }] = await Promise.all([
-      vms.inventory(signal),
-      fetchAllBridges(networks, 0),
-      rulesStore.all({ signal }),
-    ]);
-    return networks.map((network) =>
-      toApiNetwork(network, { inventory, nodeBridges, rules: byNetwork.get(network.name) ?? NO_RULES }),
-    );
-  };
-  const get = async (name: string, signal: AbortSignal): Promise<Network> =>
-    (await describeAll([requireNetwork(name, (await store.all(signal)).networks)], signal))[0] as Network;
+  const { service, writer } = createBasicResourceService(context, networkResource, {
+    maxCount: MAX_NETWORKS,
+    canUpdateBuiltIn: true,
+    listBuiltIn: async (signal) =>
+      (await store.all(signal))
+        .filter(({ name }) => isDefaultNetwork(name))
+        .map((network) => ({
+          ...network,
+          ...getBuiltInFields(networkKind, network.name),
+          project: getProjectOf(network.name),
+        })),
+    prepareSetMetadata: ({ name, value }) =>
+      isDefaultNetwork(name) ? Promise.reject(builtInError(networkKind, name)) : value,
+    prepareDescribe: async (networks, signal) => {
+      const records = networks.map(({ value }) => value);
+      const [vms, nodeBridges] = await Promise.all([
+        createVmsStore(context.resources).read(signal),
+        fetchAllBridges(records, 0),
+      ]);
+      return (network) => describeNetwork(network, { vms: vms.all(), nodeBridges });
+    },
+    // A project has a default network, and decides which bridge networks its members see.
+    subscribe: (listener) =>
+      createProjectsStore(context.resources).subscribe(({ name, before, after }) => {
+        if (before === undefined || after === undefined) listener(getDefaultNetwork(name));
+        if (isDeepStrictEqual(before?.value.spec.bridges ?? [], after?.value.spec.bridges ?? [])) return;
+        for (const network of store.cache.all()) if (network.value.type === 'bridge') listener(network);
+      }),
+  });
 
   return {
-    list: async (signal: AbortSignal): Promise<ListNetworksOutput> => ({
-      networks: await describeAll((await store.all(signal)).networks, signal),
-    }),
-    /** Returns one network. Throws `NOT_FOUND`. */
-    get,
+    ...service,
+    ...createNetworkMutations(context, { writer, get: service.get, updateFilters, listNodes }),
     /** Returns a network with its nodes and load balancers. Throws `NOT_FOUND`. */
     topology: async (name: string, signal: AbortSignal): Promise<NetworkTopology> =>
-      getTopology(await get(name, signal), signal),
+      getTopology(await service.get(name, signal), signal),
     ...nodeQueries,
     readFilter,
-    ...createNetworkMutations(context, { store, rulesStore, vms, describeAll, updateFilters, listNodes }),
 
     /**
      * Returns a function that lists a node's networks. A bridge network counts only if the node has recently reported the
      * bridge.
      */
     getNetworksByNode: async (signal: AbortSignal): Promise<(node: string) => readonly string[]> => {
-      const { networks } = await store.all(signal);
+      const networks = await store.all(signal);
       const answers = await fetchAllBridges(networks, BRIDGES_MAX_AGE_MS);
       const bridgesByNode = new Map(answers.map(({ node, bridges }) => [node, bridges]));
       const has = (node: string, { bridge }: NetworkPlan) =>
@@ -103,12 +110,12 @@ export const startNetworksService = (context: NetworksContext, sources: FilterSo
      * allocation guard. Throws `NOT_FOUND`, `INVALID_INPUT`, `IN_USE` or `QUOTA_EXCEEDED`.
      */
     planNics: async ({ requests, ...vm }: NicsRequest, signal: AbortSignal) => {
-      const [{ records }, balancers] = await Promise.all([
+      const [all, balancers] = await Promise.all([
         store.all(signal),
         createLoadBalancersStore(context.resources).read(signal),
       ]);
       const project = getProjectOf(vm.name);
-      const networks = [getDefaultNetwork(project), ...records];
+      const networks = [getDefaultNetwork(project), ...all];
       const findType = (name: string) => store.cache.get(name)?.value.type;
       const named = requests.map((nic) => ({ ...nic, network: resolveNetworkName(nic.network, project, findType) }));
       const resolved = named.map((nic) => ({ ...nic, network: toNetworkPlan(requireNetwork(nic.network, networks)) }));
@@ -117,145 +124,86 @@ export const startNetworksService = (context: NetworksContext, sources: FilterSo
     },
     getBridges,
     /** Lists all networks, including the default networks. */
-    places: async (signal: AbortSignal): Promise<readonly NetworkPlan[]> => (await store.all(signal)).networks,
+    places: (signal: AbortSignal): Promise<readonly NetworkPlan[]> => store.all(signal),
   };
 };
 export type NetworksService = ReturnType<typeof startNetworksService>;
 
-type MutationDeps = {
-  readonly store: ReturnType<typeof createNetworksStore>;
-  readonly rulesStore: ReturnType<typeof createNetworkRulesStore>;
-  readonly vms: ReturnType<typeof createVmsStore>;
-  readonly describeAll: (networks: readonly NetworkPlan[], signal: AbortSignal) => Promise<Network[]>;
+type Service = ResourceService<typeof networkKind>;
+type MutationDeps = Pick<Service, 'get'> & {
+  readonly writer: ResourceWriter<NetworkRecord>;
   readonly listNodes: () => readonly ReportingNode[];
   readonly updateFilters: () => void;
 };
 
-/** Commits operations with the inventory's allocation guard. Returns false after a concurrent change. */
-const commitGuarded = async (
-  context: Pick<ServiceContext, 'etcd'>,
-  { inventory, ops }: { readonly inventory: VmInventory; readonly ops: readonly Op[] },
-  signal: AbortSignal,
-): Promise<boolean> => {
-  const { compares, then } = inventory.allocationGuard;
-  return (await commit({ etcd: context.etcd }, { compares, then: [...then, ...ops] }, { signal })).ok;
-};
-
-/** Creates the API operations that change networks. Each one retries after a concurrent change. */
-const createNetworkMutations = (context: NetworksContext, deps: MutationDeps) => {
-  const { clock, events } = context;
-  const { store, rulesStore, vms, describeAll, updateFilters } = deps;
-  const write = (inventory: VmInventory, ops: readonly Op[], signal: AbortSignal) =>
-    commitGuarded(context, { inventory, ops }, signal);
+/** Creates the API operations that change networks. Each plan reads the allocation guard before the other networks. */
+const createNetworkMutations = (
+  { events, resources }: NetworksContext,
+  { writer, get, listNodes, updateFilters }: MutationDeps,
+): Pick<Service, 'create' | 'update' | 'delete'> => {
+  const store = createNetworksStore(resources);
+  const vms = createVmsStore(resources);
+  const withEvent = async (
+    guard: Txn,
+    event: Parameters<typeof events.toPut>[0],
+    signal: AbortSignal,
+  ): Promise<Txn> => ({
+    compares: guard.compares,
+    then: [...guard.then, await events.toPut(event, signal)],
+  });
   return {
-    /** Creates a network. Throws `INVALID_INPUT`, `IN_USE` or `QUOTA_EXCEEDED`. */
-    create: async (
-      input: CreateNetworkInput,
-      { actor, audit, idempotency, signal }: AuditedMutationContext,
-    ): Promise<Network> => {
-      const { name } = input;
-      const id = idempotency.seed('network').toString('hex', 0, 12);
-      audit.change({ target: name });
-      for (;;) {
-        const inventory = await vms.inventory(signal);
-        const { records, networks, unreadable } = await store.all(signal);
-        const existing = records.find((record) => record.id === id);
-        if (existing) return (await describeAll([existing], signal))[0] as Network;
-        if ([...networks.map((network) => network.name), ...unreadable].includes(name))
-          throw new AppError('IN_USE', { message: `network ${name} already exists`, hint: 'Choose a different name.' });
-        if (records.length >= MAX_NETWORKS) throw tooManyNetworksError();
-        const project = getProjectOf(name);
-        requireFreeShare(store.cache.all(), { project, clusterLimit: MAX_NETWORKS, nouns: 'networks' });
-        const allocationGuard = await admitToProject(
-          context.resources,
-          { project, allocationGuard: inventory.allocationGuard },
-          signal,
-        );
-        const plan = planNetwork(input, networks, listHostRoutes(deps.listNodes()));
-        audit.change({ after: plan });
-        const record: NetworkRecord = {
-          ...plan,
-          v: 1,
-          id,
-          metadata: { createdBySet: actor.manifestSet },
-          createdAt: new Date(clock.now()).toISOString(),
-          createdBy: actor.name,
-        };
-        const event = await events.toPut(
-          { type: 'network.created', subject: name, detail: describeNetwork(plan) },
-          signal,
-        );
-        const rules = await copyDenyRules(rulesStore, record, signal);
-        if (!(await write({ ...inventory, allocationGuard }, [store.put(record), ...rules, event], signal))) continue;
-        if (rules.length > 0) updateFilters();
-        return (await describeAll([record], signal))[0] as Network;
-      }
+    create: async ({ metadata, spec }, mutation) => {
+      const { signal } = mutation;
+      const { name, value } = await writer.create(metadata, mutation, async (fields) => {
+        const { allocationGuard } = await vms.inventory(signal);
+        const plan = planNetwork({ ...spec, name: fields.name }, await store.all(signal), listHostRoutes(listNodes()));
+        // Without the deny rules of the default network, a developer could avoid those rules by creating a network.
+        const deny = plan.type === 'overlay' ? (store.getBuiltIn(fields.project).rules?.deny ?? []) : [];
+        const rules = omitEmptyRules(spec.rules ?? { allow: [], deny });
+        if (rules !== undefined) requireOverlay(plan);
+        const event = { type: 'network.created', subject: fields.name, detail: summarizeNetwork(plan) } as const;
+        return { record: { ...fields, ...plan, rules }, ...(await withEvent(allocationGuard, event, signal)) };
+      });
+      if (value.rules !== undefined) updateFilters();
+      return get(name, signal);
     },
-    /** Replaces the rules of an overlay network. Throws `NOT_FOUND`, or `INVALID_INPUT` for a bridge network. */
-    setRules: async (
-      { name, ...rules }: SetNetworkRulesInput,
-      { actor, audit, signal }: AuditedMutationContext,
-    ): Promise<Network> => {
-      audit.change({ target: name });
-      for (;;) {
-        const inventory = await vms.inventory(signal);
-        const network = requireOverlay(requireNetwork(name, (await store.all(signal)).networks));
-        audit.change({ before: (await rulesStore.all({ signal })).byNetwork.get(name) ?? NO_RULES, after: rules });
-        const event = await events.toPut(
-          { type: 'network.rules-changed', subject: name, detail: `Changed by ${actor.name}` },
-          signal,
-        );
-        if (!(await write(inventory, [rulesStore.put(name, rules), event], signal))) continue;
-        updateFilters();
-        return (await describeAll([network], signal))[0] as Network;
-      }
+    update: async (input, mutation) => {
+      const { actor, signal } = mutation;
+      await writer.update(input, mutation, async ({ name, value, metadata }) => {
+        requireOverlay(value);
+        if (isDefaultNetwork(name) && !isDeepStrictEqual(getLabelFields(value.metadata), getLabelFields(metadata)))
+          throw builtInError(networkKind, name);
+        const { allocationGuard } = await vms.inventory(signal);
+        const event = { type: 'network.rules-changed', subject: name, detail: `Changed by ${actor.name}` } as const;
+        const record = { ...value, rules: omitEmptyRules(input.spec.rules) };
+        return { record, ...(await withEvent(allocationGuard, event, signal)) };
+      });
+      updateFilters();
+      return get(input.name, signal);
     },
-    /** Deletes a network that no VM uses. Throws `NOT_FOUND`, `IN_USE` or `INVALID_INPUT`. */
-    remove: async (
-      { name }: { readonly name: string },
-      { actor, audit, idempotency, signal }: AuditedMutationContext,
-    ) => {
-      audit.change({ target: name });
-      if (getLocalName(name) === DEFAULT_NETWORK.name)
-        throw new AppError('INVALID_INPUT', { message: `network ${name} is built in and cannot be deleted` });
-      for (;;) {
+    delete: (input, mutation) =>
+      writer.delete(input, mutation, async () => {
+        const { name } = input;
+        const { actor, signal } = mutation;
         const inventory = await vms.inventory(signal);
-        const { records, unreadable } = await store.all(signal);
-        if (idempotency.isRetry && !unreadable.includes(name) && !records.some((record) => record.name === name))
-          return { name };
-        if (!unreadable.includes(name)) audit.change({ before: requireNetwork(name, records) });
-        requireNoBalancers(name, await createLoadBalancersStore(context.resources).read(signal));
-        const users = [
-          ...new Set(listAttachedVms(name, inventory).map((vm) => vm.name)),
-          ...inventory.unreadable.map((vm) => `possibly ${isSameProject(vm, name) ? vm : 'a VM of another project'}`),
-        ];
-        if (users.length > 0)
-          throw new AppError('IN_USE', {
-            message: `network ${name} is in use by these VMs: ${users.slice(0, 10).join(', ')}`,
-            data: { name },
-          });
-        const event = await events.toPut(
-          { type: 'network.deleted', subject: name, detail: `Deleted by ${actor.name}` },
-          signal,
-        );
-        if (await write(inventory, [...store.remove(name), rulesStore.remove(name), event], signal)) return { name };
-      }
-    },
+        requireNoBalancers(name, await createLoadBalancersStore(resources).read(signal));
+        requireNoVms(name, inventory);
+        const event = { type: 'network.deleted', subject: name, detail: `Deleted by ${actor.name}` } as const;
+        return withEvent(inventory.allocationGuard, event, signal);
+      }),
   };
 };
 
-/**
- * Returns the operations that give a new overlay network the deny rules of its project's default network. Otherwise, a
- * developer could avoid those rules by creating a network.
- */
-const copyDenyRules = async (
-  rulesStore: MutationDeps['rulesStore'],
-  { name, type }: NetworkRecord,
-  signal: AbortSignal,
-): Promise<Op[]> => {
-  const { byNetwork } = await rulesStore.all({ signal });
-  const { deny } = byNetwork.get(toFullName(DEFAULT_NETWORK.name, getProjectOf(name))) ?? NO_RULES;
-  return type === 'overlay' && deny.length > 0 ? [rulesStore.put(name, { allow: [], deny })] : [];
+const requireNoVms = (name: string, { vms, unreadable }: VmInventory): void => {
+  const users = [
+    ...new Set(listAttachedVms(name, vms).map((vm) => vm.name)),
+    ...unreadable.map((vm) => `possibly ${isSameProject(vm, name) ? vm : 'a VM of another project'}`),
+  ];
+  if (users.length === 0) return;
+  throw new AppError('IN_USE', {
+    message: `network ${name} is in use by these VMs: ${users.slice(0, 10).join(', ')}`,
+    data: { name },
+  });
 };
 
 const createBridgeQueries = ({ clock, signal: serviceSignal }: NetworksContext, { links }: FilterSources) => {
@@ -288,8 +236,8 @@ const createBridgeQueries = ({ clock, signal: serviceSignal }: NetworksContext, 
   return { getBridges, fetchAllBridges };
 };
 
-const requireOverlay = (network: NetworkPlan): NetworkPlan => {
-  if (network.type === 'overlay') return network;
+const requireOverlay = (network: NetworkPlan): void => {
+  if (network.type === 'overlay') return;
   throw new AppError('INVALID_INPUT', {
     message: `${network.name} is a bridge network, and outbound rules apply only to overlay networks`,
     hint: 'Enable security groups on the NICs, or use a firewall in the physical network.',
@@ -303,18 +251,8 @@ const newMac = (): string =>
 const requireNetwork = (name: string, networks: readonly NetworkPlan[]): NetworkPlan => {
   const found = networks.find((network) => network.name === name);
   if (found) return found;
-  throw new AppError('NOT_FOUND', {
-    message: `network ${name} does not exist`,
-    hint: 'Run "quorate network list" to list the networks.',
-    data: { name },
-  });
+  throw notFoundError(networkKind, name);
 };
 
-const describeNetwork = ({ bridge, cidr }: NetworkPlan): string =>
+const summarizeNetwork = ({ bridge, cidr }: NetworkPlan): string =>
   bridge === null ? `Overlay network with subnet ${cidr}` : `Bridge network on ${bridge}`;
-
-const tooManyNetworksError = (): AppError =>
-  new AppError('QUOTA_EXCEEDED', {
-    message: `the limit of ${MAX_NETWORKS} networks has been reached`,
-    hint: 'Delete an unused network with "quorate network delete NAME".',
-  });

@@ -55,7 +55,7 @@ export const createStateCache = (context: StateCacheContext, onChange: () => voi
     const { byNode } = peers;
     const revision = String(vms.cache.revision());
     const { overlayNames, forNode } = planNetworkState({
-      networks: [...networks.listBuiltIn(), ...networks.cache.all().map(({ value }) => value)],
+      networks: networks.listCached(),
       vnis: vnis.get(),
       nodeIndexes: new Map(records.flatMap(({ name, overlay }) => (overlay ? [[name, overlay.index]] : []))),
       vms: vms.cache.all(),

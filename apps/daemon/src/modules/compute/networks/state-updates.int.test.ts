@@ -15,7 +15,7 @@ import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
-import { createNodesStore } from '../definitions/node';
+import { buildNodeRecord, createNodesStore } from '../definitions/node';
 import { createSecurityGroupsStore } from '../definitions/security-group';
 import { createVmsStore, type VmRecord } from '../definitions/vm';
 import { serialForKey } from '../nodes/admission';
@@ -62,18 +62,7 @@ const startNode = async (name: string, to = replica, key = name) => {
   const publicKeyPem = String(
     generateKeyPairSync('ec', { namedCurve: 'P-256' }).publicKey.export({ type: 'spki', format: 'pem' }),
   );
-  await write(
-    getNodes().put({
-      v: 1,
-      name,
-      publicKeyPem,
-      facts: FACTS,
-      isAlive: true,
-      sinceMs: 0,
-      isDrained: false,
-      joinedAtMs: 0,
-    }),
-  );
+  await write(getNodes().put({ ...buildNodeRecord({ name, publicKeyPem, facts: FACTS }, 0), isAlive: true }));
   const link = linkInMemory({ node: name, replica: to });
   closers.push(link.close);
   const identity = { publicKey: Buffer.alloc(32, key).toString('base64'), endpoint: { host: '192.0.2.1', port: 1 } };
@@ -131,7 +120,7 @@ it('sends only the difference, and only to the nodes that have the network', asy
 
 it("gives a migration's target the VM's network and groups, even if a restore has removed the network's record", async () => {
   const spec = { selector: 'app=db', inbound: [], outbound: null };
-  const group = { v: 1, name: 'db', spec, requestId: '', createdAt: '', createdBy: '' } as const;
+  const group = { v: 1, id: 'db', name: 'db', project: 'default', spec, createdAt: '', createdBy: '' } as const;
   const task = { jobId: 'job1', kind: 'vm.migrate', isDone: false, requestId: '', generation: 1, targetNode: 'b' };
   const migrating = { metadata: { labels: { app: 'db' } }, task };
   await write(

@@ -50,7 +50,7 @@ export const describeTopology = (network: Network, { nodes, vms, balancers }: To
     const { address, owner, spec } = balancer.value;
     return {
       name: balancer.name,
-      dnsName: `${getLocalName(balancer.name)}.${network.domain}`,
+      dnsName: `${getLocalName(balancer.name)}.${network.status.domain}`,
       address,
       port: spec.port,
       publishedPort: spec.published?.port ?? null,
@@ -60,11 +60,11 @@ export const describeTopology = (network: Network, { nodes, vms, balancers }: To
   });
   const isOnAllNodes = loadBalancers.some(({ publishedPort }) => publishedPort !== null);
   const spanned = new Set(
-    isOnAllNodes ? nodes.map(({ name }) => name) : [...network.vms, ...loadBalancers].map(({ node }) => node),
+    isOnAllNodes ? nodes.map(({ name }) => name) : [...network.status.vms, ...loadBalancers].map(({ node }) => node),
   );
-  const attached = new Set(network.vms.map(({ name }) => name));
+  const attached = new Set(network.status.vms.map(({ name }) => name));
   const describeNode = (node: ReportingNode): NetworkTopology['nodes'][number] => {
-    const report = network.type === 'overlay' ? node.report : undefined;
+    const report = network.spec.type === 'overlay' ? node.report : undefined;
     return {
       name: node.name,
       isAlive: node.isAlive,

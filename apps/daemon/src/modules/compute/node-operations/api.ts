@@ -1,31 +1,31 @@
 /** The API operations on nodes: list, get, drain, cordon, uncordon and delete. */
 
 import type { NodeLinks } from '@quorate/agent/client/links';
-import type {
-  DrainNodeOutput,
-  ListNodesInput,
-  ListNodesOutput,
-  Node,
-  RemoveNodeInput,
-  RemoveNodeOutput,
+import {
+  type DrainNodeOutput,
+  type Node,
+  nodeKind,
+  type RemoveNodeInput,
+  type RemoveNodeOutput,
 } from '@quorate/core/api/nodes';
-import { filterBySelector } from '@quorate/core/api/resources';
-import { filterBySearch } from '@quorate/core/api/search';
 import { nodeCalls } from '@quorate/core/compute/node-wire';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { EventType } from '@quorate/core/events/event';
 import { pluralize } from '@quorate/core/text/format';
 import type { ServiceContext } from '../../../platform/context';
-import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
+import type { Resource } from '../../../platform/resources/resource-store';
+import type { AuditedMutationContext } from '../../../platform/store/txn';
 import { buildRevokeOps } from '../../cluster/certificates/revocations-store';
 import type { VmBackupsService } from '../backups/service';
-import type { NodeRecord, NodesStore, StoredNode } from '../definitions/node';
+import { type NodeRecord, type NodesStore, nodeResource } from '../definitions/node';
 import { createVmsStore } from '../definitions/vm';
 import type { NetworksService } from '../networks/service';
 import { serialForKey } from '../nodes/admission';
 import { toNodeInfo } from '../nodes/info';
 import { createNodeQueryCache } from '../nodes/query-cache';
 import type { PoolsService } from '../pools/service';
+import { createBasicResourceService, type Description } from '../resources/service';
+import { notFoundError, type ResourceWriter, requireReadable } from '../resources/writer';
 import type { VmsService } from '../vms/service';
 
 type OtherServices = Pick<VmsService, 'drain'> &
@@ -34,14 +34,12 @@ type OtherServices = Pick<VmsService, 'drain'> &
   Pick<VmBackupsService, 'backupsOn'>;
 type Deps = Pick<ServiceContext, 'clock' | 'etcd' | 'resources' | 'events' | 'signal'> &
   OtherServices & { readonly store: NodesStore; readonly links: NodeLinks };
-/** With `isRetry`, a node that no longer exists counts as deleted. */
-type RemovalContext = Omit<AuditedMutationContext, 'idempotency'> & {
-  readonly idempotency: { readonly isRetry: boolean };
-};
 
 /** The number of VM records deleted per transaction. etcd allows at most 128 operations in a transaction. */
 const DELETE_BATCH_SIZE = 50;
 const FREE_SPACE_MAX_AGE_MS = 10_000;
+const ALIVE = { status: 'true', reason: 'HeartbeatReceived', message: '' } as const;
+const SILENT = { status: 'false', reason: 'HeartbeatMissed', message: 'The node does not send heartbeats.' } as const;
 
 /** Returns the changed record and the event that reports the change, or null if there is nothing to change. */
 type SchedulingChange = (record: NodeRecord) => { readonly record: NodeRecord; readonly type: EventType } | null;
@@ -59,87 +57,50 @@ const markSchedulable: SchedulingChange = (record) => {
 
 /** Creates the node operations. Those that take a node's name throw `NOT_FOUND` for an unknown node. */
 export const createNodesApi = (deps: Deps) => {
-  const { etcd, events, store } = deps;
-  const getDescriber = createNodeDescriber(deps);
-  const describeOne = async (record: NodeRecord, signal: AbortSignal): Promise<Node> =>
-    (await getDescriber(signal))(record);
+  const { events, store } = deps;
+  const { service, writer } = createBasicResourceService(deps, nodeResource, {
+    prepareDescribe: createNodeDescriber(deps),
+  });
   const setScheduling = async (
     name: string,
     apply: SchedulingChange,
     { actor, audit, signal }: AuditedMutationContext,
-  ): Promise<NodeRecord> => {
-    for (;;) {
-      const { value, modRevision } = await requireNode(store, name, signal);
-      const changed = apply(value);
-      if (changed === null) return value;
+  ): Promise<void> => {
+    const plan = async (current: Resource<NodeRecord> | null) => {
+      if (current === null) throw notFoundError(nodeKind, name);
+      const changed = apply(current.value);
+      if (changed === null) return null;
       const { record, type } = changed;
-      const event = await events.toPut({ type, subject: name, detail: `Requested by ${actor.name}` }, signal);
-      if (
-        !(
-          await commit(
-            { etcd },
-            { compares: [store.unchanged(name, modRevision)], then: [event, store.put(record)] },
-            { signal },
-          )
-        ).ok
-      )
-        continue;
-      audit.change({ before: { state: toNodeInfo(value).state }, after: { state: toNodeInfo(record).state } });
-      return record;
-    }
+      audit.change({ before: { state: toNodeInfo(current.value).state }, after: { state: toNodeInfo(record).state } });
+      return {
+        record,
+        then: [await events.toPut({ type, subject: name, detail: `Requested by ${actor.name}` }, signal)],
+      };
+    };
+    await store.modify(name, plan, { signal });
   };
   return {
-    list: async ({ search, selector }: ListNodesInput, signal: AbortSignal): Promise<ListNodesOutput> => {
-      const [records, describe] = await Promise.all([store.list(signal), getDescriber(signal)]);
-      const nodes = records.map(describe);
-      return {
-        nodes: [
-          ...filterBySearch(filterBySelector(nodes, selector), search, ({ name, state, accel, pools, networks }) => [
-            name,
-            state,
-            accel,
-            ...pools,
-            ...networks,
-          ]),
-        ],
-      };
-    },
-    get: async (name: string, signal: AbortSignal): Promise<Node> =>
-      describeOne((await requireNode(store, name, signal)).value, signal),
+    ...service,
     drain: async (name: string, mutation: AuditedMutationContext): Promise<DrainNodeOutput> => {
-      const record = await setScheduling(name, markDrained, mutation);
+      await setScheduling(name, markDrained, mutation);
       const tasks = [...(await deps.drain(name, mutation))];
-      return { node: await describeOne(record, mutation.signal), tasks };
+      return { node: await service.get(name, mutation.signal), tasks };
     },
-    /**
-     * Stops placing new VMs on a node, without migrating its VMs. Throws `CONFLICT` until every replica supports
-     * cordoning.
-     */
-    cordon: async (name: string, mutation: AuditedMutationContext): Promise<Node> => {
-      return describeOne(await setScheduling(name, markCordoned, mutation), mutation.signal);
-    },
+    /** Stops placing new VMs on a node, without migrating its VMs. */
+    cordon: (name: string, mutation: AuditedMutationContext): Promise<Node> =>
+      setScheduling(name, markCordoned, mutation).then(() => service.get(name, mutation.signal)),
     /** Makes a cordoned or drained node schedulable again. */
-    uncordon: async (name: string, mutation: AuditedMutationContext): Promise<Node> =>
-      describeOne(await setScheduling(name, markSchedulable, mutation), mutation.signal),
+    uncordon: (name: string, mutation: AuditedMutationContext): Promise<Node> =>
+      setScheduling(name, markSchedulable, mutation).then(() => service.get(name, mutation.signal)),
     /**
      * Deletes a node and revokes its certificate. Throws `IN_USE`, `CONFIRMATION_REQUIRED`, or `CONFLICT` for a live
      * replica, which would register again immediately.
      */
-    remove: (input: RemoveNodeInput, mutation: RemovalContext): Promise<RemoveNodeOutput> =>
-      remove(deps, input, mutation),
+    delete: (input: RemoveNodeInput, mutation: AuditedMutationContext): Promise<RemoveNodeOutput> =>
+      deleteNode({ ...deps, writer }, input, mutation),
   };
 };
 export type NodesApi = ReturnType<typeof createNodesApi>;
-
-const requireNode = async (store: NodesStore, name: string, signal: AbortSignal): Promise<StoredNode> => {
-  const found = await store.get(name, signal);
-  if (found === null)
-    throw new AppError('NOT_FOUND', {
-      message: `node ${name} does not exist`,
-      hint: 'Run "quorate node list" to list the nodes.',
-    });
-  return found;
-};
 
 /** Creates the function that reads what is needed to describe any number of nodes. */
 const createNodeDescriber = (deps: Deps) => {
@@ -148,15 +109,15 @@ const createNodeDescriber = (deps: Deps) => {
   const readFreeSpace = createNodeQueryCache(deps, (node, signal) =>
     links.call({ node, call: nodeCalls.free }, {}, { signal }),
   );
-  return async (signal: AbortSignal): Promise<(record: NodeRecord) => Node> => {
+  return async (_nodes: unknown, signal: AbortSignal) => {
     const [vms, pools, networks, freeSpace] = await Promise.all([
       vmsStore.read(signal),
       deps.getPoolsByNode(signal),
       deps.getNetworksByNode(signal),
       readFreeSpace(FREE_SPACE_MAX_AGE_MS),
     ]);
-    return (record) => {
-      const { name } = record;
+    return ({ value: record, metadata }: Resource<NodeRecord>): Description<typeof nodeKind> => {
+      const { name, labels: _labels, description: _description, ...info } = toNodeInfo(record);
       const free = record.isAlive ? freeSpace.get(name) : undefined;
       const used = { vms: 0, cpus: 0, memoryBytes: 0 };
       for (const { value } of vms.find('node', name)) {
@@ -166,15 +127,18 @@ const createNodeDescriber = (deps: Deps) => {
         used.cpus += value.spec.cpus;
         used.memoryBytes += value.spec.memoryBytes;
       }
-      return {
-        ...toNodeInfo(record),
+      const status = {
+        ...info,
         freeDiskBytes: free?.diskBytes ?? null,
         freeMemoryBytes: free?.memoryBytes ?? null,
         used,
         pools: [...pools(name)],
         networks: [...networks(name)],
         network: deps.describeNodeNetwork(record),
+        observedGeneration: metadata.generation,
+        conditions: [{ type: 'Ready', ...(record.isAlive ? ALIVE : SILENT), since: info.since }],
       };
+      return { status };
     };
   };
 };
@@ -183,8 +147,8 @@ const formatNames = (names: readonly string[]): string =>
   `${names.slice(0, 10).join(', ')}${names.length > 10 ? ', …' : ''}`;
 
 /**
- * Throws `IN_USE` if the node has VMs, backups or the last copy of an image. One error lists all, so that a user who forces the deletion knows
- * everything that will be lost.
+ * Throws `IN_USE` if the node has VMs, backups or the last copy of an image. One error lists all, so that a user who
+ * forces the deletion knows everything that will be lost.
  */
 const requireEmpty = async (
   { backupsOn, imagesOnlyOn }: Deps,
@@ -217,54 +181,50 @@ const requireEmpty = async (
     });
 };
 
-const remove = async (
-  deps: Deps,
-  { name, force, confirm }: RemoveNodeInput,
-  { actor, audit, idempotency, signal }: RemovalContext,
+const deleteNode = async (
+  deps: Deps & { readonly writer: ResourceWriter<NodeRecord> },
+  { name, force, confirm, resourceVersion }: RemoveNodeInput,
+  mutation: AuditedMutationContext,
 ): Promise<RemoveNodeOutput> => {
-  const { clock, etcd, events, store } = deps;
+  const { clock, etcd, events, store, writer } = deps;
+  const { actor, audit, signal } = mutation;
   if (force && confirm !== name)
     throw new AppError('CONFIRMATION_REQUIRED', {
       message: `force-deleting node ${name} removes its VMs from the cluster, and requires confirmation`,
       hint: 'Send the request again with "confirm" set to the name of the node.',
     });
   const vmsStore = createVmsStore(deps.resources);
-  const forgotten: string[] = [];
-  if (idempotency.isRetry && (await store.get(name, signal)) === null) return { name, forgotten };
-  for (;;) {
-    const [{ value, modRevision }, { vms, allocationGuard }] = await Promise.all([
-      requireNode(store, name, signal),
-      vmsStore.inventory(signal),
-    ]);
-    const { publicKeyPem } = value;
-    if (publicKeyPem === null && value.isAlive)
-      throw new AppError('CONFLICT', {
-        message: `cannot delete node ${name}, because it is also a replica and would immediately register again`,
-        hint: 'Set node.enabled: false in the configuration of that replica, and restart the replica.',
-      });
-    const vmNames = vms.filter((vm) => vm.value.node === name).map((vm) => vm.value.spec.name);
-    if (!force) await requireEmpty(deps, { name, vms: vmNames }, signal);
-    const batch = vmNames.slice(0, DELETE_BATCH_SIZE);
-    const then = [...allocationGuard.then, ...batch.flatMap(vmsStore.remove)];
-    const isLast = batch.length === vmNames.length;
-    if (isLast) {
+  /** Deletes one batch of the node's VMs, and the node together with the last batch. Returns all deleted VMs. */
+  const deleteBatch = async (earlier: readonly string[], version?: string): Promise<string[]> => {
+    let forgotten = [...earlier];
+    let hasMore = false;
+    await writer.delete({ name, resourceVersion: version }, mutation, async (current) => {
+      const record = requireReadable(nodeKind, name, current);
+      const { publicKeyPem } = record;
+      if (publicKeyPem === null && record.isAlive)
+        throw new AppError('CONFLICT', {
+          message: `cannot delete node ${name}, because it is also a replica and would immediately register again`,
+          hint: 'Set node.enabled: false in the configuration of that replica, and restart the replica.',
+        });
+      const { vms, allocationGuard } = await vmsStore.inventory(signal);
+      const vmNames = vms.filter((vm) => vm.value.node === name).map((vm) => vm.value.spec.name);
+      if (!force) await requireEmpty(deps, { name, vms: vmNames }, signal);
+      const batch = vmNames.slice(0, DELETE_BATCH_SIZE);
+      forgotten = [...new Set([...earlier, ...batch])];
+      hasMore = batch.length < vmNames.length;
+      const then = [...allocationGuard.then, ...batch.flatMap(vmsStore.remove)];
+      if (hasMore) return { record, compares: allocationGuard.compares, then };
       const serials = publicKeyPem === null ? [] : [serialForKey(publicKeyPem)];
-      const detail = `Deleted by ${actor.name}, along with the records of ${pluralize(forgotten.length + batch.length, 'VM')}`;
-      then.push(...store.remove(name), ...(await buildRevokeOps(etcd, { serials, atMs: clock.now() }, { signal })));
+      const detail = `Deleted by ${actor.name}, along with the records of ${pluralize(forgotten.length, 'VM')}`;
+      then.push(
+        store.removeLiveness(name),
+        ...(await buildRevokeOps(etcd, { serials, atMs: clock.now() }, { signal })),
+      );
       then.push(await events.toPut({ type: 'node.removed', subject: name, detail }, signal));
-    }
-    if (
-      !(
-        await commit(
-          { etcd },
-          { compares: [...allocationGuard.compares, store.unchanged(name, modRevision)], then },
-          { signal },
-        )
-      ).ok
-    )
-      continue;
-    forgotten.push(...batch);
-    audit.change({ before: toNodeInfo(value), after: { forgotten } });
-    if (isLast) return { name, forgotten };
-  }
+      return { compares: allocationGuard.compares, then };
+    });
+    if (forgotten.length > 0) audit.change({ after: { forgotten } });
+    return hasMore ? deleteBatch(forgotten) : forgotten;
+  };
+  return { name, forgotten: await deleteBatch([], resourceVersion) };
 };

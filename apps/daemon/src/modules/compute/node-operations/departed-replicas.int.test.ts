@@ -6,7 +6,7 @@ import type { JoinProgress } from '@quorate/core/join/saga';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
-import { createNodesStore, type NodeRecord } from '../definitions/node';
+import { buildNodeRecord, createNodesStore, type NodeRecord } from '../definitions/node';
 import { createVmsStore } from '../definitions/vm';
 import { removeDepartedNode } from './departed-replicas';
 
@@ -43,17 +43,7 @@ const staysAfter = async (
   const etcd = server.client;
   const resources = createResources({ etcd });
   const store = createNodesStore(etcd, resources);
-  const record: NodeRecord = {
-    v: 1,
-    name,
-    publicKeyPem: null,
-    facts: FACTS,
-    isAlive: true,
-    sinceMs: 0,
-    isDrained: false,
-    joinedAtMs: 0,
-    ...overrides,
-  };
+  const record = { ...buildNodeRecord({ name, publicKeyPem: null, facts: FACTS }, 0), isAlive: true, ...overrides };
   await etcd.txn({ compares: [], then: [store.put(record)] });
   const events = { toPut: async () => ({ kind: 'put' as const, key: `event/${name}`, value: Buffer.from(name) }) };
   const backupsOn = async (node: string) => (node === 'with-backup' ? [{ vm: 'web' }] : []);

@@ -8,7 +8,7 @@
 import type { Member } from '@quorate/core/cluster/member';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
-import { commit } from '../../../platform/store/txn';
+import type { PlanWrite } from '../../../platform/resources/resource-store';
 import type { VmBackupsService } from '../backups/service';
 import type { NodeRecord, NodesStore } from '../definitions/node';
 import { createVmsStore } from '../definitions/vm';
@@ -86,9 +86,8 @@ export const removeDepartedNode = async (
 ): Promise<void> => {
   const { name } = member;
   if (name === '') return;
-  for (;;) {
-    const found = await store.get(name, signal);
-    if (found === null || !isNodeOfDeparted(found.value, member)) return;
+  const plan: PlanWrite<NodeRecord> = async (found) => {
+    if (found === null || !isNodeOfDeparted(found.value, member)) return null;
     const [members, inventory, backups, images] = await Promise.all([
       etcd.memberList({ signal }),
       createVmsStore(resources).inventory(signal),
@@ -97,22 +96,14 @@ export const removeDepartedNode = async (
     ]);
     const isInUse =
       inventory.unreadable.length > 0 || inventory.vms.some(({ value }) => value.node === name) || backups.length > 0;
-    if (isInUse || images.length > 0 || members.some((other) => other.name === name)) return;
+    if (isInUse || images.length > 0 || members.some((other) => other.name === name)) return null;
     const event = await events.toPut(
       { type: 'node.removed', subject: name, detail: 'The node was removed because its replica left the cluster' },
       signal,
     );
     // The allocation guard fails the transaction if a VM was placed in the meantime.
-    const compares = [...inventory.allocationGuard.compares, store.unchanged(name, found.modRevision)];
-    if (
-      (
-        await commit(
-          { etcd },
-          { compares, then: [event, ...inventory.allocationGuard.then, ...store.remove(name)] },
-          { signal },
-        )
-      ).ok
-    )
-      return;
-  }
+    const { compares, then } = inventory.allocationGuard;
+    return { record: null, compares, then: [event, ...then, store.removeLiveness(name)] };
+  };
+  await store.modify(name, plan, { signal });
 };

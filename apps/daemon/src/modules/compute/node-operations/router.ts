@@ -2,20 +2,13 @@
 
 import {
   DrainNodeOutputSchema,
-  ListNodesInputSchema,
-  ListNodesOutputSchema,
-  NamedNodeSchema,
-  NodeSchema,
+  nodeKind,
   RemoveNodeInputSchema,
   RemoveNodeOutputSchema,
 } from '@quorate/core/api/nodes';
 import { t } from '../../../platform/rpc/init';
-import {
-  adminProcedure,
-  operatorProcedure,
-  toMutationContext,
-  viewerProcedure,
-} from '../../../platform/rpc/procedures';
+import { adminProcedure, operatorProcedure, toMutationContext } from '../../../platform/rpc/procedures';
+import { createResourceRoutes } from '../resources/routes';
 import type { NodesApi } from './api';
 
 declare module '../../../platform/rpc/services' {
@@ -26,21 +19,16 @@ declare module '../../../platform/rpc/services' {
 
 const rest = { status: 200, tag: 'nodes', path: '/v1/nodes/{name}' } as const;
 
-export const nodesRouter = t.router({
-  list: viewerProcedure
-    .meta({
-      project: 'cluster-only',
-      rest: { ...rest, method: 'GET', path: '/v1/nodes', summary: 'List nodes (hosts that run VMs)' },
-    })
-    .input(ListNodesInputSchema.strict())
-    .output(ListNodesOutputSchema)
-    .query(({ ctx, input, signal }) => ctx.services.nodes.list(input, signal ?? ctx.closing)),
+const { list, get, watch, setMetadata } = createResourceRoutes(nodeKind, {
+  tag: rest.tag,
+  getSearchTexts: ({ status: { state, accel, pools, networks } }) => [state, accel, ...pools, ...networks],
+});
 
-  get: viewerProcedure
-    .meta({ project: 'cluster-only', rest: { ...rest, method: 'GET', summary: 'Get a node' } })
-    .input(NamedNodeSchema.strict())
-    .output(NodeSchema)
-    .query(({ ctx, input, signal }) => ctx.services.nodes.get(input.name, signal ?? ctx.closing)),
+export const nodesRouter = t.router({
+  list,
+  get,
+  watch,
+  setMetadata,
 
   drain: operatorProcedure
     .meta({
@@ -52,7 +40,7 @@ export const nodesRouter = t.router({
         summary: 'Drain a node by marking it unschedulable and migrating or stopping its VMs',
       },
     })
-    .input(NamedNodeSchema.strict())
+    .input(nodeKind.namedSchema)
     .output(DrainNodeOutputSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.nodes.drain(input.name, toMutationContext(ctx, signal))),
 
@@ -66,8 +54,8 @@ export const nodesRouter = t.router({
         summary: 'Mark a node as unschedulable, without migrating its VMs',
       },
     })
-    .input(NamedNodeSchema.strict())
-    .output(NodeSchema)
+    .input(nodeKind.namedSchema)
+    .output(nodeKind.resourceSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.nodes.cordon(input.name, toMutationContext(ctx, signal))),
 
   uncordon: operatorProcedure
@@ -80,16 +68,16 @@ export const nodesRouter = t.router({
         summary: 'Mark a cordoned or drained node as schedulable',
       },
     })
-    .input(NamedNodeSchema.strict())
-    .output(NodeSchema)
+    .input(nodeKind.namedSchema)
+    .output(nodeKind.resourceSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.nodes.uncordon(input.name, toMutationContext(ctx, signal))),
 
-  remove: adminProcedure
+  delete: adminProcedure
     .meta({
       project: 'cluster-only',
       rest: { ...rest, method: 'DELETE', summary: 'Delete a node from the cluster and revoke its certificate' },
     })
-    .input(RemoveNodeInputSchema.strict())
+    .input(RemoveNodeInputSchema)
     .output(RemoveNodeOutputSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.nodes.remove(input, toMutationContext(ctx, signal))),
+    .mutation(({ ctx, input, signal }) => ctx.services.nodes.delete(input, toMutationContext(ctx, signal))),
 });

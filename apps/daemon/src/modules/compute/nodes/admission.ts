@@ -21,7 +21,7 @@ import { commit, type Txn } from '../../../platform/store/txn';
 import type { JoinService } from '../../cluster/join/service';
 import type { JoinTokenRecord } from '../../cluster/join/tokens-store';
 import type { WithClusterStores } from '../../cluster/stores';
-import type { KnownNodes, NodeRecord, NodesStore } from '../definitions/node';
+import { buildNodeRecord, type KnownNodes, type NodeRecord, type NodesStore } from '../definitions/node';
 
 /** The client certificate of a connection. `identity` is null if it is not a valid certificate of this cluster. */
 export type ClientCertificate = { readonly certificate: X509Certificate; readonly identity: PeerIdentity | null };
@@ -136,16 +136,7 @@ export const createAdmission = (
       const certificate = await issueCertificate(name, publicKeyPem);
       if (isRetry) return certificate;
       const atMs = clock.now();
-      const record: NodeRecord = {
-        v: 1,
-        name,
-        publicKeyPem,
-        facts,
-        isAlive: false,
-        sinceMs: atMs,
-        isDrained: false,
-        joinedAtMs: atMs,
-      };
+      const record = buildNodeRecord({ name, publicKeyPem, facts }, atMs);
       const event = await context.events.toPut(
         { type: 'node.joined', subject: name, detail: `Joined from ${from} with join token ${token.value.id}` },
         signal,

@@ -13,7 +13,7 @@ import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
 import { commit } from '../../../platform/store/txn';
-import type { KnownNodes, NodeRecord, NodesStore } from '../definitions/node';
+import { buildNodeRecord, type KnownNodes, type NodesStore } from '../definitions/node';
 import { type NodeCaller, serialForKey } from './admission';
 
 /** The part of the service context that presence tracking uses. */
@@ -164,16 +164,7 @@ const createHeartbeatHandler = (context: PresenceContext, { store, ttlSeconds, g
     // The node of a joining replica is created once the join can no longer be undone.
     if (found === null && publicKeyPem === null && !(await isFullMember(name, runSignal)))
       return { everyMs: RETRY_DELAY_MS };
-    const before: NodeRecord = found?.value ?? {
-      v: 1,
-      name,
-      publicKeyPem,
-      facts,
-      isAlive: false,
-      sinceMs: 0,
-      isDrained: false,
-      joinedAtMs: clock.now(),
-    };
+    const before = found?.value ?? buildNodeRecord({ name, publicKeyPem, facts }, clock.now());
     if (before.publicKeyPem !== publicKeyPem)
       throw new AppError('CONFLICT', { message: `another host is already registered as node ${name}` });
     const alive = await store.alive(name, ttlSeconds, runSignal);

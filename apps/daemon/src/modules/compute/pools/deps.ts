@@ -1,8 +1,8 @@
 /** The dependency types and the pool lookups that the files of the storage pool service share. */
 
 import type { NodeLinks } from '@quorate/agent/client/links';
-import { LOCAL_POOL } from '@quorate/core/api/pools';
-import { AppError } from '@quorate/core/errors/app-error';
+import { LOCAL_POOL, poolKind } from '@quorate/core/api/pools';
+import { lazy } from '@quorate/kit/lazy';
 import type { ServiceContext } from '../../../platform/context';
 import type { FilesService } from '../../data/files/service';
 import type { JobQueue } from '../../jobs/queue/service';
@@ -10,6 +10,7 @@ import type { PoolRecord, PoolsStore } from '../definitions/pool';
 import type { VmsStore } from '../definitions/vm';
 import type { VmBackupsStore } from '../definitions/vm-backup';
 import type { NodesService } from '../nodes/service';
+import { getBuiltInFields, notFoundError } from '../resources/writer';
 
 /** The part of the service context that the storage pool service uses. */
 export type PoolsContext = Pick<
@@ -29,40 +30,41 @@ export type PoolsDeps = PoolsContext &
   PoolsServiceDeps & { readonly store: PoolsStore; readonly vms: VmsStore; readonly backups: VmBackupsStore };
 
 /** A pool that has a record, or the built-in local pool. */
-export type KnownPool = Pick<PoolRecord, 'metadata' | 'place' | 'nodes' | 'isShared' | 'supportsLocks' | 'ceph'> & {
-  readonly createdAt: string | null;
-  readonly createdBy: string | null;
+export type KnownPool = Pick<PoolRecord, 'place' | 'nodes' | 'isShared' | 'supportsLocks' | 'ceph'>;
+
+/** Returns the record of the built-in pool, which is not stored. `withCurrentNodes` adds its nodes. */
+export const getLocalPoolRecord = lazy(
+  (): PoolRecord => ({
+    ...getBuiltInFields(poolKind, LOCAL_POOL),
+    place: { name: LOCAL_POOL, type: 'dir', path: null },
+    nodes: [],
+    isShared: false,
+    supportsLocks: null,
+  }),
+);
+
+/**
+ * Returns a function that removes from a pool the nodes that are no longer in the cluster, which its record still
+ * lists. The pool `local` gets all nodes.
+ */
+export const withCurrentNodes = (nodes: readonly { readonly name: string }[]) => {
+  const names = new Set(nodes.map(({ name }) => name));
+  return (pool: PoolRecord): PoolRecord => ({
+    ...pool,
+    nodes: pool.place.name === LOCAL_POOL ? [...names] : pool.nodes.filter((node) => names.has(node)),
+  });
 };
 
-/** Lists all pools, with `local` first. Nodes that were removed from the cluster are left out. */
+/** Lists all pools with their current nodes, with `local` first. */
 export const listPools = async ({ nodes, store }: PoolsDeps, signal: AbortSignal): Promise<readonly KnownPool[]> => {
   const [all, pools] = await Promise.all([nodes(signal), store.pools.read(signal)]);
-  const names = all.map(({ name }) => name);
-  const existing = new Set(names);
-  return [
-    {
-      place: { name: LOCAL_POOL, type: 'dir', path: null },
-      nodes: names,
-      isShared: false,
-      supportsLocks: null,
-      createdAt: null,
-      createdBy: null,
-    },
-    ...pools.all().map(({ value }) => ({ ...value, nodes: value.nodes.filter((node) => existing.has(node)) })),
-  ];
+  return [getLocalPoolRecord(), ...pools.all().map(({ value }) => value)].map(withCurrentNodes(all));
 };
-
-/** Builds the `NOT_FOUND` error for a storage pool. */
-export const poolNotFoundError = (name: string): AppError =>
-  new AppError('NOT_FOUND', {
-    message: `storage pool ${name} does not exist`,
-    hint: 'Run "quorate pool list" to list the storage pools.',
-    data: { name },
-  });
 
 /** Returns a pool by name. Throws `NOT_FOUND`. */
 export const findPool = async (deps: PoolsDeps, name: string, signal: AbortSignal): Promise<KnownPool> =>
-  (await listPools(deps, signal)).find(({ place }) => place.name === name) ?? Promise.reject(poolNotFoundError(name));
+  (await listPools(deps, signal)).find(({ place }) => place.name === name) ??
+  Promise.reject(notFoundError(poolKind, name));
 
 /**
  * One physical directory of a pool. `node` is null for a shared directory. `via` lists the nodes that can access it.

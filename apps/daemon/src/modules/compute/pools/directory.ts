@@ -9,7 +9,7 @@ import { probePool, unmarkPool } from './probe';
 const CHECK_TIMEOUT_MS = 5_000;
 const MARK_TIMEOUT_MS = 25_000;
 
-const edit: PoolController['edit'] = async (deps, { before, nodes, removedNodes, save }, signal) => {
+const edit: PoolController['edit'] = async (deps, { record: before, nodes }, signal) => {
   // Check that the remaining nodes still see the pool, so that an unmounted directory is not marked again. A shared
   // pool needs at least one such node, so that it cannot become a different directory.
   const remainingNodes = before.nodes.filter((node) => nodes.includes(node));
@@ -23,8 +23,7 @@ const edit: PoolController['edit'] = async (deps, { before, nodes, removedNodes,
       deps.links.call({ node, call: poolCalls.space }, { pool: before.place }, checkOptions),
     ),
   );
-  await probePool(deps, { ...before, nodes, save }, signal);
-  if (!before.isShared) await unmarkPool(deps, { pool: before.place, nodes: removedNodes });
+  return probePool(deps, { ...before, nodes }, signal);
 };
 
 export const DIRECTORY_CONTROLLER: PoolController = {
@@ -32,11 +31,13 @@ export const DIRECTORY_CONTROLLER: PoolController = {
     `${isShared ? 'Shared directory' : 'Directory'} ${location.path} on ${formatNames(nodes)}${supportsLocks === null ? '' : `; file locks ${supportsLocks ? 'work' : 'do not work'} across nodes`}`,
   create: probePool,
   edit,
+  // The nodes of a shared pool have one marker file.
+  releaseNodes: (deps, { place, isShared }, nodes) => unmarkPool(deps, { pool: place, nodes: isShared ? [] : nodes }),
   testNode: async (deps, { record: { place: pool }, node }, signal) => {
     const options = { signal: withTimeout(signal, MARK_TIMEOUT_MS) };
     const { wasMarked } = await deps.links.call({ node, call: poolCalls.mark }, { pool }, options);
     // Only a successful probe may leave a marker, because the directory could be an empty mount point.
     if (!wasMarked) await unmarkPool(deps, { pool, nodes: [node] });
   },
-  reconnect: (deps, { record, nodes, save }, signal) => probePool(deps, { ...record, nodes, save }, signal),
+  reconnect: (deps, { record, nodes }, signal) => probePool(deps, { ...record, nodes }, signal),
 };

@@ -13,7 +13,7 @@ import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error
 import { formatBytes } from '@quorate/core/text/format';
 import { withTimeout } from '@quorate/kit/abort';
 import { openDownload } from '@quorate/kit/outgoing-request';
-import { commit } from '../../../platform/store/txn';
+import type { PlanWrite } from '../../../platform/resources/resource-store';
 import type { JobRun } from '../../jobs/job-kind';
 import { admitToProject } from '../admission/admission';
 import { getImageUsage } from '../admission/usage';
@@ -51,17 +51,17 @@ const writeOwnedRecord = async (
   { name, change }: { readonly name: string; readonly change: Partial<ImageRecord> | null },
   run: JobRun,
 ): Promise<boolean> => {
-  const { images } = deps.store;
-  for (;;) {
-    const found = await readOwnedRecord(deps, name, run);
-    if (found === null) return false;
+  let isOwned = false;
+  const plan: PlanWrite<ImageRecord> = async (found) => {
+    isOwned = found?.value.jobId === run.id;
+    if (found === null || !isOwned) return null;
     const record = { ...found.value, ...change };
     const usage = { before: getImageUsage(found.value), after: getImageUsage(record) };
-    const guard = await admitToProject(deps.resources, { project: found.metadata.project, ...usage }, run.signal);
-    const then = change === null ? images.remove(name) : [images.put(record), ...guard.then];
-    const compares = [images.unchanged(name, found.modRevision), ...guard.compares];
-    if ((await commit(deps, { compares, then }, { signal: run.signal })).ok) return true;
-  }
+    const guard = await admitToProject(deps.resources, { project: record.project, ...usage }, run.signal);
+    return { record: change && record, ...guard };
+  };
+  await deps.store.images.modify(name, plan, { signal: run.signal });
+  return isOwned;
 };
 
 /**
@@ -189,7 +189,7 @@ const download = async (
     }
   };
   try {
-    await files.put(file, { by: record.createdBy, content: content() }, run.signal);
+    await files.put(file, { by: record.createdBy ?? '', content: content() }, run.signal);
     return file;
   } catch (error) {
     // Delete the partial download, which uses space and is never resumed.

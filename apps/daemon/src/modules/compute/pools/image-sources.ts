@@ -1,5 +1,5 @@
 /** Validates the source in a request for a new image, and converts it to the fields of the image's record. */
-import { type AddImageInput, imageFileName } from '@quorate/core/api/images';
+import { type ImageDefaults, type ImageSpec, imageFileName } from '@quorate/core/api/images';
 import { findDisk } from '@quorate/core/compute/vm-disks';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -7,13 +7,18 @@ import type { ImageRecord } from '../definitions/pool';
 import { findPool, type PoolsDeps } from './deps';
 import { isNodeImportAvailable } from './node-import';
 
+/** The spec of a new image with its full name, and with the sizes of its defaults in bytes. */
+export type ImageRequest = Omit<ImageSpec, 'defaults'> & {
+  readonly name: string;
+  readonly defaults?: ImageDefaults | undefined;
+};
 type Source = Pick<ImageRecord, 'file' | 'url' | 'sha256'> &
   Partial<Pick<ImageRecord, 'sha512' | 'range' | 'disk' | 'isUrlComplete' | 'defaults' | 'target' | 'declaredFormat'>>;
 
 const invalidInput = (message: string): AppError => new AppError('INVALID_INPUT', { message });
 
 /** Throws `INVALID_INPUT` unless a request has exactly one source, and only the options that suit it. */
-export const validateSource = (input: AddImageInput): void => {
+export const validateSource = (input: Omit<ImageSpec, 'defaults'>): void => {
   const { file, url, vm, sha256 = null, sha512, node, pool } = input;
   const hasChecksum = sha256 !== null || sha512 !== undefined;
   if ([file, url, vm].filter((source) => source !== undefined).length !== 1 || (url !== undefined && !hasChecksum))
@@ -33,7 +38,7 @@ export const validateSource = (input: AddImageInput): void => {
  * @throws AppError `INVALID_INPUT`, `NOT_FOUND`, `FILE_CORRUPT`, `VM_BUSY`, or `CONFLICT` if the file is incomplete or
  *   the request requires a node with QEMU.
  */
-export const resolveSource = async (deps: PoolsDeps, input: AddImageInput, signal: AbortSignal): Promise<Source> => {
+export const resolveSource = async (deps: PoolsDeps, input: ImageRequest, signal: AbortSignal): Promise<Source> => {
   const { name, file, url, vm, sha256 = null, sha512, defaults, node, pool } = input;
   validateSource(input);
   const hasRange = input.offset !== undefined || input.length !== undefined;
@@ -64,7 +69,7 @@ export const hasSameSource = (record: ImageRecord, source: Source): boolean => {
   return describeRange(record) === describeRange(source);
 };
 
-const resolveFile = async ({ files }: PoolsDeps, input: AddImageInput & { file: string }, signal: AbortSignal) => {
+const resolveFile = async ({ files }: PoolsDeps, input: ImageRequest & { file: string }, signal: AbortSignal) => {
   const { file, sha256 } = input;
   const found = await files.find(file, signal);
   if (found === null)
@@ -90,7 +95,7 @@ const resolveFile = async ({ files }: PoolsDeps, input: AddImageInput & { file: 
   return { file, url: null, sha256: found.sha256 };
 };
 
-const resolveVm = async (deps: PoolsDeps, input: AddImageInput & { vm: string }, signal: AbortSignal) => {
+const resolveVm = async (deps: PoolsDeps, input: ImageRequest & { vm: string }, signal: AbortSignal) => {
   const { vm } = input;
   const record = (await deps.vms.inventory(signal)).vms.find(({ value }) => value.spec.name === vm)?.value;
   if (record === undefined)

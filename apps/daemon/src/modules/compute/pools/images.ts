@@ -3,104 +3,103 @@
  * names the job.
  */
 import {
-  type AddImageInput,
   type CopyImageInput,
+  type CreateImageInput,
   type DeleteImageInput,
   type Image,
   type ImageTask,
-  type ListImagesOutput,
+  imageKind,
   TINY_IMAGE,
+  toImageDefaults,
   type UpdateImageInput,
 } from '@quorate/core/api/images';
 import { LOCAL_POOL } from '@quorate/core/api/pools';
 import { getAllDisks, getInsertedIsos } from '@quorate/core/compute/vm-disks';
 import { AppError } from '@quorate/core/errors/app-error';
-import { DEFAULT_PROJECT, getLabelFields } from '@quorate/core/resources/metadata';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { getLocalName, getProjectOf } from '@quorate/core/resources/names';
 import { isPublicImage } from '@quorate/core/resources/references';
-import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
+import type { Resource, ResourceWrite } from '../../../platform/resources/resource-store';
+import type { AuditedMutationContext } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
-import { admitToProject, requireAllowedPool, requireFreeShare } from '../admission/admission';
+import type { JobRequest } from '../../jobs/queue/new-job';
+import { admitToProject, requireAllowedPool } from '../admission/admission';
 import { getImageUsage } from '../admission/usage';
-import type { ImageRecord } from '../definitions/pool';
+import { type ImageRecord, imageResource } from '../definitions/pool';
 import type { StoredVm } from '../definitions/vm';
+import { createBasicResourceService } from '../resources/service';
+import {
+  alreadyExistsError,
+  notFoundError,
+  type ResourceWriter,
+  requireReadable,
+  toJobMutation,
+} from '../resources/writer';
 import { buildVmJob } from '../vm-job';
 import { findPool, formatNames, type PoolsDeps } from './deps';
 import { importImage } from './image-jobs';
-import { hasSameSource, resolveSource } from './image-sources';
-import { findReadyImage, imageNotFoundError, tinyImage } from './ready-image';
+import { hasSameSource, type ImageRequest, resolveSource } from './image-sources';
+import { findReadyImage, getTinyImageRecord } from './ready-image';
+
+type WriteDeps = PoolsDeps & { readonly writer: ResourceWriter<ImageRecord> };
+/** An import that another job needs. `by` is the name of the user. */
+type EnsureImageRequest = ImageRequest & { readonly by: string };
 
 const MAX_IMAGES = 500;
 const NOT_INSPECTED = { format: null, sizeBytes: null, virtualBytes: null };
+/** The condition `Ready` for each phase of a record. The messages also hold for a job that has failed. */
+const READINESS = {
+  importing: { status: 'false', reason: 'NotImported', message: 'The import has not completed.' },
+  ready: { status: 'true', reason: 'Imported', message: '' },
+  deleting: { status: 'false', reason: 'Deleting', message: 'The deletion has not completed.' },
+} as const;
+const BUILT_IN = { status: 'true', reason: 'BuiltIn', message: '', since: new Date(0).toISOString() } as const;
 
 /** Creates the image operations. */
-export const createImagesApi = (deps: PoolsDeps) => {
-  const list = async (signal: AbortSignal): Promise<ListImagesOutput> => {
-    const [images, { vms }] = await Promise.all([deps.store.images.read(signal), deps.vms.inventory(signal)]);
-    const describe = async ({
-      name,
-      metadata,
-      phase,
-      sha256,
-      file,
-      url,
-      content,
-      defaults = {},
-      isPublic,
-      disk,
-      jobId,
-      createdAt,
-      createdBy,
-    }: ImageRecord): Promise<Image> => ({
-      ...{
-        name,
-        sha256,
-        file,
-        url,
-        createdAt,
-        createdBy,
-        ...(content ?? NOT_INSPECTED),
-        vms: listVmsUsingImage(name, vms),
-      },
-      defaults,
-      isPublic: isPublicImage({ name, isPublic }),
-      ...(disk === undefined ? {} : { sourceVm: disk.vm }),
-      ...getLabelFields(metadata),
-      phase: phase !== 'ready' && (await deps.queue.jobFactory.isFinished(jobId, signal)) ? 'failed' : phase,
-      jobId: phase === 'ready' ? null : jobId,
-    });
-    const tiny: Image = {
-      ...tinyImage(),
-      ...getLabelFields(),
-      defaults: {},
-      isPublic: true,
-      phase: 'ready',
-      url: null,
-      vms: listVmsUsingImage(TINY_IMAGE, vms),
-      jobId: null,
-      createdAt: null,
-      createdBy: null,
-    };
-    return { images: [tiny, ...(await Promise.all(images.all().map(({ value }) => describe(value))))] };
-  };
-  const get = async (name: string, signal: AbortSignal): Promise<Image> =>
-    (await list(signal)).images.find((entry) => entry.name === name) ?? Promise.reject(imageNotFoundError(name));
-  return {
-    list,
-    /** Returns one image. Throws `NOT_FOUND`. */
-    get,
-    /** Makes an image public or private. Throws `NOT_FOUND`, `INVALID_INPUT`, or `IN_USE` if other projects use it. */
-    update: async (input: UpdateImageInput, mutation: AuditedMutationContext): Promise<Image> => {
-      await update(deps, input, mutation);
-      return get(input.name, mutation.signal);
+export const createImages = (deps: PoolsDeps) => {
+  const { service, writer } = createBasicResourceService(deps, imageResource, {
+    maxCount: MAX_IMAGES,
+    listBuiltIn: () => [getTinyImageRecord()],
+    canCreateAgain: true,
+    prepareDescribe: async (images, signal) => {
+      const findFailed = async ({ name, value: { phase, jobId } }: Resource<ImageRecord>) =>
+        phase !== 'ready' && (await deps.queue.jobFactory.isFinished(jobId, signal)) ? [name] : [];
+      const [{ vms }, failed] = await Promise.all([deps.vms.inventory(signal), Promise.all(images.map(findFailed))]);
+      const failedNames = new Set(failed.flat());
+      return ({ name, value, metadata: { generation, createdAt } }) => ({
+        status: {
+          isPublic: isPublicImage(value),
+          phase: failedNames.has(name) ? 'failed' : value.phase,
+          ...(value.content ?? NOT_INSPECTED),
+          sha256: value.sha256,
+          defaults: value.defaults ?? {},
+          file: value.file,
+          vms: listVmsUsingImage(name, vms),
+          jobId: value.phase === 'ready' ? null : value.jobId,
+          observedGeneration: generation,
+          conditions: [
+            { type: 'Ready', ...(createdAt === null ? BUILT_IN : { ...READINESS[value.phase], since: createdAt }) },
+          ],
+        },
+      });
     },
+  });
+  const writeDeps = { ...deps, writer };
+  return {
+    ...service,
     /** Starts an import. Throws `INVALID_INPUT`, `NOT_FOUND`, `CONFLICT`, `FILE_CORRUPT` or `QUOTA_EXCEEDED`. */
-    add: (input: AddImageInput, mutation: AuditedMutationContext): Promise<ImageTask> => add(deps, input, mutation),
+    create: (input: CreateImageInput, mutation: AuditedMutationContext): Promise<ImageTask> =>
+      create(writeDeps, input, mutation),
+    /** Makes an image public or private. Throws the errors of the writer, or `IN_USE` if other projects use it. */
+    update: (input: UpdateImageInput, mutation: AuditedMutationContext): Promise<Image> =>
+      update(writeDeps, input, mutation).then(() => service.get(input.name, mutation.signal)),
     /** Starts copying an image to a storage pool. Throws `NOT_FOUND` or `CONFLICT`. */
     copy: (input: CopyImageInput, mutation: AuditedMutationContext): Promise<ImageTask> => copy(deps, input, mutation),
     /** Starts a deletion. Throws `NOT_FOUND`, `IN_USE` or `CONFIRMATION_REQUIRED`. */
-    remove: (input: DeleteImageInput, mutation: AuditedMutationContext): Promise<ImageTask> =>
-      remove(deps, input, mutation),
+    delete: (input: DeleteImageInput, mutation: AuditedMutationContext): Promise<ImageTask> =>
+      remove(writeDeps, input, mutation),
+    /** Imports an image within the calling job. See `ensureImage`. */
+    ensureImage: (request: EnsureImageRequest, run: JobRun) => ensureImage(writeDeps, request, run),
   };
 };
 
@@ -108,14 +107,6 @@ const listVmsUsingImage = (image: string, vms: readonly StoredVm[]): string[] =>
   vms.flatMap(({ value: { spec } }) =>
     [...getAllDisks(spec), ...getInsertedIsos(spec)].some((entry) => entry.image === image) ? [spec.name] : [],
   );
-
-const requireFreeSlot = async ({ store }: PoolsDeps, signal: AbortSignal): Promise<void> => {
-  if ((await store.images.read(signal)).all().length >= MAX_IMAGES)
-    throw new AppError('QUOTA_EXCEEDED', {
-      message: `the limit of ${MAX_IMAGES} images has been reached`,
-      hint: 'Delete an image with "quorate image delete NAME".',
-    });
-};
 
 const requirePublishable = (name: string): void => {
   if (getProjectOf(name, 'image') !== DEFAULT_PROJECT)
@@ -125,45 +116,36 @@ const requirePublishable = (name: string): void => {
     });
 };
 
-const update = async (
-  deps: PoolsDeps,
-  { name, isPublic }: UpdateImageInput,
-  { audit, signal }: AuditedMutationContext,
-): Promise<void> => {
-  const { images } = deps.store;
-  audit.change({ target: name, after: { isPublic } });
+const update = async (deps: WriteDeps, input: UpdateImageInput, mutation: AuditedMutationContext): Promise<void> => {
+  const { name } = input;
+  const { isPublic } = input.spec;
   if (isPublicImage({ name }))
     throw new AppError('INVALID_INPUT', {
       message: `image ${name} is a built-in or catalog image, and is always public`,
     });
   if (isPublic) requirePublishable(name);
-  for (;;) {
-    const [found, { vms, allocationGuard }] = await Promise.all([images.get(name, signal), deps.vms.inventory(signal)]);
-    if (found === null) throw imageNotFoundError(name);
-    if (isPublicImage(found.value) === isPublic) return;
+  await deps.writer.update(input, mutation, async ({ value }) => {
+    if (isPublicImage(value) === isPublic) return { record: value };
+    const { vms, allocationGuard } = await deps.vms.inventory(mutation.signal);
     const users = listVmsUsingImage(name, vms).filter((vm) => getProjectOf(vm) !== DEFAULT_PROJECT);
     if (!isPublic && users.length > 0)
       throw new AppError('IN_USE', {
         message: `image ${name} must stay public, because VMs of other projects use it: ${formatNames(users)}`,
         data: { vms: users },
       });
-    const record = { ...found.value, isPublic };
-    const change = { before: getImageUsage(found.value), after: getImageUsage(record) };
-    const guard = await admitToProject(
-      deps.resources,
-      { project: DEFAULT_PROJECT, ...change, allocationGuard },
-      signal,
-    );
-    const compares = [images.unchanged(name, found.modRevision), ...guard.compares];
-    const then = [images.put(record), ...guard.then];
-    if ((await commit(deps, { compares, then }, { signal })).ok) return;
-  }
+    const record = { ...value, isPublic };
+    const change = { before: getImageUsage(value), after: getImageUsage(record), allocationGuard };
+    return {
+      record,
+      ...(await admitToProject(deps.resources, { project: value.project, ...change }, mutation.signal)),
+    };
+  });
 };
 
 /** A public image serves all projects, so it may be stored in any pool. */
 const chooseImagePool = async (
   { resources }: PoolsDeps,
-  { pool, ...image }: Pick<AddImageInput, 'isPublic' | 'name' | 'pool'>,
+  { pool, ...image }: Pick<ImageRequest, 'isPublic' | 'name' | 'pool'>,
   signal: AbortSignal,
 ): Promise<string> =>
   isPublicImage(image)
@@ -190,83 +172,72 @@ const copy = async (
   return { name, jobId };
 };
 
-const add = async (
-  deps: PoolsDeps,
-  input: AddImageInput,
-  { actor, audit, idempotency, signal }: AuditedMutationContext,
+/**
+ * Creates the `commit` of a write that enqueues a job, and stores the job's ID in the image's record. `jobId` is set
+ * after the write. The record cannot tell, because the job may have deleted it by then.
+ */
+const createJobCommit = ({ queue }: PoolsDeps, job: JobRequest, userName: string) => {
+  const result: { jobId: string | null; readonly commit: NonNullable<ResourceWrite<ImageRecord>['commit']> } = {
+    jobId: null,
+    commit: async (toTxn) => {
+      const { enqueue } = await queue.jobFactory.prepare(job, userName);
+      result.jobId = await enqueue({ compares: toTxn().compares, ops: (jobId) => toTxn({ jobId }).then });
+      return result.jobId !== null;
+    },
+  };
+  return result;
+};
+
+const create = async (
+  deps: WriteDeps,
+  { metadata, spec }: CreateImageInput,
+  mutation: AuditedMutationContext,
 ): Promise<ImageTask> => {
-  const { images } = deps.store;
-  const { name, url = null, format = null } = input;
-  const { jobFactory } = deps.queue;
-  const existsError = new AppError('CONFLICT', {
-    message: `image ${name} already exists`,
-    hint: 'Choose a different name, or delete the existing image first.',
-  });
+  const { actor, idempotency, signal } = mutation;
+  const { name } = metadata;
+  const { url = null, format = null, isPublic } = spec;
+  const request = { ...spec, name, defaults: spec.defaults && toImageDefaults(spec.defaults) };
+  const existsError = alreadyExistsError(imageKind, name);
   if (getLocalName(name, 'image') === TINY_IMAGE) throw existsError;
-  if (input.isPublic) requirePublishable(name);
-  const project = getProjectOf(name, 'image');
+  if (isPublic) requirePublishable(name);
   // An image of a VM is stored in the VM's pool.
-  const pool = input.vm === undefined ? await chooseImagePool(deps, input, signal) : input.pool;
-  const source = await resolveSource(deps, { ...input, pool }, signal);
-  for (;;) {
-    const found = await images.get(name, signal);
-    if (found !== null) {
-      const { phase, jobId } = found.value;
-      if (!hasSameSource(found.value, source) || (phase === 'ready' && !idempotency.isRetry)) throw existsError;
+  const pool = spec.vm === undefined ? await chooseImagePool(deps, request, signal) : spec.pool;
+  const source = await resolveSource(deps, { ...request, pool }, signal);
+  // The URL is a secret, because it may contain credentials that give access to more than this file.
+  const job = createJobCommit(
+    deps,
+    { ...buildVmJob('image.import', { name, url, format }), secrets: ['url'] },
+    actor.name,
+  );
+  const saved = await deps.writer.create(metadata, mutation, async (fields, current) => {
+    if (current !== null) {
+      const { phase, jobId } = current.value;
+      if (!hasSameSource(current.value, source) || (phase === 'ready' && !idempotency.isRetry)) throw existsError;
       // If an earlier import or deletion has failed, the import starts again.
-      const isReadyOrActive = phase === 'ready' || !(await jobFactory.isFinished(jobId, signal));
+      const isReadyOrActive = phase === 'ready' || !(await deps.queue.jobFactory.isFinished(jobId, signal));
       if (isReadyOrActive && phase === 'deleting') throw existsError;
-      if (isReadyOrActive) return { name, jobId };
-    } else {
-      await requireFreeSlot(deps, signal);
-      requireFreeShare(images.cache.all(), { project, clusterLimit: MAX_IMAGES, nouns: 'images' });
+      if (isReadyOrActive) return null;
     }
     // The size is checked when the import ends. Here, one byte rejects the request if the quota is already used up.
-    const guard = await admitToProject(
-      deps.resources,
-      { project, after: { diskBytes: input.isPublic ? 0 : 1 } },
-      signal,
-    );
-    const record = {
-      v: 1,
-      name,
-      phase: 'importing',
-      ...source,
-      ...(input.isPublic && { isPublic: true }),
-      content: null,
-      createdAt: new Date(deps.clock.now()).toISOString(),
-      createdBy: actor.name,
-    } as const;
-    audit.change({ target: name, after: record });
-    // The URL is a secret, because it may contain credentials that give access to more than this file.
-    const { enqueue } = await jobFactory.prepare(
-      { ...buildVmJob('image.import', { name, url, format }), secrets: ['url'] },
-      actor.name,
-    );
-    const jobId = await enqueue({
-      compares: [images.unchanged(name, found?.modRevision ?? 0n), ...guard.compares],
-      ops: (id) => [
-        images.put({ ...record, metadata: { ...found?.value.metadata, createdBySet: actor.manifestSet }, jobId: id }),
-        ...guard.then,
-      ],
-    });
-    if (jobId !== null) return { name, jobId };
-  }
+    const after = { diskBytes: isPublic ? 0 : 1 };
+    const guard = await admitToProject(deps.resources, { project: fields.project, after }, signal);
+    const record: ImageRecord = { ...fields, ...source, phase: 'importing', isPublic, content: null, jobId: '' };
+    return { record, ...guard, commit: job.commit };
+  });
+  return { name, jobId: job.jobId ?? saved.value.jobId };
 };
 
 const remove = async (
-  deps: PoolsDeps,
-  { name, confirm }: DeleteImageInput,
-  { actor, audit, signal }: AuditedMutationContext,
+  deps: WriteDeps,
+  { confirm, ...request }: DeleteImageInput,
+  mutation: AuditedMutationContext,
 ): Promise<ImageTask> => {
-  const { images } = deps.store;
-  const { jobFactory } = deps.queue;
-  if (name === TINY_IMAGE)
-    throw new AppError('INVALID_INPUT', { message: `image ${name} is built in and cannot be deleted` });
-  for (;;) {
-    const [found, { vms, allocationGuard }] = await Promise.all([images.get(name, signal), deps.vms.inventory(signal)]);
-    if (found === null) throw imageNotFoundError(name);
-    const { value: record, modRevision } = found;
+  const { actor, signal } = mutation;
+  const { name } = request;
+  const job = createJobCommit(deps, buildVmJob('image.delete', { name }), actor.name);
+  await deps.writer.delete(request, mutation, async (current) => {
+    const record = requireReadable(imageKind, name, current);
+    const { vms, allocationGuard } = await deps.vms.inventory(signal);
     // An image from which a VM has booted once is not in the VM's spec.
     const bootedFromImage = vms
       .map(({ value }) => value.spec.name)
@@ -281,20 +252,15 @@ const remove = async (
       throw new AppError('CONFIRMATION_REQUIRED', {
         message: `to delete image ${name}, enter the image name as confirmation`,
       });
-    audit.change({ target: name, before: record });
-    if (record.phase === 'deleting' && !(await jobFactory.isFinished(record.jobId, signal)))
-      return { name, jobId: record.jobId };
-    const { enqueue } = await jobFactory.prepare(buildVmJob('image.delete', { name }), actor.name);
-    const jobId = await enqueue({
-      compares: [images.unchanged(name, modRevision), ...allocationGuard.compares],
-      ops: (id) => [images.put({ ...record, phase: 'deleting', jobId: id }), ...allocationGuard.then],
-    });
-    if (jobId !== null) return { name, jobId };
-  }
+    if (record.phase !== 'deleting' || (await deps.queue.jobFactory.isFinished(record.jobId, signal)))
+      return { record: { ...record, phase: 'deleting' }, ...allocationGuard, commit: job.commit };
+    // The active job finishes the deletion.
+    job.jobId = record.jobId;
+    return { record };
+  });
+  if (job.jobId === null) throw notFoundError(imageKind, name);
+  return { name, jobId: job.jobId };
 };
-
-/** An import that another job needs. `by` is the name of the user. */
-export type EnsureImageRequest = AddImageInput & { readonly by: string };
 
 /**
  * Imports an image as part of the calling job, and returns when the image is ready. Progress is reported through `run`.
@@ -303,7 +269,7 @@ export type EnsureImageRequest = AddImageInput & { readonly by: string };
  *
  * @throws AppError `CONFLICT` if the name belongs to an image with another checksum, and the errors of an import.
  */
-export const ensureImage = async (deps: PoolsDeps, request: EnsureImageRequest, run: JobRun): Promise<void> => {
+const ensureImage = async (deps: WriteDeps, request: EnsureImageRequest, run: JobRun): Promise<void> => {
   const { images } = deps.store;
   const { name, url = null, format = null, by } = request;
   const { signal } = run;
@@ -315,7 +281,6 @@ export const ensureImage = async (deps: PoolsDeps, request: EnsureImageRequest, 
       if (!differs('sha256') && !differs('sha512')) return;
       throw new AppError('CONFLICT', { message: `image ${name} already exists with a different checksum` });
     }
-    if (found === null) await requireFreeSlot(deps, signal);
     if (found?.value.jobId === run.id) return void (await importImage(deps, { name, url, format }, run));
     if (found !== null && !(await deps.queue.jobFactory.isFinished(found.value.jobId, signal))) {
       const progress = (await deps.queue.jobs.show(found.value.jobId, signal).catch(() => null))?.progress;
@@ -325,9 +290,11 @@ export const ensureImage = async (deps: PoolsDeps, request: EnsureImageRequest, 
       continue;
     }
     const source = await resolveSource(deps, request, signal);
-    const createdAt = new Date(deps.clock.now()).toISOString();
-    const record = { v: 1, name, phase: 'importing', ...source, content: null, createdAt } as const;
-    const then = [images.put({ ...record, metadata: found?.value.metadata, createdBy: by, jobId: run.id })];
-    await commit(deps, { compares: [images.unchanged(name, found?.modRevision ?? 0n)], then }, { signal });
+    const { metadata } = found?.value ?? {};
+    await deps.writer.create({ name }, toJobMutation(by, signal), (fields, current) =>
+      current?.modRevision === found?.modRevision
+        ? { record: { ...fields, ...source, metadata, phase: 'importing', content: null, jobId: run.id } }
+        : null,
+    );
   }
 };

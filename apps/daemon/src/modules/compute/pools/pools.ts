@@ -3,28 +3,38 @@
 import {
   type CreatePoolInput,
   type DeletePoolInput,
-  type EditPoolInput,
-  type GetPoolOutput,
-  type ListPoolsOutput,
-  LOCAL_POOL,
   type Pool,
   type PoolTask,
+  type PoolVolumes,
+  poolKind,
+  type UpdatePoolInput,
 } from '@quorate/core/api/pools';
 import { findForeignSettings, POOL_TYPES } from '@quorate/core/compute/pool-types';
 import { getOwnedVolumes } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
-import { getLabelFields } from '@quorate/core/resources/metadata';
-import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
-import { type PoolRecord, type ScanRecord, toScanId } from '../definitions/pool';
+import type { Resource } from '../../../platform/resources/resource-store';
+import type { AuditedMutationContext } from '../../../platform/store/txn';
+import { getPoolSpec, type PoolRecord, poolResource, type ScanRecord, toScanId } from '../definitions/pool';
 import type { StoredVm } from '../definitions/vm';
+import { createBasicResourceService } from '../resources/service';
+import { type ResourceWriter, requireReadable } from '../resources/writer';
 import { buildVmJob, VM_JOB_RETRY } from '../vm-job';
-import type { SavePool } from './controller';
 import { POOL_CONTROLLERS } from './controllers';
-import { findPool, formatNames, type KnownPool, listPools, type PoolsDeps, poolNotFoundError } from './deps';
+import {
+  findPool,
+  formatNames,
+  getLocalPoolRecord,
+  type KnownPool,
+  listPools,
+  type PoolsDeps,
+  withCurrentNodes,
+} from './deps';
 import { findImagesOnlyIn } from './image-copies';
 import { unmarkPool } from './probe';
 import { listPoolVolumes } from './scan';
-import { createSpaceCache, type ReadSpace } from './space-cache';
+import { createSpaceCache } from './space-cache';
+
+type WriteDeps = PoolsDeps & { readonly writer: ResourceWriter<PoolRecord> };
 
 const MAX_POOLS = 64;
 const LIST_TIMEOUT_MS = 5_000;
@@ -33,24 +43,35 @@ const LIST_TIMEOUT_MS = 5_000;
 export const createPools = (deps: PoolsDeps) => {
   const { store } = deps;
   const { findHaProblem, getFreeBytes, readCurrent, readRecent } = createSpaceCache(deps);
-  const describe = async (pools: readonly KnownPool[], readSpace: ReadSpace, signal: AbortSignal): Promise<Pool[]> => {
-    const [{ vms }, scans] = await Promise.all([deps.vms.inventory(signal), store.scans.all(signal)]);
-    return Promise.all(
-      pools.map(async ({ metadata, place: location, nodes, isShared, supportsLocks, ceph, createdAt, createdBy }) => ({
-        ...location,
-        ...(ceph && { ceph }),
-        ...getLabelFields(metadata),
-        ...{ isShared, supportsLocks: supportsLocks, createdAt, createdBy },
-        nodes: await Promise.all(nodes.map((node) => readSpace(location, node))),
-        vms: listVmsUsingPool(location.name, vms).map(({ value }) => value.spec.name),
-        lastScan: summarizeScans(scans.flatMap(({ value }) => (value.pool === location.name ? [value] : []))),
-      })),
-    );
-  };
-  const show = async (name: string, signal: AbortSignal): Promise<Pool> =>
-    (await describe([await findPool(deps, name, signal)], readCurrent, signal))[0] ??
-    Promise.reject(poolNotFoundError(name));
+  const { service, writer } = createBasicResourceService(deps, poolResource, {
+    maxCount: MAX_POOLS,
+    listBuiltIn: () => [getLocalPoolRecord()],
+    prepareDescribe: async (pools, signal, operation) => {
+      const [{ vms }, scans, nodes] = await Promise.all([
+        deps.vms.inventory(signal),
+        store.scans.all(signal),
+        deps.nodes(signal),
+      ]);
+      const toCurrent = withCurrentNodes(nodes);
+      const readSpace = operation === 'get' ? readCurrent : readRecent;
+      const readNodes = async ({ name, value }: Resource<PoolRecord>) =>
+        [name, await Promise.all(toCurrent(value).nodes.map((node) => readSpace(value.place, node)))] as const;
+      const nodeStatuses = new Map(await Promise.all(pools.map(readNodes)));
+      return ({ name, value }) => ({
+        spec: getPoolSpec(toCurrent(value)),
+        status: {
+          cephFsid: value.ceph?.fsid,
+          supportsLocks: value.supportsLocks,
+          nodes: nodeStatuses.get(name) ?? [],
+          vms: listVmsUsingPool(name, vms).map((vm) => vm.value.spec.name),
+          lastScan: summarizeScans(scans.flatMap((scan) => (scan.value.pool === name ? [scan.value] : []))),
+        },
+      });
+    },
+  });
+  const writeDeps = { ...deps, writer };
   return {
+    ...service,
     /** Returns a pool's cached free space on a node, or null if it is unknown. Waits if the value is missing or low. */
     getFreeBytes,
     /** Returns why one of the connected `nodes` cannot run HA VMs in the pool, or null. */
@@ -74,35 +95,27 @@ export const createPools = (deps: PoolsDeps) => {
           ),
         })),
       ),
-    /** Lists the pools. The space on a node can be up to 10 seconds old. */
-    list: async (signal: AbortSignal): Promise<ListPoolsOutput> => ({
-      pools: await describe(await listPools(deps, signal), readRecent, signal),
-    }),
-    /** Returns a pool with its current volumes. Throws `NOT_FOUND`. */
-    get: async (name: string, signal: AbortSignal): Promise<GetPoolOutput> => {
-      const existingPool = await findPool(deps, name, signal);
-      const [pool, listings] = await Promise.all([
-        show(name, signal),
-        listPoolVolumes(deps, { pool: existingPool, timeoutMs: LIST_TIMEOUT_MS }, signal),
-      ]);
+    /** Asks the pool's nodes for its volumes. Throws `NOT_FOUND`. */
+    volumes: async (name: string, signal: AbortSignal): Promise<PoolVolumes> => {
+      const pool = await findPool(deps, name, signal);
+      const listings = await listPoolVolumes(deps, { pool, timeoutMs: LIST_TIMEOUT_MS }, signal);
       return {
-        pool,
         volumes: listings.flatMap(({ volumes }) => volumes),
         isComplete: listings.every(({ isComplete }) => isComplete),
       };
     },
     /** Creates a pool. Throws `CONFLICT`, `NOT_FOUND`, `QUOTA_EXCEEDED`, and the errors of its controller. */
     create: (input: CreatePoolInput, mutation: AuditedMutationContext): Promise<Pool> =>
-      create(deps, input, mutation).then(() => show(input.name, mutation.signal)),
+      create(writeDeps, input, mutation).then(() => service.get(input.metadata.name, mutation.signal)),
     /**
-     * Changes the nodes or Ceph settings of a pool. Throws `NOT_FOUND`, `INVALID_INPUT`, `IN_USE`, `STALE_EDIT`, and the
-     * errors of the pool's controller.
+     * Changes the nodes or Ceph settings of a pool. Throws `IN_USE`, `STALE_EDIT`, and the errors of the writer and of
+     * the pool's controller.
      */
-    edit: (input: EditPoolInput, mutation: AuditedMutationContext): Promise<Pool> =>
-      edit(deps, input, mutation).then(() => show(input.name, mutation.signal)),
+    update: (input: UpdatePoolInput, mutation: AuditedMutationContext): Promise<Pool> =>
+      update(writeDeps, input, mutation).then(() => service.get(input.name, mutation.signal)),
     /** Deletes a pool and keeps its directory. Throws `NOT_FOUND`, `CONFIRMATION_REQUIRED` or `IN_USE`. */
-    remove: (input: DeletePoolInput, mutation: AuditedMutationContext): Promise<{ name: string }> =>
-      remove(deps, input, mutation),
+    delete: (input: DeletePoolInput, mutation: AuditedMutationContext): Promise<{ name: string }> =>
+      remove(writeDeps, input, mutation),
     /** Enqueues a scan of the pool. Throws `NOT_FOUND`. */
     scan: async (name: string, { actor, audit, idempotency, signal }: AuditedMutationContext): Promise<PoolTask> => {
       await findPool(deps, name, signal);
@@ -126,7 +139,7 @@ const listVmsUsingPool = (pool: string, vms: readonly StoredVm[]): readonly Stor
     [...getOwnedVolumes(spec), spec.iso?.volume, spec.secondIso?.volume].some((volume) => volume?.pool.name === pool),
   );
 
-const summarizeScans = (scans: readonly ScanRecord[]): Pool['lastScan'] => {
+const summarizeScans = (scans: readonly ScanRecord[]): Pool['status']['lastScan'] => {
   const lastScanAt = scans.map((scan) => scan.at).sort()[scans.length - 1];
   return lastScanAt === undefined
     ? null
@@ -148,60 +161,20 @@ const requireNodes = async (deps: PoolsDeps, nodes: readonly string[], signal: A
     });
 };
 
-const create = async (
-  deps: PoolsDeps,
-  { name, type, path, nodes, shared, ceph }: CreatePoolInput,
-  { actor, audit, idempotency, signal }: AuditedMutationContext,
-) => {
-  const { store } = deps;
-  const existsError = new AppError('CONFLICT', {
-    message: `storage pool ${name} already exists`,
-    hint: 'Choose a different name.',
-  });
-  await requireNodes(deps, nodes, signal);
-  const others = await listPools(deps, signal);
-  const same = others.find(({ place: location }) => location.name === name);
-  audit.change({ target: name });
-  if (same?.place.path === path && idempotency.isRetry) return;
-  if (same !== undefined) throw existsError;
-  if (others.length > MAX_POOLS)
-    throw new AppError('QUOTA_EXCEEDED', {
-      message: `the limit of ${MAX_POOLS} storage pools has been reached`,
-      hint: 'Delete a pool with "quorate pool delete NAME".',
-    });
-  const location = { name, type, path };
+const create = async (deps: WriteDeps, { metadata, spec }: CreatePoolInput, mutation: AuditedMutationContext) => {
+  const { name } = metadata;
+  const { type, path, nodes, shared, ceph } = spec;
   const controller = POOL_CONTROLLERS[type];
-  const isShared = shared || POOL_TYPES[type].capabilities.isAlwaysShared;
-  const save: SavePool = async (supportsLocks, driverFields = {}) => {
-    const record: PoolRecord = {
-      v: 1,
-      metadata: { createdBySet: actor.manifestSet },
-      place: location,
-      nodes,
-      isShared,
-      supportsLocks,
-      ...driverFields,
-      createdAt: new Date(deps.clock.now()).toISOString(),
-      createdBy: actor.name,
-    };
-    if (
-      !(
-        await commit(deps, { compares: [store.pools.unchanged(name, 0n)], then: [store.pools.put(record)] }, { signal })
-      ).ok
-    )
-      throw existsError;
-    audit.change({ after: record });
-    deps.events.record({ type: 'pool.created', subject: name, detail: controller.describe(record) });
-  };
-  await controller.create(deps, { place: location, nodes, isShared, settings: { ceph }, save }, signal);
-};
-
-const findEditablePool = async ({ store }: PoolsDeps, name: string, signal: AbortSignal) => {
-  if (name === LOCAL_POOL)
-    throw new AppError('INVALID_INPUT', {
-      message: `storage pool ${name} is built into every node and cannot be changed or deleted`,
-    });
-  return store.pools.get(name, signal);
+  const pool = { place: { name, type, path }, nodes, isShared: shared || POOL_TYPES[type].capabilities.isAlwaysShared };
+  await requireNodes(deps, nodes, mutation.signal);
+  // The plan does not run if an earlier attempt of the request has created the pool.
+  let isNew = false;
+  const { value } = await deps.writer.create(metadata, mutation, async (fields) => {
+    const tested = await controller.create(deps, { ...pool, settings: { ceph } }, mutation.signal);
+    isNew = true;
+    return { record: { ...fields, ...pool, ...tested } };
+  });
+  if (isNew) deps.events.record({ type: 'pool.created', subject: name, detail: controller.describe(value) });
 };
 
 /**
@@ -244,74 +217,72 @@ const requireUnused = async (
   return allocationGuard;
 };
 
-const edit = async (
+/** Validates an update, and tests the changed pool on its nodes. */
+const testUpdate = async (
   deps: PoolsDeps,
-  { name, ceph, ...input }: EditPoolInput,
-  { audit, signal }: AuditedMutationContext,
-): Promise<void> => {
-  const { store } = deps;
-  const found = await findEditablePool(deps, name, signal);
-  if (found === null) throw poolNotFoundError(name);
-  const before = found.value;
-  const foreignType = findForeignSettings(before.place.type, { ceph });
+  { pool, spec }: { readonly pool: Resource<PoolRecord>; readonly spec: UpdatePoolInput['spec'] },
+  signal: AbortSignal,
+) => {
+  const { name, value: record, metadata } = pool;
+  const { type } = record.place;
+  const foreignType = findForeignSettings(type, spec);
   if (foreignType !== undefined)
     throw new AppError('INVALID_INPUT', {
       message: `storage pool ${name} is not a ${foreignType} pool, so it has no such settings`,
     });
-  const controller = POOL_CONTROLLERS[before.place.type];
-  const nodes = input.nodes ?? (await findPool(deps, name, signal)).nodes;
-  const removedNodes = before.nodes.filter((node) => !nodes.includes(node));
+  const nodes = spec.nodes ?? (await findPool(deps, name, signal)).nodes;
+  const removedNodes = record.nodes.filter((node) => !nodes.includes(node));
   await requireNodes(deps, nodes, signal);
   await requireUnused(deps, { name, nodes: removedNodes }, signal);
-  const save: SavePool = async (supportsLocks, driverFields = {}) => {
-    // The record is read again, because its labels may have changed while the directory was tested.
-    const current = await store.pools.get(name, signal);
-    if (current?.createRevision !== found.createRevision || current.metadata.generation !== found.metadata.generation)
+  const tested = await POOL_CONTROLLERS[type].edit(deps, { record, nodes, settings: { ceph: spec.ceph } }, signal);
+  return { metadata, removedNodes, fields: { ...tested, nodes } };
+};
+
+const update = async (deps: WriteDeps, input: UpdatePoolInput, mutation: AuditedMutationContext): Promise<void> => {
+  const { name, spec } = input;
+  const { signal } = mutation;
+  let test: Awaited<ReturnType<typeof testUpdate>> | undefined;
+  const { value } = await deps.writer.update(input, mutation, async (current) => {
+    // The test is slow. It stays valid after a conflict, for example with new labels, unless the spec has changed.
+    test ??= await testUpdate(deps, { pool: current, spec }, signal);
+    const { metadata, removedNodes, fields } = test;
+    if (current.metadata.id !== metadata.id || current.metadata.generation !== metadata.generation)
       throw new AppError('STALE_EDIT', { message: `storage pool ${name} was modified concurrently` });
-    const record = { ...current.value, nodes, supportsLocks, ...driverFields };
-    const allocationGuard = await requireUnused(deps, { name, nodes: removedNodes }, signal);
-    const scans = removedNodes.map((node) => store.scans.remove(toScanId({ pool: name, node })));
-    const txn = {
-      compares: [store.pools.unchanged(name, current.modRevision), ...allocationGuard.compares],
-      then: [...allocationGuard.then, store.pools.put(record), ...scans],
-    };
-    if (!(await commit(deps, txn, { signal })).ok) return save(supportsLocks, driverFields);
-    audit.change({ target: name, before, after: record });
-    deps.events.record({ type: 'pool.changed', subject: name, detail: controller.describe(record) });
-  };
-  await controller.edit(deps, { before, nodes, removedNodes, settings: { ceph }, save }, signal);
+    const { compares, then } = await requireUnused(deps, { name, nodes: removedNodes }, signal);
+    const scans = removedNodes.map((node) => deps.store.scans.remove(toScanId({ pool: name, node })));
+    return { record: { ...current.value, ...fields }, compares, then: [...then, ...scans] };
+  });
+  if (test === undefined) return;
+  const controller = POOL_CONTROLLERS[value.place.type];
+  deps.events.record({ type: 'pool.changed', subject: name, detail: controller.describe(value) });
+  await controller.releaseNodes(deps, value, test.removedNodes);
 };
 
 const remove = async (
-  deps: PoolsDeps,
-  { name, confirm }: DeletePoolInput,
-  { audit, idempotency, signal }: AuditedMutationContext,
+  deps: WriteDeps,
+  { confirm, ...request }: DeletePoolInput,
+  mutation: AuditedMutationContext,
 ): Promise<{ name: string }> => {
-  const { store } = deps;
-  for (;;) {
-    const found = await findEditablePool(deps, name, signal);
-    if (found === null && idempotency.isRetry) return { name };
-    if (found === null) throw poolNotFoundError(name);
-    const { place: location, nodes } = found.value;
-    const allocationGuard = await requireUnused(deps, { name, nodes: null }, signal);
+  const { name } = request;
+  let deleted: PoolRecord | undefined;
+  await deps.writer.delete(request, mutation, async (current) => {
+    deleted = requireReadable(poolKind, name, current);
+    const { compares, then } = await requireUnused(deps, { name, nodes: null }, mutation.signal);
     if (confirm !== name)
       throw new AppError('CONFIRMATION_REQUIRED', {
         message: `to delete storage pool ${name}, enter the pool name as confirmation`,
       });
-    audit.change({ target: name, before: found.value });
-    const scans = [null, ...nodes].map((node) => store.scans.remove(toScanId({ pool: name, node })));
-    const txn = {
-      compares: [store.pools.unchanged(name, found.modRevision), ...allocationGuard.compares],
-      then: [...allocationGuard.then, ...store.pools.remove(name), ...scans],
-    };
-    if (!(await commit(deps, txn, { signal })).ok) continue;
-    deps.events.record({
-      type: 'pool.deleted',
-      subject: name,
-      detail: `The ${POOL_TYPES[location.type].nouns.path} ${location.path} and its contents were not deleted`,
-    });
-    // A suspended clone leaves the marker files alone, because the original cluster still uses the pool.
-    if (deps.gate.isOpen()) await unmarkPool(deps, { pool: location, nodes });
-    return { name };
-  }
+    const scans = [null, ...deleted.nodes].map((node) => deps.store.scans.remove(toScanId({ pool: name, node })));
+    return { compares, then: [...then, ...scans] };
+  });
+  if (deleted === undefined) return { name };
+  const { place: location, nodes } = deleted;
+  deps.events.record({
+    type: 'pool.deleted',
+    subject: name,
+    detail: `The ${POOL_TYPES[location.type].nouns.path} ${location.path} and its contents were not deleted`,
+  });
+  // A suspended clone leaves the marker files alone, because the original cluster still uses the pool.
+  if (deps.gate.isOpen()) await unmarkPool(deps, { pool: location, nodes });
+  return { name };
 };

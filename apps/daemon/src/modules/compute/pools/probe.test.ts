@@ -1,7 +1,7 @@
 import { PassThrough } from 'node:stream';
 import type { NodeLinks } from '@quorate/agent/client/links';
 import { poolCalls } from '@quorate/core/compute/pool-calls';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { probePool } from './probe';
 
 type ProbeInput = { readonly trial: string; readonly part: number };
@@ -25,31 +25,27 @@ const probe = (isShared: boolean, getDirectory: (node: string) => string) => {
       return { seen: parts.map((part) => ({ part, isLocked: true })) };
     },
   } as unknown as NodeLinks;
-  const save = vi.fn(async (_locksWork: boolean | null) => undefined);
-  const request = { place: { name: 'pool', type: 'dir', path: '/srv/pool' } as const, nodes, isShared, save };
+  const request = { place: { name: 'pool', type: 'dir', path: '/srv/pool' } as const, nodes, isShared };
   const clock = { sleep: async () => undefined };
   const done = probePool({ clock, links }, request, new AbortController().signal);
-  return { done, save, getMostLockChecks: () => Math.max(...lockChecks.values()) };
+  return { done, getMostLockChecks: () => Math.max(...lockChecks.values()) };
 };
 
 describe('probePool with 500 nodes', () => {
   it('accepts a shared directory without checking every pair of nodes', async () => {
-    const { done, save, getMostLockChecks } = probe(true, () => 'nfs');
-    await done;
-    expect(save).toHaveBeenCalledWith(true);
+    const { done, getMostLockChecks } = probe(true, () => 'nfs');
+    expect(await done).toEqual({ supportsLocks: true });
     expect(getMostLockChecks()).toBeLessThanOrEqual(64);
   });
 
   it.each([1, 31, 32, 62, 499])('rejects a shared pool if the nodes from n%i on have another directory', async (at) => {
-    const { done, save } = probe(true, (node) => (nodes.indexOf(node) < at ? 'first' : 'second'));
+    const { done } = probe(true, (node) => (nodes.indexOf(node) < at ? 'first' : 'second'));
     await expect(done).rejects.toMatchObject({ code: 'POOL_UNUSABLE' });
-    expect(save).not.toHaveBeenCalled();
   });
 
   it('accepts separate directories as a pool that is not shared', async () => {
-    const { done, save } = probe(false, (node) => node);
-    await done;
-    expect(save).toHaveBeenCalledWith(null);
+    const { done } = probe(false, (node) => node);
+    expect(await done).toEqual({ supportsLocks: null });
   });
 
   it('rejects a pool that is not shared if its first and last node share the directory', async () => {

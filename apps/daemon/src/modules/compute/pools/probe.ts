@@ -35,21 +35,21 @@ const GROUP_SIZE = 32;
  * directory as a VM's user, and checks that the directory is shared if and only if `isShared` is true. If a step fails,
  * the new marker files are removed, and the directory's mode is restored.
  *
- * On success, calls `save`. Its argument says whether file locks work across nodes, and is null if the pool is not
- * shared or has only one node.
+ * The marker files stay even if saving the pool fails, because that write may still have been applied. An unused marker
+ * file is harmless.
  *
- * @throws AppError `POOL_UNUSABLE`, `CONFLICT`, `QEMU_MISSING`, `NODE_UNREACHABLE`, and the errors of `save`.
+ * @returns Whether file locks work across nodes, or null if the pool is not shared or has only one node.
+ * @throws AppError `POOL_UNUSABLE`, `CONFLICT`, `QEMU_MISSING` or `NODE_UNREACHABLE`.
  */
 export const probePool = async (
   deps: ProbeDeps,
-  request: ProbeRequest & { readonly save: (locksWork: boolean | null) => Promise<void> },
+  request: ProbeRequest,
   parentSignal: AbortSignal,
-) => {
-  const { place: pool, nodes, save } = request;
+): Promise<{ supportsLocks: boolean | null }> => {
+  const { place: pool, nodes } = request;
   const signal = withTimeout(parentSignal, PROBE_TIMEOUT_MS);
   // The keys are the nodes that wrote a new marker file.
   const modes = new Map<string, number | undefined>();
-  let locksWork: boolean | null = null;
   const mark = async (node: string): Promise<void> => {
     const call = deps.links.call({ node, call: poolCalls.mark }, { pool }, { signal });
     const { wasMarked, mode } = await withNodeName(node, call);
@@ -62,14 +62,11 @@ export const probePool = async (
     await waitForAll(nodes.slice(0, 1).map(mark));
     await waitForAll(nodes.slice(1).map(mark));
     await waitForAll(nodes.map(testGuestAccess));
-    if (nodes.length > 1) locksWork = await verifySharing(deps, request, signal);
+    return { supportsLocks: nodes.length > 1 ? await verifySharing(deps, request, signal) : null };
   } catch (error) {
     await Promise.all([...modes].map(([node, mode]) => unmarkPool(deps, { pool, nodes: [node], mode })));
     throw error;
   }
-  // If `save` fails, the marker files are kept, because its etcd write may still have been applied. An unused marker
-  // file is harmless.
-  await save(locksWork);
 };
 
 /** Removes the pool's marker file or Ceph key on the nodes that respond. */

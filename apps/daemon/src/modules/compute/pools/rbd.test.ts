@@ -1,5 +1,5 @@
 // Tests the replica's decisions about RBD pools with stubbed nodes. The drill `ceph` uses real ones.
-import { CreatePoolInputSchema } from '@quorate/core/api/pools';
+import { poolKind } from '@quorate/core/api/pools';
 import { describe, expect, it, vi } from 'vitest';
 import type { PoolsDeps } from './deps';
 import { serveCephConnections, verifyRbdPool } from './rbd';
@@ -43,8 +43,10 @@ describe('RBD pools', () => {
 
   it('accept no settings that would add an option to a configuration file or a command', () => {
     const isValid = (ceph: object, path = 'vms') =>
-      CreatePoolInputSchema.strict().safeParse({ ...pool.place, nodes: ['n1'], path, ceph: { ...connection, ...ceph } })
-        .success;
+      poolKind.createSchema.safeParse({
+        metadata: { name: 'ceph' },
+        spec: { type: 'rbd', nodes: ['n1'], path, ceph: { ...connection, ...ceph } },
+      }).success;
     expect(isValid({})).toBe(true);
     expect([isValid({ monitors: ['a\nlog_file=/x'] }), isValid({ user: 'a]' }), isValid({}, '--help')]).not.toContain(
       true,

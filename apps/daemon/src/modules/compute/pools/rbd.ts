@@ -1,7 +1,7 @@
 /** Verifies the connection settings of Ceph RBD pools, encrypts their keys, and gives the keys to the pools' nodes. */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { EditPoolInput } from '@quorate/core/api/pools';
+import { poolKind } from '@quorate/core/api/pools';
 import { type Endpoints, listPorts } from '@quorate/core/compute/network-rules';
 import {
   type CephConnection,
@@ -16,8 +16,9 @@ import { runLoop } from '@quorate/kit/loop';
 import type { Resource } from '../../../platform/resources/resource-store';
 import { commit } from '../../../platform/store/txn';
 import type { PoolRecord } from '../definitions/pool';
-import type { DriverFields, PoolController } from './controller';
-import { formatNames, listPools, type PoolsDeps, poolNotFoundError } from './deps';
+import { notFoundError } from '../resources/writer';
+import type { DriverFields, PoolController, PoolSettings } from './controller';
+import { formatNames, listPools, type PoolsDeps } from './deps';
 import { unmarkPool, withNodeName } from './probe';
 
 type RbdPool = Pick<PoolRecord, 'place' | 'nodes'> & DriverFields;
@@ -32,7 +33,7 @@ const requireCipher = ({ clusterKey }: PoolsDeps) => {
 };
 
 /** Returns a pool's stored settings, with the given changes. */
-const resolveConnection = (deps: PoolsDeps, pool: RbdPool, changes: EditPoolInput['ceph'] = {}): CephConnection => ({
+const resolveConnection = (deps: PoolsDeps, pool: RbdPool, changes: PoolSettings['ceph'] = {}): CephConnection => ({
   monitors: changes.monitors ?? pool.ceph?.monitors ?? [],
   user: changes.user ?? pool.ceph?.user ?? '',
   secret:
@@ -46,7 +47,7 @@ const resolveConnection = (deps: PoolsDeps, pool: RbdPool, changes: EditPoolInpu
 export const serveCephConnections = (deps: PoolsDeps): void =>
   deps.links.handle(cephConnectionRequest, async ({ pool: name }, { node, signal }) => {
     const pool = (await deps.store.pools.get(name, deps.gate.pass(signal)))?.value;
-    if (pool?.ceph === undefined || !pool.nodes.includes(node)) throw poolNotFoundError(name);
+    if (pool?.ceph === undefined || !pool.nodes.includes(node)) throw notFoundError(poolKind, name);
     return resolveConnection(deps, pool);
   });
 
@@ -89,7 +90,7 @@ const startCephDiscovery = (deps: PoolsDeps): void => {
  */
 export const verifyRbdPool = async (
   deps: PoolsDeps,
-  { changes, ...pool }: RbdPool & { readonly changes: EditPoolInput['ceph'] },
+  { changes, ...pool }: RbdPool & { readonly changes: PoolSettings['ceph'] },
   signal: AbortSignal,
 ): Promise<DriverFields> => {
   const { place, nodes } = pool;
@@ -143,17 +144,19 @@ export const RBD_CONTROLLER: PoolController = {
   },
   describe: ({ place, nodes }) => `Ceph pool ${place.path} on ${formatNames(nodes)}`,
   listEndpoints,
-  create: async (deps, { place, nodes, settings, save }, signal) =>
-    save(null, await verifyRbdPool(deps, { place, nodes, changes: settings.ceph }, signal)),
-  edit: async (deps, { before, nodes, removedNodes, settings, save }, signal) => {
+  create: async (deps, { place, nodes, settings }, signal) => ({
+    supportsLocks: null,
+    ...(await verifyRbdPool(deps, { place, nodes, changes: settings.ceph }, signal)),
+  }),
+  edit: async (deps, { record: before, nodes, settings }, signal) => {
     // A node that is down must not prevent the replacement of a key. It fetches the new key when it returns.
     const connected = deps.links.connectedNodes();
     const tested = nodes.filter((node) => connected.includes(node) || !before.nodes.includes(node));
     const request = { ...before, nodes: tested.length > 0 ? tested : nodes, changes: settings.ceph };
-    await save(null, await verifyRbdPool(deps, request, signal));
-    await unmarkPool(deps, { pool: before.place, nodes: removedNodes });
+    return { supportsLocks: null, ...(await verifyRbdPool(deps, request, signal)) };
   },
+  releaseNodes: (deps, { place }, nodes) => unmarkPool(deps, { pool: place, nodes }),
   testNode: async (deps, { record, node }, signal) =>
     void (await verifyRbdPool(deps, { ...record, nodes: [node], changes: {} }, signal)),
-  reconnect: (_deps, { save }) => save(null),
+  reconnect: async () => ({ supportsLocks: null }),
 };

@@ -1,12 +1,14 @@
 /** Describes an image whose import has finished, including the built-in image. */
 import { createHash } from 'node:crypto';
-import { type ImageDefaults, type ImageFormat, TINY_IMAGE } from '@quorate/core/api/images';
+import { type ImageDefaults, type ImageFormat, imageKind, TINY_IMAGE } from '@quorate/core/api/images';
 import { baseImageName } from '@quorate/core/compute/image-calls';
 import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { lazy } from '@quorate/kit/lazy';
 import { tinyGuestImage } from '@quorate/qemu/tiny-guest';
 import type { ImageRecord } from '../definitions/pool';
+import { getBuiltInFields, notFoundError } from '../resources/writer';
 import type { PoolsDeps } from './deps';
 
 /** `sha256` is the checksum of the source. `file` names the source if it is a replicated file. */
@@ -31,20 +33,19 @@ export const baseImageVolume = (image: Pick<ReadyImage, 'format' | 'name' | 'sha
   format: image.format === 'qcow2' ? 'qcow2' : 'raw',
 });
 
-/** Builds the `NOT_FOUND` error for an image. */
-export const imageNotFoundError = (name: string): AppError =>
-  new AppError('NOT_FOUND', {
-    message: `image ${name} does not exist`,
-    hint: 'Run "quorate image list" to list the images.',
-    data: { name },
-  });
-
 /** Returns the built-in image. */
 export const tinyImage = lazy((): ReadyImage => {
   const bytes = tinyGuestImage();
   const sha256 = createHash('sha256').update(bytes).digest('hex');
   return { name: TINY_IMAGE, sha256, file: null, format: 'raw', sizeBytes: bytes.length, virtualBytes: bytes.length };
 });
+
+/** Returns the record of the built-in image, which is not stored. */
+export const getTinyImageRecord = (): ImageRecord => {
+  const { name, sha256, file, ...content } = tinyImage();
+  const fields = { ...getBuiltInFields(imageKind, name), project: DEFAULT_PROJECT };
+  return { ...fields, phase: 'ready', sha256, file, url: null, content, jobId: '' };
+};
 
 /** Returns the content of the built-in image, or of an image whose file is its base image, for `writeVolume`. */
 export const readImageBytes = ({ files }: PoolsDeps, { file, sha256, sizeBytes }: ReadyImage, signal: AbortSignal) => {
@@ -60,7 +61,7 @@ export const readImageBytes = ({ files }: PoolsDeps, { file, sha256, sizeBytes }
 export const findReadyImage = async ({ store }: PoolsDeps, name: string, signal: AbortSignal) => {
   if (name === TINY_IMAGE) return { image: tinyImage(), record: null };
   const record = (await store.images.get(name, signal))?.value;
-  if (record === undefined || record.phase === 'deleting') throw imageNotFoundError(name);
+  if (record === undefined || record.phase === 'deleting') throw notFoundError(imageKind, name);
   const image = record.phase === 'ready' ? toReadyImage(record) : null;
   if (image !== null) return { image, record };
   throw new AppError('CONFLICT', {

@@ -1,6 +1,5 @@
 import { poolCalls } from '@quorate/core/compute/pool-calls';
 import { withTimeout } from '@quorate/kit/abort';
-import { commit } from '../../../platform/store/txn';
 import { POOL_CONTROLLERS } from './controllers';
 import { formatNames, type PoolsDeps } from './deps';
 
@@ -39,18 +38,12 @@ export const reconnectPool = async (
     }
   }
   if (candidates.length === 0) throw errors[0];
-  const save = async (supportsLocks: boolean | null): Promise<void> => {
-    const current = await store.pools.get(name, signal);
-    if (current === null) return;
-    const then = [store.pools.put({ ...current.value, nodes: candidates, supportsLocks })];
-    const { ok } = await commit(
-      deps,
-      { compares: [store.pools.unchanged(name, current.modRevision)], then },
-      { signal },
-    );
-    if (!ok) return save(supportsLocks);
-    const detail = `A site restore connected the pool to ${formatNames(candidates)}`;
-    deps.events.record({ type: 'pool.changed', subject: name, detail });
-  };
-  await controller.reconnect(deps, { record, nodes: candidates, save }, signal);
+  const tested = await controller.reconnect(deps, { record, nodes: candidates }, signal);
+  const saved = await store.pools.modify(
+    name,
+    (current) => current && { record: { ...current.value, ...tested, nodes: candidates } },
+    { signal },
+  );
+  const detail = `A site restore connected the pool to ${formatNames(candidates)}`;
+  if (saved !== null) deps.events.record({ type: 'pool.changed', subject: name, detail });
 };

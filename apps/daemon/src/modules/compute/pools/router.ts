@@ -1,14 +1,5 @@
-import {
-  CreatePoolInputSchema,
-  DeletePoolInputSchema,
-  EditPoolInputSchema,
-  GetPoolOutputSchema,
-  ListPoolsOutputSchema,
-  NamedPoolSchema,
-  PoolSchema,
-  PoolTaskSchema,
-} from '@quorate/core/api/pools';
-import { filterBySelector, SelectorInputSchema } from '@quorate/core/api/resources';
+import { DeletePoolInputSchema, PoolTaskSchema, PoolVolumesSchema, poolKind } from '@quorate/core/api/pools';
+import { DeletedResourceSchema } from '@quorate/core/api/resources';
 import { t } from '../../../platform/rpc/init';
 import {
   adminProcedure,
@@ -17,7 +8,8 @@ import {
   viewerProcedure,
 } from '../../../platform/rpc/procedures';
 import { FILTERED } from '../admission/route-rules';
-import { listVisiblePools } from '../admission/shared-resources';
+import { prepareRedactPool } from '../admission/shared-resources';
+import { createResourceRoutes } from '../resources/routes';
 import type { PoolsService } from './service';
 
 declare module '../../../platform/rpc/services' {
@@ -26,75 +18,43 @@ declare module '../../../platform/rpc/services' {
   }
 }
 
-const rest = { status: 200, tag: 'storage pools', path: '/v1/storage-pools/{name}' } as const;
+const rest = { status: 200, tag: 'storage pools', path: '/v1/pools/{name}' } as const;
 
 /**
  * The tRPC and REST routes for storage pools. Only administrators may change pools, because a pool exposes a directory
  * of the hosts.
  */
 export const poolsRouter = t.router({
-  list: viewerProcedure
+  ...createResourceRoutes(poolKind, {
+    tag: rest.tag,
+    role: 'admin',
+    updateMethod: 'PATCH',
+    rules: { list: FILTERED },
+    prepareRedact: prepareRedactPool,
+  }),
+
+  volumes: viewerProcedure
     .meta({
-      project: FILTERED,
+      project: 'cluster-only',
       rest: {
         ...rest,
         method: 'GET',
-        path: '/v1/storage-pools',
-        summary: 'List storage pools with their free space on each node',
+        path: '/v1/pools/{name}/volumes',
+        summary: 'List the volumes of a storage pool and their owners',
       },
     })
-    .input(SelectorInputSchema)
-    .output(ListPoolsOutputSchema)
-    .query(async ({ ctx, input, signal }) => {
-      const pools = await listVisiblePools(ctx, signal ?? ctx.closing);
-      return { pools: filterBySelector(pools, input?.selector) };
-    }),
-
-  get: viewerProcedure
-    .meta({
-      project: 'cluster-only',
-      rest: { ...rest, method: 'GET', summary: 'Get a storage pool with its volumes and their owners' },
-    })
-    .input(NamedPoolSchema.strict())
-    .output(GetPoolOutputSchema)
-    .query(({ ctx, input, signal }) => ctx.services.pools.get(input.name, signal ?? ctx.closing)),
-
-  create: adminProcedure
-    .meta({
-      project: 'cluster-only',
-      rest: {
-        ...rest,
-        method: 'POST',
-        path: '/v1/storage-pools',
-        status: 201,
-        summary: 'Create a storage pool from a directory or a Ceph pool on one or more nodes',
-      },
-    })
-    .input(CreatePoolInputSchema.strict())
-    .output(PoolSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.pools.create(input, toMutationContext(ctx, signal))),
-
-  edit: adminProcedure
-    .meta({
-      project: 'cluster-only',
-      rest: {
-        ...rest,
-        method: 'PATCH',
-        summary: 'Change the nodes or the Ceph settings of a storage pool and test it again',
-      },
-    })
-    .input(EditPoolInputSchema.strict())
-    .output(PoolSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.pools.edit(input, toMutationContext(ctx, signal))),
+    .input(poolKind.namedSchema)
+    .output(PoolVolumesSchema)
+    .query(({ ctx, input, signal }) => ctx.services.pools.volumes(input.name, signal ?? ctx.closing)),
 
   delete: adminProcedure
     .meta({
       project: 'cluster-only',
       rest: { ...rest, method: 'DELETE', summary: 'Delete an unused storage pool, keeping its data' },
     })
-    .input(DeletePoolInputSchema.strict())
-    .output(NamedPoolSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.pools.remove(input, toMutationContext(ctx, signal))),
+    .input(DeletePoolInputSchema)
+    .output(DeletedResourceSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.pools.delete(input, toMutationContext(ctx, signal))),
 
   scan: operatorProcedure
     .meta({
@@ -102,12 +62,12 @@ export const poolsRouter = t.router({
       rest: {
         ...rest,
         method: 'POST',
-        path: '/v1/storage-pools/{name}/scan',
+        path: '/v1/pools/{name}/scan',
         status: 202,
         summary: 'Start a job that scans a storage pool for new and missing volumes',
       },
     })
-    .input(NamedPoolSchema.strict())
+    .input(poolKind.namedSchema)
     .output(PoolTaskSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.pools.scan(input.name, toMutationContext(ctx, signal))),
 });

@@ -6,7 +6,6 @@
 import { ImageNameSchema, SourceFormatSchema } from '@quorate/core/api/images';
 import { ComputeNameSchema } from '@quorate/core/compute/vm';
 import { z } from 'zod';
-import type { JobRun } from '../../jobs/job-kind';
 import { createPoolsStore } from '../definitions/pool';
 import { createVmsStore } from '../definitions/vm';
 import { createVmBackupsStore } from '../definitions/vm-backup';
@@ -16,7 +15,7 @@ import { POOL_CONTROLLERS } from './controllers';
 import { findPool, listPools, type PoolsContext, type PoolsServiceDeps } from './deps';
 import { findImagesOnlyIn, lookUpCopies } from './image-copies';
 import { deleteImage, importImage } from './image-jobs';
-import { createImagesApi, type EnsureImageRequest, ensureImage } from './images';
+import { createImages } from './images';
 import { importDisk } from './node-import';
 import { createPools } from './pools';
 import type { ReadyImage } from './ready-image';
@@ -38,6 +37,7 @@ export const createPoolsService = (context: PoolsContext, services: PoolsService
   const { links } = deps;
   for (const controller of Object.values(POOL_CONTROLLERS)) controller.start?.(deps);
   const { usable, getFreeBytes, findHaProblem, ...pools } = createPools(deps);
+  const { ensureImage, ...images } = createImages(deps);
   const provider = createImageProvider(deps);
   return {
     ...provider,
@@ -48,8 +48,7 @@ export const createPoolsService = (context: PoolsContext, services: PoolsService
       lookUpCopies(deps, { image, isSelected: () => true }, signal),
     /** Connects a pool to new nodes after the loss of the site. See `reconnectPool`. */
     reconnect: reconnectPool.bind(null, deps),
-    /** Imports an image within the calling job. See `ensureImage`. */
-    ensureImage: (request: EnsureImageRequest, run: JobRun) => ensureImage(deps, request, run),
+    ensureImage,
     /** Converts a disk into a VM's volume. See `importDisk`. */
     importDisk: importDisk.bind(null, deps),
     usable,
@@ -58,7 +57,7 @@ export const createPoolsService = (context: PoolsContext, services: PoolsService
     /** Lists the pools and their nodes without calling a node. */
     known: (signal: AbortSignal) => listPools(deps, signal),
     pools,
-    images: createImagesApi(deps),
+    images,
     getPoolsByNode: async (signal: AbortSignal) => {
       const pools = (await listPools(deps, signal)).map(({ place, nodes }) => ({ place, nodes: new Set(nodes) }));
       return (node: string): string[] => pools.flatMap(({ place, nodes }) => (nodes.has(node) ? [place.name] : []));

@@ -13,9 +13,9 @@ type Deps = {
   readonly clock: Pick<Clock, 'monotonic'>;
   readonly links: Pick<NodeLinks, 'call' | 'statusTimeoutMs'>;
 };
-type PoolNodeStatus = Pool['nodes'][number];
+type PoolNodeStatus = Pool['status']['nodes'][number];
 /** Returns the status of a pool on a node. If the node does not respond, the state is `unknown`. */
-export type ReadSpace = (pool: PoolLocation, node: string) => Promise<PoolNodeStatus>;
+type ReadSpace = (pool: PoolLocation, node: string) => Promise<PoolNodeStatus>;
 
 const MAX_AGE_MS = 10_000;
 /** A cached value below this is always refreshed first, so that a stale value does not cause a rejection. */

@@ -1,5 +1,5 @@
 /** Exports the quotas of projects and their usage in the Prometheus text format. */
-import type { Project } from '@quorate/core/api/projects';
+import { type Project, toQuotaLimits } from '@quorate/core/api/projects';
 import { QUOTA_FIELDS } from '@quorate/core/compute/project-limits';
 import { Gauge, Registry } from 'prom-client';
 import type { ProjectsService } from './service';
@@ -13,10 +13,14 @@ const render = (projects: readonly Project[]): Promise<string> => {
     new Gauge({ name, help, labelNames: ['project', 'resource'], registers: [registry] });
   const usage = createGauge('quorate_project_quota_used', "Amount that counts toward the project's quota.");
   const limits = createGauge('quorate_project_quota_limit', "The project's quota. Absent if it is unlimited.");
-  for (const { name, spec, used } of projects)
+  for (const {
+    metadata: { name },
+    spec,
+    status,
+  } of projects)
     for (const field of QUOTA_FIELDS) {
-      usage.labels(name, RESOURCE_LABELS[field]).set(used[field]);
-      const limit = spec.quota[field];
+      usage.labels(name, RESOURCE_LABELS[field]).set(status.used[field]);
+      const limit = toQuotaLimits(spec.quota)[field];
       if (limit !== null) limits.labels(name, RESOURCE_LABELS[field]).set(limit);
     }
   return registry.metrics();
@@ -24,4 +28,7 @@ const render = (projects: readonly Project[]): Promise<string> => {
 
 /** Returns the metrics, or an empty text if etcd cannot be read in time. */
 export const renderProjectMetrics = (projects: ProjectsService): Promise<string> =>
-  projects.list(AbortSignal.timeout(TIMEOUT_MS)).then(render, () => '');
+  projects.list(AbortSignal.timeout(TIMEOUT_MS)).then(
+    ({ items }) => render(items),
+    () => '',
+  );

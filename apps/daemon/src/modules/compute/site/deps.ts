@@ -28,7 +28,7 @@ export type SiteContext = Pick<
 export type SiteServiceDeps = {
   readonly links: NodeLinks;
   readonly nodes: NodesService['all'];
-  readonly removeNode: NodesApi['remove'];
+  readonly removeNode: NodesApi['delete'];
   readonly files: FilesService['internalApi'];
   readonly pools: Pick<PoolsService, 'known' | 'lookUpImageCopies' | 'reconnect' | 'usable'>;
   readonly vms: Pick<VmsService['vms'], 'restore'> & VmsService['lostVms'];

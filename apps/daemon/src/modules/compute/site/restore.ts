@@ -12,6 +12,7 @@ import { pluralize } from '@quorate/core/text/format';
 import type { JobRun } from '../../jobs/job-kind';
 import { createVmsStore } from '../definitions/vm';
 import { formatNames } from '../pools/deps';
+import { toJobMutation } from '../resources/writer';
 import { buildVmJob } from '../vm-job';
 import { isAvailable, listContent, withContentBucket } from './content';
 import type { SiteDeps } from './deps';
@@ -155,12 +156,7 @@ const restoreVm = async (deps: SiteDeps, { options, run, report }: Restore, vm: 
 /** Deletes the lost nodes, which revokes their certificates. A node stays while it has the record of a VM. */
 const deleteLostNodes = async (deps: SiteDeps, { options, run: { signal }, report }: Restore): Promise<void> => {
   const vms = await createVmsStore(deps.resources).read(signal);
-  const mutation = {
-    actor: { name: options.by },
-    audit: { change: () => undefined },
-    idempotency: { isRetry: true },
-    signal,
-  };
+  const mutation = toJobMutation(options.by, signal);
   for (const name of options.lostNodes.filter((node) => vms.find('node', node).length === 0))
     await deps.removeNode({ name, force: true, confirm: name }, mutation).catch((error: unknown) => {
       report.warn(`Node ${name} was not deleted: ${toAppError(error).message}`);

@@ -1,10 +1,12 @@
 /** Site recovery: copies files and images to the object store, and restores a lost site from there. See DESIGN.md. */
+
 import type { EnqueueJob } from '@quorate/core/api/jobs';
+import { poolKind } from '@quorate/core/api/pools';
 import { type RestoreSiteInput, SITE_RESTORE_CONFIRMATION, SiteRestoreOptionsSchema } from '@quorate/core/api/site';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import type { MutationContext } from '../../../platform/store/txn';
-import { poolNotFoundError } from '../pools/deps';
+import { notFoundError } from '../resources/writer';
 import { buildVmJob, defineVmJobKind } from '../vm-job';
 import { withContentBucket } from './content';
 import type { SiteContext, SiteDeps, SiteServiceDeps } from './deps';
@@ -84,7 +86,7 @@ const validateRestore = async (deps: SiteDeps, input: RestoreSiteInput, signal: 
     });
   const { fallbackPool } = input;
   if (fallbackPool !== undefined && !(await deps.pools.known(signal)).some(({ place }) => place.name === fallbackPool))
-    throw poolNotFoundError(fallbackPool);
+    throw notFoundError(poolKind, fallbackPool);
   const inventory = await readVmInventory(deps, deps.gate.pass(signal));
   requireLostNodes(inventory, input.lostNodes);
   if (inventory.reachableNodes.length === 0 && inventory.unreachableNodes.length > 0)

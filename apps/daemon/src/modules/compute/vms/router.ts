@@ -11,9 +11,7 @@ import {
 import { VmSummarySchema } from '@quorate/core/api/vm-summary';
 import {
   CloneVmInputSchema,
-  CreateVmInputSchema,
   DeleteVmInputSchema,
-  EditVmInputSchema,
   ListVmsInputSchema,
   ListVmsOutputSchema,
   MigrateVmInputSchema,
@@ -22,25 +20,25 @@ import {
   ResizeVmInputSchema,
   StartVmInputSchema,
   StopVmInputSchema,
+  UpdateVmInputSchema,
   VmChangeProgressSchema,
   VmChangeSchema,
   VmConsoleLogSchema,
   VmMetricsSchema,
-  VmSchema,
   VmSnapshotInputSchema,
-  type VmsMessage,
-  VmsMessageSchema,
   VmTaskSchema,
+  vmKind,
   WaitForVmInputSchema,
   WatchVmsInputSchema,
 } from '@quorate/core/api/vms';
-import { type TrackedEnvelope, tracked } from '@trpc/server';
 import { type ProcedureMeta, type RestMeta, t } from '../../../platform/rpc/init';
 import { operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
+import { NEW_NAME } from '../../../platform/rpc/project-access';
 import { streamUntil } from '../../../platform/rpc/stream';
 import { findRestrictedNicSetting, findRestrictedSettingOfNewVm, withAntiSpoofing } from '../admission/nic-rules';
 import { BY_NAME, CLUSTER_ROLE_BY_NAME, FILTERED } from '../admission/route-rules';
 import { openConsole, openTunnel } from '../consoles/router';
+import { createResourceRoutes } from '../resources/routes';
 import { diskRoutes } from './lifecycle/disks-router';
 import { importProcedures } from './lifecycle/import-router';
 import type { VmsService } from './service';
@@ -53,7 +51,6 @@ declare module '../../../platform/rpc/services' {
 
 const VM_PATH = '/v1/vms/{name}';
 const SNAPSHOT_PATH = `${VM_PATH}/snapshots/{snapshot}`;
-const VmNameInput = NamedVmSchema.strict();
 const SnapshotInput = VmSnapshotInputSchema.strict();
 
 const readMeta = (
@@ -83,13 +80,16 @@ const changeProcedure = (method: RestMeta['method'], path: RestMeta['path'], sum
     .meta({ project: BY_NAME, rest: { method, path, status: 202, tag: 'vms', summary } })
     .output(VmChangeSchema);
 
+/** The other generic routes would describe every VM for one page, or could not respond with a job. */
+const { get, setMetadata } = createResourceRoutes(vmKind, { tag: 'vms' });
+
 export const vmsRouter = t.router({
   list: viewerProcedure
     .meta(readMeta('/v1/vms', 'List VMs with their current state', FILTERED))
     .input(ListVmsInputSchema.strict())
     .output(ListVmsOutputSchema)
     .query(({ ctx, input, signal }) => ctx.services.vms.list(input, signal ?? ctx.closing, ctx.projects)),
-  // These two paths are not below /v1/vms/, where they would hide VMs that are named "summary" or "watch".
+  // This path is not below /v1/vms/, where it would hide a VM that is named "summary".
   summary: viewerProcedure
     .meta(
       readMeta(
@@ -103,23 +103,20 @@ export const vmsRouter = t.router({
   watch: viewerProcedure
     .meta({
       project: BY_NAME,
-      rest: { ...readMeta('/v1/vm-watch', 'Stream all VMs, and then their changes').rest, events: VmsMessageSchema },
+      rest: {
+        ...readMeta('/v1/watch/vms', 'Stream changes to VMs, starting with their current state').rest,
+        events: vmKind.changesSchema,
+      },
     })
     .input(WatchVmsInputSchema.strict().optional())
-    .subscription(async function* ({ ctx, input, signal }): AsyncGenerator<TrackedEnvelope<VmsMessage>, void, unknown> {
+    .subscription(async function* ({ ctx, input, signal }) {
       const watch = (streamSignal: AbortSignal) =>
         ctx.services.vms.watch(streamSignal, { ...input, projects: ctx.projects });
-      let count = 0;
-      for await (const message of streamUntil({ closing: ctx.closing, signal }, watch)) {
-        count += 1;
-        yield tracked(String(count), VmsMessageSchema.parse(message));
-      }
+      for await (const message of streamUntil({ closing: ctx.closing, signal }, watch))
+        yield vmKind.changesSchema.parse(message);
     }),
-  get: viewerProcedure
-    .meta(readMeta(VM_PATH, 'Get a VM'))
-    .input(VmNameInput)
-    .output(VmSchema)
-    .query(({ ctx, input, signal }) => ctx.services.vms.get(input.name, signal ?? ctx.closing)),
+  get,
+  setMetadata,
   wait: viewerProcedure
     .meta(readMeta(`${VM_PATH}/wait`, "Wait until a VM's node has applied a start, a stop or an edit"))
     .input(WaitForVmInputSchema.strict())
@@ -129,13 +126,13 @@ export const vmsRouter = t.router({
     ),
   metrics: viewerProcedure
     .meta(readMeta(`${VM_PATH}/metrics`, "Get a VM's CPU, memory, disk and network metrics"))
-    .input(VmNameInput)
+    .input(NamedVmSchema)
     .output(VmMetricsSchema)
     .query(({ ctx, input, signal }) => ctx.services.vms.metrics(input.name, signal ?? ctx.closing)),
   // The log contains what was typed on the console, so it requires the operator role.
   consoleLog: operatorProcedure
     .meta(readMeta(`${VM_PATH}/console-log`, "Get the recent output of a VM's serial console"))
-    .input(VmNameInput)
+    .input(NamedVmSchema)
     .output(VmConsoleLogSchema)
     .query(({ ctx, input, signal }) => ctx.services.vms.consoleLog(input.name, signal ?? ctx.closing)),
   console: openConsole,
@@ -148,7 +145,7 @@ export const vmsRouter = t.router({
         CLUSTER_ROLE_BY_NAME,
       ),
     )
-    .input(VmNameInput)
+    .input(NamedVmSchema)
     .output(ExplainVmOutputSchema)
     .query(({ ctx, input, signal }) => ctx.services.vms.explain(input.name, signal ?? ctx.closing)),
   planRebalance: viewerProcedure
@@ -178,8 +175,8 @@ export const vmsRouter = t.router({
     .query(({ ctx, input, signal }) => ctx.services.vms.simulateFailure(input, signal ?? ctx.closing)),
 
   create: cloudInitProcedure('POST', '/v1/vms', 'Create a VM and, by default, start it')
-    .meta({ project: { ...BY_NAME, findRestricted: findRestrictedSettingOfNewVm } })
-    .input(CreateVmInputSchema.strict())
+    .meta({ project: { names: [NEW_NAME], findRestricted: findRestrictedSettingOfNewVm } })
+    .input(vmKind.createSchema)
     .mutation(async ({ ctx, input, signal }) =>
       ctx.services.vms.create(await withAntiSpoofing(input, ctx), toMutationContext(ctx, signal)),
     ),
@@ -195,15 +192,15 @@ export const vmsRouter = t.router({
   )
     .input(MigrateVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.migrate(input, toMutationContext(ctx, signal))),
-  edit: changeProcedure(
+  update: changeProcedure(
     'PATCH',
     VM_PATH,
     "Update a VM's configuration (changes to a running VM take effect at its next start)",
   )
     .meta({ project: { ...BY_NAME, findRestricted: findRestrictedNicSetting } })
-    .input(EditVmInputSchema.strict())
+    .input(UpdateVmInputSchema)
     .mutation(async ({ ctx, input, signal }) =>
-      ctx.services.vms.edit(await withAntiSpoofing(input, ctx), toMutationContext(ctx, signal)),
+      ctx.services.vms.update(await withAntiSpoofing(input, ctx), toMutationContext(ctx, signal)),
     ),
   setCloudInit: cloudInitProcedure(
     'PATCH',
@@ -226,13 +223,13 @@ export const vmsRouter = t.router({
     .input(RebootVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.reboot(input, toMutationContext(ctx, signal))),
   reset: taskProcedure('POST', `${VM_PATH}/reset`, 'Hard-reset a VM')
-    .input(VmNameInput)
+    .input(NamedVmSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.vms.reset(input, toMutationContext(ctx, signal))),
   pause: taskProcedure('POST', `${VM_PATH}/pause`, 'Pause a VM, keeping its state in memory')
-    .input(VmNameInput)
+    .input(NamedVmSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.vms.pause(input, toMutationContext(ctx, signal))),
   resume: taskProcedure('POST', `${VM_PATH}/resume`, 'Resume a VM that was paused or ran out of disk space')
-    .input(VmNameInput)
+    .input(NamedVmSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.vms.resume(input, toMutationContext(ctx, signal))),
   resize: taskProcedure('POST', `${VM_PATH}/resize`, 'Increase the size of a VM disk')
     .input(ResizeVmInputSchema.strict())
@@ -249,5 +246,5 @@ export const vmsRouter = t.router({
     .mutation(({ ctx, input, signal }) => ctx.services.vms.deleteSnapshot(input, toMutationContext(ctx, signal))),
   delete: taskProcedure('DELETE', VM_PATH, 'Delete a VM and its disks, powering off the VM if it is running')
     .input(DeleteVmInputSchema.strict())
-    .mutation(({ ctx, input, signal }) => ctx.services.vms.remove(input, toMutationContext(ctx, signal))),
+    .mutation(({ ctx, input, signal }) => ctx.services.vms.delete(input, toMutationContext(ctx, signal))),
 });

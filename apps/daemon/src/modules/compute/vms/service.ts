@@ -3,7 +3,8 @@
  * status that each VM's node reports. See DESIGN.md.
  */
 
-import type { VmsMessage, WaitForVmInput } from '@quorate/core/api/vms';
+import type { ResourceChanges, SetMetadataInput } from '@quorate/core/api/resources';
+import type { Vm, WaitForVmInput } from '@quorate/core/api/vms';
 import { claimRequests } from '@quorate/core/compute/claims';
 import { migrationRequests } from '@quorate/core/compute/migration-calls';
 import { TASK_KINDS, type TaskKindName } from '@quorate/core/compute/task-kinds';
@@ -12,9 +13,11 @@ import { vmRequests } from '@quorate/core/compute/vm-calls';
 import { lazy } from '@quorate/kit/lazy';
 import { createRateLimit } from '@quorate/kit/rate-limit';
 import { z } from 'zod';
+import type { AuditedMutationContext } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
 import { createNodesStore } from '../definitions/node';
-import { createVmsStore } from '../definitions/vm';
+import { createVmsStore, vmResource } from '../definitions/vm';
+import { createResourceWriter } from '../resources/writer';
 import { defineVmJobKind } from '../vm-job';
 import { startFailoverLoop } from './ha/failover';
 import { checkTakeover } from './ha/takeover';
@@ -36,7 +39,9 @@ import { createPlacementQueries } from './placement/placement-queries';
 import { createLostVmOperations, createRecoverHandler } from './restore/recover';
 import { createRestoreInPlaceHandler, createRestoreInPlaceOperations } from './restore/restore-in-place';
 import { createAllocations } from './state/allocations';
+import { withLastFence } from './state/confirm-restored-records';
 import type { VmsContext, VmsDeps, VmsServiceDeps } from './state/deps';
+import { describeVm } from './state/describe';
 import { createVmLocator } from './state/locator';
 import { renderVmMetrics } from './state/metrics';
 import { createVmQueries } from './state/queries';
@@ -115,9 +120,9 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
     lostVms: createLostVmOperations(deps),
     metricsText: () => renderVmMetrics(deps),
     vms: {
-      ...createVmQueries(deps),
+      ...createResourceOperations(deps),
       summary: createVmSummary(deps),
-      watch: (signal: AbortSignal, options?: WatchOptions): AsyncIterable<VmsMessage> =>
+      watch: (signal: AbortSignal, options?: WatchOptions): AsyncIterable<ResourceChanges<Vm>> =>
         watchVms(deps, signal, options),
       ...createPlacementQueries(deps),
       ...createProvisioning(deps, watch),
@@ -142,6 +147,19 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
   };
 };
 export type VmsService = ReturnType<typeof startVmsService>;
+
+/** Creates the queries and `setMetadata`, which is the only write that needs no admission and no idle VM. */
+const createResourceOperations = (deps: VmsDeps) => {
+  const queries = createVmQueries(deps);
+  const writer = createResourceWriter(deps, vmResource, { getAuditedSpec: describeVm });
+  return {
+    ...queries,
+    setMetadata: async (input: SetMetadataInput, mutation: AuditedMutationContext): Promise<Vm> => {
+      await writer.setMetadata(input, mutation, (vm, signal) => withLastFence(deps, vm, signal));
+      return queries.get(input.name, mutation.signal);
+    },
+  };
+};
 
 /** A waiting migration occupies a worker, so a large drain must leave workers for other jobs, such as failovers. */
 const getJobLimits = (kind: TaskKindName, { config }: VmsContext) =>

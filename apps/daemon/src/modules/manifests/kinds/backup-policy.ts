@@ -1,18 +1,14 @@
 import { compareValues } from '@quorate/core/manifests/compare';
 import { createTicks } from '@quorate/core/schedules/ticks';
-import { createPoliciesStore } from '../../compute/definitions/vm-backup-policy';
-import { describeMetadata, fieldError, type KindHandler } from '../kind-handler';
+import { policyResource } from '../../compute/definitions/vm-backup-policy';
+import { fieldError, type KindHandler } from '../kind-handler';
 import { atField, referTo } from './references';
+import { createStandardHandler } from './standard';
 
 /** The manifest handler for VM backup policies. */
 export const backupPolicyHandler: KindHandler<'BackupPolicy'> = {
-  readProcedure: 'vmBackupPolicies.get',
-  labelProcedure: 'resources.vmBackupPolicies.update',
+  ...createStandardHandler(policyResource),
   uses: ['Node', 'StoragePool'],
-  list: async ({ resources, signal }) =>
-    (await createPoliciesStore(resources).read(signal))
-      .all()
-      .map((policy) => ({ ...describeMetadata(policy), spec: policy.value.spec })),
   resolve: ({ spec }, { clock }) => {
     const nextRunMs = atField(['spec', 'schedule'], () => createTicks(spec.schedule, clock.now()).next(clock.now()));
     if (nextRunMs === null) throw fieldError(['spec', 'schedule', 'cron'], 'does not match any date');
@@ -29,11 +25,8 @@ export const backupPolicyHandler: KindHandler<'BackupPolicy'> = {
         ? { ...change, destroysData: true }
         : change,
     ),
-  create: (policy) => [{ procedure: 'vmBackupPolicies.create', input: policy }],
   update: ({ name, spec, changes }) => {
-    const changed = Object.entries(spec).filter(([field]) => changes.some(({ path }) => path[1] === field));
     const destroysData = changes.some((change) => change.destroysData);
-    return [{ procedure: 'vmBackupPolicies.update', input: { name, spec: Object.fromEntries(changed) }, destroysData }];
+    return [{ procedure: 'vmBackupPolicies.update', input: { name, spec }, destroysData }];
   },
-  remove: ({ name }) => [{ procedure: 'vmBackupPolicies.delete', input: { name } }],
 };

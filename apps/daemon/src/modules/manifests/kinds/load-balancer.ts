@@ -1,17 +1,19 @@
 import { getLocalName } from '@quorate/core/resources/names';
-import { createLoadBalancersStore } from '../../compute/definitions/load-balancer';
+import { loadBalancerResource } from '../../compute/definitions/load-balancer';
 import { describeMetadata, fieldError, type KindHandler } from '../kind-handler';
 import { atField, findSpec, referTo, toFullNetworkName } from './references';
+import { createStandardHandler } from './standard';
 import { PRIORITY, requireUsableAddress } from './vm-nics';
 
 const NETWORK_PATH = ['spec', 'network'];
 
 /** The manifest handler for load balancers. */
 export const loadBalancerHandler: KindHandler<'LoadBalancer'> = {
-  readProcedure: 'loadBalancers.get',
+  ...createStandardHandler(loadBalancerResource),
   uses: ['Network', 'VM'],
+  // The assigned address counts as requested, so that an export keeps it and a plan finds conflicts with it.
   list: async ({ resources, signal }) =>
-    (await createLoadBalancersStore(resources).read(signal)).all().map((balancer) => ({
+    (await resources.of(loadBalancerResource).read(signal)).all().map((balancer) => ({
       ...describeMetadata(balancer),
       spec: { ...balancer.value.spec, address: balancer.value.address },
     })),
@@ -30,9 +32,4 @@ export const loadBalancerHandler: KindHandler<'LoadBalancer'> = {
     return spec.address === undefined ? PRIORITY.fixedPort : PRIORITY.fixedAddress;
   },
   references: ({ spec }) => referTo('Network', spec.network, NETWORK_PATH),
-  create: (balancer) => [{ procedure: 'loadBalancers.create', input: balancer }],
-  update: ({ name, labels, description, spec }) => [
-    { procedure: 'loadBalancers.update', input: { name, labels, description, spec } },
-  ],
-  remove: ({ name }) => [{ procedure: 'loadBalancers.delete', input: { name } }],
 };

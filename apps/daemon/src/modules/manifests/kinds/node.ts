@@ -1,18 +1,16 @@
-import { createNodesStore } from '../../compute/definitions/node';
-import { describeMetadata, fieldError, type KindHandler } from '../kind-handler';
+import { nodeResource } from '../../compute/definitions/node';
+import { fieldError, type KindHandler } from '../kind-handler';
+import { createStandardHandler } from './standard';
 
-/**
- * The manifest handler for nodes, which manages only their labels and descriptions. Cordoning and draining are left
- * out, so that an apply never interrupts the maintenance of a node.
- */
+const standard = createStandardHandler(nodeResource);
+
+/** The manifest handler for nodes, which manages only their labels and descriptions. */
 export const nodeHandler: KindHandler<'Node'> = {
-  readProcedure: 'nodes.get',
-  labelProcedure: 'resources.nodes.update',
-  list: async ({ etcd, resources, signal }) =>
-    (await createNodesStore(etcd, resources).read(signal)).all().map((node) => ({
-      ...describeMetadata(node),
-      spec: {},
-      isImplicit: Object.keys(node.metadata.labels).length === 0 && node.metadata.description === '',
+  ...standard,
+  list: async (context) =>
+    (await standard.list(context)).map((node) => ({
+      ...node,
+      isImplicit: Object.keys(node.labels).length === 0 && node.description === '',
     })),
   create: ({ name }) => {
     throw fieldError(
@@ -21,6 +19,5 @@ export const nodeHandler: KindHandler<'Node'> = {
       'Join the node to the cluster first, or remove this document.',
     );
   },
-  update: () => [],
   remove: () => [],
 };

@@ -2,12 +2,12 @@
 import { isCatalogImageName } from '@quorate/core/api/image-catalogs';
 import type { FieldPath } from '@quorate/core/api/manifests';
 import { LOCAL_POOL } from '@quorate/core/api/pools';
-import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { ManifestKind } from '@quorate/core/manifests/kinds';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { getLocalName, getProjectOf } from '@quorate/core/resources/names';
 import { resolveImageName, resolveNetworkName } from '@quorate/core/resources/references';
+import { isDefaultNetwork } from '../../compute/definitions/network';
 import type { PlanContext, Reference } from '../kind-handler';
 
 /** Runs `check`, and attributes its AppError to a field. */
@@ -45,5 +45,5 @@ export const toShortImageName = (fullName: string | undefined, vm: string, conte
 export const referTo = (kind: ManifestKind, name: string | undefined, path: FieldPath): Reference[] => {
   if (name === undefined || (kind === 'Image' && isCatalogImageName(name))) return [];
   if (kind === 'StoragePool' && name === LOCAL_POOL) return [];
-  return kind === 'Network' && getLocalName(name) === DEFAULT_NETWORK.name ? [] : [{ kind, name, path }];
+  return kind === 'Network' && isDefaultNetwork(name) ? [] : [{ kind, name, path }];
 };

@@ -1,51 +1,28 @@
-import { LOCAL_POOL } from '@quorate/core/api/pools';
 import { findSettingsProblem, getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import { cephSecretContext } from '@quorate/core/compute/rbd';
-import { createNodesStore } from '../../compute/definitions/node';
-import { createPoolsStore } from '../../compute/definitions/pool';
-import {
-  describeMetadata,
-  type Existing,
-  fieldError,
-  type KindHandler,
-  type PlanContext,
-  requireMutable,
-} from '../kind-handler';
-
-const LOCAL: Existing<'StoragePool'> = {
-  name: LOCAL_POOL,
-  labels: {},
-  description: '',
-  spec: { type: 'dir', shared: false },
-  isBuiltIn: true,
-  isImplicit: true,
-};
+import { getLabelFields } from '@quorate/core/resources/metadata';
+import { nodeResource } from '../../compute/definitions/node';
+import { getPoolSpec, poolResource } from '../../compute/definitions/pool';
+import { getLocalPoolRecord, withCurrentNodes } from '../../compute/pools/deps';
+import { describeMetadata, fieldError, type KindHandler, type PlanContext, requireMutable } from '../kind-handler';
+import { createStandardHandler } from './standard';
 
 /** The manifest handler for storage pools. Deleting a pool does not delete its contents. */
 export const storagePoolHandler: KindHandler<'StoragePool'> = {
-  readProcedure: 'pools.get',
-  labelProcedure: 'resources.pools.update',
+  ...createStandardHandler(poolResource),
   uses: ['Node'],
   secretFields: ['ceph.secret'],
-  list: async ({ etcd, resources, signal }) => {
+  list: async ({ resources, signal }) => {
     const [pools, nodes] = await Promise.all([
-      createPoolsStore(resources).pools.read(signal),
-      createNodesStore(etcd, resources).list(signal),
+      resources.of(poolResource).read(signal),
+      resources.of(nodeResource).read(signal),
     ]);
-    const described = pools.all().map((pool) => {
-      const { place, isShared, ceph } = pool.value;
-      // The record of a pool still lists the nodes that were removed from the cluster.
-      const names = nodes.map(({ name }) => name).filter((name) => pool.value.nodes.includes(name));
-      const spec = {
-        type: place.type,
-        path: place.path ?? '',
-        ...(ceph && { ceph: { monitors: ceph.monitors, user: ceph.user } }),
-        ...(names.length > 0 && { nodes: names }),
-        shared: isShared,
-      };
-      return { ...describeMetadata(pool), spec };
-    });
-    return [LOCAL, ...described];
+    const toCurrent = withCurrentNodes(nodes.all());
+    const local = getLocalPoolRecord();
+    return [
+      { name: local.name, ...getLabelFields(), spec: getPoolSpec(local), isBuiltIn: true, isImplicit: true },
+      ...pools.all().map((pool) => ({ ...describeMetadata(pool), spec: getPoolSpec(toCurrent(pool.value)) })),
+    ];
   },
   resolve: async ({ name, spec, current }, context) => {
     const problem = findSettingsProblem(spec);
@@ -60,17 +37,16 @@ export const storagePoolHandler: KindHandler<'StoragePool'> = {
   },
   references: ({ spec: { nodes = [] } }) =>
     nodes.map((name, index) => ({ kind: 'Node', name, path: ['spec', 'nodes', index] })),
-  create: ({ name, spec }) => [{ procedure: 'pools.create', input: { name, ...spec } }],
   update: ({ name, spec: { nodes, ceph }, current, changes }) => {
     requireMutable(changes, current.isBuiltIn ? [] : ['nodes', 'ceph']);
-    return [{ procedure: 'pools.edit', input: { name, nodes, ceph } }];
+    return [{ procedure: 'pools.update', input: { name, spec: { nodes, ceph } } }];
   },
   remove: ({ name }) => [{ procedure: 'pools.delete', input: { name, confirm: name } }],
 };
 
 /** Returns undefined for a caller who may not change the key, because a plan would let that caller test guesses. */
 const readCephSecret = async (name: string, { clusterKey, isAllowed, resources, signal }: PlanContext) => {
-  const encrypted = (await createPoolsStore(resources).pools.get(name, signal))?.value.encryptedSecret;
-  if (encrypted === undefined || !(await isAllowed('pools.edit', name))) return undefined;
+  const encrypted = (await resources.of(poolResource).get(name, signal))?.value.encryptedSecret;
+  if (encrypted === undefined || !(await isAllowed('pools.update', name))) return undefined;
   return clusterKey()?.cipher.decrypt(encrypted, cephSecretContext(name)).toString();
 };

@@ -1,6 +1,6 @@
 /** Runs the checks of the VM service that need no node, so that a plan reports their errors before anything changes. */
 import { isCatalogImageName } from '@quorate/core/api/image-catalogs';
-import { TINY_IMAGE } from '@quorate/core/api/images';
+import { TINY_IMAGE, toImageDefaults } from '@quorate/core/api/images';
 import { BUILT_IN_CATALOGS } from '@quorate/core/catalog/built-in-catalogs';
 import { chooseVmSettings, validateVmSettings } from '@quorate/core/compute/hardware-rules';
 import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
@@ -8,8 +8,8 @@ import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import { isAllowed } from '@quorate/core/compute/project-limits';
 import { getSnapshotSlots } from '@quorate/core/compute/vm-disks';
 import { AppError } from '@quorate/core/errors/app-error';
-import { toBytes } from '@quorate/core/manifests/size';
 import { getProjectOf } from '@quorate/core/resources/names';
+import { toBytes } from '@quorate/core/resources/size';
 import { checkSeedSettings, toSeedSettings } from '../../compute/cloud-init/settings';
 import { createPoolsStore } from '../../compute/definitions/pool';
 import { createVmsStore } from '../../compute/definitions/vm';
@@ -18,9 +18,8 @@ import { requireSupportedByImage } from '../../compute/vms/lifecycle/cloud-init'
 import { type NewVmImage, requireDiskFits } from '../../compute/vms/lifecycle/new-vm-image';
 import { validateDisks } from '../../compute/vms/lifecycle/plan-disks';
 import { type Described, fieldError, type PlanContext, type Step, type Target, type Update } from '../kind-handler';
-import { toImageDefaults } from './image';
 import { atField, findSpec } from './references';
-import { getDiskPath, toDiskRequest } from './vm-disks';
+import { getDiskPath } from './vm-disks';
 
 /** Returns what is known about an image, or null if it does not exist. Its sizes are null before the import. */
 export const findImage = (name: string | undefined, context: PlanContext): NewVmImage | null => {
@@ -58,9 +57,8 @@ export const validateVm = async (target: Target<'VM'>, context: PlanContext): Pr
   const { disks = [] } = spec;
   const image = findImage(disks[0]?.image ?? spec.iso, context)?.defaults ?? {};
   const settings = chooseVmSettings({ requested: spec, image, nodes: [] });
-  const diskRequests = disks.map((disk) => toDiskRequest(disk, name, context));
   atField(['spec'], () => validateVmSettings(settings));
-  atField(['spec', 'disks'], () => validateDisks(settings, diskRequests));
+  atField(['spec', 'disks'], () => validateDisks(settings, disks));
   validateImages(target, context);
   if (spec.ha) requireSharedPools(target, context);
   if (spec.cloudInit === undefined) return;

@@ -1,21 +1,21 @@
 /** The disks of a VM in a manifest. The slot identifies a disk, and every resolved disk has one. */
 import { isCatalogImageName } from '@quorate/core/api/image-catalogs';
 import type { FieldChange, FieldPath } from '@quorate/core/api/manifests';
+import type { DiskSpec } from '@quorate/core/api/vm-spec';
 import { toCatalogImageName } from '@quorate/core/catalog/catalogs';
-import type { VmSpec } from '@quorate/core/compute/vm';
-import { FIRST_DISK_SLOT, getAllDisks, getDiskBus } from '@quorate/core/compute/vm-disks';
+import { FIRST_DISK_SLOT, getDiskBus } from '@quorate/core/compute/vm-disks';
 import { compareValues } from '@quorate/core/manifests/compare';
 import type { ManifestSpec } from '@quorate/core/manifests/documents';
-import { toBytes, toSize } from '@quorate/core/manifests/size';
-import type { ManifestDisk } from '@quorate/core/manifests/vm-spec';
 import { getProjectOf } from '@quorate/core/resources/names';
+import { toBytes } from '@quorate/core/resources/size';
 import { getDefaultPool } from '../../compute/admission/admission';
+import { toDiskRequest } from '../../compute/vms/lifecycle/plan-disks';
 import { type Described, fieldError, type PlanContext, type Step, type Target } from '../kind-handler';
 import { atField, findSpec, toFullImageName, toShortImageName } from './references';
 
 type Spec = ManifestSpec<'VM'>;
 
-const findDisk = (disks: readonly ManifestDisk[] | undefined, slot: number | undefined) =>
+const findDisk = (disks: readonly DiskSpec[] | undefined, slot: number | undefined) =>
   disks?.find((disk) => disk.slot === slot);
 
 /** Returns the path of a disk's field, which is its short form if the document uses that. */
@@ -32,20 +32,8 @@ export const listDiskPools = ({ name, spec }: Pick<Described<'VM'>, 'name' | 'sp
   return disks.map(({ pool = systemPool }) => pool);
 };
 
-/** Converts the stored disks, including the detached ones. */
-export const describeDisks = (spec: VmSpec): ManifestDisk[] =>
-  getAllDisks(spec).map(({ slot, sizeBytes, image, volume, bus, limits }) => ({
-    slot,
-    size: toSize(sizeBytes),
-    image: image ?? undefined,
-    pool: volume.pool.name,
-    bus,
-    limits: limits && { ...limits, bytesPerSecond: toSize(limits.bytesPerSecond) },
-    detached: spec.unusedDisks?.some((disk) => disk.slot === slot) || undefined,
-  }));
-
 /** Removing an entry shifts the positions of the later entries, so a plan by position would delete the wrong disk. */
-const requireSlotsForRemoval = (disks: readonly ManifestDisk[], dataDisks: readonly ManifestDisk[]): void => {
+const requireSlotsForRemoval = (disks: readonly DiskSpec[], dataDisks: readonly DiskSpec[]): void => {
   const slots = new Set<number | undefined>(disks.map(({ slot }, index) => slot ?? index));
   const ambiguous = disks.findIndex(({ slot }, index) => index > 0 && slot === undefined);
   if (ambiguous < 0 || dataDisks.every(({ slot }) => slots.has(slot))) return;
@@ -58,10 +46,10 @@ const requireSlotsForRemoval = (disks: readonly ManifestDisk[], dataDisks: reado
 };
 
 /** Returns the disks that the VM will have. Without `disks`, a document describes only the system disk. */
-export const resolveDisks = ({ name, spec, current }: Target<'VM'>, context: PlanContext): ManifestDisk[] => {
+export const resolveDisks = ({ name, spec, current }: Target<'VM'>, context: PlanContext): DiskSpec[] => {
   const [system, ...others] = current?.spec.disks ?? [];
   if (spec.disks !== undefined) requireSlotsForRemoval(spec.disks, others);
-  const requests: ManifestDisk[] = spec.disks ?? [{ limits: system?.limits }];
+  const requests: DiskSpec[] = spec.disks ?? [{ limits: system?.limits }];
   const resolved = requests.map((disk, index) => {
     const shortForms: Spec = index === 0 ? spec : {};
     const { slot = index, image: named = shortForms.image, size = shortForms.diskSize, pool = shortForms.pool } = disk;
@@ -85,12 +73,12 @@ export const resolveDisks = ({ name, spec, current }: Target<'VM'>, context: Pla
 };
 
 /** Every build of a catalog image matches. A disk that was restored from a backup no longer records its image. */
-const hasImage = ({ image: actual }: ManifestDisk, image: string | undefined): boolean =>
+const hasImage = ({ image: actual }: DiskSpec, image: string | undefined): boolean =>
   image === undefined || actual === undefined || image === actual || image === toCatalogImageName(actual);
 
 /** Compares the disks by slot. `needsRestart` is set as if the VM were running. */
 export const compareDisks = (current: Spec, spec: Spec): FieldChange[] => {
-  const isSata = (disk: ManifestDisk) => getDiskBus(spec, disk) === 'sata';
+  const isSata = (disk: DiskSpec) => getDiskBus(spec, disk) === 'sata';
   const listed = (spec.disks ?? []).flatMap((disk, index): FieldChange[] => {
     const existing = findDisk(current.disks, disk.slot);
     const path = ['spec', 'disks', index];
@@ -107,15 +95,6 @@ export const compareDisks = (current: Spec, spec: Spec): FieldChange[] => {
   return [...listed, ...removed.map((from) => ({ path: ['spec', 'disks'], from, destroysData: true }))];
 };
 
-/** Converts a resolved disk to the request that creates it. */
-export const toDiskRequest = ({ size, image, pool, bus, limits }: ManifestDisk, vm: string, context: PlanContext) => ({
-  sizeBytes: toBytes(size),
-  image: toShortImageName(image, vm, context),
-  pool,
-  bus,
-  limits: limits && { ...limits, bytesPerSecond: toBytes(limits.bytesPerSecond) },
-});
-
 /**
  * Returns the steps that turn `currentDisks` into the disks of the spec. A disk with another image is replaced.
  *
@@ -123,7 +102,7 @@ export const toDiskRequest = ({ size, image, pool, bus, limits }: ManifestDisk, 
  */
 export const planDiskSteps = (
   { name, spec }: Described<'VM'>,
-  currentDisks: readonly ManifestDisk[],
+  currentDisks: readonly DiskSpec[],
   context: PlanContext,
 ): Step[] => {
   const step = (action: string, disk = FIRST_DISK_SLOT, fields = {}): Step => ({
@@ -141,7 +120,7 @@ export const planDiskSteps = (
   }
   for (const [index, disk] of (spec.disks ?? []).entries()) {
     const { slot, size = '0B', detached } = disk;
-    const request = toDiskRequest(disk, name, context);
+    const request = toDiskRequest({ ...disk, image: toShortImageName(disk.image, name, context) });
     const existing = findDisk(kept, slot) ?? { ...disk, detached: undefined };
     if (!kept.includes(existing))
       steps.push({ procedure: 'vms.addDisk', input: { name, slot, ...request }, path: ['spec', 'disks', index] });

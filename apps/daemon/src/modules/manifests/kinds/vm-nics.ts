@@ -1,10 +1,9 @@
 /** The NICs of a VM in a manifest. A NIC keeps the addresses and the SSH port that Quorate has assigned to it. */
 import type { FieldPath } from '@quorate/core/api/manifests';
+import type { NicSpec } from '@quorate/core/api/vm-spec';
 import { DEFAULT_NETWORK, requireAvailable } from '@quorate/core/compute/network';
 import { planNicOptions } from '@quorate/core/compute/nic-options';
 import { SSH_PORT } from '@quorate/core/compute/ssh-access';
-import type { VmNic } from '@quorate/core/compute/vm';
-import type { ManifestNic } from '@quorate/core/manifests/vm-spec';
 import { fieldError, type PlanContext, type Target } from '../kind-handler';
 import { atField, findSpec, toFullNetworkName } from './references';
 
@@ -13,19 +12,6 @@ import { atField, findSpec, toFullNetworkName } from './references';
  * must be taken before automatic assignment can choose them.
  */
 export const PRIORITY = { shrink: 4, update: 3, fixedAddress: 2, fixedPort: 1, automatic: 0 } as const;
-
-/** Converts a stored NIC. The filters are settings only on a bridge. */
-export const describeNic = (nic: VmNic): ManifestNic => ({
-  network: nic.network.name,
-  address: nic.address ?? undefined,
-  mac: nic.mac,
-  forwards: nic.forwards.length > 0 ? nic.forwards : undefined,
-  model: nic.model,
-  vlan: nic.vlan,
-  rateLimitMbps: nic.rateLimitMbps,
-  securityGroups: nic.network.type === 'bridge' ? (nic.securityGroups ?? false) : undefined,
-  antiSpoofing: nic.network.type === 'bridge' ? (nic.antiSpoofing ?? false) : undefined,
-});
 
 const findNetwork = (name: string, context: PlanContext) => {
   const spec = context.existing('Network').get(name)?.spec ?? findSpec(context, 'Network', name);
@@ -36,7 +22,7 @@ const findNetwork = (name: string, context: PlanContext) => {
 
 /** Throws `INVALID_INPUT` if a requested address does not suit its network. `path` leads to the object. */
 export const requireUsableAddress = (
-  { network: name, address }: Pick<ManifestNic, 'network' | 'address'>,
+  { network: name, address }: Pick<NicSpec, 'network' | 'address'>,
   path: FieldPath,
   context: PlanContext,
 ): void => {
@@ -46,10 +32,10 @@ export const requireUsableAddress = (
   atField([...path, 'address'], () => requireAvailable(network, address, () => undefined));
 };
 
-/** Returns the NICs that the VM will have. Like `vms.edit`, it pairs NICs by MAC address and then by network. */
-export const resolveNics = ({ name, spec, current }: Target<'VM'>, context: PlanContext): ManifestNic[] => {
+/** Returns the NICs that the VM will have. Like `vms.update`, it pairs NICs by MAC address and then by network. */
+export const resolveNics = ({ name, spec, current }: Target<'VM'>, context: PlanContext): NicSpec[] => {
   if (spec.nics === undefined && current?.spec.nics !== undefined) return current.spec.nics;
-  const requests: ManifestNic[] = spec.nics ?? [{ network: DEFAULT_NETWORK.name }];
+  const requests: NicSpec[] = spec.nics ?? [{ network: DEFAULT_NETWORK.name }];
   const currentNics = current?.spec.nics ?? [];
   const unmatched = currentNics.filter(({ mac }) => !requests.some((request) => request.mac === mac));
   const takeUnmatched = (network: string) => {
@@ -82,8 +68,8 @@ export const resolveNics = ({ name, spec, current }: Target<'VM'>, context: Plan
   });
 };
 
-/** Converts resolved NICs to the list for `vms.edit`. */
-export const toNicRequests = (nics: readonly ManifestNic[] = [], currentNics: readonly ManifestNic[] = []) =>
+/** Converts resolved NICs to the list for `vms.update`. */
+export const toNicRequests = (nics: readonly NicSpec[] = [], currentNics: readonly NicSpec[] = []) =>
   nics.map((nic) => {
     const existing = currentNics.find(({ mac }) => mac === nic.mac);
     return {

@@ -1,19 +1,18 @@
-/** Converts VM records to manifest specs, and compares those with documents. */
+/** Resolves the document of a VM, and compares it with the VM's spec. */
 import type { FieldChange, FieldPath } from '@quorate/core/api/manifests';
 import { toCatalogImageName } from '@quorate/core/catalog/catalogs';
-import { getVmSettings, VM_SETTING_ENTRIES } from '@quorate/core/compute/vm-settings';
+import { VM_SETTING_ENTRIES } from '@quorate/core/compute/vm-settings';
 import { compareValues } from '@quorate/core/manifests/compare';
 import type { ManifestSpec } from '@quorate/core/manifests/documents';
-import { toSize } from '@quorate/core/manifests/size';
 import { getLocalName, getProjectOf } from '@quorate/core/resources/names';
 import { resolveReference } from '@quorate/core/resources/references';
 import { omitUnchangedSecrets } from '../../compute/cloud-init/digests';
-import { createVmsStore, type VmRecord } from '../../compute/definitions/vm';
-import { getOpenChange } from '../../compute/vms/state/change-state';
+import { createVmsStore } from '../../compute/definitions/vm';
+import { omitEmptyLists } from '../../compute/vms/state/describe';
 import type { Described, PlanContext, Target } from '../kind-handler';
 import { atField, toFullImageName, toShortImageName } from './references';
-import { compareDisks, describeDisks, resolveDisks } from './vm-disks';
-import { describeNic, resolveNics } from './vm-nics';
+import { compareDisks, resolveDisks } from './vm-disks';
+import { resolveNics } from './vm-nics';
 
 type Spec = ManifestSpec<'VM'>;
 
@@ -25,31 +24,6 @@ const RESTART_FIELDS = [
   'cloudInit',
   ...VM_SETTING_ENTRIES.filter(([, { needsRestart }]) => needsRestart).map(([name]) => name),
 ];
-
-const omitEmptyLists = (placement: Spec['placement'] = {}): Spec['placement'] => {
-  const lists = Object.entries(placement).filter(([, list]) => list?.length);
-  return lists.length === 0 ? undefined : Object.fromEntries(lists);
-};
-
-/** Converts a VM's record. References have full names. */
-export const describeVm = (record: VmRecord): Spec => {
-  const { spec } = record;
-  const { spread, ...placement } = spec.placement ?? { spread: [] };
-  return {
-    cpus: spec.cpus,
-    memory: toSize(spec.memoryBytes),
-    disks: describeDisks(spec),
-    iso: spec.iso?.image,
-    secondIso: spec.secondIso?.image,
-    nics: spec.nics.map(describeNic),
-    cloudInit: spec.loginUser === undefined ? undefined : { user: spec.loginUser },
-    placement: omitEmptyLists(placement),
-    spread: spread.length > 0 ? spread : undefined,
-    ha: spec.ha,
-    powerState: getOpenChange(record)?.power?.state ?? record.desired,
-    ...getVmSettings(spec),
-  };
-};
 
 /** Replaces full names with local names, so that the document also applies in another project or cluster. */
 export const exportVm = ({ name, spec }: Described<'VM'>, context: PlanContext): Spec => ({

@@ -1,9 +1,10 @@
 /** The manifest handler for VMs. */
 import { NO_PLACEMENT_RULES } from '@quorate/core/compute/placement-rules';
 import { pickVmSettings } from '@quorate/core/compute/vm-settings';
-import { toBytes } from '@quorate/core/manifests/size';
+import { toBytes } from '@quorate/core/resources/size';
 import { createVmsStore, type VmRecord } from '../../compute/definitions/vm';
 import { toConvergedCondition } from '../../compute/vms/state/change-state';
+import { describeVm } from '../../compute/vms/state/describe';
 import {
   type Described,
   describeMetadata,
@@ -17,9 +18,9 @@ import {
 import { readWithActiveJobs } from './active-jobs';
 import { referTo, toShortImageName } from './references';
 import { requireUnprotected, validateVm, validateVmUpdate } from './vm-checks';
-import { getDiskPath, listDiskPools, planDiskSteps, toDiskRequest } from './vm-disks';
+import { getDiskPath, listDiskPools, planDiskSteps } from './vm-disks';
 import { PRIORITY, toNicRequests } from './vm-nics';
-import { compareVms, describeVm, exportVm, listLostSecrets, resolveVm } from './vm-spec';
+import { compareVms, exportVm, listLostSecrets, resolveVm } from './vm-spec';
 
 const describeChange = (record: VmRecord): Existing<'VM'>['change'] => {
   const condition = toConvergedCondition(record, true);
@@ -39,28 +40,22 @@ const getPriority = ({ spec, current }: Target<'VM'>): number => {
 const planCreate = async (vm: Described<'VM'>, context: PlanContext): Promise<Step[]> => {
   await validateVm({ ...vm, current: undefined }, context);
   const { name, labels, description, spec } = vm;
-  const { memory, disks = [], powerState, cloudInit } = spec;
+  const { disks = [] } = spec;
   // A new VM gets attached disks in consecutive slots. Any other disk is added afterward.
   const end = disks.findIndex(({ slot, detached }, index) => slot !== index || detached);
   const initialDisks = end < 0 ? disks : disks.slice(0, end);
   const input = {
-    name,
-    labels,
-    description,
-    ...pickVmSettings(spec),
-    cpus: spec.cpus,
-    memoryBytes: toBytes(memory),
-    disks: initialDisks.map((disk) => toDiskRequest(disk, name, context)),
-    iso: toShortImageName(spec.iso, name, context),
-    secondIso: toShortImageName(spec.secondIso, name, context),
-    nics: spec.nics,
-    forwardSsh: spec.forwardSsh,
-    cloudInit: cloudInit && Object.fromEntries(Object.entries(cloudInit).filter(([, value]) => value !== null)),
-    node: spec.node,
-    placement: spec.placement,
-    spread: spec.spread,
-    ha: spec.ha,
-    start: powerState !== 'stopped',
+    metadata: { name, labels, description },
+    spec: {
+      ...spec,
+      // The resolved disks include the short forms.
+      image: undefined,
+      diskSize: undefined,
+      pool: undefined,
+      disks: initialDisks.map((disk) => ({ ...disk, image: toShortImageName(disk.image, name, context) })),
+      iso: toShortImageName(spec.iso, name, context),
+      secondIso: toShortImageName(spec.secondIso, name, context),
+    },
   };
   return [{ procedure: 'vms.create', input }, ...planDiskSteps(vm, initialDisks, context)];
 };
@@ -74,19 +69,19 @@ const planUpdate = async (update: Update<'VM'>, context: PlanContext): Promise<S
   const edits = Object.entries({
     ...pickVmSettings(spec),
     cpus: spec.cpus,
-    memoryBytes: toBytes(spec.memory),
+    memory: spec.memory,
     iso: toShortImageName(spec.iso, name, context) ?? null,
     secondIso: toShortImageName(spec.secondIso, name, context) ?? null,
     nics: toNicRequests(spec.nics, current.spec.nics),
     ha: spec.ha,
     placement: { ...noSelectors, ...spec.placement },
     spread: spec.spread ?? [],
-  }).filter(([field]) => hasChanged(field === 'memoryBytes' ? 'memory' : field));
+  }).filter(([field]) => hasChanged(field));
   const steps: Step[] = [];
   const power = { input: { name }, path: ['spec', 'powerState'] };
   if (hasChanged('powerState') && spec.powerState === 'stopped') steps.push({ procedure: 'vms.stop', ...power });
   if (edits.length > 0)
-    steps.push({ procedure: 'vms.edit', input: { name, ...Object.fromEntries(edits) }, path: ['spec'] });
+    steps.push({ procedure: 'vms.update', input: { name, spec: Object.fromEntries(edits) }, path: ['spec'] });
   steps.push(...planDiskSteps(update, current.spec.disks ?? [], context));
   if (hasChanged('cloudInit'))
     steps.push({ procedure: 'vms.setCloudInit', input: { name, ...spec.cloudInit }, path: ['spec', 'cloudInit'] });
@@ -97,7 +92,7 @@ const planUpdate = async (update: Update<'VM'>, context: PlanContext): Promise<S
 
 export const vmHandler: KindHandler<'VM'> = {
   readProcedure: 'vms.get',
-  labelProcedure: 'resources.vms.update',
+  labelProcedure: 'vms.setMetadata',
   uses: ['Node', 'StoragePool', 'ImageCatalog', 'Network', 'Image', 'LoadBalancer'],
   secretFields: ['password', 'sshKeys', 'userData', 'userDataBase64', 'networkConfig'].map(
     (field) => `cloudInit.${field}`,

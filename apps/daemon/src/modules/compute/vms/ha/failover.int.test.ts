@@ -76,6 +76,8 @@ const recordVm = async (overrides: Partial<VmRecord> = {}, specOverrides: Partia
   return spec;
 };
 const FENCED = { state: 'stopped', pid: null, detail: "the VM's HA lease has expired" };
+const getStatus = async (replica: ReturnType<typeof startReplica>, name: string) =>
+  (await replica.vms.get(name, signal)).status;
 const firstRun = ({ id }: VmSpec, isHeld = false) => ({ id, run: 'first', isHeld });
 
 /** Revokes a VM's lease, which has the same effect in etcd as an expiry. */
@@ -122,7 +124,7 @@ describe('a snapshot revert without a result', () => {
     const spec = await recordVm({}, { snapshots: [{ name: 'before', createdAt: '', hasMemory: false, disks: [] }] });
     const replica = startReplica(server.client, { nodes });
     await replica.hold('n1', firstRun(spec));
-    await expect.poll(() => replica.vms.get(spec.name, signal), POLL_OPTIONS).toMatchObject({ state: 'running' });
+    await expect.poll(() => getStatus(replica, spec.name), POLL_OPTIONS).toMatchObject({ state: 'running' });
     const { jobId } = await replica.vms.revert({ name: spec.name, snapshot: 'before' }, REQUEST_CONTEXT);
     await replica.jobs.cancel(jobId, signal);
     await expect.poll(async () => (await replica.jobs.show(jobId, signal)).phase, POLL_OPTIONS).toBe('cancelled');
@@ -136,7 +138,7 @@ describe('a snapshot revert without a result', () => {
     await expect.poll(() => readRecord(spec), POLL_OPTIONS).toMatchObject({ node: 'n1', desired: 'stopped' });
     expect(await readEvents('vm.failed')).toEqual([expect.stringContaining('failed during a snapshot revert')]);
     await expect.poll(() => readScheduled(spec)).toMatchObject({ status: 'false', reason: 'RevertInterrupted' });
-    expect(await replica.vms.get(spec.name, signal)).toMatchObject(FENCED);
+    expect(await getStatus(replica, spec.name)).toMatchObject(FENCED);
     await replica.vms.start({ name: spec.name }, REQUEST_CONTEXT);
     await expect.poll(() => readClaimHolder(spec), POLL_OPTIONS).toBe('n2');
     await expect.poll(() => readScheduled(spec)).toBeUndefined();
@@ -146,12 +148,12 @@ describe('a snapshot revert without a result', () => {
     const spec = await recordVm({}, { snapshots: [{ name: 'before', createdAt: '', hasMemory: false, disks: [] }] });
     const replica = startReplica(server.client, { nodes });
     await replica.hold('n1', firstRun(spec));
-    await expect.poll(() => replica.vms.get(spec.name, signal), POLL_OPTIONS).toMatchObject({ state: 'running' });
+    await expect.poll(() => getStatus(replica, spec.name), POLL_OPTIONS).toMatchObject({ state: 'running' });
     await replica.vms.revert({ name: spec.name, snapshot: 'before' }, REQUEST_CONTEXT);
     n1.isAlive = false;
     await expireLease(spec);
     await expect
-      .poll(() => replica.vms.get(spec.name, signal), POLL_OPTIONS)
+      .poll(() => getStatus(replica, spec.name), POLL_OPTIONS)
       .toMatchObject({ ...FENCED, task: { kind: 'vm.revert' } });
   });
 
@@ -392,7 +394,7 @@ describe('failover', () => {
   it('reports once that no node can take the VM, and restarts it when one can', async () => {
     const { spec, replica } = await runVm();
     startReplica(server.client, { nodes });
-    await expect.poll(() => replica.vms.get(spec.name, signal), POLL_OPTIONS).toMatchObject({ state: 'running' });
+    await expect.poll(() => getStatus(replica, spec.name), POLL_OPTIONS).toMatchObject({ state: 'running' });
     n2.memoryBytes = 2 ** 29;
     n1.isAlive = false;
     await expireLease(spec);
@@ -406,7 +408,7 @@ describe('failover', () => {
         reason: 'NoSuitableNode',
         message: expect.stringContaining('n1 is not ready'),
       });
-    expect(await replica.vms.get(spec.name, signal)).toMatchObject({ ...FENCED, node: 'n1' });
+    expect(await getStatus(replica, spec.name)).toMatchObject({ ...FENCED, node: 'n1' });
     n2.memoryBytes = 2 ** 32;
     await untilRestartedOn('n2', spec);
     await expect.poll(() => readScheduled(spec), POLL_OPTIONS).toBeUndefined();
@@ -460,11 +462,11 @@ describe('after a restore of the cluster, which contains no leases', () => {
     n1.vms.clear();
     n1.checkUse = (volume) => (volume === 'db.qcow2' ? 'closed' : 'missing');
     const replica = startReplica(server.client, { nodes, generation: 2 });
-    await expect.poll(() => replica.vms.get('web', signal), POLL_OPTIONS).toMatchObject({ state: 'missing' });
+    await expect.poll(() => getStatus(replica, 'web'), POLL_OPTIONS).toMatchObject({ state: 'missing' });
     replica.skipTime(LEASE_SECONDS * 1_000);
     await untilRestartedOn('n1', later);
     expect(await readRecord(deleted)).toMatchObject({ task: null, generation: 1 });
-    expect(await replica.vms.get('web', signal)).toMatchObject({ state: 'missing' });
+    expect(await getStatus(replica, 'web')).toMatchObject({ state: 'missing' });
   });
 
   it('the VM of a lost node is deleted, but only when the storage has released all its disks', async () => {
@@ -479,7 +481,7 @@ describe('after a restore of the cluster, which contains no leases', () => {
     n2.checkUse = (volume) => (volume === 'second' ? checkSecond() : 'closed');
     n2.onRemoveVolume = vi.fn();
     const replica = startReplica(server.client, { nodes, generation: 2 });
-    const remove = () => replica.vms.remove({ name: 'web', confirm: 'web' }, REQUEST_CONTEXT);
+    const remove = () => replica.vms.delete({ name: 'web', confirm: 'web' }, REQUEST_CONTEXT);
     await expect(remove()).rejects.toMatchObject({ code: 'VM_BUSY' });
     replica.skipTime(LEASE_SECONDS * 1_000);
     await remove();

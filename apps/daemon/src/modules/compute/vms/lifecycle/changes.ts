@@ -73,10 +73,12 @@ const writeChange = async <Input extends Named>(
     await confirmRecord(deps, found, signal);
     return 'retry';
   }
-  await requireAvailable(deps, { record: current, input, replacesChange: true }, signal);
-  const { record: after = current, power, needsJob, warnings, allocationGuard } = await plan(current, input, signal);
+  await requireAvailable(deps, { vm: found, input, replacesChange: true }, signal);
+  const planned = await plan(current, input, signal);
+  const { record: after = current, power, needsJob, warnings, allocationGuard } = planned;
   if (needsJob) return null;
   const { record, guard } = await admitVm(deps, { before: current, after, allocationGuard }, signal);
+  context.audit?.change({ ...planned.audited });
 
   const generation = metadata.generation + 1;
   const desiredPower = power ?? getOpenChange(current)?.power ?? null;

@@ -1,7 +1,8 @@
 /** Plans and writes the cloud-init seed of a new VM, and changes the cloud-init settings of an existing VM. */
 import { randomBytes } from 'node:crypto';
-import type { CloudInit, SetCloudInitInput } from '@quorate/core/api/cloud-init';
+import type { SetCloudInitInput } from '@quorate/core/api/cloud-init';
 import { TINY_IMAGE } from '@quorate/core/api/images';
+import type { VmRequestSpec } from '@quorate/core/api/vm-spec';
 import type { VmTask } from '@quorate/core/api/vms';
 import type { Warning } from '@quorate/core/api/warnings';
 import { SeedChangeSchema, type SeedSettings, seedCalls } from '@quorate/core/compute/seed-calls';
@@ -18,10 +19,12 @@ import { defineTaskHandler, type RequestContext, type TaskContext, type TaskHand
 
 /** This test image reads the user, the password, the SSH keys and a shell script from its seed, but has no cloud-init. */
 const TINY_LINUX_IMAGE = 'tiny-linux';
+/** The values of the secret settings that the request for a new VM omits. */
+const NO_SECRETS = { sshKeys: [], userData: null, networkConfig: null };
 
 type NewSeedRequest = {
   readonly name: string;
-  readonly cloudInit: CloudInit | undefined;
+  readonly cloudInit: VmRequestSpec['cloudInit'];
   /** The disk image, or null for an empty disk. `defaults.user` is the user that the image creates. */
   readonly image: { readonly name: string; readonly defaults?: { readonly user?: string | undefined } } | null;
   readonly nics: readonly VmNic[];
@@ -39,7 +42,7 @@ export const planNewSeed = async (deps: VmsDeps, request: NewSeedRequest, contex
   const { name, cloudInit, image, nics } = request;
   const isCloudImage = image !== null && image.name !== TINY_IMAGE;
   const hasCloudInit = isCloudImage && image.name !== TINY_LINUX_IMAGE;
-  const usesSavedKeys = cloudInit?.useSavedKeys ?? (isCloudImage && !cloudInit?.sshKeys.length);
+  const usesSavedKeys = cloudInit?.useSavedKeys ?? (isCloudImage && !cloudInit?.sshKeys?.length);
   const savedKeys = usesSavedKeys ? await deps.sshKeys.getKeyLines(context.actor, context.signal) : [];
   const requested = await toSeedSettings(cloudInit ?? {}, savedKeys);
   // Without credentials, naming a user would only lock that user's password or override the user data.
@@ -59,7 +62,7 @@ export const planNewSeed = async (deps: VmsDeps, request: NewSeedRequest, contex
     user: settings.user ?? undefined,
     hasKeys: settings.sshKeys.length > 0,
     payload: { seedSettings: settings },
-    digests: cloudInit && digestSecrets({ userData: null, networkConfig: null, ...cloudInit }, name, deps.clusterKey()),
+    digests: cloudInit && digestSecrets({ ...NO_SECRETS, ...cloudInit }, name, deps.clusterKey()),
     warnings,
   };
 };

@@ -45,7 +45,7 @@ const start = (options: { generation?: number } = {}) => startReplica(server.cli
 const waitFor = ({ vms }: Replica, { name, generation }: Pick<VmChange, 'name' | 'generation'>, waitMs = 45_000) =>
   vms.wait({ name, generation, waitMs }, { signal });
 const readConverged = async ({ vms }: Replica) =>
-  (await vms.get('web', signal)).conditions.find(({ type }) => type === 'Converged');
+  (await vms.get('web', signal)).status.conditions.find(({ type }) => type === 'Converged');
 
 /** Records the VM `web`, which n1 has in the given state. */
 const recordVm = async (
@@ -82,9 +82,9 @@ describe('a change of the spec', () => {
     expect(started).toEqual({ name: 'web', node: 'n1', generation: 2, jobId: null });
     expect(await second.vms.start(WEB, request('start'))).toEqual(started);
     expect(await waitFor(second, started)).toMatchObject({ state: 'applied', error: null });
-    expect(await second.vms.get('web', signal)).toMatchObject({ state: 'running', task: null });
+    expect(await second.vms.get('web', signal)).toMatchObject({ status: { state: 'running', task: null } });
 
-    await waitFor(first, await second.vms.edit({ ...WEB, cpus: 2 }, request()));
+    await waitFor(first, await second.vms.update({ ...WEB, spec: { cpus: 2 } }, request()));
     expect(n1.vms.get(id)).toMatchObject({ state: 'running', spec: { cpus: 2 } });
     expect(await waitFor(first, started)).toMatchObject({ state: 'superseded' });
     await waitFor(first, await first.vms.stop(GRACEFUL, request()));
@@ -99,7 +99,7 @@ describe('a change of the spec', () => {
     n1.isAlive = false;
     const replica = start();
     await replica.vms.start(WEB, request());
-    const edited = await replica.vms.edit({ ...WEB, cpus: 2 }, request());
+    const edited = await replica.vms.update({ ...WEB, spec: { cpus: 2 } }, request());
     expect(await waitFor(replica, edited, 0)).toMatchObject({ state: 'pending' });
     expect(await readConverged(replica)).toMatchObject({ status: 'unknown', reason: 'NodeUnreachable' });
     await expect(replica.vms.pause(WEB, request())).rejects.toMatchObject({ code: 'VM_BUSY' });
@@ -122,7 +122,9 @@ describe('a change of the spec', () => {
     const condition = { status: 'false', reason: 'StartFailed', message: 'port 2222 is taken' };
     expect(await readConverged(replica)).toMatchObject(condition);
     expect((await readRecord())?.desired).toBe('running');
-    await expect(replica.vms.edit({ ...WEB, ha: true }, request())).rejects.toMatchObject({ code: 'VM_STATE' });
+    await expect(replica.vms.update({ ...WEB, spec: { ha: true } }, request())).rejects.toMatchObject({
+      code: 'VM_STATE',
+    });
 
     n1.beforeApply = undefined;
     await expect.poll(() => waitFor(replica, started), POLL_OPTIONS).toMatchObject({ state: 'applied' });
@@ -189,6 +191,50 @@ describe('a change of the spec', () => {
     const progress = await waitFor(replica, { ...WEB, generation: 1 });
     expect(progress).toMatchObject({ state: 'failed', error: { code: 'CONFLICT' } });
     expect(n1.vms.get(id)).toMatchObject({ state: 'running', fence: '1' });
+  });
+});
+
+describe('an update or a deletion', () => {
+  const DELETION = { ...WEB, confirm: 'web' };
+
+  it('is rejected for an outdated version or another ID, but a retry does not conflict with itself', async () => {
+    await recordVm('stopped');
+    const replica = start();
+    const { vms } = replica;
+    const { id, resourceVersion } = (await vms.get('web', signal)).metadata;
+    const input = { ...WEB, metadata: { id, resourceVersion }, spec: { cpus: 2 } };
+    const updated = await vms.update(input, request('update'));
+    await waitFor(replica, updated);
+    expect(await vms.update(input, request('update'))).toEqual(updated);
+
+    const conflict = { code: 'CONFLICT', message: 'VM web was changed by another request' };
+    await expect(vms.update(input, request())).rejects.toMatchObject(conflict);
+    await expect(vms.delete({ ...DELETION, resourceVersion }, request())).rejects.toMatchObject(conflict);
+    await expect(vms.update({ ...input, metadata: { id: 'other' } }, request())).rejects.toThrow('was replaced');
+    await expect(vms.update({ ...input, metadata: { name: 'db' } }, request())).rejects.toThrow(
+      'cannot change the name',
+    );
+
+    // The deletion cannot finish, so its record still exists for the retry.
+    n1.checkUse = () => 'open';
+    const deletion = { ...DELETION, resourceVersion: (await vms.get('web', signal)).metadata.resourceVersion };
+    const task = await vms.delete(deletion, request('delete'));
+    expect(await vms.delete(deletion, request('delete'))).toEqual(task);
+  });
+
+  it('adds the labels, the description and the spec to the audit entry', async () => {
+    await recordVm('stopped', { metadata: { labels: { app: 'web' }, description: 'Shop' } });
+    const replica = start();
+    const change = vi.fn();
+    const input = { ...WEB, metadata: { labels: { env: 'prod' } }, spec: { memory: '2GiB' } };
+    await waitFor(replica, await replica.vms.update(input, { ...request(), audit: { change } }));
+    const before = { metadata: { labels: { app: 'web' }, description: 'Shop' }, spec: { memory: '1GiB' } };
+    const after = { metadata: { labels: { env: 'prod' }, description: 'Shop' }, spec: { memory: '2GiB' } };
+    expect(change.mock.lastCall).toMatchObject([{ before, after }]);
+    expect((await replica.vms.get('web', signal)).metadata.labels).toEqual({ env: 'prod' });
+
+    await replica.vms.delete(DELETION, { ...request(), audit: { change } });
+    expect(change.mock.lastCall).toMatchObject([{ before: after, after: null }]);
   });
 });
 

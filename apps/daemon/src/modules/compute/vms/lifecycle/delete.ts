@@ -5,11 +5,11 @@ import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import { getOwnedVolumes } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
-import { commit } from '../../../../platform/store/txn';
-import type { VmRecord } from '../../definitions/vm';
+import type { VmRecord, VmResource } from '../../definitions/vm';
 import { isRetryableVmJobError } from '../../vm-job';
 import { hasLostItsNode, planOnAnotherNode } from '../ha/failover';
 import type { VmsDeps } from '../state/deps';
+import { toAuditedVm } from '../state/describe';
 import { requireClosedDisks } from '../state/disk-use';
 import { createOperationFactory } from '../state/operation';
 import { requireNotRunningElsewhere } from '../state/running-elsewhere';
@@ -28,12 +28,12 @@ export const createDeleteOperation = (deps: VmsDeps) => {
         hint: `Send the request again with confirm=${name}.`,
       });
     const record: VmRecord = { ...found, desired: 'stopped' };
-    return (await hasLostItsNode(deps, record, signal))
-      ? planOnAnotherNode(deps, { record, memoryBytes: 0 }, signal)
-      : { record };
+    const isNodeLost = await hasLostItsNode(deps, record, signal);
+    const plan = isNodeLost ? await planOnAnotherNode(deps, { record, memoryBytes: 0 }, signal) : { record };
+    return { ...plan, audited: { before: toAuditedVm(found), after: null } };
   });
   return {
-    remove: async (input: DeleteVmInput, context: RequestContext) => {
+    delete: async (input: DeleteVmInput, context: RequestContext) => {
       await requireAbsentIfUnreported(deps, input.name, context.signal);
       return startDeletion(input, context);
     },
@@ -66,35 +66,23 @@ const deleteVm = async (deps: VmsDeps, task: TaskContext): Promise<'removed'> =>
   for (const progress of steps)
     if ('volumes' in progress) await removeRestoreVolumes(deps, { record, progress }, run.signal);
   if (isDefined) await call(vmCalls.undefine, fenced);
-  for (;;) {
-    const { allocationGuard } = await store.inventory(run.signal);
-    const found = store.cache.get(spec.name);
-    if (found?.value.spec.id !== spec.id) return 'removed';
-    const isShared = spec.disks.some(({ volume }) => volume.pool.path !== null);
-    const then = [
-      ...allocationGuard.then,
-      ...store.remove(spec.name),
-      store.operations.removeForVm(spec.id),
-      ...(isShared || found.value.lastMigration !== undefined ? [store.putDeleted(spec)] : []),
-    ];
-    if (
-      !(
-        await commit(
-          deps,
-          { compares: [...allocationGuard.compares, store.unchanged(spec.name, found.modRevision)], then },
-          { signal: run.signal },
-        )
-      ).ok
-    )
-      continue;
-    if (isDefined)
-      deps.events.record({
-        type: 'vm.deleted',
-        subject: spec.name,
-        detail: `VM ${spec.name} was deleted from node ${record.node}`,
-      });
-    return 'removed';
-  }
+  const isShared = spec.disks.some(({ volume }) => volume.pool.path !== null);
+  let hasRecord = false;
+  const planRemoval = async (found: VmResource | null) => {
+    hasRecord = found?.value.spec.id === spec.id;
+    if (found === null || !hasRecord) return null;
+    const { compares, then } = (await store.inventory(run.signal)).allocationGuard;
+    const tombstone = isShared || found.value.lastMigration !== undefined ? [store.putDeleted(spec)] : [];
+    return { record: null, compares, then: [...then, store.operations.removeForVm(spec.id), ...tombstone] };
+  };
+  await store.modify(spec.name, planRemoval, { signal: run.signal, acceptsUnreadable: true });
+  if (hasRecord && isDefined)
+    deps.events.record({
+      type: 'vm.deleted',
+      subject: spec.name,
+      detail: `VM ${spec.name} was deleted from node ${record.node}`,
+    });
+  return 'removed';
 };
 
 /**

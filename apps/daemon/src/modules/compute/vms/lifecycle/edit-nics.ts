@@ -1,5 +1,6 @@
 /** Plans the NICs of an edited VM, from a complete list of NICs or from a change of one NIC. */
-import type { EditVmInput, NicRequest } from '@quorate/core/api/vms';
+import type { NicRequest } from '@quorate/core/api/vm-spec';
+import type { UpdateVmInput } from '@quorate/core/api/vms';
 import { findBridgeProblem, getVlan } from '@quorate/core/compute/nic-options';
 import { getSlot, MAX_NICS, type VmNic, type VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -7,8 +8,7 @@ import type { VmRecord } from '../../definitions/vm';
 import type { PlacementState } from '../placement/placement-state';
 import type { VmsDeps } from '../state/deps';
 
-type NicEdit = Pick<EditVmInput, 'nics' | 'addNic' | 'setNic' | 'removeNic'>;
-type Edit = Pick<PlacementState, 'planNics'> & { readonly record: VmRecord; readonly input: NicEdit };
+type Edit = Pick<PlacementState, 'planNics'> & { readonly record: VmRecord; readonly input: UpdateVmInput };
 
 /**
  * Returns the VM's NICs after an edit.
@@ -42,11 +42,11 @@ export const planEditedNics = async (
 /** Returns the complete list of NICs that an edit requests, or null if the edit does not concern the NICs. */
 export const toNicRequests = (
   { name, nics: current }: Pick<VmSpec, 'name' | 'nics'>,
-  { nics, addNic, setNic, removeNic }: NicEdit,
+  { spec: { nics }, addNic, setNic, removeNic }: UpdateVmInput,
 ): NicRequest[] | null => {
   if (addNic === undefined && setNic === undefined && removeNic === undefined) return nics ?? null;
   if (nics !== undefined)
-    throw new AppError('INVALID_INPUT', { message: 'nics cannot be combined with addNic, setNic or removeNic' });
+    throw new AppError('INVALID_INPUT', { message: 'spec.nics cannot be combined with addNic, setNic or removeNic' });
   const slots = current.map(getSlot);
   const unknown = [setNic?.slot, removeNic].find((slot) => slot !== undefined && !slots.includes(slot));
   if (unknown !== undefined)

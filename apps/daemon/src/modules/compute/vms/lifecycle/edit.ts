@@ -1,15 +1,18 @@
 /** Edits a VM's settings (CPUs, memory, NICs, ISO image, high availability and start order) and resizes its disks. */
 
-import type { EditVmInput, ResizeVmInput } from '@quorate/core/api/vms';
+import type { ResizeVmInput, UpdateVmInput } from '@quorate/core/api/vms';
 import { listMissingFirmwareKinds } from '@quorate/core/compute/firmware';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { getAllDisks, withChangedDisk } from '@quorate/core/compute/vm-disks';
 import { AppError } from '@quorate/core/errors/app-error';
+import { toBytes } from '@quorate/core/resources/size';
 import { formatBytes } from '@quorate/core/text/format';
 import { z } from 'zod';
 import type { VmRecord } from '../../definitions/vm';
+import { withMetadata } from '../../resources/writer';
 import { getRequirements, planPlacementRules, readPlacementState } from '../placement/placement-state';
 import type { VmsDeps } from '../state/deps';
+import { toAuditedVm } from '../state/describe';
 import { createOperationFactory, defineOnNode } from '../state/operation';
 import { requireStopped } from '../state/queries';
 import { defineTaskHandler, type TaskHandler, updateTaskRecord, withReservedDiskSpace } from '../state/tasks';
@@ -27,7 +30,9 @@ export const createEditOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
   const defineOperation = createOperationFactory(deps);
   const defineChange = createChangeFactory(deps, hooks);
   return {
-    edit: defineChange('vm.edit', (record, input: EditVmInput, signal) => planEdit(deps, { record, input }, signal)),
+    update: defineChange('vm.edit', (record, input: UpdateVmInput, signal) =>
+      planEdit(deps, { record, input }, signal),
+    ),
     resize: defineOperation('vm.resize', ({ spec }, { disk, sizeBytes }: ResizeVmInput) => {
       const currentBytes = requireDisk(spec, disk).sizeBytes;
       if (sizeBytes <= currentBytes)
@@ -46,11 +51,12 @@ export const createEditOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
  */
 const planEdit = async (
   deps: VmsDeps,
-  { record, input }: { readonly record: VmRecord; readonly input: EditVmInput },
+  { record, input }: { readonly record: VmRecord; readonly input: UpdateVmInput },
   signal: AbortSignal,
 ): Promise<ChangePlan> => {
   const { node, spec: current } = record;
-  const { cpus = current.cpus, memoryBytes = current.memoryBytes, ha = current.ha } = input;
+  const { cpus = current.cpus, ha = current.ha, iso, secondIso } = input.spec;
+  const memoryBytes = toBytes(input.spec.memory) ?? current.memoryBytes;
   const { inventory, nodes, planNics, place, pool, requireSizeFits } = await readPlacementState(deps, signal);
   if (ha !== current.ha) await requireStopped(deps, { record, to: 'change its high availability setting' }, signal);
   const unsharedDisk = getAllDisks(current).find(({ volume }) => !pool(volume.pool.name).isShared);
@@ -65,25 +71,26 @@ const planEdit = async (
     cpus,
     memoryBytes,
     ha,
-    ...planEditedSettings(record, input, nodes),
-    placement: planPlacementRules(current.placement, input),
+    ...planEditedSettings(record, input.spec, nodes),
+    placement: planPlacementRules(current.placement, { ...input.spec, name: current.name }),
     nics,
-    iso: input.iso === null ? null : current.iso,
-    secondIso: input.secondIso === null ? undefined : current.secondIso,
+    iso: iso === null ? null : current.iso,
+    secondIso: secondIso === null ? undefined : current.secondIso,
   };
   validateDisks(spec, getAllDisks(spec));
-  const isos = await resolveIsos(deps, { vm: spec, iso: input.iso, secondIso: input.secondIso }, signal);
+  const isos = await resolveIsos(deps, { vm: spec, iso, secondIso }, signal);
   // Only capacity is checked. New rules may exclude the current node, because they apply to the VM's next placement.
   const isGrowing =
     memoryBytes > current.memoryBytes || (cpus > current.cpus && deps.config.vms.cpu_overcommit_ratio > 0);
   if (record.desired === 'running' && isGrowing)
     await place({ ...getRequirements(spec), node, ignoresRules: true, acceptsOfflineNode: true });
   else if (isGrowing) requireSizeFits(spec);
+  const updated = withMetadata({ ...record, spec }, input.metadata);
   return {
-    record: { ...record, spec },
+    record: updated,
+    audited: { before: toAuditedVm(record), after: toAuditedVm(updated, isos) },
     payload: isos,
-    needsJob:
-      typeof input.iso === 'string' || typeof input.secondIso === 'string' || listMissingFirmwareKinds(spec).length > 0,
+    needsJob: typeof iso === 'string' || typeof secondIso === 'string' || listMissingFirmwareKinds(spec).length > 0,
     warnings: nics === current.nics ? [] : getCustomNetworkWarnings(spec),
     allocationGuard: inventory.allocationGuard,
   };

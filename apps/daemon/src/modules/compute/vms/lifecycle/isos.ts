@@ -3,10 +3,9 @@ import type { VmIso, VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { JobRun } from '../../../jobs/job-kind';
 import type { VmsDeps } from '../state/deps';
+import type { IsoNames } from '../state/describe';
 import { requireImage } from './new-vm-image';
 
-/** The names of the images to insert. Null or undefined inserts nothing. */
-type IsoNames = Partial<Record<'iso' | 'secondIso', string | null | undefined>>;
 type Destination = { readonly record: { readonly spec: VmSpec; readonly node: string }; readonly run: JobRun };
 
 /**

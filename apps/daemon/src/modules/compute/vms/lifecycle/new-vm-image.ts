@@ -3,16 +3,17 @@
  * cluster does not have yet is downloaded by the job that creates the VM.
  */
 import { isCatalogImageName } from '@quorate/core/api/image-catalogs';
-import type { CreateVmInput } from '@quorate/core/api/vms';
+import type { VmRequestSpec } from '@quorate/core/api/vm-spec';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { getDefaultSize } from '@quorate/core/compute/vm-defaults';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { getProjectOf } from '@quorate/core/resources/names';
 import { resolveImageName } from '@quorate/core/resources/references';
-import { commit } from '../../../../platform/store/txn';
+import { toBytes } from '@quorate/core/resources/size';
 import { findBuild } from '../../catalogs/service';
 import { createPoolsStore } from '../../definitions/pool';
+import type { VmResource } from '../../definitions/vm';
 import type { PlacementState } from '../placement/placement-state';
 import { admitVm } from '../state/admission';
 import type { UsableImage, VmsDeps } from '../state/deps';
@@ -23,7 +24,7 @@ import { planNewSettings } from './hardware';
 export type NewVmImage = Pick<UsableImage, 'defaults' | 'kind' | 'name' | 'virtualBytes'> & {
   readonly sizeBytes: number | null;
 };
-type NewVm = { readonly request: CreateVmInput; readonly nodes: PlacementState['nodes'] };
+type NewVm = { readonly name: string; readonly request: VmRequestSpec; readonly nodes: PlacementState['nodes'] };
 
 const MIB = 2 ** 20;
 
@@ -50,21 +51,21 @@ export const requireImage = async (
 };
 
 /**
- * Returns the images of a new VM, and its request with the default sizes filled in.
+ * Returns the images and the size of a new VM.
  *
  * @throws The errors of `requireImage`, and AppError `INVALID_INPUT` if the disk is smaller than the image.
  */
-export const applyImageDefaults = async (deps: VmsDeps, { request, nodes }: NewVm, signal: AbortSignal) => {
+export const applyImageDefaults = async (deps: VmsDeps, vm: NewVm, signal: AbortSignal) => {
+  const { name, request } = vm;
   const [image, iso] = await Promise.all([
-    findDiskImage(deps, { request, nodes }, signal),
-    request.iso === undefined ? null : requireImage(deps, { name: request.iso, kind: 'iso', vm: request.name }, signal),
+    findDiskImage(deps, vm, signal),
+    request.iso === undefined ? null : requireImage(deps, { name: request.iso, kind: 'iso', vm: name }, signal),
   ]);
   const size = getDefaultSize(image ?? iso);
-  const { cpus = size.cpus, memoryBytes = size.memoryBytes } = request;
-  const diskBytes = request.diskBytes ?? Math.max(size.diskBytes ?? MIB, getMinDiskBytes(image));
+  const diskBytes = toBytes(request.diskSize) ?? Math.max(size.diskBytes ?? MIB, getMinDiskBytes(image));
   requireDiskFits(diskBytes, image);
-  const input = { ...request, cpus, memoryBytes, diskBytes };
-  return { input, image, iso };
+  const memoryBytes = toBytes(request.memory) ?? size.memoryBytes;
+  return { image, iso, cpus: request.cpus ?? size.cpus, memoryBytes, diskBytes };
 };
 
 /**
@@ -97,21 +98,20 @@ export const withDownloadedImage = async (
   const sizeBytes = hasDefaultSize ? Math.max(disk.sizeBytes, getMinDiskBytes(image)) : disk.sizeBytes;
   requireDiskFits(sizeBytes, image);
   const disks: VmSpec['disks'] = [{ ...disk, image: name, sizeBytes }, ...otherDisks];
-  for (;;) {
-    const found = await store.get(spec.name, run.signal);
+  const planWrite = async (found: VmResource | null) => {
     if (found?.value.task?.jobId !== run.id) throw supersededError(spec.name);
     const after = { ...found.value, spec: { ...found.value.spec, disks } };
     // Updating the allocation guard stops a concurrent deletion that has found the image unused.
     const { allocationGuard } = await store.inventory(run.signal);
-    const { record: updated, guard } = await admitVm(deps, { before: found.value, after, allocationGuard }, run.signal);
-    const then = [store.put(updated), ...guard.then];
-    const compares = [store.unchanged(spec.name, found.modRevision), ...guard.compares];
-    if ((await commit(deps, { compares, then }, { signal: run.signal })).ok) return { ...task, record: updated };
-  }
+    const admitted = await admitVm(deps, { before: found.value, after, allocationGuard }, run.signal);
+    return { record: admitted.record, ...admitted.guard };
+  };
+  const updated = (await store.modify(spec.name, planWrite, { signal: run.signal })) as VmResource;
+  return { ...task, record: updated.value };
 };
 
-const findDiskImage = async (deps: VmsDeps, { request, nodes }: NewVm, signal: AbortSignal) => {
-  const { image: name, name: vm } = request;
+const findDiskImage = async (deps: VmsDeps, { name: vm, request, nodes }: NewVm, signal: AbortSignal) => {
+  const name = request.image;
   if (name === undefined) return null;
   if (!isCatalogImageName(name))
     return requireImage(deps, { name, kind: 'disk', vm }, signal).catch(async (error: unknown) => {

@@ -1,7 +1,7 @@
 /** Tests that operations keep their progress and leave no record behind, against real etcd and with fake nodes. */
 import { randomUUID } from 'node:crypto';
 import { registerMigrationLimits } from '@quorate/agent/vms/migration-slots';
-import { CreateVmInputSchema } from '@quorate/core/api/vms';
+import { vmKind } from '@quorate/core/api/vms';
 import { type MigrationMark, migrationCalls, migrationRequests } from '@quorate/core/compute/migration-calls';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import type { VmSpec } from '@quorate/core/compute/vm';
@@ -61,7 +61,7 @@ const writeOperation = (vmId: string, progress: Progress) =>
   server.client.txn({ compares: [], then: [store().operations.write({ vmId, jobId: 'gone' }, progress)] }, { signal });
 
 describe('the creation of an HA VM', () => {
-  const INPUT = CreateVmInputSchema.parse({ ...WEB, ha: true, memoryBytes: 2 ** 30, nics: [], node: 'n1' });
+  const INPUT = vmKind.createSchema.parse({ metadata: WEB, spec: { ha: true, memory: '1GiB', nics: [], node: 'n1' } });
 
   it('is not failed over before its disks exist, and has no operation afterward', async () => {
     const created = createLatch<Record<string, never>>();

@@ -2,10 +2,11 @@
 
 import { ALLOW_ALL, type ProjectSpec } from '@quorate/core/api/projects';
 import type { DiskRequest } from '@quorate/core/api/vm-disks';
-import type { CreateVmInput } from '@quorate/core/api/vms';
+import type { DiskSpec, VmRequestSpec } from '@quorate/core/api/vm-spec';
 import type { DiskLimits, PoolLocation, VmDisk, VmSpec } from '@quorate/core/compute/vm';
 import { getVmSettings, type SomeVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
+import { toBytes } from '@quorate/core/resources/size';
 import { getDefaultPool } from '../../admission/admission';
 import type { PlacementState } from '../placement/placement-state';
 import type { VmsDeps } from '../state/deps';
@@ -70,31 +71,24 @@ export const planDisk = async (
   };
 };
 
-/**
- * Returns a create request whose `image`, `diskBytes` and `pool` describe the first entry of `disks`.
- *
- * @throws AppError `INVALID_INPUT` if the request gives one of these values in both forms.
- */
-export const withFirstDiskFields = (input: CreateVmInput): CreateVmInput => {
-  const [first] = input.disks ?? [];
-  if (first === undefined) return input;
-  const merge = <T>(field: string, short: T | undefined, listed: T | undefined): T | undefined => {
-    if (short === undefined || listed === undefined) return short ?? listed;
-    throw new AppError('INVALID_INPUT', {
-      message: `both "${field}" and the first entry of "disks" describe the first disk`,
-      hint: `Remove "${field}" from the request.`,
-    });
-  };
-  return {
-    ...input,
-    image: merge('image', input.image, first.image),
-    diskBytes: merge('diskBytes', input.diskBytes, first.sizeBytes),
-    pool: merge('pool', input.pool, first.pool),
-  };
+/** Converts a disk in a spec to the request that adds the disk to a VM. */
+export const toDiskRequest = ({ size, image, pool, bus, limits }: DiskSpec): DiskRequest => ({
+  sizeBytes: toBytes(size),
+  image,
+  pool,
+  bus,
+  limits: limits && { ...limits, bytesPerSecond: toBytes(limits.bytesPerSecond) },
+});
+
+/** Returns a spec whose short forms describe the system disk. The schema rejects a value in both forms. */
+export const withShortForms = (spec: VmRequestSpec): VmRequestSpec => {
+  const { image = spec.image, size: diskSize = spec.diskSize, pool = spec.pool } = spec.disks?.[0] ?? {};
+  return { ...spec, image, diskSize, pool };
 };
 
 type NewVmDisks = {
-  readonly input: CreateVmInput;
+  readonly vm: DiskContext['vm'];
+  readonly specs: readonly DiskSpec[] | undefined;
   readonly settings: SomeVmSettings;
   readonly cluster: PlacementState;
   /** The first disk, which the caller has resolved. */
@@ -104,12 +98,13 @@ type NewVmDisks = {
 /** Returns all disks of a new VM, in the order of their slots. Throws the errors of `planDisk` and `validateDisks`. */
 export const planNewVmDisks = async (
   deps: VmsDeps,
-  { input: { name, ha, disks: requests = [] }, settings, cluster, first }: NewVmDisks,
+  { vm, specs = [], settings, cluster, first }: NewVmDisks,
   signal: AbortSignal,
 ): Promise<PlannedDisk[]> => {
+  const requests = specs.map(toDiskRequest);
   const disks: PlannedDisk[] = [{ ...first, bus: requests[0]?.bus, limits: normalizeLimits(requests[0]?.limits) }];
   for (const request of requests.slice(1))
-    disks.push(await planDisk(deps, { request, cluster, defaultPool: first.pool, vm: { name, ha } }, signal));
+    disks.push(await planDisk(deps, { request, cluster, defaultPool: first.pool, vm }, signal));
   validateDisks(settings, disks);
   return disks;
 };
@@ -119,7 +114,7 @@ export const planNewVmDisks = async (
  * if an HA VM would not get a shared pool.
  */
 export const choosePool = async (
-  { pool: name, ha }: CreateVmInput,
+  { pool: name, ha }: VmRequestSpec,
   cluster: PlacementState,
   limits: ProjectSpec,
 ): Promise<PoolLocation> => {

@@ -1,14 +1,14 @@
 /** Tests a request to create a VM that reaches several replicas, against real etcd and with a fake node. */
 import { createHash } from 'node:crypto';
-import { CreateVmInputSchema } from '@quorate/core/api/vms';
+import { vmKind } from '@quorate/core/api/vms';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { createResources } from '../../../../platform/resources/resource-store';
 import { createVmsStore } from '../../definitions/vm';
 import { fakeNode, startReplica } from '../testing/fake-nodes';
 
 const { signal } = new AbortController();
-const INPUT = CreateVmInputSchema.parse({ name: 'web', ha: true, memoryBytes: 2 ** 30, nics: [] });
+const INPUT = vmKind.createSchema.parse({ metadata: { name: 'web' }, spec: { ha: true, memory: '1GiB', nics: [] } });
 
 let server: TestEtcd;
 beforeAll(async () => {
@@ -38,6 +38,20 @@ describe('a request to create a VM', () => {
     await expect(second.vms.create(INPUT, requestWithKey('b'))).rejects.toMatchObject({ code: 'CONFLICT' });
     expect(second.commitAttempts()).toBe(0);
     expect(node.vms.size).toBe(1);
+  });
+
+  it('adds the new VM to the audit entry, without the cloud-init secrets', async () => {
+    const { vms } = startReplica(server.client, { nodes: [fakeNode('n1')] });
+    const change = vi.fn();
+    const metadata = { name: 'web', labels: { app: 'web' } };
+    const spec = { ...INPUT.spec, cloudInit: { user: 'ada', userData: '#!/bin/sh\necho hunter2' } };
+    await vms.create({ metadata, spec }, { ...requestWithKey('a'), audit: { change } });
+    const after = {
+      metadata: { labels: { app: 'web' }, description: '' },
+      spec: { memory: '1GiB', ha: true, disks: [{ pool: 'nas' }], cloudInit: { user: 'ada' } },
+    };
+    expect(change.mock.lastCall).toMatchObject([{ before: null, after }]);
+    expect(JSON.stringify(change.mock.calls)).not.toMatch(/hunter2|\/srv\/nas/);
   });
 
   it('creates one VM when a retry commits before the first attempt', async () => {

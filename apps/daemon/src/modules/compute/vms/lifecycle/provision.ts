@@ -5,7 +5,8 @@
 
 import { randomBytes } from 'node:crypto';
 import type { RestoreVmBackupInput } from '@quorate/core/api/vm-backups';
-import type { CloneVmInput, CreateVmInput, VmTask } from '@quorate/core/api/vms';
+import type { NicSpec } from '@quorate/core/api/vm-spec';
+import { type CloneVmInput, type CreateVmInput, type VmTask, vmKind } from '@quorate/core/api/vms';
 import { getRequiredCapabilities } from '@quorate/core/compute/capabilities';
 import { listFirmwareKinds, nameFirmwareVolumes } from '@quorate/core/compute/firmware';
 import { toClonedNicRequest } from '@quorate/core/compute/nic-options';
@@ -26,10 +27,12 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import type { StoredVm } from '../../definitions/vm';
 import { getDiskOptions } from '../../definitions/vm-backup-devices';
+import { alreadyExistsError, uuidFromBytes } from '../../resources/writer';
 import { getRequirements, planPlacementRules, readPlacementState } from '../placement/placement-state';
 import { readProjectLimits } from '../state/admission';
 import { confirmRecord, isConfirmed } from '../state/confirm-restored-records';
 import type { VmsDeps } from '../state/deps';
+import { toAuditedVm } from '../state/describe';
 import { requireStopped } from '../state/queries';
 import { withSshForward } from '../state/ssh-forward';
 import {
@@ -51,20 +54,11 @@ import { cloneFirmware, provideFirmwareForNewVm } from './firmware';
 import { planNewSettings } from './hardware';
 import { resolveIsos, withInsertedIsos } from './isos';
 import { applyImageDefaults, withDownloadedImage } from './new-vm-image';
-import { choosePool, planNewVmDisks, withFirstDiskFields } from './plan-disks';
+import { choosePool, planNewVmDisks, withShortForms } from './plan-disks';
 import { planRestoredVm } from './restore-plan';
 import { waitForFirstNode } from './wait-for-local-node';
 
-const DEFAULT_NICS = [{ network: 'default', forwards: [] }];
-
-/**
- * Formats the first 16 bytes as a version 4 UUID (RFC 9562, section 5.4). The version digit is always 4 and the variant
- * digit is always 8. The mapping must not change, because a retried request must get the same ID on every replica.
- */
-const uuidFromBytes = (bytes: Buffer): string => {
-  const hex = bytes.toString('hex', 0, 16);
-  return [hex.slice(0, 8), hex.slice(8, 12), `4${hex.slice(13, 16)}`, `8${hex.slice(17, 20)}`, hex.slice(20)].join('-');
-};
+const DEFAULT_NICS: NicSpec[] = [{ network: 'default' }];
 
 /**
  * Returns the identity fields of a new VM and a function that names its volumes. Every retry of a request gets the same
@@ -87,12 +81,10 @@ export const newVmIdentity = ({ clock, generation }: VmsDeps, name: string, { ac
 export const requireNameFree = (found: StoredVm | null): void => {
   if (found === null) return;
   const { spec, task } = found.value;
-  const jobHint =
-    task?.isDone === false ? ` If you are repeating a request, run "quorate job wait ${task.jobId}" instead.` : '';
-  throw new AppError('CONFLICT', {
-    message: `VM ${spec.name} already exists`,
-    hint: `Choose a different name.${jobHint}`,
-  });
+  const error = alreadyExistsError(vmKind, spec.name);
+  if (task?.isDone !== false) throw error;
+  const hint = `${error.hint} If you are repeating a request, run "quorate job wait ${task.jobId}" instead.`;
+  throw new AppError(error.code, { message: error.message, hint, data: error.data });
 };
 
 /** Returns the record of a new VM. */
@@ -107,24 +99,30 @@ export const withMetadata = (vm: StoredVm, metadata: StoredVm['value']['metadata
   value: { ...vm.value, metadata },
 });
 
-const planCreate = async (deps: VmsDeps, request: CreateVmInput, context: RequestContext): Promise<TaskPlan> => {
+const planCreate = async (deps: VmsDeps, input: CreateVmInput, context: RequestContext): Promise<TaskPlan> => {
   const { signal } = context;
+  const { name, labels, description } = input.metadata;
+  const request = withShortForms(input.spec);
+  const { ha = false, cloudInit, nics: nicSpecs = DEFAULT_NICS } = request;
+  const start = request.powerState !== 'stopped';
   const [cluster, limits] = await Promise.all([
     readPlacementState(deps, signal),
-    readProjectLimits(deps, request.name, signal),
+    readProjectLimits(deps, name, signal),
   ]);
-  const { input, image, iso } = await applyImageDefaults(deps, { request, nodes: cluster.nodes }, signal);
-  const { name, cpus, memoryBytes, ha, start, cloudInit, nics: requests = DEFAULT_NICS } = input;
-  const placement = planPlacementRules(undefined, input);
+  const { nodes } = cluster;
+  const { image, iso, cpus, memoryBytes, diskBytes } = await applyImageDefaults(deps, { name, request, nodes }, signal);
+  const placement = planPlacementRules(undefined, { ...request, name });
   // The node is not known yet. Placement checks the port forwards against each candidate node.
+  const requests = nicSpecs.map(({ forwards = [], ...nic }) => ({ ...nic, forwards }));
   const nics = await cluster.planNics({ name, requests });
   const seedPlan = await planNewSeed(deps, { name, cloudInit, image, nics }, context);
-  if (!start) cluster.requireSizeFits(input);
-  const settings = planNewSettings({ input, image: (image ?? iso)?.defaults, nodes: cluster.nodes });
-  const isos = await resolveIsos(deps, { vm: { ...settings, name }, secondIso: input.secondIso }, signal);
-  const pool = await choosePool(input, cluster, limits);
-  const first = { pool, sizeBytes: input.diskBytes, image: image?.name ?? null };
-  const plannedDisks = await planNewVmDisks(deps, { input, settings, cluster, first }, signal);
+  if (!start) cluster.requireSizeFits({ name, cpus, memoryBytes });
+  const settings = planNewSettings({ input: request, image: (image ?? iso)?.defaults, nodes });
+  const isos = await resolveIsos(deps, { vm: { name }, secondIso: request.secondIso }, signal);
+  const pool = await choosePool(request, cluster, limits);
+  const first = { pool, sizeBytes: diskBytes, image: image?.name ?? null };
+  const newDisks = { vm: { name, ha }, specs: request.disks, settings, cluster, first };
+  const plannedDisks = await planNewVmDisks(deps, newDisks, signal);
   const pools = plannedDisks.map((disk) => ({ name: disk.pool.name, bytes: 0 }));
   const node = await cluster.place({
     name,
@@ -132,9 +130,9 @@ const planCreate = async (deps: VmsDeps, request: CreateVmInput, context: Reques
     memoryBytes: start ? memoryBytes : 0,
     pools,
     nics,
-    node: input.node,
+    node: request.node,
     placement,
-    labels: input.labels,
+    labels,
     capabilities: getRequiredCapabilities(settings),
   });
   const { fields, volume } = newVmIdentity(deps, name, context);
@@ -147,21 +145,19 @@ const planCreate = async (deps: VmsDeps, request: CreateVmInput, context: Reques
     loginUser: seedPlan.user,
     cloudInit: seedPlan.summary,
     nics:
-      seedPlan.hasKeys && input.forwardSsh !== false
+      seedPlan.hasKeys && request.forwardSsh !== false
         ? await withSshForward(deps, { node, nics, limits }, signal)
         : nics,
   };
   const spec = { ...fields, ...settings, ...access, cpus, memoryBytes, disks, iso: null, seed, ha, placement };
   const vm = newStoredVm(spec, node, start);
-  const metadata = { labels: input.labels, description: input.description, createdBySet: context.actor.manifestSet };
+  const metadata = { labels, description, createdBySet: context.actor.manifestSet };
+  const record = { ...vm.value, metadata, seedDigests: seedPlan.digests };
+  const isoNames = { ...isos, iso: iso?.name ?? null };
   return {
-    records: [{ ...vm, value: { ...vm.value, metadata, seedDigests: seedPlan.digests } }],
-    payload: {
-      ...isos,
-      iso: iso?.name ?? null,
-      ...seedPlan.payload,
-      hasDefaultSize: request.diskBytes === undefined,
-    },
+    records: [{ ...vm, value: record }],
+    audited: { before: null, after: toAuditedVm(record, isoNames) },
+    payload: { ...isoNames, ...seedPlan.payload, hasDefaultSize: request.diskSize === undefined },
     secrets: Object.keys(seedPlan.payload),
     warnings: seedPlan.warnings,
     allocationGuard: cluster.inventory.allocationGuard,
@@ -285,11 +281,7 @@ export const createProvisioning = (deps: VmsDeps, watch: (task: VmTask) => void)
   return {
     /** Creates a VM. Throws `CONFLICT`, `NOT_FOUND`, `IMAGE_INVALID`, `QUOTA_EXCEEDED`, and placement errors. */
     create: (input: CreateVmInput, context: RequestContext) =>
-      submit(
-        { name: input.name, kind: 'vm.create' },
-        () => planCreate(deps, withFirstDiskFields(input), context),
-        context,
-      ),
+      submit({ name: input.metadata.name, kind: 'vm.create' }, () => planCreate(deps, input, context), context),
     /** Restores a backup as a new VM. Throws the same errors as `create`. */
     restore: (input: RestoreVmBackupInput, context: RequestContext) =>
       submit({ name: input.as, kind: 'vm.restore' }, () => planRestore(deps, input, context), context),

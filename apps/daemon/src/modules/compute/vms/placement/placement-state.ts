@@ -3,7 +3,7 @@
  * Free space and bridges are known only to the nodes, so they are checked last, starting with the best node.
  */
 
-import type { NicRequest } from '@quorate/core/api/vms';
+import type { NicRequest } from '@quorate/core/api/vm-spec';
 import { getRequiredCapabilities } from '@quorate/core/compute/capabilities';
 import { createClusterLoad, type PlacementVm } from '@quorate/core/compute/cluster-load';
 import { findBridgeProblem } from '@quorate/core/compute/nic-options';

@@ -1,6 +1,6 @@
 /** Tests how VMs are placed, against real etcd and with fake nodes. */
 import { createHash } from 'node:crypto';
-import { CreateVmInputSchema } from '@quorate/core/api/vms';
+import { vmKind } from '@quorate/core/api/vms';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { z } from 'zod';
@@ -25,8 +25,11 @@ const requestWithKey = (key: string) => {
   const seed = (label: string) => createHash('sha256').update(`${key} ${label}`).digest();
   return { actor: { name: 'ada' }, signal, idempotency: { seed, isRetry: false } };
 };
-const create = (replica: Replica, input: z.input<typeof CreateVmInputSchema>) =>
-  replica.vms.create(CreateVmInputSchema.parse({ pool: 'nas', nics: [], ...input }), requestWithKey(input.name));
+type NewVm = z.input<typeof vmKind.spec> & { readonly name: string; readonly labels?: Record<string, string> };
+const create = (replica: Replica, { name, labels, ...spec }: NewVm) => {
+  const input = vmKind.createSchema.parse({ metadata: { name, labels }, spec: { pool: 'nas', nics: [], ...spec } });
+  return replica.vms.create(input, requestWithKey(name));
+};
 const readRecord = async (name: string) => (await store().get(name, signal))?.value;
 const untilApplied = (name: string) =>
   expect.poll(() => readRecord(name), { timeout: 45_000 }).toMatchObject({ change: { state: 'applied' } });
@@ -39,16 +42,16 @@ describe('creating VMs', () => {
     const first = startReplica(server.client, { nodes });
     const second = startReplica(server.client, { nodes });
     // Each node has 3,584 MiB for VMs.
-    const memoryBytes = (3_500 / vmsPerNode) * MIB;
+    const memory = `${3_500 / vmsPerNode}MiB`;
     const requestCount = vmsPerNode * nodes.length;
     await Promise.all(
       Array.from({ length: requestCount }, (_, index) =>
-        create(index % 2 === 0 ? first : second, { name: `vm${index}`, memoryBytes, ha: true }),
+        create(index % 2 === 0 ? first : second, { name: `vm${index}`, memory, ha: true }),
       ),
     );
     const cache = await store().read(signal);
     expect(nodes.map(({ name }) => cache.find('node', name).length)).toEqual(nodes.map(() => vmsPerNode));
-    await expect(create(first, { name: 'extra', memoryBytes })).rejects.toMatchObject({ code: 'NODE_UNSCHEDULABLE' });
+    await expect(create(first, { name: 'extra', memory })).rejects.toMatchObject({ code: 'NODE_UNSCHEDULABLE' });
     // Without the queue, each request would compete with all the others.
     expect(first.commitAttempts() + second.commitAttempts()).toBeLessThan(5 * requestCount);
   };
@@ -62,15 +65,15 @@ describe('creating VMs', () => {
   it('rejects a stopped VM that is too large for every node, also in an edit', async () => {
     const large = { ...fakeNode('large'), memoryBytes: 8_192 * MIB, isAlive: false };
     const replica = startReplica(server.client, { nodes: [fakeNode('small'), large] });
-    const tooLarge = { name: 'db', memoryBytes: 8_000 * MIB };
+    const tooLarge = { memory: '8000MiB' };
     const message = 'VM db requires 8000 MiB of memory, but the largest node provides 7680 MiB';
-    await expect(create(replica, { ...tooLarge, start: false })).rejects.toThrow(message);
-    await create(replica, { name: 'db', memoryBytes: 7_680 * MIB, start: false });
+    await expect(create(replica, { name: 'db', ...tooLarge, powerState: 'stopped' })).rejects.toThrow(message);
+    await create(replica, { name: 'db', memory: '7680MiB', powerState: 'stopped' });
     await untilIdle('db');
-    await expect(replica.vms.edit(tooLarge, requestWithKey('grow'))).rejects.toThrow(message);
+    await expect(replica.vms.update({ name: 'db', spec: tooLarge }, requestWithKey('grow'))).rejects.toThrow(message);
     // A VM that has become too large can still be edited.
     large.memoryBytes = 4_096 * MIB;
-    await replica.vms.edit({ name: 'db', startOrder: 1 }, requestWithKey('reorder'));
+    await replica.vms.update({ name: 'db', spec: { startOrder: 1 } }, requestWithKey('reorder'));
     expect((await readRecord('db'))?.spec).toMatchObject({ memoryBytes: 7_680 * MIB, startOrder: 1 });
   });
 
@@ -78,9 +81,11 @@ describe('creating VMs', () => {
     const replica = startReplica(server.client, { nodes: [fakeNode('n1'), { ...fakeNode('n2'), haProblem: 'NFS 3' }] });
     const rejection = { code: 'POOL_UNSAFE_FOR_HA', message: expect.stringContaining('NFS 3') };
     await expect(create(replica, { name: 'a', ha: true })).rejects.toMatchObject(rejection);
-    await create(replica, { name: 'a', start: false });
+    await create(replica, { name: 'a', powerState: 'stopped' });
     await untilIdle('a');
-    await expect(replica.vms.edit({ name: 'a', ha: true }, requestWithKey('edit'))).rejects.toMatchObject(rejection);
+    await expect(replica.vms.update({ name: 'a', spec: { ha: true } }, requestWithKey('edit'))).rejects.toMatchObject(
+      rejection,
+    );
   });
 
   it('asks only the best node for its free space, and other nodes if its pool is full', async () => {
@@ -105,7 +110,7 @@ describe('placement rules', () => {
   const startCluster = async () => {
     const nodes = labeledNodes();
     const replica = startReplica(server.client, { nodes });
-    await create(replica, { name: 'large', ha: true, memoryBytes: 2_048 * MIB, node: 'n4' });
+    await create(replica, { name: 'large', ha: true, memory: '2GiB', node: 'n4' });
     expect(await create(replica, { name: 'db1', ha: true, placement })).toMatchObject({ node: 'n1' });
     await create(replica, { name: 'db2', ha: true, labels: { app: 'db' }, node: 'n3' });
     await Promise.all(['large', 'db1', 'db2'].map(untilIdle));
@@ -152,16 +157,24 @@ describe('placement rules', () => {
     const { replica } = await startCluster();
     await create(replica, { name: 'cache', ha: true, node: 'n3' });
     await untilIdle('cache');
-    expect((await replica.vms.get('db2', signal)).placementProblem).toBeUndefined();
-    await replica.vms.edit({ name: 'cache', placement: { requiredAntiAffinity: ['app=db'] } }, requestWithKey('a'));
-    expect((await replica.vms.get('db2', signal)).placementProblem).toContain('cache has the anti-affinity rule');
+    expect((await replica.vms.get('db2', signal)).status.placementProblem).toBeUndefined();
+    await replica.vms.update(
+      { name: 'cache', spec: { placement: { requiredAntiAffinity: ['app=db'] } } },
+      requestWithKey('a'),
+    );
+    expect((await replica.vms.get('db2', signal)).status.placementProblem).toContain(
+      'cache has the anti-affinity rule',
+    );
   });
 
   it('can be edited to exclude the current node, which a rebalance then plans to fix', async () => {
     const { replica } = await startCluster();
-    await replica.vms.edit({ name: 'db1', placement: { requiredNodeSelectors: ['disk=hdd'] } }, requestWithKey('a'));
+    await replica.vms.update(
+      { name: 'db1', spec: { placement: { requiredNodeSelectors: ['disk=hdd'] } } },
+      requestWithKey('a'),
+    );
     await untilApplied('db1');
-    expect((await replica.vms.get('db1', signal)).placement).toMatchObject({ requiredAntiAffinity: ['app=db'] });
+    expect((await replica.vms.get('db1', signal)).spec.placement).toMatchObject({ requiredAntiAffinity: ['app=db'] });
     const { migrations } = await replica.vms.planRebalance({ maxMigrations: 1, includeLocalDisks: false }, signal);
     expect(migrations).toMatchObject([{ name: 'db1', from: 'n1', to: 'n2' }]);
   });

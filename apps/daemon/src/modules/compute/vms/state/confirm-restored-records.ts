@@ -35,6 +35,15 @@ export const getLastFenceBefore = async (
 };
 
 /**
+ * Returns the record for a write that does not confirm it. The revision of a restored record shows which copies of the
+ * VM are newer than the record. A write changes that revision, so it must store the bound.
+ */
+export const withLastFence = async (deps: VmsDeps, vm: StoredVm, signal: AbortSignal): Promise<VmRecord> =>
+  isConfirmed(deps, vm.value)
+    ? vm.value
+    : { ...vm.value, validUpToFence: String(await getLastFenceBefore(deps, vm, signal)) };
+
+/**
  * Returns true if a node's copy of the VM may be newer than the record. A stopped copy on another node is a leftover if
  * its fencing token is not above `lastFence`, which comes from `getLastFenceBefore`.
  */

@@ -2,11 +2,13 @@
  * Helpers for the operations on an existing VM (`power.ts`, `edit.ts`, `snapshots.ts` and `delete.ts`). Each operation
  * has an API method that validates the request and records a task, and a job handler that performs the task.
  */
-import type { VmTask } from '@quorate/core/api/vms';
+import type { UpdateMetadata } from '@quorate/core/api/resources';
+import { type VmTask, vmKind } from '@quorate/core/api/vms';
 import { hasTaskTrait, type TaskKindName } from '@quorate/core/compute/task-kinds';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
-import type { StoredVm, VmRecord } from '../../definitions/vm';
+import type { VmRecord, VmResource } from '../../definitions/vm';
+import { requireSameIdentity, requireUnchanged } from '../../resources/writer';
 import type { VmsDeps } from './deps';
 import {
   type RequestContext,
@@ -18,26 +20,30 @@ import {
   throwVmNotFound,
 } from './tasks';
 
-/** The input of an operation, which contains at least the name of the VM. */
-export type Named = { readonly name: string };
+/** The input of an operation. An update has its preconditions in `metadata`, and a deletion in `resourceVersion`. */
+export type Named = {
+  readonly name: string;
+  readonly metadata?: UpdateMetadata | undefined;
+  readonly resourceVersion?: string | undefined;
+};
 /** The task that an operation records. If `record` is absent, the task is added to the current record. */
 export type Plan = Omit<TaskPlan, 'records'> & { readonly record?: VmRecord };
 
 /**
  * Checks that a request may change a VM now. A forced stop may replace an interruptible task. With `replacesChange`,
- * the request does not wait for a pending start, stop or edit.
+ * the request does not wait for a pending start, stop or edit. The caller must first rule out a retry of an applied
+ * request, because that request has changed the VM's version.
  *
- * @throws AppError `VM_BUSY`.
+ * @throws AppError `CONFLICT` for an outdated version, `INVALID_INPUT` for another name in `metadata`, or `VM_BUSY`.
  */
 export const requireAvailable = async (
   deps: VmsDeps,
-  {
-    record,
-    input,
-    replacesChange,
-  }: { readonly record: VmRecord; readonly input: Named; readonly replacesChange: boolean },
+  { vm, input, replacesChange }: { readonly vm: VmResource; readonly input: Named; readonly replacesChange: boolean },
   signal: AbortSignal,
 ): Promise<void> => {
+  const record = vm.value;
+  requireUnchanged(vmKind, vm, input.metadata ?? { resourceVersion: input.resourceVersion });
+  requireSameIdentity(vm, input.metadata);
   const isForced = 'force' in input && input.force === true;
   if (isForced && hasTaskTrait(record.task?.kind, 'interruptible')) return;
   await (replacesChange ? requireNoActiveJob : requireIdle)(deps, record, signal);
@@ -55,10 +61,11 @@ export const createOperationFactory =
     plan: (record: VmRecord, input: Input, signal: AbortSignal) => Promise<Plan> | Plan = () => ({}),
   ) =>
   (input: Input, context: RequestContext): Promise<VmTask> => {
-    const planTask = async (found: StoredVm | null): Promise<TaskPlan> => {
-      const { value, modRevision } = found ?? throwVmNotFound(input.name);
+    const planTask = async (found: VmResource | null): Promise<TaskPlan> => {
+      const vm = found ?? throwVmNotFound(input.name);
+      const { value, modRevision } = vm;
       const replacesChange = hasTaskTrait(kind, 'stopsVm');
-      await requireAvailable(deps, { record: value, input, replacesChange }, context.signal);
+      await requireAvailable(deps, { vm, input, replacesChange }, context.signal);
       const { record = value, ...rest } = await plan(value, input, context.signal);
       return { ...rest, records: [{ value: record, modRevision }] };
     };

@@ -3,27 +3,28 @@
  * This file also has the functions that query nodes directly, for decisions that must not rely on a stored status.
  */
 
+import { API_VERSION } from '@quorate/core/api/resources';
 import { filterBySearch } from '@quorate/core/api/search';
-import type { ListVmsInput, ListVmsOutput, Vm } from '@quorate/core/api/vms';
+import { type ListVmsInput, type ListVmsOutput, type Vm, vmKind } from '@quorate/core/api/vms';
 import { getNicModel, getVlan } from '@quorate/core/compute/nic-options';
 import { getOverlayNames } from '@quorate/core/compute/overlay';
 import { findRuleViolations } from '@quorate/core/compute/placement';
 import { getSlot, hasProcess, type VmState, type VmStatus } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
-import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { compileSelector } from '@quorate/core/resources/label-selector';
-import { withCondition } from '@quorate/core/resources/metadata';
+import { DEFAULT_PROJECT, withCondition } from '@quorate/core/resources/metadata';
 import { withTimeout } from '@quorate/kit/abort';
 import { findPosition } from '../../../../platform/resources/indexed-copy';
 import { ALL_PROJECTS, type ProjectFilter } from '../../../../platform/rpc/project-scope';
 import { getQuota, getUsedAmounts, trackUsedAmounts } from '../../admission/vm-quota';
+import { imageResource } from '../../definitions/pool';
 import type { VmRecord, VmReport, VmResource } from '../../definitions/vm';
 import { getOpenChange, toConvergedCondition } from './change-state';
 import type { VmsDeps } from './deps';
+import { describeVm, toDiskStatus } from './describe';
 import { describeSshAccess } from './ssh-forward';
 import { isMissing, MISSING_CONDITION, toReadyCondition } from './status';
-import { toStorageFields } from './storage-fields';
 import { findVm, getPendingJob, isJobActive, throwVmNotFound } from './tasks';
 
 /** How long a request waits for new usage samples. A node that responds later is shown with its previous samples. */
@@ -77,9 +78,9 @@ export const requireStopped = async (
     });
 };
 
-/** Returns the VM cache, once the caches of VMs and nodes include every acknowledged write. */
-export const readCaches = async ({ store, nodeRecords }: VmsDeps, signal: AbortSignal) =>
-  (await Promise.all([store.read(signal), nodeRecords.read(signal)]))[0];
+/** Returns the VM cache, once the caches of VMs, nodes and images include every acknowledged write. */
+export const readCaches = async ({ store, nodeRecords, resources }: VmsDeps, signal: AbortSignal) =>
+  (await Promise.all([store.read(signal), nodeRecords.read(signal), resources.of(imageResource).read(signal)]))[0];
 
 type StatusSources = Pick<VmsDeps, 'nodeRecords' | 'store'>;
 
@@ -111,7 +112,7 @@ export const getVmState = (deps: StatusSources, vm: VmResource): VmState =>
   getReport(deps, vm)?.state ?? (isMissing(deps.store.cache.status(vm.name)) ? 'missing' : 'unknown');
 
 /** Returns the latest usage of a cached VM, or null if the VM has no process or no recent sample. */
-export const getUsage = (deps: VmsDeps, vm: VmResource): Vm['usage'] => {
+export const getUsage = (deps: VmsDeps, vm: VmResource): Vm['status']['usage'] => {
   const sample = deps.usage.get(vm.value);
   if (sample === undefined || !hasProcess(getReport(deps, vm)?.state ?? 'stopped')) return null;
   if (getSilence(deps, vm.value.node) !== null) return null;
@@ -123,7 +124,7 @@ export const getUsage = (deps: VmsDeps, vm: VmResource): Vm['usage'] => {
 };
 
 /** Returns the conditions of a cached VM. `Ready` is unknown while the VM's node is not responding. */
-export const getConditions = (deps: StatusSources, vm: VmResource): Vm['conditions'] => {
+const getConditions = (deps: StatusSources, vm: VmResource): Vm['status']['conditions'] => {
   const { node, spec } = vm.value;
   const { reportedAtMs, conditions } = deps.store.cache.status(vm.name);
   const silence = getSilence(deps, node);
@@ -138,7 +139,7 @@ export const getConditions = (deps: StatusSources, vm: VmResource): Vm['conditio
 
 const toStatusFields = (deps: VmsDeps, vm: VmResource) => {
   const { node, task } = vm.value;
-  const { reportedAtMs } = deps.store.cache.status(vm.name);
+  const { reportedAtMs, observedGeneration } = deps.store.cache.status(vm.name);
   const report = getReport(deps, vm);
   const silence = getSilence(deps, node);
   const atMs = report === null ? null : (silence?.sinceMs ?? reportedAtMs);
@@ -157,6 +158,7 @@ const toStatusFields = (deps: VmsDeps, vm: VmResource) => {
     hasGuestAgent: report?.guestAgent !== undefined,
     isStale: silence !== null,
     reportedAt: atMs === null ? null : new Date(atMs).toISOString(),
+    observedGeneration,
     conditions: getConditions(deps, vm),
     usage: getUsage(deps, vm),
   };
@@ -186,30 +188,36 @@ export const toVm = async (deps: VmsDeps, vm: VmResource, signal: AbortSignal): 
   }
   const task = isJobActive(job) ? { jobId: job.id, kind: job.kind } : null;
   const failed = task === null && job?.phase !== 'cancelled' ? job : null;
+  const { project = DEFAULT_PROJECT } = metadata;
+  // A manifest that named a hidden public image without its project would replace the VM.
+  const toImageName = (image: string): string =>
+    deps.resources.of(imageResource).cache.get(`${image}@${project}`) ? `${image}@${DEFAULT_PROJECT}` : image;
   return {
-    ...spec,
-    ...getVmSettings(spec),
-    labels: metadata.labels,
-    description: metadata.description,
-    node,
-    ...toStatusFields(deps, vm),
-    placementProblem: findPlacementProblem(deps, vm),
-    lastMigration: record.lastMigration?.report,
-    ...toStorageFields(spec, getReport(deps, vm)),
-    cloudInit: spec.cloudInit,
-    nics: spec.nics.map((nic, index) => ({
-      ...nic,
-      ...getOverlayNames(spec.name, nic),
-      network: nic.network.name,
-      slot: getSlot(nic, index),
-      model: getNicModel(spec, nic),
-      vlan: getVlan(nic),
-      guestAddresses: getGuestAddresses(deps, vm, nic.mac),
-    })),
-    loginUser: spec.loginUser ?? undefined,
-    ssh: describeSshAccess(deps, record),
-    task,
-    failure: failed?.error ? { jobId: failed.id, kind: failed.kind, ...failed.error } : null,
+    apiVersion: API_VERSION,
+    kind: vmKind.kind,
+    metadata: { ...metadata, project },
+    spec: describeVm(record, toImageName),
+    status: {
+      node,
+      ...toStatusFields(deps, vm),
+      ...toDiskStatus(spec, getReport(deps, vm)),
+      cloudInit: spec.cloudInit,
+      nics: spec.nics.map((nic, index) => ({
+        ...nic,
+        ...getOverlayNames(spec.name, nic),
+        network: nic.network.name,
+        slot: getSlot(nic, index),
+        model: getNicModel(spec, nic),
+        vlan: getVlan(nic),
+        guestAddresses: getGuestAddresses(deps, vm, nic.mac),
+      })),
+      ssh: describeSshAccess(deps, record),
+      placementProblem: findPlacementProblem(deps, vm),
+      lastMigration: record.lastMigration?.report,
+      snapshots: spec.snapshots,
+      task,
+      failure: failed?.error ? { jobId: failed.id, kind: failed.kind, ...failed.error } : null,
+    },
   };
 };
 
@@ -227,7 +235,7 @@ const getSearchTerms = (deps: StatusSources, vm: VmResource) => [
 
 /** Returns the VMs of the projects that a request covers. */
 export const filterByProject = (vms: readonly VmResource[], projects: ProjectFilter): readonly VmResource[] =>
-  projects.isAll ? vms : vms.filter(({ metadata }) => projects.includes(metadata.project));
+  projects.isAll ? vms : vms.filter(({ metadata }) => projects.includes(metadata.project ?? DEFAULT_PROJECT));
 
 /** Returns the cached VMs that match a request's filters, sorted by name. Without filters, no VM is examined. */
 const findMatching = (deps: VmsDeps, { node, selector, state, search }: ListVmsInput): readonly VmResource[] => {
@@ -281,9 +289,10 @@ export const createVmQueries = (deps: VmsDeps) => {
       const start = matching[position]?.name === cursor ? position + 1 : position;
       const page = matching.slice(start, start + limit);
       return {
-        vms: await describeVms(deps, page, signal),
+        items: await describeVms(deps, page, signal),
         total: matching.length,
         nextCursor: matching.length > start + limit ? (page.at(-1)?.name ?? null) : null,
+        unreadable: deps.store.cache.unreadable().filter((name) => projects.includesName(name)),
         used,
         quota: projects.isRestricted ? { vms: 0, cpus: 0, memoryBytes: 0, diskBytes: 0 } : getQuota(deps.config),
       };

@@ -1,13 +1,13 @@
 /** Tests how VM statuses are stored and read, against real etcd, with fake nodes that use the agent's reporter. */
 import { createHash, randomUUID } from 'node:crypto';
-import { CreateVmInputSchema, ListVmsInputSchema, type Vm } from '@quorate/core/api/vms';
+import { ListVmsInputSchema, type Vm, vmKind } from '@quorate/core/api/vms';
 import { type ProcessState, VmSpecSchema } from '@quorate/core/compute/vm';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { createLatch } from '@quorate/kit/abort';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { createResources } from '../../../../platform/resources/resource-store';
 import { keysForResource } from '../../../../platform/store/keys';
-import { createNodesStore } from '../../definitions/node';
+import { buildNodeRecord, createNodesStore } from '../../definitions/node';
 import { createVmsStore } from '../../definitions/vm';
 import { type FakeNode, fakeNode, SHARED_POOL, startReplica } from '../testing/fake-nodes';
 
@@ -28,13 +28,12 @@ const openStore = () => createVmsStore(createResources({ etcd: server.client }))
 const readStatus = async (name: string) => (await openStore().read(signal)).status(name);
 const storeNode = (name: string, isAlive: boolean) => {
   const facts = { cpus: 8, memoryBytes: 2 ** 32, arch: 'x64', accel: null, qemuVersion: null, quorateVersion: '0.4.0' };
-  const times = { sinceMs: Date.parse(SILENT_SINCE), joinedAtMs: 0 };
   const nodes = createNodesStore(server.client, createResources({ etcd: server.client }));
-  const put = nodes.put({ v: 1, name, publicKeyPem: null, facts, isAlive, isDrained: false, ...times });
+  const put = nodes.put({ ...buildNodeRecord({ name, publicKeyPem: null, facts }, Date.parse(SILENT_SINCE)), isAlive });
   return server.client.txn({ compares: [], then: [put] }, { signal });
 };
 const createVm = async (replica: Replica, name: string) => {
-  const input = CreateVmInputSchema.parse({ name, node: 'n1', ha: true, nics: [] });
+  const input = vmKind.createSchema.parse({ metadata: { name }, spec: { node: 'n1', ha: true, nics: [] } });
   const seed = (label: string) => createHash('sha256').update(`${name} ${label}`).digest();
   await replica.vms.create(input, { actor: { name: 'ada' }, signal, idempotency: { seed, isRetry: false } });
   await expect.poll(async () => (await openStore().get(name, signal))?.value.task?.isDone, POLL).toBe(true);
@@ -71,7 +70,7 @@ describe('the status of a VM', { timeout: 60_000 }, () => {
     changeState('panicked');
     await expect.poll(() => readStatus('web'), POLL).toMatchObject({ conditions: [{ reason: 'Panicked' }] });
     node.vms.clear();
-    expect(await replica.vms.get('web', signal)).toMatchObject({ state: 'panicked', isStale: false });
+    expect((await replica.vms.get('web', signal)).status).toMatchObject({ state: 'panicked', isStale: false });
   });
 
   it('is announced again after a failed attempt to store it', { tags: ['extended'] }, async () => {
@@ -122,7 +121,7 @@ describe('the status of a VM', { timeout: 60_000 }, () => {
   it('is kept and marked as stale while its node is silent', async () => {
     const { replica } = await setUp();
     await storeNode('n1', false);
-    expect(await replica.vms.get('web', signal)).toMatchObject({
+    expect((await replica.vms.get('web', signal)).status).toMatchObject({
       state: 'running',
       isStale: true,
       reportedAt: SILENT_SINCE,
@@ -143,13 +142,19 @@ describe('reading VMs', { timeout: 60_000 }, () => {
     vm.state = 'paused';
     await replica.announce('n1', [vm.spec.id]);
     expect(await list(replica, { limit: 1 })).toMatchObject({
-      vms: [{ name: 'db' }],
+      items: [{ metadata: { name: 'db' } }],
       total: 2,
       nextCursor: 'db',
       used: { vms: 2, cpus: 2 },
     });
-    expect(await list(replica, { cursor: 'db' })).toMatchObject({ vms: [{ name: 'web' }], nextCursor: null });
-    expect(await list(replica, { state: 'paused' })).toMatchObject({ vms: [{ name: 'web' }], total: 1 });
+    expect(await list(replica, { cursor: 'db' })).toMatchObject({
+      items: [{ metadata: { name: 'web' } }],
+      nextCursor: null,
+    });
+    expect(await list(replica, { state: 'paused' })).toMatchObject({
+      items: [{ metadata: { name: 'web' } }],
+      total: 1,
+    });
     expect([await list(replica, { selector: 'app' }), await list(replica, { node: 'n2' })]).toMatchObject([
       { total: 0 },
       { total: 0 },
@@ -162,10 +167,10 @@ describe('reading VMs', { timeout: 60_000 }, () => {
   it('streams all of them, and then changes, staleness and deletions', async () => {
     const { replica, changeState } = await setUp();
     const stop = new AbortController();
-    const seen = new Map<string, Vm>();
+    const seen = new Map<string, Vm['status']>();
     const following = (async () => {
-      for await (const { vms, deleted } of replica.vms.watch(stop.signal)) {
-        for (const vm of vms) seen.set(vm.name, vm);
+      for await (const { changed, deleted } of replica.vms.watch(stop.signal)) {
+        for (const { metadata, status } of changed) seen.set(metadata.fullName, status);
         for (const name of deleted) seen.delete(name);
       }
     })().catch((error: unknown) => expect(error).toBe(stop.signal.reason));
@@ -184,11 +189,11 @@ describe('reading VMs', { timeout: 60_000 }, () => {
 
   it('omits idle VMs from the start of a stream with `changesOnly`, and streams their changes', async () => {
     const { replica, changeState } = await setUp();
-    await expect.poll(() => replica.vms.get('web', signal), POLL).toMatchObject({ state: 'running' });
-    for await (const { isReset, vms } of replica.vms.watch(signal, { changesOnly: true })) {
-      if (vms.some(({ state }) => state === 'paused')) return;
+    await expect.poll(() => replica.vms.get('web', signal), POLL).toMatchObject({ status: { state: 'running' } });
+    for await (const { isReset, changed } of replica.vms.watch(signal, { changesOnly: true })) {
+      if (changed.some(({ status }) => status.state === 'paused')) return;
       if (!isReset) continue;
-      expect(vms).toEqual([]);
+      expect(changed).toEqual([]);
       changeState('paused');
     }
     expect.unreachable('the stream ended before it reported the change');
@@ -205,7 +210,8 @@ describe('reading VMs', { timeout: 60_000 }, () => {
   it('streams only the named VM', async () => {
     const { replica } = await setUp();
     const readNames = async (name: string) => {
-      for await (const { vms } of replica.vms.watch(signal, { name })) return vms.map((vm) => vm.name);
+      for await (const { changed } of replica.vms.watch(signal, { name }))
+        return changed.map((vm) => vm.metadata.fullName);
       return null;
     };
     expect([await readNames('web'), await readNames('other')]).toEqual([['web'], []]);
@@ -230,7 +236,10 @@ it('rejects a new VM that has the ID of another VM', async () => {
   const { replica } = await setUp();
   const idempotency = { seed: () => Buffer.alloc(32), isRetry: false };
   const create = (name: string) =>
-    replica.vms.create(CreateVmInputSchema.parse({ name, ha: true, nics: [] }), { ...BY_ADA, idempotency });
+    replica.vms.create(vmKind.createSchema.parse({ metadata: { name }, spec: { ha: true, nics: [] } }), {
+      ...BY_ADA,
+      idempotency,
+    });
   await create('first');
   await expect(create('second')).rejects.toThrow('another VM has the ID');
 });
@@ -250,9 +259,9 @@ describe('a restored VM that its recorded node does not have', { timeout: 60_000
     const other: FakeNode = { ...fakeNode('n2'), isAlive: false };
     const nodes = [fakeNode('n1'), other];
     const replica = startReplica(server.client, { nodes, generation: 2 });
-    const remove = () => replica.vms.remove({ name: 'web', confirm: 'web' }, BY_ADA);
+    const remove = () => replica.vms.delete({ name: 'web', confirm: 'web' }, BY_ADA);
     await expect(remove()).rejects.toMatchObject({ code: 'NODE_UNREACHABLE' });
-    const getState = async () => (await replica.vms.get('web', signal)).state;
+    const getState = async () => (await replica.vms.get('web', signal)).status.state;
     expect(await getState()).toBe('unknown');
     other.isAlive = true;
     const runOnOther = () => other.vms.set(spec.id, { spec, fence: '1000000', state: 'running' });

@@ -88,7 +88,7 @@ const createStorageCache = ({ clock, pools, signal }: VmsDeps) => {
     requestedAtMs = clock.monotonic();
     const update = pools.pools.list(signal).then(
       (listed) => {
-        storage = sumPoolSizes(listed.pools);
+        storage = sumPoolSizes(listed.items);
       },
       () => undefined,
     );
@@ -99,9 +99,9 @@ const createStorageCache = ({ clock, pools, signal }: VmsDeps) => {
 
 /** Adds up the pools' file systems. A shared pool counts once, and any other pool counts once for each node. */
 const sumPoolSizes = (pools: readonly Pool[]) => {
-  const fileSystems = pools.flatMap(({ isShared, nodes }) => {
-    const measured = nodes.filter(({ totalBytes }) => totalBytes !== null);
-    return isShared ? measured.slice(0, 1) : measured;
+  const fileSystems = pools.flatMap(({ spec, status }) => {
+    const measured = status.nodes.filter(({ totalBytes }) => totalBytes !== null);
+    return spec.shared ? measured.slice(0, 1) : measured;
   });
   const total = sum(fileSystems.map(({ totalBytes }) => totalBytes ?? 0));
   return { used: total - sum(fileSystems.map(({ freeBytes }) => freeBytes ?? 0)), total };

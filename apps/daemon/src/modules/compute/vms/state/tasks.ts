@@ -4,7 +4,7 @@
  * node uses fencing tokens to reject superseded attempts.
  */
 import type { Job } from '@quorate/core/api/jobs';
-import type { VmTask } from '@quorate/core/api/vms';
+import { type VmTask, vmKind } from '@quorate/core/api/vms';
 import type { Warning } from '@quorate/core/api/warnings';
 import type { NodeCall } from '@quorate/core/compute/link';
 import { getVmUsage } from '@quorate/core/compute/project-limits';
@@ -13,10 +13,11 @@ import type { VmSpec } from '@quorate/core/compute/vm';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import { z } from 'zod';
-import { commit, type MutationContext, type Txn } from '../../../../platform/store/txn';
+import { type AuditedMutationContext, commit, type Txn } from '../../../../platform/store/txn';
 import type { JobRun } from '../../../jobs/job-kind';
 import type { StoredVm, VmRecord, VmResource } from '../../definitions/vm';
 import type { Progress } from '../../definitions/vm-operation';
+import { notFoundError } from '../../resources/writer';
 import { buildVmJob, isRetryableVmJobError } from '../../vm-job';
 import { admitVm } from './admission';
 import { getOpenChange, withoutOpenChange } from './change-state';
@@ -46,11 +47,7 @@ export const findVm = async (
 
 /** Throws `NOT_FOUND` for a VM. */
 export const throwVmNotFound = (name: string): never => {
-  throw new AppError('NOT_FOUND', {
-    message: `VM ${name} does not exist`,
-    hint: 'Run "quorate vm list" to list the VMs.',
-    data: { name },
-  });
+  throw notFoundError(vmKind, name);
 };
 
 /** Returns the job of the VM's unfinished task, or null if the task is done or the job no longer exists. */
@@ -118,6 +115,8 @@ export type TaskPlan = {
   readonly targetNode?: string;
   /** The first step of the operation, if it must be stored before the job runs. */
   readonly progress?: Progress | undefined;
+  /** The values for the request's audit entry, from `toAuditedVm`. */
+  readonly audited?: { readonly before: object | null; readonly after: object | null };
 };
 type TaskRequest = {
   readonly name: string;
@@ -125,11 +124,11 @@ type TaskRequest = {
   /**
    * Plans the task from the current record, and throws to reject the request. It runs again after a concurrent change.
    */
-  readonly plan: (found: StoredVm | null) => Promise<TaskPlan>;
+  readonly plan: (found: VmResource | null) => Promise<TaskPlan>;
 };
 
-/** The origin of a request: an API caller, or Quorate itself, which has no idempotency context. */
-export type RequestContext = Pick<MutationContext, 'actor' | 'signal'> & Partial<Pick<MutationContext, 'idempotency'>>;
+/** The origin of a request: an API caller, or Quorate itself, which has no idempotency context and no audit entry. */
+export type RequestContext = Pick<AuditedMutationContext, 'actor' | 'signal'> & Partial<AuditedMutationContext>;
 
 /**
  * Writes the VM's record and enqueues its job in one transaction. If the record already names the job of the same
@@ -176,11 +175,13 @@ const writeTask = async (
     await confirmRecord(deps, found, signal);
     return 'retry';
   }
-  const { records, payload, secrets, warnings, allocationGuard, plannedSpec, targetNode, progress } = await plan(found);
+  const planned = await plan(found);
+  const { records, payload, secrets, warnings, allocationGuard, plannedSpec, targetNode, progress } = planned;
   const [{ value: after }, ...locked] = records;
   // A site restore recreates a VM that the project already has, in whichever pool is left.
   const before = kind === 'vm.recover' ? after : found?.value;
   const { record, guard } = await admitVm(deps, { before, after, plannedSpec, allocationGuard }, signal);
+  context.audit?.change({ ...planned.audited });
   const reservedDiskBytes = plannedSpec && getVmUsage(plannedSpec).diskBytes;
   const job = { ...buildVmJob(kind, { ...payload, name }), secrets };
   const { enqueue } = await deps.queue.jobFactory.prepare(job, actor.name);

@@ -1,15 +1,14 @@
 /** Streams all VMs, and then their changes, from this replica's cache. */
-import type { VmsMessage } from '@quorate/core/api/vms';
+import type { ResourceChanges } from '@quorate/core/api/resources';
+import type { Vm, WatchVmsInput } from '@quorate/core/api/vms';
+import { compileSelector } from '@quorate/core/resources/label-selector';
 import { createAlarm } from '@quorate/kit/alarm';
 import { ALL_PROJECTS, type ProjectFilter } from '../../../../platform/rpc/project-scope';
+import type { VmResource } from '../../definitions/vm';
 import type { VmsDeps } from './deps';
 import { filterByProject, readCaches, toVm, USAGE_WAIT_MS } from './queries';
 
-export type WatchOptions = {
-  readonly changesOnly?: boolean | undefined;
-  readonly name?: string | undefined;
-  readonly projects?: ProjectFilter;
-};
+export type WatchOptions = WatchVmsInput & { readonly projects?: ProjectFilter };
 
 const VMS_PER_MESSAGE = 200;
 /** Changes within this time are combined into one message. */
@@ -24,18 +23,21 @@ const QUORUM_CHECK_INTERVAL_MS = 10_000;
  * so the stream buffers at most one name per VM.
  *
  * @param options - With `changesOnly`, the initial list has only the VMs with an unfinished task, whose jobs the stream
- *   must follow. With `name`, the stream omits all other VMs.
+ *   must follow. With `name` or `selector`, the stream omits all other VMs.
  * @throws The errors of a linearizable read, also if the replica loses its quorum later.
  */
 export async function* watchVms(
   deps: VmsDeps,
   signal: AbortSignal,
-  { changesOnly = false, name: onlyName, projects = ALL_PROJECTS }: WatchOptions = {},
-): AsyncGenerator<VmsMessage, void, void> {
+  { changesOnly = false, name: onlyName, selector, projects = ALL_PROJECTS }: WatchOptions = {},
+): AsyncGenerator<ResourceChanges<Vm>, void, void> {
   const { clock } = deps;
   const cache = await readCaches(deps, signal);
+  const matchesLabels = compileSelector(selector);
+  const isSelected = (vm: VmResource | undefined): vm is VmResource =>
+    vm !== undefined && matchesLabels(vm.metadata.labels);
   const initial = filterByProject(selectVms(cache, onlyName), projects).filter(
-    ({ value }) => !changesOnly || value.task?.isDone === false,
+    (vm) => (!changesOnly || vm.value.task?.isDone === false) && isSelected(vm),
   );
   const changed = new Set(initial.map(({ name }) => name));
   /** The job IDs of the VMs that the client knows as busy, by VM name. */
@@ -46,9 +48,12 @@ export async function* watchVms(
     changed.add(name);
     alarm.ring();
   };
-  const unsubscribeVms = deps.store.subscribe(markChanged);
+  const unsubscribeVms = deps.store.subscribe((change) => {
+    if (isSelected(change.before) || isSelected(change.after)) markChanged(change);
+  });
   const unsubscribeNodes = deps.nodeRecords.subscribe(({ name, before, after }) => {
-    if (before?.value.isAlive !== after?.value.isAlive) cache.find('node', name).forEach(markChanged);
+    if (before?.value.isAlive !== after?.value.isAlive)
+      cache.find('node', name).filter(isSelected).forEach(markChanged);
   });
   let unsentInitial = changed.size;
   let tasksCheckedAtMs = clock.monotonic();
@@ -60,18 +65,21 @@ export async function* watchVms(
       unsentInitial -= names.length;
       const isTaskCheckDue = clock.monotonic() - tasksCheckedAtMs >= TASK_CHECK_INTERVAL_MS;
       if (isTaskCheckDue) tasksCheckedAtMs = clock.monotonic();
-      const deleted = names.filter((name) => cache.get(name) === undefined);
+      const deleted = names.filter((name) => !isSelected(cache.get(name)));
       for (const name of names) busy.delete(name);
-      const examined = [...names, ...(isTaskCheckDue ? busy.keys() : [])].flatMap((name) => cache.get(name) ?? []);
+      const examined = [...names, ...(isTaskCheckDue ? busy.keys() : [])]
+        .map((name) => cache.get(name))
+        .filter(isSelected);
       await deps.usage.update(new Set(examined.map(({ value }) => value.node)), { waitMs: USAGE_WAIT_MS });
       const vms = (await Promise.all(examined.map((vm) => toVm(deps, vm, signal)))).filter(
-        ({ name, task }) => !busy.has(name) || busy.get(name) !== task?.jobId,
+        ({ metadata: { fullName }, status }) => !busy.has(fullName) || busy.get(fullName) !== status.task?.jobId,
       );
-      for (const { name, task } of vms) {
-        if (task === null) busy.delete(name);
-        else busy.set(name, task.jobId);
+      for (const { metadata, status } of vms) {
+        if (status.task === null) busy.delete(metadata.fullName);
+        else busy.set(metadata.fullName, status.task.jobId);
       }
-      if (isReset || vms.length + deleted.length > 0) yield { isReset, isSynced: unsentInitial <= 0, vms, deleted };
+      if (isReset || vms.length + deleted.length > 0)
+        yield { isReset, isSynced: unsentInitial <= 0, changed: vms, deleted };
       if (clock.monotonic() - quorumCheckedAtMs >= QUORUM_CHECK_INTERVAL_MS) {
         await deps.store.read(signal);
         quorumCheckedAtMs = clock.monotonic();

@@ -208,7 +208,7 @@ const createFakeServices = (nodes: readonly FakeNode[]) => ({
       nodes.find(({ name, haProblem }) => haProblem && pool.nodes.includes(name))?.haProblem ?? null,
     getFreeBytes: async (_pool: unknown, node: string) =>
       nodes.find(({ name }) => name === node)?.getFreeBytes?.() ?? null,
-    pools: { list: async () => ({ pools: [] }) },
+    pools: { list: async () => ({ items: [] }) },
   },
   networks: {
     planNics: async () => [],

@@ -1,4 +1,4 @@
-/** Sizes in manifests, such as `512MiB`. A parsed size is in its canonical form, so equal sizes have equal text. */
+/** Sizes in the specs of resources, such as `512MiB`. A parsed size is in its canonical form, so equal sizes have equal text. */
 import { z } from 'zod';
 
 const UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];

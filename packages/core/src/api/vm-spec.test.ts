@@ -1,13 +1,17 @@
 import { describe, expect, it } from 'vitest';
-import { CreateVmInputSchema } from '../api/vms';
-import { compareValues } from './compare';
-import { VmManifestSpecSchema } from './vm-spec';
+import { compareValues } from '../manifests/compare';
+import { VmRequestSpecSchema } from './vm-spec';
+import { vmKind } from './vms';
 
 describe('the spec of a VM', () => {
-  it('has every field of the request that creates a VM', () => {
-    const missing = Object.keys(CreateVmInputSchema.shape).filter((field) => !(field in VmManifestSpecSchema.shape));
-    // These fields are in `metadata`, or have another name.
-    expect(missing.sort()).toEqual(['description', 'diskBytes', 'labels', 'memoryBytes', 'name', 'start']);
+  it('accepts every field of a response', () => {
+    expect(Object.keys(vmKind.spec.shape)).toEqual(expect.arrayContaining(Object.keys(vmKind.responseSpec.shape)));
+  });
+
+  it.each([{ slot: 2 }, { detached: true }])('accepts the disk %j in a manifest, but not for a new VM', (disk) => {
+    const document = { apiVersion: 'quorate/v1', kind: 'VM', metadata: { name: 'web' }, spec: { disks: [{}, disk] } };
+    expect(vmKind.documentSchema.safeParse(document).error).toBeUndefined();
+    expect(vmKind.createSchema.safeParse(document).error?.issues).toMatchObject([{ path: ['spec', 'disks', 1] }]);
   });
 
   it.each([
@@ -15,7 +19,7 @@ describe('the spec of a VM', () => {
     ['1.5G', '1536MiB'],
     ['512Mi', '512MiB'],
   ])('converts the size %s to %s', (memory, expected) => {
-    expect(VmManifestSpecSchema.parse({ memory })).toEqual({ memory: expected });
+    expect(VmRequestSpecSchema.parse({ memory })).toEqual({ memory: expected });
   });
 
   it.each([
@@ -26,7 +30,7 @@ describe('the spec of a VM', () => {
     [{ image: 'a', disks: [{ image: 'b' }] }, 'must not be combined'],
     [{ disks: [{}, { slot: 2 }, {}] }, 'already used'],
   ])('rejects %j', (spec, message) => {
-    expect(VmManifestSpecSchema.safeParse(spec).error?.issues).toMatchObject([
+    expect(VmRequestSpecSchema.safeParse(spec).error?.issues).toMatchObject([
       { message: expect.stringContaining(message) },
     ]);
   });

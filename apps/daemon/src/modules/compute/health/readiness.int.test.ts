@@ -41,13 +41,23 @@ it('stores the Ready condition of each new pool and bridge network', async () =>
   const networks = createNetworksStore(resources);
   const putPool = (name: string, poolNodes: string[]) => {
     const place = { name, type: 'dir', path: '/srv' } as const;
-    return pools.put({ v: 1, place, nodes: poolNodes, isShared: true, supportsLocks: true, ...CREATED });
+    return pools.put({
+      v: 1,
+      id: name,
+      name,
+      place,
+      nodes: poolNodes,
+      isShared: true,
+      supportsLocks: true,
+      ...CREATED,
+    });
   };
   const putNetwork = (name: string) =>
     networks.put({
       v: 1,
       id: name,
       name,
+      project: 'default',
       type: 'bridge',
       bridge: name,
       cidr: null,

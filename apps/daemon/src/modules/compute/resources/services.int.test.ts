@@ -1,0 +1,197 @@
+// Tests the statuses of resources, and how label updates interact with other operations, against real etcd.
+
+import { randomBytes, randomUUID } from 'node:crypto';
+import { vmKind } from '@quorate/core/api/vms';
+import type { Op } from '@quorate/etcd/api';
+import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { tinyGuestImage } from '@quorate/qemu/tiny-guest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { createResources } from '../../../platform/resources/resource-store';
+import type { JobRun } from '../../jobs/job-kind';
+import { buildNodeRecord, createNodesStore, type NodeRecord } from '../definitions/node';
+import { createPoolsStore } from '../definitions/pool';
+import { createVmsStore } from '../definitions/vm';
+import { createNodesApi } from '../node-operations/api';
+import { toNodeInfo } from '../nodes/info';
+import type { PoolsDeps } from '../pools/deps';
+import { importImage } from '../pools/image-jobs';
+import { createImages } from '../pools/images';
+import { createPools } from '../pools/pools';
+import { getLastFenceBefore } from '../vms/state/confirm-restored-records';
+import { fakeNode, startReplica } from '../vms/testing/fake-nodes';
+
+const { signal } = new AbortController();
+const actor = { name: 'ada' };
+const idempotency = { seed: () => randomBytes(32), isRetry: false };
+const mutation = { actor, audit: { change: () => undefined }, idempotency, signal };
+const CREATED = { id: randomUUID(), createdAt: '2026-01-01T00:00:00.000Z', createdBy: 'ada' };
+const IMPORTING = {
+  ...CREATED,
+  v: 1,
+  phase: 'importing',
+  jobId: 'job',
+  sha256: 'a'.repeat(64),
+  file: 'disk.raw',
+  url: null,
+  content: null,
+} as const;
+
+let server: TestEtcd;
+beforeAll(async () => {
+  server = await startTestEtcd({ address: '127.0.52.73' });
+});
+afterAll(() => server?.stop());
+beforeEach(() => server.clear());
+
+const open = () => {
+  const etcd = server.client;
+  const resources = createResources({ etcd });
+  const vms = createVmsStore(resources);
+  const store = createPoolsStore(resources);
+  const events = { record: () => undefined };
+  return {
+    /** The dependencies that the services of all kinds have in common. */
+    context: { etcd, resources, events, signal, store, vms, clock: { now: () => 0, monotonic: () => 0 } },
+    nodes: createNodesStore(etcd, resources),
+    vms,
+    store,
+    write: (op: Op) => etcd.txn({ compares: [], then: [op] }),
+  };
+};
+
+const createVm = async () => {
+  const metadata = { name: 'web', labels: { app: 'web' } };
+  const replica = startReplica(server.client, { nodes: [fakeNode('n1')] });
+  await replica.vms.create(vmKind.createSchema.parse({ metadata, spec: { ha: true, nics: [] } }), { actor, signal });
+  const { vms } = open();
+  await expect.poll(async () => (await vms.get('web', signal))?.value.task?.isDone, { timeout: 45_000 }).toBe(true);
+  return replica.vms;
+};
+
+const buildNode = (isAlive: boolean): NodeRecord => {
+  const facts = { cpus: 1, memoryBytes: 1, arch: 'x64', accel: null, qemuVersion: null, quorateVersion: '0.4.0' };
+  return { ...buildNodeRecord({ name: 'n1', publicKeyPem: 'PUBLIC KEY', facts }, 0), isAlive };
+};
+
+describe('a VM', () => {
+  it('is sent to a watch with unknown readiness when its node stops responding', async () => {
+    const service = await createVm();
+    const { nodes, write } = open();
+    await write(nodes.put(buildNode(true)));
+    const readiness: unknown[] = [];
+    for await (const { isReset, changed } of service.watch(signal, { selector: 'app=web' })) {
+      const ready = changed[0]?.status.conditions.find(({ type }) => type === 'Ready');
+      if (isReset || ready?.status !== 'true') readiness.push(ready);
+      if (ready?.status !== 'true') break;
+      if (isReset) await write(nodes.put(buildNode(false)));
+    }
+    expect(readiness).toMatchObject([{ status: 'true' }, { status: 'unknown', reason: 'NodeNotReady' }]);
+  });
+
+  it('is removed from a watch when it no longer matches the selector', async () => {
+    const service = await createVm();
+    for await (const { isReset, deleted } of service.watch(signal, { selector: 'app=web' })) {
+      if (deleted.includes('web')) return;
+      if (isReset) await service.setMetadata({ name: 'web', labels: { app: null } }, mutation);
+    }
+    expect.unreachable('the stream ended before it reported the removal');
+  });
+
+  it('names the project of a public image only if an image of its own project hides that image', async () => {
+    const service = await createVm();
+    const { store, vms, write } = open();
+    const { value } = (await vms.get('web', signal)) ?? expect.unreachable();
+    const disks = value.spec.disks.map((disk) => ({ ...disk, image: 'base' }));
+    const spec = { ...value.spec, id: randomUUID(), name: 'web.shop', disks };
+    await write(vms.put({ ...value, spec, desired: 'stopped', task: null }));
+    const readImage = async () => (await service.get('web.shop', signal)).spec.disks[0]?.image;
+    expect(await readImage()).toBe('base');
+    await write(store.images.put({ ...IMPORTING, name: 'base@shop', project: 'shop' }));
+    expect(await readImage()).toBe('base@default');
+  });
+});
+
+describe('a node', () => {
+  it('has a Ready condition, and does not expose its key', async () => {
+    const { context, nodes, write } = open();
+    await write(nodes.put(buildNode(false)));
+    const service = createNodesApi({
+      ...context,
+      store: nodes,
+      links: { connectedNodes: () => [], statusTimeoutMs: () => 45_000, call: () => Promise.reject(new Error('down')) },
+      getPoolsByNode: async () => () => [],
+      getNetworksByNode: async () => () => [],
+      describeNodeNetwork: () => undefined,
+    } as unknown as Parameters<typeof createNodesApi>[0]);
+    const node = await service.setMetadata({ name: 'n1', labels: { zone: 'a' } }, mutation);
+    expect(node.status.conditions).toMatchObject([{ type: 'Ready', status: 'false', reason: 'HeartbeatMissed' }]);
+    expect(JSON.stringify(node)).not.toContain('PUBLIC KEY');
+    expect((await nodes.list(signal)).map(toNodeInfo)).toMatchObject([{ labels: { zone: 'a' } }]);
+  });
+});
+
+describe('a label update', () => {
+  it('does not make a restored VM record look newer than the copies on the nodes', async () => {
+    await createVm();
+    const { vms } = open();
+    const restored = startReplica(server.client, { nodes: [], generation: 2 });
+    const readLastFence = async () =>
+      getLastFenceBefore({ etcd: server.client }, (await vms.get('web', signal)) ?? expect.unreachable(), signal);
+    const before = await readLastFence();
+    const { metadata } = await restored.vms.setMetadata({ name: 'web', labels: { env: 'prod' } }, mutation);
+    expect([metadata.labels, await readLastFence()]).toEqual([{ app: 'web', env: 'prod' }, before]);
+  });
+
+  it('is kept by an image import that started earlier', async () => {
+    const { context, store, write } = open();
+    await write(store.images.put({ ...IMPORTING, name: 'disk', project: 'default' }));
+    const bytes = tinyGuestImage();
+    const files = {
+      find: async () => ({ isComplete: true, sha256: IMPORTING.sha256, sizeBytes: bytes.length }),
+      read: async function* () {
+        const { status } = await images.setMetadata({ name: 'disk', labels: { os: 'none' } }, mutation);
+        expect(status.conditions).toMatchObject([{ type: 'Ready', status: 'false' }]);
+        yield bytes;
+      },
+    };
+    const deps = {
+      ...context,
+      files,
+      queue: { jobFactory: { isFinished: async () => false } },
+      // Without a node, the replica inspects the image itself.
+      nodes: async () => [],
+    } as unknown as PoolsDeps;
+    const images = createImages(deps);
+    const run = { id: 'job', signal, progress: () => undefined } as unknown as JobRun;
+    await importImage(deps, { name: 'disk', url: null, format: 'raw' }, run);
+    expect(await images.get('disk', signal)).toMatchObject({
+      metadata: { labels: { os: 'none' } },
+      status: { conditions: [{ type: 'Ready', status: 'true' }] },
+    });
+  });
+
+  it('is kept by a pool update that started earlier, and does not fail that update', async () => {
+    const { context, store, write } = open();
+    const place = { name: 'fast', type: 'dir', path: '/srv/fast' } as const;
+    const fields = { name: 'fast', place, nodes: ['n1'], isShared: false, supportsLocks: null };
+    await write(store.pools.put({ v: 1, ...fields, ...CREATED }));
+    let isLabeled = false;
+    // The response of `setMetadata` also calls the node.
+    const call = async () => {
+      if (isLabeled) return {};
+      isLabeled = true;
+      return pools.setMetadata({ name: 'fast', labels: { tier: 'ssd' } }, mutation);
+    };
+    const pools: ReturnType<typeof createPools> = createPools({
+      ...context,
+      backups: { all: async () => [] },
+      gate: { pass: () => signal },
+      nodes: async () => [{ name: 'n1' }, { name: 'n2' }],
+      links: { call, statusTimeoutMs: () => 45_000 },
+    } as unknown as PoolsDeps);
+    expect(await pools.update({ name: 'fast', spec: { nodes: ['n2'] } }, mutation)).toMatchObject({
+      metadata: { labels: { tier: 'ssd' }, generation: 2 },
+      spec: { nodes: ['n2'] },
+    });
+  });
+});
