@@ -2,6 +2,7 @@
 import { isBuiltin } from 'node:module';
 import { dirname } from 'node:path';
 import { findCycles } from './cycles.mjs';
+import { checkFullNameImport } from './full-name-rules.mjs';
 import { parseSource, resolveImport } from './imports.mjs';
 import { hasOrderedFolders, isGenerated, locate } from './layers.mjs';
 import { checkDriverImport, findPoolTypeComparisons, readPoolTypes } from './pool-type-rules.mjs';
@@ -49,7 +50,8 @@ export function checkImports(sources) {
       const problem =
         checkProjectImport(source, imported) ??
         checkExternalImport(source, imported) ??
-        checkDriverImport(source, imported);
+        checkDriverImport(source, imported) ??
+        checkFullNameImport(source, imported);
       if (problem === undefined) continue;
       problems.push(`${path}:${lineAt(text, imported.offset)} imports ${imported.target}: ${problem}`);
     }

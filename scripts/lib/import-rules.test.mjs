@@ -66,6 +66,7 @@ describe('the import check', () => {
     ['compares a pool type', 'apps/web/src/lib/x.ts', "pools.filter(({ type }) => type !== 'dir');"],
     ['compares a pool type', 'apps/cli/src/x.ts', "switch (pool.type) { case 'dir': break; }"],
     ['compares a pool type', 'apps/cli/src/x.ts', "const isKnown = ['lvm'].includes(type);"],
+    ['may split a full name', 'packages/core/src/compute/x.ts', "import { parseFullName } from '../version';"],
     ['may import this storage driver', 'apps/agent/src/vms/x.ts', "import { tools } from '../pools/lvm/tools';"],
   ])('reports "%s"', (message, path, text) => {
     const problems = check({ [path]: text });

@@ -533,6 +533,8 @@ describe('quorate', () => {
               id: 'e1',
               type: 'member.promoted',
               event_src_id: 'n1',
+              subjectId: null,
+              project: null,
               at: '2026-01-02T03:04:05.000Z',
               subject: 'n2',
               detail: 'after 0.4 s',

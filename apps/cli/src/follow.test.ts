@@ -6,6 +6,7 @@ import path from 'node:path';
 import type { QuorateEvent } from '@quorate/core/events/event';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
 import { type FakeServices, fakeServices } from '@quorate/daemon/api/testing/fake-services';
+import { fakeVms } from '@quorate/daemon/api/testing/fake-vms';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { type CommandOptions, runCommand } from './testing/run-command';
@@ -40,6 +41,8 @@ const event = (id: string, subject = 'n2'): QuorateEvent => ({
   id,
   type: 'member.promoted',
   event_src_id: 'n1',
+  subjectId: null,
+  project: null,
   at: '2026-01-02T03:04:05.000Z',
   subject,
   detail: `the ${id}`,
@@ -98,6 +101,13 @@ it('--follow prints only the events of the given --subject', async () => {
     onOut: () => stop.abort(),
   });
   expect(out).toBe('2026-01-02 03:04:05 UTC  member.promoted  n3  the e2  (n1)\n');
+});
+
+it('--vm selects events by the ID of the VM', async () => {
+  fake = { ...fake, vms: fakeVms(true) };
+  const { metadata } = await fake.vms.get('web1', new AbortController().signal);
+  await quorate(['cluster', 'events', '--vm', 'web1']);
+  expect(fake.calls.at(-1)).toMatchObject({ name: 'events', args: [{ subjectId: metadata.id }] });
 });
 
 it('the same filters apply on the server for a list and in the CLI for --follow', async () => {

@@ -126,19 +126,22 @@ describe('manifest commands', () => {
     expect(await outputOf('delete -f - --yes --project production', input)).toContain('Done: 1 deleted.');
   });
 
-  it('shortens the retention of a VM backup schedule only with --allow-data-loss', async () => {
+  it.skipIf(installedQemu === null)('shortens the retention of a schedule only with --allow-data-loss', async () => {
+    await vi.waitFor(async () => expect(await outputOf('node ls')).toMatch(/n1 +ready/), { timeout: 30_000 });
+    const vm = document('VM', 'mail', 'image: tiny, memory: 16MiB, powerState: stopped');
     const toManifest = (retention: string) => {
-      const job = `kind: vm.backup, payload: { vm: db, node: n1, retention: { ${retention} } }`;
+      const job = `kind: vm.backup, payload: { vm: mail, node: n1, retention: { ${retention} } }`;
       return document('Schedule', 'nightly', `isPaused: true, timing: { every: 24h }, job: { ${job} }`);
     };
-    for (const rules of ['daily: 7, hourly: 0', 'daily: 14, weekly: 4'])
-      await outputOf('apply -f -', toManifest(rules));
+    await outputOf('apply -f - --wait', vm + toManifest('daily: 7, hourly: 0'));
+    await outputOf('apply -f -', toManifest('daily: 14, weekly: 4'));
     expect((await quorate('apply -f - --yes', { input: toManifest('daily: 14') })).err).toContain(
       'DATA_LOSS_NOT_ALLOWED',
     );
     expect(await outputOf('apply -f - --yes --allow-data-loss', toManifest('daily: 2, weekly: 4'))).toContain(
       '[DESTROYS DATA]',
     );
+    await outputOf('delete -f - --yes --wait', vm + toManifest('daily: 2, weekly: 4'));
   });
 
   it('updates a changed secret without showing it', async () => {

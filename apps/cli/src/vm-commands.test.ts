@@ -1,6 +1,6 @@
 /** Tests the commands that users of kubectl, virsh, qm and incus try first, against an API with fake VMs. */
 import type { Vm } from '@quorate/core/api/vms';
-import { OPERATOR_TOKEN } from '@quorate/daemon/api/testing/fake-access';
+import { ADMIN_TOKEN, OPERATOR_TOKEN } from '@quorate/daemon/api/testing/fake-access';
 import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import { fakeVms } from '@quorate/daemon/api/testing/fake-vms';
 import { servePublic } from '@quorate/daemon/api/testing/serve-public';
@@ -10,11 +10,11 @@ import { runCommand } from './testing/run-command';
 
 const GIB = 2 ** 30;
 
-const connect = async (vms = fakeVms(true)) => {
+const connect = async (vms = fakeVms(true), token = OPERATOR_TOKEN) => {
   const { url, close } = await servePublic({ fake: fakeServices({ vms }) });
   onTestFinished(close);
   const quorate = (line: string) =>
-    runCommand([...line.split(' '), '--endpoint', url], { env: { QUORATE_TOKEN: OPERATOR_TOKEN }, columns: 80 });
+    runCommand([...line.split(' '), '--endpoint', url], { env: { QUORATE_TOKEN: token }, columns: 80 });
   const outputOf = async (line: string): Promise<string> => {
     const { status, out, err } = await quorate(line);
     expect([status, err]).toEqual([0, '']);
@@ -57,6 +57,28 @@ describe('a VM on a silent node', () => {
   });
 });
 
+describe('the name and the project of a VM', () => {
+  it('renames a VM, but does not let an operator move it', async () => {
+    const { outputOf, quorate } = await connect();
+    expect(await outputOf('vm rename old archive')).toBe('Renamed VM old to archive.\n');
+    expect((await quorate('vm move archive --to-project shop --dry-run')).err).toContain('admin');
+  });
+
+  it('previews a move, and requires a confirmation and no blockers', async () => {
+    const { getVm, outputOf, quorate } = await connect(fakeVms(true), ADMIN_TOKEN);
+    const move = 'vm move old --to-project shop --name archive --nic 0=backend';
+    expect(await outputOf(`${move} --dry-run`)).toContain('NIC 0 moves from default (10.92.0.18) to backend.shop');
+    const blocked = await quorate('vm move web1 --to-project shop --dry-run');
+    expect([blocked.status === 0, blocked.out]).toEqual([
+      false,
+      expect.stringContaining('Blockers:\n  VM web1 must be'),
+    ]);
+    expect((await quorate(move)).err).toMatch(/Quota:.*requires confirmation/s);
+    expect((await quorate(`${move} --yes`)).out).toBe('Moved VM old to project shop as archive.shop.\n');
+    expect((await getVm('archive.shop')).metadata.project).toBe('shop');
+  });
+});
+
 describe('output formats', () => {
   it('prints the same data as JSON and as YAML', async () => {
     const { outputOf } = await connect();
@@ -92,7 +114,7 @@ describe('familiar commands', () => {
     expect(await outputOf(line)).toMatch(/^NAME +STATE/);
   });
 
-  it.each(['migrate web1 n7', 'migrate web1 --node n7', 'migrate web1 --target n7', 'move web1 --to n7'])(
+  it.each(['migrate web1 n7', 'migrate web1 --node n7', 'migrate web1 --target n7', 'migrate web1 --to n7'])(
     'migrates with "vm %s"',
     async (line) => {
       const { outputOf, getVm } = await connect();

@@ -156,7 +156,10 @@ describe.runIf(canRun)('HA VMs', { timeout: 120_000 }, () => {
         host: hostAt(round + index),
         name: `vm-${round}-${index}`,
       }));
-      const pids = await Promise.all(victims.map(({ name, host }) => create(name, host)));
+      const pids = await Promise.all(victims.map(({ name, host }) => create(`${name}-old`, host)));
+      // A rename must affect neither the running process nor the failover that follows.
+      await Promise.all(victims.map(({ name }) => vmApi().task('rename', { name: `${name}-old`, newName: name })));
+      expect(await Promise.all(victims.map(({ name }) => waitForPid(name)))).toEqual(pids);
       // Inject the fault at a different point between two lease renewals in each round.
       await sleep(1_000 + (round * 1_000) / ROUNDS);
       const failHost = async ({ fault, host, name }: (typeof victims)[number], index: number): Promise<void> => {

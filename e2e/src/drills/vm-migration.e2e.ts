@@ -90,7 +90,9 @@ describe.skipIf(!hasQemu())('VM migration', () => {
     );
     await restartJobRunner();
     await expect.poll(async () => (await runCli('node list')).match(/ ready/g)?.length, POLL).toBe(3);
-    await runCli('vm create web --image tiny --memory 16M --node quorate-1');
+    // The first migration starts from a process that has another name.
+    await runCli('vm create web-draft --image tiny --memory 16M --node quorate-1');
+    expect(await runCli('vm rename web-draft web')).toBe('Renamed VM web-draft to web.\n');
     await expect.poll(() => runCli('vm logs web'), POLL).toContain('button');
     watched = watchForOverlaps();
     await expectVmIntact('quorate-1');

@@ -45,6 +45,8 @@ const formatPutCommand = (index: number, newestMs: number): string => {
     id,
     type,
     event_src_id: `past-${index % 3}`,
+    subjectId: null,
+    project: null,
     at: new Date(atMs).toISOString(),
     subject: `past-${index % 7}`,
     detail,

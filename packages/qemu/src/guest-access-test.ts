@@ -1,9 +1,11 @@
 /** Tests a file of a storage pool from a QEMU process that has no guest, but the sandbox and the user of a VM. */
+
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { isAppError } from '@quorate/core/errors/app-error';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { FILES } from './arguments';
 import { bootTestRunName } from './boot-test';
 import { describeExit } from './exit-report';
@@ -37,7 +39,17 @@ export const findGuestAccessProblem = async (test: AccessTest, signal: AbortSign
   const name = bootTestRunName(id);
   const spec: VmSpec = {
     ...getVmSettings({}),
-    ...{ id, name: 'pool-test', cpus: 1, memoryBytes: 0, disks: [], iso: null, seed: null, nics: [] },
+    ...{
+      id,
+      name: 'pool-test',
+      project: DEFAULT_PROJECT,
+      cpus: 1,
+      memoryBytes: 0,
+      disks: [],
+      iso: null,
+      seed: null,
+      nics: [],
+    },
     ...{ ha: false, snapshots: [], createdAt: '', createdBy: '' },
   };
   const file = { driver: 'file', filename: path, discard: 'unmap', cache: { direct: isDirect } };

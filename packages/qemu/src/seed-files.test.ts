@@ -7,7 +7,14 @@ import { renderSeedFiles } from './seed-files';
 import { adaptSeedState, changeSeedState, newSeedState, type SeedState } from './seed-state';
 
 const NAT: VmNic = { network: DEFAULT_NETWORK, mac: '52:54:00:00:00:01', address: '10.92.0.3', forwards: [] };
-const OFFICE = { name: 'office', type: 'bridge', bridge: 'br0', cidr: '192.168.7.0/24', gateway: null } as const;
+const OFFICE = {
+  name: 'office',
+  project: 'default',
+  type: 'bridge',
+  bridge: 'br0',
+  cidr: '192.168.7.0/24',
+  gateway: null,
+} as const;
 const STATIC: VmNic = { network: OFFICE, mac: '52:54:00:00:00:02', address: '192.168.7.50', forwards: [] };
 const ADA = { user: 'ada', passwordHash: '$6$salt$hash', sshKeys: ['ssh-ed25519 AAAA Zoë 🔑'] };
 

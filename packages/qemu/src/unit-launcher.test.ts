@@ -32,6 +32,7 @@ const setUp = () => {
   const spec: VmSpec = {
     id: randomUUID(),
     name: 'web',
+    project: 'default',
     ...hardware,
     ha: false,
     startOrder: 1,

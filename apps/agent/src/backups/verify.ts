@@ -12,6 +12,7 @@ import {
 import type { VmDisk, VmSpec, Volume } from '@quorate/core/compute/vm';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { formatBytes } from '@quorate/core/text/format';
 import { copyFile, mkdir, readdir } from '@quorate/kit/isolated-fs';
 import { type BootTestResult, bootTestRunName, runBootTest } from '@quorate/qemu/boot-test';
@@ -102,7 +103,7 @@ const requireResources = ({ qemu }: BackupContext, { memoryBytes }: Pick<TestVm,
 /** The seed is not attached, because cloud-init would wait for NICs that the test VM does not have. */
 const buildTestSpec = (id: string, { settings, cpus, memoryBytes, disks, firmwareVars, tpmState }: TestVm): VmSpec => ({
   ...getVmSettings(settings ?? {}),
-  ...{ id, name: 'boot-test', cpus, memoryBytes, disks, firmwareVars, tpmState },
+  ...{ id, name: 'boot-test', project: DEFAULT_PROJECT, cpus, memoryBytes, disks, firmwareVars, tpmState },
   ...{ iso: null, seed: null, nics: [], ha: false, snapshots: [], createdAt: '', createdBy: '' },
   // This node may have another CPU than the VM's node, and the test VM has only disks to boot from.
   cpuModel: 'host',

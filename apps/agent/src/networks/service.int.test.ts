@@ -41,7 +41,14 @@ const TCG = { accel: 'tcg' } as const;
 const PASSWORD = 'pässword';
 
 const { range: _, ...NAT } = DEFAULT_NETWORK;
-const OFFICE = { name: 'office', type: 'bridge', bridge: 'br0', cidr: '192.168.7.0/24', gateway: null } as const;
+const OFFICE = {
+  name: 'office',
+  project: 'default',
+  type: 'bridge',
+  bridge: 'br0',
+  cidr: '192.168.7.0/24',
+  gateway: null,
+} as const;
 const localVolume = (name: string, format: Volume['format']): Volume => ({
   pool: { name: 'local', type: 'dir', path: null },
   name,
@@ -51,6 +58,7 @@ const createSpec = (name: string, nics: VmNic[]): VmSpec => ({
   ...{
     id: randomUUID(),
     name,
+    project: 'default',
     cpus: 1,
     memoryBytes: 2 ** 28,
     iso: null,

@@ -183,6 +183,7 @@ export const createSpec = (specOverrides: Partial<VmSpec>, pool: string): VmSpec
   const volume = { pool: { name: pool, type: 'dir', path: null }, name: `${id}.qcow2`, format: 'qcow2' } as const;
   const disks = [{ volume, sizeBytes: 2 ** 20, image: 'tiny' }];
   const rest = {
+    project: 'default',
     iso: null,
     seed: null,
     nics: [],

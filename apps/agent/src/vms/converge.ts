@@ -39,6 +39,11 @@ export const applyDesiredState = async (
 ): Promise<void> => {
   if (vm.activeRun === null && spec.revertedBy !== vm.record.spec.revertedBy)
     for (const device of DEVICES) await device.beforeRestore?.(vm);
+  if (spec.project !== vm.record.spec.project) {
+    // A serial console outlives a stop, and the reason for the last stop can name resources of the old project.
+    vm.serial.close();
+    await vm.trySave({ detail: null });
+  }
   // Only a stored VM has a status in which a failure can be reported.
   if (power === null || !vm.isStored) await vm.save({ spec });
   if (power?.state === 'running') await start(vm, { spec }, signal);

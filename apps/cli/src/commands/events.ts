@@ -10,6 +10,7 @@ import type { Session } from '../session';
 import { formatEvents } from '../view/events';
 import { sanitizeLine } from '../view/table';
 import { type CommandFactory, defineCommand } from './command';
+import { findVmId } from './find-vm-id';
 import { type ListOptions, parseLimit, printPages, withPaging } from './paging';
 import { createDisconnectReporter } from './watch';
 
@@ -54,13 +55,14 @@ const MAX_REMEMBERED_IDS = 1_000;
 const formatEventLine = ({ at, type, subject, detail, event_src_id }: QuorateEvent): string =>
   `${sanitizeLine([formatTime(at), type, subject, detail].filter((part) => part !== '').join('  '))}  (${sanitizeLine(event_src_id)})\n`;
 
-type EventsOptions = ListOptions & EventFilter & { readonly follow?: boolean };
+type EventsOptions = ListOptions & Omit<EventFilter, 'subjectId'> & { readonly vm?: string; readonly follow?: boolean };
 
 /** The `quorate cluster events` command. */
 export const eventsCommand: CommandFactory = (run) =>
   withPaging(defineCommand('events', 'List cluster events, newest first.'))
     .option('--type <types>', 'filter by comma-separated event types or categories, such as leader,member.removed')
     .option('--subject <name>', 'filter by the affected resource, such as a replica name or the full name of a VM')
+    .option('--vm <name>', 'show the events of a VM, including those from before it was renamed')
     .option('--replica <member>', 'filter by the replica that reported the event')
     .option('--text <text>', 'show only events that contain this text (case-insensitive)')
     .option('--follow', 'print recent events, then stream new events until interrupted')
@@ -69,6 +71,7 @@ export const eventsCommand: CommandFactory = (run) =>
       `
 Examples:
   quorate cluster events
+  quorate cluster events --vm web1
   quorate cluster events --follow --limit 10
   quorate cluster events --follow --json | jq --unbuffered -r '[.at, .type, .subject] | @tsv'
   quorate cluster events --type leader,member.removed --replica quorate-1
@@ -81,6 +84,7 @@ Examples:
         const filter: EventFilter = {
           type: type === undefined ? undefined : parseEventTypes(type),
           subject,
+          subjectId: await findVmId(client, options.vm),
           replica,
           text,
         };

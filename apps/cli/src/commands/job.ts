@@ -23,6 +23,7 @@ import {
   parseWholeNumber,
   printResult,
 } from './command';
+import { findVmId } from './find-vm-id';
 import { jobEnqueueCommand } from './job-enqueue';
 import { followJob, waitForJobs } from './job-wait';
 import { LOCAL_OPTION, type LocalOption, toConsistencyInput } from './local-read';
@@ -105,8 +106,13 @@ const jobDeleteCommand: CommandFactory = (run) =>
       }),
     );
 
-type JobListOptions = ListOptions & { readonly phase?: JobPhase; readonly queue?: string; readonly kind?: string };
-type Page = Pick<z.input<typeof ListJobsInputSchema>, 'limit' | 'cursor'>;
+type JobListOptions = ListOptions & {
+  readonly phase?: JobPhase;
+  readonly queue?: string;
+  readonly kind?: string;
+  readonly vm?: string;
+};
+type Page = Pick<z.input<typeof ListJobsInputSchema>, 'limit' | 'cursor' | 'search'>;
 
 const jobListCommand: CommandFactory = (run) =>
   withPagingAndSearch(
@@ -119,6 +125,7 @@ const jobListCommand: CommandFactory = (run) =>
     .addOption(new Option('--phase <phase>', 'filter by job phase').choices([...JOB_PHASES]))
     .option('--queue <queue>', 'filter by queue')
     .option('--kind <kind>', 'filter by job kind')
+    .option('--vm <name>', 'show the jobs of a VM, including those from before it was renamed')
     .addHelpText(
       'after',
       `
@@ -133,18 +140,21 @@ Examples:
       run(
         async (
           session,
-          { phase, queue, kind, stranded, ...options }: JobListOptions & { readonly stranded?: true } & LocalOption,
+          { phase, queue, kind, vm, stranded, ...options }: JobListOptions & { readonly stranded?: true } & LocalOption,
         ) => {
           const client = await session.connect();
-          const filterFlags = Object.entries({ phase, queue, kind }).flatMap(([name, value]) =>
+          const vmId = await findVmId(client, vm);
+          const filterFlags = Object.entries({ phase, queue, kind, vm }).flatMap(([name, value]) =>
             value === undefined ? [] : [`--${name} ${value}`],
           );
           return printPages(session, options, {
             read: async (page: Page) => {
+              // The payload of a job contains the ID of its VM.
+              const search = vmId === undefined ? page.search : `${vmId} ${page.search ?? ''}`.trim();
               const fetchPage = (cursor: string | undefined) =>
                 client.request(ListJobsOutputSchema, (api, callOptions) =>
                   api.jobs.list.query(
-                    { ...page, cursor, phase, queue, kind, stranded, ...toConsistencyInput(options) },
+                    { ...page, search, cursor, phase, queue, kind, stranded, ...toConsistencyInput(options) },
                     callOptions,
                   ),
                 );

@@ -12,8 +12,7 @@ import {
 } from '@quorate/core/api/manifests';
 import { parseDurationMs } from '@quorate/core/config/duration';
 import { AppError } from '@quorate/core/errors/app-error';
-import { isProjectKind } from '@quorate/core/manifests/kinds';
-import { getProjectOf, toFullName } from '@quorate/core/resources/names';
+import { toFullName } from '@quorate/core/resources/names';
 import type { Command } from 'commander';
 import { z } from 'zod';
 import { createTooLargeError, readManifestFiles, readSecrets } from '../manifests/files';
@@ -175,10 +174,7 @@ const rejectPruneOfWholeSet = async (session: Session, set: string, resources: r
   });
 };
 
-const findProject = ({ kind, name }: PlannedResource): string | null => {
-  if (kind === 'Project') return name;
-  return isProjectKind(kind) ? getProjectOf(name, kind.toLowerCase()) : null;
-};
+const findProject = ({ kind, name, project }: PlannedResource): string | null => (kind === 'Project' ? name : project);
 
 /** Several projects can have a set with the same name, and the selected project may not be that of the manifests. */
 const rejectPruneOfWholeProject = (set: string, resources: readonly PlannedResource[]): void => {

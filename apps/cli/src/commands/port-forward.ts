@@ -7,7 +7,7 @@ import type { Readable, Writable } from 'node:stream';
 import { VmConsoleSchema, type VmTunnelInput } from '@quorate/core/api/vm-console';
 import { NamedVmSchema } from '@quorate/core/api/vms';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
-import { getLocalName, getProjectOf } from '@quorate/core/resources/names';
+import { parseFullName } from '@quorate/core/resources/names';
 import type { QuorateClient } from '../client';
 import { formatErrorJson, formatErrorText } from '../print-error';
 import type { Session } from '../session';
@@ -49,9 +49,9 @@ export const portForwardCommand: CommandFactory = (run) =>
 
 /** Returns the VM for a host name such as `web1.quorate` or `web1.shop.quorate`. */
 const parseHostName = (host: string, domain: string): string => {
-  const fullName = host.slice(0, -domain.length - 1);
+  const { name, project } = parseFullName(host.slice(0, -domain.length - 1));
   // The result includes even the project `default`, so that the selected project cannot change its meaning.
-  if (host.endsWith(`.${domain}`)) return `${getLocalName(fullName)}.${getProjectOf(fullName)}`;
+  if (host.endsWith(`.${domain}`)) return `${name}.${project}`;
   throw new AppError('INVALID_INPUT', { message: `the host name ${JSON.stringify(host)} must end with .${domain}` });
 };
 

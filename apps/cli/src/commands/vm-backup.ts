@@ -48,6 +48,7 @@ const withDestinationOptions = (command: Command): Command =>
     )
     .option('--pool <pool>', 'directory pool to store the backup in, such as an NFS mount (default: "local")');
 const formatMode = ({ isIncremental }: VmBackup): string => (isIncremental ? 'incremental' : 'full');
+const formatVm = ({ vm, isOrphaned }: VmBackup): string => (isOrphaned ? `${vm} (orphaned)` : vm);
 const getBackup = (client: QuorateClient, id: string) =>
   client.request(VmBackupSchema, (api, callOptions) => api.vmBackups.get.query({ id }, callOptions));
 
@@ -59,6 +60,7 @@ const formatBackup = (backup: VmBackup, { terminal }: Session): string => {
   return formatKeyValues([
     ['ID', id],
     ['VM', `${vm} (${wasRunning ? 'running' : 'stopped'} during the backup)`],
+    ['VM ID', `${backup.vmId}${backup.isOrphaned ? ' (deleted or moved to another project)' : ''}`],
     ['File systems', wasRunning ? describeFreeze(wasFrozen) : null],
     ['Created', `${formatTimeAgo(takenAt, terminal.now())} by ${sanitizeLine(takenBy)}`],
     ['Retained until', backup.retainedUntil && formatTimestamp(backup.retainedUntil, terminal.now())],
@@ -128,11 +130,13 @@ const copyCommand: CommandFactory = (run) =>
 const listCommand: CommandFactory = (run) =>
   defineCommand('list', 'List VM backups, newest first. The list includes backups of deleted VMs.', [
     'quorate vm backup list web1',
+    'quorate vm backup list --orphaned',
   ])
     .argument('[vm]', 'show only the backups of this VM')
+    .option('--orphaned', 'show only the backups of VMs that were deleted or moved, even if a new VM has the same name')
     .action(
-      run(async (session, _options, [vm]) => {
-        const input = validateInput(ListVmBackupsInputSchema, { vm }, 'vm backup list');
+      run(async (session, { orphaned }: { readonly orphaned?: boolean }, [vm]) => {
+        const input = validateInput(ListVmBackupsInputSchema, { vm, orphaned }, 'vm backup list');
         const list = await (await session.connect()).request(ListVmBackupsOutputSchema, (api, callOptions) =>
           api.vmBackups.list.query(input, callOptions),
         );
@@ -140,7 +144,7 @@ const listCommand: CommandFactory = (run) =>
           formatTable<VmBackup>(
             [
               { title: 'ID', cell: ({ id }) => id },
-              { title: 'VM', cell: (backup) => backup.vm },
+              { title: 'VM', cell: formatVm },
               { title: 'CREATED', cell: ({ takenAt }) => formatTimeAgo(takenAt, session.terminal.now()) },
               { title: 'STORED', cell: ({ sizeBytes }) => formatBytes(sizeBytes), align: 'right', extra: 1 },
               { title: 'LOCATION', cell: formatLocation },
@@ -157,9 +161,10 @@ const listCommand: CommandFactory = (run) =>
             backups,
             session.terminal,
           );
+        const hint = vm && !orphaned ? ' To list the backups of an earlier VM with this name, add --orphaned.' : '';
         printResult(session, list, () =>
           list.backups.length === 0
-            ? 'No VM backups found. To create a backup, run "quorate vm backup create VM".\n'
+            ? `No VM backups found. To create a backup, run "quorate vm backup create VM".${hint}\n`
             : formatBackupTable(list.backups),
         );
       }),

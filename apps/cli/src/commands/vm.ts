@@ -32,6 +32,7 @@ import { vmCreateCommand, vmSetCommand } from './vm-config';
 import { consoleCommand, logsCommand } from './vm-console';
 import { vmDiskCommand } from './vm-disk';
 import { vmImportCommand } from './vm-import';
+import { vmMoveCommand, vmRenameCommand } from './vm-move';
 import { vmNicCommand } from './vm-nic';
 import { POWER_COMMANDS } from './vm-power';
 import { vmSnapshotCommand } from './vm-snapshot';
@@ -140,7 +141,6 @@ const migrateCommand: CommandFactory = (run) =>
       'quorate vm migrate web1 n2 --pool nas',
     ],
   )
-    .alias('move')
     .argument('[node]', 'target node (default: the node with the smallest share of its memory allocated)')
     .option('--node <node>', 'target node, as an alternative to the argument (also --target or --to)')
     .addOption(new Option('--target <node>').hideHelp())
@@ -235,6 +235,8 @@ export const vmCommand = defineResourceCommand(vmKind, {
     migrateCommand,
     vmExplainCommand,
     cloneCommand,
+    vmRenameCommand,
+    vmMoveCommand,
     vmDiskCommand,
     vmNicCommand,
     vmSnapshotCommand,

@@ -13,6 +13,7 @@ export const formatJob = (job: Job, nowMs: number): string => {
     ['id', job.id],
     ['kind', job.kind],
     ['queue', `${job.queue}, priority ${job.priority}`],
+    ['project', job.project],
     ['phase', job.phase],
     ['progress', formatJobProgress(job) || null],
     ['attempts', `${job.attempts} of ${job.maxAttempts}`],

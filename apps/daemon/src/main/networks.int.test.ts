@@ -94,12 +94,13 @@ describe('networks', () => {
 
   it('list their VMs, and cannot be deleted while a VM uses them', async () => {
     await create('office', { type: 'bridge', bridge: 'br0' });
-    const network = { name: 'office', type: 'bridge', bridge: 'br0', cidr: null, gateway: null };
+    const network = { name: 'office', project: 'default', type: 'bridge', bridge: 'br0', cidr: null, gateway: null };
     const nic = { mac: '52:54:00:00:00:01', address: null, forwards: [] };
     const hardware = { cpus: 1, memoryBytes: 2 ** 24, disks: [], iso: null, seed: null, nics: [{ network, ...nic }] };
     const spec = {
       id: crypto.randomUUID(),
       name: 'db',
+      project: 'default',
       ...hardware,
       ha: false,
       startOrder: 1,

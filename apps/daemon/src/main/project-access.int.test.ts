@@ -101,7 +101,7 @@ const findExampleText = ({ procedure }: Route, path: FieldPath): string | undefi
 const toInput = (route: Route, focus: FieldPath = [], value = ''): Record<string, unknown> => {
   const input = buildInput(route.schema, focus, (path) => {
     if (path.join() === focus.join()) return value;
-    const isNew = /\.(create\.(metadata\.)?name|as)$/.test(`${route.procedure}.${path.join('.')}`);
+    const isNew = /\.(create\.(metadata\.)?name|as|newName)$/.test(`${route.procedure}.${path.join('.')}`);
     const name = isNew ? `new-${route.procedure.toLowerCase().replace('.', '-')}` : shop.name;
     const text = TEXTS[path.at(-1) ?? ''] ?? findExampleText(route, path);
     return text ?? referTo(route, path, { ...shop, name, isLocal: true });

@@ -114,6 +114,8 @@ describe('many events', () => {
         id: createEventId(T0 + index * 9_000),
         type: 'token.created',
         event_src_id: 'n1',
+        subjectId: null,
+        project: null,
         at: '',
         subject: `s${index}.`,
         detail: 'X',

@@ -1,4 +1,5 @@
 /** Tests the path from the stored state of VMs to health checks and alerts, on an in-process replica. */
+
 import { spawnSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
@@ -9,6 +10,7 @@ import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { killQemusUnder } from '@quorate/agent/testing/test-node';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
+import { vmKind } from '@quorate/core/api/vms';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import type { VmRecord } from '../modules/compute/definitions/vm';
@@ -42,6 +44,7 @@ const putVm = (name: string, { ha = false, memoryBytes = 2 ** 24 } = {}) => {
   const spec = {
     id: randomUUID(),
     name,
+    project: 'default',
     ...hardware,
     ha,
     startOrder: 100,
@@ -141,11 +144,12 @@ it('reports a failed backup job, and a schedule that has created no backup', SLO
     .poll(() => findCheck('VM_BACKUP_FAILED'), POLL_OPTIONS)
     .toMatchObject({ evidence: 'mail: storage pool missing does not exist' });
 
+  const { id: vmId } = vmKind.resourceSchema.parse(await replica.call('query', 'vms.get', { name: 'mail' })).metadata;
   await put(keys.schedule('weekly'), {
     v: 1,
     name: 'weekly',
     timing: { everyMs: 7 * 86_400_000 },
-    job: { kind: 'vm.backup', payload, queue: 'default', priority: 5 },
+    job: { kind: 'vm.backup', payload: { ...payload, vmId, project: 'default' }, queue: 'default', priority: 5 },
     missed: 'skip',
     overlap: 'skip',
     isPaused: false,

@@ -71,6 +71,8 @@ export const EVENT_STYLES: Readonly<Record<EventType, EventStyle>> = {
   'vm.restarted': { icon: LifeBuoy, before: 'VM', after: 'is being restarted automatically' },
   'vm.failed': { icon: ShieldAlert, before: 'VM', after: 'failed' },
   'vm.migrated': { icon: LifeBuoy, before: 'VM', after: 'was migrated' },
+  'vm.renamed': { icon: ArrowRightLeft, before: 'VM', after: 'was renamed' },
+  'vm.moved': { icon: ArrowRightLeft, before: 'VM', after: 'was moved between projects' },
   'vm.adopted': { icon: LifeBuoy, before: 'VM', after: 'was discovered on a node and registered' },
   'vm.deleted': { icon: Ban, before: 'VM', after: 'was deleted' },
   'upgrade.started': { icon: ArrowUpCircle, before: 'Upgrade', after: 'started' },

@@ -19,6 +19,12 @@ export const ListEventsInputSchema = z.object({
     .describe(
       'Filter by event subject, such as a replica or VM name. With this filter, a page can contain fewer than `limit` events even if more pages follow.',
     ),
+  subjectId: z
+    .string()
+    .min(1)
+    .max(128)
+    .optional()
+    .describe('Filter by the ID of a VM. Unlike `subject`, this filter follows the VM through a rename or a move.'),
   type: z
     .string()
     .max(256)

@@ -103,6 +103,11 @@ export const JobSchema = z.object({
   id: JobIdSchema,
   kind: z.string(),
   queue: z.string(),
+  project: z
+    .string()
+    .nullable()
+    .default(null)
+    .describe("The project that the job's resource was in when the job was created. Null for a job of the cluster."),
   phase: JobPhaseSchema,
   priority: z.number().int(),
   /** The payload with each secret replaced by "…". Only the worker that claims the job receives the secrets. */

@@ -58,6 +58,7 @@ export type FieldChange = z.infer<typeof FieldChangeSchema>;
 const PlannedResourceSchema = z.object({
   kind: ManifestKindSchema,
   name: z.string().describe('The full name.'),
+  project: z.string().nullable().describe('Null for a resource of the cluster.'),
   document: ManifestProblemSchema.shape.document,
   action: z
     .enum(['create', 'update', 'replace', 'delete', 'none'])

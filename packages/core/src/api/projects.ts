@@ -88,7 +88,7 @@ export const UNRESTRICTED_PROJECT_SPEC: ProjectSpec = {
   backupRetentionDays: DEFAULT_BACKUP_RETENTION_DAYS,
 };
 
-const ProjectUsageSchema = z.object({
+export const ProjectUsageSchema = z.object({
   vms: z.number(),
   cpus: z.number(),
   memoryBytes: z.number(),

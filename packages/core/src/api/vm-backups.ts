@@ -5,7 +5,8 @@
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { VerificationOutcomeSchema } from '../compute/backup-calls';
-import { ComputeNameSchema, FullNameSchema } from '../compute/vm';
+import { ComputeNameSchema, FullNameSchema, VmIdSchema } from '../compute/vm';
+import { ProjectNameSchema } from '../resources/names';
 import { pluralize } from '../text/format';
 import { JobIdSchema } from './jobs';
 import { NicRequestSchema } from './vm-spec';
@@ -41,8 +42,10 @@ const LocationSchema = z.discriminatedUnion('kind', [
 
 export const VmBackupSchema = z.object({
   id: z.string(),
-  /** The VM's name at the time of the backup. The VM may no longer exist. */
-  vm: z.string(),
+  project: z.string().describe('The project in which the backup was created. A backup never moves with its VM.'),
+  vmId: z.string(),
+  vm: z.string().describe("The VM's current name, or its last name in the project if the backup is orphaned."),
+  isOrphaned: z.boolean().describe('True if the VM was deleted or moved to another project.'),
   takenAt: z.string(),
   takenBy: z.string(),
   policy: z.string().nullable().describe('The backup policy that created the backup.'),
@@ -71,7 +74,12 @@ export const VmBackupSchema = z.object({
 });
 export type VmBackup = z.infer<typeof VmBackupSchema>;
 
-export const ListVmBackupsInputSchema = z.object({ vm: FullNameSchema.optional().describe('Filter by VM name.') });
+export const ListVmBackupsInputSchema = z.object({
+  vm: FullNameSchema.optional().describe(
+    'Filter by VM name. If a VM has this name, the orphaned backups of earlier VMs are omitted by default.',
+  ),
+  orphaned: z.boolean().optional().describe('Filter by whether the VM was deleted or moved to another project.'),
+});
 export type ListVmBackupsInput = z.output<typeof ListVmBackupsInputSchema>;
 /** The VM backups, newest first. */
 export const ListVmBackupsOutputSchema = z.object({ backups: z.array(VmBackupSchema) });
@@ -122,8 +130,10 @@ export const TakeVmBackupInputSchema = z.object({
 });
 export type TakeVmBackupInput = z.output<typeof TakeVmBackupInputSchema>;
 
-/** The payload of a `vm.backup` job. */
+/** The payload of a `vm.backup` job. Quorate sets `vmId` and `project`, and then uses `vm` only for messages. */
 export const VmBackupPayloadSchema = TakeVmBackupInputSchema.extend({
+  vmId: VmIdSchema,
+  project: ProjectNameSchema,
   /** Accepted only in a job that was created by `policy:NAME`. */
   policy: FullNameSchema.optional(),
   /** Accepted only in a job of a policy or a schedule. The default is the retention of cluster backups. */
@@ -139,7 +149,7 @@ export type VmBackupTask = z.infer<typeof VmBackupTaskSchema>;
 /** A request to restore a backup. The response is the same as for creating a VM. */
 export const RestoreVmBackupInputSchema = OneVmBackupSchema.extend({
   as: FullNameSchema.describe(
-    "Name of the restored VM. Under the name of a deleted original, the VM gets the original's ID, MAC and IP addresses, port forwarding rules, storage pool and HA setting.",
+    "Name of the restored VM. Under the last name of a deleted original, the VM gets the original's ID, MAC and IP addresses, port forwarding rules, storage pool and HA setting.",
   ),
   newIdentity: z.boolean().optional().describe("Create an independent copy even under the original's name."),
   ha: z

@@ -9,7 +9,10 @@ import type { VmNic, VmSpec } from './vm';
 
 /** A VM as the scheduler sees it. */
 export type PlacementVm = {
+  /** Absent for a VM that is being created, because no rule can contain its ID. */
+  readonly id?: string | undefined;
   readonly name: string;
+  readonly project: string;
   /** The memory to allocate, or 0 if the VM is stopped. */
   readonly memoryBytes: number;
   /** The vCPUs to allocate, or 0 if the VM is stopped. */
@@ -42,10 +45,12 @@ export type ClusterLoad = {
 
 /** Converts a VM's spec. `isRunning` means that the VM is running or about to start. */
 export const toPlacementVm = (
-  { name, memoryBytes, cpus, placement, disks, nics, ...settings }: VmSpec,
+  { id, name, project, memoryBytes, cpus, placement, disks, nics, ...settings }: VmSpec,
   { labels, isRunning }: { readonly labels: Labels; readonly isRunning: boolean },
 ): PlacementVm => ({
+  id,
   name,
+  project,
   memoryBytes: isRunning ? memoryBytes : 0,
   cpus: isRunning ? cpus : 0,
   labels,

@@ -6,11 +6,21 @@ import { haveBootSettingsChanged } from './vm-settings';
 
 const volume = (name: string): Volume => ({ pool: { name: 'local', type: 'dir', path: null }, name, format: 'qcow2' });
 const EMPTY: VmSpec = {
-  ...{ id: '12345678', name: 'web', cpus: 1, memoryBytes: 1, disks: [], iso: null, seed: null, nics: [] },
+  ...{
+    id: '12345678',
+    name: 'web',
+    project: 'default',
+    cpus: 1,
+    memoryBytes: 1,
+    disks: [],
+    iso: null,
+    seed: null,
+    nics: [],
+  },
   ...{ ha: false, startOrder: 100, snapshots: [], createdAt: '', createdBy: '' },
 };
 const NIC: VmNic = {
-  network: { name: 'lan', type: 'bridge', bridge: 'br0', cidr: null, gateway: null },
+  network: { name: 'lan', project: 'default', type: 'bridge', bridge: 'br0', cidr: null, gateway: null },
   mac: '52:54:00:00:00:11',
   address: null,
   forwards: [],

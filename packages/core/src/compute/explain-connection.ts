@@ -120,8 +120,8 @@ const checkBackends = (query: Query, { name, network, backends }: Balancer): Exp
 };
 
 /** Nodes protect a published port that has allowed sources like a management port, on all addresses of the cluster. */
-const checkNetworkRules = ({ filter, balancers, port }: Query, network: string, address: string) => {
-  const destination = { network, address, port };
+const checkNetworkRules = ({ filter, balancers, port }: Query, network: NetworkConfig, address: string) => {
+  const destination = { network: network.name, project: network.project, address, port };
   const verdict = checkDestination(filter, destination);
   const balancer = balancers.find(({ published }) => published?.port === port && published.allowedSources.length > 0);
   if (!verdict.isAllowed || balancer === undefined) return verdict;
@@ -145,7 +145,7 @@ const explainEgress = (query: Query, source: Port, address: string): ExplainStep
   if ([network.cidr, getIpv6Cidr(network)].some((cidr) => cidrContains(cidr, address)))
     return noRoute(`No VM or load balancer in network ${network.name} has the address ${address}.`);
   if (isIpv6(address)) return noRoute('IPv6 traffic cannot leave an overlay network.');
-  const verdict = checkNetworkRules(query, network.name, address);
+  const verdict = checkNetworkRules(query, network, address);
   return [outbound, { stage: 'network-rules', groups: [], ...verdict }];
 };
 

@@ -1,7 +1,7 @@
 /** The volumes that hold a VM's UEFI variables and TPM state, and the node calls that create them. */
 import { z } from 'zod';
 import { nodeCall } from './link';
-import { MAX_DISKS, VmIdSchema, type VmSpec, VmSpecSchema, type Volume } from './vm';
+import { getVolumePrefix, MAX_DISKS, VmIdSchema, type VmSpec, VmSpecSchema, type Volume } from './vm';
 import { getVmSettings } from './vm-settings';
 
 /** The slot that identifies the UEFI variable store in QEMU and in a migration. No disk can have this slot. */
@@ -36,7 +36,7 @@ export const nameFirmwareVolumes = (
     (kind) =>
       disk && {
         pool: disk.volume.pool,
-        name: `${name}-${id.slice(0, 8)}-${FIRMWARE_VOLUME_SUFFIXES[kind]}.qcow2`,
+        name: `${getVolumePrefix({ id, name })}-${FIRMWARE_VOLUME_SUFFIXES[kind]}.qcow2`,
         format: 'qcow2',
       },
   );

@@ -6,7 +6,7 @@ import { compareNatural } from '../cluster/natural-order';
 import { DEVICE_RULES, findDeviceReason, type PlanVolume } from './devices';
 import type { MigrationHost } from './migration-calls';
 import type { NetworkBackend } from './network-backend';
-import type { PoolLocation, VmSpec, Volume } from './vm';
+import { getVolumePrefix, type PoolLocation, type VmSpec, type Volume } from './vm';
 import { getVmSettings } from './vm-settings';
 
 /** A volume to copy. `disk` is the slot of an attached disk or variable store, or null if QEMU does not write to it. */
@@ -38,7 +38,7 @@ export const planMigration = (
     const to = {
       ...from,
       pool: targetPool,
-      name: `${spec.name}-${spec.id.slice(0, 8)}-${label}-${attempt}.${from.format}`,
+      name: `${getVolumePrefix(spec)}-${label}-${attempt}.${from.format}`,
     };
     copies.push({ disk, from, to });
     return to;

@@ -4,7 +4,6 @@
  */
 import { z } from 'zod';
 import { DEFAULT_PROJECT } from '../resources/metadata';
-import { getProjectOf } from '../resources/names';
 import { CLOUD_METADATA_ADDRESSES } from './cloud-metadata';
 import { cidrContains, toHostCidr } from './ip-ranges';
 import { ipv4ToNumber, numberToIpv4, parseCidr } from './network';
@@ -161,12 +160,20 @@ const formatRule = ({ isAllowed, first, last, firstPort, lastPort }: FilterRule)
 const NFS_SERVERS = { service: 'nfs', ports: [2_049], ranges: [{ first: 0, last: 2 ** 32 - 1 }] };
 
 /**
- * Returns the destinations that are protected from a network's guests. NAT gives a guest its node's address, which the
+ * Returns the destinations that are protected from a project's guests. NAT gives a guest its node's address, which the
  * NFS server of a shared pool trusts, so a guest could read the disks of all projects. Guests of the default project
  * can reach the NFS servers that no node has mounted.
  */
-export const listProtected = (blocked: GuestFilter['blocked'], network: string): GuestFilter['blocked'] =>
-  getProjectOf(network) === DEFAULT_PROJECT ? blocked : [...blocked, NFS_SERVERS];
+export const listProtected = (blocked: GuestFilter['blocked'], project: string): GuestFilter['blocked'] =>
+  project === DEFAULT_PROJECT ? blocked : [...blocked, NFS_SERVERS];
+
+/** `network` is the guest's network, and `project` is the project of that network. */
+type Connection = {
+  readonly network: string;
+  readonly project: string;
+  readonly address: string;
+  readonly port: number;
+};
 
 /**
  * Predicts whether a guest can open a connection to an IPv4 address outside its network. `port` is 0 for ICMP.
@@ -175,7 +182,7 @@ export const listProtected = (blocked: GuestFilter['blocked'], network: string):
  */
 export const checkDestination = (
   { blocked, networks }: GuestFilter,
-  { network, address, port }: { readonly network: string; readonly address: string; readonly port: number },
+  { network, project, address, port }: Connection,
 ): { readonly isAllowed: boolean; readonly message: string; readonly rule: string | null } => {
   const deny = (message: string) => ({ isAllowed: false, message, rule: null });
   const range = BLOCKED_RANGES.find((cidr) => cidrContains(cidr, address));
@@ -185,7 +192,7 @@ export const checkDestination = (
   const matching = (networks.find((entry) => entry.network === network)?.rules ?? []).filter(
     (rule) => hasAddress(rule) && rule.firstPort <= port && port <= rule.lastPort,
   );
-  const isProtected = listProtected(blocked, network).some(
+  const isProtected = listProtected(blocked, project).some(
     ({ ports, ranges }) => ports.includes(port) && ranges.some(hasAddress),
   );
   if (isProtected && !matching.some((rule) => rule.isAllowed && rule.firstPort > 0))

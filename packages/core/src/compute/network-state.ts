@@ -3,7 +3,9 @@
  * agent adds the NICs of its running VMs and passes the result to the node's network service, which configures the
  * kernel, dnsmasq and HAProxy. Every value ends up in a configuration file, so every field has a strict format.
  */
+
 import { z } from 'zod';
+import { ProjectNameSchema } from '../resources/names';
 import { ForwardSchema, FullNameSchema, MtuSchema, SearchDomainSchema, VmIdSchema } from './vm';
 
 /** 1500 bytes, minus 80 for WireGuard over IPv6 and 50 for VXLAN. */
@@ -79,6 +81,7 @@ export type ResolvedBalancer = z.infer<typeof ResolvedBalancerSchema>;
 export const OverlaySchema = z.object({
   vni: VniSchema,
   name: IdSchema,
+  project: ProjectNameSchema,
   /** The gateway and the name server have the first two addresses. See `getNatAddresses`. */
   cidr: z.cidrv4(),
   /** A unique local /64. A NIC's address is derived from its MAC address (EUI-64, RFC 4291). */

@@ -7,6 +7,7 @@ type Overrides = Partial<Input> & { readonly others?: Input['neighbors'] };
 const range = { first: '192.168.7.1', last: '192.168.7.3' };
 const OFFICE: NetworkPlan = {
   name: 'office',
+  project: 'default',
   type: 'bridge',
   bridge: 'br0',
   cidr: '192.168.7.0/24',
@@ -28,13 +29,14 @@ const plan = (
     currentNics: [],
     node: 'n1',
     name: 'new',
+    project: 'default',
     neighbors: others,
     addresses,
     newMac: () => `52:54:00:00:00:0${macCount++}`,
     ...overrides,
   });
 };
-const others = [{ name: 'web', nics: plan([{ forwards: WEB_FORWARDS }]) }];
+const others = [{ name: 'web', project: 'default', nics: plan([{ forwards: WEB_FORWARDS }]) }];
 
 describe('planNics', () => {
   it('assigns a MAC and an IP address that no VM on any node has', () => {
@@ -55,7 +57,7 @@ describe('planNics', () => {
   it('treats the addresses of the VM itself and of a removed VM as free', () => {
     expect(plan([{ address: '10.92.0.3' }], { others, name: 'web' })).toMatchObject([{ address: '10.92.0.3' }]);
     const addresses = createAddressIndex();
-    const web = { name: 'web', nics: plan([{}]) };
+    const web = { name: 'web', project: 'default', nics: plan([{}]) };
     const twin = { ...web, name: 'twin' };
     for (const vm of [web, twin]) addresses.add(vm);
     addresses.remove(web);
@@ -71,6 +73,15 @@ describe('planNics', () => {
     ]);
     expect(() => plan([{ network: OFFICE }, { network: OFFICE }, { network: OFFICE }])).toThrow('no free IP addresses');
   });
+
+  it.each([{ address: '10.92.0.3' }, { forwards: WEB_FORWARDS }])(
+    'does not name a VM of another project that has %j',
+    (request) => {
+      expect(() => plan([request], { others, name: 'new.shop', project: 'shop' })).toThrow(
+        /to a VM of another project$/,
+      );
+    },
+  );
 
   it('allows a port forward that a VM on another node also has', () => {
     expect(plan([{ forwards: WEB_FORWARDS }], { others, node: 'n2', neighbors: [] })).toMatchObject([

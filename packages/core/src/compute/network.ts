@@ -2,10 +2,12 @@
  * The default network, IPv4 address arithmetic, and the assignment of MAC addresses, IP addresses and port forwards to
  * the NICs of a VM.
  */
+
 import { AppError } from '../errors/app-error';
-import { describeResource, isSameProject, toFullName } from '../resources/names';
+import { DEFAULT_PROJECT } from '../resources/metadata';
+import { describeForProject, toFullName } from '../resources/names';
 import { assignSlots, type NicOptionsRequest, planNicOptions } from './nic-options';
-import { type Forward, getSlot, type NetworkConfig, type VmNic } from './vm';
+import { type Forward, getSlot, type NetworkConfig, type VmNic, type VmSpec } from './vm';
 
 /**
  * A network with its address range. `range` limits the addresses that VMs get, and is null if the whole subnet is used.
@@ -15,6 +17,7 @@ export type NetworkPlan = NetworkConfig & { readonly range: { readonly first: st
 /** The built-in overlay network, which has no record in etcd. Home routers and container engines do not use its subnet. */
 export const DEFAULT_NETWORK: NetworkPlan = {
   name: 'default',
+  project: DEFAULT_PROJECT,
   type: 'overlay',
   bridge: null,
   cidr: '10.92.0.0/16',
@@ -26,6 +29,7 @@ export const DEFAULT_NETWORK: NetworkPlan = {
 export const getDefaultNetwork = (project: string): NetworkPlan => ({
   ...DEFAULT_NETWORK,
   name: toFullName(DEFAULT_NETWORK.name, project),
+  project,
 });
 
 /** Converts a dotted IPv4 address to a number. */
@@ -66,10 +70,12 @@ type NicRequest = NicOptionsRequest & {
   readonly address?: string | undefined;
   readonly forwards: readonly Forward[];
 };
-type VmWithNics = { readonly name: string; readonly nics: readonly VmNic[] };
+type Holder = Pick<VmSpec, 'name' | 'project'>;
+type VmWithNics = Holder & { readonly nics: readonly VmNic[] };
 type PlanNicsInput = {
   /** The VM's name. The addresses that a VM of this name holds count as free. */
   readonly name: string;
+  readonly project: string;
   readonly requests: readonly NicRequest[];
   /** The VM's current NICs. A NIC that stays in its network keeps its slot, addresses and options. */
   readonly currentNics: readonly VmNic[];
@@ -86,10 +92,10 @@ type FindHolder = (address: number) => string | undefined;
 
 /** Creates an index of the MAC and IP addresses that VMs hold. Adopted VMs can hold the same address. */
 export const createAddressIndex = () => {
-  const macs = new Map<string, readonly string[]>();
-  const byNetwork = new Map<string, Map<number, readonly string[]>>();
-  const update = ({ nics }: VmWithNics, change: (holders: readonly string[]) => readonly string[]): void => {
-    const apply = <Key>(index: Map<Key, readonly string[]>, key: Key): void => {
+  const macs = new Map<string, readonly Holder[]>();
+  const byNetwork = new Map<string, Map<number, readonly Holder[]>>();
+  const update = ({ nics }: VmWithNics, change: (holders: readonly Holder[]) => readonly Holder[]): void => {
+    const apply = <Key>(index: Map<Key, readonly Holder[]>, key: Key): void => {
       const holders = change(index.get(key) ?? []);
       if (holders.length === 0) index.delete(key);
       else index.set(key, holders);
@@ -97,17 +103,17 @@ export const createAddressIndex = () => {
     for (const { network, mac, address } of nics) {
       apply(macs, mac);
       if (address === null) continue;
-      const holders = byNetwork.get(network.name) ?? new Map<number, readonly string[]>();
+      const holders = byNetwork.get(network.name) ?? new Map<number, readonly Holder[]>();
       byNetwork.set(network.name, holders);
       apply(holders, ipv4ToNumber(address));
     }
   };
   return {
-    add: (vm: VmWithNics): void => update(vm, (holders) => [...holders, vm.name]),
-    remove: (vm: VmWithNics): void => update(vm, (holders) => holders.filter((name) => name !== vm.name)),
+    add: (vm: VmWithNics): void => update(vm, (holders) => [...holders, vm]),
+    remove: (vm: VmWithNics): void => update(vm, (holders) => holders.filter(({ name }) => name !== vm.name)),
     hasMac: (mac: string): boolean => macs.has(mac),
-    /** Returns the names of the VMs that hold each IP address of a network, by the address as a number. */
-    getHolders: (network: string): Pick<Map<number, readonly string[]>, 'get'> | undefined => byNetwork.get(network),
+    /** Returns the VMs that hold each IP address of a network, by the address as a number. */
+    getHolders: (network: string): Pick<Map<number, readonly Holder[]>, 'get'> | undefined => byNetwork.get(network),
   };
 };
 export type AddressIndex = ReturnType<typeof createAddressIndex>;
@@ -119,19 +125,19 @@ export type AddressIndex = ReturnType<typeof createAddressIndex>;
  *   taken, or `QUOTA_EXCEEDED` if a network has no free address.
  */
 export const planNics = (input: PlanNicsInput): VmNic[] => {
-  const { name, requests, currentNics, node, neighbors, addresses, newMac } = input;
-  const conflict = findForwardConflict({ name, node, nics: requests }, neighbors);
+  const { name, project, requests, currentNics, node, neighbors, addresses, newMac } = input;
+  const conflict = findForwardConflict({ project, node, nics: requests }, neighbors);
   if (conflict !== null) throw new AppError('IN_USE', { message: conflict, hint: 'Choose a different node port.' });
   requireDistinctSubnets(requests.map(({ network }) => network));
   const matched = matchCurrentNics(input);
   const macs = new Set([...currentNics, ...matched].map(({ mac }) => mac));
   const assigned: { readonly network: string; readonly address: number }[] = [];
-  const describeHolder = (holder: string | undefined) =>
-    holder === undefined || isSameProject(holder, name) ? holder : 'a VM of another project';
+  const describeHolder = (holder: Holder | undefined) =>
+    holder === undefined || holder.project === project ? holder?.name : 'a VM of another project';
   const assignAddress = (network: NetworkPlan, requested: string | null): string | null => {
     const holders = addresses.getHolders(network.name);
     const findHolder: FindHolder = (address) =>
-      describeHolder(holders?.get(address)?.find((holder) => holder !== name)) ??
+      describeHolder(holders?.get(address)?.find((holder) => holder.name !== name)) ??
       (assigned.some((entry) => entry.network === network.name && entry.address === address) ? 'this VM' : undefined);
     if (requested !== null) requireAvailable(network, requested, findHolder);
     const address = requested ?? findFreeAddress(network, findHolder);
@@ -209,10 +215,10 @@ const matchCurrentNics = ({ requests, currentNics, addresses }: PlanNicsInput) =
 /** Returns why a VM with these port forwards cannot run next to the node's other VMs, or null if it can. */
 export const findForwardConflict = (
   {
-    name,
+    project,
     node,
     nics,
-  }: { readonly name: string; readonly node: string; readonly nics: readonly Pick<NicRequest, 'forwards'>[] },
+  }: { readonly project: string; readonly node: string; readonly nics: readonly Pick<NicRequest, 'forwards'>[] },
   neighbors: readonly VmWithNics[],
 ): string | null => {
   const listPorts = (all: typeof nics) =>
@@ -223,7 +229,7 @@ export const findForwardConflict = (
   for (const other of neighbors) {
     const conflictingPort = listPorts(other.nics).find((port) => ports.includes(port));
     if (conflictingPort !== undefined)
-      return `port ${conflictingPort} on node ${node} is already forwarded to ${describeResource('VM', other.name, name)}`;
+      return `port ${conflictingPort} on node ${node} is already forwarded to ${describeForProject('VM', other, project)}`;
   }
   return null;
 };

@@ -14,7 +14,7 @@ export const PlacementRulesSchema = z.object({
   preferredNodeSelectors: StoredSelectorsSchema,
   requiredAntiAffinity: StoredSelectorsSchema,
   preferredAntiAffinity: StoredSelectorsSchema,
-  /** Preferred anti-affinity by VM name. */
+  /** Preferred anti-affinity to single VMs. An entry is a VM's ID, or the full name of a VM that did not exist yet. */
   spread: z.array(z.string().max(64)).max(MAX_SPREAD_VMS),
 });
 export type PlacementRules = z.infer<typeof PlacementRulesSchema>;

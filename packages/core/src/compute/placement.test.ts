@@ -53,11 +53,11 @@ describe('the scheduler', () => {
   });
 
   it('applies anti-affinity only within a project', () => {
-    const buildDb = (name: string) =>
-      buildVm(name, 1, { labels: { app: 'db' }, rules: { requiredAntiAffinity: ['app'] } });
-    const cluster = buildCluster([buildNode('n2')], { n2: [buildDb('a.shop')] });
-    expect(placeVm(buildDb('b.blog'), cluster)).toBe('n2');
-    expect(() => placeVm(buildDb('b.shop'), cluster)).toThrow(/n2 has VM a\.shop/);
+    const buildDb = (name: string, project: string) =>
+      buildVm(`${name}.${project}`, 1, { project, labels: { app: 'db' }, rules: { requiredAntiAffinity: ['app'] } });
+    const cluster = buildCluster([buildNode('n2')], { n2: [buildDb('a', 'shop')] });
+    expect(placeVm(buildDb('b', 'blog'), cluster)).toBe('n2');
+    expect(() => placeVm(buildDb('b', 'shop'), cluster)).toThrow(/n2 has VM a\.shop/);
   });
 
   it('prefers the node with the smallest share of allocated memory, then the node with the fewest VMs', () => {
@@ -177,7 +177,14 @@ describe('placement rules', () => {
 
 describe('a VM whose spec was reported by its node', () => {
   const place = { name: 'shared', type: 'dir', path: '/srv/vms' } as const;
-  const network = { name: 'lan', type: 'bridge', bridge: 'br0', cidr: null, gateway: null } as const;
+  const network = {
+    name: 'lan',
+    project: 'default',
+    type: 'bridge',
+    bridge: 'br0',
+    cidr: null,
+    gateway: null,
+  } as const;
   const known = { pools: [{ place, nodes: ['n1'] }], networks: [network] };
   const specWith = (pool: object, other: object) =>
     ({

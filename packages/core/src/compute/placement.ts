@@ -6,7 +6,6 @@ import { compareNatural } from '../cluster/natural-order';
 import { AppError } from '../errors/app-error';
 import type { ErrorCode } from '../errors/codes';
 import type { Labels } from '../resources/metadata';
-import { getProjectOf, isSameProject } from '../resources/names';
 import { type CapableNode, findMissingCapabilities, hasCapability } from './capabilities';
 import type { ClusterLoad, NodeLoad, PlacementVm } from './cluster-load';
 import { findDeviceReason } from './devices';
@@ -84,7 +83,7 @@ const NO_NODES_HINT =
   'Run "sudo quorated node enable" on a replica, or add a host with "quorate node token create". A node that has just started needs a few seconds to register.';
 
 const findFirewallProblem = (vm: PlacementVm, node: PlacementNode, { securityGroups = [] }: PlacementCluster) =>
-  !hasCapability(node, 'firewall') && requiresFirewall(securityGroups, { ...vm, project: getProjectOf(vm.name) })
+  !hasCapability(node, 'firewall') && requiresFirewall(securityGroups, vm)
     ? findMissingCapabilities(node, ['firewall'])
     : null;
 
@@ -126,7 +125,7 @@ export const evaluateNode = (vm: PlacementVm, node: PlacementNode, cluster: Plac
   reject(cluster.checkNode?.(vm, name) ?? null);
   if (vm.nics.some(({ forwards }) => forwards.length > 0)) {
     const neighbors = [...load.vms.values()].filter((other) => other !== existing);
-    reject(findForwardConflict({ name: vm.name, node: name, nics: vm.nics }, neighbors));
+    reject(findForwardConflict({ project: vm.project, node: name, nics: vm.nics }, neighbors));
   }
   for (const { isRequired, message } of findRuleViolations(vm, node, load))
     if (isRequired) rejections.push({ code: 'NODE_UNSCHEDULABLE', message, isRule: true });
@@ -188,7 +187,7 @@ export const findRuleViolations = (
       violations.push({ isRequired, message: `${node.name} does not match the node selector "${text}"` });
   // Anti-affinity holds in both directions, so the rules of the node's VMs also apply to this VM.
   for (const other of (hasAntiAffinity(vm.rules) ? load.vms : load.vmsWithAntiAffinity).values()) {
-    if (other.name === vm.name || !isSameProject(other.name, vm.name)) continue;
+    if (other.name === vm.name || other.project !== vm.project) continue;
     const own = findAntiAffinity(vm, other);
     const theirs = findAntiAffinity(other, vm);
     const conflict = theirs?.isRequired && !own?.isRequired ? theirs : (own ?? theirs);
@@ -204,7 +203,7 @@ const findAntiAffinity = (owner: PlacementVm, other: PlacementVm): Violation | n
   const rule = owner.rules.antiAffinity.find(({ matches }) => matches(other.labels));
   if (rule !== undefined)
     return { isRequired: rule.isRequired, message: `${owner.name} has the anti-affinity rule "${rule.text}"` };
-  return owner.rules.spread.includes(other.name)
+  return owner.rules.spread.some((entry) => entry === other.id || entry === other.name)
     ? { isRequired: false, message: `${owner.name} should not share a node with ${other.name}` }
     : null;
 };

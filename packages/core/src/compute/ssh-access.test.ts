@@ -3,7 +3,7 @@ import { getSshAccess, listCandidatePorts } from './ssh-access';
 import type { Forward, VmNic } from './vm';
 
 const nic = (type: 'bridge' | 'overlay', forwards: Forward[] = []): VmNic => ({
-  network: { name: 'lan', type, bridge: null, cidr: null, gateway: null },
+  network: { name: 'lan', project: 'default', type, bridge: null, cidr: null, gateway: null },
   mac: '52:54:00:00:00:01',
   address: '10.0.0.7',
   forwards,

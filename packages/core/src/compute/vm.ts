@@ -4,7 +4,7 @@
  */
 
 import { z } from 'zod';
-import { PROJECT_PATTERN } from '../resources/names';
+import { getLocalName, isFullNameIn, PROJECT_PATTERN, ProjectNameSchema } from '../resources/names';
 import { GuestAgentReportSchema } from './guest-addresses';
 import { NetworkBackendSchema } from './network-backend';
 import { PlacementRulesSchema } from './placement-rules';
@@ -113,6 +113,8 @@ export const SearchDomainSchema = z
  */
 export const NetworkConfigSchema = z.object({
   name: FullNameSchema,
+  /** `default` for a bridge network, which belongs to the cluster. */
+  project: ProjectNameSchema,
   type: z.enum(['overlay', 'bridge']),
   bridge: z
     .string()
@@ -132,7 +134,11 @@ export const NetworkConfigSchema = z.object({
 export type NetworkConfig = z.infer<typeof NetworkConfigSchema>;
 
 export const VmNicSchema = z.object({
-  network: NetworkConfigSchema,
+  /** A NIC that a node reports can define a network that has no record, so the network's project is validated. */
+  network: NetworkConfigSchema.refine(
+    ({ name, project }) => isFullNameIn(name, project),
+    "the network's name must match its project",
+  ),
   mac: z.string().regex(/^[0-9a-f]{2}(:[0-9a-f]{2}){5}$/),
   address: z.ipv4().nullable(),
   forwards: z.array(ForwardSchema).max(32),
@@ -198,6 +204,7 @@ export const CloudInitSummarySchema = z.object({
 export const VmSpecSchema = z.object({
   id: VmIdSchema,
   name: FullNameSchema,
+  project: ProjectNameSchema,
   cpus: z.number().int().positive(),
   memoryBytes: z.number().int().positive(),
   disks: z.array(VmDiskSchema).max(MAX_DISKS),
@@ -235,6 +242,13 @@ export const VmSpecSchema = z.object({
   createdBy: BoundedTextSchema,
 });
 export type VmSpec = z.infer<typeof VmSpecSchema>;
+
+/**
+ * Returns the start of the name of a VM's new volume. A volume keeps its name when the VM is renamed or moved, so the
+ * name must not show the project. Users cannot choose or predict an ID, which keeps the names of all VMs distinct.
+ */
+export const getVolumePrefix = ({ id, name }: Pick<VmSpec, 'id' | 'name'>): string =>
+  `${getLocalName(name)}-${id.slice(0, 8)}`;
 
 /** Returns the volumes that belong only to this VM and are deleted with it: its disks, firmware volumes and seed. */
 export const getOwnedVolumes = ({

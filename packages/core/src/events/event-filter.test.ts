@@ -7,6 +7,8 @@ const event: QuorateEvent = {
   id: '0a',
   type: 'leader.changed',
   event_src_id: 'n1',
+  subjectId: null,
+  project: null,
   at: '2026-03-01T12:00:00.000Z',
   subject: 'n2',
   detail: 'term 7',
@@ -28,6 +30,13 @@ describe('event filter', () => {
     ['requires all criteria to match', { type: 'leader', text: 'term 8' }, false],
   ])('%s', (_, filter, expected) => {
     expect(eventMatcher(filter)(event)).toBe(expected);
+  });
+
+  it('follows the ID of a VM, whatever its name is', () => {
+    const matches = eventMatcher({ subjectId: 'id' });
+    expect(matches({ ...event, subject: 'renamed', subjectId: 'id' })).toBe(true);
+    expect(matches({ ...event, subjectId: 'other' })).toBe(false);
+    expect(isEmptyFilter({ subjectId: 'id' })).toBe(false);
   });
 
   it('is empty only if no criterion is set', () => {

@@ -6,6 +6,8 @@ export type EventFilter = {
   readonly type?: string | undefined;
   /** The event's exact subject, such as a member name or a token ID. */
   readonly subject?: string | undefined;
+  /** The ID of a VM. It selects the VM's events under all names that the VM has had. */
+  readonly subjectId?: string | undefined;
   /** The name of the replica that recorded the event. */
   readonly replica?: string | undefined;
   /** Text to find in the event's type, subject, detail or replica name, ignoring case. */
@@ -13,8 +15,8 @@ export type EventFilter = {
 };
 
 /** Returns true if the filter has no criteria. */
-export const isEmptyFilter = ({ type, subject, replica, text }: EventFilter): boolean =>
-  type === undefined && subject === undefined && replica === undefined && text === undefined;
+export const isEmptyFilter = ({ type, subject, subjectId, replica, text }: EventFilter): boolean =>
+  [type, subject, subjectId, replica, text].every((criterion) => criterion === undefined);
 
 /** Returns a predicate that is true for events that match all criteria of the filter. */
 export const eventMatcher = (filter: EventFilter): ((event: QuorateEvent) => boolean) => {
@@ -23,6 +25,7 @@ export const eventMatcher = (filter: EventFilter): ((event: QuorateEvent) => boo
   return (event) => {
     if (types !== null && !types.has(event.type)) return false;
     if (filter.subject !== undefined && event.subject !== filter.subject) return false;
+    if (filter.subjectId !== undefined && event.subjectId !== filter.subjectId) return false;
     if (filter.replica !== undefined && event.event_src_id !== filter.replica) return false;
     return (
       text === undefined ||

@@ -56,6 +56,8 @@ export const EVENT_TYPES = [
   'vm.restarted',
   'vm.adopted',
   'vm.migrated',
+  'vm.renamed',
+  'vm.moved',
   'vm.deleted',
   'vm.backed-up',
   'vm.backup-failed',
@@ -94,9 +96,24 @@ export const EventSchema = z.object({
   at: z.string(),
   /** The resource that the event is about, such as a member name or a token ID. */
   subject: z.string(),
+  /** The ID of the VM that the event is about, which a rename or a move does not change. Null for other subjects. */
+  subjectId: z.string().nullable().default(null),
+  /** The project that the subject was in at the time of the event. Null if the event belongs to the cluster. */
+  project: z.string().nullable().default(null),
   detail: z.string(),
 });
 export type QuorateEvent = z.infer<typeof EventSchema>;
 
+/** An event before it is recorded. Without `project`, it belongs to the cluster, and members do not see it. */
+export type NewEvent = Pick<QuorateEvent, 'type' | 'subject' | 'detail'> &
+  Partial<Pick<QuorateEvent, 'subjectId' | 'project'>>;
+
 /** Records an event. Never throws, and never blocks the operation that it reports. */
-export type RecordEvent = (event: { type: EventType; subject: string; detail: string }) => void;
+export type RecordEvent = (event: NewEvent) => void;
+
+/** Returns the fields that make an event part of a VM's history. Every `vm.*` event must have them. */
+export const toVmSubject = ({ id, name, project }: Readonly<Record<'id' | 'name' | 'project', string>>) => ({
+  subject: name,
+  subjectId: id,
+  project,
+});

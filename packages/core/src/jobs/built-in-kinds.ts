@@ -26,8 +26,8 @@ export type KindRule = {
    * stale.
    */
   readonly isDestructive?: true;
-  /** The payload field with the full name that assigns a job to a project. Without it, jobs belong to the cluster. */
-  readonly subjectField?: 'name' | 'vm' | 'policy';
+  /** True if the server stores the job's project in the payload field `project`. Other jobs belong to the cluster. */
+  readonly hasProject?: true;
   /** True if the job can be part of a cluster operation, such as a drain, so that developers must not cancel it. */
   readonly isClusterOperation?: true;
 };
@@ -36,8 +36,7 @@ const GENERAL = { role: 'operator', scope: 'jobs' } as const;
 const MAINTENANCE = { role: 'operator', scope: 'cluster', queue: 'cluster-maintenance' } as const;
 const CLUSTER_BACKUP = { role: 'operator', scope: 'backups', queue: 'backup' } as const;
 const COMPUTE = { role: 'operator', scope: 'vms', queue: 'vms' } as const;
-const NAMED = { ...COMPUTE, subjectField: 'name' } as const;
-const VM_BACKUP = { ...COMPUTE, subjectField: 'vm' } as const;
+const IN_PROJECT = { ...COMPUTE, hasProject: true } as const;
 
 export const BUILT_IN_KINDS = {
   'http.request': GENERAL,
@@ -50,45 +49,44 @@ export const BUILT_IN_KINDS = {
   'backup.site-upload': CLUSTER_BACKUP,
   'backup.site-restore': { ...CLUSTER_BACKUP, command: 'quorate site restore', isDestructive: true },
   'storage-pool.scan': COMPUTE,
-  'image.import': { ...NAMED, command: 'quorate image create' },
+  'image.import': { ...IN_PROJECT, command: 'quorate image create' },
   'image.fetch': { ...COMPUTE, command: 'quorate image fetch' },
-  'image.copy': { ...NAMED, command: 'quorate image copy' },
-  'image.delete': { ...NAMED, command: 'quorate image delete', isDestructive: true },
-  'vm.create': { ...NAMED, command: 'quorate vm create' },
-  'vm.clone': { ...NAMED, command: 'quorate vm clone' },
-  'vm.restore': { ...NAMED, command: 'quorate vm backup restore' },
-  'vm.restore-in-place': { ...NAMED, command: 'quorate vm backup restore --in-place', isDestructive: true },
-  'vm.recover': { ...NAMED, isClusterOperation: true, command: 'quorate site restore', isDestructive: true },
-  'vm.import': { ...NAMED, command: 'quorate vm import' },
-  'vm.start': { ...NAMED, command: 'quorate vm start' },
-  'vm.stop': { ...NAMED, command: 'quorate vm stop', isDestructive: true },
-  'vm.reboot': { ...NAMED, command: 'quorate vm reboot', isDestructive: true },
-  'vm.reset': { ...NAMED, command: 'quorate vm reset', isDestructive: true },
-  'vm.pause': { ...NAMED, command: 'quorate vm pause' },
-  'vm.resume': { ...NAMED, command: 'quorate vm resume' },
-  'vm.cloud-init': { ...NAMED, command: 'quorate vm cloud-init set' },
-  'vm.edit': { ...NAMED, command: 'quorate vm set' },
-  'vm.resize': { ...NAMED, command: 'quorate vm resize' },
-  'vm.add-disk': { ...NAMED, command: 'quorate vm disk create' },
-  'vm.delete-disk': { ...NAMED, command: 'quorate vm disk delete', isDestructive: true },
-  'vm.snapshot': { ...NAMED, command: 'quorate vm snapshot create' },
-  'vm.revert': { ...NAMED, command: 'quorate vm snapshot revert', isDestructive: true },
-  'vm.delete-snapshot': { ...NAMED, command: 'quorate vm snapshot delete', isDestructive: true },
-  'vm.migrate': { ...NAMED, command: 'quorate vm migrate', isClusterOperation: true },
-  'vm.delete': { ...NAMED, command: 'quorate vm delete', isDestructive: true },
+  'image.copy': { ...IN_PROJECT, command: 'quorate image copy' },
+  'image.delete': { ...IN_PROJECT, command: 'quorate image delete', isDestructive: true },
+  'vm.create': { ...IN_PROJECT, command: 'quorate vm create' },
+  'vm.clone': { ...IN_PROJECT, command: 'quorate vm clone' },
+  'vm.restore': { ...IN_PROJECT, command: 'quorate vm backup restore' },
+  'vm.restore-in-place': { ...IN_PROJECT, command: 'quorate vm backup restore --in-place', isDestructive: true },
+  'vm.recover': { ...IN_PROJECT, isClusterOperation: true, command: 'quorate site restore', isDestructive: true },
+  'vm.import': { ...IN_PROJECT, command: 'quorate vm import' },
+  'vm.start': { ...IN_PROJECT, command: 'quorate vm start' },
+  'vm.stop': { ...IN_PROJECT, command: 'quorate vm stop', isDestructive: true },
+  'vm.reboot': { ...IN_PROJECT, command: 'quorate vm reboot', isDestructive: true },
+  'vm.reset': { ...IN_PROJECT, command: 'quorate vm reset', isDestructive: true },
+  'vm.pause': { ...IN_PROJECT, command: 'quorate vm pause' },
+  'vm.resume': { ...IN_PROJECT, command: 'quorate vm resume' },
+  'vm.cloud-init': { ...IN_PROJECT, command: 'quorate vm cloud-init set' },
+  'vm.edit': { ...IN_PROJECT, command: 'quorate vm set' },
+  'vm.resize': { ...IN_PROJECT, command: 'quorate vm resize' },
+  'vm.add-disk': { ...IN_PROJECT, command: 'quorate vm disk create' },
+  'vm.delete-disk': { ...IN_PROJECT, command: 'quorate vm disk delete', isDestructive: true },
+  'vm.snapshot': { ...IN_PROJECT, command: 'quorate vm snapshot create' },
+  'vm.revert': { ...IN_PROJECT, command: 'quorate vm snapshot revert', isDestructive: true },
+  'vm.delete-snapshot': { ...IN_PROJECT, command: 'quorate vm snapshot delete', isDestructive: true },
+  'vm.migrate': { ...IN_PROJECT, command: 'quorate vm migrate', isClusterOperation: true },
+  'vm.delete': { ...IN_PROJECT, command: 'quorate vm delete', isDestructive: true },
   'vm.backup-policy': {
-    ...COMPUTE,
-    subjectField: 'policy',
+    ...IN_PROJECT,
     command: 'quorate vm backup policy run',
     scheduleCommand: 'quorate vm backup policy',
   },
-  'vm.backup': VM_BACKUP,
-  'vm.backup-verify': VM_BACKUP,
+  'vm.backup': IN_PROJECT,
+  'vm.backup-verify': IN_PROJECT,
   'vm.backup-scan': COMPUTE,
   'vm.backup-check': COMPUTE,
   'vm.backup-prune': COMPUTE,
-  'vm.backup-copy': { ...VM_BACKUP, command: 'quorate vm backup copy' },
-  'vm.backup-delete': { ...VM_BACKUP, command: 'quorate vm backup delete', isDestructive: true },
+  'vm.backup-copy': { ...IN_PROJECT, command: 'quorate vm backup copy' },
+  'vm.backup-delete': { ...IN_PROJECT, command: 'quorate vm backup delete', isDestructive: true },
 } as const satisfies Record<string, KindRule>;
 export type BuiltInKind = keyof typeof BUILT_IN_KINDS;
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { SCOPES } from '../access/role';
 import { BUILT_IN_KINDS, type KindRule } from './built-in-kinds';
-import { canReadKind, getJobOwnership, requireCancelJob, requireChangeKind, requireCreateJob } from './job-access';
+import { canReadKind, getJobProject, requireCancelJob, requireChangeKind, requireCreateJob } from './job-access';
 import { isBuiltInKind } from './job-class';
 
 const admin = { name: 'ada', role: 'admin', scopes: null } as const;
@@ -11,6 +11,8 @@ describe('job kind permissions', () => {
     expect(isBuiltInKind(kind)).toBe(true);
     // Otherwise, a token with only the scope `jobs` could delay the job by pausing its queue.
     if (rule.scope !== 'jobs') expect(rule.queue).toBeDefined();
+    // Users can enqueue these kinds, so the daemon must bind their payloads (`compute/job-bindings.ts`).
+    if (rule.hasProject && rule.command === undefined) expect(['vm.backup', 'vm.backup-verify']).toContain(kind);
     // The error for a denied retry names the command.
     if (rule.isDestructive) expect(rule.command).toBeDefined();
   });
@@ -33,14 +35,14 @@ describe('job kind permissions', () => {
 
 describe('jobs in projects', () => {
   it.each([
-    ['vm.start', { name: 'web' }, 'default'],
-    ['vm.backup-delete', { id: '1', vm: 'web.shop' }, 'shop'],
-    ['vm.backup-delete', { id: '1' }, null],
-    ['image.import', { name: 'debian.shop' }, 'default'],
-    ['image.import', { name: 'debian-12.5@shop' }, 'shop'],
-    ['email.send', { name: 'web.shop' }, null],
+    ['vm.start', { name: 'web', project: 'default' }, 'default'],
+    ['vm.start', { name: 'web.blog', project: 'shop' }, 'shop'],
+    ['vm.backup-delete', { id: '1', vm: 'web.shop' }, null],
+    ['image.import', { name: 'debian-12.5@shop', project: 'shop' }, 'shop'],
+    ['vm.backup-scan', { project: 'shop' }, null],
+    ['email.send', { project: 'shop' }, null],
   ])('assigns %s with %j to the project %s', (kind, payload, project) => {
-    expect(getJobOwnership('1', { kind, payload }).project).toBe(project);
+    expect(getJobProject({ kind, payload })).toBe(project);
   });
 
   it('lets a developer cancel the jobs of the project, except migrations', () => {

@@ -7,7 +7,6 @@ import { canManageProject, canViewAllProjects, canViewProject, type RoleHolder }
 import { type Role, type Scope, scopeAllows } from '../access/role';
 import { roleAllows } from '../access/role-allows';
 import { AppError } from '../errors/app-error';
-import { getProjectOf } from '../resources/names';
 import { BUILT_IN_KINDS, builtInRule, type KindRule, SYSTEM_QUEUES } from './built-in-kinds';
 import { isBuiltInKind } from './job-class';
 
@@ -71,14 +70,13 @@ export const requireReadKind = (caller: JobCaller, kind: string): void =>
 export const requireChangeKind = (caller: JobCaller, kind: string): void =>
   requirePermission(caller, getKindPermission(kind), `the job kind ${kind}`);
 
-/** Determines the project of a job from the resource that its payload names. */
-export const getJobOwnership = (
-  id: string,
-  { kind, payload }: { readonly kind: string; readonly payload: Readonly<Record<string, unknown>> },
-): JobOwnership => {
-  const field = builtInRule(kind)?.subjectField;
-  const name = field === undefined ? undefined : payload[field];
-  return { id, kind, project: typeof name === 'string' ? getProjectOf(name, kind.split('.')[0]) : null };
+/** Returns the project that the server stored in a job, or null if the job belongs to the cluster. */
+export const getJobProject = (job: {
+  readonly kind: string;
+  readonly payload: Readonly<Record<string, unknown>>;
+}): string | null => {
+  const { project } = job.payload;
+  return typeof project === 'string' && builtInRule(job.kind)?.hasProject ? project : null;
 };
 
 /** Creates the error for a job that does not exist, which is also the error for a job in another project. */

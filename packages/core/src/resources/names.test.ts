@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { getLocalName, getProjectOf, toFullName } from './names';
+import { getLocalName, isFullNameIn, parseFullName, toFullName } from './names';
 
 it.each([
   { name: 'web', project: 'default', fullName: 'web', owner: 'default' },
@@ -8,13 +8,23 @@ it.each([
   { name: 'web.default', project: 'shop', fullName: 'web', owner: 'default' },
 ])('resolves $name in the project $project to $fullName', ({ name, project, fullName, owner }) => {
   expect(toFullName(name, project)).toBe(fullName);
-  expect(getProjectOf(fullName)).toBe(owner);
+  expect(parseFullName(fullName)).toEqual({ name: 'web', project: owner });
+  expect(isFullNameIn(fullName, owner)).toBe(true);
   expect(getLocalName(fullName)).toBe('web');
 });
 
+it.each([
+  ['web.shop', 'blog'],
+  ['web.shop', 'default'],
+  ['web', 'shop'],
+  ['web.default', 'default'],
+])('does not accept %s as a full name in the project %s', (fullName, project) => {
+  expect(isFullNameIn(fullName, project)).toBe(false);
+});
+
 it('does not take a dot in the name of an image or a node for a project', () => {
-  expect(getProjectOf('debian.shop', 'image')).toBe('default');
-  expect(getProjectOf('host.shop', 'nodes')).toBe('default');
+  expect(parseFullName('debian.shop', 'image').project).toBe('default');
+  expect(parseFullName('host.shop', 'nodes').project).toBe('default');
   expect(toFullName('debian-12.5', 'shop', 'image')).toBe('debian-12.5@shop');
   expect(toFullName('debian-12.5@default', 'shop', 'images')).toBe('debian-12.5');
 });

@@ -1,7 +1,7 @@
 /**
  * The names of resources in projects. A local name, such as `web`, is unique in its project. A full name, such as
- * `web.shop`, is unique in the cluster. In the default project, the full name is the local name, so resources that are
- * older than projects keep their names. Records, jobs, events and API responses contain full names.
+ * `web.shop`, is the resource's address in the cluster. In the default project, the full name is the local name. A full
+ * name is built from the local name and the `project` field, and that field decides which project a resource is in.
  *
  * The local name of an image can contain dots, so the full name of an image is `NAME@PROJECT`. The functions below
  * therefore accept the kind of the resource, which can be omitted for VMs, networks and the other kinds in projects.
@@ -12,7 +12,7 @@ import { DEFAULT_PROJECT } from './metadata';
 /** The HTTP header that selects the project of a request. */
 export const PROJECT_HEADER = 'quorate-project';
 
-/** With at most 20 characters, the full name of a VM fits into a label value and into the names of its volumes. */
+/** With at most 20 characters, the full name of a VM fits into a label value. */
 export const PROJECT_PATTERN = '[a-z]([a-z0-9-]{0,18}[a-z0-9])?';
 export const ProjectNameSchema = z
   .string()
@@ -30,9 +30,14 @@ const splitName = (name: string, kind?: string): readonly [localName: string, pr
   return index < 0 ? [name] : [name.slice(0, index), name.slice(index + 1)];
 };
 
-/** Returns the project of the resource with this full name. */
-export const getProjectOf = (fullName: string, kind?: string): string =>
-  splitName(fullName, kind)[1] ?? DEFAULT_PROJECT;
+/**
+ * Splits a full name. Use it only for an address that a user gave, or for the key of an unreadable record. Everything
+ * else has a `project` field. The import check lists the files that may call this function.
+ */
+export const parseFullName = (fullName: string, kind?: string): { readonly name: string; readonly project: string } => {
+  const [name, project = DEFAULT_PROJECT] = splitName(fullName, kind);
+  return { name, project };
+};
 
 /** Returns a name without its project. */
 export const getLocalName = (name: string, kind?: string): string => splitName(name, kind)[0];
@@ -46,9 +51,13 @@ export const toFullName = (name: string, project: string, kind?: string): string
   return owner === DEFAULT_PROJECT ? localName : `${localName}${getSeparator(kind)}${owner}`;
 };
 
-/** Returns true if two full names belong to the same project. */
-export const isSameProject = (a: string, b: string): boolean => getProjectOf(a) === getProjectOf(b);
+/** Validates a full name against the `project` field that accompanies it. */
+export const isFullNameIn = (fullName: string, project: string, kind?: string): boolean =>
+  toFullName(getLocalName(fullName, kind), project, kind) === fullName;
 
-/** Names a resource in a message about `subject`. A resource of another project is not named. */
-export const describeResource = (noun: string, fullName: string, subject: string): string =>
-  isSameProject(fullName, subject) ? `${noun} ${fullName}` : `a ${noun} of another project`;
+/** Names a resource in a message for the members of `project`. A resource of another project is not named. */
+export const describeForProject = (
+  noun: string,
+  resource: { readonly name: string; readonly project: string },
+  project: string,
+): string => (resource.project === project ? `${noun} ${resource.name}` : `a ${noun} of another project`);

@@ -7,7 +7,7 @@ import { TINY_IMAGE } from '../api/images';
 import { isBuildName } from '../catalog/catalogs';
 import { AppError } from '../errors/app-error';
 import { DEFAULT_PROJECT } from './metadata';
-import { getProjectOf, toFullName } from './names';
+import { parseFullName, toFullName } from './names';
 
 /** Returns true if all projects can use an image: the built-in image, a catalog image, or an image marked as public. */
 export const isPublicImage = (image: { readonly name: string; readonly isPublic?: boolean | undefined }): boolean =>
@@ -20,7 +20,7 @@ export const isPublicImage = (image: { readonly name: string; readonly isPublic?
  */
 export const resolveReference = (name: string, project: string, kind = 'VM'): string => {
   const fullName = toFullName(name, project, kind);
-  if (getProjectOf(fullName, kind) === project) return fullName;
+  if (parseFullName(fullName, kind).project === project) return fullName;
   throw new AppError('NOT_FOUND', {
     message: `${kind} ${name} is not in project ${project}`,
     hint: 'A resource can use only the resources of its own project, bridge networks and public images.',

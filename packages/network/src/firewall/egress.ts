@@ -7,6 +7,7 @@ import {
   type GuestFilter,
   listProtected,
 } from '@quorate/core/compute/network-rules';
+import type { Overlay } from '@quorate/core/compute/network-state';
 import { type Chain, formatRange, formatSet, matchAny } from './syntax';
 
 const DESTINATION_PORT = 'meta l4proto { tcp, udp } th dport';
@@ -17,11 +18,11 @@ const formatMatch = ({ firstPort, lastPort, ...range }: FilterRule): string =>
   `ip daddr ${formatAddresses(range)}${firstPort === 0 ? '' : ` ${DESTINATION_PORT} ${formatRange(firstPort, lastPort)}`}`;
 
 /** Returns the chain `egress`, which accepts or drops every packet, and the chains that it uses. */
-export const renderEgress = ({ blocked, networks }: GuestFilter, network: string): Chain[] => {
-  const rules = networks.find((entry) => entry.network === network)?.rules ?? [];
+export const renderEgress = ({ blocked, networks }: GuestFilter, { name, project }: Overlay): Chain[] => {
+  const rules = networks.find((entry) => entry.network === name)?.rules ?? [];
   // Allowing a whole subnet must not open the management ports in it by accident.
   const explicit = rules.filter(({ isAllowed, firstPort }) => isAllowed && firstPort > 0);
-  const toProtected = listProtected(blocked, network)
+  const toProtected = listProtected(blocked, project)
     .filter(({ ports }) => ports.length > 0)
     .flatMap(({ ports, ranges }) =>
       matchAny(`${DESTINATION_PORT} ${formatSet(ports)} ip daddr`, ranges.map(formatAddresses), 'goto protected_ports'),

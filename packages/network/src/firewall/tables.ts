@@ -120,7 +120,7 @@ export const renderNetworkTables = (
   });
   return [
     { family: 'bridge', name: FILTER_TABLE, chains: bridgeChains },
-    { ...router, chains: [...renderEgress(filter, overlay.name), ...router.chains] },
+    { ...router, chains: [...renderEgress(filter, overlay), ...router.chains] },
     ...renderTrackingTables(tracking, FILTER_TABLE),
   ];
 };

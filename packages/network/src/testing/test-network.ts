@@ -45,6 +45,7 @@ export const startTestNetwork = async ({ hostCount, isUnencrypted = false, servi
     const added: Overlay = {
       vni: overlays.length + 1,
       name,
+      project: 'default',
       cidr: '10.92.0.0/16',
       ipv6Cidr: 'fd92:1:2:3::/64',
       mtu: OVERLAY_MTU,

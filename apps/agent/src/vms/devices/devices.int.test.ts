@@ -20,7 +20,14 @@ import type { VmDeps } from '../deps';
 
 const rawVolume = (name: string): Volume => ({ pool: { name: 'local', type: 'dir', path: null }, name, format: 'raw' });
 const NIC: VmNic = {
-  network: { name: 'default', type: 'overlay', bridge: null, cidr: '10.92.0.0/16', gateway: '10.92.0.1' },
+  network: {
+    name: 'default',
+    project: 'default',
+    type: 'overlay',
+    bridge: null,
+    cidr: '10.92.0.0/16',
+    gateway: '10.92.0.1',
+  },
   mac: '52:54:00:00:00:11',
   address: '10.92.0.7',
   forwards: [],

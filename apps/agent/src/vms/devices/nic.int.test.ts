@@ -28,11 +28,19 @@ const canHotPlugTaps =
 
 /** Returns a NIC in the overlay network 10.93.`id`.0/24. */
 const natNic = (id: number, fields: Partial<VmNic> = {}, options: Partial<NetworkConfig> = {}): VmNic => ({
-  network: { name: `nat${id}`, type: 'overlay', bridge: null, cidr: `10.93.${id}.0/24`, gateway: null, ...options },
+  network: {
+    name: `nat${id}`,
+    project: 'default',
+    type: 'overlay',
+    bridge: null,
+    cidr: `10.93.${id}.0/24`,
+    gateway: null,
+    ...options,
+  },
   ...{ mac: `52:54:00:00:01:0${id}`, address: `10.93.${id}.3`, forwards: [], ...fields },
 });
 const BRIDGED_NIC: VmNic = {
-  network: { name: 'office', type: 'bridge', bridge: 'br0', cidr: null, gateway: null },
+  network: { name: 'office', project: 'default', type: 'bridge', bridge: 'br0', cidr: null, gateway: null },
   mac: '52:54:00:00:02:01',
   address: null,
   forwards: [],

@@ -14,7 +14,7 @@ import {
 } from '@quorate/client/console-socket';
 import { type VmConsole, VmConsoleInputSchema, VmTunnelInputSchema } from '@quorate/core/api/vm-console';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
-import { getProjectOf } from '@quorate/core/resources/names';
+import { parseFullName } from '@quorate/core/resources/names';
 import { systemClock } from '@quorate/kit/clock';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { WebSocket } from 'ws';
@@ -130,8 +130,8 @@ const authorize = async (deps: ConsoleDeps, reply: FastifyReply, type: StreamTyp
       message: `the ticket is not valid for this ${type}`,
       hint: `Request a ticket with POST /v1/vms/${target.name}/${type}.`,
     });
-  const recheck = (): AppError | null => checkConsoleAccess(getHolder(), target.name);
-  const accessError = recheck();
+  const { project } = parseFullName(target.name);
+  const accessError = checkConsoleAccess(getHolder(), project);
   if (accessError !== null) throw accessError;
   const vm = await services.consoles.find(target.name, type, ctx.closing);
   if (!(await services.authenticate.markTicketUsed(ticket ?? '', ctx.closing)))
@@ -139,6 +139,7 @@ const authorize = async (deps: ConsoleDeps, reply: FastifyReply, type: StreamTyp
       message: `this ${type} ticket was already used`,
       hint: `Request a new ticket with POST /v1/vms/${target.name}/${type}.`,
     });
+  const recheck = (): AppError | null => checkConsoleAccess(getHolder(), vm.findProject?.() ?? project);
   return { services, vm, target, recheck };
 };
 
@@ -148,12 +149,12 @@ const findTicket = (protocols: readonly string[]): string | undefined =>
 
 const CONSOLE_ACCESS = { access: 'operator', scope: 'vms', project: {} } as const;
 
-const checkConsoleAccess = (actor: Actor | null, vmName: string): AppError | null =>
+const checkConsoleAccess = (actor: Actor | null, project: string): AppError | null =>
   actor === null
     ? new AppError('SESSION_EXPIRED', {
         message: 'the session or API token that opened this connection has expired or was revoked',
       })
-    : (checkAccess(actor, CONSOLE_ACCESS) ?? checkProjectRole(actor, CONSOLE_ACCESS, getProjectOf(vmName)));
+    : (checkAccess(actor, CONSOLE_ACCESS) ?? checkProjectRole(actor, CONSOLE_ACCESS, project));
 
 /**
  * Relays data in both directions with backpressure. Returns a function that rechecks access, closes the console if

@@ -12,6 +12,7 @@ export const job = (overrides: Partial<Job> = {}): Job => ({
   kind: 'http.request',
   queue: 'default',
   phase: 'queued',
+  project: null,
   priority: 5,
   payload: { url: 'https://example.net' },
   attempts: 0,

@@ -34,6 +34,7 @@ const describe = (network: NetworkWithRules, vms: Network['status']['vms'] = [])
 
 const toSubnet = ({ metadata, spec: { cidr, bridge } }: Network) => ({
   name: metadata.fullName,
+  project: metadata.project,
   cidr: cidr ?? null,
   bridge: bridge ?? null,
 });
@@ -45,7 +46,15 @@ export const fakeNetworks = (hasSampleData = false): ApiServices['networks'] => 
   const forwards = [{ protocol: 'tcp', hostPort: 8_081, guestPort: 80 } as const];
   const web = { name: 'web', node: 'quorate-0', mac: '52:54:3a:91:0c:7e', address: '10.92.0.3', forwards };
   const db = { name: 'db', node: 'quorate-1', mac: '52:54:c4:18:5b:02', address: null, forwards: [] };
-  const office = { name: 'office', type: 'bridge', bridge: 'br0', cidr: null, gateway: null, range: null } as const;
+  const office = {
+    name: 'office',
+    project: 'default',
+    type: 'bridge',
+    bridge: 'br0',
+    cidr: null,
+    gateway: null,
+    range: null,
+  } as const;
   const builtIn = { name: DEFAULT_NETWORK.name, isBuiltIn: true, createdAt: null, createdBy: null } as const;
   const initial = [buildResource(networkKind, builtIn, describe(DEFAULT_NETWORK, hasSampleData ? [web] : []))];
   if (hasSampleData)
@@ -53,9 +62,9 @@ export const fakeNetworks = (hasSampleData = false): ApiServices['networks'] => 
   const listNetworks = (): Network[] => networks.all();
   const networks = createFakeResources(networkKind, {
     initial,
-    describe: ({ name, spec }, current) =>
+    describe: ({ name, project, spec }, current) =>
       current === undefined
-        ? describe({ ...planNetwork({ ...spec, name }, listNetworks().map(toSubnet)), rules: spec.rules })
+        ? describe({ ...planNetwork({ ...spec, name, project }, listNetworks().map(toSubnet)), rules: spec.rules })
         : { spec: { ...current.spec, rules: omitEmptyRules(spec.rules) }, status: current.status },
   });
   return {

@@ -56,7 +56,7 @@ type FakeOptions<Kind extends ResourceKind> = {
   readonly initial?: readonly ResourceOf<Kind>[];
   /** Returns the spec and the status that follow from a creation or an update. Default: the requested spec. */
   readonly describe?: (
-    request: { readonly name: string; readonly spec: ResourceOf<Kind>['spec'] },
+    request: { readonly name: string; readonly project: string; readonly spec: ResourceOf<Kind>['spec'] },
     current: ResourceOf<Kind> | undefined,
   ) => Description<Kind>;
 };
@@ -84,10 +84,9 @@ export const createFakeResources = <Kind extends ResourceKind>(
     return get(name);
   };
   const save = (metadata: NewMetadata, requested: Item['spec'], current?: Item) => {
-    const { spec = requested, status = {} } =
-      options.describe?.({ name: metadata.name, spec: requested }, current) ?? {};
+    const { name, project = current?.metadata.project ?? DEFAULT_PROJECT } = metadata;
+    const { spec = requested, status = {} } = options.describe?.({ name, project, spec: requested }, current) ?? {};
     const { labels = current?.metadata.labels, description = current?.metadata.description } = metadata;
-    const { name, project } = metadata;
     const fields = { project, ...(current && nextVersion(current)), name, labels, description };
     set(name, buildResource(kind, fields, { spec, status } as Parts<Kind>));
     return get(name);

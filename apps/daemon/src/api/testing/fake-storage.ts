@@ -5,6 +5,7 @@ import { type Pool, type PoolVolume, poolKind } from '@quorate/core/api/pools';
 import type { VmBackup } from '@quorate/core/api/vm-backups';
 import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import { AppError } from '@quorate/core/errors/app-error';
+import { parseFullName } from '@quorate/core/resources/names';
 import type { ApiServices } from '../../platform/rpc/services';
 import { buildResource, createFakeResources } from './fake-resources';
 
@@ -203,7 +204,10 @@ export const fakeVmBackups = (hasSampleData = false, job = defaultJob): ApiServi
     };
     backups.set(id, {
       id,
+      project: parseFullName(vm).project,
+      vmId: `id-of-${vm}`,
       vm,
+      isOrphaned: false,
       ...defaults,
       place: { kind: 'node', node: 'quorate-1', pool: 'local' },
       verification: passedVerification(),
@@ -213,6 +217,7 @@ export const fakeVmBackups = (hasSampleData = false, job = defaultJob): ApiServi
   };
   if (hasSampleData) {
     addBackup('gone', {
+      isOrphaned: true,
       place: { kind: 'object-store' },
       policy: 'nightly',
       verification: { ...verification(false, 'the test VM showed no activity'), outcome: 'inconclusive' },
@@ -221,7 +226,7 @@ export const fakeVmBackups = (hasSampleData = false, job = defaultJob): ApiServi
     addBackup('web1');
   }
   return {
-    findVmName: async (id) => backups.get(id)?.vm ?? null,
+    findProject: async (id) => backups.get(id)?.project ?? null,
     list: async ({ vm }) => ({
       backups: [...backups.values()].filter((backup) => backup.vm === (vm ?? backup.vm)).toReversed(),
     }),

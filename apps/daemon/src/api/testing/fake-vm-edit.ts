@@ -62,10 +62,14 @@ export const editVm = async (vm: Vm, input: UpdateVmInput, getNetwork: GetNetwor
 
 const toNetworkPlan = ({ metadata, spec, status }: Network): NetworkPlan => {
   const { bridge = null, cidr = null, range = null } = spec;
-  return { ...spec, name: metadata.fullName, bridge, cidr, range, gateway: status.gateway };
+  return { ...spec, name: metadata.fullName, project: metadata.project, bridge, cidr, range, gateway: status.gateway };
 };
 
-const editNics = async ({ status: { node, nics } }: Vm, input: UpdateVmInput, getNetwork: GetNetwork) => {
+const editNics = async (
+  { metadata: { project }, status: { node, nics } }: Vm,
+  input: UpdateVmInput,
+  getNetwork: GetNetwork,
+) => {
   const { name } = input;
   const resolveNetworks = <Nic extends { readonly network: string }>(all: readonly Nic[]) =>
     Promise.all(
@@ -80,6 +84,7 @@ const editNics = async ({ status: { node, nics } }: Vm, input: UpdateVmInput, ge
   if (requests === null) return nics;
   const planned = planNics({
     name,
+    project,
     node,
     currentNics,
     requests: await resolveNetworks(requests),

@@ -11,7 +11,7 @@ import {
 } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
 import { compileSelector } from '@quorate/core/resources/label-selector';
-import { getProjectOf } from '@quorate/core/resources/names';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { toBytes } from '@quorate/core/resources/size';
 import { createFeed } from '@quorate/kit/feed';
 import { alreadyExistsError, requireUnchanged } from '../../modules/compute/resources/writer';
@@ -22,6 +22,7 @@ import { fakePlacement } from './fake-placement';
 import { buildResource, createFakeResources } from './fake-resources';
 import { fakeDiskOperations } from './fake-vm-disks';
 import { editVm, type VmChanges, withChanges } from './fake-vm-edit';
+import { fakeRenameOperations } from './fake-vm-move';
 
 const MIB = 2 ** 20;
 const JOB_ID = '1k2j3h4g5f0a5m9x8c7v6b0001a';
@@ -40,7 +41,7 @@ const buildVm = (metadata: NewMetadata, index: number, changes: VmChanges = {}):
   const addresses = { mac: `52:54:00:00:00:${String(10 + index)}`, address: `10.92.0.${16 + index}` };
   const vm = buildResource(
     vmKind,
-    { ...metadata, ...created, id, project: getProjectOf(name) },
+    { ...metadata, ...created, id },
     {
       spec: { cpus: 1, memory: '256MiB', disks: [], nics: [], ha: false, powerState: 'running', startOrder: 100 },
       status: {
@@ -212,6 +213,9 @@ export const fakeVms = (hasSampleData = false, networks = fakeNetworks(hasSample
   return {
     list: async (input) => listVms(all(), input),
     get: service.get,
+    // The sample networks, pools and images also list VMs that this fake does not have.
+    readProjects: async () => (name) =>
+      all().find(({ metadata }) => metadata.fullName === name)?.metadata.project ?? DEFAULT_PROJECT,
     setMetadata: service.setMetadata,
     ...fakePlacement(all, get),
     summary: async () => summarize(all()),
@@ -219,21 +223,22 @@ export const fakeVms = (hasSampleData = false, networks = fakeNetworks(hasSample
     metrics: async () => ({ samples: buildSamples() }),
     wait: async () => ({ state: 'applied', message: 'The node has applied the spec.', error: null }),
     consoleLog: async (name) => ({ text: `${get(name).metadata.fullName} login: ` }),
-    create: async ({ metadata: { name, labels, description }, spec }) => {
+    create: async ({ metadata, spec }) => {
       const { cpus = 1, memory = '256MiB', ha = false, powerState, placement, spread } = spec;
       const rules = { placement: omitEmptyLists(placement), spread: spread?.length ? spread : undefined };
-      return add({ name, labels, description }, powerState !== 'stopped', { cpus, memory, ha, ...rules });
+      return add(metadata, powerState !== 'stopped', { cpus, memory, ha, ...rules });
     },
     planImport: async ({ name, pool = 'local', hardware }) => {
       const { cpus = 1, memoryBytes = 256 * MIB } = hardware ?? {};
       return { name, node: 'n1', pool, cpus, memoryBytes, disks: [], nics: [], notes: [] };
     },
-    import: async ({ name, start }) => add({ name }, start),
-    restore: async ({ as, start }) => add({ name: as }, start),
+    import: async ({ name, project, start }) => add({ name, project }, start),
+    restore: async ({ as, project, start }) => add({ name: as, project }, start),
     planRestoreInPlace: async () => planRestoreInPlace(get('web1')),
     restoreInPlace: async ({ start }) =>
       put(withChanges(withChanges(get('web1'), { status: { snapshots: [] } }), start ? RUNNING : STOPPED)),
-    clone: async ({ name, as, start }) => add({ name: as }, start, { cpus: get(name).spec.cpus }),
+    clone: async ({ name, as, start }) =>
+      add({ name: as, project: get(name).metadata.project }, start, { cpus: get(name).spec.cpus }),
     update: async (input, { signal }) => {
       const vm = get(input.name);
       requireUnchanged(vmKind, { name: input.name, metadata: vm.metadata }, input.metadata);
@@ -253,6 +258,7 @@ export const fakeVms = (hasSampleData = false, networks = fakeNetworks(hasSample
       status: { disks: status.disks.map((disk) => ({ ...disk, sizeBytes })) },
     })),
     ...fakeDiskOperations(change),
+    ...fakeRenameOperations({ all, get, put, set }),
     snapshot: change(({ status: { snapshots, pid } }, { snapshot: name }) => ({
       status: {
         snapshots: [...snapshots, { name, createdAt: new Date().toISOString(), hasMemory: pid !== null, disks: [] }],

@@ -150,7 +150,7 @@ export const seedProject = async (replica: LocalReplica, project: string, name: 
     ...sample,
     vm: {
       ...sample.vm,
-      ...{ id: vm.metadata.id, name: fullName, memoryBytes: toBytes(vm.spec.memory) },
+      ...{ id: vm.metadata.id, name: fullName, project, memoryBytes: toBytes(vm.spec.memory) },
       devices: { ...sample.vm.devices, disks: [{ slot: 0 }] },
     },
     content: sample.content && { ...sample.content, files: [{ name: 'disk0.raw', sizeBytes: 2 ** 20 }] },

@@ -12,6 +12,7 @@ import { createCatalogsService } from './catalogs/service';
 import { createConsolesService } from './consoles/service';
 import { startReadinessChecks } from './health/readiness';
 import { startComputeHealth } from './health/service';
+import { withVmBindings } from './job-bindings';
 import { startLoadBalancersService } from './load-balancers/service';
 import { startNetworksService } from './networks/service';
 import { createNodesApi } from './node-operations/api';
@@ -130,7 +131,7 @@ export const startComputeModule = (
   return {
     nodeApi: nodes.endpoints,
     metricsText: () => renderMetrics(nodes, [vms, backups, networks, loadBalancers, projectMetrics]),
-    jobKinds: withDirectoryScans([createDirectoryScanKind(context), policies.kind, ...kinds]),
+    jobKinds: withVmBindings(context, withDirectoryScans([createDirectoryScanKind(context), policies.kind, ...kinds])),
     services: {
       consoles: createConsolesService(context, links),
       imageCatalogs: catalogs.api,

@@ -4,11 +4,13 @@
  */
 
 import { type EnqueueJob, JOB_PRIORITY } from '@quorate/core/api/jobs';
+import { FullNameSchema, VmIdSchema, type VmSpec } from '@quorate/core/compute/vm';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import type { BuiltInKind } from '@quorate/core/jobs/built-in-kinds';
-import type { z } from 'zod';
+import { z } from 'zod';
 import { type DeclaredJobKind, defineJobKind, type JobKind } from '../jobs/job-kind';
+import type { VmRecord, VmsStore } from './definitions/vm';
 
 /** Retries for about two minutes, which is long enough for a node to restart. */
 export const VM_JOB_RETRY = { attempts: 16, first: 250, factor: 2, cap: 10_000 };
@@ -21,6 +23,28 @@ export const buildVmJob = (kind: BuiltInKind, payload: EnqueueJob['payload']): E
   priority: JOB_PRIORITY.default,
   after: [],
 });
+
+/** The fields that the payloads of all VM tasks have. `name` is the VM's name at the time of the request. */
+export const TaskPayloadSchema = z.looseObject({ name: FullNameSchema, vmId: VmIdSchema, project: z.string() });
+export type TaskPayload = z.infer<typeof TaskPayloadSchema>;
+
+/**
+ * Reads the VM of a job that continues after its task is done, and that therefore does not block a rename or a move.
+ * Returns undefined if the VM was deleted or has left the job's project.
+ */
+export const findTaskVm = async (
+  store: VmsStore,
+  { vmId, project }: TaskPayload,
+  signal: AbortSignal,
+): Promise<VmRecord | undefined> =>
+  (await store.read(signal)).find('id', vmId).find(({ value }) => value.spec.project === project)?.value;
+
+/** Builds the job of a VM task. `vmId` adds the job to the VM's history, and `project` determines who may see it. */
+export const buildTaskJob = (
+  kind: BuiltInKind,
+  { id, name, project }: Pick<VmSpec, 'id' | 'name' | 'project'>,
+  payload: EnqueueJob['payload'] = {},
+): EnqueueJob => buildVmJob(kind, { ...payload, name, vmId: id, project });
 
 /** Returns true if the error is transient. An explicit `data.isFinal` overrides the classification by error code. */
 export const isRetryableVmJobError = ({ code, data }: AppError): boolean =>

@@ -5,6 +5,7 @@
 
 import type { BuiltInKind } from '@quorate/core/jobs/built-in-kinds';
 import type { AttemptEnd } from '@quorate/core/jobs/end-attempt';
+import type { Payload } from '@quorate/core/jobs/payload-secrets';
 import type { RetryPolicy } from '@quorate/core/jobs/retry';
 import { describeIssue } from '@quorate/core/text/validation';
 import type { z } from 'zod';
@@ -51,6 +52,20 @@ export type JobKind<S extends z.ZodType = z.ZodType, K extends string = string> 
   readonly run: (payload: z.output<S>, run: JobRun) => Promise<JobResult> | JobResult;
 };
 
+/** Binds the jobs that users enqueue or schedule to the resource that their payload names. */
+export type PayloadBinding = {
+  /**
+   * Adds the resource's ID and project to a payload from a user.
+   *
+   * @throws AppError `INVALID_INPUT`, `NOT_FOUND`, or `CONFLICT` if the payload has the ID of another resource.
+   */
+  readonly bind: (payload: Payload, signal: AbortSignal) => Promise<Payload>;
+  /** Updates a bound payload with the resource's current name. Throws `NOT_FOUND` if it has left the project. */
+  readonly refresh: (payload: Payload, signal: AbortSignal) => Promise<Payload>;
+  /** Converts a bound payload to the one that a user would send now for the same resource. */
+  readonly unbind: (payload: Payload) => Payload;
+};
+
 /** A job kind without a static payload type. The payload is validated when the job runs. */
 export type AnyJobKind<K extends string = string> = {
   readonly kind: K;
@@ -61,6 +76,10 @@ export type AnyJobKind<K extends string = string> = {
   /** Validates a payload. Returns an error message, or null if the payload is valid. */
   readonly problem: (payload: unknown) => string | null;
   readonly run: (payload: unknown, run: JobRun) => Promise<JobResult>;
+  /** Required for a kind that has a project and that users may enqueue, so that they cannot choose the project. */
+  readonly binding?: PayloadBinding | undefined;
+  /** Returns the payload of a job with the current name of its resource. */
+  readonly withCurrentName?: (payload: Payload) => Payload;
 };
 
 /** A kind whose permissions are declared in `BUILT_IN_KINDS`. A replica runs only these. */

@@ -1,7 +1,9 @@
 /** Reads the resources that a plan or an export needs, and decides which of them the caller may see. */
+
 import { canViewProject } from '@quorate/core/access/project-access';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ManifestKind } from '@quorate/core/manifests/kinds';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import type { Caller } from './caller';
 import { findProject, type ParsedDocument, type ResourceId } from './documents';
 import { getHandler } from './handlers';
@@ -29,7 +31,8 @@ export const readPlanContext = async (
   const needed = new Set([...new Set(kinds)].flatMap((kind) => [kind, ...(getHandler(kind).uses ?? [])]));
   const readKind = async (kind: ManifestKind) => {
     const desired = byName(documents.filter((document) => document.kind === kind).map(({ resource }) => resource));
-    return [kind, { desired, existing: byName(await getHandler(kind).list(context)) }] as const;
+    const existing = (await getHandler(kind).list(context)).map((listed) => ({ project: DEFAULT_PROJECT, ...listed }));
+    return [kind, { desired, existing: byName(existing) }] as const;
   };
   const byKind = new Map(await Promise.all([...needed].map(readKind)));
   return {

@@ -1,15 +1,17 @@
 /** Parses the documents of a manifest, and identifies their resources. */
+
 import type { FieldPath, ManifestProblem, PlanManifestInput } from '@quorate/core/api/manifests';
 import type { AppError } from '@quorate/core/errors/app-error';
 import { DOCUMENT_SCHEMAS } from '@quorate/core/manifests/documents';
 import { isProjectKind, type ManifestKind, ManifestKindSchema } from '@quorate/core/manifests/kinds';
-import { getProjectOf, toFullName } from '@quorate/core/resources/names';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
+import { parseFullName, toFullName } from '@quorate/core/resources/names';
 import { memoizeByObject } from '@quorate/kit/memoize';
 import { z } from 'zod';
 import type { Described } from './kind-handler';
 
-/** A resource's kind and full name. */
-export type ResourceId = { readonly kind: ManifestKind; readonly name: string };
+/** A resource's kind, full name and project. */
+export type ResourceId = { readonly kind: ManifestKind } & Pick<Described<ManifestKind>, 'name' | 'project'>;
 /** A valid document. `document` is its index in the request. */
 export type ParsedDocument = ResourceId & { readonly document: number; readonly resource: Described<ManifestKind> };
 
@@ -24,11 +26,11 @@ const ignoreSpec = memoizeByObject(
 const MAX_PROBLEMS_PER_DOCUMENT = 20;
 
 /** Returns a text such as "VM web.shop", which identifies a resource in maps and in messages. */
-export const toKey = ({ kind, name }: ResourceId): string => `${kind} ${name}`;
+export const toKey = ({ kind, name }: Pick<ResourceId, 'kind' | 'name'>): string => `${kind} ${name}`;
 
 /** Returns the project that contains a resource, or null for a resource of the cluster. */
-export const findProject = ({ kind, name }: ResourceId): string | null =>
-  isProjectKind(kind) ? getProjectOf(name, kind.toLowerCase()) : null;
+export const findProject = ({ kind, project }: Pick<ResourceId, 'kind' | 'project'>): string | null =>
+  isProjectKind(kind) ? project : null;
 
 /** Converts an error to a problem. `path` applies unless the error is from `fieldError`. */
 export const toProblem = (error: AppError, document: number | null, path: FieldPath = []): ManifestProblem => ({
@@ -56,8 +58,7 @@ export const parseDocuments = (input: PlanManifestInput, defaultProject: string)
       continue;
     }
     const { kind, metadata } = header.data;
-    const { name: localName, project = defaultProject } = metadata;
-    const name = isProjectKind(kind) ? toFullName(localName, project, kind.toLowerCase()) : localName;
+    const { name, project } = resolveName(kind, metadata.name, metadata.project ?? defaultProject);
     const key = toKey({ kind, name });
     const schema: z.ZodObject = DOCUMENT_SCHEMAS[kind];
     const parsed = (input.mode === 'delete' ? ignoreSpec(schema) : schema).safeParse(value);
@@ -72,11 +73,17 @@ export const parseDocuments = (input: PlanManifestInput, defaultProject: string)
     else {
       const { labels = {}, description = '' } = parsed.data.metadata as Partial<Described<ManifestKind>>;
       const spec = parsed.data.spec as Described<ManifestKind>['spec'];
-      documents.push({ kind, name, document, resource: { name, labels, description, spec } });
+      documents.push({ kind, name, project, document, resource: { name, project, labels, description, spec } });
     }
     declared.add(key);
   }
   return { documents, problems, declared };
+};
+
+const resolveName = (kind: ManifestKind, name: string, project: string): Pick<ResourceId, 'name' | 'project'> => {
+  if (!isProjectKind(kind)) return { name, project: DEFAULT_PROJECT };
+  const fullName = toFullName(name, project, kind.toLowerCase());
+  return { name: fullName, project: parseFullName(fullName, kind.toLowerCase()).project };
 };
 
 const toSchemaProblems = ({ issues }: z.ZodError, document: number): ManifestProblem[] =>

@@ -32,7 +32,7 @@ export const exportManifest = async (
   const hasLabels = compileSelector(selector);
   const matches = (kind: ManifestKind, resource: Existing<ManifestKind>): boolean => {
     if (!hasLabels(resource.labels) || (set && getLocalName(resource.createdBySet ?? '') !== set)) return false;
-    const project = findProject({ kind, name: resource.name });
+    const project = findProject({ kind, ...resource });
     if (name === undefined)
       return !resource.isImplicit && !resource.isIncomplete && (project === null || projects.includes(project));
     return resource.name === (project === null ? name : toFullName(name, projects.current, kind.toLowerCase()));
@@ -40,7 +40,7 @@ export const exportManifest = async (
   const documents: ManifestDocument[] = [];
   for (const kind of kinds)
     for (const resource of context.existing(kind).values())
-      if (matches(kind, resource) && (await findReadDenial(context, { kind, name: resource.name })) === null)
+      if (matches(kind, resource) && (await findReadDenial(context, { kind, ...resource })) === null)
         documents.push(toDocument(kind, resource, context));
   if (name !== undefined && documents.length === 0)
     throw new AppError('NOT_FOUND', {
@@ -51,7 +51,7 @@ export const exportManifest = async (
 
 const toDocument = (kind: ManifestKind, resource: Existing<ManifestKind>, context: PlanContext): ManifestDocument => {
   const { name, labels, description } = resource;
-  const project = findProject({ kind, name });
+  const project = findProject({ kind, ...resource });
   const showsProject = project !== null && (project !== DEFAULT_PROJECT || context.existing('Project').size > 1);
   return {
     apiVersion: API_VERSION,

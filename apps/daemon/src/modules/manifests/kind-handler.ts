@@ -4,7 +4,7 @@ import type { FieldChange, FieldPath } from '@quorate/core/api/manifests';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ManifestSpec } from '@quorate/core/manifests/documents';
 import type { ManifestKind } from '@quorate/core/manifests/kinds';
-import type { Labels } from '@quorate/core/resources/metadata';
+import { DEFAULT_PROJECT, type Labels } from '@quorate/core/resources/metadata';
 import type { ServiceContext } from '../../platform/context';
 import type { Resource, ResourceRecord } from '../../platform/resources/resource-store';
 import type { Actor } from '../../platform/rpc/actor';
@@ -13,6 +13,8 @@ import type { ApiServices } from '../../platform/rpc/services';
 /** A resource in the form of a manifest. `name` is the full name. */
 export type Described<Kind extends ManifestKind> = {
   readonly name: string;
+  /** `default` for a resource of the cluster. */
+  readonly project: string;
   readonly labels: Labels;
   readonly description: string;
   readonly spec: ManifestSpec<Kind>;
@@ -33,6 +35,9 @@ export type Existing<Kind extends ManifestKind> = Described<Kind> & {
   /** A change without a job that is still in progress, or that has failed. */
   readonly change?: { readonly message: string; readonly errorCode?: string | undefined } | undefined;
 };
+
+/** Only a resource of the cluster may omit `project`. */
+type Listed<Kind extends ManifestKind> = Omit<Existing<Kind>, 'project'> & { readonly project?: string };
 
 /** One call of an ordinary API procedure, such as `vms.update`, on behalf of the caller. */
 export type Step = {
@@ -81,7 +86,7 @@ export type KindHandler<Kind extends ManifestKind> = {
   /** The fields of the spec whose values a plan must not show, such as `cloudInit.password`. */
   readonly secretFields?: readonly string[];
   /** Returns the resources of all projects. The planner hides those that the caller may not read. */
-  list(context: ReadContext): Promise<readonly Existing<Kind>[]>;
+  list(context: ReadContext): Promise<readonly Listed<Kind>[]>;
   /**
    * Returns the spec that `list` will return after the change, plus the secrets that differ from their stored values.
    * It fills in the values that an omitted field keeps. The other methods receive the result. Default: the given spec.
@@ -119,6 +124,7 @@ export const requireMutable = (changes: readonly FieldChange[], mutableFields: r
 /** Returns the fields of `Existing` that every resource in a resource store has. */
 export const describeMetadata = ({ name, metadata, value }: Resource<ResourceRecord>) => ({
   name,
+  project: metadata.project ?? DEFAULT_PROJECT,
   labels: metadata.labels,
   description: metadata.description,
   createdBySet: value.metadata?.createdBySet,

@@ -2,12 +2,13 @@
 import type { FieldChange, PlannedResource } from '@quorate/core/api/manifests';
 import { compareValues } from '@quorate/core/manifests/compare';
 import type { ManifestKind } from '@quorate/core/manifests/kinds';
-import type { ParsedDocument } from './documents';
+import { findProject, type ParsedDocument } from './documents';
 import { getHandler } from './handlers';
 import { type Described, type Existing, fieldError, type PlanContext, type Step } from './kind-handler';
 
 /** A resource in a plan. `desired` is the resolved document, and is absent for a deletion. */
-export type PlanItem<Kind extends ManifestKind = ManifestKind> = Omit<PlannedResource, 'destroysData'> & {
+export type PlanItem<Kind extends ManifestKind = ManifestKind> = Omit<PlannedResource, 'destroysData' | 'project'> & {
+  readonly project: string;
   readonly current: Existing<Kind> | undefined;
   readonly desired: Described<Kind> | undefined;
   readonly steps: readonly Step[];
@@ -18,9 +19,18 @@ export const listChanged = <Kind extends ManifestKind>(items: readonly PlanItem[
   items.filter((item) => item.kind === kind && item.action !== 'none') as unknown as PlanItem<Kind>[];
 
 /** Returns the public part of an item. The steps and the resolved document can contain secrets. */
-export const toPlannedResource = ({ kind, name, document, action, changes, steps }: PlanItem): PlannedResource => ({
+export const toPlannedResource = ({
   kind,
   name,
+  project,
+  document,
+  action,
+  changes,
+  steps,
+}: PlanItem): PlannedResource => ({
+  kind,
+  name,
+  project: findProject({ kind, project }),
   document,
   action,
   changes,
@@ -29,18 +39,18 @@ export const toPlannedResource = ({ kind, name, document, action, changes, steps
 
 /** Plans the deletion of a resource, which does not need to exist. Throws the errors of the handler. */
 export const planDeletion = (
-  { kind, name, document }: Pick<PlanItem, 'kind' | 'name' | 'document'>,
+  { kind, name, project, document }: Pick<PlanItem, 'kind' | 'name' | 'project' | 'document'>,
   context: PlanContext,
 ): PlanItem => {
   const current = context.existing(kind).get(name);
   const steps = current === undefined || current.isBuiltIn ? [] : getHandler(kind).remove(current, context);
   const action = steps.length > 0 ? 'delete' : 'none';
-  return { kind, name, document, action, changes: [], current, desired: undefined, steps };
+  return { kind, name, project, document, action, changes: [], current, desired: undefined, steps };
 };
 
 /** Plans the creation or the update of a document's resource. Throws the errors of the handler. */
 export const planDocument = async (parsed: ParsedDocument, context: PlanContext): Promise<PlanItem> => {
-  const { kind, name, document, resource } = parsed;
+  const { kind, name, project, document, resource } = parsed;
   const handler = getHandler(kind);
   const current = context.existing(kind).get(name);
   if (current === undefined || current.isIncomplete) return planCreation(parsed, context);
@@ -68,21 +78,31 @@ export const planDocument = async (parsed: ParsedDocument, context: PlanContext)
     ...(metadataChanges.length > 0 ? planLabels(parsed, current) : []),
     ...(specChanges.length > 0 ? await handler.update(update, context) : []),
   ];
-  return { kind, name, document, action: steps.length > 0 ? 'update' : 'none', changes, current, desired, steps };
+  return {
+    kind,
+    name,
+    project,
+    document,
+    action: steps.length > 0 ? 'update' : 'none',
+    changes,
+    current,
+    desired,
+    steps,
+  };
 };
 
 const planCreation = async (
   parsed: ParsedDocument,
   context: PlanContext,
 ): Promise<PlanItem & { readonly desired: Described<ManifestKind> }> => {
-  const { kind, name, document, resource } = parsed;
+  const { kind, name, project, document, resource } = parsed;
   const handler = getHandler(kind);
   const spec = (await handler.resolve?.({ ...resource, current: undefined }, context)) ?? resource.spec;
   const desired = { ...resource, spec };
   const metadataChanges = compareMetadata(undefined, desired);
   const steps = await handler.create(desired, context);
   const changes = hideSecrets(kind, [...metadataChanges, ...compareValues(undefined, resource.spec, ['spec'])]);
-  return { kind, name, document, action: 'create', changes, current: undefined, desired, steps };
+  return { kind, name, project, document, action: 'create', changes, current: undefined, desired, steps };
 };
 
 const compareMetadata = (current: Described<ManifestKind> | undefined, desired: Described<ManifestKind>) => [

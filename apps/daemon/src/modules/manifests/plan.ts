@@ -108,9 +108,10 @@ const listPruned = async (
 ) => {
   const pruned: (ResourceId & { readonly document: null })[] = [];
   for (const kind of MANIFEST_KINDS)
-    for (const { name, createdBySet = '' } of context.existing(kind).values()) {
+    for (const { name, project, createdBySet = '' } of context.existing(kind).values()) {
       if (!setNames.includes(createdBySet) || declared.has(toKey({ kind, name }))) continue;
-      if ((await findReadDenial(context, { kind, name })) === null) pruned.push({ kind, name, document: null });
+      const id = { kind, name, project };
+      if ((await findReadDenial(context, id)) === null) pruned.push({ ...id, document: null });
     }
   return pruned;
 };

@@ -46,7 +46,7 @@ export const findReferenceProblems = (
 };
 
 const listReferences = (kind: ManifestKind, resource: Described<ManifestKind>, context: PlanContext): Reference[] => {
-  const project = findProject({ kind, name: resource.name });
+  const project = findProject({ kind, project: resource.project });
   const references = [...(getHandler(kind).references?.(resource, context) ?? [])];
   if (project !== null) references.push({ kind: 'Project', name: project, path: ['metadata', 'project'] });
   return references;
@@ -58,7 +58,7 @@ const findUsedDeletions = (items: readonly PlanItem[], context: PlanContext): Ma
   const users = new Map<string, string>();
   for (const kind of MANIFEST_KINDS)
     for (const resource of listResulting(kind, items, context)) {
-      const id = { kind, name: resource.name };
+      const id = { kind, name: resource.name, project: resource.project };
       const project = findProject(id);
       // Public images and bridge networks are used by projects that the caller may not see.
       const isVisible = project === null || canViewProject(context.actor, project);

@@ -1,4 +1,5 @@
 import { AppError } from '@quorate/core/errors/app-error';
+import { toVmSubject } from '@quorate/core/events/event';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { type LogFields, type Logger, silentLogger } from '@quorate/kit/logger';
 import { createFakeClock, type FakeClock } from '@quorate/kit/testing/fake-clock';
@@ -50,6 +51,23 @@ describe('event log', () => {
       detail: 'by administrator',
     });
     expect(nextCursor).toBeNull();
+  });
+
+  it('lists the events of a VM under all of its names, and not those of a later VM with its name', async () => {
+    const log = create();
+    for (const vm of [
+      { id: 'first', name: 'web', project: 'default' },
+      { id: 'first', name: 'api.shop', project: 'shop' },
+      { id: 'second', name: 'web', project: 'default' },
+    ]) {
+      log.record({ type: 'vm.started', ...toVmSubject(vm), detail: '' });
+      await clock.advance(1_000);
+    }
+    await expect.poll(countStored).toBe(3);
+    expect((await log.list({ limit: 10, subjectId: 'first' }, NEVER)).events).toMatchObject([
+      { subject: 'api.shop', project: 'shop' },
+      { subject: 'web', project: 'default' },
+    ]);
   });
 
   it('lists events in pages', async () => {

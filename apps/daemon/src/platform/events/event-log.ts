@@ -2,7 +2,7 @@
 
 import type { ListEventsOutput } from '@quorate/core/api/events';
 import { errorChain } from '@quorate/core/errors/app-error';
-import type { QuorateEvent, RecordEvent } from '@quorate/core/events/event';
+import type { NewEvent, QuorateEvent, RecordEvent } from '@quorate/core/events/event';
 import { type EventFilter, eventMatcher, isEmptyFilter } from '@quorate/core/events/event-filter';
 import type { Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
@@ -26,7 +26,7 @@ type EventLogDeps = {
  * event appears only in the daemon's log.
  */
 export const createEventLog = (deps: EventLogDeps) => {
-  const compose = ({ type, subject, detail }: Parameters<RecordEvent>[0]): QuorateEvent => {
+  const compose = ({ type, subject, subjectId = null, project = null, detail }: NewEvent): QuorateEvent => {
     const nowMs = deps.clock.now();
     return {
       v: 1,
@@ -35,11 +35,14 @@ export const createEventLog = (deps: EventLogDeps) => {
       event_src_id: deps.memberName,
       at: new Date(nowMs).toISOString(),
       subject,
+      subjectId,
+      project,
       detail,
     };
   };
-  const record: RecordEvent = ({ type, subject, detail }) => {
-    const event = compose({ type, subject, detail });
+  const record: RecordEvent = (newEvent) => {
+    const event = compose(newEvent);
+    const { type, subject, detail } = event;
     deps.logger.info({ type, subject, detail }, 'event');
     deps.store.append(event, { signal: deps.signal }).catch((error: unknown) => {
       if (!deps.signal.aborted)
@@ -54,7 +57,7 @@ export const createEventLog = (deps: EventLogDeps) => {
      * Returns the put of an event, so that the caller can write it atomically with the change that it describes. Throws
      * if the event's lease cannot be granted.
      */
-    toPut: (event: Parameters<RecordEvent>[0], signal: AbortSignal): Promise<Op> => {
+    toPut: (event: NewEvent, signal: AbortSignal): Promise<Op> => {
       deps.logger.info({ ...event }, 'event');
       return deps.store.toPut(compose(event), { signal });
     },
@@ -97,7 +100,8 @@ const searchPage = async (
 ): Promise<ListEventsOutput> => {
   const matchesFilter = eventMatcher(input);
   const matches = (event: QuorateEvent): boolean => input.isVisible?.(event) !== false && matchesFilter(event);
-  const filterTexts = [input.text, input.subject, input.replica, input.type?.includes(',') ? undefined : input.type];
+  const { text, subject, subjectId, replica, type } = input;
+  const filterTexts = [text, subject, subjectId, replica, type?.includes(',') ? undefined : type];
   // If the search skipped ahead to matching text, the cursor would reveal whether a hidden event contains that text.
   const searchTexts = input.isVisible === undefined ? filterTexts : [];
   const found: QuorateEvent[] = [];

@@ -27,6 +27,8 @@ const write = async (subject: string): Promise<void> => {
     id: createEventId(nextMs),
     type: 'token.created',
     event_src_id: 'n1',
+    subjectId: null,
+    project: null,
     at: new Date(nextMs).toISOString(),
     subject,
     detail: '',

@@ -8,6 +8,8 @@ const event = (id: string): QuorateEvent => ({
   id,
   type: 'token.created',
   event_src_id: 'n1',
+  subjectId: null,
+  project: null,
   at: '2026-01-02T03:04:05.000Z',
   subject: 't',
   detail: '',

@@ -8,7 +8,6 @@ import {
   WatchEventsInputSchema,
 } from '@quorate/core/api/events';
 import type { QuorateEvent } from '@quorate/core/events/event';
-import { getEventProject } from '@quorate/core/events/event-project';
 import { lazyPerKey } from '@quorate/kit/lazy';
 import { type TrackedEnvelope, tracked } from '@trpc/server';
 import { t } from '../rpc/init';
@@ -40,7 +39,7 @@ const createVisibilityTest = async (
 ) => {
   if (ctx.projects.isAll) return undefined;
   const getOwner = await createOwnerLookup(ctx, signal);
-  return (event: QuorateEvent) => includesOwner(ctx.projects, getOwner(getEventProject(event), Date.parse(event.at)));
+  return (event: QuorateEvent) => includesOwner(ctx.projects, getOwner(event.project, Date.parse(event.at)));
 };
 
 const listEvents = viewerProcedure

@@ -21,6 +21,8 @@ const event = (second: number, overrides: Partial<QuorateEvent> = {}): QuorateEv
   id: createEventId(NOON_MS + second * 1_000),
   type: 'replica.started',
   event_src_id: 'n1',
+  subjectId: null,
+  project: null,
   at: new Date(NOON_MS + second * 1_000).toISOString(),
   subject: `second ${second}`,
   detail: '',

@@ -2,14 +2,16 @@
  * Stores the status of resources. A status has its own key, so that a report never conflicts with a change of the spec,
  * and it is written only when it changes.
  */
+
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
 import { type Condition, ConditionSchema } from '@quorate/core/resources/metadata';
 import type { Compare, EtcdClient, Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import { z } from 'zod';
+import { confirmedRead } from '../store/confirmed-read';
 import { keysForResource, keysForStatus } from '../store/keys';
 import { createCodec, tryDecode } from '../store/records';
-import { commit } from '../store/txn';
+import { commit, type Txn } from '../store/txn';
 import { createIndexedCopy } from './indexed-copy';
 
 export type ResourceStatus<Report> = {
@@ -91,6 +93,16 @@ export const createStatusStore = <T extends Revisions, Report>(
     source: copy.source,
     get,
     remove: (name: string): Op => ({ kind: 'delete', key: getKey(name) }),
+    /** Builds the part of a rename that copies the status, and that fails if a report arrives in the meantime. */
+    planCopy: async (from: T & { readonly name: string }, newName: string, signal: AbortSignal): Promise<Txn> => {
+      const key = getKey(from.name);
+      const kv = await confirmedRead(etcd, () => etcd.get(key, { signal }));
+      const isCurrent = kv !== null && kv.modRevision >= from.createRevision;
+      return {
+        compares: [{ kind: 'mod-revision', key, equals: kv?.modRevision ?? 0n }],
+        then: isCurrent ? [{ kind: 'put', key: getKey(newName), value: kv.value }] : [],
+      };
+    },
     /**
      * Updates the statuses of resources, by name, in as few transactions as possible. Nothing is written for a status
      * that stays the same or for a resource that does not exist. Throws on etcd errors.

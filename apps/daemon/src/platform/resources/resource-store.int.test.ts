@@ -130,7 +130,7 @@ describe('modify', () => {
     expect(namesOf((await store.read(signal)).all())).toEqual(['a', 'after-10']);
   });
 
-  it('renames a resource in one transaction, keeps its ID and generation, and drops its status', async () => {
+  it('renames a resource in one transaction, and keeps its ID, generation and status', async () => {
     const { store, signal, write } = openItemStore(server.client);
     await write(store.put(buildItem('a', { metadata: { generation: 4, labels: { app: 'web' } } })));
     await store.updateStatuses(new Map([['a', (status) => ({ ...status, report: { state: 'up' } })]]), signal);
@@ -139,6 +139,7 @@ describe('modify', () => {
     });
     expect(renamed?.metadata).toMatchObject({ id: 'id-a', fullName: 'b', generation: 4, labels: { app: 'web' } });
     expect((await store.read(signal)).all()).toEqual([renamed]);
+    expect(store.cache.status('b').report).toEqual({ state: 'up' });
     expect(await server.client.get(keysForStatus('items').getKey('a'))).toBeNull();
   });
 

@@ -7,7 +7,7 @@ import type { ResourceKind } from '@quorate/core/api/resources';
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Metadata } from '@quorate/core/resources/metadata';
-import { getLocalName } from '@quorate/core/resources/names';
+import { getLocalName, isFullNameIn, parseFullName } from '@quorate/core/resources/names';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import { z } from 'zod';
@@ -141,11 +141,22 @@ export const toResource = <R extends ResourceRecord>(
   return { name, value: { ...record, metadata: stored }, metadata, modRevision, createRevision };
 };
 
+/** Requests are authorized by the project in a full name, and lists are filtered by the field, so both must agree. */
+const requireValidName = ({ scope, noun, plural }: ResourceKind, { name, project }: Identity): string => {
+  if (scope === 'cluster' || (project !== undefined && isFullNameIn(name, project, plural))) return name;
+  throw new AppError('INTERNAL', { message: `${noun} ${name} cannot be stored in project ${project}` });
+};
+
+const joinTxns = (parts: readonly Partial<Txn>[]): Txn => ({
+  compares: parts.flatMap((part) => part.compares ?? []),
+  then: parts.flatMap((part) => part.then ?? []),
+});
+
 /** Creates the operations that read and write single records in etcd, without the cache. */
 const createRecordAccess = <R extends ResourceRecord, Report, Index extends string>(
   definition: ResourceDefinition<R, Report, Index>,
   etcd: ResourcesEtcd,
-  removeStatus: (name: string) => Op,
+  statuses: Pick<ReturnType<typeof createStatusStore<Resource<R>, Report>>, 'remove' | 'planCopy'>,
 ) => {
   const { getKey } = keysForResource(definition.kind.plural);
   const codec = createCodec(definition.schema);
@@ -153,39 +164,44 @@ const createRecordAccess = <R extends ResourceRecord, Report, Index extends stri
   const unchanged = (name: string, equals: bigint): Compare => ({ kind: 'mod-revision', key: getKey(name), equals });
   const put = (record: R): Op => ({
     kind: 'put',
-    key: getKey(definition.getIdentity(record).name),
+    key: getKey(requireValidName(definition.kind, definition.getIdentity(record))),
     value: codec.encode({ ...record, metadata: getCurrentMetadata(record, definition.getSpec(record)) }),
   });
-  const remove = (name: string): readonly Op[] => [{ kind: 'delete', key: getKey(name) }, removeStatus(name)];
+  const remove = (name: string): readonly Op[] => [{ kind: 'delete', key: getKey(name) }, statuses.remove(name)];
   const toTxn = (name: string, record: R | null): Txn => {
     if (record === null) return { compares: [], then: remove(name) };
     const newName = definition.getIdentity(record).name;
     if (newName === name) return { compares: [], then: [put(record)] };
     return { compares: [unchanged(newName, 0n)], then: [put(record), ...remove(name)] };
   };
-  const get = async (name: string, signal: AbortSignal): Promise<Resource<R> | null> => {
-    const kv = await readKey(name, signal);
-    return kv && toResource(definition, codec.decode(kv).value, kv);
-  };
-  /** Replaces the key-value pair `kv`. Returns the new resource, or undefined after a conflict. */
-  const commitWrite = async (
-    { name, kv }: { readonly name: string; readonly kv: KeyValue | null },
+  const prepareWrite = async (
+    {
+      name,
+      kv,
+      current,
+    }: { readonly name: string; readonly kv: KeyValue | null; readonly current: Resource<R> | null },
     write: ResourceWrite<R>,
     signal: AbortSignal,
-  ): Promise<Resource<R> | null | undefined> => {
-    const buildTxn = (fields?: Partial<R>): Txn => {
-      const own = toTxn(name, write.record && { ...write.record, ...fields });
-      const compares = [unchanged(name, kv?.modRevision ?? 0n), ...own.compares, ...(write.compares ?? [])];
-      return { compares, then: [...own.then, ...(write.then ?? [])] };
-    };
-    const newName = write.record === null ? name : definition.getIdentity(write.record).name;
+  ) => {
+    const { record } = write;
+    const { name: newName, project } = record === null ? { name, project: undefined } : definition.getIdentity(record);
     if (newName !== name && (await readKey(newName, signal)) !== null)
       throw new AppError('CONFLICT', { message: `${definition.kind.noun} ${newName} already exists` });
-    if (write.commit !== undefined) return (await write.commit(buildTxn)) ? get(newName, signal) : undefined;
-    const result = await commit({ etcd }, buildTxn(), { signal });
-    if (!result.ok) return undefined;
-    const createRevision = newName === name && kv !== null ? kv.createRevision : result.revision;
-    return write.record && toResource(definition, write.record, { modRevision: result.revision, createRevision });
+    // A status does not follow its resource to another project, because its messages can name other resources.
+    const copiesStatus = newName !== name && current !== null && current.metadata.project === project;
+    const status = copiesStatus ? await statuses.planCopy(current, newName, signal) : {};
+    const guard = { compares: [unchanged(name, kv?.modRevision ?? 0n)] };
+    const buildTxn = (fields?: Partial<R>): Txn =>
+      joinTxns([guard, toTxn(name, record && { ...record, ...fields }), status, write]);
+    return { newName, buildTxn };
+  };
+  const decode = (kv: KeyValue, acceptsUnreadable = false): Resource<R> | null => {
+    const record = acceptsUnreadable ? tryDecode(codec, kv) : codec.decode(kv).value;
+    return record && toResource(definition, record, kv);
+  };
+  const get = async (name: string, signal: AbortSignal): Promise<Resource<R> | null> => {
+    const kv = await readKey(name, signal);
+    return kv && decode(kv);
   };
   return {
     /** Reads one resource from etcd. Throws `RECORD_UNREADABLE`. */
@@ -206,17 +222,27 @@ const createRecordAccess = <R extends ResourceRecord, Report, Index extends stri
     ): Promise<Resource<R> | null> => {
       for (;;) {
         const kv = await readKey(name, signal);
-        const stored = kv && (acceptsUnreadable ? tryDecode(codec, kv) : codec.decode(kv).value);
-        const current = kv && stored && toResource(definition, stored, kv);
-        const write = await plan(current, { isUnreadable: kv !== null && stored === null });
+        const current = kv && decode(kv, acceptsUnreadable);
+        const write = await plan(current, { isUnreadable: kv !== null && current === null });
         if (write === null) return current;
-        const written = await commitWrite({ name, kv }, write, signal);
-        if (written !== undefined) return written;
+        const { newName, buildTxn } = await prepareWrite({ name, kv, current }, write, signal);
+        if (write.commit !== undefined) {
+          if (await write.commit(buildTxn)) return get(newName, signal);
+          continue;
+        }
+        const result = await commit({ etcd }, buildTxn(), { signal });
+        if (!result.ok) continue;
+        const createRevision = newName === name && kv !== null ? kv.createRevision : result.revision;
+        return write.record && toResource(definition, write.record, { modRevision: result.revision, createRevision });
       }
     },
     /** Compares a record's revision. A revision of 0 means that the record must not exist. */
     unchanged,
-    /** Builds the operation that writes a record. The generation increases if the spec has changed. */
+    /**
+     * Builds the operation that writes a record. The generation increases if the spec has changed.
+     *
+     * @throws AppError `INTERNAL` if the record's full name does not match its project.
+     */
     put,
     /** Builds the two operations that delete a record and its status. */
     remove,
@@ -262,6 +288,9 @@ const createResourceStore = <R extends ResourceRecord, Report, Index extends str
     all: records.all,
     find: records.find,
     unreadable: records.unreadable,
+    /** For a kind in projects. Only the key of an unreadable record shows its project. */
+    unreadableWithProjects: () =>
+      records.unreadable().map((name) => ({ name, project: parseFullName(name, plural).project })),
     status: statuses.get,
     revision: (): bigint => watch.revisionOf(records.source),
   };
@@ -284,7 +313,7 @@ const createResourceStore = <R extends ResourceRecord, Report, Index extends str
       return () => void listeners.delete(listener);
     },
     updateStatuses: statuses.update,
-    ...createRecordAccess(definition, etcd, statuses.remove),
+    ...createRecordAccess(definition, etcd, statuses),
   };
 };
 export type ResourceStore<R extends ResourceRecord, Report, Index extends string> = ReturnType<

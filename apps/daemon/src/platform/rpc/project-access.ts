@@ -7,7 +7,7 @@ import type { ProjectRole } from '@quorate/core/access/role';
 import { roleAllows } from '@quorate/core/access/role-allows';
 import { AppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
-import { getProjectOf, ProjectNameSchema, toFullName } from '@quorate/core/resources/names';
+import { ProjectNameSchema, parseFullName, toFullName } from '@quorate/core/resources/names';
 import type { Actor } from './actor';
 import type { ProcedureMeta, ProjectCall, ProjectRule } from './init';
 import { createProjectFilter, type ProjectScope } from './project-scope';
@@ -136,7 +136,7 @@ const resolveNames = async (
     const kind = field === 'name' || field === NEW_NAME ? rule.kind : undefined;
     owner = declared ?? owner;
     const fullName = toFullName(name.slice(0, name.length - suffix.length), owner ?? call.projects.current, kind);
-    const project = getProjectOf(fullName, kind);
+    const { project } = parseFullName(fullName, kind);
     if (!ProjectNameSchema.safeParse(project).success)
       throw new AppError('INVALID_INPUT', { message: `${field}: the name does not end with a valid project name` });
     requireRole(project);

@@ -1,7 +1,6 @@
 /** The projects that a request may see. Lists, watches and totals filter with a `ProjectScope`. */
 
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
-import { getProjectOf } from '@quorate/core/resources/names';
 
 /** Selects the projects whose resources a list, a watch or a total covers. */
 export type ProjectFilter = {
@@ -10,8 +9,6 @@ export type ProjectFilter = {
   /** True if only a project role admits the caller. The response must then omit details of the cluster. */
   readonly isRestricted: boolean;
   readonly includes: (project: string) => boolean;
-  /** Tests the project of a full name. Pass the kind `images` for the name of an image. */
-  readonly includesName: (fullName: string, kind?: string) => boolean;
 };
 
 /** The value of `ctx.projects` in every authenticated procedure. */
@@ -27,7 +24,6 @@ export const createProjectFilter = (projects: readonly string[] | null, isRestri
   isAll: projects === null,
   isRestricted,
   includes: (project) => projects === null || projects.includes(project),
-  includesName: (fullName, kind) => projects === null || projects.includes(getProjectOf(fullName, kind)),
 });
 
 /** The filter for callers inside the daemon. */

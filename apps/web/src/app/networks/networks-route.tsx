@@ -1,6 +1,6 @@
 'use client';
 
-import { getProjectOf } from '@quorate/core/resources/names';
+import { parseFullName } from '@quorate/core/resources/names';
 import { useSearchParams } from 'next/navigation';
 import { PageTabs } from '../../components/page-tabs';
 import { ConnectionCheckPanel } from '../../features/networks/connection-check-panel';
@@ -29,7 +29,7 @@ const NetworksPage = () => {
   const requestedTab = params.get('tab');
   const name = params.get('name');
   // A network name without a project can be a bridge network, which every project lists.
-  useFollowProject(name && (requestedTab !== null || name.includes('.')) ? getProjectOf(name) : null);
+  useFollowProject(name && (requestedTab !== null || name.includes('.')) ? parseFullName(name).project : null);
   const current = TABS.find(({ tab }) => tab === requestedTab)?.tab ?? null;
   return (
     <>

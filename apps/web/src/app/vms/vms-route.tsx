@@ -1,7 +1,7 @@
 'use client';
 
 import { canViewProject } from '@quorate/core/access/project-access';
-import { getProjectOf } from '@quorate/core/resources/names';
+import { parseFullName } from '@quorate/core/resources/names';
 import { Lock } from 'lucide-react';
 import { useSearchParams } from 'next/navigation';
 import { useState } from 'react';
@@ -29,7 +29,7 @@ export const VmsRoute = () => {
   const name = query.get('name');
   const selected = useProject();
   const roles = useRoles();
-  const project = name ? getProjectOf(name) : null;
+  const project = name ? parseFullName(name).project : null;
   useFollowProject(project);
   const showCreatedVm = (vm: CreatedVm): void => {
     setCreatedVm(vm);
@@ -38,7 +38,7 @@ export const VmsRoute = () => {
     // Show the new VM booting. Installers use the graphical console.
     navigate(vmPagePath(vm.name, vm.hasIso ? 'screen' : 'console'));
   };
-  if (name && !canViewProject(roles, getProjectOf(name)))
+  if (project !== null && name && !canViewProject(roles, project))
     return (
       <AppFrame title={name}>{() => <Empty icon={Lock} title={`You have no access to project ${project}`} />}</AppFrame>
     );

@@ -7,6 +7,8 @@ const event = (id: string): QuorateEvent => ({
   id,
   type: 'leader.changed',
   event_src_id: 'n1',
+  subjectId: null,
+  project: null,
   at: '2026-03-01T12:00:00.000Z',
   subject: 'n1',
   detail: '',

@@ -14,6 +14,7 @@ const job: Job = {
   payload: {},
   attempts: 0,
   maxAttempts: 25,
+  project: null,
   createdAt: AT,
   createdBy: 'admin',
   runAt: null,

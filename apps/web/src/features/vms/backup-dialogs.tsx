@@ -11,7 +11,7 @@ import {
   VM_BACKUP_KIND,
 } from '@quorate/core/api/vm-backups';
 import type { Vm } from '@quorate/core/api/vms';
-import { getLocalName, getProjectOf, toFullName } from '@quorate/core/resources/names';
+import { getLocalName, toFullName } from '@quorate/core/resources/names';
 import { Archive, ArchiveRestore, CalendarClock, Copy, Trash2 } from 'lucide-react';
 import type { z } from 'zod';
 import { vmPagePath } from '../../components/compute-components';
@@ -134,7 +134,7 @@ export const ScheduleBackupsDialog = ({ vm, onClose }: VmProps) => {
 type Props = { readonly backup: VmBackup; readonly onClose: () => void };
 
 /** A dialog that restores a backup, and then opens the page of that VM. */
-export const RestoreBackupDialog = ({ backup: { id, vm }, onClose }: Props) => {
+export const RestoreBackupDialog = ({ backup: { id, vm, project }, onClose }: Props) => {
   const api = useApi();
   const { form, control } = useApiForm({
     schema: RestoreVmBackupInputSchema,
@@ -161,12 +161,12 @@ export const RestoreBackupDialog = ({ backup: { id, vm }, onClose }: Props) => {
     <FormDialog
       form={form}
       title={`Restore a backup of ${vm}`}
-      description={`The backup is restored as a copy with new MAC and IP addresses. If ${vm} no longer exists, enter that name to restore the VM with its original ID, addresses, port forwarding rules and HA setting. To overwrite the existing VM, choose "Restore in place" in the backup's menu.`}
+      description={`The backup is restored as a copy with new MAC and IP addresses. If ${vm} was deleted, enter that name to restore the VM with its original ID, addresses, port forwarding rules and HA setting. To overwrite the existing VM, choose "Restore in place" in the backup's menu.`}
       verb="Restore"
       icon={ArchiveRestore}
       mutation={restore}
       errorTitle="Failed to restore the backup"
-      onSubmit={(input) => restore.mutate({ ...input, as: toFullName(input.as, getProjectOf(vm)) })}
+      onSubmit={(input) => restore.mutate({ ...input, as: toFullName(input.as, project) })}
       onClose={onClose}
     >
       <NameField control={control} name="as" label="Name of the new VM" />

@@ -3,7 +3,6 @@
 // One row of the table of VM backups, and the label for the result of a verification.
 
 import type { VmBackup } from '@quorate/core/api/vm-backups';
-import { getProjectOf } from '@quorate/core/resources/names';
 import { RowButton, VmLink } from '../../components/compute-components';
 import { usePageContext } from '../../components/page-context';
 import { TimeText } from '../../components/time-text';
@@ -31,11 +30,12 @@ const DETAIL_CLASSES = 'block text-xs text-soft';
 /** Shows a backup with its actions. */
 export const BackupRow = ({ backup, showVmName, onAction }: RowProps) => {
   const { disabledReasonFor, currentUser } = usePageContext();
-  const disabledReason = disabledReasonFor('developer', getProjectOf(backup.vm));
+  const disabledReason = disabledReasonFor('developer', backup.project);
   const retainedReason =
     backup.retainedUntil && currentUser.role !== 'admin'
       ? 'Only an administrator can delete a backup before its retention ends.'
       : null;
+  const orphanedReason = backup.isOrphaned ? 'The VM was deleted or moved to another project.' : null;
   const { vm, takenAt, place, verification, readBytes, snapshotId } = backup;
   const name = `backup of ${vm} from ${takenAt.slice(0, 16).replace('T', ' ')} UTC`;
   return (
@@ -55,9 +55,8 @@ export const BackupRow = ({ backup, showVmName, onAction }: RowProps) => {
       </RowHead>
       {showVmName && (
         <Cell>
-          <span className="whitespace-nowrap">
-            <VmLink name={vm} />
-          </span>
+          <span className="whitespace-nowrap">{backup.isOrphaned ? vm : <VmLink name={vm} />}</span>
+          {backup.isOrphaned && <span className={DETAIL_CLASSES}>Deleted or moved</span>}
         </Cell>
       )}
       <Cell>
@@ -91,7 +90,7 @@ export const BackupRow = ({ backup, showVmName, onAction }: RowProps) => {
             { label: 'Copy…', disabledReason, onSelect: () => onAction('copy') },
             {
               label: 'Restore in place…',
-              disabledReason,
+              disabledReason: disabledReason ?? orphanedReason,
               isDanger: true,
               onSelect: () => onAction('restore-in-place'),
             },

@@ -122,6 +122,8 @@ export type VmOperation =
   | 'cloudInit'
   | 'snapshot'
   | 'clone'
+  | 'rename'
+  | 'move'
   | 'saveImage'
   | 'migrate'
   | 'delete';
@@ -141,11 +143,12 @@ const STATE_CHECKS: Partial<Record<VmOperation, (vm: Vm) => string | null>> = {
   pause: requireState(['running'], 'The VM is not running.'),
   resume: requireState(['paused', 'out-of-space', 'io-error'], 'The VM is not paused.'),
   clone: (vm) => (isOff(vm) ? null : 'Shut down the VM before cloning it.'),
+  move: (vm) => (isOff(vm) ? null : 'Shut down the VM before moving it to another project.'),
   saveImage: (vm) => (isOff(vm) ? null : 'Shut down the VM before saving it as an image.'),
 };
 
 /** These operations change the spec. They replace a pending change, and an offline node applies them later. */
-const SPEC_OPERATIONS: readonly VmOperation[] = ['start', 'shutdown', 'stop', 'edit'];
+const SPEC_OPERATIONS: readonly VmOperation[] = ['start', 'shutdown', 'stop', 'edit', 'rename'];
 
 /** Returns the reason why the operation is not possible on the VM now, or null if it is possible. */
 export const getBlockedReason = (vm: Vm, operation: VmOperation): string | null => {

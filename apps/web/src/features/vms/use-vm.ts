@@ -1,6 +1,7 @@
 'use client';
 
-import { isSameProject } from '@quorate/core/resources/names';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
+import { toFullName } from '@quorate/core/resources/names';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
@@ -31,7 +32,7 @@ export const useVm = (name: string) => {
     queryFn: async ({ signal }) => {
       const vm = await api.vms.get.query({ name }, { signal }).catch(nullIfNotFound);
       // For a member of one project, the replica resolves a name of the project `default` in the member's project.
-      return vm !== null && isSameProject(vm.metadata.fullName, name) ? vm : null;
+      return vm?.metadata.fullName === toFullName(name, DEFAULT_PROJECT) ? vm : null;
     },
     refetchInterval: ({ state }) => {
       if (state.status === 'error') return POLL_MS;

@@ -7,6 +7,7 @@ import {
   Copy,
   Disc,
   FileCode,
+  FolderInput,
   HardDrive,
   KeyRound,
   Lock,
@@ -19,6 +20,7 @@ import {
   PowerOff,
   RotateCcw,
   RotateCw,
+  TextCursorInput,
   Trash2,
 } from 'lucide-react';
 import { useState } from 'react';
@@ -27,12 +29,13 @@ import { usePageContext } from '../../components/page-context';
 import { useYamlView } from '../../components/yaml-view';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation } from '../../lib/compute-queries';
-import { ProjectScope, useIsMember } from '../../lib/project-context';
+import { ProjectScope, useIsMember, useProjects } from '../../lib/project-context';
 import type { MenuAction } from '../../ui/action-menu';
 import { CloudInitDialog } from './cloud-init-dialog';
 import { getBlockedReason, isOff } from './describe-vm';
 import { SaveImageDialog } from './save-image-dialog';
 import { CloneDialog, DeleteDialog, EditDialog, MigrateDialog, ResizeDiskDialog } from './vm-dialogs';
+import { MoveDialog, RenameDialog } from './vm-move-dialogs';
 import { PowerOffDialog, RebootDialog, ResetDialog, ShutdownDialog } from './vm-power-dialogs';
 
 const DIALOGS = {
@@ -43,6 +46,8 @@ const DIALOGS = {
   edit: EditDialog,
   resize: ResizeDiskDialog,
   clone: CloneDialog,
+  rename: RenameDialog,
+  move: MoveDialog,
   saveImage: SaveImageDialog,
   cloudInit: CloudInitDialog,
   migrate: MigrateDialog,
@@ -61,6 +66,8 @@ const ACTION_DISPLAY: Readonly<Record<VmAction, { readonly label: string; readon
   edit: { label: 'Edit…', icon: Pencil },
   resize: { label: 'Resize disk…', icon: HardDrive },
   clone: { label: 'Clone…', icon: Copy },
+  rename: { label: 'Rename…', icon: TextCursorInput },
+  move: { label: 'Move to project…', icon: FolderInput },
   saveImage: { label: 'Save as image…', icon: Disc },
   cloudInit: { label: 'Reset keys or password…', icon: KeyRound },
   pause: { label: 'Pause', icon: Pause },
@@ -86,6 +93,8 @@ const listOfferedActions = (vm: Vm): readonly VmAction[] => {
     'edit',
     'resize',
     'clone',
+    'rename',
+    'move',
     'saveImage',
     'cloudInit',
     ...(isPaused ? [] : (['pause'] as const)),
@@ -104,6 +113,7 @@ export const useVmActions = (vms: readonly Vm[]) => {
   const api = useApi();
   const { disabledReasonFor } = usePageContext();
   const isMember = useIsMember();
+  const hasOtherProjects = (useProjects().data?.items.length ?? 0) > 1;
   const yaml = useYamlView('VM');
   const [open, setOpen] = useState<{ readonly action: ConfirmedAction; readonly vm: Vm } | null>(null);
   const mutation = useComputeMutation({
@@ -115,7 +125,7 @@ export const useVmActions = (vms: readonly Vm[]) => {
   const getAction = (vm: Vm, action: VmAction): MenuAction & { readonly isBusy: boolean } => ({
     ...ACTION_DISPLAY[action],
     disabledReason:
-      disabledReasonFor('developer', vm.metadata.project) ??
+      disabledReasonFor(action === 'move' ? 'admin' : 'developer', vm.metadata.project) ??
       getBlockedReason(vm, changesProtection(action) ? 'edit' : action),
     isDanger: action === 'delete',
     isBusy:
@@ -128,7 +138,8 @@ export const useVmActions = (vms: readonly Vm[]) => {
     getAction,
     getActions: (vm: Vm) => [
       ...listOfferedActions(vm)
-        .filter((action) => !isMember || action !== 'migrate')
+        .filter((action) => !isMember || (action !== 'migrate' && action !== 'move'))
+        .filter((action) => action !== 'move' || hasOtherProjects)
         .map((action) => getAction(vm, action)),
       { ...yaml.getAction(vm.metadata.fullName), icon: FileCode, isBusy: false },
       getAction(vm, 'delete'),

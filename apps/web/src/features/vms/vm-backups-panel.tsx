@@ -4,7 +4,6 @@
 
 import type { VmBackup } from '@quorate/core/api/vm-backups';
 import type { Vm } from '@quorate/core/api/vms';
-import { getProjectOf } from '@quorate/core/resources/names';
 import { Archive, CalendarClock } from 'lucide-react';
 import { useState } from 'react';
 import { ColumnHeads, ComputeFailure, JobNotice } from '../../components/compute-components';
@@ -145,7 +144,7 @@ export const VmBackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
       )}
       {openDialog?.action === 'schedule' && vm && <ScheduleBackupsDialog vm={vm} onClose={onClose} />}
       {openDialog?.action === 'restore' && (
-        <ProjectScope value={getProjectOf(openDialog.backup.vm)}>
+        <ProjectScope value={openDialog.backup.project}>
           <RestoreBackupDialog backup={openDialog.backup} onClose={onClose} />
         </ProjectScope>
       )}
@@ -153,7 +152,7 @@ export const VmBackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
         <RestoreInPlaceDialog backup={openDialog.backup} onClose={onClose} />
       )}
       {openDialog?.action === 'copy' && (
-        <ProjectScope value={getProjectOf(openDialog.backup.vm)}>
+        <ProjectScope value={openDialog.backup.project}>
           <CopyBackupDialog backup={openDialog.backup} onStarted={trackJob('Copying the backup')} onClose={onClose} />
         </ProjectScope>
       )}

@@ -192,18 +192,18 @@ const SnapshotActionDialog = ({
   );
 };
 
-/** The Events tab, which lists the VM's events, newest first. */
-export const VmEventsPanel = ({ name }: { readonly name: string }) => {
+/** The Events tab, which lists the VM's events under all of its names, newest first. */
+export const VmEventsPanel = ({ vmId }: { readonly vmId: string }) => {
   const trpc = useTRPC();
   const query = useInfiniteQuery(
     trpc.events.list.infiniteQueryOptions(
-      { subject: name, type: 'vm' },
+      { subjectId: vmId, type: 'vm' },
       { ...PAGINATED, refetchInterval: 2 * POLL_MS },
     ),
   );
   const events = query.data?.pages.flatMap((page) => page.events) ?? [];
   const jobsLink = (
-    <PageLink href={`/jobs?queue=vms&search=${name}`} className={`text-xs ${LINK_CLASSES}`}>
+    <PageLink href={`/jobs?queue=vms&search=${vmId}`} className={`text-xs ${LINK_CLASSES}`}>
       View jobs for this VM
     </PageLink>
   );

@@ -103,7 +103,7 @@ export const VmView = ({ name, createdVm, charts }: VmViewProps) => {
           {tab === 'placement' && <VmPlacementPanels vm={vm} />}
           {tab === 'snapshots' && <SnapshotsPanel vm={vm} />}
           {tab === 'backups' && <VmBackupsPanel vm={vm} />}
-          {tab === 'events' && <VmEventsPanel name={name} />}
+          {tab === 'events' && <VmEventsPanel vmId={vm.metadata.id} />}
           {actions.dialog}
         </>
       )}

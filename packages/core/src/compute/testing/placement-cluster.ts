@@ -32,6 +32,7 @@ export const buildVm = (
   { rules, ...overrides }: Partial<Omit<PlacementVm, 'rules'>> & { readonly rules?: Partial<PlacementRules> } = {},
 ): PlacementVm => ({
   name,
+  project: 'default',
   memoryBytes: gib * GIB,
   cpus: gib === 0 ? 0 : 1,
   labels: {},

@@ -103,6 +103,8 @@ const sampleEvents = (clusterId: string): readonly QuorateEvent[] =>
       id: createEventId(atMs),
       type,
       event_src_id: SELF,
+      subjectId: null,
+      project: null,
       at: new Date(atMs).toISOString(),
       subject,
       detail,

@@ -56,6 +56,8 @@ const makeHistory = (replica = 'n1'): RestoreHistoryEntries => ({
     id: `00000000000${replica.slice(1)}`,
     type: 'cluster.restored',
     event_src_id: replica,
+    subjectId: null,
+    project: null,
     at: draft.at,
     subject: ID,
     detail: 'from s.db, by ada; generation 2',

@@ -43,6 +43,8 @@ export const createJournal = ({ observer, self, stores }: JournalContext, store:
     v: 1,
     id: createEventId(atMs),
     event_src_id: self().name,
+    subjectId: null,
+    project: null,
     at: new Date(atMs).toISOString(),
     ...event,
   });

@@ -99,6 +99,8 @@ const compose = (name: string) => (event: Parameters<FinalizeDeps['composeEvent'
   v: 1 as const,
   id: createEventId(Date.now()),
   event_src_id: name,
+  subjectId: null,
+  project: null,
   at: '2026-01-15T12:00:00.000Z',
   ...event,
 });

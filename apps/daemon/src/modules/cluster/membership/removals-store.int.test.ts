@@ -23,6 +23,8 @@ const makeEvent = (id: string): QuorateEvent => ({
   id,
   type: 'member.removed',
   event_src_id: 'n2',
+  subjectId: null,
+  project: null,
   at: 'now',
   subject: 'n1',
   detail: 'by alice',

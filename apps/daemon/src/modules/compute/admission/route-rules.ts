@@ -6,7 +6,7 @@ import { imageFileName } from '@quorate/core/api/images';
 import { VmBackupIdSchema } from '@quorate/core/api/vm-backups';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
-import { getLocalName, getProjectOf, toFullName } from '@quorate/core/resources/names';
+import { getLocalName, toFullName } from '@quorate/core/resources/names';
 import type { ProjectCall, ProjectRule } from '../../../platform/rpc/init';
 import { asObject, NEW_NAME } from '../../../platform/rpc/project-access';
 
@@ -25,8 +25,7 @@ export const CLUSTER_ROLE_BY_NAME: ProjectRule = { names: ['name'], role: 'clust
 export const BY_BACKUP_ID: ProjectRule = {
   findOwner: async ({ input, services, signal }) => {
     const id = VmBackupIdSchema.safeParse(input.id);
-    const vm = id.success ? await services.vmBackups.findVmName(id.data, signal) : null;
-    return vm === null ? null : getProjectOf(vm);
+    return id.success ? services.vmBackups.findProject(id.data, signal) : null;
   },
 };
 
@@ -46,9 +45,9 @@ export const BY_PRIVATE_IMAGE: ProjectRule = {
 };
 
 /** Returns true if `file` is the upload of an image. A client may have used the image's local name for the file. */
-export const isUploadOf = (image: string, file: unknown): boolean => {
+export const isUploadOf = (image: string, project: string, file: unknown): boolean => {
   const localName = getLocalName(image, 'images');
-  return file === imageFileName(localName) || file === imageFileName(`${localName}@${getProjectOf(image, 'images')}`);
+  return file === imageFileName(localName) || file === imageFileName(`${localName}@${project}`);
 };
 
 /** The rule of `images.create`. A URL would let the caller send requests from a host's own address. */
@@ -59,7 +58,8 @@ export const NEW_IMAGE: ProjectRule = {
     const { name } = asObject(call.input.metadata);
     const { url, file, isPublic } = asObject(call.input.spec);
     if (url !== undefined) return 'importing an image from a URL instead of uploading it';
-    if (file !== undefined && typeof name === 'string' && !isUploadOf(name, file)) return 'importing a cluster file';
+    if (file !== undefined && typeof name === 'string' && !isUploadOf(name, call.projects.current, file))
+      return 'importing a cluster file';
     return isPublic || (await isPublicImage(name, call)) ? 'creating a public image' : null;
   },
 };

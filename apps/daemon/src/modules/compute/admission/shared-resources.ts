@@ -23,9 +23,22 @@ const readAllowed = async ({ services, projects }: Caller, field: 'pools' | 'bri
   return (name: string): boolean => allowed.includes(ALLOW_ALL) || allowed.includes(name);
 };
 
+/** Returns a test for the names of the VMs that the request may see in the status of a shared resource. */
+export const readVisibleVms = async ({ services, projects }: Caller, signal: AbortSignal) => {
+  if (!projects.isRestricted) return () => true;
+  const findProject = await services.vms.readProjects(signal);
+  return (name: string): boolean => {
+    const project = findProject(name);
+    return project !== undefined && projects.includes(project);
+  };
+};
+
 /** Returns a function that hides the storage pools that the request may not see, and the details of the other pools. */
 export const prepareRedactPool = async (caller: Caller, signal: AbortSignal) => {
-  const isAllowed = await readAllowed(caller, 'pools', signal);
+  const [isAllowed, isVmVisible] = await Promise.all([
+    readAllowed(caller, 'pools', signal),
+    readVisibleVms(caller, signal),
+  ]);
   return (pool: Pool): Pool | undefined => {
     const { metadata, spec, status } = pool;
     if (!caller.projects.isRestricted) return pool;
@@ -37,7 +50,7 @@ export const prepareRedactPool = async (caller: Caller, signal: AbortSignal) => 
       status: {
         supportsLocks: status.supportsLocks,
         nodes: status.nodes.map((node) => ({ ...node, problem: null, volumes: null })),
-        vms: status.vms.filter((vm) => caller.projects.includesName(vm)),
+        vms: status.vms.filter(isVmVisible),
         lastScan: null,
         observedGeneration: 0,
         conditions: [],
@@ -46,39 +59,47 @@ export const prepareRedactPool = async (caller: Caller, signal: AbortSignal) => 
   };
 };
 
+const isImageVisible = ({ metadata, status }: Image, projects: ProjectFilter): boolean =>
+  status.isPublic || projects.includes(metadata.project);
+
 /**
- * Hides the private images of other projects. If the caller has only project roles, it also removes other projects'
- * VMs, and the source of another project's public image.
+ * Returns a function that hides the private images of other projects. If the caller has only project roles, it also
+ * removes other projects' VMs, and the source of another project's public image.
  */
-export const redactImage = (image: Image, projects: ProjectFilter): Image | undefined => {
-  const { metadata, spec } = image;
-  const isOwn = projects.includes(metadata.project);
-  if (!isOwn && !image.status.isPublic) return undefined;
-  if (!projects.isRestricted) return image;
-  const status = { ...image.status, vms: image.status.vms.filter((vm) => projects.includesName(vm)) };
-  if (isOwn) return { ...image, status };
-  return {
-    ...image,
-    metadata: { ...metadata, createdBy: null },
-    spec: { sha256: spec.sha256, isPublic: spec.isPublic, defaults: spec.defaults },
-    status: { ...status, file: null, jobId: null },
+export const prepareRedactImage = async (caller: Caller, signal: AbortSignal) => {
+  const { projects } = caller;
+  const isVmVisible = await readVisibleVms(caller, signal);
+  return (image: Image): Image | undefined => {
+    const { metadata, spec } = image;
+    if (!isImageVisible(image, projects)) return undefined;
+    if (!projects.isRestricted) return image;
+    const status = { ...image.status, vms: image.status.vms.filter(isVmVisible) };
+    if (projects.includes(metadata.project)) return { ...image, status };
+    return {
+      ...image,
+      metadata: { ...metadata, createdBy: null },
+      spec: { sha256: spec.sha256, isPublic: spec.isPublic, defaults: spec.defaults },
+      status: { ...status, file: null, jobId: null },
+    };
   };
 };
 
-/** Removes other projects' VMs from a network, if the caller has only project roles. */
-export const redactNetwork = (network: Network, projects: ProjectFilter): Network => {
-  if (!projects.isRestricted) return network;
-  const vms = network.status.vms.filter(({ name }) => projects.includesName(name));
+/** Removes the VMs that fail the test from `readVisibleVms`. */
+export const redactNetwork = (network: Network, isVmVisible: (name: string) => boolean): Network => {
+  const vms = network.status.vms.filter(({ name }) => isVmVisible(name));
   return { ...network, status: { ...network.status, vms } };
 };
 
 /** A request sees the overlay networks of its projects, and the bridge networks that those projects may use. */
 export const prepareRedactNetwork = async (caller: Caller, signal: AbortSignal) => {
-  const isAllowed = await readAllowed(caller, 'bridges', signal);
+  const [isAllowed, isVmVisible] = await Promise.all([
+    readAllowed(caller, 'bridges', signal),
+    readVisibleVms(caller, signal),
+  ]);
   return (network: Network): Network | undefined => {
     const { fullName, project } = network.metadata;
     const isVisible = network.spec.type === 'bridge' ? isAllowed(fullName) : caller.projects.includes(project);
-    return isVisible ? redactNetwork(network, caller.projects) : undefined;
+    return isVisible ? redactNetwork(network, isVmVisible) : undefined;
   };
 };
 
@@ -91,7 +112,7 @@ export const BY_VISIBLE_IMAGE: ProjectRule = {
     if (current === DEFAULT_PROJECT && !isRestricted) return false;
     const names = [toFullName(name, current, 'images'), name];
     const { items } = await call.services.images.list(call.signal, ({ fullName }) => names.includes(fullName));
-    const images = items.flatMap((image) => redactImage(image, call.projects) ?? []);
+    const images = items.filter((image) => isImageVisible(image, call.projects));
     const [found] = names.flatMap((fullName) => images.filter(({ metadata }) => metadata.fullName === fullName));
     return found?.metadata.fullName === name && found.status.isPublic;
   },

@@ -1,15 +1,13 @@
 /** Reports which VMs have a backup, and which policies and schedules back them up. */
 import type { BackupCoverage, BackupCoverageInput, VmCoverage } from '@quorate/core/api/vm-backup-policies';
 import { VM_BACKUP_KIND } from '@quorate/core/api/vm-backups';
+import type { VmSpec } from '@quorate/core/compute/vm';
 import { compileSelector } from '@quorate/core/resources/label-selector';
 import type { ProjectFilter } from '../../../platform/rpc/project-scope';
 import type { ScheduleRecord, SchedulesStore } from '../../jobs/schedules/store';
-import { getVmBackupIndex, type VmBackupIndex } from '../definitions/vm-backup-index';
+import { getVmBackupIndex, readLatestBackups } from '../definitions/vm-backup-index';
 import type { PoliciesDeps } from './deps';
 import { selectVms } from './runs';
-
-/** The start times of a VM's latest backups in Unix milliseconds, by policy. The key null is for all other backups. */
-export type LatestBackups = ReadonlyMap<string | null, number>;
 
 export type CoverageRequest = BackupCoverageInput & { readonly projects: ProjectFilter };
 
@@ -25,19 +23,11 @@ export const readBackupSchedules = async (store: SchedulesStore, signal: AbortSi
     .flatMap((found) => (typeof found === 'string' ? [] : (found.stored?.value ?? [])))
     .filter(({ job, isPaused }) => job.kind === VM_BACKUP_KIND && !isPaused);
 
-/** Returns the latest complete and authenticated backups that have not failed verification, by VM ID. */
-export const readLatestBackups = async (
-  index: VmBackupIndex,
-  signal: AbortSignal,
-): Promise<ReadonlyMap<string, LatestBackups>> => {
-  const byVm = new Map<string, Map<string | null, number>>();
-  for (const { vmId, policy, takenAtMs, phase, hasFailedVerification } of await index.list(signal)) {
-    if (phase !== 'kept' || hasFailedVerification) continue;
-    const latest = byVm.get(vmId) ?? new Map<string | null, number>();
-    byVm.set(vmId, latest.set(policy, Math.max(takenAtMs, latest.get(policy) ?? 0)));
-  }
-  return byVm;
-};
+/** Returns true if a backup schedule backs up this VM. It creates no jobs once the VM has left its project. */
+export const isScheduleOf = (
+  { id, project }: Pick<VmSpec, 'id' | 'project'>,
+  { payload }: Pick<ScheduleRecord['job'], 'payload'>,
+): boolean => payload['vmId'] === id && payload['project'] === project;
 
 /** Filters and counts rows that are sorted by name, and returns one page. */
 export const toCoveragePage = (
@@ -63,7 +53,7 @@ export const getCoverage = async (
   input: CoverageRequest,
   signal: AbortSignal,
 ): Promise<BackupCoverage> => {
-  const [vmCache, policyCache, schedules, latestBackups] = await Promise.all([
+  const [vmCache, policyCache, schedules, getLatestBackups] = await Promise.all([
     vms.read(signal),
     store.read(signal),
     readBackupSchedules(stores.schedules, signal),
@@ -73,22 +63,24 @@ export const getCoverage = async (
     .all()
     .filter(({ value }) => !value.spec.isPaused)
     .map(({ name, value }) => ({ name, project: value.project, matches: compileSelector(value.spec.selector) }));
-  const schedulesByVm = new Map<unknown, string[]>();
-  for (const { name, job } of schedules)
-    schedulesByVm.set(job.payload['vm'], [...(schedulesByVm.get(job.payload['vm']) ?? []), name]);
-  const rows = selectVms(vmCache.all(), input.selector).map(({ name, value, metadata }): VmCoverage => {
-    const latest = latestBackups.get(value.spec.id);
+  const schedulesByVmId = new Map<unknown, ScheduleRecord[]>();
+  for (const schedule of schedules) {
+    const { vmId } = schedule.job.payload;
+    schedulesByVmId.set(vmId, [...(schedulesByVmId.get(vmId) ?? []), schedule]);
+  }
+  const visible = vmCache.all().filter(({ value }) => input.projects.includes(value.spec.project));
+  const rows = selectVms(visible, input.selector).map(({ name, value: { spec }, metadata }): VmCoverage => {
+    const latest = getLatestBackups(spec);
     return {
       name,
       lastBackupAt: latest === undefined ? null : new Date(Math.max(...latest.values())).toISOString(),
       policies: policies
         .filter((policy) => policy.project === metadata.project && policy.matches(metadata.labels))
         .map((policy) => policy.name),
-      schedules: schedulesByVm.get(name) ?? [],
+      schedules: (schedulesByVmId.get(spec.id) ?? [])
+        .filter(({ job }) => isScheduleOf(spec, job))
+        .map((schedule) => schedule.name),
     };
   });
-  return toCoveragePage(
-    rows.filter(({ name }) => input.projects.includesName(name)),
-    input,
-  );
+  return toCoveragePage(rows, input);
 };

@@ -4,9 +4,11 @@ import { findOverduePolicyVms } from './overdue';
 const DUE_MS = Date.parse('2026-01-10T02:00:00Z');
 const HOUR_MS = 3_600_000;
 const spec = { selector: 'env=prod', schedule: { cron: '0 3 * * *', zone: 'Europe/Berlin' }, isPaused: false };
-const policy = { name: 'off-site', spec, activeSinceMs: Date.parse('2026-01-01T00:00:00Z'), lastRun: null };
+const activeSinceMs = Date.parse('2026-01-01T00:00:00Z');
+const policy = { name: 'off-site', project: 'default', spec, activeSinceMs, lastRun: null };
 const web = {
   name: 'web',
+  project: 'default',
   labels: { env: 'prod' },
   createdAt: '2026-01-01T00:00:00Z',
   backups: new Map([['off-site', DUE_MS - 24 * HOUR_MS]]),
@@ -26,6 +28,7 @@ describe('findOverduePolicyVms', () => {
     ['has a manual backup', 0, { backups: new Map([[null, DUE_MS]]) }],
     ['has only a backup of another policy', 1, { backups: new Map([['local', DUE_MS]]) }],
     ['does not match the selector', 0, { labels: {} }],
+    ['is in another project', 0, { project: 'shop' }],
     ['was created after the tick', 0, { createdAt: '2026-01-10T04:00:00Z' }],
   ])('counts a VM that %s as %i overdue', (_, count, changes) => {
     expect(findOverduePolicyVms(policy, [{ ...web, ...changes }], DUE_MS + 7 * HOUR_MS)).toHaveLength(count);

@@ -3,17 +3,17 @@ import { VM_BACKUP_GRACE_MS } from '@quorate/core/health/compute-checks';
 import type { ComputeFacts } from '@quorate/core/health/compute-messages';
 import { compileSelector } from '@quorate/core/resources/label-selector';
 import type { Labels } from '@quorate/core/resources/metadata';
-import { isSameProject } from '@quorate/core/resources/names';
 import { createTicks } from '@quorate/core/schedules/ticks';
+import type { LatestBackups } from '../definitions/vm-backup-index';
 import type { PolicyRecord, RunReport } from '../definitions/vm-backup-policy';
-import type { LatestBackups } from './coverage';
 
-type Policy = Pick<PolicyRecord, 'name' | 'activeSinceMs'> & {
+type Policy = Pick<PolicyRecord, 'name' | 'project' | 'activeSinceMs'> & {
   readonly spec: Pick<PolicyRecord['spec'], 'selector' | 'schedule' | 'isPaused'>;
   readonly lastRun: Pick<RunReport, 'startedAt' | 'failed' | 'pendingJobIds'> | null;
 };
 type Vm = {
   readonly name: string;
+  readonly project: string;
   readonly labels: Labels;
   readonly createdAt: string;
   readonly backups: LatestBackups | undefined;
@@ -27,7 +27,7 @@ export const CLOCK_TOLERANCE_MS = 60_000;
  * manual backup counts. A backup of another policy does not, so a local policy cannot hide a failing off-site policy.
  */
 export const findOverduePolicyVms = (
-  { name: policy, spec, activeSinceMs, lastRun }: Policy,
+  { name: policy, project, spec, activeSinceMs, lastRun }: Policy,
   vms: readonly Vm[],
   nowMs: number,
 ): ComputeFacts['VM_BACKUP_OVERDUE'] => {
@@ -43,6 +43,6 @@ export const findOverduePolicyVms = (
     Math.max(Date.parse(createdAt) || 0, backups?.get(policy) ?? 0, backups?.get(null) ?? 0) + CLOCK_TOLERANCE_MS <
     dueAtMs;
   return vms
-    .filter((vm) => isSameProject(vm.name, policy) && matches(vm.labels) && isOverdue(vm))
+    .filter((vm) => vm.project === project && matches(vm.labels) && isOverdue(vm))
     .map(({ name }) => ({ vm: name, policy, dueAtMs }));
 };

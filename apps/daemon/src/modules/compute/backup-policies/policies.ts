@@ -44,8 +44,9 @@ export const createPolicies = (deps: PoliciesDeps) => ({
   /** Enqueues a manual run, even if the policy is paused. Throws `NOT_FOUND`. */
   run: async (name: string, { actor, audit, idempotency, signal }: AuditedMutationContext) => {
     audit.change({ target: name });
-    if ((await deps.store.get(name, signal)) === null) throw notFoundError(vmBackupPolicyKind, name);
-    const request = buildVmJob(POLICY_RUN_KIND, { policy: name, isManual: true });
+    const found = await deps.store.get(name, signal);
+    if (found === null) throw notFoundError(vmBackupPolicyKind, name);
+    const request = buildVmJob(POLICY_RUN_KIND, { policy: name, project: found.value.project, isManual: true });
     const idempotencyKey = idempotency.seed(POLICY_RUN_KIND).toString('hex');
     const { job } = await deps.queue.jobFactory.enqueue(request, { by: actor.name, idempotencyKey, signal });
     return { name, jobId: job.id };
@@ -114,7 +115,7 @@ const planSave = async (
 /** Builds the write of a policy's schedule. Throws `CONFLICT` if a user's schedule has the same name. */
 const planScheduleWrite = async (
   { clock, stores: { schedules } }: PoliciesDeps,
-  { name: policy, spec, activeSinceMs }: PolicyRecord,
+  { name: policy, project, spec, activeSinceMs }: PolicyRecord,
   { actor, idempotency, signal }: AuditedMutationContext,
 ) => {
   const name = getScheduleName(policy);
@@ -125,7 +126,7 @@ const planScheduleWrite = async (
       message: `policy ${policy} needs the schedule name ${name}, which is already in use`,
       hint: 'Choose a different name for the policy, or delete that schedule.',
     });
-  const { kind, payload, queue, priority } = buildVmJob(POLICY_RUN_KIND, { policy });
+  const { kind, payload, queue, priority } = buildVmJob(POLICY_RUN_KIND, { policy, project });
   const initial = { createdAtMs: Math.round(clock.now()), createdBy: actor.name, last: null, missedTicks: 0 };
   return schedules.buildGuard(found?.modRevision ?? 0n, {
     ...(old ?? initial),

@@ -11,6 +11,7 @@ import { startReconciler } from '../../../platform/resources/reconciler';
 import type { StatusUpdate } from '../../../platform/resources/resource-status';
 import type { JobRun } from '../../jobs/job-kind';
 import type { VmResource } from '../definitions/vm';
+import { toSeries } from '../definitions/vm-backup-index';
 import type { PolicyRecord, PolicyResource, RunReport } from '../definitions/vm-backup-policy';
 import { buildVmJob } from '../vm-job';
 import type { PoliciesDeps } from './deps';
@@ -54,7 +55,7 @@ export const runPolicy = async (
     // The original of a clone has the same task as the clone, but its node has reported it.
     if (isCreating && vms.cache.status(vm).report === null) return [];
     const uniqueKey = `${name}/${isManual ? 'manual' : 'scheduled'}/${spec.id}`;
-    const request = { ...buildVmJob(VM_BACKUP_KIND, { ...settings, vm }), uniqueKey };
+    const request = { ...buildVmJob(VM_BACKUP_KIND, { ...settings, vm, ...toSeries(spec) }), uniqueKey };
     const { job } = await queue.jobFactory.enqueue(request, { by, idempotencyKey: `${id}-${spec.id}`, signal });
     log(`job ${job.id} backs up VM ${vm}`);
     return [job.id];

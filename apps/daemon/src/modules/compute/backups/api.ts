@@ -12,14 +12,18 @@ import {
   type VmBackup,
   type VmBackupTask,
 } from '@quorate/core/api/vm-backups';
+import { vmKind } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Actor } from '../../../platform/rpc/actor';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
-import { type BackupLocation, hasSnapshot, type StoredVmBackup } from '../definitions/vm-backup';
+import { type BackupLocation, hasSnapshot, type StoredVmBackup, type VmBackupRecord } from '../definitions/vm-backup';
+import { type BackupOwner, toSeries } from '../definitions/vm-backup-index';
+import { notFoundError } from '../resources/writer';
 import { buildVmJob } from '../vm-job';
-import { planBackup, planCopy } from './backup-jobs';
+import { planCopy } from './backup-jobs';
 import type { BackupsDeps } from './deps';
-import { backupNotFoundError, findCompleteBackup } from './maintenance';
+import { chooseLocation } from './locations';
+import { backupNotFoundError, findCompleteBackup, findOwner } from './maintenance';
 import { getPassword, getRepository, isWritable } from './repositories';
 import { listDisks } from './restore';
 import { getRetainedUntil } from './retention';
@@ -33,31 +37,47 @@ const enqueueJob = async (
   return (await queue.jobFactory.enqueue(job, { by: actor.name, idempotencyKey, signal })).job.id;
 };
 
+/** Returns the payload fields that assign a job about a backup to the backup's VM and project. */
+const getJobSubject = async (deps: BackupsDeps, record: VmBackupRecord, signal: AbortSignal) => ({
+  vm: (await findOwner(deps, record, signal)).name,
+  ...toSeries(record.vm),
+});
+
 /** Creates the operations on backups. */
 export const createVmBackups = (deps: BackupsDeps) => ({
-  list: async ({ vm }: ListVmBackupsInput, signal: AbortSignal): Promise<ListVmBackupsOutput> => {
+  list: async ({ vm, orphaned }: ListVmBackupsInput, signal: AbortSignal): Promise<ListVmBackupsOutput> => {
+    const getOwner = await deps.index.readOwners(signal);
     const found =
       vm === undefined
         ? (await deps.store.all(signal)).map(({ value }) => value)
-        : await deps.index.readByVmName(vm, signal);
+        : await deps.index.readMatching((entry) => getOwner(entry).name === vm, signal);
+    // A VM must not appear to have the backups of an earlier VM with its name.
+    const isOrphaned = orphaned ?? (vm !== undefined && deps.vms.cache.get(vm) !== undefined ? false : undefined);
     const backups = found
       .filter(hasSnapshot)
       .filter(({ phase }) => phase === 'kept')
       .sort((a, b) => b.takenAtMs - a.takenAtMs)
-      .map((record) => toApiBackup(record, deps.clock.now()));
+      .map((record) => toApiBackup(record, getOwner({ ...toSeries(record.vm), vmName: record.vm.name }), deps))
+      .filter((backup) => isOrphaned === undefined || backup.isOrphaned === isOrphaned);
     return { backups };
   },
-  /** Returns the full name of the VM of a backup in any phase, or null if the backup does not exist. */
-  findVmName: async (id: string, signal: AbortSignal): Promise<string | null> =>
-    (await deps.store.get(id, signal))?.value.vm.name ?? null,
+  /** Returns the project of a backup in any phase, or null if the backup does not exist. */
+  findProject: async (id: string, signal: AbortSignal): Promise<string | null> =>
+    (await deps.store.get(id, signal))?.value.vm.project ?? null,
   /** Returns a complete backup. Throws `NOT_FOUND`. */
-  get: async (id: string, signal: AbortSignal): Promise<VmBackup> =>
-    toApiBackup(await findCompleteBackup(deps, id, signal), deps.clock.now()),
-  /** Enqueues a backup job. Throws the errors of `planBackup`. */
+  get: async (id: string, signal: AbortSignal): Promise<VmBackup> => {
+    const record = await findCompleteBackup(deps, id, signal);
+    return toApiBackup(record, await findOwner(deps, record, signal), deps);
+  },
+  /** Enqueues a backup job. Throws `NOT_FOUND` and the errors of `chooseLocation`. */
   create: async (request: TakeVmBackupInput, mutation: AuditedMutationContext): Promise<VmBackupTask> => {
-    await planBackup(deps, request, mutation.signal);
+    const { signal } = mutation;
+    const vm = (await deps.vms.get(request.vm, signal))?.value;
+    if (vm === undefined) throw notFoundError(vmKind, request.vm);
+    await chooseLocation(deps, { destination: request, sourceNode: vm.node, project: vm.spec.project }, signal);
     mutation.audit.change({ target: request.vm });
-    const jobId = await enqueueJob(deps, buildVmJob(VM_BACKUP_KIND, JSON.parse(JSON.stringify(request))), mutation);
+    const payload = { ...JSON.parse(JSON.stringify(request)), ...toSeries(vm.spec) };
+    const jobId = await enqueueJob(deps, buildVmJob(VM_BACKUP_KIND, payload), mutation);
     return { id: jobId, jobId };
   },
   /** Enqueues a copy job, and returns the ID of the copy. Throws the errors of `planCopy`. */
@@ -67,22 +87,17 @@ export const createVmBackups = (deps: BackupsDeps) => ({
     const destination: Record<string, string> =
       place.kind === 'node' ? { node: place.node, pool: place.pool.name } : { to: place.kind };
     mutation.audit.change({ target: request.id, after: destination });
-    const job = buildVmJob('vm.backup-copy', { id: request.id, vm: record.vm.name, ...destination });
+    const subject = await getJobSubject(deps, record, mutation.signal);
+    const job = buildVmJob('vm.backup-copy', { id: request.id, ...subject, ...destination });
     const jobId = await enqueueJob(deps, { ...job, uniqueKey: `${copyOf}/${target.id}` }, mutation);
     return { id: jobId, jobId };
   },
   /** Enqueues a verification job. Throws `NOT_FOUND`. */
   verify: async (id: string, mutation: AuditedMutationContext): Promise<VmBackupTask> => {
-    const { vm } = await findCompleteBackup(deps, id, mutation.signal);
+    const record = await findCompleteBackup(deps, id, mutation.signal);
     mutation.audit.change({ target: id });
-    return {
-      id,
-      jobId: await enqueueJob(
-        deps,
-        { ...buildVmJob('vm.backup-verify', { id, vm: vm.name }), uniqueKey: id },
-        mutation,
-      ),
-    };
+    const job = buildVmJob('vm.backup-verify', { id, ...(await getJobSubject(deps, record, mutation.signal)) });
+    return { id, jobId: await enqueueJob(deps, { ...job, uniqueKey: id }, mutation) };
   },
   scan: async (mutation: AuditedMutationContext) => ({
     jobId: await enqueueJob(deps, buildVmJob('vm.backup-scan', {}), mutation),
@@ -149,14 +164,17 @@ export const createRepositoriesApi = (deps: BackupsDeps) => ({
 const toApiLocation = (place: BackupLocation): VmBackup['place'] =>
   place.kind === 'node' ? { kind: place.kind, node: place.node, pool: place.pool.name } : { kind: place.kind };
 
-const toApiBackup = (record: StoredVmBackup, nowMs: number): VmBackup => ({
+const toApiBackup = (record: StoredVmBackup, owner: BackupOwner, { clock }: BackupsDeps): VmBackup => ({
   id: record.id,
-  vm: record.vm.name,
+  project: record.vm.project,
+  vmId: record.vm.id,
+  vm: owner.name,
+  isOrphaned: owner.isOrphaned,
   takenAt: new Date(record.takenAtMs).toISOString(),
   takenBy: record.takenBy,
   policy: record.policy ?? null,
   copyOf: record.copyOf ?? null,
-  retainedUntil: getRetainedUntil(record, nowMs),
+  retainedUntil: getRetainedUntil(record, clock.now()),
   wasRunning: record.wasRunning,
   wasFrozen: record.content.wasFrozen,
   place: toApiLocation(record.place),
@@ -172,11 +190,12 @@ const toApiBackup = (record: StoredVmBackup, nowMs: number): VmBackup => ({
 });
 
 const remove = async (
-  { clock, queue, store }: BackupsDeps,
+  deps: BackupsDeps,
   { id, confirm }: DeleteVmBackupInput,
   { actor, audit, signal }: AuditedMutationContext<Actor>,
 ): Promise<VmBackupTask> => {
-  const { jobFactory } = queue;
+  const { clock, store } = deps;
+  const { jobFactory } = deps.queue;
   for (;;) {
     const found = await store.get(id, signal);
     if (found === null || found.value.phase === 'creating') throw backupNotFoundError(id);
@@ -187,11 +206,12 @@ const remove = async (
         message: `only an administrator can delete VM backup ${id} before its retention ends at ${retainedUntil}`,
         data: { retainedUntil },
       });
-    if (confirm !== record.vm.name)
+    const owner = await findOwner(deps, record, signal);
+    if (confirm !== owner.name)
       throw new AppError('CONFIRMATION_REQUIRED', {
-        message: `to delete this backup, enter the name of its VM (${record.vm.name}) as confirmation`,
+        message: `to delete this backup, enter the name of its VM (${owner.name}) as confirmation`,
       });
-    const before = hasSnapshot(record) ? { ...toApiBackup(record, clock.now()), verification: null } : undefined;
+    const before = hasSnapshot(record) ? { ...toApiBackup(record, owner, deps), verification: null } : undefined;
     audit.change({ target: id, before });
     if (record.work !== null && !(await jobFactory.isFinished(record.work.jobId, signal))) {
       if (record.phase === 'deleting') return { id, jobId: record.work.jobId };
@@ -201,7 +221,7 @@ const remove = async (
       });
     }
     const { enqueue } = await jobFactory.prepare(
-      buildVmJob('vm.backup-delete', { id, vm: record.vm.name }),
+      buildVmJob('vm.backup-delete', { id, vm: owner.name, ...toSeries(record.vm) }),
       actor.name,
     );
     const markDeleting = (jobId: string) => [store.put(id, { ...record, phase: 'deleting', work: { jobId } })];

@@ -1,6 +1,6 @@
 /** The jobs that create (`vm.backup`), copy (`vm.backup-copy`) and verify (`vm.backup-verify`) a VM backup. */
 
-import type { CopyVmBackupInput, VmBackupDestination, VmBackupPayload } from '@quorate/core/api/vm-backups';
+import type { CopyVmBackupInput, VmBackupPayload } from '@quorate/core/api/vm-backups';
 import type { Retention } from '@quorate/core/backup/retention';
 import { backupCalls } from '@quorate/core/compute/backup-calls';
 import { listFirmwareKinds } from '@quorate/core/compute/firmware';
@@ -9,7 +9,6 @@ import { getSlot } from '@quorate/core/compute/vm';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT, getLabelFields } from '@quorate/core/resources/metadata';
-import { getProjectOf } from '@quorate/core/resources/names';
 import { createTicks, type Ticks } from '@quorate/core/schedules/ticks';
 import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
@@ -17,6 +16,7 @@ import { requireProject } from '../definitions/project';
 import type { VmRecord } from '../definitions/vm';
 import { BACKUP_FORMAT_VERSION, type Manifest, type VmBackupRecord } from '../definitions/vm-backup';
 import { toBackupDevices } from '../definitions/vm-backup-devices';
+import { type BackupSeries, toSeries } from '../definitions/vm-backup-index';
 import { getScheduleName } from '../definitions/vm-backup-policy';
 import { writeWithoutCorruptPacks } from './corruption';
 import type { BackupsDeps } from './deps';
@@ -28,6 +28,7 @@ import {
   cleanUpBackups,
   completeBackup,
   findCompleteBackup,
+  findOwner,
   recoverBackup,
   rollBackBackup,
   supersededError,
@@ -36,7 +37,6 @@ import {
 } from './maintenance';
 import { reportBackupOutcome, reportFinalFailure, reportVerificationOutcome } from './report-outcome';
 import {
-  getRepository,
   locateRepository,
   type OpenRepository,
   openRepository,
@@ -54,36 +54,29 @@ import { verifyBackup } from './verification';
  */
 const BACKUP_LIMIT = { inDefaultProject: 5_000, inOtherProjects: 500, perVm: 50 };
 
-const getVm = async ({ vms }: BackupsDeps, name: string, signal: AbortSignal): Promise<VmRecord> => {
-  const found = await vms.get(name, signal);
-  if (found !== null) return found.value;
-  throw new AppError('NOT_FOUND', {
-    message: `VM ${name} does not exist`,
-    hint: 'Run "quorate vm list" to list the VMs.',
-    data: { name },
-  });
-};
+type BackupSubject = Pick<VmBackupPayload, 'vm' | 'vmId' | 'project'>;
 
-/** Finds the VM and the location of a backup. Throws `NOT_FOUND` and the errors of `chooseLocation`. */
-export const planBackup = async (
-  deps: BackupsDeps,
-  request: VmBackupDestination & { readonly vm: string },
-  signal: AbortSignal,
-) => {
-  const vm = await getVm(deps, request.vm, signal);
-  return {
-    vm,
-    place: await chooseLocation(
-      deps,
-      { destination: request, sourceNode: vm.node, project: getProjectOf(request.vm) },
-      signal,
-    ),
-  };
+/** The error does not say where the VM is, because the members of the old project can read it. */
+const vmGoneError = ({ vm, project }: BackupSubject): AppError =>
+  new AppError('NOT_FOUND', {
+    message: `VM ${vm} no longer exists in project ${project}, because it was deleted or moved to another project`,
+    hint: 'Run "quorate vm list" to list the VMs.',
+    data: { name: vm },
+  });
+
+const findVm = async ({ vms }: BackupsDeps, id: string, signal: AbortSignal): Promise<VmRecord | undefined> =>
+  (await vms.read(signal)).find('id', id)[0]?.value;
+
+const getVm = async (deps: BackupsDeps, subject: BackupSubject, signal: AbortSignal): Promise<VmRecord> => {
+  const vm = await findVm(deps, subject.vmId, signal);
+  if (vm?.spec.project === subject.project) return vm;
+  throw vmGoneError(subject);
 };
 
 const describeVm = ({ spec, metadata }: VmRecord): Manifest['vm'] => ({
   id: spec.id,
   name: spec.name,
+  project: spec.project,
   cpus: spec.cpus,
   memoryBytes: spec.memoryBytes,
   placement: spec.placement,
@@ -101,12 +94,12 @@ const requireQuota = async (
   { record, retention }: Pick<NewBackup, 'retention'> & { readonly record: VmBackupRecord },
   signal: AbortSignal,
 ): Promise<void> => {
-  const project = getProjectOf(record.vm.name);
+  const { project } = record.vm;
   const vmCount = (await deps.vms.read(signal)).all().filter(({ metadata }) => metadata.project === project).length;
   const atLeast = project === DEFAULT_PROJECT ? BACKUP_LIMIT.inDefaultProject : BACKUP_LIMIT.inOtherProjects;
   const limit = Math.max(atLeast, BACKUP_LIMIT.perVm * vmCount);
   if ((await deps.index.countInProject(project, signal)) < limit) return;
-  const backups = await deps.index.readByVmId(record.vm.id, signal);
+  const backups = await deps.index.readSeries(toSeries(record.vm), signal);
   if (retention !== null && willExpireAnother(record, { backups, retention })) return;
   throw new AppError('QUOTA_EXCEEDED', {
     message: `the limit of ${limit} VM backups has been reached in project ${project}`,
@@ -120,7 +113,7 @@ const insertRecord = async (deps: BackupsDeps, record: VmBackupRecord, signal: A
   for (;;) {
     const { allocationGuard } = await deps.vms.inventory(signal);
     if (!(await locationExists(deps, record.place, signal))) throw noAccessError(record.place);
-    const project = await requireProject(deps.resources, getProjectOf(record.vm.name), signal);
+    const project = await requireProject(deps.resources, record.vm.project, signal);
     const compares = [store.unchanged(record.id, 0n), project.unchanged, ...allocationGuard.compares];
     const then = [store.put(record.id, record), ...allocationGuard.then];
     if ((await commit(deps, { compares, then }, { signal })).ok) return;
@@ -135,7 +128,7 @@ type NewBackup = {
   readonly retention: Retention | null;
   readonly writeSnapshot: (options: {
     readonly readData: boolean;
-  }) => Promise<Pick<Manifest, 'content' | 'wasRunning'>>;
+  }) => Promise<Pick<Manifest, 'content' | 'vm' | 'wasRunning'>>;
 };
 
 /** Runs the steps that DESIGN.md lists, and rolls the backup back if a step fails. */
@@ -185,8 +178,8 @@ const resumeEarlierAttempt = async (deps: BackupsDeps, { id, fence, signal }: Jo
 };
 
 /** A backup that failed verification must not be the base of an incremental backup. */
-const hasLatestBackupFailed = async ({ index }: BackupsDeps, vmId: string, signal: AbortSignal): Promise<boolean> => {
-  const [latest] = (await index.readByVmId(vmId, signal)).sort((a, b) => b.takenAtMs - a.takenAtMs);
+const hasLatestBackupFailed = async ({ index }: BackupsDeps, series: BackupSeries, signal: AbortSignal) => {
+  const [latest] = (await index.readSeries(series, signal)).sort((a, b) => b.takenAtMs - a.takenAtMs);
   return latest?.verification?.outcome === 'failed';
 };
 
@@ -213,9 +206,10 @@ const createBackup = async (
   run: JobRun,
 ) => {
   const { signal, progress: onProgress } = run;
-  const { vm, place } = await planBackup(deps, request, signal);
+  const vm = await getVm(deps, request, signal);
   const { node, spec } = vm;
-  const project = getProjectOf(vm.spec.name);
+  const { project } = spec;
+  const place = await chooseLocation(deps, { destination: request, sourceNode: node, project }, signal);
   const repository = await prepareRepository(deps, { project, place, preferredNode: node }, signal);
   const { policy, retention, takenBy, requestedAtMs } = request;
   const takenAtMs = Math.round(deps.clock.now());
@@ -229,7 +223,7 @@ const createBackup = async (
     manifest: `${JSON.stringify({ id: run.id, ...description }, null, 2)}\n`,
     timeMs: description.takenAtMs,
     tags: [`quorate-backup=${run.id}`, getOwnerTag(repository.id)],
-    isFull: request.full || (await hasLatestBackupFailed(deps, spec.id, signal)),
+    isFull: request.full || (await hasLatestBackupFailed(deps, request, signal)),
   };
   const writeSnapshot: NewBackup['writeSnapshot'] = async ({ readData }) => {
     const { wasRunning, ...content } = await withNodeAccess(
@@ -242,7 +236,11 @@ const createBackup = async (
           { signal, onProgress },
         ),
     );
-    return { wasRunning, content: { ...content, files: sortBackupFiles(description.vm, content.files) } };
+    // A VM that has moved in the meantime may already contain data of its new project.
+    const current = (await findVm(deps, spec.id, signal))?.spec ?? spec;
+    if (current.project !== project) throw vmGoneError(request);
+    const files = sortBackupFiles(description.vm, content.files);
+    return { vm: { ...description.vm, name: current.name }, wasRunning, content: { ...content, files } };
   };
   return storeBackup(deps, { description, repository, retention, writeSnapshot }, run).catch(
     async (thrown: unknown) => {
@@ -270,10 +268,13 @@ export const runBackupJob = async (deps: BackupsDeps, request: VmBackupPayload, 
   const { id, signal } = run;
   const { createdBy: takenBy, createdAt } = await deps.queue.jobs.show(id, signal);
   requireRetentionOwner(request, takenBy);
-  return reportBackupOutcome(deps, { vm: request.vm, run }, async () => {
+  const { vmId, project } = request;
+  const current = (await findVm(deps, vmId, signal))?.spec;
+  const vm = current?.project === project ? current : { id: vmId, name: request.vm, project };
+  return reportBackupOutcome(deps, { vm, run }, async () => {
     const retention = request.retention ?? (await deps.policy.rules(signal)).retention;
     const createInTurn = async () => {
-      const { node } = await getVm(deps, request.vm, signal);
+      const { node } = await getVm(deps, request, signal);
       const fullRequest = { ...request, retention, takenBy, requestedAtMs: Date.parse(createdAt) };
       return deps.backupQueue(node, run, () => createBackup(deps, fullRequest, run));
     };
@@ -292,12 +293,12 @@ export const runBackupJob = async (deps: BackupsDeps, request: VmBackupPayload, 
 
 /** Runs the job `vm.backup-verify`. Throws the errors of `verifyBackup`. */
 export const runVerifyJob = async (deps: BackupsDeps, id: string, run: JobRun) => {
-  const { vm, takenAtMs } = await findCompleteBackup(deps, id, run.signal);
-  const backups = await deps.index.readByVmId(vm.id, run.signal);
-  const isSameVm = (await deps.vms.get(vm.name, run.signal))?.value.spec.id === vm.id;
-  const isLatest = isSameVm && backups.every((other) => other.takenAtMs <= takenAtMs);
+  const record = await findCompleteBackup(deps, id, run.signal);
+  const backups = await deps.index.listSeries(toSeries(record.vm), run.signal);
+  const isLatest = backups.every((other) => other.takenAtMs <= record.takenAtMs);
   const report = isLatest ? reportVerificationOutcome : reportFinalFailure;
-  return report(deps, { vm: vm.name, run }, async () => ({ id, verification: await verifyBackup(deps, id, run) }));
+  const vm = { ...record.vm, name: (await findOwner(deps, record, run.signal)).name };
+  return report(deps, { vm, run }, async () => ({ id, verification: await verifyBackup(deps, id, run) }));
 };
 
 /**
@@ -308,12 +309,12 @@ export const runVerifyJob = async (deps: BackupsDeps, id: string, run: JobRun) =
 export const planCopy = async (deps: BackupsDeps, { id, ...destination }: CopyVmBackupInput, signal: AbortSignal) => {
   const record = await findCompleteBackup(deps, id, signal);
   const sourceNode = record.place.kind === 'node' ? record.place.node : null;
-  const place = await chooseLocation(deps, { destination, sourceNode, project: getProjectOf(record.vm.name) }, signal);
-  const { project } = await getRepository(deps, record.repository, signal);
+  const { project } = record.vm;
+  const place = await chooseLocation(deps, { destination, sourceNode, project }, signal);
   const { lineage } = await deps.suspension.lineage(signal);
   const target = await locateRepository(deps, { project, lineage, place }, signal);
   const copyOf = record.copyOf ?? id;
-  const existing = (await deps.index.readByVmId(record.vm.id, signal)).find(
+  const existing = (await deps.index.readSeries(toSeries(record.vm), signal)).find(
     (other) => other.content !== null && other.repository === target.id && (other.copyOf ?? other.id) === copyOf,
   );
   if (existing === undefined) return { record, target, copyOf };
@@ -341,7 +342,7 @@ export const runCopyJob = async (deps: BackupsDeps, request: CopyVmBackupInput, 
         { signal, onProgress },
       ),
     );
-    if (copy.treeId === content.treeId) return { wasRunning, content: { ...content, snapshotId: copy.id } };
+    if (copy.treeId === content.treeId) return { vm, wasRunning, content: { ...content, snapshotId: copy.id } };
     throw new AppError('REPOSITORY_CORRUPT', {
       message: `the copy of VM backup ${record.id} differs from the original`,
     });

@@ -3,9 +3,11 @@ import { randomUUID } from 'node:crypto';
 import type { Retention } from '@quorate/core/backup/retention';
 import { repositoryCalls } from '@quorate/core/compute/repository-calls';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
+import { toVmSubject } from '@quorate/core/events/event';
 import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
 import { hasSnapshot, type StoredVmBackup, type VmBackupRecord } from '../definitions/vm-backup';
+import { type BackupOwner, toSeries } from '../definitions/vm-backup-index';
 import { buildVmJob } from '../vm-job';
 import type { BackupsDeps } from './deps';
 import { claimLocation, describeLocation } from './locations';
@@ -51,6 +53,13 @@ export const findCompleteBackup = async (
   if (record?.phase === 'kept' && hasSnapshot(record)) return record;
   throw backupNotFoundError(id);
 };
+
+/** Returns the current name of a backup's VM, and whether the VM is still in the backup's project. */
+export const findOwner = async (
+  { index }: BackupsDeps,
+  { vm }: VmBackupRecord,
+  signal: AbortSignal,
+): Promise<BackupOwner> => (await index.readOwners(signal))({ ...toSeries(vm), vmName: vm.name });
 
 /**
  * Updates a backup's record if it still belongs to the same attempt (the same `fence`). `change` returns the new
@@ -120,7 +129,7 @@ export const completeBackup = async (
   deps.failpoint('vm-backup.completed');
   deps.events.record({
     type: 'vm.backed-up',
-    subject: record.vm.name,
+    ...toVmSubject(record.vm),
     detail: `Created VM backup ${record.id} in ${describeLocation(record.place)}`,
   });
   await updateRepository(
@@ -203,11 +212,12 @@ export const recoverBackup = async (deps: BackupsDeps, record: VmBackupRecord, s
 export const deleteBackup = async (deps: BackupsDeps, id: string, { signal }: JobRun) => {
   const record = (await deps.store.get(id, signal))?.value;
   if (record?.phase !== 'deleting') return { id, isDataKept: false };
+  const { name } = await findOwner(deps, record, signal);
   const isDataKept = !(await discardBackup(deps, record, signal));
   const location = describeLocation(record.place);
   deps.events.record({
     type: 'vm.backup-deleted',
-    subject: record.vm.name,
+    ...toVmSubject({ ...record.vm, name }),
     detail: isDataKept
       ? `Removed VM backup ${id} from the list, and left its data in ${location}`
       : `Deleted VM backup ${id} from ${location}`,
@@ -251,7 +261,7 @@ export const applyRetention = async (
     await discardBackup(deps, marked, signal);
     run.log(`deleted VM backup ${record.id} according to the retention policy`, 'note');
   };
-  const backups = await deps.index.readByVmId(latest.vm.id, signal);
+  const backups = await deps.index.readSeries(toSeries(latest.vm), signal);
   for (const record of findExpiredBackups(backups, { latest, retention, nowMs: deps.clock.now() }))
     await expire(record).catch(logFailure(record, run));
 };

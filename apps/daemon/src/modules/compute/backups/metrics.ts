@@ -1,11 +1,16 @@
 /** Exports metrics about VM backups and their repositories in the Prometheus text format. */
 import { Gauge, Registry } from 'prom-client';
+import { readLatestBackups } from '../definitions/vm-backup-index';
 import type { BackupsDeps } from './deps';
 
 const TIMEOUT_MS = 2_000;
 
 const render = async ({ index, repositories, vms }: BackupsDeps, signal: AbortSignal): Promise<string> => {
-  const [backups, records, cache] = await Promise.all([index.list(signal), repositories.all(signal), vms.read(signal)]);
+  const [getLatestBackups, records, cache] = await Promise.all([
+    readLatestBackups(index, signal),
+    repositories.all(signal),
+    vms.read(signal),
+  ]);
   const registry = new Registry();
   const createGauge = (name: string, label: string, help: string) =>
     new Gauge({ name, help, labelNames: [label], registers: [registry] });
@@ -24,10 +29,8 @@ const render = async ({ index, repositories, vms }: BackupsDeps, signal: AbortSi
     'repository',
     'Whether the last check of the backup repository passed (1) or failed (0).',
   );
-  const latestMs = new Map<string, number>();
-  for (const { vmId, takenAtMs, phase, hasFailedVerification } of backups)
-    if (phase === 'kept' && !hasFailedVerification) latestMs.set(vmId, Math.max(takenAtMs, latestMs.get(vmId) ?? 0));
-  for (const { name, value } of cache.all()) latest.labels(name).set((latestMs.get(value.spec.id) ?? 0) / 1_000);
+  for (const { name, value } of cache.all())
+    latest.labels(name).set(Math.max(0, ...(getLatestBackups(value.spec)?.values() ?? [])) / 1_000);
   for (const { value } of records) {
     size.labels(value.id).set(value.sizeBytes);
     if (value.lastCheck !== null) intact.labels(value.id).set(Number(value.lastCheck.isIntact));

@@ -1,5 +1,7 @@
 /** Reports the outcome of VM backup jobs, as events and in the status of the VM. */
+import type { VmSpec } from '@quorate/core/compute/vm';
 import { type AppError, toAppError } from '@quorate/core/errors/app-error';
+import { toVmSubject } from '@quorate/core/events/event';
 import { type Condition, withCondition } from '@quorate/core/resources/metadata';
 import type { StatusUpdate } from '../../../platform/resources/resource-status';
 import type { JobRun } from '../../jobs/job-kind';
@@ -14,26 +16,29 @@ const isFinalFailure = (error: AppError, run: JobRun): boolean =>
 const VERIFICATION_FAILED = 'VerificationFailed';
 const SUCCEEDED = { status: 'true', reason: 'BackupSucceeded', message: 'The latest backup succeeded.' } as const;
 
-type Subject = { readonly vm: string; readonly run: JobRun };
+type Subject = { readonly vm: Pick<VmSpec, 'id' | 'name' | 'project'>; readonly run: JobRun };
 type Outcome = Pick<Condition, 'status' | 'reason' | 'message'>;
 
 /**
- * Stores an outcome in the VM's status, where the health check `VM_BACKUP_FAILED` finds it.
+ * Stores an outcome in the VM's status, where the health check `VM_BACKUP_FAILED` finds it. A VM that has left
+ * the backup's project is not changed.
  *
  * @param decide - Learns whether a failed verification is being reported. Returns null to keep the current outcome.
  */
-const recordOutcome = (
+const recordOutcome = async (
   { vms, clock }: BackupsDeps,
   { vm, run }: Subject,
   decide: (hasFailedVerification: boolean) => Outcome | null,
 ): Promise<void> => {
-  const update: StatusUpdate<VmResource, VmReport> = (status) => {
+  const update: StatusUpdate<VmResource, VmReport> = (status, { value: { spec } }) => {
+    if (spec.id !== vm.id || spec.project !== vm.project) return status;
     const outcome = decide(status.conditions.some(({ reason }) => reason === VERIFICATION_FAILED));
     if (outcome === null) return status;
     const condition = { type: BACKED_UP_CONDITION, ...outcome };
     return { ...status, conditions: withCondition(status.conditions, condition, clock.now()) };
   };
-  return vms.updateStatuses(new Map([[vm, update]]), run.signal);
+  const found = (await vms.read(run.signal)).find('id', vm.id);
+  await vms.updateStatuses(new Map(found.map(({ name }) => [name, update])), run.signal);
 };
 
 /** Never rejects, because the job must fail with its own error even if the status cannot be written. */
@@ -53,7 +58,7 @@ export const reportFinalFailure = async <T>(
   work().catch((thrown: unknown) => {
     const error = toAppError(thrown);
     if (isFinalFailure(error, run))
-      events.record({ type: 'vm.backup-failed', subject: vm, detail: `The VM backup failed: ${error.message}` });
+      events.record({ type: 'vm.backup-failed', ...toVmSubject(vm), detail: `The VM backup failed: ${error.message}` });
     throw error;
   });
 

@@ -6,7 +6,7 @@ import type { JobRun } from '../../jobs/job-kind';
 import type { StoredVmBackup, VmBackupRecord } from '../definitions/vm-backup';
 import { recordFailedRestore } from './corruption';
 import type { BackupsDeps } from './deps';
-import { findCompleteBackup, withBackupInUse } from './maintenance';
+import { findCompleteBackup, findOwner, withBackupInUse } from './maintenance';
 import { openRepository, withNodeAccess } from './repositories';
 
 /**
@@ -36,10 +36,10 @@ export const listDisks = ({ vm, content }: StoredVmBackup): { virtualBytes: numb
 
 /** Creates the restore operations. Both take the ID of a backup, and throw `NOT_FOUND`. */
 export const createRestoreOperations = (deps: BackupsDeps) => ({
-  /** Returns the configuration for a VM that is restored from the backup. */
+  /** Returns the configuration for a VM that is restored from the backup, with the fields of `BackupOwner`. */
   getVmTemplate: async (id: string, signal: AbortSignal) => {
     const record = await findCompleteBackup(deps, id, signal);
-    return { ...record.vm, disks: listDisks(record) };
+    return { ...record.vm, ...(await findOwner(deps, record, signal)), disks: listDisks(record) };
   },
   /**
    * Restores a backup to new volumes on a node. `volumes` lists the disks, the firmware volumes and optionally the seed.

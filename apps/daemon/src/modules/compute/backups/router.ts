@@ -19,7 +19,6 @@ import {
   VmBackupTaskSchema,
 } from '@quorate/core/api/vm-backups';
 import { VmTaskSchema } from '@quorate/core/api/vms';
-import { getProjectOf } from '@quorate/core/resources/names';
 import type { Actor } from '../../../platform/rpc/actor';
 import { type RestMeta, t } from '../../../platform/rpc/init';
 import {
@@ -51,7 +50,7 @@ const taskProcedure = (method: RestMeta['method'], path: RestMeta['path'], summa
 
 /** Console output can contain secrets, so it requires the same role as `vms.consoleLog`. */
 const redactForRole = (actor: Actor, backup: VmBackup): VmBackup =>
-  canManageProject(actor, getProjectOf(backup.vm)) || backup.verification === null
+  canManageProject(actor, backup.project) || backup.verification === null
     ? backup
     : { ...backup, verification: { ...backup.verification, consoleText: '' } };
 
@@ -62,7 +61,7 @@ export const vmBackupsRouter = t.router({
     .output(ListVmBackupsOutputSchema)
     .query(async ({ ctx, input, signal }) => {
       const { backups } = await ctx.services.vmBackups.list(input, signal ?? ctx.closing);
-      const visible = backups.filter(({ vm }) => ctx.projects.includesName(vm));
+      const visible = backups.filter(({ project }) => ctx.projects.includes(project));
       return { backups: visible.map((backup) => redactForRole(ctx.actor, backup)) };
     }),
   get: readProcedure(BACKUP_PATH, 'Get a VM backup and its verification result')
@@ -99,7 +98,10 @@ export const vmBackupsRouter = t.router({
     .input(RestoreVmBackupInputSchema.strict())
     .output(VmTaskSchema)
     .mutation(async ({ ctx, input, signal }) =>
-      ctx.services.vms.restore(await withAntiSpoofing(input, ctx), toMutationContext(ctx, signal)),
+      ctx.services.vms.restore(
+        { ...(await withAntiSpoofing(input, ctx)), project: ctx.projects.current },
+        toMutationContext(ctx, signal),
+      ),
     ),
   copy: taskProcedure('POST', `${BACKUP_PATH}/copy`, 'Copy a VM backup to another destination')
     .meta({ project: BY_BACKUP_ID })

@@ -90,9 +90,8 @@ const createJobKinds = (deps: BackupsDeps) => [
   defineVmJobKind({
     ...LONG_JOB_OPTIONS,
     kind: 'vm.backup-copy',
-    // The field `vm` only assigns the job to a project.
-    schema: CopyVmBackupInputSchema.extend({ vm: z.string().optional() }).strict(),
-    run: ({ vm: _, ...payload }, run) => runCopyJob(deps, payload, run),
+    schema: CopyVmBackupInputSchema,
+    run: (payload, run) => runCopyJob(deps, payload, run),
   }),
   defineVmJobKind({
     ...EXCLUSIVE_JOB_OPTIONS,

@@ -12,7 +12,7 @@ import type { StoredVmBackup, VmBackupRecord } from '../definitions/vm-backup';
 import { recordCorruption } from './corruption';
 import type { BackupsDeps } from './deps';
 import { getPool } from './locations';
-import { findCompleteBackup, updateBackupRecord, withBackupInUse } from './maintenance';
+import { findCompleteBackup, findOwner, updateBackupRecord, withBackupInUse } from './maintenance';
 import { type OpenRepository, openRepository, withNodeAccess } from './repositories';
 
 type Subject = { readonly record: StoredVmBackup; readonly repository: OpenRepository };
@@ -24,7 +24,7 @@ const MAX_NODES = 3;
 const listTestNodes = async (deps: BackupsDeps, { record, repository }: Subject, signal: AbortSignal) => {
   // The test VM uses the CPU of its node, and is emulated if necessary, so only its devices matter.
   const required = getDeviceCapabilities(record.vm.settings);
-  const vmNode = (await deps.vms.get(record.vm.name, signal))?.value.node;
+  const vmNode = (await deps.vms.read(signal)).find('id', record.vm.id)[0]?.value.node;
   const score = (name: string): number => 2 * Number(repository.directNodes.includes(name)) + Number(name === vmNode);
   return (await deps.nodes(signal))
     .filter((node) => isInService(node) && node.qemuVersion !== null)
@@ -78,10 +78,11 @@ export const verifyBackup = async (deps: BackupsDeps, id: string, run: JobRun) =
   await updateBackupRecord(deps, { record, change }, signal);
   if (outcome !== 'failed') return { outcome, message };
   if (isRepositoryCorrupt) await recordCorruption(deps, { id: record.repository, message }, signal);
+  const { name } = await findOwner(deps, record, signal);
   throw new AppError('BACKUP_VERIFICATION_FAILED', {
-    message: `backup ${id} of VM ${record.vm.name} failed verification: ${message}`,
+    message: `backup ${id} of VM ${name} failed verification: ${message}`,
     ...(isRepositoryCorrupt && {
-      hint: `The backup repository is corrupt. Run "quorate vm backup create ${record.vm.name}" to store the VM's data again.`,
+      hint: `The backup repository is corrupt. Run "quorate vm backup create ${name}" to store the VM's data again.`,
     }),
   });
 };

@@ -34,18 +34,18 @@ const getSecrets = ({
 const digest = (key: ClusterKey | null, parts: readonly unknown[]): string =>
   key === null ? '' : createHmac('sha256', getHmacKey(key)).update(JSON.stringify(parts)).digest('hex').slice(0, 32);
 
-/** Returns the digests of the settings in a request for the VM `name`. Without a key, the digests match nothing. */
-export const digestSecrets = (settings: Settings, name: string, key: ClusterKey | null): SeedDigests =>
+/** Returns the digests of the settings in a request for the VM `id`. Without a key, the digests match nothing. */
+export const digestSecrets = (settings: Settings, id: string, key: ClusterKey | null): SeedDigests =>
   Object.fromEntries(
     Object.entries(getSecrets(settings))
       .filter(([, value]) => value !== undefined)
-      .map(([field, value]) => [field, digest(key, [name, field, value])]),
+      .map(([field, value]) => [field, digest(key, [id, field, value])]),
   );
 
 /** Returns the settings without the secrets that the VM already has. Digests from before a key rotation still match. */
 export const omitUnchangedSecrets = (
   settings: Settings,
-  { name, digests = {} }: { readonly name: string; readonly digests: SeedDigests | undefined },
+  { id, digests = {} }: { readonly id: string; readonly digests: SeedDigests | undefined },
   key: ClusterKey | null,
 ): Settings => {
   const { password, sshKeys, useSavedKeys, userData, userDataBase64, networkConfig, ...others } = settings;
@@ -53,7 +53,7 @@ export const omitUnchangedSecrets = (
   const keys = key === null ? [] : [key, ...(key.former ?? [])];
   const hasChanged = (field: keyof typeof secrets): boolean =>
     secrets[field] !== undefined &&
-    !keys.some((candidate) => digest(candidate, [name, field, secrets[field]]) === digests[field]);
+    !keys.some((candidate) => digest(candidate, [id, field, secrets[field]]) === digests[field]);
   return {
     ...others,
     ...(hasChanged('password') && { password }),

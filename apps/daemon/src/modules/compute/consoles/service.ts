@@ -18,7 +18,13 @@ const LIMITS = { console: { perVm: MAX_VIEWERS_PER_VM, total: 256 }, tunnel: { p
 /** Consoles and tunnels have separate limits, so that a busy tunnel cannot block the console. */
 export type StreamType = keyof typeof LIMITS;
 
-type ConsoleVm = { readonly id: string; readonly name: string; readonly node: string };
+type ConsoleVm = {
+  readonly id: string;
+  readonly name: string;
+  readonly node: string;
+  /** Returns the VM's current project if it is known. A VM can be moved while its serial console is open. */
+  readonly findProject?: () => string | undefined;
+};
 
 /** The console service, which the API and the WebSocket endpoint use. */
 export type Consoles = {
@@ -46,7 +52,10 @@ export const createConsolesService = (
     links,
     findVm: async (name, signal) => {
       const record = (await store.get(name, gate.pass(signal)))?.value;
-      return record === undefined ? null : { id: record.spec.id, name, node: record.node };
+      if (record === undefined) return null;
+      const { id } = record.spec;
+      await store.read(signal);
+      return { id, name, node: record.node, findProject: () => store.cache.find('id', id)[0]?.value.spec.project };
     },
   });
 };

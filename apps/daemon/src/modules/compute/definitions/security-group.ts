@@ -1,7 +1,6 @@
 /** Stores security groups as resources, by name. */
 import { securityGroupKind } from '@quorate/core/api/security-groups';
 import type { GroupDefinition } from '@quorate/core/compute/security-groups';
-import { getProjectOf } from '@quorate/core/resources/names';
 import type { Resources } from '../../../platform/resources/resource-store';
 import { defineStandardResource } from './standard';
 
@@ -19,8 +18,8 @@ export const createSecurityGroupsStore = (resources: Resources) => {
     definitions: (): GroupDefinition[] => [
       ...store.cache.all().map(({ name, value }) => ({ name, project: value.project, spec: value.spec })),
       ...store.cache
-        .unreadable()
-        .map((name) => ({ name, project: getProjectOf(name), spec: { selector: '', inbound: [], outbound: null } })),
+        .unreadableWithProjects()
+        .map((group) => ({ ...group, spec: { selector: '', inbound: [], outbound: null } })),
     ],
   };
 };

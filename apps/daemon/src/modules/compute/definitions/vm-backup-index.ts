@@ -3,13 +3,15 @@
  * that a backup job reads only the records that concern it.
  */
 
-import { getProjectOf } from '@quorate/core/resources/names';
+import type { VmSpec } from '@quorate/core/compute/vm';
 import type { KeyValue } from '@quorate/etcd/api';
 import { memoizeByObject } from '@quorate/kit/memoize';
 import { createIndexedCopy } from '../../../platform/resources/indexed-copy';
 import type { Resources } from '../../../platform/resources/resource-store';
 import { keysForKind } from '../../../platform/store/keys';
 import { tryDecode } from '../../../platform/store/records';
+import { commit } from '../../../platform/store/txn';
+import { createVmsStore } from './vm';
 import { createVmBackupsStore, type VmBackupRecord, vmBackupCodec } from './vm-backup';
 
 const RECORDS_PER_BATCH = 50;
@@ -23,6 +25,7 @@ const toEntry = (kv: KeyValue, name: string) => {
     createRevision: kv.createRevision,
     vmId: record.vm.id,
     vmName: record.vm.name,
+    project: record.vm.project,
     takenAtMs: record.takenAtMs,
     phase: record.phase,
     policy: record.policy ?? null,
@@ -34,7 +37,26 @@ const toEntry = (kv: KeyValue, name: string) => {
   };
 };
 type Entry = NonNullable<ReturnType<typeof toEntry>>;
-type IndexName = 'vmId' | 'vmName' | 'repository' | 'flag' | 'project';
+type IndexName = 'vmId' | 'repository' | 'flag' | 'project';
+
+/** Identifies the backups that one VM has in one project. A VM keeps its ID when it moves, but not its backups. */
+export type BackupSeries = Pick<Entry, 'vmId' | 'project'>;
+
+/** Returns the series of a VM, or of the VM that a backup describes. */
+export const toSeries = ({ id, project }: Pick<VmSpec, 'id' | 'project'>): BackupSeries => ({ vmId: id, project });
+
+/** What has become of the VM of a series. */
+export type BackupOwner = {
+  /** The VM's current name, or its last name in the project if the series is orphaned. */
+  readonly name: string;
+  /** True if the VM was deleted or has moved. */
+  readonly isOrphaned: boolean;
+  /** True if the VM belongs to another project, or did when it was last backed up. */
+  readonly hasMoved: boolean;
+};
+
+const findLatest = (entries: readonly Entry[]): Entry | undefined =>
+  entries.toSorted((a, b) => b.takenAtMs - a.takenAtMs)[0];
 
 /** Returns the index of a replica. The index is loaded by the first read. */
 export const getVmBackupIndex = memoizeByObject((resources: Resources) => {
@@ -44,17 +66,18 @@ export const getVmBackupIndex = memoizeByObject((resources: Resources) => {
     decode: toEntry,
     indexes: {
       vmId: ({ vmId }) => [vmId],
-      vmName: ({ vmName }) => [vmName],
       repository: ({ repository }) => [repository],
       flag: ({ isInUse }) => (isInUse ? ['in-use'] : []),
-      project: ({ vmName }) => [getProjectOf(vmName)],
+      project: ({ project }) => [project],
     },
     onChange: () => undefined,
   });
   const sync = (signal: AbortSignal): Promise<void> => resources.sync([copy.source], signal);
-  const readRecords = async (index: IndexName, key: string, signal: AbortSignal): Promise<VmBackupRecord[]> => {
+  const findSeries = (series: BackupSeries) =>
+    copy.find('vmId', series.vmId).filter(({ project }) => project === series.project);
+  const readRecords = async (select: () => readonly Entry[], signal: AbortSignal): Promise<VmBackupRecord[]> => {
     await sync(signal);
-    const entries = copy.find(index, key);
+    const entries = select();
     const records: VmBackupRecord[] = [];
     for (let offset = 0; offset < entries.length; offset += RECORDS_PER_BATCH) {
       const batch = entries.slice(offset, offset + RECORDS_PER_BATCH).map(({ name }) => store.get(name, signal));
@@ -68,14 +91,80 @@ export const getVmBackupIndex = memoizeByObject((resources: Resources) => {
     /** Returns the indexed fields of all backups. `name` is the backup's ID. */
     list: (signal: AbortSignal): Promise<readonly Entry[]> => sync(signal).then(copy.all),
     listInRepository: (id: string, signal: AbortSignal) => sync(signal).then(() => copy.find('repository', id)),
+    listSeries: (series: BackupSeries, signal: AbortSignal) => sync(signal).then(() => findSeries(series)),
     countInProject: async (project: string, signal: AbortSignal): Promise<number> => {
       await sync(signal);
       return copy.find('project', project).length;
     },
-    readByVmId: (id: string, signal: AbortSignal) => readRecords('vmId', id, signal),
-    readByVmName: (name: string, signal: AbortSignal) => readRecords('vmName', name, signal),
+    readSeries: (series: BackupSeries, signal: AbortSignal) => readRecords(() => findSeries(series), signal),
+    readMatching: (matches: (entry: Entry) => boolean, signal: AbortSignal) =>
+      readRecords(() => copy.all().filter(matches), signal),
     /** Reads the backups that name a job, which may have ended. */
-    readInUse: (signal: AbortSignal) => readRecords('flag', 'in-use', signal),
+    readInUse: (signal: AbortSignal) => readRecords(() => copy.find('flag', 'in-use'), signal),
+    /** Returns a function that finds the owner of a backup in the replica's memory. */
+    readOwners: async (signal: AbortSignal) => {
+      const [vms] = await Promise.all([createVmsStore(resources).read(signal), sync(signal)]);
+      return (backup: Pick<Entry, 'vmId' | 'vmName' | 'project'>): BackupOwner => {
+        const { vmId, project } = backup;
+        const vm = vms.find('id', vmId)[0]?.value.spec;
+        if (vm?.project === project) return { name: vm.name, isOrphaned: false, hasMoved: false };
+        const lastProject = (vm ?? findLatest(copy.find('vmId', vmId)) ?? backup).project;
+        const name = (findLatest(findSeries(backup)) ?? backup).vmName;
+        return { name, isOrphaned: true, hasMoved: lastProject !== project };
+      };
+    },
   };
 });
 export type VmBackupIndex = ReturnType<typeof getVmBackupIndex>;
+
+/** The start times of a VM's latest backups in Unix milliseconds, by policy. The key null is for all other backups. */
+export type LatestBackups = ReadonlyMap<string | null, number>;
+
+/** Returns a function that finds a VM's latest complete backups in its project that have not failed verification. */
+export const readLatestBackups = async (index: VmBackupIndex, signal: AbortSignal) => {
+  const bySeries = new Map<string, Map<string | null, number>>();
+  for (const { vmId, project, policy, takenAtMs, phase, hasFailedVerification } of await index.list(signal)) {
+    if (phase !== 'kept' || hasFailedVerification) continue;
+    const key = `${project}/${vmId}`;
+    const latest = bySeries.get(key) ?? new Map<string | null, number>();
+    bySeries.set(key, latest.set(policy, Math.max(takenAtMs, latest.get(policy) ?? 0)));
+  }
+  return ({ id, project }: Pick<VmSpec, 'id' | 'project'>): LatestBackups | undefined =>
+    bySeries.get(`${project}/${id}`);
+};
+
+/**
+ * Counts the complete backups that a VM has in one project. These backups stay behind when the VM moves.
+ *
+ * @returns `latestAt` as an ISO 8601 time, or null if there is no backup.
+ */
+export const summarizeVmBackups = async (
+  resources: Resources,
+  series: BackupSeries,
+  signal: AbortSignal,
+): Promise<{ readonly count: number; readonly latestAt: string | null }> => {
+  const complete = (await getVmBackupIndex(resources).listSeries(series, signal)).filter(
+    ({ phase }) => phase === 'kept',
+  );
+  const latest = findLatest(complete);
+  return { count: complete.length, latestAt: latest === undefined ? null : new Date(latest.takenAtMs).toISOString() };
+};
+
+/**
+ * Writes a VM's new name to the records of its backups. They are listed under that name once the VM is gone. While the
+ * VM exists, nothing depends on these writes, so `vms.rename` calls this function after its own transaction.
+ */
+export const renameVmInBackups = async (
+  resources: Resources,
+  vm: Pick<VmSpec, 'id' | 'name' | 'project'>,
+  signal: AbortSignal,
+): Promise<void> => {
+  const store = createVmBackupsStore(resources.etcd);
+  for (const { name: id } of await getVmBackupIndex(resources).listSeries(toSeries(vm), signal))
+    for (;;) {
+      const found = await store.get(id, signal);
+      if (found === null || found.value.vm.name === vm.name) break;
+      const then = [store.put(id, { ...found.value, vm: { ...found.value.vm, name: vm.name } })];
+      if ((await commit(resources, { compares: [store.unchanged(id, found.modRevision)], then }, { signal })).ok) break;
+    }
+};

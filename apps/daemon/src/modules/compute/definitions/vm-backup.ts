@@ -27,11 +27,15 @@ const LocationSchema = z.discriminatedUnion('kind', [
 export type BackupLocation = z.infer<typeof LocationSchema>;
 export type PoolBackupLocation = Extract<BackupLocation, { kind: 'node' }>;
 
+/** A record's `name` follows a rename. The manifest file keeps the name with which it was written. */
+const VmIdentitySchema = VmSpecSchema.pick({ id: true, name: true, project: true });
+
 const DescriptionFieldsSchema = z.object({
   id: JobIdSchema,
   /** The fencing token of the job attempt that created the backup. */
   fence: z.string().regex(/^\d{1,20}$/),
-  vm: VmSpecSchema.pick({ id: true, name: true, cpus: true, memoryBytes: true, placement: true }).extend({
+  vm: VmIdentitySchema.extend({
+    ...VmSpecSchema.pick({ cpus: true, memoryBytes: true, placement: true }).shape,
     labels: LabelsSchema,
     description: DescriptionSchema,
     /** The entries of `VM_SETTINGS`, including those that only a newer version knows. */

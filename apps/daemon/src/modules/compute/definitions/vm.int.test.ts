@@ -32,7 +32,7 @@ const buildRecord = (name: string): VmRecord => {
   };
   return {
     v: 1,
-    spec: { id: randomUUID(), name, cpus: 1, memoryBytes: 2 ** 24, disks: [], ...rest },
+    spec: { id: randomUUID(), name, project: 'default', cpus: 1, memoryBytes: 2 ** 24, disks: [], ...rest },
     node: 'n1',
     desired: 'running',
     task: null,

@@ -11,7 +11,6 @@ import { vmKind } from '@quorate/core/api/vms';
 import { MigrationReportSchema } from '@quorate/core/compute/migration-report';
 import { ChangeResultSchema, DesiredPowerSchema, type VmSpec, VmSpecSchema } from '@quorate/core/compute/vm';
 import { ListedVmStatusSchema } from '@quorate/core/compute/vm-calls';
-import { getProjectOf } from '@quorate/core/resources/names';
 import type { Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import {
@@ -129,13 +128,7 @@ export const vmResource: ResourceDefinition<VmRecord, VmReport, 'id' | 'node' | 
   kind: vmKind,
   schema: VmRecordSchema,
   reportSchema: VmReportSchema,
-  getIdentity: ({ spec: { id, name, createdAt, createdBy } }) => ({
-    id,
-    name,
-    project: getProjectOf(name),
-    createdAt,
-    createdBy,
-  }),
+  getIdentity: ({ spec }) => spec,
   // The ID gives every request a new generation, even a start of a VM that should already be running.
   getSpec: ({ spec: { snapshots: _, ...spec }, desired, change }) => ({
     ...spec,

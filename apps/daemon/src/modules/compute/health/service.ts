@@ -12,13 +12,13 @@ import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
 import type { WithJobsStores } from '../../jobs/stores';
 import { findExceededQuotas } from '../admission/usage';
-import { readBackupSchedules, readLatestBackups } from '../backup-policies/coverage';
+import { readBackupSchedules } from '../backup-policies/coverage';
 import { findOverduePolicyVms } from '../backup-policies/overdue';
 import { describeLocation } from '../backups/locations';
 import { createSecurityGroupsStore } from '../definitions/security-group';
 import { createVmsStore, type VmsStore } from '../definitions/vm';
 import { createRepositoriesStore } from '../definitions/vm-backup';
-import { getVmBackupIndex } from '../definitions/vm-backup-index';
+import { getVmBackupIndex, readLatestBackups } from '../definitions/vm-backup-index';
 import { createPoliciesStore } from '../definitions/vm-backup-policy';
 import type { KnownPool } from '../pools/deps';
 import { findUnenforcedVms } from '../security-groups/enforcement';
@@ -158,18 +158,18 @@ const createOverdueFinder = ({ clock, resources, stores }: HealthContext, { cach
       createPoliciesStore(resources).read(signal),
     ]);
     if (schedules.length + policies.all().length === 0) return [];
-    const latest = await readLatestBackups(backups, signal);
+    const getLatestBackups = await readLatestBackups(backups, signal);
     const nowMs = clock.now();
-    const latestBackupsMs = new Map([...latest].map(([id, byPolicy]) => [id, Math.max(...byPolicy.values())]));
-    const getVm = (name: string) => cache.get(name)?.value.spec;
     const vms = cache.all().map(({ name, metadata: { labels }, value: { spec } }) => ({
+      id: spec.id,
       name,
+      project: spec.project,
       labels,
       createdAt: spec.createdAt,
-      backups: latest.get(spec.id),
+      backups: getLatestBackups(spec),
     }));
     const overdue = [
-      ...findOverdueBackups(schedules, { nowMs, getVm, latestBackupsMs }),
+      ...findOverdueBackups(schedules, vms, nowMs),
       ...policies
         .all()
         .flatMap(({ name, value }) =>

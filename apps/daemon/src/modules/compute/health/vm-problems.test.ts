@@ -40,25 +40,28 @@ describe('findOverdueBackups', () => {
     timing: { cron: '0 3 * * *', zone: 'UTC' },
     createdAtMs: at('01T12:00'),
     isPaused: false,
-    job: { kind: 'vm.backup', payload: { vm: 'web' } },
+    job: { kind: 'vm.backup', payload: { vm: 'web', vmId: 'id', project: 'default' } },
   };
-  const history = (now: string, { backup = '', created = '01T00:00' } = {}) => ({
-    nowMs: at(now),
-    getVm: (name: string) => (name === 'web' ? { id: 'id', createdAt: `2026-06-${created}Z` } : undefined),
-    latestBackupsMs: new Map(backup ? [['id', at(backup)]] : []),
-  });
+  const history = (now: string, { backup = '', created = '01T00:00', name = 'web' } = {}) => {
+    const backups = backup ? new Map([[null, at(backup)]]) : undefined;
+    return [[{ id: 'id', name, createdAt: `2026-06-${created}Z`, backups }], at(now)] as const;
+  };
 
   it('reports a VM six hours after the first tick without a backup', () => {
-    expect(findOverdueBackups([nightly], history('02T08:59'))).toEqual([]);
-    expect(findOverdueBackups([nightly, { ...nightly, name: 'other' }], history('02T09:01'))).toEqual([
+    expect(findOverdueBackups([nightly], ...history('02T08:59'))).toEqual([]);
+    expect(findOverdueBackups([nightly, { ...nightly, name: 'other' }], ...history('02T09:01'))).toEqual([
       { vm: 'web', schedule: 'nightly', dueAtMs: at('02T03:00') },
     ]);
   });
 
   it('counts from the latest backup, or from the creation of the VM', () => {
-    expect(findOverdueBackups([nightly], history('09T08:00', { backup: '08T03:00' }))).toEqual([]);
-    expect(findOverdueBackups([nightly], history('09T10:00', { backup: '08T03:00' }))).toHaveLength(1);
-    expect(findOverdueBackups([nightly], history('09T10:00', { created: '09T03:30' }))).toEqual([]);
+    expect(findOverdueBackups([nightly], ...history('09T08:00', { backup: '08T03:00' }))).toEqual([]);
+    expect(findOverdueBackups([nightly], ...history('09T10:00', { backup: '08T03:00' }))).toHaveLength(1);
+    expect(findOverdueBackups([nightly], ...history('09T10:00', { created: '09T03:30' }))).toEqual([]);
+  });
+
+  it('follows a renamed VM', () => {
+    expect(findOverdueBackups([nightly], ...history('09T10:00', { name: 'api' }))).toMatchObject([{ vm: 'api' }]);
   });
 
   it('ignores paused and invalid schedules, other job kinds and deleted VMs', () => {
@@ -66,8 +69,8 @@ describe('findOverdueBackups', () => {
       { ...nightly, isPaused: true },
       { ...nightly, timing: { cron: 'never', zone: 'UTC' } },
       { ...nightly, job: { ...nightly.job, kind: 'mail.send' } },
-      { ...nightly, job: { ...nightly.job, payload: { vm: 'deleted' } } },
+      { ...nightly, job: { ...nightly.job, payload: { ...nightly.job.payload, vmId: 'deleted' } } },
     ];
-    expect(findOverdueBackups(schedules, history('09T10:00'))).toEqual([]);
+    expect(findOverdueBackups(schedules, ...history('09T10:00'))).toEqual([]);
   });
 });

@@ -9,6 +9,7 @@ import type { ScheduleRecord } from '../../jobs/schedules/store';
 import { CLOCK_TOLERANCE_MS } from '../backup-policies/overdue';
 import type { VmRecord, VmReport } from '../definitions/vm';
 import { BACKED_UP_CONDITION } from '../definitions/vm-backup';
+import type { LatestBackups } from '../definitions/vm-backup-index';
 import { isMissing } from '../vms/state/status';
 
 type VmProblems = Pick<ComputeFacts, 'VM_FAILED' | 'VM_HA_RESTART_FAILED' | 'VM_BACKUP_FAILED'>;
@@ -42,11 +43,8 @@ export const findVmProblems = (vms: readonly VmRecord[], getStatus: (name: strin
 type BackupSchedule = Pick<ScheduleRecord, 'name' | 'timing' | 'createdAtMs' | 'isPaused'> & {
   readonly job: Pick<ScheduleRecord['job'], 'kind' | 'payload'>;
 };
-type BackupHistory = {
-  readonly nowMs: number;
-  readonly getVm: (name: string) => Pick<VmRecord['spec'], 'id' | 'createdAt'> | undefined;
-  /** When the latest complete backup of each VM was started, in Unix milliseconds, by VM ID. */
-  readonly latestBackupsMs: ReadonlyMap<string, number>;
+type BackedUpVm = Pick<VmRecord['spec'], 'id' | 'name' | 'createdAt'> & {
+  readonly backups: LatestBackups | undefined;
 };
 
 /** Returns true for a schedule that creates VM backups and is not paused. */
@@ -58,18 +56,19 @@ const isActiveBackupSchedule = ({ job, isPaused }: BackupSchedule): boolean => j
  */
 export const findOverdueBackups = (
   schedules: readonly BackupSchedule[],
-  { nowMs, getVm, latestBackupsMs }: BackupHistory,
+  vms: readonly BackedUpVm[],
+  nowMs: number,
 ): ComputeFacts['VM_BACKUP_OVERDUE'] => {
   const overdue = new Map<string, ComputeFacts['VM_BACKUP_OVERDUE'][number]>();
+  const vmsById = new Map<unknown, BackedUpVm>(vms.map((vm) => [vm.id, vm]));
   for (const schedule of schedules.filter(isActiveBackupSchedule)) {
-    const name = String(schedule.job.payload.vm);
-    const vm = getVm(name);
-    if (vm === undefined || overdue.has(name)) continue;
-    const backedUpAtMs = (latestBackupsMs.get(vm.id) ?? 0) + CLOCK_TOLERANCE_MS;
+    const vm = vmsById.get(schedule.job.payload['vmId']);
+    if (vm === undefined || overdue.has(vm.id)) continue;
+    const backedUpAtMs = Math.max(0, ...(vm.backups?.values() ?? [])) + CLOCK_TOLERANCE_MS;
     const sinceMs = Math.max(backedUpAtMs, schedule.createdAtMs, Date.parse(vm.createdAt) || 0);
     const dueAtMs = nowMs - sinceMs > VM_BACKUP_GRACE_MS ? findNextTick(schedule, sinceMs) : null;
     if (dueAtMs !== null && nowMs - dueAtMs > VM_BACKUP_GRACE_MS)
-      overdue.set(name, { vm: name, schedule: schedule.name, dueAtMs });
+      overdue.set(vm.id, { vm: vm.name, schedule: schedule.name, dueAtMs });
   }
   return [...overdue.values()];
 };

@@ -13,13 +13,13 @@ import {
 } from '@quorate/core/compute/network';
 import type { Forward, VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
-import { describeResource } from '@quorate/core/resources/names';
+import { describeForProject } from '@quorate/core/resources/names';
 import type { LoadBalancersStore } from '../definitions/load-balancer';
 
 type Balancers = LoadBalancersStore['cache'];
 type Addresses = Pick<AddressIndex, 'getHolders' | 'hasMac'>;
 type Cluster = { readonly network: NetworkPlan; readonly vms: readonly VmSpec[]; readonly balancers: Balancers };
-type Request = { readonly name: string; readonly spec: LoadBalancerSpec };
+type Request = { readonly name: string; readonly project: string; readonly spec: LoadBalancerSpec };
 
 const listTcpPorts = (nics: readonly { readonly forwards: readonly Forward[] }[]): number[] =>
   nics.flatMap(({ forwards }) => forwards.filter(({ protocol }) => protocol === 'tcp').map(({ hostPort }) => hostPort));
@@ -41,7 +41,10 @@ export const withBalancerAddresses = (addresses: Addresses, balancers: Balancers
     const reserved = new Map(
       balancers
         .find('network', network)
-        .map(({ name, value }) => [ipv4ToNumber(value.address), [`load balancer ${name}`]]),
+        .map(({ name, value }) => [
+          ipv4ToNumber(value.address),
+          [{ name: `load balancer ${name}`, project: value.project }],
+        ]),
     );
     const holders = addresses.getHolders(network);
     return { get: (address) => reserved.get(address) ?? holders?.get(address) };
@@ -50,15 +53,16 @@ export const withBalancerAddresses = (addresses: Addresses, balancers: Balancers
 
 /** Throws `IN_USE` if a load balancer has the VM's name in one of its networks, or publishes a forwarded port. */
 export const requireNoBalancerConflict = (
-  vm: string,
+  vm: Pick<VmSpec, 'name' | 'project'>,
   nics: readonly { readonly network: string; readonly forwards: readonly Forward[] }[],
   balancers: Balancers,
 ): void => {
-  const nic = nics.find(({ network }) => network === balancers.get(vm)?.value.spec.network);
-  if (nic !== undefined) throw nameInUseError(`load balancer ${vm}`, nic.network);
+  const nic = nics.find(({ network }) => network === balancers.get(vm.name)?.value.spec.network);
+  if (nic !== undefined) throw nameInUseError(`load balancer ${vm.name}`, nic.network);
   for (const port of listTcpPorts(nics)) {
     const [balancer] = balancers.find('port', String(port));
-    if (balancer !== undefined) throw portInUseError(port, describeResource('load balancer', balancer.name, vm));
+    if (balancer !== undefined)
+      throw portInUseError(port, describeForProject('load balancer', balancer.value, vm.project));
   }
 };
 
@@ -73,15 +77,15 @@ export const requireNoBalancers = (network: string, balancers: Balancers): void 
 };
 
 /** Throws `IN_USE` if a load balancer's name or published port is taken. */
-export const requireFreeNameAndPort = ({ name, spec }: Request, { vms, balancers }: Cluster): void => {
+export const requireFreeNameAndPort = ({ name, project, spec }: Request, { vms, balancers }: Cluster): void => {
   if (vms.some((vm) => vm.name === name && vm.nics.some(({ network }) => network.name === spec.network)))
     throw nameInUseError(`VM ${name}`, spec.network);
   if (spec.published === null) return;
   const { port } = spec.published;
   const other = balancers.find('port', String(port)).find((balancer) => balancer.name !== name);
-  if (other !== undefined) throw portInUseError(port, describeResource('load balancer', other.name, name));
+  if (other !== undefined) throw portInUseError(port, describeForProject('load balancer', other.value, project));
   const vm = vms.find(({ nics }) => listTcpPorts(nics).includes(port));
-  if (vm !== undefined) throw portInUseError(port, `a port forward of ${describeResource('VM', vm.name, name)}`);
+  if (vm !== undefined) throw portInUseError(port, `a port forward of ${describeForProject('VM', vm, project)}`);
 };
 
 /**
@@ -96,7 +100,7 @@ export const planAddress = ({ name, spec }: Request, { network, vms, balancers }
   const index = createAddressIndex();
   for (const vm of vms) index.add(vm);
   const holders = withBalancerAddresses(index, balancers).getHolders(network.name);
-  const findHolder = (address: number) => holders?.get(address)?.[0];
+  const findHolder = (address: number) => holders?.get(address)?.[0]?.name;
   if (spec.address !== undefined) requireAvailable(network, spec.address, findHolder);
   // An overlay network always has a subnet.
   return spec.address ?? (findFreeAddress(network, findHolder) as string);

@@ -119,8 +119,8 @@ const createSavePlanner = ({ clock, config, resources }: Context, deps: Deps) =>
     const network = requireOverlay(networks, fields.spec.network, project);
     const spec = { ...fields.spec, network: network.name };
     const cluster = { network, balancers, vms: records.map(({ value }) => value.spec) };
-    requireFreeNameAndPort({ name, spec }, cluster);
-    const address = planAddress({ name, spec }, cluster);
+    requireFreeNameAndPort({ name, project, spec }, cluster);
+    const address = planAddress({ name, project, spec }, cluster);
     const port = spec.published?.port;
     if (port !== undefined && port !== current?.value.spec.published?.port && !withCheckedPort.has(mutation)) {
       await requirePublishablePort({ clock, config, links: deps.links, nodes: deps.nodes() }, port, signal);

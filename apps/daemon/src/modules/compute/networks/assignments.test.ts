@@ -1,32 +1,35 @@
+import { getDefaultNetwork } from '@quorate/core/compute/network';
 import { getProxyCidr } from '@quorate/core/compute/overlay-addresses';
 import { describe, expect, it } from 'vitest';
 import { planVnis, type Vnis } from './assignments';
 
 const EMPTY: Vnis = new Map();
-const listNames = (prefix: string, length: number) => Array.from({ length }, (_, index) => `${prefix}${index}`);
+const named = (...names: string[]) => names.map((name) => ({ name, project: 'default' }));
+const listNetworks = (length: number) => named(...Array.from({ length }, (_, index) => `net${index}`));
+const listDefaultNetworks = (length: number) => Array.from({ length }, (_, index) => getDefaultNetwork(`team${index}`));
 
 describe('planVnis', () => {
   it('keeps existing VNIs, and does not release and reuse a VNI in the same step', () => {
-    const before = planVnis(EMPTY, ['deleted', 'kept'], 1);
-    expect(Object.fromEntries(planVnis(before, ['new', 'kept'], 1))).toEqual({ default: 1, kept: 3, new: 4 });
+    const before = planVnis(EMPTY, named('deleted', 'kept'), 1);
+    expect(Object.fromEntries(planVnis(before, named('new', 'kept'), 1))).toEqual({ default: 1, kept: 3, new: 4 });
   });
 
   it('does not reuse a VNI that was assigned after the snapshot of a restore', () => {
-    const snapshot = planVnis(EMPTY, ['kept'], 1);
-    const lost = planVnis(snapshot, ['kept', ...listNames('net', 199), ...listNames('default.team', 256)], 1);
-    const restored = planVnis(snapshot, ['kept', 'default.shop'], 2);
+    const snapshot = planVnis(EMPTY, named('kept'), 1);
+    const lost = planVnis(snapshot, [...named('kept'), ...listNetworks(199), ...listDefaultNetworks(256)], 1);
+    const restored = planVnis(snapshot, [...named('kept'), getDefaultNetwork('shop')], 2);
     expect(restored.get('kept')).toBe(snapshot.get('kept'));
     expect(restored.get('default.shop')).toBeGreaterThan(Math.max(...lost.values()));
   });
 
   it.each([1, 2])('gives the networks of a project different proxy addresses in generation %i', (generation) => {
-    const before = planVnis(EMPTY, listNames('default.team', 127), 1);
-    const after = planVnis(before, [...before.keys(), 'back'], generation);
+    const before = planVnis(EMPTY, listDefaultNetworks(127), 1);
+    const after = planVnis(before, [...listDefaultNetworks(127), ...named('back')], generation);
     expect(getProxyCidr(after.get('back') ?? 1)).not.toBe(getProxyCidr(after.get('default') ?? 1));
   });
 
   it('assigns unique VNIs to a project that has more networks than there are proxy address blocks', () => {
-    expect(new Set(planVnis(EMPTY, listNames('net', 200), 1).values()).size).toBe(201);
+    expect(new Set(planVnis(EMPTY, listNetworks(200), 1).values()).size).toBe(201);
   });
 
   it('keeps VNIs small enough for uplink addresses after many restores', () => {

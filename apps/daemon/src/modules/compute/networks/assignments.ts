@@ -7,7 +7,7 @@ import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
 import type { NetworkReport } from '@quorate/core/compute/network-report';
 import { NodeIndexSchema, VniSchema } from '@quorate/core/compute/network-state';
 import { getProxyCidr, PROXY_BLOCK_COUNT } from '@quorate/core/compute/overlay-addresses';
-import { getProjectOf } from '@quorate/core/resources/names';
+import type { NetworkConfig } from '@quorate/core/compute/vm';
 import { z } from 'zod';
 import { createIndexedCopy } from '../../../platform/resources/indexed-copy';
 import type { Resources } from '../../../platform/resources/resource-store';
@@ -17,6 +17,7 @@ import type { Txn } from '../../../platform/store/txn';
 import type { NodeRecord } from '../definitions/node';
 
 export type Vnis = ReadonlyMap<string, number>;
+type Network = Pick<NetworkConfig, 'name' | 'project'>;
 type Registration = NonNullable<NodeRecord['overlay']>;
 
 const VNIS = keysForKind('compute/vnis');
@@ -56,18 +57,23 @@ export const createVniStore = (resources: Resources, onChange: () => void) => {
  * Each cluster generation assigns VNIs from its own range. A restore loses the assignments that are newer than its
  * snapshot, but a node whose agent is down still uses them.
  */
-export const planVnis = (current: Vnis, networks: Iterable<string>, generation: number): Vnis => {
+export const planVnis = (current: Vnis, networks: readonly Network[], generation: number): Vnis => {
   const firstVni = ((generation - 1) % VNI_RANGE_COUNT) * VNIS_PER_GENERATION + 1;
-  const names = new Set([DEFAULT_NETWORK.name, ...networks]);
+  const projects = new Map([DEFAULT_NETWORK, ...networks].map(({ name, project }) => [name, project]));
   const assigned = new Map(current);
-  for (const name of names) if (!assigned.has(name)) assigned.set(name, findFreeVni(assigned, name, firstVni));
-  return new Map([...assigned].filter(([name]) => names.has(name)));
+  for (const [name, project] of projects)
+    if (!assigned.has(name))
+      assigned.set(
+        name,
+        findFreeVni(assigned, (other) => projects.get(other) === project, firstVni),
+      );
+  return new Map([...assigned].filter(([name]) => projects.has(name)));
 };
 
 /** A VM can have NICs in several networks of its project, so those networks need different proxy address blocks. */
-const findFreeVni = (assigned: Vnis, network: string, firstVni: number): number => {
+const findFreeVni = (assigned: Vnis, isInProject: (network: string) => boolean, firstVni: number): number => {
   const taken = new Set(assigned.values());
-  const inProject = [...assigned].filter(([name]) => getProjectOf(name) === getProjectOf(network));
+  const inProject = [...assigned].filter(([name]) => isInProject(name));
   const usedBlocks = new Set(inProject.map(([, vni]) => getProxyCidr(vni)));
   const hasFreeBlock = usedBlocks.size < PROXY_BLOCK_COUNT;
   let vni = firstVni;

@@ -54,7 +54,8 @@ it('exports the number of failed probes', async () => {
 
 it("neither chooses nor accepts a subnet that hides a host's route", () => {
   const routes = listHostRoutes([node('a', { hostRoutes: ['0.0.0.0/1', '10.93.0.0/23'] })]);
-  const plan = (cidr?: string) => planNetwork({ ...networkKind.spec.parse({ cidr }), name: 'lab' }, [], routes);
+  const plan = (cidr?: string) =>
+    planNetwork({ ...networkKind.spec.parse({ cidr }), project: 'default', name: 'lab' }, [], routes);
   expect(plan().cidr).toBe('10.93.2.0/24');
   expect(() => plan('10.93.1.0/24')).toThrow('would hide the route to 10.93.0.0/23 of node a');
 });

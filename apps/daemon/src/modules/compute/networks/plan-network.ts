@@ -1,4 +1,5 @@
 /** Validates a request to create a network and fills in its defaults. */
+
 import type { NetworkSpec } from '@quorate/core/api/networks';
 import {
   getNatAddresses,
@@ -11,12 +12,13 @@ import {
 } from '@quorate/core/compute/network';
 import { OVERLAY_MTU } from '@quorate/core/compute/network-state';
 import { AppError } from '@quorate/core/errors/app-error';
-import { getLocalName, getProjectOf, isSameProject } from '@quorate/core/resources/names';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
+import { getLocalName } from '@quorate/core/resources/names';
 import type { ReportingNode } from './topology';
 
 /** `name` is the full name. */
-type NetworkRequest = NetworkSpec & { readonly name: string };
-type Subnet = Pick<NetworkPlan, 'name' | 'cidr' | 'bridge'>;
+type NetworkRequest = NetworkSpec & Pick<NetworkPlan, 'name' | 'project'>;
+type Subnet = Pick<NetworkPlan, 'name' | 'project' | 'cidr' | 'bridge'>;
 type HostRoute = { readonly node: string; readonly route: string };
 
 /** The address ranges that are not routed on the internet (RFC 1918 and RFC 6598). */
@@ -49,7 +51,7 @@ export const planNetwork = (
 ): NetworkPlan => {
   // Only the networks that one VM could use together with the new network affect its name and subnet.
   const others = networks.filter(
-    ({ name, bridge }) => input.type === 'bridge' || bridge !== null || isSameProject(name, input.name),
+    ({ project, bridge }) => input.type === 'bridge' || bridge !== null || project === input.project,
   );
   requireUsableName(input, others);
   const { mtu, searchDomains, vlan } = input;
@@ -88,10 +90,10 @@ export const planNetwork = (
   return plan;
 };
 
-const requireUsableName = ({ name, type }: NetworkRequest, others: readonly Subnet[]): void => {
-  if (type === 'bridge' && name !== getLocalName(name))
+const requireUsableName = ({ name, project, type }: NetworkRequest, others: readonly Subnet[]): void => {
+  if (type === 'bridge' && project !== DEFAULT_PROJECT)
     throw new AppError('INVALID_INPUT', {
-      message: `a bridge network belongs to the cluster, and cannot be created in project ${getProjectOf(name)}`,
+      message: `a bridge network belongs to the cluster, and cannot be created in project ${project}`,
       hint: 'Create the network with "--project default", and allow it for the project with "quorate project set".',
     });
   const other = others.find((network) => getLocalName(network.name) === getLocalName(name));
@@ -103,7 +105,7 @@ const requireUsableName = ({ name, type }: NetworkRequest, others: readonly Subn
 };
 
 const planOverlay = (
-  { name, bridge, gateway, dns, range, ...input }: NetworkRequest,
+  { name, project, bridge, gateway, dns, range, ...input }: NetworkRequest,
   others: readonly Subnet[],
   routes: readonly HostRoute[],
 ): NetworkPlan => {
@@ -129,6 +131,7 @@ const planOverlay = (
     throw invalidInput(`${cidr} is a public or reserved address range; use a subnet of ${PRIVATE_BLOCKS.join(', ')}`);
   return {
     name,
+    project,
     type: 'overlay',
     bridge: null,
     cidr,
@@ -138,7 +141,7 @@ const planOverlay = (
   };
 };
 
-const planBridge = ({ name, bridge, cidr, gateway, dns, range }: NetworkRequest): NetworkPlan => {
+const planBridge = ({ name, project, bridge, cidr, gateway, dns, range }: NetworkRequest): NetworkPlan => {
   if (bridge === undefined)
     throw invalidInput('a bridge network requires the name of a bridge on the hosts, for example br0');
   if (cidr === undefined && (gateway !== undefined || range !== undefined || dns.length > 0))
@@ -147,7 +150,16 @@ const planBridge = ({ name, bridge, cidr, gateway, dns, range }: NetworkRequest)
     throw invalidInput(
       `specify the range of addresses in ${cidr} that can be assigned to VMs, because other devices may use the same subnet`,
     );
-  return { name, type: 'bridge', bridge, cidr: cidr ?? null, gateway: gateway ?? null, dns, range: range ?? null };
+  return {
+    name,
+    project,
+    type: 'bridge',
+    bridge,
+    cidr: cidr ?? null,
+    gateway: gateway ?? null,
+    dns,
+    range: range ?? null,
+  };
 };
 
 const invalidInput = (message: string): AppError => new AppError('INVALID_INPUT', { message });

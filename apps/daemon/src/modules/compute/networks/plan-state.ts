@@ -58,7 +58,7 @@ export const planPeers = (
       : [],
   );
 
-/** Returns the names of all overlay networks, and a function that selects the networks and groups of one node. */
+/** Returns all overlay networks, and a function that selects the networks and groups of one node. */
 export const planNetworkState = (input: StateInput) => {
   const networks = listOverlayNetworks(input);
   const overlays = new Map([...input.nodeIndexes.values()].map((index): [number, Overlay[]] => [index, []]));
@@ -74,7 +74,7 @@ export const planNetworkState = (input: StateInput) => {
   const bridgeGroups = resolveBridgeGroups({ groups: input.groups, vms: bridged });
   const bridgeNodes = new Set(bridged.flatMap(({ nodes }) => nodes));
   return {
-    overlayNames: [...networks.keys()],
+    overlayNetworks: [...networks.values()].map(({ config }) => config),
     /** Returns null for a node that has no index. */
     forNode: (node: string): Pick<ClusterNetworkState, 'nodeIndex' | 'overlays' | 'bridgeGroups'> | null => {
       const nodeIndex = input.nodeIndexes.get(node);
@@ -107,7 +107,7 @@ const listOverlayNetworks = ({ networks, vms }: StateInput): Map<string, Overlay
 };
 
 const planOverlay = (vni: number, { config, vms }: OverlayNetwork, input: StateInput): Overlay => {
-  const { name, cidr } = config;
+  const { name, project, cidr } = config;
   const getNodeIndex = (node: string) => input.nodeIndexes.get(node);
   const views = vms.map(getNetworkView);
   const resources = input.balancers.filter(({ value }) => value.spec.network === name);
@@ -121,6 +121,7 @@ const planOverlay = (vni: number, { config, vms }: OverlayNetwork, input: StateI
   return {
     vni,
     name,
+    project,
     cidr,
     ipv6Cidr,
     mtu: getOverlayMtu(config),

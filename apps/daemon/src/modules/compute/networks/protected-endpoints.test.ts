@@ -1,5 +1,6 @@
 import { checkDestination, compileFilter } from '@quorate/core/compute/network-rules';
 import { ConfigSchema } from '@quorate/core/config/schema';
+import { toFullName } from '@quorate/core/resources/names';
 import { expect, it } from 'vitest';
 import type { PoolRecord } from '../definitions/pool';
 import { planNfsEndpoints, planNodeEndpoints, planPoolEndpoints, planProtection } from './protected-endpoints';
@@ -51,14 +52,14 @@ it('protects the transfer ports and the WireGuard port of each node', () => {
   ]);
 });
 
-it.each(['default', 'default.shop'])('protects the Ceph ports of a pool from the guests of network %s', (network) => {
+it.each(['default', 'shop'])('protects the Ceph ports of a pool from the guests of project %s', (project) => {
   const ceph = { fsid: '', user: 'quorate', monitors: ['192.0.2.1:4000', '192.0.2.2', '[2001:db8::1]:3300'] };
   const cephDaemons = { hosts: ['192.0.2.3'], ports: [9_000] };
   const pools = [{ place: { type: 'dir' } }, { place: { type: 'rbd' }, ceph, cephDaemons }];
   const filter = compileFilter(planPoolEndpoints(pools as PoolRecord[]), []);
   const listOpen = (address: string) =>
     [443, 3_300, 4_000, 6_789, 6_800, 7_568, 9_000].filter(
-      (port) => checkDestination(filter, { network, address, port }).isAllowed,
+      (port) => checkDestination(filter, { network: toFullName('default', project), project, address, port }).isAllowed,
     );
   for (const address of ['192.0.2.1', '192.0.2.2', '192.0.2.3']) expect(listOpen(address)).toEqual([443]);
   expect(listOpen('192.0.2.4')).toHaveLength(7);
@@ -67,7 +68,7 @@ it.each(['default', 'default.shop'])('protects the Ceph ports of a pool from the
 it("protects the NFS servers that nodes have mounted from the default project's guests", () => {
   const filter = compileFilter(planNfsEndpoints([{}, { nfsServers: ['192.0.2.1:2049'] }]), []);
   const isOpen = (address: string, port: number) =>
-    checkDestination(filter, { network: 'default', address, port }).isAllowed;
+    checkDestination(filter, { network: 'default', project: 'default', address, port }).isAllowed;
   expect([isOpen('192.0.2.1', 2_049), isOpen('192.0.2.1', 443), isOpen('192.0.2.2', 2_049)]).toEqual([
     false,
     true,

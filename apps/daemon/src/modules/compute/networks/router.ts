@@ -4,7 +4,7 @@ import { NetworkTopologySchema, networkKind } from '@quorate/core/api/networks';
 import { t } from '../../../platform/rpc/init';
 import { viewerProcedure } from '../../../platform/rpc/procedures';
 import { BY_NETWORK, CLUSTER_ROLE_BY_NAME, NEW_NETWORK } from '../admission/route-rules';
-import { BY_VISIBLE_NETWORK, prepareRedactNetwork, redactNetwork } from '../admission/shared-resources';
+import { BY_VISIBLE_NETWORK, prepareRedactNetwork, readVisibleVms, redactNetwork } from '../admission/shared-resources';
 import { createResourceRoutes } from '../resources/routes';
 import type { ResourceService } from '../resources/service';
 import type { NetworksService } from './service';
@@ -46,7 +46,7 @@ export const networksRouter = t.router({
     .query(async ({ ctx, input, signal }) => {
       const topology = await ctx.services.networks.topology(input.name, signal ?? ctx.closing);
       if (!ctx.projects.isRestricted) return topology;
-      const network = redactNetwork(topology.network, ctx.projects);
+      const network = redactNetwork(topology.network, await readVisibleVms(ctx, signal ?? ctx.closing));
       // The problems of a node can name the networks and VMs of any project.
       const nodes = topology.nodes
         .filter(({ name }) => network.spec.type === 'overlay' || network.status.vms.some(({ node }) => node === name))

@@ -11,8 +11,8 @@ import { getDefaultNetwork, type NetworkPlan, planNics } from '@quorate/core/com
 import { networkCalls } from '@quorate/core/compute/network-calls';
 import type { NodeBridges } from '@quorate/core/compute/nic-options';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { EventType, NewEvent } from '@quorate/core/events/event';
 import { getLabelFields } from '@quorate/core/resources/metadata';
-import { getProjectOf, isSameProject } from '@quorate/core/resources/names';
 import { resolveNetworkName } from '@quorate/core/resources/references';
 import { withTimeout } from '@quorate/kit/abort';
 import type { ServiceContext } from '../../../platform/context';
@@ -60,11 +60,7 @@ export const startNetworksService = (context: NetworksContext, sources: FilterSo
     listBuiltIn: async (signal) =>
       (await store.all(signal))
         .filter(({ name }) => isDefaultNetwork(name))
-        .map((network) => ({
-          ...network,
-          ...getBuiltInFields(networkKind, network.name),
-          project: getProjectOf(network.name),
-        })),
+        .map((network) => ({ ...network, ...getBuiltInFields(networkKind, network.name) })),
     prepareSetMetadata: ({ name, value }) =>
       isDefaultNetwork(name) ? Promise.reject(builtInError(networkKind, name)) : value,
     prepareDescribe: async (networks, signal) => {
@@ -114,12 +110,12 @@ export const startNetworksService = (context: NetworksContext, sources: FilterSo
         store.all(signal),
         createLoadBalancersStore(context.resources).read(signal),
       ]);
-      const project = getProjectOf(vm.name);
+      const { project } = vm;
       const networks = [getDefaultNetwork(project), ...all];
       const findType = (name: string) => store.cache.get(name)?.value.type;
       const named = requests.map((nic) => ({ ...nic, network: resolveNetworkName(nic.network, project, findType) }));
       const resolved = named.map((nic) => ({ ...nic, network: toNetworkPlan(requireNetwork(nic.network, networks)) }));
-      requireNoBalancerConflict(vm.name, named, balancers);
+      requireNoBalancerConflict(vm, named, balancers);
       return planNics({ ...vm, addresses: withBalancerAddresses(vm.addresses, balancers), requests: resolved, newMac });
     },
     getBridges,
@@ -143,11 +139,7 @@ const createNetworkMutations = (
 ): Pick<Service, 'create' | 'update' | 'delete'> => {
   const store = createNetworksStore(resources);
   const vms = createVmsStore(resources);
-  const withEvent = async (
-    guard: Txn,
-    event: Parameters<typeof events.toPut>[0],
-    signal: AbortSignal,
-  ): Promise<Txn> => ({
+  const withEvent = async (guard: Txn, event: NewEvent, signal: AbortSignal): Promise<Txn> => ({
     compares: guard.compares,
     then: [...guard.then, await events.toPut(event, signal)],
   });
@@ -156,12 +148,13 @@ const createNetworkMutations = (
       const { signal } = mutation;
       const { name, value } = await writer.create(metadata, mutation, async (fields) => {
         const { allocationGuard } = await vms.inventory(signal);
-        const plan = planNetwork({ ...spec, name: fields.name }, await store.all(signal), listHostRoutes(listNodes()));
+        const request = { ...spec, name: fields.name, project: fields.project };
+        const plan = planNetwork(request, await store.all(signal), listHostRoutes(listNodes()));
         // Without the deny rules of the default network, a developer could avoid those rules by creating a network.
         const deny = plan.type === 'overlay' ? (store.getBuiltIn(fields.project).rules?.deny ?? []) : [];
         const rules = omitEmptyRules(spec.rules ?? { allow: [], deny });
         if (rules !== undefined) requireOverlay(plan);
-        const event = { type: 'network.created', subject: fields.name, detail: summarizeNetwork(plan) } as const;
+        const event = toEvent('network.created', { ...fields, ...plan }, summarizeNetwork(plan));
         return { record: { ...fields, ...plan, rules }, ...(await withEvent(allocationGuard, event, signal)) };
       });
       if (value.rules !== undefined) updateFilters();
@@ -174,7 +167,7 @@ const createNetworkMutations = (
         if (isDefaultNetwork(name) && !isDeepStrictEqual(getLabelFields(value.metadata), getLabelFields(metadata)))
           throw builtInError(networkKind, name);
         const { allocationGuard } = await vms.inventory(signal);
-        const event = { type: 'network.rules-changed', subject: name, detail: `Changed by ${actor.name}` } as const;
+        const event = toEvent('network.rules-changed', value, `Changed by ${actor.name}`);
         const record = { ...value, rules: omitEmptyRules(input.spec.rules) };
         return { record, ...(await withEvent(allocationGuard, event, signal)) };
       });
@@ -182,22 +175,37 @@ const createNetworkMutations = (
       return get(input.name, signal);
     },
     delete: (input, mutation) =>
-      writer.delete(input, mutation, async () => {
+      writer.delete(input, mutation, async (current) => {
         const { name } = input;
         const { actor, signal } = mutation;
         const inventory = await vms.inventory(signal);
         requireNoBalancers(name, await createLoadBalancersStore(resources).read(signal));
-        requireNoVms(name, inventory);
-        const event = { type: 'network.deleted', subject: name, detail: `Deleted by ${actor.name}` } as const;
+        const unreadable = vms.cache
+          .unreadableWithProjects()
+          .map((vm) => (vm.project === current?.value.project ? vm.name : 'a VM of another project'));
+        requireNoVms(name, { vms: inventory.vms, unreadable });
+        const event = toEvent('network.deleted', current?.value ?? { name }, `Deleted by ${actor.name}`);
         return withEvent(inventory.allocationGuard, event, signal);
       }),
   };
 };
 
-const requireNoVms = (name: string, { vms, unreadable }: VmInventory): void => {
+/** The events of a bridge network, or of a network whose record is unreadable, belong to the cluster. */
+const toEvent = (
+  type: EventType,
+  network: { readonly name: string; readonly type?: string; readonly project?: string },
+  detail: string,
+): NewEvent => ({
+  type,
+  subject: network.name,
+  project: network.type === 'overlay' ? (network.project ?? null) : null,
+  detail,
+});
+
+const requireNoVms = (name: string, { vms, unreadable }: Pick<VmInventory, 'vms' | 'unreadable'>): void => {
   const users = [
     ...new Set(listAttachedVms(name, vms).map((vm) => vm.name)),
-    ...unreadable.map((vm) => `possibly ${isSameProject(vm, name) ? vm : 'a VM of another project'}`),
+    ...unreadable.map((vm) => `possibly ${vm}`),
   ];
   if (users.length === 0) return;
   throw new AppError('IN_USE', {

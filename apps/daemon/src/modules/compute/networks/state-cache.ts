@@ -54,7 +54,7 @@ export const createStateCache = (context: StateCacheContext, onChange: () => voi
     if (!isDeepStrictEqual(all, peers.all)) peers = { all, byNode: new Map() };
     const { byNode } = peers;
     const revision = String(vms.cache.revision());
-    const { overlayNames, forNode } = planNetworkState({
+    const { overlayNetworks, forNode } = planNetworkState({
       networks: networks.listCached(),
       vnis: vnis.get(),
       nodeIndexes: new Map(records.flatMap(({ name, overlay }) => (overlay ? [[name, overlay.index]] : []))),
@@ -69,7 +69,7 @@ export const createStateCache = (context: StateCacheContext, onChange: () => voi
       byNode.set(node, others);
       return own && { clusterId, generation, revision, peers: others, ...own };
     };
-    return { overlayNames, getState };
+    return { overlayNetworks, getState };
   };
 
   return {

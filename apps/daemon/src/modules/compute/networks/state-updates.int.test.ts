@@ -81,6 +81,7 @@ const putVm = (number: number, overrides: Partial<VmRecord> = {}, network: Netwo
   const spec = {
     id: randomUUID(),
     name: `vm-${number}`,
+    project: 'default',
     ...hardware,
     ha: false,
     startOrder: 1,

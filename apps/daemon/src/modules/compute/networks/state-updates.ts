@@ -60,7 +60,7 @@ export const startStateUpdates = (context: StateUpdatesContext, links: Links, re
       generation,
     );
     for (const { name } of nodes) if (!registrations.has(name)) unregistered.delete(name);
-    const vnis = planVnis(cache.vnis.get(), states.overlayNames, generation);
+    const vnis = planVnis(cache.vnis.get(), states.overlayNetworks, generation);
     if (registrations.size === 0 && isDeepStrictEqual(vnis, cache.vnis.get())) return true;
     const batch = nodes.filter(({ name }) => registrations.has(name)).slice(0, NODES_PER_TRANSACTION);
     const guard = cache.vnis.replace(vnis);

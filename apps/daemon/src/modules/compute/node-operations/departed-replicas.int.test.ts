@@ -73,7 +73,15 @@ describe('the node of a replica that has left', () => {
       createdAt: '2026-01-01T00:00:00.000Z',
       createdBy: 'admin',
     };
-    const spec = { id: randomUUID(), name: 'web', cpus: 1, memoryBytes: 2 ** 24, disks: [], ...rest };
+    const spec = {
+      id: randomUUID(),
+      name: 'web',
+      project: 'default',
+      cpus: 1,
+      memoryBytes: 2 ** 24,
+      disks: [],
+      ...rest,
+    };
     const put = createVmsStore(createResources({ etcd: server.client })).put({
       v: 1,
       spec,

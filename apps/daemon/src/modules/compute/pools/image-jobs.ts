@@ -109,13 +109,19 @@ export const importImage = async (deps: PoolsDeps, payload: ImportPayload, run: 
     deps.events.record({
       type: 'image.added',
       subject: name,
+      project: record.project,
       detail: `Imported a ${formatBytes(content.sizeBytes)} ${content.format} image with SHA-256 ${change.sha256}`,
     });
     return { name, ...content };
   } catch (thrown) {
     const error = toAppError(thrown);
     if (!run.signal.aborted && !isRetryableVmJobError(error) && (await deleteFileAndRecord(deps, record, run)))
-      deps.events.record({ type: 'image.rejected', subject: name, detail: `The image was rejected: ${error.message}` });
+      deps.events.record({
+        type: 'image.rejected',
+        subject: name,
+        project: record.project,
+        detail: `The image was rejected: ${error.message}`,
+      });
     throw thrown;
   }
 };
@@ -298,6 +304,7 @@ export const deleteImage = async (deps: PoolsDeps, name: string, run: JobRun) =>
     deps.events.record({
       type: 'image.deleted',
       subject: name,
+      project: record.project,
       detail: 'Deleted the image and its copies in all storage pools',
     });
   return { name };

@@ -14,7 +14,7 @@ import { getLocalName } from '@quorate/core/resources/names';
 import { t } from '../../../platform/rpc/init';
 import { operatorProcedure, toMutationContext } from '../../../platform/rpc/procedures';
 import { BY_PRIVATE_IMAGE, isUploadOf, NEW_IMAGE } from '../admission/route-rules';
-import { BY_VISIBLE_IMAGE, redactImage } from '../admission/shared-resources';
+import { BY_VISIBLE_IMAGE, prepareRedactImage } from '../admission/shared-resources';
 import { createResourceRoutes } from '../resources/routes';
 import type { PoolsService } from './service';
 
@@ -35,10 +35,7 @@ export const imagesRouter = t.router({
       update: { names: ['name'], kind: 'images', role: 'cluster-only' },
       setMetadata: BY_PRIVATE_IMAGE,
     },
-    prepareRedact:
-      ({ projects }) =>
-      (image) =>
-        redactImage(image, projects),
+    prepareRedact: prepareRedactImage,
   }),
 
   create: operatorProcedure
@@ -69,7 +66,7 @@ export const imagesRouter = t.router({
           message: `the API token ${mutation.actor.name} does not have the files scope`,
           data: { neededScope: 'files' },
         });
-      const upload = isUploadOf(name, spec.file) && { file: imageFileName(name) };
+      const upload = isUploadOf(name, ctx.projects.current, spec.file) && { file: imageFileName(name) };
       return ctx.services.images.create({ metadata, spec: { ...spec, ...upload } }, mutation);
     }),
 

@@ -17,7 +17,7 @@ import { LOCAL_POOL } from '@quorate/core/api/pools';
 import { getAllDisks, getInsertedIsos } from '@quorate/core/compute/vm-disks';
 import { AppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
-import { getLocalName, getProjectOf } from '@quorate/core/resources/names';
+import { getLocalName } from '@quorate/core/resources/names';
 import { isPublicImage } from '@quorate/core/resources/references';
 import type { Resource, ResourceWrite } from '../../../platform/resources/resource-store';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
@@ -108,8 +108,8 @@ const listVmsUsingImage = (image: string, vms: readonly StoredVm[]): string[] =>
     [...getAllDisks(spec), ...getInsertedIsos(spec)].some((entry) => entry.image === image) ? [spec.name] : [],
   );
 
-const requirePublishable = (name: string): void => {
-  if (getProjectOf(name, 'image') !== DEFAULT_PROJECT)
+const requirePublishable = ({ name, project }: Pick<ImageRecord, 'name' | 'project'>): void => {
+  if (project !== DEFAULT_PROJECT)
     throw new AppError('INVALID_INPUT', {
       message: `image ${name} cannot be public, because it is not in the project ${DEFAULT_PROJECT}`,
       hint: `Create the image with "--project ${DEFAULT_PROJECT} --public".`,
@@ -123,11 +123,12 @@ const update = async (deps: WriteDeps, input: UpdateImageInput, mutation: Audite
     throw new AppError('INVALID_INPUT', {
       message: `image ${name} is a built-in or catalog image, and is always public`,
     });
-  if (isPublic) requirePublishable(name);
   await deps.writer.update(input, mutation, async ({ value }) => {
+    if (isPublic) requirePublishable(value);
     if (isPublicImage(value) === isPublic) return { record: value };
     const { vms, allocationGuard } = await deps.vms.inventory(mutation.signal);
-    const users = listVmsUsingImage(name, vms).filter((vm) => getProjectOf(vm) !== DEFAULT_PROJECT);
+    const inOtherProjects = vms.filter((vm) => vm.value.spec.project !== value.project);
+    const users = listVmsUsingImage(name, inOtherProjects);
     if (!isPublic && users.length > 0)
       throw new AppError('IN_USE', {
         message: `image ${name} must stay public, because VMs of other projects use it: ${formatNames(users)}`,
@@ -145,12 +146,10 @@ const update = async (deps: WriteDeps, input: UpdateImageInput, mutation: Audite
 /** A public image serves all projects, so it may be stored in any pool. */
 const chooseImagePool = async (
   { resources }: PoolsDeps,
-  { pool, ...image }: Pick<ImageRequest, 'isPublic' | 'name' | 'pool'>,
+  { pool, project, ...image }: Pick<ImageRequest, 'isPublic' | 'name' | 'pool'> & Pick<ImageRecord, 'project'>,
   signal: AbortSignal,
 ): Promise<string> =>
-  isPublicImage(image)
-    ? (pool ?? LOCAL_POOL)
-    : requireAllowedPool(resources, { project: getProjectOf(image.name, 'image'), pool }, signal);
+  isPublicImage(image) ? (pool ?? LOCAL_POOL) : requireAllowedPool(resources, { project, pool }, signal);
 
 const copy = async (
   deps: PoolsDeps,
@@ -158,7 +157,7 @@ const copy = async (
   { actor, audit, signal }: AuditedMutationContext,
 ): Promise<ImageTask> => {
   await findReadyImage(deps, name, signal);
-  const image = (await deps.store.images.get(name, signal))?.value ?? { name };
+  const image = (await deps.store.images.get(name, signal))?.value ?? { name, project: DEFAULT_PROJECT };
   const pool = await chooseImagePool(deps, { ...image, pool: requestedPool }, signal);
   if (!(await findPool(deps, pool, signal)).nodes.includes(node))
     throw new AppError('NOT_FOUND', {
@@ -166,21 +165,24 @@ const copy = async (
       hint: `Run "quorate pool show ${pool}" to list its nodes.`,
     });
   audit.change({ target: name, after: { node, pool } });
-  const { enqueue } = await deps.queue.jobFactory.prepare(buildVmJob('image.copy', { name, node, pool }), actor.name);
+  const job = buildVmJob('image.copy', { name, project: image.project, node, pool });
+  const { enqueue } = await deps.queue.jobFactory.prepare(job, actor.name);
   const jobId = await enqueue({ compares: [], ops: () => [] });
   if (jobId === null) throw new AppError('INTERNAL', { message: 'the job queue rejected a job without conditions' });
   return { name, jobId };
 };
+
+type Commit = NonNullable<ResourceWrite<ImageRecord>['commit']>;
 
 /**
  * Creates the `commit` of a write that enqueues a job, and stores the job's ID in the image's record. `jobId` is set
  * after the write. The record cannot tell, because the job may have deleted it by then.
  */
 const createJobCommit = ({ queue }: PoolsDeps, job: JobRequest, userName: string) => {
-  const result: { jobId: string | null; readonly commit: NonNullable<ResourceWrite<ImageRecord>['commit']> } = {
+  const result: { jobId: string | null; readonly commitIn: (project: string) => Commit } = {
     jobId: null,
-    commit: async (toTxn) => {
-      const { enqueue } = await queue.jobFactory.prepare(job, userName);
+    commitIn: (project) => async (toTxn) => {
+      const { enqueue } = await queue.jobFactory.prepare({ ...job, payload: { ...job.payload, project } }, userName);
       result.jobId = await enqueue({ compares: toTxn().compares, ops: (jobId) => toTxn({ jobId }).then });
       return result.jobId !== null;
     },
@@ -194,14 +196,14 @@ const create = async (
   mutation: AuditedMutationContext,
 ): Promise<ImageTask> => {
   const { actor, idempotency, signal } = mutation;
-  const { name } = metadata;
+  const { name, project = DEFAULT_PROJECT } = metadata;
   const { url = null, format = null, isPublic } = spec;
   const request = { ...spec, name, defaults: spec.defaults && toImageDefaults(spec.defaults) };
   const existsError = alreadyExistsError(imageKind, name);
   if (getLocalName(name, 'image') === TINY_IMAGE) throw existsError;
-  if (isPublic) requirePublishable(name);
+  if (isPublic) requirePublishable({ name, project });
   // An image of a VM is stored in the VM's pool.
-  const pool = spec.vm === undefined ? await chooseImagePool(deps, request, signal) : spec.pool;
+  const pool = spec.vm === undefined ? await chooseImagePool(deps, { ...request, project }, signal) : spec.pool;
   const source = await resolveSource(deps, { ...request, pool }, signal);
   // The URL is a secret, because it may contain credentials that give access to more than this file.
   const job = createJobCommit(
@@ -222,7 +224,7 @@ const create = async (
     const after = { diskBytes: isPublic ? 0 : 1 };
     const guard = await admitToProject(deps.resources, { project: fields.project, after }, signal);
     const record: ImageRecord = { ...fields, ...source, phase: 'importing', isPublic, content: null, jobId: '' };
-    return { record, ...guard, commit: job.commit };
+    return { record, ...guard, commit: job.commitIn(record.project) };
   });
   return { name, jobId: job.jobId ?? saved.value.jobId };
 };
@@ -253,7 +255,7 @@ const remove = async (
         message: `to delete image ${name}, enter the image name as confirmation`,
       });
     if (record.phase !== 'deleting' || (await deps.queue.jobFactory.isFinished(record.jobId, signal)))
-      return { record: { ...record, phase: 'deleting' }, ...allocationGuard, commit: job.commit };
+      return { record: { ...record, phase: 'deleting' }, ...allocationGuard, commit: job.commitIn(record.project) };
     // The active job finishes the deletion.
     job.jobId = record.jobId;
     return { record };

@@ -3,7 +3,6 @@
 import { imageFileName } from '@quorate/core/api/images';
 import { networkKind } from '@quorate/core/api/networks';
 import { AppError } from '@quorate/core/errors/app-error';
-import { getProjectOf } from '@quorate/core/resources/names';
 import type { Compare } from '@quorate/etcd/api';
 import type { Resources } from '../../../platform/resources/resource-store';
 import { keysForKind, keysForResource } from '../../../platform/store/keys';
@@ -37,12 +36,12 @@ export const requireEmpty = async (resources: Resources, project: string, signal
       noun: kind.nouns,
       names: [
         ...cache.all().flatMap(({ name, metadata }) => (metadata.project === project ? [name] : [])),
-        ...cache.unreadable().filter((name) => getProjectOf(name, kind.plural) === project),
+        ...cache.unreadableWithProjects().flatMap((record) => (record.project === project ? [record.name] : [])),
       ].filter((name) => kind !== networkKind || !isDefaultNetwork(name)),
     })),
     {
       noun: 'VM backups',
-      names: backups.filter(({ vmName }) => getProjectOf(vmName) === project).map(({ name }) => name),
+      names: backups.filter((backup) => backup.project === project).map(({ name }) => name),
     },
     {
       noun: 'uploaded files',

@@ -1,4 +1,5 @@
 /** Derives the tRPC and REST routes of a kind of resource, with their roles and project rules. See DESIGN.md. */
+
 import {
   type AnyResource,
   DeletedResourceSchema,
@@ -12,6 +13,7 @@ import {
 import { filterBySearch } from '@quorate/core/api/search';
 import { compileSelector } from '@quorate/core/resources/label-selector';
 import type { Metadata } from '@quorate/core/resources/metadata';
+import { parseFullName } from '@quorate/core/resources/names';
 import { raceAbort } from '@quorate/kit/abort';
 import type { TRPCMutationProcedure, TRPCQueryProcedure, TRPCSubscriptionProcedure } from '@trpc/server';
 import type { z } from 'zod';
@@ -178,7 +180,9 @@ const createViews = (kind: ResourceKind, { prepareRedact }: RouteOptions<AnyReso
       return {
         items: items.flatMap((item) => redact(item) ?? []),
         unreadable: unreadable.filter((name) =>
-          kind.scope === 'project' ? projects.includesName(name, kind.plural) : !projects.isRestricted,
+          kind.scope === 'project'
+            ? projects.includes(parseFullName(name, kind.plural).project)
+            : !projects.isRestricted,
         ),
       };
     },

@@ -102,7 +102,7 @@ describe('a VM', () => {
     const { store, vms, write } = open();
     const { value } = (await vms.get('web', signal)) ?? expect.unreachable();
     const disks = value.spec.disks.map((disk) => ({ ...disk, image: 'base' }));
-    const spec = { ...value.spec, id: randomUUID(), name: 'web.shop', disks };
+    const spec = { ...value.spec, id: randomUUID(), name: 'web.shop', project: 'shop', disks };
     await write(vms.put({ ...value, spec, desired: 'stopped', task: null }));
     const readImage = async () => (await service.get('web.shop', signal)).spec.disks[0]?.image;
     expect(await readImage()).toBe('base');

@@ -8,7 +8,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { NewMetadata, ResourceKind, SetMetadataInput, UpdateMetadata } from '@quorate/core/api/resources';
 import { AppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT, getLabelFields, type Labels, MAX_LABELS } from '@quorate/core/resources/metadata';
-import { getLocalName, toFullName } from '@quorate/core/resources/names';
+import { isFullNameIn } from '@quorate/core/resources/names';
 import type { ServiceContext } from '../../../platform/context';
 import {
   type Identity,
@@ -300,7 +300,7 @@ const buildNewRecord = (
   { metadata, mutation }: { readonly metadata: NewMetadata; readonly mutation: AuditedMutationContext },
 ): NewRecord => {
   const { name, project = DEFAULT_PROJECT, labels, description } = metadata;
-  if (kind.scope === 'project' && toFullName(getLocalName(name, kind.plural), project, kind.plural) !== name)
+  if (kind.scope === 'project' && !isFullNameIn(name, project, kind.plural))
     throw new AppError('INVALID_INPUT', { message: `${kind.noun} ${name} cannot be created in project ${project}` });
   return {
     v: 1,

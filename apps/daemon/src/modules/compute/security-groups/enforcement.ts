@@ -9,15 +9,19 @@ type Cluster = {
   readonly groups: readonly GroupDefinition[];
   readonly nodes: readonly (CapableNode & { readonly name: string })[];
 };
-export type VmEnforcement = ExplainVm & { readonly node: string; readonly isRunning: boolean };
+export type VmEnforcement = ExplainVm & {
+  readonly project: string;
+  readonly node: string;
+  readonly isRunning: boolean;
+};
 
 /** Lists all VMs. `warning` is null if a VM needs no filtering or its node filters it. */
 export const listEnforcement = (vms: VmsStore['cache'], { groups, nodes }: Cluster): VmEnforcement[] => {
   const capable = new Set(nodes.filter((node) => hasCapability(node, 'firewall')).map(({ name }) => name));
-  return vms.all().map(({ name, metadata: { project, labels }, value: { node, spec, desired } }) => {
+  return vms.all().map(({ name, metadata: { labels }, value: { node, spec, desired } }) => {
     const { report } = vms.status(name);
     const isRunning = report === null ? desired === 'running' : hasProcess(report.state);
-    const vm = { name, node, project, labels, nics: spec.nics, isRunning };
+    const vm = { name, node, project: spec.project, labels, nics: spec.nics, isRunning };
     if (!capable.has(node) && requiresFirewall(groups, vm))
       return { ...vm, warning: `Node ${node} cannot enforce the VM's rules. Migrate the VM to another node.` };
     if ((report?.networkBackend ?? 'overlay') !== 'overlay' && findVmGroups(groups, vm).length > 0)

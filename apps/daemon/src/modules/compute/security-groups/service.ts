@@ -49,10 +49,11 @@ export const createSecurityGroupsService = (context: WriterContext, deps: Groups
       const balancers = stored.all().map((balancer) => ({
         ...balancer.value.spec,
         name: balancer.name,
+        project: balancer.value.project,
         address: balancer.value.address,
         backends: listBackends(balancer, vmStore.cache.all()),
       }));
-      const isVisible = ({ name }: { readonly name: string }) => projects.includesName(name);
+      const isVisible = ({ project }: { readonly project: string }) => projects.includes(project);
       return explainConnection(input, {
         vms: vms.filter(isVisible),
         filter,

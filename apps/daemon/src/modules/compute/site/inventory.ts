@@ -14,6 +14,8 @@ type Backup = Awaited<ReturnType<VmBackupIndex['list']>>[number];
 export type SiteVm = Pick<SiteItem, 'name' | 'state'> & {
   readonly record: VmRecord | null;
   readonly backup: Backup | null;
+  /** The project to which the VM was moved after the cluster backup, if its backups show such a move. */
+  readonly movedTo?: string | undefined;
 };
 
 const NODE_TIMEOUT_MS = 5_000;
@@ -29,21 +31,26 @@ export const readVmInventory = async (deps: SiteDeps, signal: AbortSignal) => {
   );
   const presentIds = new Set(responses.flatMap((response) => response?.vms ?? []).map(({ id }) => id));
   const backupsByVm = await readOffSiteBackups(deps, signal);
+  const getOwner = await getVmBackupIndex(deps.resources).readOwners(signal);
+  const takeoverRevision = (await deps.etcd.get(keys.suspensionState, { signal }))?.modRevision;
+  const wasUnknown = ({ createRevision, takenAtMs }: Backup) =>
+    takeoverRevision !== undefined && createRevision > takeoverRevision && takenAtMs < (deps.generationSinceMs ?? 0);
   const recorded = records.map((record): SiteVm => {
     const { spec, task } = record;
     const isNew = task?.isDone === false && task.generation === deps.generation && hasTaskTrait(task.kind, 'createsVm');
     const state = isNew || presentIds.has(spec.id) ? 'available' : 'missing';
-    return { name: spec.name, state, record, backup: chooseBackup(backupsByVm.get(spec.id) ?? []) };
+    const backups = backupsByVm.get(spec.id) ?? [];
+    // A VM gets the data that it took along from an earlier project, but never the data of a later project.
+    const isFromLaterProject = (backup: Backup) => backup.project !== spec.project && wasUnknown(backup);
+    const backup = chooseBackup(backups.filter((candidate) => !isFromLaterProject(candidate)));
+    return { name: spec.name, state, record, backup, movedTo: backups.find(isFromLaterProject)?.project };
   });
   for (const id of [...presentIds, ...records.map(({ spec }) => spec.id)]) backupsByVm.delete(id);
-  const takeoverRevision = (await deps.etcd.get(keys.suspensionState, { signal }))?.modRevision;
   const unrecorded = [...backupsByVm.values()].flatMap((backups): SiteVm[] => {
-    const backup = chooseBackup(backups);
+    const backup = chooseBackup(backups.filter((candidate) => !getOwner(candidate).hasMoved));
     // If the restored data contains neither the VM nor a backup of it, the VM is newer than the cluster backup.
-    const wasUnknown = ({ createRevision, takenAtMs }: Backup) =>
-      takeoverRevision !== undefined && createRevision > takeoverRevision && takenAtMs < (deps.generationSinceMs ?? 0);
     const state = backups.every(wasUnknown) ? 'missing' : 'deleted';
-    return backup === null ? [] : [{ name: backup.vmName, state, record: null, backup }];
+    return backup === null ? [] : [{ name: getOwner(backup).name, state, record: null, backup }];
   });
   return {
     vms: [...recorded, ...unrecorded],

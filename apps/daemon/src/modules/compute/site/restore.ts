@@ -140,7 +140,7 @@ const restoreVm = async (deps: SiteDeps, { options, run, report }: Restore, vm: 
   const { name, backup } = vm;
   const context = { actor: { name: options.by }, signal: run.signal };
   if (vm.record === null && backup !== null) {
-    const input = { id: backup.name, as: name, start: false };
+    const input = { id: backup.name, as: name, project: backup.project, start: false };
     const task = await deps.vms.restore(input, context).catch((error: unknown) => {
       if (options.fallbackPool === undefined) throw error;
       return deps.vms.restore({ ...input, pool: options.fallbackPool, ha: false }, context);
@@ -148,6 +148,10 @@ const restoreVm = async (deps: SiteDeps, { options, run, report }: Restore, vm: 
     await waitForJob(deps, task.jobId, run.signal);
     return report.warn(`VM ${name} was not started, because the cluster backup does not contain this VM.`);
   }
+  if (vm.movedTo !== undefined)
+    report.warn(
+      `VM ${name} was moved after the cluster backup. Its backups in project ${vm.movedTo} are not used, but you can restore them as copies.`,
+    );
   const { jobId, changes } = await deps.vms.recover({ ...options, name, backup: backup?.name ?? null }, context);
   await waitForJob(deps, jobId, run.signal);
   for (const change of changes) report.warn(change);

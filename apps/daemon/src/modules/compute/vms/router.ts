@@ -41,6 +41,7 @@ import { openConsole, openTunnel } from '../consoles/router';
 import { createResourceRoutes } from '../resources/routes';
 import { diskRoutes } from './lifecycle/disks-router';
 import { importProcedures } from './lifecycle/import-router';
+import { renameProcedures } from './lifecycle/rename-router';
 import type { VmsService } from './service';
 
 declare module '../../../platform/rpc/services' {
@@ -185,6 +186,7 @@ export const vmsRouter = t.router({
     .input(CloneVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.clone(input, toMutationContext(ctx, signal))),
   ...importProcedures,
+  ...renameProcedures,
   migrate: taskProcedure(
     'POST',
     `${VM_PATH}/migrate`,

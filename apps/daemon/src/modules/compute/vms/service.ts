@@ -8,17 +8,15 @@ import type { Vm, WaitForVmInput } from '@quorate/core/api/vms';
 import { claimRequests } from '@quorate/core/compute/claims';
 import { migrationRequests } from '@quorate/core/compute/migration-calls';
 import { TASK_KINDS, type TaskKindName } from '@quorate/core/compute/task-kinds';
-import { FullNameSchema } from '@quorate/core/compute/vm';
 import { vmRequests } from '@quorate/core/compute/vm-calls';
 import { lazy } from '@quorate/kit/lazy';
 import { createRateLimit } from '@quorate/kit/rate-limit';
-import { z } from 'zod';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
 import { createNodesStore } from '../definitions/node';
 import { createVmsStore, vmResource } from '../definitions/vm';
 import { createResourceWriter } from '../resources/writer';
-import { defineVmJobKind } from '../vm-job';
+import { defineVmJobKind, type TaskPayload, TaskPayloadSchema } from '../vm-job';
 import { startFailoverLoop } from './ha/failover';
 import { checkTakeover } from './ha/takeover';
 import { createClaims } from './leases/claims';
@@ -32,6 +30,7 @@ import { startOperationCleanup } from './lifecycle/operation-cleanup';
 import { createPowerHandlers, createPowerOperations, createStopJobOperation } from './lifecycle/power';
 import { createProvisioning, createProvisioningHandlers } from './lifecycle/provision';
 import { createRebootHandler } from './lifecycle/reboot';
+import { createRenameOperations } from './lifecycle/rename';
 import { createSnapshotHandlers, createSnapshotOperations } from './lifecycle/snapshots';
 import { createMigrationHandler, createMigrations } from './migration/migrate';
 import { getMigrationVerdict } from './migration/migration-verdict';
@@ -102,15 +101,14 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
     createCloudInitHandler(deps),
     createMigrationHandler(deps),
   ];
-  const runTask = async (kind: TaskKindName, payload: { readonly name: string }, run: JobRun) => {
+  const runTask = async (kind: TaskKindName, payload: TaskPayload, run: JobRun) => {
     await handlers.find((handler) => handler.kind === kind)?.run(payload, run);
     return { name: payload.name };
   };
-  const schema = z.looseObject({ name: FullNameSchema });
   return {
     kinds: TASK_KINDS.map((kind) =>
       defineVmJobKind({
-        schema,
+        schema: TaskPayloadSchema,
         kind,
         ...getJobLimits(kind, context),
         run: (payload, run) => runTask(kind, payload, run),
@@ -129,6 +127,7 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
       ...createImportOperations(deps, watch),
       ...power,
       ...createEditOperations(deps, hooks),
+      ...createRenameOperations(deps, hooks),
       setCloudInit: createCloudInitOperation(deps),
       ...createDiskOperations(deps, hooks),
       ...createSnapshotOperations(deps),

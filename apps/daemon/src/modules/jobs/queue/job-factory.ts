@@ -21,6 +21,7 @@ type JobFactoryDeps = {
   readonly etcd: JobsEtcd;
   readonly clock: Pick<Clock, 'now'>;
 };
+type KindAndPayload = Pick<JobRequest, 'kind' | 'payload' | 'secrets'>;
 type Guard = { readonly compares: readonly Compare[]; readonly ops: (jobId: string) => readonly Op[] };
 
 /** Creates the job factory of one replica. */
@@ -42,6 +43,25 @@ export const createJobFactory = ({ engine, service, etcd, clock }: JobFactoryDep
   prepareAll: async (inputs: readonly JobRequest[], actorName: string) => {
     const jobs = await Promise.all(inputs.map((input) => buildNewJob({ engine, clock }, input, actorName)));
     return { enqueue: (guard: BatchGuard) => engine.enqueuer.enqueue(jobs, guard) };
+  },
+  /** Binds a job from a user to its resource, if its kind has a `PayloadBinding`. Throws the errors of that binding. */
+  bind: async <T extends KindAndPayload>(job: T, signal: AbortSignal): Promise<T> => {
+    const binding = engine.kinds.get(job.kind)?.binding;
+    if (binding === undefined) return job;
+    // A secret field is stored as a placeholder, which would separate the job from its resource and its project.
+    if (job.secrets?.length)
+      throw new AppError('INVALID_INPUT', { message: `the payload of a ${job.kind} job cannot have secret fields` });
+    return { ...job, payload: await binding.bind(job.payload, signal) };
+  },
+  /** Updates the job of a schedule with the current name of its resource. Throws `NOT_FOUND`. */
+  refresh: async <T extends KindAndPayload>(job: T, signal: AbortSignal): Promise<T> => {
+    const binding = engine.kinds.get(job.kind)?.binding;
+    return binding === undefined ? job : { ...job, payload: await binding.refresh(job.payload, signal) };
+  },
+  /** Returns the job of a schedule as a user would request it now. A job without a binding stays the same object. */
+  unbind: <T extends KindAndPayload>(job: T): T => {
+    const binding = engine.kinds.get(job.kind)?.binding;
+    return binding === undefined ? job : { ...job, payload: binding.unbind(job.payload) };
   },
   /**
    * Compares two payloads including their secrets. They are decrypted first, because the ciphertext differs each time.

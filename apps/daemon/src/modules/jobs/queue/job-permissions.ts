@@ -1,7 +1,7 @@
 // The permission checks that several job procedures share.
 
 import { canViewAllProjects } from '@quorate/core/access/project-access';
-import { getJobOwnership, type JobOwnership, requireReadJob, requireReadKind } from '@quorate/core/jobs/job-access';
+import { type JobOwnership, requireReadJob, requireReadKind } from '@quorate/core/jobs/job-access';
 import { getEnqueueTimeMs } from '@quorate/core/jobs/job-id';
 import type { Actor } from '../../../platform/rpc/actor';
 import type { ApiContext } from '../../../platform/rpc/init';
@@ -26,8 +26,7 @@ export const requireReadJobs = async (
   const { actor, services, closing } = ctx;
   if (!canViewAllProjects(actor)) {
     const withOwner = await createJobOwnerLookup(ctx, signal);
-    for (const id of ids)
-      requireReadJob(actor, withOwner(getJobOwnership(id, await services.jobs.show(id, signal ?? closing))));
+    for (const id of ids) requireReadJob(actor, withOwner(await services.jobs.show(id, signal ?? closing)));
     return;
   }
   // For a cluster role, only scopes restrict reading.

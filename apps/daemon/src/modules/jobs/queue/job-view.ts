@@ -1,6 +1,7 @@
 /** Converts stored jobs to their API representation. */
 
 import type { Job } from '@quorate/core/api/jobs';
+import { getJobProject } from '@quorate/core/jobs/job-access';
 import { getJobError } from '@quorate/core/jobs/job-error';
 import { parseJobId } from '@quorate/core/jobs/job-id';
 import { redactPayload } from '@quorate/core/jobs/payload-secrets';
@@ -17,6 +18,7 @@ export const toJob = ({ id, phase, record, over, claim }: Omit<FoundJob, 'kv' | 
   id,
   kind: record.kind,
   queue: record.queue,
+  project: getJobProject(record),
   phase,
   priority: Number(parseJobId(id)?.rank[0] ?? 0),
   payload: redactPayload(record),

@@ -1,6 +1,6 @@
 /**
  * Wraps the jobs service for API users. The wrapper rejects jobs that name an unknown replica or a forbidden command,
- * and explains in each queued job what the job is waiting for.
+ * binds jobs to their resources, and explains in each queued job what the job is waiting for.
  */
 import type { EnqueueJob, Job } from '@quorate/core/api/jobs';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -9,7 +9,9 @@ import type { ServiceContext } from '../../../platform/context';
 import type { ExternalWorkers } from '../external-workers/external-workers';
 import type { BatchItem } from './accept-batch';
 import type { EnqueueResult } from './accept-jobs';
+import type { JobsEngine } from './engine';
 import { mapAccepted, toItemRejection } from './item-results';
+import type { JobFactory } from './job-factory';
 import type { JobsService } from './jobs-service';
 
 /** The sources of the reasons why a job cannot start. */
@@ -44,6 +46,8 @@ type RequireCommand = (
 type Checks = {
   readonly requireReplica: RequireReplica;
   readonly requireCommand: RequireCommand;
+  readonly kinds: JobsEngine['kinds'];
+  readonly bind: JobFactory['bind'];
 };
 const WORKERS_MAX = 200;
 const COMMAND = 'command.run';
@@ -76,7 +80,7 @@ export const createRequireCommand =
 export const createJobsApi = (
   jobs: JobsService,
   { observer, pendingWork, suspension }: Pick<ServiceContext, 'observer'> & WaitReasonSources,
-  { requireReplica, requireCommand }: Checks,
+  { requireReplica, requireCommand, kinds, bind }: Checks,
 ): JobsService => {
   const getWaitReason = (job: Job): string | null =>
     job.phase === 'queued' && suspension.status().hold !== null
@@ -84,12 +88,14 @@ export const createJobsApi = (
       : describeJobWait(job, observer.feed.get().members, (kind) => !pendingWork.idleKinds().includes(kind));
   const hasNoWorker = (work: Parameters<typeof isStranded>[0]): boolean =>
     isStranded(work, { members: observer.feed.get().members, idleKinds: pendingWork.idleKinds() });
-  const withWaitReason = (job: Job): Job => ({
+  const withCurrentState = (job: Job): Job => ({
     ...job,
+    payload: kinds.get(job.kind)?.withCurrentName?.(job.payload) ?? job.payload,
     waitsFor: getWaitReason(job),
     ...(job.phase === 'queued' && hasNoWorker(job) ? { isStranded: true } : {}),
   });
-  const namesReplicaOrCommand = ({ kind, replica }: EnqueueJob): boolean => replica !== undefined || kind === COMMAND;
+  const needsLookup = ({ kind, replica }: EnqueueJob): boolean =>
+    replica !== undefined || kind === COMMAND || kinds.get(kind)?.binding !== undefined;
   const requireRunnable = async (requested: readonly EnqueueJob[], signal: AbortSignal): Promise<void> => {
     for (const replica of new Set(requested.flatMap((job) => job.replica ?? []))) await requireReplica(replica, signal);
     await requireCommand(requested, signal);
@@ -97,32 +103,32 @@ export const createJobsApi = (
   return {
     ...jobs,
     enqueue: async (requested, caller) => {
-      if (requested.some(namesReplicaOrCommand)) await requireRunnable(requested, caller.signal);
-      return jobs.enqueue(requested, caller);
+      if (!requested.some(needsLookup)) return jobs.enqueue(requested, caller);
+      await requireRunnable(requested, caller.signal);
+      return jobs.enqueue(await Promise.all(requested.map((job) => bind(job, caller.signal))), caller);
     },
     enqueueBatch: async (items, caller) => {
+      const check = async (item: BatchItem): Promise<BatchItem> => {
+        await requireRunnable([item.input], caller.signal);
+        return { ...item, input: await bind(item.input, caller.signal) };
+      };
       const checked = [];
-      for (const item of items)
-        checked.push(
-          namesReplicaOrCommand(item.input)
-            ? await requireRunnable([item.input], caller.signal).then(() => item, toItemRejection)
-            : item,
-        );
+      for (const item of items) checked.push(needsLookup(item.input) ? await check(item).catch(toItemRejection) : item);
       return mapAccepted<BatchItem, EnqueueResult>(checked, (accepted) => jobs.enqueueBatch(accepted, caller));
     },
     queues: async (signal) =>
       (await jobs.queues(signal)).map((queue) => ({ ...queue, idleKinds: [...pendingWork.idleKinds(queue.name)] })),
-    show: async (id, signal) => withWaitReason(await jobs.show(id, signal)),
+    show: async (id, signal) => withCurrentState(await jobs.show(id, signal)),
     list: async (input, signal) => {
       if (input.stranded && (input.phase ?? 'queued') !== 'queued') return { jobs: [], nextCursor: null };
       const page = await jobs.list(
         input.stranded ? { ...input, phase: 'queued', isOfClass: hasNoWorker } : input,
         signal,
       );
-      return { ...page, jobs: page.jobs.map(withWaitReason) };
+      return { ...page, jobs: page.jobs.map(withCurrentState) };
     },
     watch: async function* (id, signal) {
-      for await (const job of jobs.watch(id, signal)) yield withWaitReason(job);
+      for await (const job of jobs.watch(id, signal)) yield withCurrentState(job);
     },
   };
 };

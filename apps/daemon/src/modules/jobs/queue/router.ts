@@ -21,7 +21,6 @@ import {
 import { filterBySearch, SearchInputSchema } from '@quorate/core/api/search';
 import {
   canReadKind,
-  getJobOwnership,
   type JobOwnership,
   requireCancelJob,
   requireChangeKind,
@@ -67,7 +66,7 @@ const cancelJob = operatorProcedure
   .mutation(async ({ ctx, input, signal }) => {
     const job = await ctx.services.jobs.show(input.id, signal ?? ctx.closing);
     const withOwner = await createJobOwnerLookup(ctx, signal);
-    requireCancelJob(ctx.actor, withOwner(getJobOwnership(job.id, job)));
+    requireCancelJob(ctx.actor, withOwner(job));
     return ctx.services.jobs.cancel(input.id, signal ?? ctx.closing);
   });
 
@@ -163,7 +162,7 @@ const showJob = viewerProcedure
   .query(async ({ ctx, input, signal }) => {
     const job = await ctx.services.jobs.show(input.id, signal ?? ctx.closing);
     const withOwner = await createJobOwnerLookup(ctx, signal);
-    requireReadJob(ctx.actor, withOwner(getJobOwnership(job.id, job)));
+    requireReadJob(ctx.actor, withOwner(job));
     return job;
   });
 
@@ -185,7 +184,7 @@ const listJobs = viewerProcedure
   .query(async ({ ctx, input, signal }) => {
     const withOwner = await createJobOwnerLookup(ctx, signal);
     const isVisible = (job: Job) =>
-      canReadKind(ctx.actor, job.kind) && includesOwner(ctx.projects, withOwner(getJobOwnership(job.id, job)).project);
+      canReadKind(ctx.actor, job.kind) && includesOwner(ctx.projects, withOwner(job).project);
     return {
       ...getReadAge(ctx, input),
       ...(await ctx.services.jobs.list(
@@ -239,7 +238,7 @@ const watchJob = viewerProcedure
     let count = 0;
     const jobs = streamUntil({ closing: ctx.closing, signal }, (until) => ctx.services.jobs.watch(input.id, until));
     for await (const job of jobs) {
-      requireReadJob(ctx.actor, withOwner(getJobOwnership(job.id, job)));
+      requireReadJob(ctx.actor, withOwner(job));
       count += 1;
       yield tracked(String(count), JobSchema.parse(job));
     }

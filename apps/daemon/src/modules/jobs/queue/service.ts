@@ -134,7 +134,14 @@ export const startJobQueue = (context: JobQueueContext) => {
   // Wake the external workers that called before the fencing offset was known.
   context.fencing.ready(signal).then(engine.queueCache.changed, () => undefined);
   const requireReplica = createRequireReplica(context);
-  const api = createJobsApi(jobs, context, { requireReplica, requireCommand: createRequireCommand(external, context) });
+  const requireCommand = createRequireCommand(external, context);
+  const jobFactory = createJobFactory({ engine, service: jobs, etcd, clock });
+  const api = createJobsApi(jobs, context, {
+    requireReplica,
+    requireCommand,
+    kinds: engine.kinds,
+    bind: jobFactory.bind,
+  });
   // A background loop may enqueue in its first iteration, before `start` has registered the job's kind.
   const enqueueInternal: EnqueueOne = async (job, caller) => {
     await started.wait(caller.signal);
@@ -150,7 +157,7 @@ export const startJobQueue = (context: JobQueueContext) => {
     /** Enqueues one job for Quorate itself, without those checks. */
     enqueueInternal,
     /** Creates jobs for schedules and VM tasks, which add their own operations to the transaction. */
-    jobFactory: createJobFactory({ engine, service: jobs, etcd, clock }),
+    jobFactory,
     requireReplica,
     /** Registers the job kinds of all modules and lets the worker begin. Call it once, before the API is served. */
     start: (kinds: readonly DeclaredJobKind[]): void => {

@@ -6,7 +6,7 @@
 import { setMaxListeners } from 'node:events';
 import type { WaitForJobsInput, WaitForJobsOutput } from '@quorate/core/api/jobs';
 import { AppError } from '@quorate/core/errors/app-error';
-import { getJobOwnership, type JobOwnership, jobNotFoundError } from '@quorate/core/jobs/job-access';
+import { getJobProject, type JobOwnership, jobNotFoundError } from '@quorate/core/jobs/job-access';
 import { getJobError } from '@quorate/core/jobs/job-error';
 import { parseJobId } from '@quorate/core/jobs/job-id';
 import { isJobSettled } from '@quorate/core/jobs/phase';
@@ -164,9 +164,9 @@ const collectOutcomes = async (
     const found = new Map((await findJobs(etcd, validIds, signal)).map((job) => [job.id, job]));
     for (const [id, entry] of entries) {
       const job = found.get(id);
-      if (job !== undefined && !isJobSettled(job.phase)) entry.ownership = getJobOwnership(id, job.record);
+      if (job !== undefined && !isJobSettled(job.phase)) entry.ownership = toOwnership(job);
       if (job === undefined) output.rejected.push({ id, error: toItemError(jobNotFoundError(id)) });
-      else if (mayRead(getJobOwnership(id, job.record)) && isJobSettled(job.phase)) {
+      else if (mayRead(toOwnership(job)) && isJobSettled(job.phase)) {
         const outcome = toOutcome(job);
         output.jobs.push(outcome);
         chars += JSON.stringify(outcome).length;
@@ -176,6 +176,12 @@ const collectOutcomes = async (
   }
   return output;
 };
+
+const toOwnership = ({ id, record }: FoundJob): JobOwnership => ({
+  id,
+  kind: record.kind,
+  project: getJobProject(record),
+});
 
 const toOutcome = (job: FoundJob): WaitForJobsOutput['jobs'][number] => ({
   id: job.id,

@@ -15,7 +15,7 @@ import type { ScheduleRecord, SchedulesStore } from './store';
 
 export type FireDeps = {
   readonly store: Pick<SchedulesStore, 'find' | 'put' | 'buildGuard'>;
-  readonly jobs: Pick<JobFactory, 'prepare' | 'isFinished'>;
+  readonly jobs: Pick<JobFactory, 'prepare' | 'refresh' | 'isFinished'>;
   readonly requireReplica: RequireReplica;
   readonly clock: Pick<Clock, 'now'>;
 };
@@ -117,7 +117,7 @@ const prepareJob = async (
   try {
     // Jobs for a removed replica would accumulate, and would all run at once if a host with that name joined.
     if (record.job.replica !== undefined) await requireReplica(record.job.replica, signal);
-    return await jobs.prepare(toScheduledJob(record), formatScheduleCreator(record.name));
+    return await jobs.prepare(await jobs.refresh(toScheduledJob(record), signal), formatScheduleCreator(record.name));
   } catch (error) {
     const reason = toAppError(error);
     const { http } = getErrorDefinition(reason.code);

@@ -10,11 +10,11 @@ import type {
 } from '@quorate/core/api/schedules';
 import { createSearchMatcher, partitionPoint, toSearchText } from '@quorate/core/api/search';
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
-import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { effectiveQueue } from '@quorate/core/jobs/built-in-kinds';
 import { type JobCaller, requireChangeSchedule, requireCreateJob } from '@quorate/core/jobs/job-access';
 import { redactPayload } from '@quorate/core/jobs/payload-secrets';
-import { createTicks, nextTicks } from '@quorate/core/schedules/ticks';
+import { createTicks } from '@quorate/core/schedules/ticks';
 import type { Clock } from '@quorate/kit/clock';
 import { memoizeByObject } from '@quorate/kit/memoize';
 import type { z } from 'zod';
@@ -22,11 +22,12 @@ import type { Stored } from '../../../platform/store/records';
 import type { MutationContext } from '../../../platform/store/txn';
 import type { JobFactory } from '../queue/job-factory';
 import { formatScheduleCreator, type RequireReplica, toScheduledJob } from './ports';
+import { toSchedule } from './schedule-view';
 import type { FoundSchedule, ScheduleRecord, SchedulesStore } from './store';
 
 type SchedulesDeps = {
   readonly store: Pick<SchedulesStore, 'all' | 'find' | 'put' | 'remove' | 'count'>;
-  readonly jobs: Pick<JobFactory, 'prepare' | 'enqueue' | 'isSamePayload'>;
+  readonly jobs: Pick<JobFactory, 'prepare' | 'enqueue' | 'isSamePayload' | 'bind' | 'refresh' | 'unbind'>;
   readonly requireReplica: RequireReplica;
   readonly clock: Pick<Clock, 'now'>;
 };
@@ -49,8 +50,8 @@ export type Schedules = ReturnType<typeof createSchedules>;
  */
 export const createSchedules = (deps: SchedulesDeps) => ({
   /**
-   * Creates or replaces a schedule. An identical schedule keeps its ETag. Throws `INVALID_INPUT`, `PAYLOAD_TOO_LARGE`
-   * or `STALE_EDIT`.
+   * Creates or replaces a schedule. An identical schedule keeps its ETag. Throws `INVALID_INPUT`, `PAYLOAD_TOO_LARGE`,
+   * `STALE_EDIT`, or the errors of a `PayloadBinding`.
    */
   put: (input: PutSchedule, mutation: MutationContext<Author>) => putSchedule(deps, input, mutation),
   /** Runs the checks of `put` without a write. `isSamePayload` compares the payload and its secrets with the record. */
@@ -58,17 +59,22 @@ export const createSchedules = (deps: SchedulesDeps) => ({
     requireCreateJob(actor, input.job);
     const old = (await deps.store.find(input.name, signal))?.stored?.value ?? null;
     if (old !== null) requireChangeSchedule(actor, old.job.kind);
-    const job = await validateSchedule(deps, { ...input, job: withKnownSecrets(input.job, old) }, signal);
+    // A manifest can create a VM together with its schedule, so the job's resource does not have to exist yet.
+    const job = await validateSchedule(deps, { ...input, job: withKnownSecrets(input.job, old) }, signal).catch(
+      (error: unknown) => (isAppError(error, 'NOT_FOUND') ? null : Promise.reject(error)),
+    );
+    if (job === null) return { isSamePayload: false };
     return { isSamePayload: old?.job.kind === job.kind && deps.jobs.isSamePayload(job.kind, old.job, job) };
   },
-  /** Returns all readable records, including their encrypted secrets. */
+  /** Returns all readable records, with their encrypted secrets and unbound payloads. */
   listRecords: async (signal: AbortSignal): Promise<ScheduleRecord[]> => {
     const load = (cached: FoundSchedule | string) =>
       typeof cached === 'string' ? deps.store.find(cached, signal) : cached;
-    return (await Promise.all((await deps.store.all(signal)).map(load))).flatMap((found) => found?.stored?.value ?? []);
+    const all = await Promise.all((await deps.store.all(signal)).map(load));
+    return all.flatMap((found) => (found?.stored ? [toUnbound(deps, found.stored.value)] : []));
   },
   get: async (name: string, signal: AbortSignal): Promise<Schedule> =>
-    toSchedule((await requireSchedule(deps, name, signal)).value, deps.clock.now()),
+    describe(deps, (await requireSchedule(deps, name, signal)).value),
   list: createList(deps),
   pause: (input: ChangeSchedule, mutation: MutationContext<JobCaller>) =>
     editSchedule(deps, input, { change: mutation, update: (record) => ({ ...record, isPaused: true }) }),
@@ -90,7 +96,7 @@ export const createSchedules = (deps: SchedulesDeps) => ({
   ): Promise<{ job: Job; isNew: boolean }> => {
     const { value } = await requireSchedule(deps, name, signal);
     requireCreateJob(actor, value.job);
-    return deps.jobs.enqueue(toScheduledJob(value), {
+    return deps.jobs.enqueue(await deps.jobs.refresh(toScheduledJob(value), signal), {
       // The retention of VM backups counts each creator separately, so a manual run displaces no scheduled backup.
       by: `${formatScheduleCreator(name)}/manual`,
       idempotencyKey: idempotency.seed('run schedule').toString('hex'),
@@ -111,7 +117,7 @@ const putSchedule = async (
     const old = found?.stored?.value ?? null;
     if (old !== null) requireChangeSchedule(actor, old.job.kind);
     const nowMs = deps.clock.now();
-    if (old?.edit === etag && idempotency.isRetry) return { before: null, after: toSchedule(old, nowMs) };
+    if (old?.edit === etag && idempotency.isRetry) return { before: null, after: describe(deps, old) };
     requireMatch(input, old);
     if (found === null && (await deps.store.count(signal)) >= SCHEDULES_MAX)
       throw new AppError('INVALID_INPUT', {
@@ -120,11 +126,10 @@ const putSchedule = async (
       });
     const job = await validateSchedule(deps, { ...input, job: withKnownSecrets(input.job, old) }, signal);
     const record = buildRecord({ ...input, job }, { old, nowMs, actor, edit: etag });
-    if (old !== null && isSame(deps, old, record))
-      return { before: toSchedule(old, nowMs), after: toSchedule(old, nowMs) };
+    if (old !== null && isSame(deps, old, record)) return { before: describe(deps, old), after: describe(deps, old) };
     const outcome = await deps.store.put(record, found?.modRevision ?? 0n, { signal, deferTxn: idempotency.deferTxn });
     if (outcome !== 'conflict')
-      return { before: old === null ? null : toSchedule(old, nowMs), after: toSchedule(record, nowMs) };
+      return { before: old === null ? null : describe(deps, old), after: describe(deps, record) };
   }
 };
 
@@ -153,10 +158,8 @@ const validateSchedule = async (
       hint: 'Check the day and month fields of the cron expression.',
     });
   if (input.job.replica !== undefined) await requireReplica(input.job.replica, signal);
-  return {
-    ...input.job,
-    ...(await jobs.prepare(toScheduledJob(input), formatScheduleCreator(input.name))).storedPayload,
-  };
+  const job = await jobs.bind(input.job, signal);
+  return { ...job, ...(await jobs.prepare(toScheduledJob({ job }), formatScheduleCreator(input.name))).storedPayload };
 };
 
 type BuildOptions = {
@@ -224,15 +227,14 @@ const editSchedule = async (
   for (;;) {
     const stored = await requireSchedule(deps, input.name, signal);
     requireChangeSchedule(actor, stored.value.job.kind);
-    const nowMs = deps.clock.now();
-    const before = toSchedule(stored.value, nowMs);
+    const before = describe(deps, stored.value);
     if (stored.value.edit === etag && idempotency.isRetry) return { before, after: before };
     requireMatch(input, stored.value);
     const record = { ...update(stored.value), edit: etag };
     if (!record.isPaused) requireCreateJob(actor, record.job);
     if (record.isPaused === stored.value.isPaused) return { before, after: before };
     const outcome = await deps.store.put(record, stored.modRevision, { signal, deferTxn: idempotency.deferTxn });
-    if (outcome !== 'conflict') return { before, after: toSchedule(record, nowMs) };
+    if (outcome !== 'conflict') return { before, after: describe(deps, record) };
   }
 };
 
@@ -249,7 +251,7 @@ const removeSchedule = async (
     if (old !== null) requireChangeSchedule(actor, old.job.kind);
     requireMatch(input, old);
     const result = await deps.store.remove(input.name, found.modRevision, { signal });
-    if (result.ok) return old === null ? null : toSchedule(old, deps.clock.now());
+    if (result.ok) return old === null ? null : describe(deps, old);
   }
 };
 
@@ -257,8 +259,11 @@ const removeSchedule = async (
  * Creates the list operation. It scans the cached schedules, reads large ones from etcd, and searches only redacted
  * payloads.
  */
-const createList = ({ store, clock }: SchedulesDeps) => {
-  const getSearchText = memoizeByObject((found: FoundSchedule) => toSearchText(getSearchTexts(found)));
+const createList = (deps: SchedulesDeps) => {
+  const { store, clock } = deps;
+  const getRecordText = memoizeByObject((record: ScheduleRecord) => toSearchText(getSearchTexts(record)));
+  const getSearchText = ({ name, stored }: FoundSchedule) =>
+    stored === null ? toSearchText([name]) : getRecordText(toUnbound(deps, stored.value));
   const getView = memoizeByObject(createViewCache);
   const load = async (cached: FoundSchedule | string, signal: AbortSignal) =>
     typeof cached === 'string' ? store.find(cached, signal) : cached;
@@ -282,7 +287,9 @@ const createList = ({ store, clock }: SchedulesDeps) => {
       (found) => found !== null,
     );
     return {
-      schedules: page.flatMap(({ stored }) => (stored === null ? [] : [getView(stored.value)(clock.now())])),
+      schedules: page.flatMap(({ stored }) =>
+        stored === null ? [] : [getView(toUnbound(deps, stored.value))(clock.now())],
+      ),
       unreadable: page.filter(({ stored }) => stored === null).map(({ name }) => name),
       nextCursor: startIndex + limit < all.length ? getName(pageEntries.at(-1) ?? '') : null,
       total: all.length,
@@ -302,10 +309,22 @@ const createViewCache = (record: ScheduleRecord): ((nowMs: number) => Schedule) 
   };
 };
 
-const getSearchTexts = ({ name, stored }: FoundSchedule) => {
-  const job = stored?.value.job;
-  return job ? [name, job.kind, effectiveQueue(job), job.replica, JSON.stringify(redactPayload(job))] : [name];
+const getSearchTexts = ({ name, job }: ScheduleRecord) => [
+  name,
+  job.kind,
+  effectiveQueue(job),
+  job.replica,
+  JSON.stringify(redactPayload(job)),
+];
+
+/** Returns the same object for a kind without a binding, so that the caches of the list apply. */
+const toUnbound = ({ jobs }: SchedulesDeps, record: ScheduleRecord): ScheduleRecord => {
+  const job = jobs.unbind(record.job);
+  return job === record.job ? record : { ...record, job };
 };
+
+const describe = (deps: SchedulesDeps, record: ScheduleRecord): Schedule =>
+  toSchedule(toUnbound(deps, record), deps.clock.now());
 
 /** Reads a schedule. Throws `NOT_FOUND` or `RECORD_UNREADABLE`. */
 const requireSchedule = async (
@@ -340,59 +359,3 @@ const notFoundError = (name: string): AppError =>
  * Derives an ETag from the request's seed. The 64-bit value is practically unique, but identical for a retried request.
  */
 const deriveEtag = (seed: Buffer): string => seed.readBigUInt64BE(0).toString();
-
-const NEXT_TICKS_COUNT = 5;
-
-/**
- * Converts a record to its API representation. If this replica cannot parse the timing, the result has no next ticks
- * and includes the error.
- */
-const toSchedule = (record: ScheduleRecord, nowMs: number): Schedule => {
-  const { next, problem } = computeNextTicks(record, nowMs);
-  const { job } = record;
-  return {
-    name: record.name,
-    timing: record.timing,
-    job: {
-      kind: job.kind,
-      queue: effectiveQueue(job),
-      priority: job.priority,
-      replica: job.replica ?? null,
-      payload: redactPayload(job),
-      timeoutMs: job.timeout ?? null,
-      retry: job.retry ?? null,
-    },
-    missed: record.missed,
-    overlap: record.overlap,
-    isPaused: record.isPaused,
-    createdAt: iso(record.createdAtMs),
-    createdBy: record.createdBy,
-    next: next.map(iso),
-    last: record.last === null ? null : { at: iso(record.last.tickMs), jobId: record.last.jobId },
-    missedTicks: record.missedTicks,
-    problem,
-    etag: record.edit,
-  };
-};
-
-const computeNextTicks = (
-  record: ScheduleRecord,
-  nowMs: number,
-): { readonly next: readonly number[]; readonly problem: Schedule['problem'] } => {
-  const problem =
-    record.problem === null
-      ? null
-      : { code: record.problem.code, message: record.problem.message, at: iso(record.problem.atMs) };
-  if (record.isPaused) return { next: [], problem };
-  try {
-    return {
-      next: nextTicks(createTicks(record.timing, record.createdAtMs), Math.max(record.doneMs, nowMs), NEXT_TICKS_COUNT),
-      problem,
-    };
-  } catch (error) {
-    const { code, message } = toAppError(error);
-    return { next: [], problem: { code, message, at: iso(nowMs) } };
-  }
-};
-
-const iso = (ms: number): string => new Date(ms).toISOString();

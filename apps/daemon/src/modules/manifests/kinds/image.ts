@@ -1,7 +1,7 @@
 /** The manifest handler for images. The checksum identifies the content, so a different URL is not a change. */
 import { isBuildName } from '@quorate/core/catalog/catalogs';
 import { getLabelFields } from '@quorate/core/resources/metadata';
-import { getLocalName, getProjectOf, toFullName } from '@quorate/core/resources/names';
+import { getLocalName, toFullName } from '@quorate/core/resources/names';
 import { resolveReference } from '@quorate/core/resources/references';
 import { getImageSpec, imageResource } from '../../compute/definitions/pool';
 import { createVmsStore } from '../../compute/definitions/vm';
@@ -24,7 +24,14 @@ export const imageHandler: KindHandler<'Image'> = {
     );
     const tiny = getTinyImageRecord();
     return [
-      { name: tiny.name, ...getLabelFields(), spec: getImageSpec(tiny), isBuiltIn: true, isImplicit: true },
+      {
+        name: tiny.name,
+        project: tiny.project,
+        ...getLabelFields(),
+        spec: getImageSpec(tiny),
+        isBuiltIn: true,
+        isImplicit: true,
+      },
       ...images.map(({ resource, jobId }) => ({
         ...describeMetadata(resource),
         spec: getImageSpec(resource.value),
@@ -34,11 +41,11 @@ export const imageHandler: KindHandler<'Image'> = {
       })),
     ];
   },
-  resolve: ({ name, spec, current }) => {
+  resolve: ({ project, spec, current }) => {
     if (current === undefined) return spec;
     const { sha256 = current.spec.sha256, sha512 = current.spec.sha512, file = current.spec.file } = spec;
     const hasChecksum = (spec.sha256 ?? spec.sha512) !== undefined;
-    const vm = spec.vm ? toFullName(spec.vm, getProjectOf(name, 'image')) : current.spec.vm;
+    const vm = spec.vm ? toFullName(spec.vm, project) : current.spec.vm;
     return {
       ...current.spec,
       ...(hasChecksum ? { sha256, sha512 } : { file, vm }),
@@ -52,9 +59,9 @@ export const imageHandler: KindHandler<'Image'> = {
     ...referTo('StoragePool', spec.pool, ['spec', 'pool']),
   ],
   create: async (image, context) => {
-    const { name, spec } = image;
+    const { project, spec } = image;
     atField(['spec'], () => validateSource(spec));
-    const vm = atField(['spec', 'vm'], () => spec.vm && resolveReference(spec.vm, getProjectOf(name, 'image')));
+    const vm = atField(['spec', 'vm'], () => spec.vm && resolveReference(spec.vm, project));
     if (vm !== undefined && (await createVmsStore(context.resources).get(vm, context.signal)) === null)
       throw fieldError(['spec', 'vm'], 'must be a VM that exists before the manifest is applied');
     return (await standard.create(image, context)).map((step) => ({ ...step, path: ['spec'] }));

@@ -17,8 +17,8 @@ export const loadBalancerHandler: KindHandler<'LoadBalancer'> = {
       ...describeMetadata(balancer),
       spec: { ...balancer.value.spec, address: balancer.value.address },
     })),
-  resolve: ({ name, spec, current }, context) => {
-    const network = atField(NETWORK_PATH, () => toFullNetworkName(spec.network, name, context));
+  resolve: ({ project, spec, current }, context) => {
+    const network = atField(NETWORK_PATH, () => toFullNetworkName(spec.network, project, context));
     if (findSpec(context, 'Network', network)?.type === 'bridge')
       throw fieldError(NETWORK_PATH, 'must be an overlay network');
     requireUsableAddress({ ...spec, network }, ['spec'], context);

@@ -3,7 +3,6 @@ import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
 import { NO_RULES } from '@quorate/core/compute/network-rules';
 import { compareValues } from '@quorate/core/manifests/compare';
 import { DEFAULT_PROJECT, getLabelFields } from '@quorate/core/resources/metadata';
-import { getProjectOf } from '@quorate/core/resources/names';
 import {
   createNetworksStore,
   getNetworkSpec,
@@ -34,31 +33,32 @@ export const networkHandler: KindHandler<'Network'> = {
     const builtIn = networks
       .filter(({ name }) => isDefaultNetwork(name))
       .map((network) => {
+        const { name, project } = network;
         const spec = getNetworkSpec(network);
-        return { name: network.name, ...getLabelFields(), spec, isBuiltIn: true, isImplicit: spec.rules === undefined };
+        return { name, project, ...getLabelFields(), spec, isBuiltIn: true, isImplicit: spec.rules === undefined };
       });
     return [...builtIn, ...stored.filter(({ name }) => !isDefaultNetwork(name))];
   },
-  resolve: ({ name, spec, current }) => {
+  resolve: ({ project, spec, current }) => {
     const rules = omitEmptyRules(spec.rules ?? current?.spec.rules);
     const searchDomains = spec.searchDomains?.length ? spec.searchDomains : undefined;
     if (spec.type === 'overlay') return { ...spec, searchDomains, rules, cidr: spec.cidr ?? current?.spec.cidr };
     if (rules !== undefined) throw fieldError(['spec', 'rules'], 'is valid only in an overlay network');
-    if (getProjectOf(name) !== DEFAULT_PROJECT)
+    if (project !== DEFAULT_PROJECT)
       throw fieldError(['metadata', 'project'], 'must be "default", because bridge networks belong to the cluster');
     return { ...spec, searchDomains, rules };
   },
   // An automatic subnet must not take a subnet that another document requests.
   getPriority: ({ spec }) => (spec.cidr === undefined ? 0 : 1),
   create: (network, context) => {
-    const { name, spec } = network;
+    const { name, project, spec } = network;
     if (isDefaultNetwork(name)) {
       // The same manifest creates the project, and with it this network.
       const builtIn = getNetworkSpec(DEFAULT_NETWORK);
       requireMutable(compareValues(builtIn, { ...spec, cidr: spec.cidr ?? builtIn.cidr }, ['spec']), ['rules']);
       return spec.rules === undefined ? [] : [setRules(name, spec.rules)];
     }
-    atField(['spec'], () => planNetwork({ name, ...spec }, []));
+    atField(['spec'], () => planNetwork({ name, project, ...spec }, []));
     return standard.create(network, context);
   },
   update: ({ name, spec, changes }) => {

@@ -5,7 +5,7 @@ import { LOCAL_POOL } from '@quorate/core/api/pools';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { ManifestKind } from '@quorate/core/manifests/kinds';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
-import { getLocalName, getProjectOf } from '@quorate/core/resources/names';
+import { getLocalName } from '@quorate/core/resources/names';
 import { resolveImageName, resolveNetworkName } from '@quorate/core/resources/references';
 import { isDefaultNetwork } from '../../compute/definitions/network';
 import type { PlanContext, Reference } from '../kind-handler';
@@ -24,20 +24,18 @@ export const atField = <T>(fieldPath: FieldPath, check: () => T): T => {
 export const findSpec = <Kind extends ManifestKind>({ desired, existing }: PlanContext, kind: Kind, name: string) =>
   (desired(kind).get(name) ?? existing(kind).get(name))?.spec;
 
-/** Returns the full name of the network that the resource `holder` names. Throws `NOT_FOUND` for another project. */
-export const toFullNetworkName = (name: string, holder: string, context: PlanContext): string =>
-  resolveNetworkName(name, getProjectOf(holder), (fullName) => findSpec(context, 'Network', fullName)?.type);
+/** Returns the full name of the network that a resource in `project` names. Throws `NOT_FOUND` for another project. */
+export const toFullNetworkName = (name: string, project: string, context: PlanContext): string =>
+  resolveNetworkName(name, project, (fullName) => findSpec(context, 'Network', fullName)?.type);
 
 /** Like `toFullNetworkName`, for an image. The name of a catalog image is kept. */
-export const toFullImageName = (name: string, vm: string, context: PlanContext): string =>
-  isCatalogImageName(name)
-    ? name
-    : resolveImageName(name, getProjectOf(vm), (fullName) => findSpec(context, 'Image', fullName));
+export const toFullImageName = (name: string, project: string, context: PlanContext): string =>
+  isCatalogImageName(name) ? name : resolveImageName(name, project, (fullName) => findSpec(context, 'Image', fullName));
 
-/** Returns the shortest name under which a VM finds an image. An image of the project hides a public image. */
-export const toShortImageName = (fullName: string | undefined, vm: string, context: PlanContext) => {
+/** Returns the shortest name under which a VM in `project` finds an image. An image of the project hides a public image. */
+export const toShortImageName = (fullName: string | undefined, project: string, context: PlanContext) => {
   if (fullName === undefined) return undefined;
-  const isHidden = findSpec(context, 'Image', `${fullName}@${getProjectOf(vm)}`) !== undefined;
+  const isHidden = findSpec(context, 'Image', `${fullName}@${project}`) !== undefined;
   return isHidden ? `${fullName}@${DEFAULT_PROJECT}` : getLocalName(fullName, 'image');
 };
 

@@ -8,7 +8,6 @@ import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import { isAllowed } from '@quorate/core/compute/project-limits';
 import { getSnapshotSlots } from '@quorate/core/compute/vm-disks';
 import { AppError } from '@quorate/core/errors/app-error';
-import { getProjectOf } from '@quorate/core/resources/names';
 import { toBytes } from '@quorate/core/resources/size';
 import { checkSeedSettings, toSeedSettings } from '../../compute/cloud-init/settings';
 import { createPoolsStore } from '../../compute/definitions/pool';
@@ -87,13 +86,13 @@ const validateImages = ({ spec }: Described<'VM'>, context: PlanContext): void =
   }
 };
 
-const requireSharedPools = ({ name, spec }: Described<'VM'>, context: PlanContext): void => {
+const requireSharedPools = ({ project, spec }: Described<'VM'>, context: PlanContext): void => {
   const shared = [...context.existing('StoragePool').values(), ...context.desired('StoragePool').values()]
     .filter((pool) => pool.spec.shared || getPoolCapabilities(pool.spec).isAlwaysShared)
     .map((pool) => pool.name);
   if (shared.length === 0 || spec.disks?.some(({ pool }) => pool !== undefined && !shared.includes(pool)))
     throw fieldError(['spec', 'ha'], 'high availability requires a shared storage pool for every disk');
-  const allowed = findSpec(context, 'Project', getProjectOf(name))?.pools ?? shared;
+  const allowed = findSpec(context, 'Project', project)?.pools ?? shared;
   if (spec.disks?.[0]?.pool === undefined && !shared.some((pool) => isAllowed(allowed, pool)))
     throw fieldError(['spec', 'ha'], 'high availability requires a shared storage pool that the project may use');
 };

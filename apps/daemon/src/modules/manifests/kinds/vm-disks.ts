@@ -6,7 +6,6 @@ import { toCatalogImageName } from '@quorate/core/catalog/catalogs';
 import { FIRST_DISK_SLOT, getDiskBus } from '@quorate/core/compute/vm-disks';
 import { compareValues } from '@quorate/core/manifests/compare';
 import type { ManifestSpec } from '@quorate/core/manifests/documents';
-import { getProjectOf } from '@quorate/core/resources/names';
 import { toBytes } from '@quorate/core/resources/size';
 import { getDefaultPool } from '../../compute/admission/admission';
 import { toDiskRequest } from '../../compute/vms/lifecycle/plan-disks';
@@ -25,10 +24,10 @@ export const getDiskPath = (spec: Spec, index: number, field: 'image' | 'size' |
 };
 
 /** Returns the pool of each disk. The pool is undefined if Quorate will choose a shared pool for a new HA VM. */
-export const listDiskPools = ({ name, spec }: Pick<Described<'VM'>, 'name' | 'spec'>, context: PlanContext) => {
+export const listDiskPools = ({ project, spec }: Pick<Described<'VM'>, 'project' | 'spec'>, context: PlanContext) => {
   const { disks = [], ha } = spec;
-  const project = findSpec(context, 'Project', getProjectOf(name));
-  const systemPool = disks[0]?.pool ?? (ha || project === undefined ? undefined : getDefaultPool(project));
+  const limits = findSpec(context, 'Project', project);
+  const systemPool = disks[0]?.pool ?? (ha || limits === undefined ? undefined : getDefaultPool(limits));
   return disks.map(({ pool = systemPool }) => pool);
 };
 
@@ -46,7 +45,7 @@ const requireSlotsForRemoval = (disks: readonly DiskSpec[], dataDisks: readonly 
 };
 
 /** Returns the disks that the VM will have. Without `disks`, a document describes only the system disk. */
-export const resolveDisks = ({ name, spec, current }: Target<'VM'>, context: PlanContext): DiskSpec[] => {
+export const resolveDisks = ({ project, spec, current }: Target<'VM'>, context: PlanContext): DiskSpec[] => {
   const [system, ...others] = current?.spec.disks ?? [];
   if (spec.disks !== undefined) requireSlotsForRemoval(spec.disks, others);
   const requests: DiskSpec[] = spec.disks ?? [{ limits: system?.limits }];
@@ -54,7 +53,7 @@ export const resolveDisks = ({ name, spec, current }: Target<'VM'>, context: Pla
     const shortForms: Spec = index === 0 ? spec : {};
     const { slot = index, image: named = shortForms.image, size = shortForms.diskSize, pool = shortForms.pool } = disk;
     const path = getDiskPath(spec, index, 'image');
-    const image = named && atField(path, () => toFullImageName(named, name, context));
+    const image = named && atField(path, () => toFullImageName(named, project, context));
     if (image && index > 0 && isCatalogImageName(image))
       throw fieldError(path, 'must not be a catalog image, except for the system disk');
     const existing = findDisk(current?.spec.disks, slot);
@@ -101,7 +100,7 @@ export const compareDisks = (current: Spec, spec: Spec): FieldChange[] => {
  * @throws AppError `INVALID_INPUT` for a smaller size or another pool.
  */
 export const planDiskSteps = (
-  { name, spec }: Described<'VM'>,
+  { name, project, spec }: Described<'VM'>,
   currentDisks: readonly DiskSpec[],
   context: PlanContext,
 ): Step[] => {
@@ -120,7 +119,7 @@ export const planDiskSteps = (
   }
   for (const [index, disk] of (spec.disks ?? []).entries()) {
     const { slot, size = '0B', detached } = disk;
-    const request = toDiskRequest({ ...disk, image: toShortImageName(disk.image, name, context) });
+    const request = toDiskRequest({ ...disk, image: toShortImageName(disk.image, project, context) });
     const existing = findDisk(kept, slot) ?? { ...disk, detached: undefined };
     if (!kept.includes(existing))
       steps.push({ procedure: 'vms.addDisk', input: { name, slot, ...request }, path: ['spec', 'disks', index] });

@@ -5,7 +5,7 @@ import { DEFAULT_NETWORK, requireAvailable } from '@quorate/core/compute/network
 import { planNicOptions } from '@quorate/core/compute/nic-options';
 import { SSH_PORT } from '@quorate/core/compute/ssh-access';
 import { fieldError, type PlanContext, type Target } from '../kind-handler';
-import { atField, findSpec, toFullNetworkName } from './references';
+import { atField, toFullNetworkName } from './references';
 
 /**
  * The order of changes to VMs and load balancers. Updates release quota and addresses. Requested addresses and ports
@@ -14,10 +14,12 @@ import { atField, findSpec, toFullNetworkName } from './references';
 export const PRIORITY = { shrink: 4, update: 3, fixedAddress: 2, fixedPort: 1, automatic: 0 } as const;
 
 const findNetwork = (name: string, context: PlanContext) => {
-  const spec = context.existing('Network').get(name)?.spec ?? findSpec(context, 'Network', name);
-  if (spec === undefined) return undefined;
+  const found = context.existing('Network').get(name) ?? context.desired('Network').get(name);
+  if (found === undefined) return undefined;
+  const { project, spec } = found;
   const { bridge = null, cidr = null, gateway = null, dns, vlan } = spec;
-  return { name, type: bridge === null ? 'overlay' : 'bridge', bridge, cidr, gateway, dns, vlan, range: null } as const;
+  const type = bridge === null ? 'overlay' : 'bridge';
+  return { name, project, type, bridge, cidr, gateway, dns, vlan, range: null } as const;
 };
 
 /** Throws `INVALID_INPUT` if a requested address does not suit its network. `path` leads to the object. */
@@ -33,7 +35,7 @@ export const requireUsableAddress = (
 };
 
 /** Returns the NICs that the VM will have. Like `vms.update`, it pairs NICs by MAC address and then by network. */
-export const resolveNics = ({ name, spec, current }: Target<'VM'>, context: PlanContext): NicSpec[] => {
+export const resolveNics = ({ project, spec, current }: Target<'VM'>, context: PlanContext): NicSpec[] => {
   if (spec.nics === undefined && current?.spec.nics !== undefined) return current.spec.nics;
   const requests: NicSpec[] = spec.nics ?? [{ network: DEFAULT_NETWORK.name }];
   const currentNics = current?.spec.nics ?? [];
@@ -44,7 +46,7 @@ export const resolveNics = ({ name, spec, current }: Target<'VM'>, context: Plan
   };
   return requests.map((request, index) => {
     const path = ['spec', 'nics', index];
-    const networkName = atField([...path, 'network'], () => toFullNetworkName(request.network, name, context));
+    const networkName = atField([...path, 'network'], () => toFullNetworkName(request.network, project, context));
     const network = findNetwork(networkName, context);
     const isBridge = network?.type === 'bridge';
     const existing = request.mac ? currentNics.find(({ mac }) => mac === request.mac) : takeUnmatched(networkName);

@@ -4,7 +4,7 @@ import { toCatalogImageName } from '@quorate/core/catalog/catalogs';
 import { VM_SETTING_ENTRIES } from '@quorate/core/compute/vm-settings';
 import { compareValues } from '@quorate/core/manifests/compare';
 import type { ManifestSpec } from '@quorate/core/manifests/documents';
-import { getLocalName, getProjectOf } from '@quorate/core/resources/names';
+import { getLocalName } from '@quorate/core/resources/names';
 import { resolveReference } from '@quorate/core/resources/references';
 import { omitUnchangedSecrets } from '../../compute/cloud-init/digests';
 import { createVmsStore } from '../../compute/definitions/vm';
@@ -26,24 +26,24 @@ const RESTART_FIELDS = [
 ];
 
 /** Replaces full names with local names, so that the document also applies in another project or cluster. */
-export const exportVm = ({ name, spec }: Described<'VM'>, context: PlanContext): Spec => ({
+export const exportVm = ({ project, spec }: Described<'VM'>, context: PlanContext): Spec => ({
   ...spec,
   disks: spec.disks?.map((disk, index) => {
     const catalogImage = index === 0 && disk.image !== undefined ? toCatalogImageName(disk.image) : null;
-    return { ...disk, image: catalogImage ?? toShortImageName(disk.image, name, context) };
+    return { ...disk, image: catalogImage ?? toShortImageName(disk.image, project, context) };
   }),
-  iso: toShortImageName(spec.iso, name, context),
-  secondIso: toShortImageName(spec.secondIso, name, context),
+  iso: toShortImageName(spec.iso, project, context),
+  secondIso: toShortImageName(spec.secondIso, project, context),
   nics: spec.nics?.map((nic) => ({ ...nic, network: getLocalName(nic.network) })),
   spread: spec.spread?.map((other) => getLocalName(other)),
 });
 
 /** Implements `KindHandler.resolve`. Omitted ISO images and placement rules are removed, and other fields are kept. */
 export const resolveVm = async (target: Target<'VM'>, context: PlanContext): Promise<Spec> => {
-  const { name, spec, current } = target;
+  const { project, spec, current } = target;
   const resolveIso = (field: 'iso' | 'secondIso', image = spec[field]) =>
-    image && atField(['spec', field], () => toFullImageName(image, name, context));
-  const spread = atField(['spec', 'spread'], () => spec.spread?.map((vm) => resolveReference(vm, getProjectOf(name))));
+    image && atField(['spec', field], () => toFullImageName(image, project, context));
+  const spread = atField(['spec', 'spread'], () => spec.spread?.map((vm) => resolveReference(vm, project)));
   return {
     ...current?.spec,
     ...spec,
@@ -58,24 +58,31 @@ export const resolveVm = async (target: Target<'VM'>, context: PlanContext): Pro
   };
 };
 
-const resolveCloudInit = async ({ name, spec: { cloudInit }, current }: Target<'VM'>, context: PlanContext) => {
+const resolveCloudInit = async (
+  { name, project, spec: { cloudInit }, current }: Target<'VM'>,
+  context: PlanContext,
+) => {
   if (current === undefined || cloudInit === undefined) return cloudInit ?? current?.spec.cloudInit;
   // A caller who cannot replace the secrets must not be able to test guesses against them.
-  const mayCompare = await context.isAllowed('vms.setCloudInit', name, getProjectOf(name));
-  const digests = mayCompare ? createVmsStore(context.resources).cache.get(name)?.value.seedDigests : undefined;
-  return { ...current.spec.cloudInit, ...omitUnchangedSecrets(cloudInit, { name, digests }, context.clusterKey()) };
+  const mayCompare = await context.isAllowed('vms.setCloudInit', name, project);
+  const record = mayCompare ? createVmsStore(context.resources).cache.get(name)?.value : undefined;
+  const known = { id: record?.spec.id ?? '', digests: record?.seedDigests };
+  return { ...current.spec.cloudInit, ...omitUnchangedSecrets(cloudInit, known, context.clusterKey()) };
 };
 
 /**
  * Implements `KindHandler.listLostSecrets`. The password and the SSH keys are known only from their digests, so they
  * are not reported for a VM without digests, such as a clone.
  */
-export const listLostSecrets = async ({ name, spec }: Described<'VM'>, context: PlanContext): Promise<FieldPath[]> => {
+export const listLostSecrets = async (
+  { name, project, spec }: Described<'VM'>,
+  context: PlanContext,
+): Promise<FieldPath[]> => {
   const record = createVmsStore(context.resources).cache.get(name)?.value;
-  if (record === undefined || !(await context.isAllowed('vms.setCloudInit', name, getProjectOf(name)))) return [];
+  if (record === undefined || !(await context.isAllowed('vms.setCloudInit', name, project))) return [];
   const digests = record.seedDigests ?? {};
   // An empty list of keys also has a digest.
-  const keyRemoval = omitUnchangedSecrets({ sshKeys: [] }, { name, digests }, context.clusterKey());
+  const keyRemoval = omitUnchangedSecrets({ sshKeys: [] }, { id: record.spec.id, digests }, context.clusterKey());
   const hasKeys = 'sshKeys' in digests && 'sshKeys' in keyRemoval;
   const given = spec.cloudInit ?? {};
   const isLost = {

@@ -1,10 +1,12 @@
 /** The manifest handler for VMs. */
+
 import { NO_PLACEMENT_RULES } from '@quorate/core/compute/placement-rules';
 import { pickVmSettings } from '@quorate/core/compute/vm-settings';
 import { toBytes } from '@quorate/core/resources/size';
 import { createVmsStore, type VmRecord } from '../../compute/definitions/vm';
 import { toConvergedCondition } from '../../compute/vms/state/change-state';
 import { describeVm } from '../../compute/vms/state/describe';
+import { describeSpread } from '../../compute/vms/state/spread';
 import {
   type Described,
   describeMetadata,
@@ -39,7 +41,7 @@ const getPriority = ({ spec, current }: Target<'VM'>): number => {
 
 const planCreate = async (vm: Described<'VM'>, context: PlanContext): Promise<Step[]> => {
   await validateVm({ ...vm, current: undefined }, context);
-  const { name, labels, description, spec } = vm;
+  const { name, project, labels, description, spec } = vm;
   const { disks = [] } = spec;
   // A new VM gets attached disks in consecutive slots. Any other disk is added afterward.
   const end = disks.findIndex(({ slot, detached }, index) => slot !== index || detached);
@@ -52,9 +54,9 @@ const planCreate = async (vm: Described<'VM'>, context: PlanContext): Promise<St
       image: undefined,
       diskSize: undefined,
       pool: undefined,
-      disks: initialDisks.map((disk) => ({ ...disk, image: toShortImageName(disk.image, name, context) })),
-      iso: toShortImageName(spec.iso, name, context),
-      secondIso: toShortImageName(spec.secondIso, name, context),
+      disks: initialDisks.map((disk) => ({ ...disk, image: toShortImageName(disk.image, project, context) })),
+      iso: toShortImageName(spec.iso, project, context),
+      secondIso: toShortImageName(spec.secondIso, project, context),
     },
   };
   return [{ procedure: 'vms.create', input }, ...planDiskSteps(vm, initialDisks, context)];
@@ -63,15 +65,15 @@ const planCreate = async (vm: Described<'VM'>, context: PlanContext): Promise<St
 /** A stop comes first and a start comes last, so that the other changes need no further restart. */
 const planUpdate = async (update: Update<'VM'>, context: PlanContext): Promise<Step[]> => {
   await validateVm(update, context);
-  const { name, spec, current, changes } = update;
+  const { name, project, spec, current, changes } = update;
   const hasChanged = (field: string) => changes.some(({ path }) => path[1] === field);
   const { spread: _, ...noSelectors } = NO_PLACEMENT_RULES;
   const edits = Object.entries({
     ...pickVmSettings(spec),
     cpus: spec.cpus,
     memory: spec.memory,
-    iso: toShortImageName(spec.iso, name, context) ?? null,
-    secondIso: toShortImageName(spec.secondIso, name, context) ?? null,
+    iso: toShortImageName(spec.iso, project, context) ?? null,
+    secondIso: toShortImageName(spec.secondIso, project, context) ?? null,
     nics: toNicRequests(spec.nics, current.spec.nics),
     ha: spec.ha,
     placement: { ...noSelectors, ...spec.placement },
@@ -98,11 +100,12 @@ export const vmHandler: KindHandler<'VM'> = {
     (field) => `cloudInit.${field}`,
   ),
   list: async (context) => {
-    const vms = await readWithActiveJobs(context, createVmsStore(context.resources), ({ value: { task } }) =>
+    const store = createVmsStore(context.resources);
+    const vms = await readWithActiveJobs(context, store, ({ value: { task } }) =>
       task?.isDone === false ? task.jobId : undefined,
     );
     return vms.map(({ resource, jobId }) => ({
-      spec: describeVm(resource.value),
+      spec: { ...describeVm(resource.value), spread: describeSpread(resource.value.spec, store.cache) },
       jobId,
       change: describeChange(resource.value),
       ...describeMetadata(resource),
@@ -111,9 +114,9 @@ export const vmHandler: KindHandler<'VM'> = {
   resolve: resolveVm,
   toExport: exportVm,
   getPriority,
-  references: ({ name, spec }, context) => [
+  references: ({ project, spec }, context) => [
     ...(spec.disks ?? []).flatMap(({ image }, index) => referTo('Image', image, getDiskPath(spec, index, 'image'))),
-    ...listDiskPools({ name, spec }, context).flatMap((pool, index) =>
+    ...listDiskPools({ project, spec }, context).flatMap((pool, index) =>
       referTo('StoragePool', pool, getDiskPath(spec, index, 'pool')),
     ),
     ...(spec.nics ?? []).flatMap(({ network }, index) =>

@@ -15,6 +15,8 @@ export const createEventToPut = (etcd: EtcdClient) => {
       v: 1,
       id: createEventId(NOON_MS),
       event_src_id: 'n1',
+      subjectId: null,
+      project: null,
       at: new Date(NOON_MS).toISOString(),
       ...event,
     });

@@ -8,6 +8,8 @@ const event = (minute: number, type: EventType, subject: string, source = 'r1'):
   id: String(minute).padStart(4, '0'),
   type,
   event_src_id: source,
+  subjectId: null,
+  project: null,
   at: new Date(T0 + minute * 60_000).toISOString(),
   subject,
   detail: '',

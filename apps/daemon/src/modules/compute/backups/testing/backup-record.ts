@@ -8,6 +8,7 @@ export const createBackupRecord = (day: number, overrides: Partial<VmBackupRecor
   vm: {
     id: '00000000-0000-4000-8000-000000000001',
     name: 'web',
+    project: 'default',
     cpus: 1,
     memoryBytes: 2 ** 24,
     labels: {},

@@ -54,6 +54,7 @@ const recordVm = async (overrides: Partial<VmRecord> = {}, specOverrides: Partia
   const spec: VmSpec = {
     id: randomUUID(),
     name: 'web',
+    project: 'default',
     ...hardware,
     ha: true,
     startOrder: 100,

@@ -1,9 +1,10 @@
 /** Places several unclaimed HA VMs in one plan, and starts their jobs in one transaction. */
 import type { UnclaimedVm } from '@quorate/core/compute/claims';
 import { isAppError } from '@quorate/core/errors/app-error';
+import { toVmSubject } from '@quorate/core/events/event';
 import { commit } from '../../../../platform/store/txn';
 import type { StoredVm, VmRecord } from '../../definitions/vm';
-import { buildVmJob } from '../../vm-job';
+import { buildTaskJob } from '../../vm-job';
 import { getRequirements, type PlacementState, readPlacementState } from '../placement/placement-state';
 import { withoutOpenChange } from '../state/change-state';
 import type { VmsDeps } from '../state/deps';
@@ -86,7 +87,12 @@ export const updateUnclaimedVm = async (
   const event =
     failure === null
       ? []
-      : [await events.toPut({ type: 'vm.failed', subject: name, detail: `VM ${name} ${failure}` }, signal)];
+      : [
+          await events.toPut(
+            { type: 'vm.failed', ...toVmSubject(value.spec), detail: `VM ${name} ${failure}` },
+            signal,
+          ),
+        ];
   await commit(
     deps,
     {
@@ -150,10 +156,10 @@ const commitRestarts = async (
       );
       const reason = restartReason(state, stored.value.node, lostPool?.name);
       const detail = `Restarting VM ${spec.name} on node ${node} because ${reason}${note}`;
-      return events.toPut({ type: 'vm.restarted', subject: spec.name, detail }, signal);
+      return events.toPut({ type: 'vm.restarted', ...toVmSubject(spec), detail }, signal);
     }),
   );
-  const jobs = placed.map(({ record }) => buildVmJob('vm.start', { name: record.spec.name }));
+  const jobs = placed.map(({ record }) => buildTaskJob('vm.start', record.spec));
   const { enqueue } = await queue.jobFactory.prepareAll(jobs, SYSTEM_ACTOR);
   const compares = placed.flatMap(({ stored, record: { spec } }) => [
     store.unchanged(spec.name, stored.modRevision),

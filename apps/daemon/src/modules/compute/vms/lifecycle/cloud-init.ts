@@ -6,7 +6,7 @@ import type { VmRequestSpec } from '@quorate/core/api/vm-spec';
 import type { VmTask } from '@quorate/core/api/vms';
 import type { Warning } from '@quorate/core/api/warnings';
 import { SeedChangeSchema, type SeedSettings, seedCalls } from '@quorate/core/compute/seed-calls';
-import type { VmNic, VmSpec } from '@quorate/core/compute/vm';
+import { getVolumePrefix, type VmNic, type VmSpec } from '@quorate/core/compute/vm';
 import { FALLBACK_USER } from '@quorate/core/compute/vm-defaults';
 import { AppError } from '@quorate/core/errors/app-error';
 import { digestSecrets, SeedDigestsSchema } from '../../cloud-init/digests';
@@ -23,6 +23,7 @@ const TINY_LINUX_IMAGE = 'tiny-linux';
 const NO_SECRETS = { sshKeys: [], userData: null, networkConfig: null };
 
 type NewSeedRequest = {
+  readonly id: string;
   readonly name: string;
   readonly cloudInit: VmRequestSpec['cloudInit'];
   /** The disk image, or null for an empty disk. `defaults.user` is the user that the image creates. */
@@ -39,7 +40,7 @@ type NewSeedRequest = {
  * @throws AppError `INVALID_INPUT`.
  */
 export const planNewSeed = async (deps: VmsDeps, request: NewSeedRequest, context: RequestContext) => {
-  const { name, cloudInit, image, nics } = request;
+  const { id, name, cloudInit, image, nics } = request;
   const isCloudImage = image !== null && image.name !== TINY_IMAGE;
   const hasCloudInit = isCloudImage && image.name !== TINY_LINUX_IMAGE;
   const usesSavedKeys = cloudInit?.useSavedKeys ?? (isCloudImage && !cloudInit?.sshKeys?.length);
@@ -62,7 +63,7 @@ export const planNewSeed = async (deps: VmsDeps, request: NewSeedRequest, contex
     user: settings.user ?? undefined,
     hasKeys: settings.sshKeys.length > 0,
     payload: { seedSettings: settings },
-    digests: cloudInit && digestSecrets({ ...NO_SECRETS, ...cloudInit }, name, deps.clusterKey()),
+    digests: cloudInit && digestSecrets({ ...NO_SECRETS, ...cloudInit }, id, deps.clusterKey()),
     warnings,
   };
 };
@@ -151,7 +152,7 @@ const planChange = async (
       code: 'USER_DATA_ALREADY_RUN',
       message: 'If the guest has already booted, cloud-init does not repeat the steps that run once, such as "runcmd".',
     });
-  const digests = digestSecrets(input, spec.name, deps.clusterKey());
+  const digests = digestSecrets(input, spec.id, deps.clusterKey());
   const payload = { change: { ...change, id: randomBytes(8).toString('hex') }, digests };
   return { payload, secrets: Object.keys(payload), warnings };
 };
@@ -171,13 +172,13 @@ export const createCloudInitHandler = (deps: VmsDeps): TaskHandler =>
     kind: 'vm.cloud-init',
     shape: { change: SeedChangeSchema, digests: SeedDigestsSchema },
     work: async ({ change, digests }, { record, fenced, call }) => {
-      const { id, name, disks, seed, cloudInit: before } = record.spec;
+      const { disks, seed, cloudInit: before } = record.spec;
       const pool = disks[0]?.volume.pool;
       const isSet = (value: string | null | undefined, wasSet = false) =>
         value === undefined ? wasSet : value !== null;
       const spec: VmSpec = {
         ...record.spec,
-        seed: seed ?? (pool ? { pool, name: `${name}-${id.slice(0, 8)}-seed.raw`, format: 'raw' } : null),
+        seed: seed ?? (pool ? { pool, name: `${getVolumePrefix(record.spec)}-seed.raw`, format: 'raw' } : null),
         loginUser: change.user ?? record.spec.loginUser,
         cloudInit: {
           hasUserData: isSet(change.userDataBase64, before?.hasUserData),

@@ -56,7 +56,16 @@ const recordVm = async (
   const hardware = { cpus: 1, memoryBytes: 2 ** 30, iso: null, seed: null, nics: [] };
   const disks = [{ volume, sizeBytes: 2 ** 20, image: null }];
   const history = { snapshots: [], createdAt: '', createdBy: 'ada' };
-  const spec: VmSpec = { id: randomUUID(), ...WEB, ...hardware, disks, ha, startOrder: 100, ...history };
+  const spec: VmSpec = {
+    id: randomUUID(),
+    ...WEB,
+    project: 'default',
+    ...hardware,
+    disks,
+    ha,
+    startOrder: 100,
+    ...history,
+  };
   n1.vms.set(spec.id, { spec, fence: '1', state });
   await writeRecord({
     v: 1,

@@ -6,6 +6,7 @@ import { toChangeError } from '@quorate/core/compute/change-result';
 import type { ChangeResult } from '@quorate/core/compute/vm';
 import { type DesiredVm, MAX_CHANGED_VMS, vmCalls } from '@quorate/core/compute/vm-calls';
 import { isAppError } from '@quorate/core/errors/app-error';
+import { toVmSubject } from '@quorate/core/events/event';
 import { withTimeout } from '@quorate/kit/abort';
 import { type Backoff, createBackoff } from '@quorate/kit/backoff';
 import { startReconciler } from '../../../../platform/resources/reconciler';
@@ -193,7 +194,7 @@ const storeResult = async (deps: VmsDeps, update: ResultUpdate, signal: AbortSig
   const { claims, events, store } = deps;
   const { vm, result, state, requiresNoClaim } = update;
   const event = toEvent(update);
-  const eventPuts = event === null ? [] : [await events.toPut({ ...event, subject: vm.name }, signal)];
+  const eventPuts = event === null ? [] : [await events.toPut({ ...event, ...toVmSubject(vm.value.spec) }, signal)];
   const compares = [
     store.unchanged(vm.name, vm.modRevision),
     ...(requiresNoClaim ? [claims.unclaimed(vm.value.spec.id)] : []),

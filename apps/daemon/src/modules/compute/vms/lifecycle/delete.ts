@@ -5,6 +5,7 @@ import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import { getOwnedVolumes } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
+import { toVmSubject } from '@quorate/core/events/event';
 import type { VmRecord, VmResource } from '../../definitions/vm';
 import { isRetryableVmJobError } from '../../vm-job';
 import { hasLostItsNode, planOnAnotherNode } from '../ha/failover';
@@ -79,7 +80,7 @@ const deleteVm = async (deps: VmsDeps, task: TaskContext): Promise<'removed'> =>
   if (hasRecord && isDefined)
     deps.events.record({
       type: 'vm.deleted',
-      subject: spec.name,
+      ...toVmSubject(spec),
       detail: `VM ${spec.name} was deleted from node ${record.node}`,
     });
   return 'removed';

@@ -5,7 +5,7 @@
 import type { AddVmDiskInput, DeleteVmDiskInput, EditVmDiskInput, VmDiskInput } from '@quorate/core/api/vm-disks';
 import { requireUnprotected } from '@quorate/core/compute/deletion-protection';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
-import { includesVolume, MAX_DISKS, SlottedDiskSchema, type VmSpec } from '@quorate/core/compute/vm';
+import { getVolumePrefix, includesVolume, MAX_DISKS, SlottedDiskSchema, type VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import {
   FIRST_DISK_SLOT,
@@ -112,7 +112,7 @@ const planAdd = async (
   const pools = [{ name: pool.name, bytes: 0 }];
   await cluster.place({ ...getRequirements(spec), memoryBytes: 0, pools, node, ignoresRules: true });
   // The random part keeps a new disk from taking over a file that an earlier disk in this slot has left behind.
-  const name = `${spec.name}-${spec.id.slice(0, 8)}-disk${slot}-${randomHex(4)}.qcow2`;
+  const name = `${getVolumePrefix(spec)}-disk${slot}-${randomHex(4)}.qcow2`;
   const disk: SlottedDisk = { ...planned, slot, volume: { pool, name, format: 'qcow2' } };
   return { payload: { disk }, plannedSpec: withAddedDisk(spec, disk) };
 };

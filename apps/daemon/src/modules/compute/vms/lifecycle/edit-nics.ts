@@ -23,7 +23,7 @@ export const planEditedNics = async (
 ): Promise<VmNic[]> => {
   const requests = toNicRequests(spec, input);
   if (requests === null) return spec.nics;
-  const nics = await planNics({ name: spec.name, requests, currentNics: spec.nics, node });
+  const nics = await planNics({ name: spec.name, project: spec.project, requests, currentNics: spec.nics, node });
   const isUnchanged = (nic: VmNic): boolean =>
     spec.nics.some((old) => old.network.name === nic.network.name && getVlan(old) === getVlan(nic));
   const changed = nics.filter((nic) => nic.network.bridge !== null && !isUnchanged(nic));

@@ -72,7 +72,7 @@ const planEdit = async (
     memoryBytes,
     ha,
     ...planEditedSettings(record, input.spec, nodes),
-    placement: planPlacementRules(current.placement, { ...input.spec, name: current.name }),
+    placement: planPlacementRules(deps, current, input.spec),
     nics,
     iso: iso === null ? null : current.iso,
     secondIso: secondIso === null ? undefined : current.secondIso,

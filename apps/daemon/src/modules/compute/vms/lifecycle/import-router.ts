@@ -28,9 +28,9 @@ export const importProcedures = {
     })
     .input(PlanVmImportInputSchema.strict())
     .output(VmImportPlanSchema)
-    .query(({ ctx: { actor, closing, services }, input, signal }) => {
+    .query(({ ctx: { actor, closing, projects, services }, input, signal }) => {
       if (input.file !== undefined) requireFilesScope(actor);
-      return services.vms.planImport(input, { actor, signal: signal ?? closing });
+      return services.vms.planImport({ ...input, project: projects.current }, { actor, signal: signal ?? closing });
     }),
   import: operatorProcedure
     .meta({
@@ -41,6 +41,6 @@ export const importProcedures = {
     .output(VmTaskSchema)
     .mutation(({ ctx, input, signal }) => {
       requireFilesScope(ctx.actor);
-      return ctx.services.vms.import(input, toMutationContext(ctx, signal));
+      return ctx.services.vms.import({ ...input, project: ctx.projects.current }, toMutationContext(ctx, signal));
     }),
 };

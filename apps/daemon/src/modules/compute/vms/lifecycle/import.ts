@@ -102,6 +102,8 @@ const openOva = async (deps: VmsDeps, input: Pick<ImportVmInput, 'configuration'
   return { ...ova, file };
 };
 
+/** The project that the request's name has resolved to. */
+type InProject = Pick<VmSpec, 'project'>;
 type Source = {
   readonly hardware: ExportedHardware;
   /** The size of the disk files. The converted disks usually need at least this much space. */
@@ -110,21 +112,24 @@ type Source = {
 
 const planVm = async (
   deps: VmsDeps,
-  source: Source & { readonly options: ImportVmOptions },
+  source: Source & { readonly options: ImportVmOptions & InProject },
   context: RequestContext,
 ) => {
   const { hardware, options } = source;
-  const { name, start } = options;
+  const { name, project, start } = options;
   const imported = planImportedHardware(hardware, options);
   const { cpus, memoryBytes } = imported;
   const cluster = await readPlacementState(deps, context.signal);
   const settings = planNewSettings({ input: options, image: imported.settings, nodes: cluster.nodes });
   const requests = imported.nics.map(({ network, mac }) => ({ network, mac: mac ?? undefined, forwards: [] }));
-  const nics = await cluster.planNics({ name, requests });
+  const nics = await cluster.planNics({ name, project, requests });
   if (!start) cluster.requireSizeFits({ name, cpus, memoryBytes });
-  const pool = cluster.pool(options.pool ?? getDefaultPool(await readProjectLimits(deps, name, context.signal))).place;
+  const pool = cluster.pool(
+    options.pool ?? getDefaultPool(await readProjectLimits(deps, project, context.signal)),
+  ).place;
   const node = await cluster.place({
     name,
+    project,
     cpus,
     memoryBytes: start ? memoryBytes : 0,
     pools: [{ name: pool.name, bytes: source.contentBytes }],
@@ -132,7 +137,7 @@ const planVm = async (
     node: options.node,
     capabilities: getRequiredCapabilities(settings),
   });
-  const { fields, volume } = newVmIdentity(deps, name, context);
+  const { fields, volume } = newVmIdentity(deps, { name, project }, context);
   const disks = hardware.disks.map(({ capacityBytes }, index) => ({
     volume: volume(pool, `disk${index}`, 'qcow2'),
     // The job replaces the size of a disk that has a file with the size of the converted disk.
@@ -156,7 +161,11 @@ const planVm = async (
   return { spec, plan, allocationGuard: cluster.inventory.allocationGuard };
 };
 
-const planFromFile = async (deps: VmsDeps, input: ImportVmOptions & { file: string }, context: RequestContext) => {
+const planFromFile = async (
+  deps: VmsDeps,
+  input: ImportVmOptions & InProject & { file: string },
+  context: RequestContext,
+) => {
   const ova = await openOva(deps, input, context.signal);
   const contentBytes = ova.diskFiles.reduce((sum, member) => sum + (member?.length ?? 0), 0);
   const { plan, ...rest } = await planVm(
@@ -167,7 +176,11 @@ const planFromFile = async (deps: VmsDeps, input: ImportVmOptions & { file: stri
   return { ...rest, ova, plan: { ...plan, notes: [...ova.vm.notes, ...ova.notes, ...plan.notes] } };
 };
 
-const planTask = async (deps: VmsDeps, input: ImportVmInput, context: RequestContext): Promise<TaskPlan> => {
+const planTask = async (
+  deps: VmsDeps,
+  input: ImportVmInput & InProject,
+  context: RequestContext,
+): Promise<TaskPlan> => {
   const { ova, spec, plan, allocationGuard } = await planFromFile(deps, input, context);
   const { file, diskFiles, vm } = ova;
   return {
@@ -181,7 +194,7 @@ const planTask = async (deps: VmsDeps, input: ImportVmInput, context: RequestCon
 export const createImportOperations = (deps: VmsDeps, watch: (task: VmTask) => void) => ({
   /** Describes the VM that an import would create, and writes nothing. Throws the same errors as `import`. */
   planImport: async (
-    { file, hardware, ...options }: PlanVmImportInput,
+    { file, hardware, ...options }: PlanVmImportInput & InProject,
     context: RequestContext,
   ): Promise<VmImportPlan> => {
     requireNameFree(await deps.store.get(options.name, context.signal));
@@ -192,7 +205,7 @@ export const createImportOperations = (deps: VmsDeps, watch: (task: VmTask) => v
     throw new AppError('INVALID_INPUT', { message: 'an import plan requires either "file" or "hardware"' });
   },
   /** Starts an import. Throws `OVA_INVALID`, `IN_USE`, and the same errors as the creation of a VM. */
-  import: (input: ImportVmInput, context: RequestContext): Promise<VmTask> =>
+  import: (input: ImportVmInput & InProject, context: RequestContext): Promise<VmTask> =>
     createNewVmSubmitter(deps, watch)(
       { name: input.name, kind: 'vm.import' },
       () => planTask(deps, input, context),

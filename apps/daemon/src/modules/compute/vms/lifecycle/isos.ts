@@ -15,10 +15,11 @@ type Destination = { readonly record: { readonly spec: VmSpec; readonly node: st
  */
 export const resolveIsos = async (
   deps: VmsDeps,
-  { vm, iso, secondIso }: IsoNames & { readonly vm: { readonly name: string } },
+  { vm, iso, secondIso }: IsoNames & { readonly vm: Pick<VmSpec, 'project'> },
   signal: AbortSignal,
 ) => {
-  const resolve = async (name: string) => (await requireImage(deps, { name, kind: 'iso', vm: vm.name }, signal)).name;
+  const resolve = async (name: string) =>
+    (await requireImage(deps, { name, kind: 'iso', project: vm.project }, signal)).name;
   return { iso: iso ? await resolve(iso) : null, ...(secondIso && { secondIso: await resolve(secondIso) }) };
 };
 

@@ -8,7 +8,6 @@ import type { VmSpec } from '@quorate/core/compute/vm';
 import { getDefaultSize } from '@quorate/core/compute/vm-defaults';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { getProjectOf } from '@quorate/core/resources/names';
 import { resolveImageName } from '@quorate/core/resources/references';
 import { toBytes } from '@quorate/core/resources/size';
 import { findBuild } from '../../catalogs/service';
@@ -24,22 +23,22 @@ import { planNewSettings } from './hardware';
 export type NewVmImage = Pick<UsableImage, 'defaults' | 'kind' | 'name' | 'virtualBytes'> & {
   readonly sizeBytes: number | null;
 };
-type NewVm = { readonly name: string; readonly request: VmRequestSpec; readonly nodes: PlacementState['nodes'] };
+type NewVm = { readonly project: string; readonly request: VmRequestSpec; readonly nodes: PlacementState['nodes'] };
 
 const MIB = 2 ** 20;
 
 /**
- * Returns a ready image of the given kind, with its full name. `name` resolves in the project of the VM `vm`.
+ * Returns a ready image of the given kind, with its full name. `name` resolves in `project`.
  *
  * @throws AppError `NOT_FOUND`, `CONFLICT` during its import, or `IMAGE_INVALID` if it is of the other kind.
  */
 export const requireImage = async (
   { pools, resources }: VmsDeps,
-  { name, kind, vm }: Pick<UsableImage, 'name' | 'kind'> & { readonly vm: string },
+  { name, kind, project }: Pick<UsableImage, 'name' | 'kind'> & Pick<VmSpec, 'project'>,
   signal: AbortSignal,
 ): Promise<UsableImage> => {
   const images = await createPoolsStore(resources).images.read(signal);
-  const fullName = resolveImageName(name, getProjectOf(vm), (candidate) => images.get(candidate)?.value);
+  const fullName = resolveImageName(name, project, (candidate) => images.get(candidate)?.value);
   const image = await pools.image(fullName, signal);
   if (image.kind === kind) return image;
   const [actualKind, option] =
@@ -56,10 +55,10 @@ export const requireImage = async (
  * @throws The errors of `requireImage`, and AppError `INVALID_INPUT` if the disk is smaller than the image.
  */
 export const applyImageDefaults = async (deps: VmsDeps, vm: NewVm, signal: AbortSignal) => {
-  const { name, request } = vm;
+  const { project, request } = vm;
   const [image, iso] = await Promise.all([
     findDiskImage(deps, vm, signal),
-    request.iso === undefined ? null : requireImage(deps, { name: request.iso, kind: 'iso', vm: name }, signal),
+    request.iso === undefined ? null : requireImage(deps, { name: request.iso, kind: 'iso', project }, signal),
   ]);
   const size = getDefaultSize(image ?? iso);
   const diskBytes = toBytes(request.diskSize) ?? Math.max(size.diskBytes ?? MIB, getMinDiskBytes(image));
@@ -88,7 +87,7 @@ export const withDownloadedImage = async (
   const { arch, firmware } = getVmSettings(spec);
   const request = { image: disk.image, arch, by: spec.createdBy, node, pool: disk.volume.pool.name };
   const name = await deps.catalogs.provideBuild(request, run);
-  const image = await requireImage(deps, { name, kind: 'disk', vm: spec.name }, run.signal);
+  const image = await requireImage(deps, { name, kind: 'disk', project: spec.project }, run.signal);
   // The VM's hardware was planned and placed before the image could be inspected.
   if (image.defaults.firmware === 'uefi' && firmware !== 'uefi')
     throw new AppError('IMAGE_INVALID', {
@@ -110,11 +109,11 @@ export const withDownloadedImage = async (
   return { ...task, record: updated.value };
 };
 
-const findDiskImage = async (deps: VmsDeps, { name: vm, request, nodes }: NewVm, signal: AbortSignal) => {
+const findDiskImage = async (deps: VmsDeps, { project, request, nodes }: NewVm, signal: AbortSignal) => {
   const name = request.image;
   if (name === undefined) return null;
   if (!isCatalogImageName(name))
-    return requireImage(deps, { name, kind: 'disk', vm }, signal).catch(async (error: unknown) => {
+    return requireImage(deps, { name, kind: 'disk', project }, signal).catch(async (error: unknown) => {
       if (!isAppError(error, 'NOT_FOUND')) throw error;
       const suggestion = await deps.catalogs.suggest(name, signal);
       const hint = `${suggestion ?? ''} Run "quorate image list" or "quorate image catalog list" to list the images.`;
@@ -124,7 +123,7 @@ const findDiskImage = async (deps: VmsDeps, { name: vm, request, nodes }: NewVm,
   const { arch } = planNewSettings({ input: request, image: entry.defaults, nodes });
   const build = findBuild(entry, arch);
   const pending: NewVmImage = { name, kind: 'disk', sizeBytes: null, virtualBytes: null, defaults: {} };
-  const image = build === null ? pending : await requireImage(deps, { name: build, kind: 'disk', vm }, signal);
+  const image = build === null ? pending : await requireImage(deps, { name: build, kind: 'disk', project }, signal);
   return { ...image, defaults: { ...image.defaults, ...entry.defaults } };
 };
 

@@ -51,7 +51,16 @@ const recordVm = async (state: 'running' | 'stopped', { ha = false } = {}): Prom
   const hardware = { cpus: 1, memoryBytes: 2 ** 30, iso: null, seed: null, nics: [] };
   const disks = [{ volume: DISK, sizeBytes: 2 ** 20, image: null }];
   const history = { snapshots: [], createdAt: '', createdBy: 'ada' };
-  const spec: VmSpec = { id: randomUUID(), ...WEB, ...hardware, disks, ha, startOrder: 100, ...history };
+  const spec: VmSpec = {
+    id: randomUUID(),
+    ...WEB,
+    project: 'default',
+    ...hardware,
+    disks,
+    ha,
+    startOrder: 100,
+    ...history,
+  };
   n1.vms.set(spec.id, { spec, fence: '1', state });
   const put = store().put({ v: 1, spec, node: 'n1', desired: state, task: null, generation: 1 });
   await server.client.txn({ compares: [], then: [put] }, { signal });
@@ -188,7 +197,7 @@ describe('an in-place restore', () => {
   const restore = async (restoreDisks: (input: unknown, run: { signal: AbortSignal }) => Promise<unknown>) => {
     const { id } = await recordVm('stopped');
     const contents = { disks: [{ virtualBytes: 2 ** 20 }], devices: { disks: [{}] }, firmwareVolumes: [] };
-    const template = { id, ...WEB, ...contents, settings: {} };
+    const template = { id, ...WEB, project: 'default', ...contents, settings: {} };
     const backups = { getVmTemplate: async () => template, restoreDisks };
     const replica = startReplica(server.client, { nodes: [n1], backups });
     const input = { id: 'backup', confirm: 'web', start: false, deleteSnapshots: false };

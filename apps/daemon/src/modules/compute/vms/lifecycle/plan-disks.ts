@@ -38,7 +38,7 @@ export const validateDisks = (vm: SomeVmSettings, disks: readonly Pick<VmDisk, '
 type DiskContext = {
   readonly cluster: PlacementState;
   readonly defaultPool: PoolLocation;
-  readonly vm: Pick<VmSpec, 'name' | 'ha'>;
+  readonly vm: Pick<VmSpec, 'project' | 'ha'>;
 };
 
 /**
@@ -58,7 +58,8 @@ export const planDisk = async (
       hint: 'Use a shared pool for every disk of the VM.',
     });
   const name = request.image;
-  const image = name === undefined ? null : await requireImage(deps, { name, kind: 'disk', vm: vm.name }, signal);
+  const image =
+    name === undefined ? null : await requireImage(deps, { name, kind: 'disk', project: vm.project }, signal);
   const sizeBytes = request.sizeBytes ?? (getMinDiskBytes(image) || EMPTY_DISK_BYTES);
   requireDiskFits(sizeBytes, image);
   const limits = normalizeLimits(request.limits);

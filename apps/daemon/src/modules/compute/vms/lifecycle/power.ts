@@ -5,13 +5,13 @@
 import type { RebootVmInput, StartVmInput, StopVmInput } from '@quorate/core/api/vms';
 import type { TaskKindName } from '@quorate/core/compute/task-kinds';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
-import { AppError } from '@quorate/core/errors/app-error';
+import { toVmSubject } from '@quorate/core/events/event';
 import { z } from 'zod';
 import type { VmRecord } from '../../definitions/vm';
 import { hasLostItsNode, planOnAnotherNode } from '../ha/failover';
 import { getRequirements, readPlacementState } from '../placement/placement-state';
 import type { VmsDeps } from '../state/deps';
-import { createOperationFactory, type Named } from '../state/operation';
+import { createOperationFactory, type Named, requireNotLost } from '../state/operation';
 import { requireStopped } from '../state/queries';
 import { requireNotRunningElsewhere } from '../state/running-elsewhere';
 import { defineTaskHandler, storeStatus, type TaskContext, type TaskHandler } from '../state/tasks';
@@ -52,11 +52,7 @@ export const createPowerOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
   const defineChange = createChangeFactory(deps, hooks);
   return {
     start: defineChange('vm.start', async (record, { bootIso }: StartVmInput, signal) => {
-      if (record.lost !== undefined)
-        throw new AppError('VM_STATE', {
-          message: `VM ${record.spec.name} was lost with its node and has not been restored yet`,
-          hint: 'Run "quorate site restore".',
-        });
+      requireNotLost(record);
       const bootOnce = bootIso === undefined ? {} : await planBootFromIso(deps, { record, bootIso }, signal);
       const starting: VmRecord = {
         ...record,
@@ -90,7 +86,7 @@ export const createPowerHandlers = (deps: VmsDeps): readonly TaskHandler[] => {
     await storeStatus(deps, { name: spec.name, finishedJobId: run.id }, run.signal);
     deps.events.record({
       type,
-      subject: spec.name,
+      ...toVmSubject(spec),
       detail: `VM ${spec.name} ${type === 'vm.started' ? 'started' : 'stopped'} on node ${node}${suffix}`,
     });
   };

@@ -4,7 +4,6 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import type { RestoreVmBackupInput } from '@quorate/core/api/vm-backups';
 import type { NicSpec } from '@quorate/core/api/vm-spec';
 import { type CloneVmInput, type CreateVmInput, type VmTask, vmKind } from '@quorate/core/api/vms';
 import { getRequiredCapabilities } from '@quorate/core/compute/capabilities';
@@ -17,6 +16,7 @@ import {
   FullNameSchema,
   getOwnedVolumes,
   getSlot,
+  getVolumePrefix,
   type PoolLocation,
   type VmSpec,
   type Volume,
@@ -24,6 +24,8 @@ import {
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
+import { toVmSubject } from '@quorate/core/events/event';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { z } from 'zod';
 import type { StoredVm } from '../../definitions/vm';
 import { getDiskOptions } from '../../definitions/vm-backup-devices';
@@ -55,7 +57,7 @@ import { planNewSettings } from './hardware';
 import { resolveIsos, withInsertedIsos } from './isos';
 import { applyImageDefaults, withDownloadedImage } from './new-vm-image';
 import { choosePool, planNewVmDisks, withShortForms } from './plan-disks';
-import { planRestoredVm } from './restore-plan';
+import { planRestoredVm, type RestoreRequest } from './restore-plan';
 import { waitForFirstNode } from './wait-for-local-node';
 
 const DEFAULT_NICS: NicSpec[] = [{ network: 'default' }];
@@ -64,16 +66,20 @@ const DEFAULT_NICS: NicSpec[] = [{ network: 'default' }];
  * Returns the identity fields of a new VM and a function that names its volumes. Every retry of a request gets the same
  * ID, except after a cluster restore, when a node may still have the VM of an attempt that the cluster has forgotten.
  */
-export const newVmIdentity = ({ clock, generation }: VmsDeps, name: string, { actor, idempotency }: RequestContext) => {
+export const newVmIdentity = (
+  { clock, generation }: VmsDeps,
+  { name, project }: Pick<VmSpec, 'name' | 'project'>,
+  { actor, idempotency }: RequestContext,
+) => {
   const id = uuidFromBytes(idempotency?.seed(`VM ${name} in generation ${generation}`) ?? randomBytes(16));
   const volume = (pool: PoolLocation, suffix: string, format: Volume['format']): Volume => ({
     pool,
-    name: `${name}-${id.slice(0, 8)}-${suffix}.${format}`,
+    name: `${getVolumePrefix({ id, name })}-${suffix}.${format}`,
     format,
   });
   return {
     volume,
-    fields: { id, name, snapshots: [], createdAt: new Date(clock.now()).toISOString(), createdBy: actor.name },
+    fields: { id, name, project, snapshots: [], createdAt: new Date(clock.now()).toISOString(), createdBy: actor.name },
   };
 };
 
@@ -101,31 +107,37 @@ export const withMetadata = (vm: StoredVm, metadata: StoredVm['value']['metadata
 
 const planCreate = async (deps: VmsDeps, input: CreateVmInput, context: RequestContext): Promise<TaskPlan> => {
   const { signal } = context;
-  const { name, labels, description } = input.metadata;
+  const { name, project = DEFAULT_PROJECT, labels, description } = input.metadata;
   const request = withShortForms(input.spec);
   const { ha = false, cloudInit, nics: nicSpecs = DEFAULT_NICS } = request;
   const start = request.powerState !== 'stopped';
   const [cluster, limits] = await Promise.all([
     readPlacementState(deps, signal),
-    readProjectLimits(deps, name, signal),
+    readProjectLimits(deps, project, signal),
   ]);
   const { nodes } = cluster;
-  const { image, iso, cpus, memoryBytes, diskBytes } = await applyImageDefaults(deps, { name, request, nodes }, signal);
-  const placement = planPlacementRules(undefined, { ...request, name });
+  const { image, iso, cpus, memoryBytes, diskBytes } = await applyImageDefaults(
+    deps,
+    { project, request, nodes },
+    signal,
+  );
+  const placement = planPlacementRules(deps, { project }, request);
   // The node is not known yet. Placement checks the port forwards against each candidate node.
   const requests = nicSpecs.map(({ forwards = [], ...nic }) => ({ ...nic, forwards }));
-  const nics = await cluster.planNics({ name, requests });
-  const seedPlan = await planNewSeed(deps, { name, cloudInit, image, nics }, context);
+  const nics = await cluster.planNics({ name, project, requests });
+  const { fields, volume } = newVmIdentity(deps, { name, project }, context);
+  const seedPlan = await planNewSeed(deps, { id: fields.id, name, cloudInit, image, nics }, context);
   if (!start) cluster.requireSizeFits({ name, cpus, memoryBytes });
   const settings = planNewSettings({ input: request, image: (image ?? iso)?.defaults, nodes });
-  const isos = await resolveIsos(deps, { vm: { name }, secondIso: request.secondIso }, signal);
+  const isos = await resolveIsos(deps, { vm: { project }, secondIso: request.secondIso }, signal);
   const pool = await choosePool(request, cluster, limits);
   const first = { pool, sizeBytes: diskBytes, image: image?.name ?? null };
-  const newDisks = { vm: { name, ha }, specs: request.disks, settings, cluster, first };
+  const newDisks = { vm: { project, ha }, specs: request.disks, settings, cluster, first };
   const plannedDisks = await planNewVmDisks(deps, newDisks, signal);
   const pools = plannedDisks.map((disk) => ({ name: disk.pool.name, bytes: 0 }));
   const node = await cluster.place({
     name,
+    project,
     cpus,
     memoryBytes: start ? memoryBytes : 0,
     pools,
@@ -135,7 +147,6 @@ const planCreate = async (deps: VmsDeps, input: CreateVmInput, context: RequestC
     labels,
     capabilities: getRequiredCapabilities(settings),
   });
-  const { fields, volume } = newVmIdentity(deps, name, context);
   const disks = plannedDisks.map(({ pool: diskPool, ...disk }, slot) => ({
     ...disk,
     volume: volume(diskPool, `disk${slot}`, 'qcow2'),
@@ -179,11 +190,12 @@ const planClone = async (
   for (; !isConfirmed(deps, original.value); original = await findVm(deps, name, signal))
     await confirmRecord(deps, original, signal);
   const { spec: originalSpec, node } = original.value;
+  const { project } = originalSpec;
   await requireIdle(deps, original.value, signal);
   await requireStopped(deps, { record: original.value, to: 'clone it' }, signal);
   const pools = originalSpec.disks.map(({ volume }) => ({ name: volume.pool.name, bytes: 0 }));
   const requests = originalSpec.nics.map(toClonedNicRequest);
-  const nics = await cluster.planNics({ name: as, requests });
+  const nics = await cluster.planNics({ name: as, project, requests });
   await cluster.place({
     ...getRequirements(originalSpec),
     name: as,
@@ -194,7 +206,7 @@ const planClone = async (
     labels: original.value.metadata?.labels,
     ignoresRules: !start,
   });
-  const { fields, volume } = newVmIdentity(deps, as, context);
+  const { fields, volume } = newVmIdentity(deps, { name: as, project }, context);
   const disks = originalSpec.disks.map((disk, index) => ({
     ...disk,
     volume: volume(disk.volume.pool, `disk${getSlot(disk, index)}`, disk.volume.format),
@@ -220,21 +232,21 @@ const planClone = async (
  * Plans a restore from the backup alone, because the original VM, its node and its image may be gone. The volumes get
  * new names even if the VM keeps the original's ID, because a pool may still contain the original's volumes.
  */
-const planRestore = async (deps: VmsDeps, input: RestoreVmBackupInput, context: RequestContext): Promise<TaskPlan> => {
+const planRestore = async (deps: VmsDeps, input: RestoreRequest, context: RequestContext): Promise<TaskPlan> => {
   const { signal } = context;
-  const { id, as: name, start } = input;
+  const { id, as: name, project, start } = input;
   const cluster = await readPlacementState(deps, signal);
   const template = await deps.backups.getVmTemplate(id, signal);
   const { cpus, memoryBytes, placement, labels, includesSeed, disks: backupDisks } = template;
-  const limits = await readProjectLimits(deps, name, signal);
+  const limits = await readProjectLimits(deps, project, signal);
   const { identity, nics, pool, ha } = await planRestoredVm(deps, { input, template, cluster, limits }, signal);
   const pools = [{ name: pool.name, bytes: 0 }];
   // The rules must not prevent a restore, for example in a rebuilt cluster whose nodes have no labels yet.
-  const requirements = { name, cpus, pools, nics, placement, labels, node: input.node, ignoresRules: !start };
+  const requirements = { name, project, cpus, pools, nics, placement, labels, node: input.node, ignoresRules: !start };
   const settings = getVmSettings(template.settings);
   const capabilities = getRequiredCapabilities(settings);
   const node = await cluster.place({ ...requirements, capabilities, memoryBytes: start ? memoryBytes : 0 });
-  const { fields, volume } = newVmIdentity(deps, name, context);
+  const { fields, volume } = newVmIdentity(deps, { name, project }, context);
   const disks = backupDisks.map(({ virtualBytes }, index) => ({
     ...getDiskOptions(template.devices, index),
     volume: volume(pool, `disk${index}`, 'qcow2'),
@@ -283,7 +295,7 @@ export const createProvisioning = (deps: VmsDeps, watch: (task: VmTask) => void)
     create: (input: CreateVmInput, context: RequestContext) =>
       submit({ name: input.metadata.name, kind: 'vm.create' }, () => planCreate(deps, input, context), context),
     /** Restores a backup as a new VM. Throws the same errors as `create`. */
-    restore: (input: RestoreVmBackupInput, context: RequestContext) =>
+    restore: (input: RestoreRequest, context: RequestContext) =>
       submit({ name: input.as, kind: 'vm.restore' }, () => planRestore(deps, input, context), context),
     /** Clones a stopped VM. Throws the same errors as `create`, and also `VM_BUSY` and `VM_STATE`. */
     clone: (input: CloneVmInput, context: RequestContext) =>
@@ -304,7 +316,7 @@ export const defineAndStart = async (deps: VmsDeps, task: TaskContext, planned: 
   await call(record.desired === 'running' ? vmCalls.start : vmCalls.define, { ...fenced, spec });
   deps.events.record({
     type: 'vm.created',
-    subject: spec.name,
+    ...toVmSubject(spec),
     detail: `VM ${spec.name} was created${record.desired === 'running' ? ' and started' : ''} on node ${record.node}`,
   });
 };

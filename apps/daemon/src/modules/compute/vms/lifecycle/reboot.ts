@@ -5,6 +5,7 @@
 import { hasProcess } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
+import { toVmSubject } from '@quorate/core/events/event';
 import { z } from 'zod';
 import type { VmRecord } from '../../definitions/vm';
 import type { VmsDeps } from '../state/deps';
@@ -53,7 +54,7 @@ export const createRebootHandler = (deps: VmsDeps): TaskHandler =>
       deps.failpoint('reboot.started');
       deps.events.record({
         type: 'vm.rebooted',
-        subject: name,
+        ...toVmSubject(record.spec),
         detail: `VM ${name} was rebooted on node ${record.node}.`,
       });
       return (current) => ({ ...current, desired: 'running' });

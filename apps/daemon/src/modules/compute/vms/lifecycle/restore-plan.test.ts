@@ -10,13 +10,21 @@ import type { VmsDeps } from '../state/deps';
 import { planRestoredVm } from './restore-plan';
 
 const POOLS = ['local', 'nas'].map((name) => ({ place: { name, type: 'dir', path: null }, isShared: name === 'nas' }));
-const toNetwork = (name: string) => ({ name, type: 'bridge', bridge: name, cidr: null, gateway: null }) as const;
+const toNetwork = (name: string) =>
+  ({ name, project: 'default', type: 'bridge', bridge: name, cidr: null, gateway: null }) as const;
 const DISK_OPTIONS = { slot: 3, bus: 'sata', serial: 'DATA', limits: { iops: 100 } };
 const NIC_OPTIONS = { slot: 2, model: 'e1000', vlan: 20 };
 const MAC = '00:50:56:00:00:01';
 const NEW_MAC = '52:54:00:00:00:02';
 const spec = VmSpecSchema.parse({
-  ...{ id: '00000000-0000-4000-8000-000000000001', name: 'erp', cpus: 1, memoryBytes: 2 ** 24, ha: true },
+  ...{
+    id: '00000000-0000-4000-8000-000000000001',
+    name: 'erp',
+    project: 'default',
+    cpus: 1,
+    memoryBytes: 2 ** 24,
+    ha: true,
+  },
   ...{ iso: null, seed: null, startOrder: 100, snapshots: [], createdAt: '', createdBy: 'ada', loginUser: 'debian' },
   disks: [
     { volume: { pool: POOLS[1]?.place, name: 'd', format: 'qcow2' }, sizeBytes: 1, image: null, ...DISK_OPTIONS },
@@ -26,7 +34,7 @@ const spec = VmSpecSchema.parse({
 const devices = toBackupDevices(spec);
 
 /** `idsOnNode` are the VMs that the only node reports. */
-const plan = (request: object, { idsOnNode = [] as string[] } = {}) => {
+const plan = (request: object, { idsOnNode = [] as string[], hasMoved = false } = {}) => {
   const addresses = createAddressIndex();
   const deps = {
     allocations: { addresses },
@@ -37,13 +45,17 @@ const plan = (request: object, { idsOnNode = [] as string[] } = {}) => {
   const cluster = {
     pools: POOLS,
     pool: (name: string) => POOLS.find(({ place }) => place.name === name),
-    planNics: async ({ name, requests }: Parameters<PlacementState['planNics']>[0]) => {
+    planNics: async ({ name, project, requests }: Parameters<PlacementState['planNics']>[0]) => {
       const resolved = requests.map((nic) => ({ ...nic, network: { ...toNetwork(nic.network), range: null } }));
-      return planNics({ ...others, name, requests: resolved });
+      return planNics({ ...others, name, project, requests: resolved });
     },
   };
-  const input = RestoreVmBackupInputSchema.parse({ id: 'backup000001', as: 'erp', ...request });
-  const template = { ...createBackupRecord(1).vm, id: spec.id, name: spec.name, networks: ['lan'], disks: [], devices };
+  const input = {
+    ...RestoreVmBackupInputSchema.parse({ id: 'backup000001', as: 'erp', ...request }),
+    project: 'default',
+  };
+  const owner = { id: spec.id, name: spec.name, isOrphaned: true, hasMoved };
+  const template = { ...createBackupRecord(1).vm, ...owner, networks: ['lan'], disks: [], devices };
   const restore = { input, template, cluster: cluster as unknown as PlacementState, limits: UNRESTRICTED_PROJECT_SPEC };
   return planRestoredVm(deps as unknown as VmsDeps, restore, new AbortController().signal);
 };
@@ -59,6 +71,12 @@ describe('planning a restore', () => {
     expect(copy).toMatchObject({ nics: [{ ...NIC_OPTIONS, mac: NEW_MAC }], pool: { name: 'local' }, ha: false });
     expect(copy.identity).not.toHaveProperty('id');
     expect(getDiskOptions(devices, 0)).toEqual(DISK_OPTIONS);
+  });
+
+  it('restores a copy under the old name of a VM that has moved to another project', async () => {
+    const copy = await plan({}, { idsOnNode: [spec.id], hasMoved: true });
+    expect(copy).toMatchObject({ nics: [{ mac: NEW_MAC }], ha: false });
+    expect(copy.identity).not.toHaveProperty('id');
   });
 
   it('drops the VLAN tag in another network, and gives an additional NIC a free slot', async () => {

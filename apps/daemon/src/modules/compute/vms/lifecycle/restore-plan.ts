@@ -1,7 +1,8 @@
 /**
  * Decides what a restored VM takes from its backup. Every restored VM gets the original's device layout, so that the
- * guest boots. A VM that is restored under the original's name also gets the original's identity: its ID, which is the
- * guest's system UUID and part of its cloud-init instance ID, its MAC and IP addresses, its port forwards, and HA.
+ * guest boots. A VM that is restored under the original's last name also gets the original's identity: its ID, which is
+ * the guest's system UUID and part of its cloud-init instance ID, its MAC and IP addresses, its port forwards, and HA.
+ * The identity of a VM that has moved belongs to its new project, so its earlier backups are always restored as copies.
  */
 
 import type { ProjectSpec } from '@quorate/core/api/projects';
@@ -21,10 +22,12 @@ import { LOCATE_TIMEOUT_MS } from '../state/locator';
 const NIC_OPTIONS = ['model', 'vlan', 'rateLimitMbps', 'securityGroups', 'antiSpoofing'] as const;
 
 type Template = Awaited<ReturnType<VmsDeps['backups']['getVmTemplate']>>;
+/** `project` is the project of the new VM, which can differ from that of the backup. */
+export type RestoreRequest = RestoreVmBackupInput & { readonly project: string };
 type Restore = {
   /** The limits of the VM's project. */
   readonly limits: ProjectSpec;
-  readonly input: RestoreVmBackupInput;
+  readonly input: RestoreRequest;
   readonly template: Template;
   readonly cluster: PlacementState;
 };
@@ -41,9 +44,7 @@ const requireOriginalGone = async ({ links, store }: VmsDeps, { id, name }: Temp
     return response?.vms.some((vm) => vm.id === id) ? [`on node ${node}`] : [];
   };
   const [location] =
-    record === undefined
-      ? (await Promise.all(links.connectedNodes().map(findOnNode))).flat()
-      : [`under the name ${record.value.spec.name}`];
+    record === undefined ? (await Promise.all(links.connectedNodes().map(findOnNode))).flat() : ['under another name'];
   if (location !== undefined)
     throw new AppError('CONFLICT', {
       message: `the original VM ${name} still exists ${location}`,
@@ -63,11 +64,13 @@ const planRestoredNics = async (deps: VmsDeps, restore: Restore, keepsIdentity: 
       // A backup that is restored into another project gets that project's networks of the same names.
       return { network: getLocalName(network), address: address ?? undefined, forwards };
     });
-  const planned = await cluster.planNics({ name: input.as, requests }).catch((error: unknown) => {
-    if (!keepsIdentity || input.nics !== undefined || !isAppError(error, 'IN_USE')) throw error;
-    const hint = 'Free the address, or keep the VM and MAC addresses but choose other IP addresses with --network.';
-    throw new AppError('IN_USE', { message: error.message, hint });
-  });
+  const planned = await cluster
+    .planNics({ name: input.as, project: input.project, requests })
+    .catch((error: unknown) => {
+      if (!keepsIdentity || input.nics !== undefined || !isAppError(error, 'IN_USE')) throw error;
+      const hint = 'Free the address, or keep the VM and MAC addresses but choose other IP addresses with --network.';
+      throw new AppError('IN_USE', { message: error.message, hint });
+    });
   const usedSlots = originals.slice(0, planned.length).map((nic, index) => getSlot(nic, index));
   const freeSlots = Array.from({ length: MAX_NICS }, (_, slot) => slot).filter((slot) => !usedSlots.includes(slot));
   return planned.map((nic, index) => {
@@ -112,7 +115,7 @@ const choosePool = ({ input, cluster, limits }: Restore, preferred: string | und
 export const planRestoredVm = async (deps: VmsDeps, restore: Restore, signal: AbortSignal) => {
   const { input, template } = restore;
   const { devices } = template;
-  const keepsIdentity = input.as === template.name && !input.newIdentity;
+  const keepsIdentity = input.as === template.name && !template.hasMoved && !input.newIdentity;
   if (keepsIdentity) await requireOriginalGone(deps, template, signal);
   const ha = input.ha ?? (keepsIdentity && devices.ha);
   return {

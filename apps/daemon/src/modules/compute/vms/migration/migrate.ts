@@ -10,7 +10,7 @@ import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
 import { ComputeNameSchema, hasProcess } from '@quorate/core/compute/vm';
 import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { getProjectOf } from '@quorate/core/resources/names';
+import { toVmSubject } from '@quorate/core/events/event';
 import { formatElapsed } from '@quorate/core/text/format';
 import { withTimeout } from '@quorate/kit/abort';
 import { randomHex } from '@quorate/kit/ids';
@@ -65,7 +65,7 @@ const planTask = async (
   const { spec, node: from, desired } = record;
   const { inventory, place, pool } = await readPlacementState(deps, signal);
   const isNewPool = name !== undefined && getAllDisks(spec).some(({ volume }) => volume.pool.name !== name);
-  if (isNewPool) await requireAllowedPool(deps.resources, { project: getProjectOf(spec.name), pool: name }, signal);
+  if (isNewPool) await requireAllowedPool(deps.resources, { project: spec.project, pool: name }, signal);
   if (node === from && !isNewPool)
     throw new AppError('INVALID_INPUT', {
       message: `VM ${spec.name} is already on node ${from}`,
@@ -268,7 +268,7 @@ const commitMigration = async (
   const { events, store } = deps;
   const { name } = spec;
   const detail = `VM ${name} was migrated ${from === to ? `on node ${to}` : `from ${from} to ${to}`}${pool === null ? '' : ` and now uses storage pool ${pool}`}${eventSuffix}`;
-  const event = await events.toPut({ type: 'vm.migrated', subject: name, detail }, run.signal);
+  const event = await events.toPut({ type: 'vm.migrated', ...toVmSubject(spec), detail }, run.signal);
   const finishedAt = new Date(deps.clock.now()).toISOString();
   deps.failpoint('migration.transferred');
   for (;;) {

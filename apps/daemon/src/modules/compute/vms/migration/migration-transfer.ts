@@ -21,6 +21,7 @@ import {
 import { hasOverlayNic } from '@quorate/core/compute/network-backend';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import {
+  getVolumePrefix,
   hasProcess,
   isPausedByDisk,
   type VmIso,
@@ -277,7 +278,7 @@ const planSavedMemory = (
     ? 'Revert the pending changes with "quorate vm set"'
     : "Specify the VM's current node with --node and another pool with --pool";
   if (blocker !== null) return reject(blocker, `${remedy}, or ${resume}.`);
-  return { pool, name: `${spec.name}-${spec.id.slice(0, 8)}-memory-${attempt}.raw`, format: 'raw' };
+  return { pool, name: `${getVolumePrefix(spec)}-memory-${attempt}.raw`, format: 'raw' };
 };
 
 /** Copies the disks' base images and the ISO images to the target. `bases` has the base of each disk, by slot. */

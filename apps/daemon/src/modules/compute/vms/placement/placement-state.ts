@@ -33,15 +33,14 @@ import { isAllowed } from '@quorate/core/compute/project-limits';
 import type { VmNic, VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Labels } from '@quorate/core/resources/metadata';
-import { getProjectOf } from '@quorate/core/resources/names';
-import { resolveReference } from '@quorate/core/resources/references';
 import { createSecurityGroupsStore } from '../../definitions/security-group';
 import type { KnownPool } from '../../pools/deps';
 import type { VmsDeps } from '../state/deps';
+import { toSpreadEntry } from '../state/spread';
 
 type VmRequirements = Omit<PlacementRequest, 'vm'> &
   Pick<PlacementVm, 'capabilities'> &
-  Pick<VmSpec, 'name' | 'cpus' | 'placement'> & {
+  Pick<VmSpec, 'name' | 'project' | 'cpus' | 'placement'> & {
     /** The memory to allocate, or 0 if the VM will not be started. In that case, no vCPUs are allocated either. */
     readonly memoryBytes: number;
     /** The required pools. `bytes` is the amount written immediately, or null to skip the free space check. */
@@ -56,8 +55,7 @@ type VmRequirements = Omit<PlacementRequest, 'vm'> &
     /** True if the node may be offline, because it applies the change when it returns. */
     readonly acceptsOfflineNode?: boolean;
   };
-type NicsRequest = {
-  readonly name: string;
+type NicsRequest = Pick<VmSpec, 'name' | 'project'> & {
   readonly requests: readonly (NicRequest & { readonly slot?: number })[];
   readonly currentNics?: readonly VmNic[];
   /** The VM's node. Without it, `place` checks the port forwards against each candidate node. */
@@ -120,10 +118,10 @@ export const readPlacementState = async (deps: VmsDeps, signal: AbortSignal) => 
         signal,
       ),
     /** Assigns addresses to a VM's NICs. Throws `NOT_FOUND`, `INVALID_INPUT`, `IN_USE` or `QUOTA_EXCEEDED`. */
-    planNics: ({ name, requests, currentNics = [], node = '' }: NicsRequest): Promise<VmNic[]> => {
+    planNics: ({ name, project, requests, currentNics = [], node = '' }: NicsRequest): Promise<VmNic[]> => {
       const neighbors = [...cluster.load.on(node).vms.values()].filter((vm) => vm.name !== name);
       const { addresses } = allocations;
-      return deps.networks.planNics({ name, requests, currentNics, node, neighbors, addresses }, signal);
+      return deps.networks.planNics({ name, project, requests, currentNics, node, neighbors, addresses }, signal);
     },
     /** Chooses a node and returns its name. Throws `NOT_FOUND` for an unknown pool, or a `toPlacementError`. */
     place: async (requirements: VmRequirements): Promise<string> => {
@@ -154,6 +152,7 @@ export type PlacementState = Awaited<ReturnType<typeof readPlacementState>>;
 /** Returns what an existing VM requires of a node to run there. */
 export const getRequirements = ({
   name,
+  project,
   cpus,
   memoryBytes,
   disks,
@@ -163,6 +162,7 @@ export const getRequirements = ({
   ...settings
 }: VmSpec): VmRequirements => ({
   name,
+  project,
   cpus,
   memoryBytes,
   pools: [...disks, ...unusedDisks].map(({ volume }) => ({ name: volume.pool.name, bytes: null })),
@@ -174,28 +174,28 @@ export const getRequirements = ({
 
 /** Returns a VM's rules after a request. */
 export const planPlacementRules = (
-  current: PlacementRules | undefined,
+  { store }: Pick<VmsDeps, 'store'>,
+  { project, placement: current }: Pick<VmSpec, 'project' | 'placement'>,
   {
-    name,
-    placement = {},
+    placement,
     spread,
-  }: {
-    readonly name: string;
-    readonly placement?: PlacementRulesInput | undefined;
-    readonly spread?: string[] | undefined;
-  },
-): PlacementRules | undefined => {
-  const fullNames = spread?.map((other) => resolveReference(other, getProjectOf(name)));
-  return mergePlacementRules(current, { ...placement, spread: fullNames });
-};
+  }: { readonly placement?: PlacementRulesInput | undefined; readonly spread?: string[] | undefined },
+): PlacementRules | undefined =>
+  mergePlacementRules(current, {
+    ...placement,
+    spread: spread?.map((name) => toSpreadEntry(name, project, store.cache)),
+  });
 
 const toVm = ({ store }: VmsDeps, requirements: VmRequirements): PlacementVm => {
-  const { name, cpus, memoryBytes, pools, nics, placement } = requirements;
+  const { name, project, cpus, memoryBytes, pools, nics, placement } = requirements;
+  const existing = store.cache.get(name)?.metadata;
   return {
+    id: existing?.id,
     name,
+    project,
     memoryBytes,
     cpus: memoryBytes === 0 ? 0 : cpus,
-    labels: requirements.labels ?? store.cache.get(name)?.metadata.labels ?? {},
+    labels: requirements.labels ?? existing?.labels ?? {},
     rules: compileRules(placement),
     pools: pools.map((pool) => pool.name),
     capabilities: requirements.capabilities,

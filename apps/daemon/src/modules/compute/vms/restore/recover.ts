@@ -7,6 +7,7 @@ import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import { seedCalls } from '@quorate/core/compute/seed-calls';
 import {
   getOwnedVolumes,
+  getVolumePrefix,
   includesVolume,
   type PoolLocation,
   type VmSpec,
@@ -135,6 +136,8 @@ const planFromBackup = async (deps: VmsDeps, current: VmSpec, planning: Planning
   const { backup, name } = request;
   if (backup === null) throw new AppError('NOT_FOUND', { message: 'the object store has no backup of the VM' });
   const template = await deps.backups.getVmTemplate(backup, signal);
+  if (template.id !== current.id)
+    throw new AppError('VM_BUSY', { message: 'another VM has taken its name during the site restore' });
   // A repeated recovery from the same backup gets the same names, and keeps the volumes that are already complete.
   const suffix = `g${deps.generation}-${backup.slice(-6)}`;
   const restored = planRestoredSpec(current, template, suffix);
@@ -144,7 +147,7 @@ const planFromBackup = async (deps: VmsDeps, current: VmSpec, planning: Planning
     volume && restored.volumes.includes(volume) ? relocate(volume) : undefined;
   const { includesSeed } = template;
   const format = includesSeed ? 'qcow2' : 'raw';
-  const seedName = `${name}-${current.id.slice(0, 8)}-seed-${suffix}.${format}`;
+  const seedName = `${getVolumePrefix(current)}-seed-${suffix}.${format}`;
   const seed = current.seed && relocate({ pool: current.seed.pool, name: seedName, format });
   const spec: VmSpec = {
     ...restored.spec,

@@ -2,7 +2,14 @@
 import type { DiskChange } from '@quorate/core/api/vm-restore-in-place';
 import type { Warning } from '@quorate/core/api/warnings';
 import { FIRMWARE_VOLUME_SUFFIXES, mapFirmwareKinds } from '@quorate/core/compute/firmware';
-import { getOwnedVolumes, getSlot, type PoolLocation, type VmSpec, type Volume } from '@quorate/core/compute/vm';
+import {
+  getOwnedVolumes,
+  getSlot,
+  getVolumePrefix,
+  type PoolLocation,
+  type VmSpec,
+  type Volume,
+} from '@quorate/core/compute/vm';
 import {
   FIRST_DISK_SLOT,
   findDisk,
@@ -33,7 +40,7 @@ export const planRestoredSpec = (current: VmSpec, backup: BackupContents, suffix
   const firstPool = requireDisk(current, FIRST_DISK_SLOT).volume.pool;
   const nameVolume = (part: string, pool: PoolLocation = firstPool): Volume => ({
     pool,
-    name: `${current.name}-${current.id.slice(0, 8)}-${part}-${suffix}.qcow2`,
+    name: `${getVolumePrefix(current)}-${part}-${suffix}.qcow2`,
     format: 'qcow2',
   });
   const disks = backup.disks.map(({ virtualBytes }, index): SlottedDisk => {

@@ -6,15 +6,24 @@ import type { RestoreInPlaceInput, RestoreInPlacePlan } from '@quorate/core/api/
 import type { VmChange, VmTask } from '@quorate/core/api/vms';
 import { requireUnprotected } from '@quorate/core/compute/deletion-protection';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
-import { getOwnedVolumes, includesVolume, type VmSpec, type Volume, VolumeSchema } from '@quorate/core/compute/vm';
+import {
+  getOwnedVolumes,
+  getVolumePrefix,
+  includesVolume,
+  type VmSpec,
+  type Volume,
+  VolumeSchema,
+} from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { toVmSubject } from '@quorate/core/events/event';
 import { randomHex } from '@quorate/kit/ids';
 import { z } from 'zod';
 import { commit } from '../../../../platform/store/txn';
 import type { JobRun } from '../../../jobs/job-kind';
 import type { VmRecord } from '../../definitions/vm';
 import type { Progress } from '../../definitions/vm-operation';
+import { findTaskVm } from '../../vm-job';
 import { hasLostItsNode, planOnAnotherNode } from '../ha/failover';
 import { writeNewSeed } from '../lifecycle/cloud-init';
 import { validateDisks } from '../lifecycle/plan-disks';
@@ -30,6 +39,7 @@ import {
   supersededError,
   type TaskContext,
   type TaskHandler,
+  throwVmNotFound,
   withReservedDiskSpace,
 } from '../state/tasks';
 import { waitForChange } from '../state/wait-for-change';
@@ -50,7 +60,7 @@ const PayloadSchema = z.object({
 const MAX_PENDING_CLEANUPS = 8;
 const APPLY_TIMEOUT_MS = 60_000;
 
-/** Creates the API methods. Both throw `NOT_FOUND` if the backup or its VM does not exist. */
+/** Creates the API methods. Both throw `NOT_FOUND` unless the backup's VM exists in the backup's project. */
 export const createRestoreInPlaceOperations = (deps: VmsDeps) => ({
   /** Returns what a restore would change, and changes nothing. */
   planRestoreInPlace: async (id: string, signal: AbortSignal): Promise<RestoreInPlacePlan> => {
@@ -86,26 +96,29 @@ export const createRestoreInPlaceHandler = (deps: VmsDeps, startVm: StartVm): Ta
   return {
     kind: KIND,
     run: async (payload, run) => {
-      const { name } = payload;
-      const isSwitched = (await findVm(deps, name, run.signal)).value.spec.revertedBy === run.id;
-      if (!isSwitched) await task.run(payload, run);
+      // The task is done after the switch, so the VM can have another name when the job is retried.
+      const { spec } = (await findTaskVm(deps.store, payload, run.signal)) ?? throwVmNotFound(payload.name);
+      const { name, revertedBy } = spec;
+      if (revertedBy !== run.id) await task.run(payload, run);
       deps.failpoint('restore-in-place.switched');
       await finishRestore(deps, { name, startVm: PayloadSchema.parse(payload).start ? startVm : null }, run);
     },
   };
 };
 
-const originalNotFoundError = ({ name }: Template): AppError =>
+const originalNotFoundError = ({ name, project }: Template): AppError =>
   new AppError('NOT_FOUND', {
-    message: `the VM ${name} from which this backup was created no longer exists`,
+    message: `the VM ${name} from which this backup was created no longer exists in project ${project}`,
     hint: 'Restore the backup as a new VM: run "quorate vm backup restore" without --in-place.',
   });
 
-/** Finds the VM by its ID, because another VM may have taken the name of a deleted original. */
+/** Another VM may have taken the original's name, and a VM that has moved must not get data of its old project. */
+const isOriginal = (spec: VmSpec, { id, project }: Template): boolean => spec.id === id && spec.project === project;
+
 const findOriginal = async ({ backups, store }: VmsDeps, backupId: string, signal: AbortSignal) => {
   const template = await backups.getVmTemplate(backupId, signal);
   const [found] = (await store.read(signal)).find('id', template.id);
-  if (found === undefined) throw originalNotFoundError(template);
+  if (found === undefined || !isOriginal(found.value.spec, template)) throw originalNotFoundError(template);
   return { record: found.value, template };
 };
 
@@ -138,7 +151,7 @@ const planStoppedRecord = async (
 type Request = { readonly record: VmRecord; readonly template: Template; readonly input: RestoreInPlaceInput };
 
 const planTask = async (deps: VmsDeps, { record, template, input }: Request, signal: AbortSignal): Promise<Plan> => {
-  if (record.spec.id !== template.id) throw originalNotFoundError(template);
+  if (!isOriginal(record.spec, template)) throw originalNotFoundError(template);
   requireUnprotected(record.spec, 'replace the disks of');
   const stopped = await planStoppedRecord(deps, record, signal);
   requireConfirmation(record.spec, input);
@@ -176,7 +189,7 @@ const planSeed = async (
   const { sizeBytes } = await links.call({ node, call: volumeCalls.inspect }, { volume: spec.seed }, { signal });
   if (sizeBytes !== null) return null;
   const format = template.includesSeed ? 'qcow2' : 'raw';
-  return { pool: spec.seed.pool, name: `${spec.name}-${spec.id.slice(0, 8)}-seed-${volumeSuffix}.${format}`, format };
+  return { pool: spec.seed.pool, name: `${getVolumePrefix(spec)}-seed-${volumeSuffix}.${format}`, format };
 };
 
 const restoreAndSwitch = async (
@@ -233,7 +246,7 @@ const switchVolumes = async (
     });
     const cleanup: Progress = { ...operation.value.progress, step: 'deleting-volumes', volumes: replaced, untilMs: 0 };
     const detail = `VM ${name} was restored in place from backup ${backup}`;
-    const event = await events.toPut({ type: 'vm.restored', subject: name, detail }, signal);
+    const event = await events.toPut({ type: 'vm.restored', ...toVmSubject(spec), detail }, signal);
     const { compares, then } = inventory.allocationGuard;
     const txn = {
       compares: [

@@ -50,13 +50,17 @@ export const unconfirmVmRecords = async (
   await createClaimsStore(etcd).close(claimSeconds, signal);
   // The recovered cluster issued fencing tokens that start at its start time in microseconds.
   const validUpToFence = String(BigInt(Math.floor(recoveredAtMs)) * 1_000n);
+  // Another replica can rename a VM in the meantime.
+  const findCurrent = async ({ spec: { id, name } }: VmRecord) => {
+    const named = await store.get(name, signal);
+    return named?.value.spec.id === id ? named : (await store.read(signal)).find('id', id)[0];
+  };
 
   for (const { value } of (await store.inventory(signal)).vms) {
-    const { name } = value.spec;
     for (
-      let found = await store.get(name, signal);
+      let found = await findCurrent(value);
       found?.value.generation === generation;
-      found = await store.get(name, signal)
+      found = await findCurrent(value)
     ) {
       const task = found.value.task && { ...found.value.task, generation: NO_GENERATION };
       const record: VmRecord = { ...found.value, generation: NO_GENERATION, task, validUpToFence };
@@ -64,7 +68,7 @@ export const unconfirmVmRecords = async (
         (
           await commit(
             { etcd },
-            { compares: [store.unchanged(name, found.modRevision)], then: [store.put(record)] },
+            { compares: [store.unchanged(found.name, found.modRevision)], then: [store.put(record)] },
             { signal },
           )
         ).ok

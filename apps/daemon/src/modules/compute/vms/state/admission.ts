@@ -9,7 +9,6 @@ import { getVmDemand, getVmUsage, needsMore } from '@quorate/core/compute/projec
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import { AppError } from '@quorate/core/errors/app-error';
-import { getProjectOf } from '@quorate/core/resources/names';
 import type { Txn } from '../../../../platform/store/txn';
 import { admitToProject } from '../../admission/admission';
 import { getCountedUsage, mayBeRunning } from '../../admission/usage';
@@ -53,7 +52,7 @@ export const admitVm = async (
   const inventory = growsInCluster && allocationGuard === undefined ? await store.inventory(signal) : undefined;
   let guard = allocationGuard ?? inventory?.allocationGuard;
   if (needsMore(change)) {
-    const request = { ...change, project: getProjectOf(spec.name), vm: spec.name, allocationGuard: guard };
+    const request = { ...change, project: spec.project, vm: spec.name, allocationGuard: guard };
     guard = await admitToProject(resources, request, signal);
   }
   // The cache is at least as recent as the guard.
@@ -93,9 +92,9 @@ const requireUnusedId = (store: VmsDeps['store'], { id, name }: VmSpec): void =>
   });
 };
 
-/** Returns the limits of the project of the VM with this full name. Throws `NOT_FOUND`. */
+/** Returns the limits of a project. Throws `NOT_FOUND`. */
 export const readProjectLimits = async (
   { resources }: Pick<VmsDeps, 'resources'>,
-  name: string,
+  project: string,
   signal: AbortSignal,
-): Promise<ProjectSpec> => (await requireProject(resources, getProjectOf(name), signal)).spec;
+): Promise<ProjectSpec> => (await requireProject(resources, project, signal)).spec;

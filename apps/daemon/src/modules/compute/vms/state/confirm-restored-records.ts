@@ -4,9 +4,11 @@
  * report.
  */
 
-import { hasProcess, type VmStatus } from '@quorate/core/compute/vm';
+import { hasProcess, type VmSpec, type VmStatus } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
+import { toVmSubject } from '@quorate/core/events/event';
+import { getLocalName, isFullNameIn, toFullName } from '@quorate/core/resources/names';
 import { withTimeout } from '@quorate/kit/abort';
 import { commit } from '../../../../platform/store/txn';
 import { createFenceOffsetStore } from '../../../jobs/fencing/store';
@@ -65,9 +67,43 @@ export const notLocatedError = (name: string, unreachable: readonly string[]): A
     message: `cannot locate VM ${name} after the cluster was restored or recovered, because these nodes have not reported their VMs yet: ${unreachable.join(', ')}`,
   });
 
+/** Returns the name for a VM that a node has reported under a name that is taken. */
+export const getFallbackName = ({ id, name, project }: VmSpec): string =>
+  toFullName(`${getLocalName(name).slice(0, 30)}-${id.slice(0, 8)}`, project);
+
+/**
+ * Returns the spec for a restored record. It follows a rename or a move that is newer than the record, because a moved
+ * VM may hold data that the members of its old project must not get. An older copy has missed the rename or the move.
+ */
+const mergeSpecs = async (
+  { store }: VmsDeps,
+  { recorded, reported, isNewer }: { readonly recorded: VmSpec; readonly reported: VmSpec; readonly isNewer: boolean },
+  signal: AbortSignal,
+): Promise<VmSpec> => {
+  const { createdAt, createdBy } = recorded;
+  const isMoved = reported.project !== recorded.project;
+  if (isNewer && reported.name !== recorded.name && isFullNameIn(reported.name, reported.project)) {
+    const cache = await store.read(signal);
+    const name = [reported.name, ...(isMoved ? [getFallbackName(reported)] : [])].find(
+      (candidate) => cache.get(candidate) === undefined && !cache.unreadable().includes(candidate),
+    );
+    if (name !== undefined) return { ...reported, name, createdAt, createdBy };
+  }
+  return isMoved ? recorded : { ...reported, name: recorded.name, createdAt, createdBy };
+};
+
+/** The failure of an earlier job can name the old project, and a manifest set would prune a VM with a new name. */
+const withoutOldName = ({ metadata, ...record }: VmRecord): VmRecord => ({
+  ...record,
+  metadata: { ...metadata, createdBySet: undefined },
+  change: undefined,
+  task: null,
+});
+
 /**
  * Updates the record with the node and the spec of the copy that has the highest fencing token. Tokens keep increasing
- * across restores. The caller must read the record again, because another replica may have written it first.
+ * across restores. The caller must read the record again, because another replica may have written it first, and
+ * because the VM may have another name now.
  *
  * @throws AppError `NODE_UNREACHABLE` if no node has the VM and a node does not respond, or `VM_BUSY` if the VM is
  *   being migrated or is still claimed on its recorded node.
@@ -77,8 +113,8 @@ export const confirmRecord = async (
   { value: record, modRevision }: StoredVm,
   signal: AbortSignal,
 ): Promise<void> => {
-  const { claims, events, generation, links, store } = deps;
-  const { id, name, createdAt, createdBy } = record.spec;
+  const { generation, links } = deps;
+  const { id, name } = record.spec;
   const queryNode = async (node: string) => {
     const response = await links
       .call({ node, call: vmCalls.specs }, { id }, { signal: withTimeout(signal, LOCATE_TIMEOUT_MS) })
@@ -108,30 +144,45 @@ export const confirmRecord = async (
   const isStoppedHaVm = newest?.spec.ha && !hasProcess(newest.status.state);
   const update = newest && {
     node: newest.node,
-    spec: { ...newest.spec, name, createdAt, createdBy },
+    spec: await mergeSpecs(
+      deps,
+      { recorded: record.spec, reported: newest.spec, isNewer: BigInt(newest.fence) > lastFence },
+      signal,
+    ),
     desired: isStoppedHaVm ? record.desired : toDesiredState(newest.status),
   };
   const adopted = newest !== undefined && isLarger(newest.spec, record.spec) ? { isAdopted: true } : {};
   const change = failRestoredChange(record);
   const confirmed = { ...record, ...update, ...adopted, change, generation, validUpToFence: undefined };
-  const hasChangedNode = update !== undefined && update.node !== record.node;
-  const event = hasChangedNode
-    ? [
-        await events.toPut(
-          {
-            type: 'vm.adopted',
-            subject: name,
-            detail: `VM ${name} was found on node ${update.node} instead of ${record.node}, and its record was updated`,
-          },
-          signal,
-        ),
-      ]
-    : [];
-  const compares = [store.unchanged(name, modRevision), ...(hasChangedNode ? [claims.unclaimed(id)] : [])];
-  // The operations are outdated too. For example, the VM may use the volumes of an in-place restore by now.
-  const then = [store.put(confirmed), store.operations.removeForVm(id), ...event];
+  await writeConfirmedRecord(deps, { stored: { value: record, modRevision }, confirmed }, signal);
+};
+
+const writeConfirmedRecord = async (
+  deps: VmsDeps,
+  { stored: { value: record, modRevision }, confirmed }: { readonly stored: StoredVm; readonly confirmed: VmRecord },
+  signal: AbortSignal,
+): Promise<void> => {
+  const { claims, events, store } = deps;
+  const { id, name } = record.spec;
+  const newName = confirmed.spec.name;
+  const hasChangedNode = confirmed.node !== record.node;
+  const isRenamed = newName !== name;
+  const difference = hasChangedNode ? `instead of ${record.node}` : 'with another name or project';
+  const detail = `VM ${newName} was found on node ${confirmed.node} ${difference}, and its record was updated`;
+  const event = { type: 'vm.adopted', ...toVmSubject(confirmed.spec), detail } as const;
+  const compares = [
+    store.unchanged(name, modRevision),
+    ...(isRenamed ? [store.unchanged(newName, 0n)] : []),
+    ...(hasChangedNode ? [claims.unclaimed(id)] : []),
+  ];
+  const then = [
+    ...(isRenamed ? [store.put(withoutOldName(confirmed)), ...store.remove(name)] : [store.put(confirmed)]),
+    // The operations are outdated too. For example, the VM may use the volumes of an in-place restore by now.
+    store.operations.removeForVm(id),
+    ...(hasChangedNode || isRenamed ? [await events.toPut(event, signal)] : []),
+  ];
   const { ok } = await commit(deps, { compares, then }, { signal });
-  if (!ok && (await store.get(name, signal))?.modRevision === modRevision)
+  if (!ok && hasChangedNode && (await store.get(name, signal))?.modRevision === modRevision)
     throw new AppError('VM_BUSY', {
       message: `VM ${name} is still running under an HA lease held by node ${record.node}`,
     });

@@ -26,7 +26,8 @@ export const omitEmptyLists = (placement: Spec['placement'] = {}): Spec['placeme
 };
 
 /**
- * Returns the spec of a VM. It contains no secrets and no locations of pools, so every viewer can read it.
+ * Returns the spec of a VM. It contains no secrets and no locations of pools, so every viewer can read it. `spread` has
+ * the stored IDs, which `describeSpread` converts to names.
  *
  * @param toImageName - Converts the full name of an image. By default, all references have full names.
  */

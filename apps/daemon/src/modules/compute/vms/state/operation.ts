@@ -2,11 +2,13 @@
  * Helpers for the operations on an existing VM (`power.ts`, `edit.ts`, `snapshots.ts` and `delete.ts`). Each operation
  * has an API method that validates the request and records a task, and a job handler that performs the task.
  */
+
 import type { UpdateMetadata } from '@quorate/core/api/resources';
 import { type VmTask, vmKind } from '@quorate/core/api/vms';
 import { hasTaskTrait, type TaskKindName } from '@quorate/core/compute/task-kinds';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { AppError } from '@quorate/core/errors/app-error';
 import type { VmRecord, VmResource } from '../../definitions/vm';
 import { requireSameIdentity, requireUnchanged } from '../../resources/writer';
 import type { VmsDeps } from './deps';
@@ -47,6 +49,15 @@ export const requireAvailable = async (
   const isForced = 'force' in input && input.force === true;
   if (isForced && hasTaskTrait(record.task?.kind, 'interruptible')) return;
   await (replacesChange ? requireNoActiveJob : requireIdle)(deps, record, signal);
+};
+
+/** Throws `VM_STATE` for a VM that waits for a site restore, because a change would define it without its volumes. */
+export const requireNotLost = ({ lost, spec }: VmRecord): void => {
+  if (lost === undefined) return;
+  throw new AppError('VM_STATE', {
+    message: `VM ${spec.name} was lost with its node and has not been restored yet`,
+    hint: 'Run "quorate site restore".',
+  });
 };
 
 /**

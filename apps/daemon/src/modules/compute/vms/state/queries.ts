@@ -23,6 +23,7 @@ import type { VmRecord, VmReport, VmResource } from '../../definitions/vm';
 import { getOpenChange, toConvergedCondition } from './change-state';
 import type { VmsDeps } from './deps';
 import { describeVm, toDiskStatus } from './describe';
+import { describeSpread } from './spread';
 import { describeSshAccess } from './ssh-forward';
 import { isMissing, MISSING_CONDITION, toReadyCondition } from './status';
 import { findVm, getPendingJob, isJobActive, throwVmNotFound } from './tasks';
@@ -188,7 +189,7 @@ export const toVm = async (deps: VmsDeps, vm: VmResource, signal: AbortSignal): 
   }
   const task = isJobActive(job) ? { jobId: job.id, kind: job.kind } : null;
   const failed = task === null && job?.phase !== 'cancelled' ? job : null;
-  const { project = DEFAULT_PROJECT } = metadata;
+  const { project } = spec;
   // A manifest that named a hidden public image without its project would replace the VM.
   const toImageName = (image: string): string =>
     deps.resources.of(imageResource).cache.get(`${image}@${project}`) ? `${image}@${DEFAULT_PROJECT}` : image;
@@ -196,7 +197,7 @@ export const toVm = async (deps: VmsDeps, vm: VmResource, signal: AbortSignal): 
     apiVersion: API_VERSION,
     kind: vmKind.kind,
     metadata: { ...metadata, project },
-    spec: describeVm(record, toImageName),
+    spec: { ...describeVm(record, toImageName), spread: describeSpread(spec, deps.store.cache) },
     status: {
       node,
       ...toStatusFields(deps, vm),
@@ -235,7 +236,7 @@ const getSearchTerms = (deps: StatusSources, vm: VmResource) => [
 
 /** Returns the VMs of the projects that a request covers. */
 export const filterByProject = (vms: readonly VmResource[], projects: ProjectFilter): readonly VmResource[] =>
-  projects.isAll ? vms : vms.filter(({ metadata }) => projects.includes(metadata.project ?? DEFAULT_PROJECT));
+  projects.isAll ? vms : vms.filter(({ value }) => projects.includes(value.spec.project));
 
 /** Returns the cached VMs that match a request's filters, sorted by name. Without filters, no VM is examined. */
 const findMatching = (deps: VmsDeps, { node, selector, state, search }: ListVmsInput): readonly VmResource[] => {
@@ -292,7 +293,9 @@ export const createVmQueries = (deps: VmsDeps) => {
         items: await describeVms(deps, page, signal),
         total: matching.length,
         nextCursor: matching.length > start + limit ? (page.at(-1)?.name ?? null) : null,
-        unreadable: deps.store.cache.unreadable().filter((name) => projects.includesName(name)),
+        unreadable: deps.store.cache
+          .unreadableWithProjects()
+          .flatMap(({ name, project }) => (projects.includes(project) ? [name] : [])),
         used,
         quota: projects.isRestricted ? { vms: 0, cpus: 0, memoryBytes: 0, diskBytes: 0 } : getQuota(deps.config),
       };
@@ -303,6 +306,11 @@ export const createVmQueries = (deps: VmsDeps) => {
       const found = (await readCaches(deps, signal)).get(name) ?? (await deps.store.get(name, signal));
       const [vm] = await describeVms(deps, found === null ? [] : [found], signal);
       return vm ?? throwVmNotFound(name);
+    },
+    /** Returns a function that finds the project of a VM by its full name, or undefined if it has no readable record. */
+    readProjects: async (signal: AbortSignal) => {
+      const cache = await deps.store.read(signal);
+      return (name: string): string | undefined => cache.get(name)?.value.spec.project;
     },
     /** Returns the VM's metric samples. Throws `NOT_FOUND` or `NODE_UNREACHABLE`. */
     metrics: async (name: string, signal: AbortSignal) => {

@@ -1,8 +1,9 @@
 /** Tests how VM records are reconciled with what nodes report, against real etcd and with stubbed nodes. */
 
 import { randomUUID } from 'node:crypto';
+import { getDefaultNetwork } from '@quorate/core/compute/network';
 import { NO_PLACEMENT_RULES } from '@quorate/core/compute/placement-rules';
-import type { VmSpec } from '@quorate/core/compute/vm';
+import { VmNicSchema, type VmSpec } from '@quorate/core/compute/vm';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import type { Op } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
@@ -28,7 +29,7 @@ beforeAll(async () => {
 });
 afterAll(() => server?.stop());
 
-const buildSpec = (name: string): VmSpec => {
+const buildSpec = (name: string, project = 'default'): VmSpec => {
   const rest = {
     iso: null,
     seed: null,
@@ -39,7 +40,7 @@ const buildSpec = (name: string): VmSpec => {
     createdAt: '2026-01-01T00:00:00.000Z',
     createdBy: 'ada',
   };
-  return { id: randomUUID(), name, cpus: 1, memoryBytes: 2 ** 24, disks: [], ...rest };
+  return { id: randomUUID(), name, project, cpus: 1, memoryBytes: 2 ** 24, disks: [], ...rest };
 };
 const storeVm = (spec: VmSpec, node: string, generation: number) => {
   const record: VmRecord = { v: 1, spec, node, desired: 'running', task: null, generation };
@@ -93,6 +94,15 @@ const reconcileNode = async (
 };
 const readNodeName = async (name: string) =>
   (await createVmsStore(createResources({ etcd: server.client })).get(name, signal))?.value.node;
+const readSpec = async (name: string) =>
+  (await createVmsStore(createResources({ etcd: server.client })).get(name, signal))?.value.spec;
+
+it('rejects a record whose name or network does not match its project', () => {
+  expect(() => storeVm(buildSpec('web.shop', 'blog'), 'n1', GENERATION)).toThrow('cannot be stored in project blog');
+  const nic = { network: getDefaultNetwork('shop'), mac: '52:54:00:00:00:01', address: null, forwards: [] };
+  expect(VmNicSchema.safeParse(nic).success).toBe(true);
+  expect(VmNicSchema.safeParse({ ...nic, network: { ...nic.network, project: 'default' } }).success).toBe(false);
+});
 
 describe('VMs that a node reports', () => {
   it('get records, with a new name if theirs is taken', async () => {
@@ -100,6 +110,27 @@ describe('VMs that a node reports', () => {
     const second = buildSpec('twin');
     await reconcileNode('n1', { n1: [first, second] });
     expect([await readNodeName('twin'), await readNodeName(`twin-${second.id.slice(0, 8)}`)]).toEqual(['n1', 'n1']);
+  });
+
+  it('stay in their project if they get a new name', async () => {
+    const second = buildSpec('twin.shop', 'shop');
+    await reconcileNode('n20', { n20: [buildSpec('twin.shop', 'shop'), second] });
+    expect(await readSpec(`twin-${second.id.slice(0, 8)}.shop`)).toMatchObject({ project: 'shop' });
+  });
+
+  it('are not adopted if their name does not match their project', async () => {
+    const forged = [buildSpec('forged.shop', 'blog'), buildSpec('forged', 'shop'), buildSpec('forged.default')];
+    await reconcileNode('n21', { n21: [...forged, buildSpec('honest')] });
+    const cache = await createVmsStore(createResources({ etcd: server.client })).read(signal);
+    expect(cache.find('node', 'n21').map(({ name }) => name)).toEqual(['honest']);
+  });
+
+  it('do not give a restored record a name that does not match its project', async () => {
+    const spec = buildSpec('kept.shop', 'shop');
+    await storeVm(spec, 'n22', GENERATION - 1);
+    const nics = [{ network: getDefaultNetwork('blog'), mac: '52:54:00:00:00:01', address: null, forwards: [] }];
+    await reconcileNode('n22', { n22: [{ ...spec, project: 'blog', nics }] });
+    expect(await readSpec('kept.shop')).toMatchObject({ project: 'shop', nics: [] });
   });
 
   it('keep their placement rules when they are adopted', async () => {

@@ -3,11 +3,14 @@
  * to its actual node. Reconciliation never stops a process or deletes the disks of a VM that a node knows. It runs when
  * a node connects and after a job fails.
  */
+
 import type { VmTask } from '@quorate/core/api/vms';
 import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
 import { hasProcess, type VmSpec, type VmStatus } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
+import { toVmSubject } from '@quorate/core/events/event';
+import { isFullNameIn } from '@quorate/core/resources/names';
 import { maxRevision } from '@quorate/core/restore/revision-bump';
 import { withTimeout } from '@quorate/kit/abort';
 import { startReconciler } from '../../../../platform/resources/reconciler';
@@ -16,6 +19,7 @@ import type { StoredVm, VmRecord, VmsStore } from '../../definitions/vm';
 import { getOpenChange } from './change-state';
 import {
   confirmRecord,
+  getFallbackName,
   getLastFenceBefore,
   isConfirmed,
   mayBeNewerThanRecord,
@@ -175,8 +179,10 @@ const planStep = async (deps: VmsDeps, found: StoredVm | undefined, reported: Re
 };
 
 const planAdoption = (cache: VmsStore['cache'], { node, spec, status }: ReportedVm, generation: number): Step => {
+  // Otherwise, one project could address a VM that counts as another project's.
+  if (!isFullNameIn(spec.name, spec.project)) return null;
   const isTaken = cache.get(spec.name) !== undefined;
-  const name = isTaken ? `${spec.name.slice(0, 30)}-${spec.id.slice(0, 8)}` : spec.name;
+  const name = isTaken ? getFallbackName(spec) : spec.name;
   if (cache.find('node', node).length >= MAX_VMS_PER_NODE) return null;
   if (cache.unreadable().includes(name) || cache.get(name) !== undefined) return null;
   // The cluster cannot verify who created the VM, so the record names the node that reported it.
@@ -207,7 +213,7 @@ const applyStep = async (
   const event =
     eventDetail === undefined
       ? []
-      : [await events.toPut({ type: 'vm.adopted', subject: name, detail: eventDetail }, signal)];
+      : [await events.toPut({ type: 'vm.adopted', ...toVmSubject(record.spec), detail: eventDetail }, signal)];
   const written = await commit(
     deps,
     {
@@ -228,7 +234,7 @@ const deleteIfCreationFailed = async (deps: VmsDeps, stored: StoredVm): Promise<
   if (task === null || task.isDone || task.generation !== generation || !hasTaskTrait(task.kind, 'createsVm')) return;
   const job = await getPendingJob(deps, stored.value, signal);
   // Compare the name, because the original of a clone has the same task as the clone.
-  if (job?.payload['name'] !== spec.name || isJobActive(job)) return;
+  if (job?.payload['vmId'] !== spec.id || isJobActive(job)) return;
   const plan = async (found: StoredVm | null) => {
     if (found?.modRevision !== stored.modRevision) throw conflictError(spec.name);
     return { records: [{ ...found, value: { ...found.value, desired: 'stopped' } }] } as const;
@@ -267,7 +273,7 @@ export const handleStatusReport = async (
     const detail = `VM ${name} on node ${node} ${message}${status.detail === null ? '' : `: ${status.detail.slice(0, 300)}`}`;
     const then = [
       store.put({ ...record, desired: desiredState, reportedSince: status.since }),
-      await events.toPut({ type, subject: name, detail }, signal),
+      await events.toPut({ type, ...toVmSubject(record.spec), detail }, signal),
     ];
     if ((await commit(deps, { compares: [store.unchanged(name, modRevision)], then }, { signal })).ok) break;
   }

@@ -246,7 +246,17 @@ it('rejects a new VM that has the ID of another VM', async () => {
 
 describe('a restored VM that its recorded node does not have', { timeout: 60_000 }, () => {
   const spec = VmSpecSchema.parse({
-    ...{ id: randomUUID(), name: 'web', cpus: 1, memoryBytes: 2 ** 24, iso: null, seed: null, nics: [], ha: false },
+    ...{
+      id: randomUUID(),
+      name: 'web',
+      project: 'default',
+      cpus: 1,
+      memoryBytes: 2 ** 24,
+      iso: null,
+      seed: null,
+      nics: [],
+      ha: false,
+    },
     ...{ startOrder: 100, snapshots: [], createdAt: SILENT_SINCE, createdBy: 'ada' },
     disks: [{ volume: { pool: SHARED_POOL, name: 'web.qcow2', format: 'qcow2' }, sizeBytes: 2 ** 20, image: null }],
   });

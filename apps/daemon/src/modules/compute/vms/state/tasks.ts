@@ -18,7 +18,7 @@ import type { JobRun } from '../../../jobs/job-kind';
 import type { StoredVm, VmRecord, VmResource } from '../../definitions/vm';
 import type { Progress } from '../../definitions/vm-operation';
 import { notFoundError } from '../../resources/writer';
-import { buildVmJob, isRetryableVmJobError } from '../../vm-job';
+import { buildTaskJob, isRetryableVmJobError, type TaskPayload } from '../../vm-job';
 import { admitVm } from './admission';
 import { getOpenChange, withoutOpenChange } from './change-state';
 import { confirmRecord, isConfirmed } from './confirm-restored-records';
@@ -183,7 +183,7 @@ const writeTask = async (
   const { record, guard } = await admitVm(deps, { before, after, plannedSpec, allocationGuard }, signal);
   context.audit?.change({ ...planned.audited });
   const reservedDiskBytes = plannedSpec && getVmUsage(plannedSpec).diskBytes;
-  const job = { ...buildVmJob(kind, { ...payload, name }), secrets };
+  const job = { ...buildTaskJob(kind, record.spec, payload), secrets };
   const { enqueue } = await deps.queue.jobFactory.prepare(job, actor.name);
   const unchanged = records.map(({ value, modRevision }) => store.unchanged(value.spec.name, modRevision));
   // Failover and cleanup have no idempotency context. A node can trigger them, so they must not make an adopted VM
@@ -301,14 +301,14 @@ export const markTaskDone = (record: VmRecord): VmRecord => ({
 /** The definition of a task kind. */
 export type TaskDefinition<Shape extends z.ZodRawShape, Result = Outcome> = {
   readonly kind: TaskKindName;
-  /** The zod shape of the payload, without the VM's name. */
+  /** The zod shape of the payload, without the fields that identify the VM. */
   readonly shape: Shape;
   /** Performs the task. It must be safe to repeat from the start. */
   readonly work: (payload: z.output<z.ZodObject<Shape>>, task: TaskContext) => Promise<Result>;
 };
 export type TaskHandler = {
   readonly kind: TaskKindName;
-  readonly run: (payload: { readonly name: string }, run: JobRun) => Promise<void>;
+  readonly run: (payload: TaskPayload, run: JobRun) => Promise<void>;
 };
 
 /**
@@ -321,6 +321,7 @@ export const defineTaskHandler = <Shape extends z.ZodRawShape>(
 ): TaskHandler => ({
   kind,
   run: async ({ name, ...payload }, run) => {
+    // The name is enough: a rename waits for an active job, and then removes the task, like every other change.
     const record = (await deps.store.get(name, run.signal))?.value;
     if (kind === 'vm.delete' && record?.task?.jobId !== run.id) return;
     if (record?.task?.jobId !== run.id) throw supersededError(name);

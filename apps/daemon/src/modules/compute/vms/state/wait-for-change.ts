@@ -4,7 +4,7 @@ import type { VmChangeProgress, WaitForVmInput } from '@quorate/core/api/vms';
 import { toChangeError } from '@quorate/core/compute/change-result';
 import { AppError } from '@quorate/core/errors/app-error';
 import { createAlarm } from '@quorate/kit/alarm';
-import type { VmRecord } from '../../definitions/vm';
+import type { VmRecord, VmResource } from '../../definitions/vm';
 import { describeChange, failRestoredChange, getOpenChange } from './change-state';
 import { isConfirmed } from './confirm-restored-records';
 import type { VmsDeps } from './deps';
@@ -40,8 +40,14 @@ export const waitForChange = async (
     if (name === input.name && before !== after) alarm.ring();
   });
   try {
+    let id: string | undefined;
     for (;;) {
-      const progress = await readProgress(deps, input, signal);
+      const cache = await readCaches(deps, signal);
+      // A rename is a later change, and another VM may have taken the name since.
+      if (id !== undefined && cache.find('id', id).some(({ name }) => name !== input.name)) return SUPERSEDED;
+      const vm = cache.get(input.name) ?? throwVmNotFound(input.name);
+      id = vm.metadata.id;
+      const progress = await readProgress(deps, { vm, generation: input.generation }, signal);
       const remainingMs = untilMs - clock.monotonic();
       if (progress.state !== 'pending' || remainingMs <= 0 || closing?.aborted) return progress;
       await alarm.sleep(Math.min(remainingMs, CHECK_INTERVAL_MS));
@@ -52,9 +58,12 @@ export const waitForChange = async (
   }
 };
 
-const readProgress = async (deps: VmsDeps, input: WaitForVmInput, signal: AbortSignal): Promise<VmChangeProgress> => {
-  const { name, generation } = input;
-  const { value: record, metadata } = (await readCaches(deps, signal)).get(name) ?? throwVmNotFound(name);
+const readProgress = async (
+  deps: VmsDeps,
+  { vm, generation }: { readonly vm: VmResource; readonly generation: number },
+  signal: AbortSignal,
+): Promise<VmChangeProgress> => {
+  const { name, value: record, metadata } = vm;
   const { task, node } = record;
   const change = isConfirmed(deps, record) ? record.change : failRestoredChange(record);
   if (change !== undefined && change.generation > generation) return SUPERSEDED;

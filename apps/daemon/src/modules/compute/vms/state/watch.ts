@@ -43,13 +43,14 @@ export async function* watchVms(
   /** The job IDs of the VMs that the client knows as busy, by VM name. */
   const busy = new Map<string, string>();
   const alarm = createAlarm(signal, clock);
-  const markChanged = ({ name }: { readonly name: string }): void => {
-    if ((onlyName !== undefined && name !== onlyName) || !projects.includesName(name)) return;
+  const markChanged = ({ name, value }: VmResource): void => {
+    if ((onlyName !== undefined && name !== onlyName) || !projects.includes(value.spec.project)) return;
     changed.add(name);
     alarm.ring();
   };
-  const unsubscribeVms = deps.store.subscribe((change) => {
-    if (isSelected(change.before) || isSelected(change.after)) markChanged(change);
+  const unsubscribeVms = deps.store.subscribe(({ before, after }) => {
+    const vm = [before, after].find(isSelected);
+    if (vm !== undefined) markChanged(vm);
   });
   const unsubscribeNodes = deps.nodeRecords.subscribe(({ name, before, after }) => {
     if (before?.value.isAlive !== after?.value.isAlive)

@@ -100,6 +100,8 @@ export const startReplica = (etcd: EtcdClient, { nodes, ...options }: ReplicaOpt
       v: 1,
       id: createEventId(clock.now()),
       event_src_id: name,
+      subjectId: null,
+      project: null,
       at: new Date(clock.now()).toISOString(),
       ...event,
     });

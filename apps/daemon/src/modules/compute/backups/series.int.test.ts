@@ -1,0 +1,206 @@
+// Tests to which VM and project a backup belongs after a rename, a deletion or a move, against real etcd.
+
+import { randomUUID } from 'node:crypto';
+import { ListVmBackupsInputSchema } from '@quorate/core/api/vm-backups';
+import { VmSpecSchema } from '@quorate/core/compute/vm';
+import { toFullName } from '@quorate/core/resources/names';
+import type { Op } from '@quorate/etcd/api';
+import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
+import { createResources } from '../../../platform/resources/resource-store';
+import { ALL_PROJECTS } from '../../../platform/rpc/project-scope';
+import { keys } from '../../../platform/store/keys';
+import type { JobRun } from '../../jobs/job-kind';
+import { getCoverage } from '../backup-policies/coverage';
+import type { PoliciesDeps } from '../backup-policies/deps';
+import { createVmsStore } from '../definitions/vm';
+import { createVmBackupsStore } from '../definitions/vm-backup';
+import { getVmBackupIndex, renameVmInBackups, summarizeVmBackups, toSeries } from '../definitions/vm-backup-index';
+import { createPoliciesStore } from '../definitions/vm-backup-policy';
+import type { SiteDeps } from '../site/deps';
+import { readVmInventory } from '../site/inventory';
+import { createRestoreInPlaceOperations } from '../vms/restore/restore-in-place';
+import type { VmsDeps } from '../vms/state/deps';
+import { createVmBackups } from './api';
+import { runBackupJob } from './backup-jobs';
+import type { BackupsDeps } from './deps';
+import { createRestoreOperations } from './restore';
+import { findExpiredBackups } from './retention';
+import { createBackupRecord } from './testing/backup-record';
+
+type Identity = { readonly id: string; readonly name: string; readonly project: string };
+
+const { signal } = new AbortController();
+const NOW_MS = Date.UTC(2026, 1, 1);
+const KEEP_ONE = { newest: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0 };
+const DISK = { volume: { pool: { name: 'local', type: 'dir', path: null }, name: 'd', format: 'qcow2' }, image: null };
+
+const createDeps = () => {
+  const etcd = server.client;
+  const resources = createResources({ etcd });
+  return {
+    etcd,
+    resources,
+    clock: { now: () => NOW_MS },
+    events: { record: vi.fn() },
+    store: createVmBackupsStore(etcd),
+    index: getVmBackupIndex(resources),
+    vms: createVmsStore(resources),
+    queue: { jobs: { show: async () => ({ createdBy: 'ada', createdAt: new Date(NOW_MS).toISOString() }) } },
+    policy: { rules: async () => ({ retention: KEEP_ONE }) },
+  } as unknown as BackupsDeps;
+};
+
+let server: TestEtcd;
+let deps: BackupsDeps;
+beforeAll(async () => {
+  server = await startTestEtcd({ address: '127.0.52.16' });
+});
+afterAll(() => server?.stop());
+beforeEach(async () => {
+  await server.clear();
+  deps = createDeps();
+});
+
+const write = (op: Op) => server.client.txn({ compares: [], then: [op] }, { signal });
+const createVm = async (name: string): Promise<Identity> => {
+  const spec = VmSpecSchema.parse({
+    ...{ id: randomUUID(), name, project: 'default', cpus: 1, memoryBytes: 2 ** 24, nics: [], snapshots: [] },
+    ...{ disks: [{ ...DISK, sizeBytes: 1 }], iso: null, seed: null, ha: false, startOrder: 100 },
+    ...{ createdAt: '2026-01-01T00:00:00.000Z', createdBy: 'ada' },
+  });
+  await write(deps.vms.put({ v: 1, spec, node: 'n1', desired: 'stopped', task: null }));
+  return { id: spec.id, name, project: spec.project };
+};
+const relocate = async (vm: Identity, localName: string, project = vm.project): Promise<Identity> => {
+  const next = { id: vm.id, name: toFullName(localName, project), project };
+  await deps.vms.modify(
+    vm.name,
+    async (found) => found && { record: { ...found.value, spec: { ...found.value.spec, ...next } } },
+    { signal },
+  );
+  return next;
+};
+const deleteVm = ({ name }: Identity) => deps.vms.modify(name, async () => ({ record: null }), { signal });
+const backUp = async (vm: Identity, day: number) => {
+  const sample = createBackupRecord(day);
+  const record = { ...sample, vm: { ...sample.vm, ...vm } };
+  await write(deps.store.put(record.id, record));
+  return record;
+};
+const list = async (input: object) =>
+  (await createVmBackups(deps).list(ListVmBackupsInputSchema.parse(input), signal)).backups;
+const findExpired = async (vm: Identity, day: number) => {
+  const latest = await backUp(vm, day);
+  const backups = await deps.index.readSeries(toSeries(vm), signal);
+  return findExpiredBackups(backups, { latest, retention: KEEP_ONE, nowMs: NOW_MS }).map(({ id }) => id);
+};
+const readLastBackupAt = async ({ name }: Identity) => {
+  const stores = { schedules: { all: async () => [] } };
+  const policiesDeps = { ...deps, stores, store: createPoliciesStore(deps.resources) } as unknown as PoliciesDeps;
+  return (await getCoverage(policiesDeps, { vm: name, limit: 1, projects: ALL_PROJECTS }, signal)).vms[0]?.lastBackupAt;
+};
+const planInPlace = (id: string) => {
+  const vmsDeps = { backups: createRestoreOperations(deps), store: deps.vms } as unknown as VmsDeps;
+  return createRestoreInPlaceOperations(vmsDeps).planRestoreInPlace(id, signal);
+};
+const getTemplate = (id: string) => createRestoreOperations(deps).getVmTemplate(id, signal);
+
+describe('the backups of a renamed VM', () => {
+  it('are listed under its new name, count as coverage, can be restored in place, and expire', async () => {
+    const original = await createVm('web');
+    const { id } = await backUp(original, 1);
+    const renamed = await relocate(original, 'api');
+    expect(await list({ vm: 'api' })).toMatchObject([{ id, vm: 'api', vmId: original.id, isOrphaned: false }]);
+    expect(await list({ vm: 'web' })).toEqual([]);
+    expect(await readLastBackupAt(renamed)).toBe('2026-01-01T00:00:00.000Z');
+    expect(await planInPlace(id)).toMatchObject({ vm: 'api' });
+    expect(await findExpired(renamed, 2)).toEqual([id]);
+  });
+
+  it('keep the last name after the VM is deleted', async () => {
+    const original = await createVm('web');
+    const { id } = await backUp(original, 1);
+    const renamed = await relocate(original, 'api');
+    await renameVmInBackups(deps.resources, renamed, signal);
+    await deleteVm(renamed);
+    expect(await list({ vm: 'api' })).toMatchObject([{ id, isOrphaned: true }]);
+    expect(await getTemplate(id)).toMatchObject({ id: original.id, name: 'api', hasMoved: false });
+  });
+});
+
+describe('a new VM with the name of a deleted VM', () => {
+  it('inherits no backups, and the earlier backups can still be listed', async () => {
+    const deleted = await createVm('web');
+    const { id } = await backUp(deleted, 1);
+    await deleteVm(deleted);
+    const successor = await createVm('web');
+    expect(await list({ vm: 'web' })).toEqual([]);
+    expect(await list({ vm: 'web', orphaned: true })).toMatchObject([{ id, vmId: deleted.id }]);
+    expect(await readLastBackupAt(successor)).toBeNull();
+    await expect(planInPlace(id)).rejects.toThrow('no longer exists');
+    expect(await findExpired(successor, 2)).toEqual([]);
+  });
+});
+
+describe('the backups of a moved VM', () => {
+  it('stay in the old project, and are neither used nor deleted by the new project', async () => {
+    const original = await createVm('web');
+    const { id } = await backUp(original, 1);
+    const moved = await relocate(original, 'secret', 'shop');
+    expect(await list({})).toMatchObject([{ id, project: 'default', vm: 'web', isOrphaned: true }]);
+    expect(await list({ vm: moved.name })).toEqual([]);
+    expect(await readLastBackupAt(moved)).toBeNull();
+    expect(await summarizeVmBackups(deps.resources, toSeries(original), signal)).toMatchObject({ count: 1 });
+    expect(await summarizeVmBackups(deps.resources, toSeries(moved), signal)).toEqual({ count: 0, latestAt: null });
+    await expect(planInPlace(id)).rejects.toThrow('no longer exists in project default');
+    expect(await findExpired(moved, 2)).toEqual([]);
+    expect(await getTemplate(id)).toMatchObject({ name: 'web', hasMoved: true });
+    await deleteVm(moved);
+    expect(await getTemplate(id)).toMatchObject({ hasMoved: true });
+  });
+
+  it('get no addition from a job that was enqueued before the move', async () => {
+    const original = await createVm('web');
+    const moved = await relocate(original, 'secret', 'shop');
+    const run = { id: 'backup000009', attempt: 1, signal } as JobRun;
+    await expect(runBackupJob(deps, { vm: 'web', ...toSeries(original), verify: false }, run)).rejects.toThrow(
+      'VM web no longer exists in project default',
+    );
+    expect(deps.events.record).toHaveBeenCalledWith(expect.objectContaining({ subject: 'web', project: 'default' }));
+    expect((await deps.vms.read(signal)).status(moved.name).conditions).toEqual([]);
+  });
+});
+
+describe('the backup that a site restore chooses', () => {
+  /** The backups that are written afterward count as found by the scan. */
+  const restoreCluster = () => write({ kind: 'put', key: keys.suspensionState, value: Buffer.from('{}') });
+  const readVms = async () => {
+    const siteDeps = { ...deps, nodes: async () => [], generation: 2, generationSinceMs: NOW_MS };
+    return (await readVmInventory(siteDeps as unknown as SiteDeps, signal)).vms;
+  };
+
+  it('can be from before a rename and a move', async () => {
+    const original = await createVm('web');
+    const { id } = await backUp(original, 1);
+    await relocate(original, 'api', 'shop');
+    await restoreCluster();
+    expect(await readVms()).toMatchObject([{ name: 'api.shop', state: 'missing', backup: { name: id } }]);
+  });
+
+  it('is not from a project to which the VM was moved after the cluster backup', async () => {
+    const original = await createVm('web');
+    const { id } = await backUp(original, 1);
+    await restoreCluster();
+    await backUp({ id: original.id, name: 'web.shop', project: 'shop' }, 2);
+    expect(await readVms()).toMatchObject([{ name: 'web', backup: { name: id }, movedTo: 'shop' }]);
+  });
+
+  it('has the last name and project of a VM that is newer than the cluster backup', async () => {
+    await restoreCluster();
+    const id = randomUUID();
+    await backUp({ id, name: 'web', project: 'default' }, 1);
+    await backUp({ id, name: 'api.shop', project: 'shop' }, 2);
+    expect(await readVms()).toMatchObject([{ name: 'api.shop', state: 'missing', backup: { project: 'shop' } }]);
+  });
+});

@@ -1,0 +1,178 @@
+'use client';
+
+// The dialogs that rename a VM and that move a VM to another project.
+
+import {
+  type MoveVmInput,
+  PlanVmMoveInputSchema,
+  type RenameVmInput,
+  RenameVmInputSchema,
+  type VmMovePlan,
+} from '@quorate/core/api/vm-move';
+import type { Vm } from '@quorate/core/api/vms';
+import { describeVmMove } from '@quorate/core/text/vm-move';
+import { keepPreviousData, skipToken, useQuery } from '@tanstack/react-query';
+import { FolderInput, TextCursorInput } from 'lucide-react';
+import type { Control } from 'react-hook-form';
+import { ReadFailure } from '../../components/failure-notice';
+import { FormSelect } from '../../components/form/fields';
+import { FormDialog, NameField } from '../../components/form/form-dialog';
+import { useApiForm } from '../../components/form/use-api-form';
+import { useApi, useTRPC } from '../../lib/api-context';
+import { POLL_MS, useComputeMutation, useNetworks } from '../../lib/compute-queries';
+import { capitalizeSentence } from '../../lib/format';
+import { replaceQuery } from '../../lib/navigate';
+import { ProjectScope, useProjects } from '../../lib/project-context';
+import { Notice } from '../../ui/notice';
+import { Skeleton } from '../../ui/skeleton';
+
+type Props = { readonly vm: Vm; readonly onClose: () => void };
+/** `networks` has one entry for each NIC, which is empty for the default choice. */
+type MoveValues = { toProject: string; newName: string; networks: string[] };
+
+/** If the page of the VM is open, it continues under the new name, on the same tab. */
+const followNewName = (oldName: string, newName: string): void => {
+  const query = new URLSearchParams(location.search);
+  if (query.get('name') !== oldName) return;
+  query.set('name', newName);
+  replaceQuery(query.toString());
+};
+
+/** Renames a running or stopped VM. */
+export const RenameDialog = ({ vm: { metadata }, onClose }: Props) => {
+  const api = useApi();
+  const { form, control, values } = useApiForm({
+    schema: RenameVmInputSchema,
+    defaultValues: { newName: metadata.name },
+    toInput: ({ newName }) => ({ name: metadata.fullName, newName }),
+  });
+  const rename = useComputeMutation({
+    run: (input: RenameVmInput, idempotency) => api.vms.rename.mutate(input, idempotency),
+    onSuccess: (change, { name }) => {
+      onClose();
+      followNewName(name, change.name);
+    },
+  });
+  return (
+    <FormDialog
+      form={form}
+      title={`Rename ${metadata.fullName}`}
+      description="The VM keeps running, and keeps its addresses and backups. Its DNS name changes, but the host name in the guest does not."
+      verb="Rename"
+      icon={TextCursorInput}
+      incompleteReason={values.newName === metadata.name ? 'Enter a new name.' : null}
+      mutation={rename}
+      errorTitle="Failed to rename the VM"
+      onSubmit={(input) => rename.mutate(input)}
+      onClose={onClose}
+    >
+      <NameField control={control} name="newName" label="New name" />
+    </FormDialog>
+  );
+};
+
+const toMoveInput = ({ metadata, status }: Vm, { toProject, newName, networks }: MoveValues): MoveVmInput => ({
+  name: metadata.fullName,
+  toProject,
+  newName,
+  nics: status.nics.flatMap(({ slot }, index) => (networks[index] ? [{ slot, network: networks[index] }] : [])),
+});
+
+/** Previews the move of a stopped VM to another project, and moves the VM as the preview has shown it. */
+export const MoveDialog = ({ vm, onClose }: Props) => {
+  const api = useApi();
+  const noNetworks = () => vm.status.nics.map(() => '');
+  const { form, control, values } = useApiForm({
+    schema: PlanVmMoveInputSchema,
+    defaultValues: { toProject: '', newName: vm.metadata.name, networks: noNetworks() },
+    toInput: (entered) => toMoveInput(vm, entered),
+    mode: 'onChange',
+    messages: { toProject: 'Choose a project.' },
+  });
+  const projects = (useProjects().data?.items ?? []).map(({ metadata }) => metadata.name);
+  const options = projects.filter((name) => name !== vm.metadata.project).map((name) => ({ value: name, label: name }));
+  const move = useComputeMutation({
+    run: (input: MoveVmInput, idempotency) => api.vms.move.mutate(input, idempotency),
+    onSuccess: (change, { name }) => {
+      onClose();
+      followNewName(name, change.name);
+    },
+  });
+  const request = PlanVmMoveInputSchema.safeParse(toMoveInput(vm, values)).data;
+  const preview = useQuery(
+    useTRPC().vms.planMove.queryOptions(request ?? skipToken, {
+      refetchInterval: POLL_MS,
+      placeholderData: keepPreviousData,
+    }),
+  );
+  const plan = request && preview.data;
+  const isCurrent = plan !== undefined && !preview.isPlaceholderData && !preview.isError;
+  const blockedReason = plan?.blockers.length ? 'Resolve the problems that block the move.' : null;
+  return (
+    <FormDialog
+      form={form}
+      title={`Move ${vm.metadata.fullName} to another project`}
+      description={`The members of project ${vm.metadata.project} lose access to the VM. The VM keeps its ID, disks and node.`}
+      verb="Move"
+      icon={FolderInput}
+      rule="admin"
+      incompleteReason={isCurrent ? blockedReason : 'Choose a project and a name, and review the preview.'}
+      mutation={move}
+      errorTitle="Failed to move the VM"
+      onSubmit={(input) => move.mutate({ ...input, resourceVersion: plan?.resourceVersion })}
+      onClose={onClose}
+    >
+      <FormSelect
+        control={control}
+        name="toProject"
+        label="Target project"
+        options={[{ value: '', label: 'Choose a project' }, ...options]}
+        onValue={() => form.setValue('networks', noNetworks())}
+      />
+      <NameField control={control} name="newName" label="Name in the target project" />
+      {values.toProject !== '' && (
+        <ProjectScope value={values.toProject}>
+          <NetworkFields vm={vm} control={control} />
+        </ProjectScope>
+      )}
+      {request && preview.isPending && <Skeleton className="h-24" />}
+      {preview.error && <ReadFailure error={preview.error} subject="The preview" hasStaleData={plan !== undefined} />}
+      {plan && <MovePreview plan={plan} />}
+    </FormDialog>
+  );
+};
+
+type NetworkFieldsProps = { readonly vm: Vm; readonly control: Control<MoveValues, unknown, MoveVmInput> };
+
+const NetworkFields = ({ vm, control }: NetworkFieldsProps) => {
+  const networks = (useNetworks().data?.items ?? []).map(({ metadata: { name } }) => ({ value: name, label: name }));
+  return vm.status.nics.map(({ slot, network }, index) => (
+    <FormSelect
+      key={slot}
+      control={control}
+      name={`networks.${index}`}
+      label={`Network of NIC ${slot} (now ${network})`}
+      options={[{ value: '', label: 'The network with the same name' }, ...networks]}
+    />
+  ));
+};
+
+const MovePreview = ({ plan }: { readonly plan: VmMovePlan }) => (
+  <section aria-label="Preview" className="flex flex-col gap-3">
+    {plan.blockers.map(({ message, hint }) => (
+      <Notice key={message} tone="critical" title={capitalizeSentence(message)}>
+        <p className="wrap-anywhere">{hint}</p>
+      </Notice>
+    ))}
+    {describeVmMove(plan).map(({ title, lines }) => (
+      <div key={title}>
+        <h3 className="font-medium">{title}</h3>
+        <ul aria-label={title} className="list-disc pl-5 wrap-anywhere">
+          {lines.map((line) => (
+            <li key={line}>{line}</li>
+          ))}
+        </ul>
+      </div>
+    ))}
+  </section>
+);
