@@ -104,7 +104,7 @@ describe('paginated lists', () => {
     const list: FakeServices['users']['list'] = async () => {
       listCalls += 1;
       if (listCalls === 3) stop.abort();
-      return { users: [user({ etag: listCalls < 2 ? '1' : '2' })], nextCursor: null };
+      return { users: [user({ etag: listCalls < 2 ? '1' : '2' })], nextCursor: null, total: 1 };
     };
     fake = { ...fake, users: { ...fake.users, list } };
     const { status, out } = await quorate(['user', 'list', '--watch', '--json'], { signal: stop.signal });

@@ -100,7 +100,7 @@ const quorate = (args: readonly string[], options?: CommandOptions) =>
 const fakeBackupService = (found: Snapshot): ApiServices['backups'] => ({
   list: async (input) => {
     requests.push(input);
-    return { snapshots: [found], nextCursor: null };
+    return { snapshots: [found], nextCursor: null, total: 1 };
   },
   show: async (name) => {
     if (name === found.name) return found;

@@ -58,6 +58,7 @@ const joining = {
   percent: 62.5,
   etaSeconds: 75,
   stallReason: null,
+  tokenId: 'aaaabbbbcc',
   startedAt: '2026-01-02T03:04:00.000Z',
   updatedAt: '2026-01-02T03:04:05.000Z',
 };

@@ -100,7 +100,7 @@ const loadOverview = async (
   );
   const paintMs = await page.evaluate(() => (window as unknown as { largestPaintMs?: number }).largestPaintMs);
   if (paintMs === undefined) throw new Error('the browser reported no contentful paint');
-  // Older builds show the charts without a click on "Metrics".
+  // The charts may be visible without a click on "Metrics".
   const chart = page.locator('main figure canvas').first();
   const metricsButton = page.getByRole('button', { name: 'Metrics' });
   await chart.or(metricsButton).waitFor();

@@ -82,7 +82,7 @@ export async function* openStream(
 ): AsyncGenerator<ServerEvent, never> {
   const query = toQueryString(stream.input);
   // Every dashboard page has this stream open. With `pulse`, the replica sends frequent pings, so the watchdog does not
-  // need to probe. A replica that does not support `pulse` is probed as usual.
+  // need to probe.
   const pulse = stream.path === 'cluster.watch' ? `${query ? '&' : '?'}pulse` : '';
   const response = await fetchTrpc(ports, target, {
     path: stream.path + query + pulse,

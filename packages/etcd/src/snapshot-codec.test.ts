@@ -37,7 +37,7 @@ describe('encoding and decoding', () => {
     expect(parseSnapshotFormat(stored.subarray(0, 1_024))).toEqual({ kind: 'gzip', databaseBytes: 3_000_000 });
     expect(gunzipSync(stored).equals(large)).toBe(true);
     expect((await decode(stored)).equals(large)).toBe(true);
-    // Files from earlier versions and other tools do not record the size.
+    // Files from other tools do not record the size.
     expect(parseSnapshotFormat(gzipSync(large).subarray(0, 1_024))).toEqual({ kind: 'gzip', databaseBytes: null });
   });
 

@@ -132,7 +132,7 @@ const HeaderSchema: z.ZodType<SnapshotHeader> = z.object({
 
 export type SnapshotFormat =
   | { readonly kind: 'plain' }
-  /** `databaseBytes` is the approximate database size, or null if another tool or an earlier version wrote the file. */
+  /** `databaseBytes` is the approximate database size, or null if another tool wrote the file. */
   | { readonly kind: 'gzip'; readonly databaseBytes: number | null }
   | { readonly kind: 'encrypted'; readonly header: SnapshotHeader };
 

@@ -15,6 +15,7 @@ const usage = (overrides: Partial<DatabaseUsage> = {}): DatabaseUsage => ({
   isFull: false,
   families: [{ name: 'jobs/log', keys: 12, bytes: 300 * MiB }],
   isComplete: true,
+  countedAgoMs: 0,
   ...overrides,
 });
 const step = (overrides: Partial<DefragmentStep> = {}): DefragmentStep => ({

@@ -43,7 +43,7 @@ export const formatDatabaseUsage = (usage: DatabaseUsage): string => {
       ? []
       : [`estimated to be full in ${formatSeconds(fullInMs / 1_000)}, based on growth over the last 24 hours`]),
   ];
-  const { countedAgoMs = 0 } = usage;
+  const { countedAgoMs } = usage;
   const age =
     countedAgoMs < STALE_COUNT_MS ? '' : `\nThe records were counted ${formatSeconds(countedAgoMs / 1_000)} ago.\n`;
   const footer = usage.isComplete

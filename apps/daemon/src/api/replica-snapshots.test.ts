@@ -36,7 +36,7 @@ beforeAll(async () => {
     clusterId: pki.ca.clusterId,
     generation: 1,
     revokedAt: () => null,
-    describeGeneration: () => ({ clusterId: 'f'.repeat(16), generation: 1, sinceMs: null, ageMs: null, outlived: [] }),
+    describeGeneration: () => ({ clusterId: 'f'.repeat(16), generation: 1, isEtcdRunning: true, sinceMs: null, ageMs: null, hasQuorum: true, outlived: [] }),
     describeMember: () => ({ index: null, hasQuorum: true, hasStaleData: false }),
     certificate: () => certificate,
     caCertPem: () => pki.ca.certPem,

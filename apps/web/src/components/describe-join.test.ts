@@ -13,6 +13,7 @@ const createJoin = (overrides: Partial<JoinProgress>): JoinProgress => ({
   percent: null,
   etaSeconds: null,
   stallReason: null,
+  tokenId: 'aaaabbbbcc',
   startedAt: '2026-01-02T03:04:05.000Z',
   updatedAt: '2026-01-02T03:04:05.000Z',
   ...overrides,

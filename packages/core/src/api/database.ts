@@ -39,7 +39,7 @@ export const DatabaseUsageSchema = z.object({
   /** False if only some of the records have been counted so far. Counting continues in the background. */
   isComplete: z.boolean(),
   /** The time since counting started. A large database is not recounted for each request. */
-  countedAgoMs: z.number().nonnegative().optional(),
+  countedAgoMs: z.number().nonnegative(),
 });
 export type DatabaseUsage = z.infer<typeof DatabaseUsageSchema>;
 

@@ -11,7 +11,7 @@ export const SearchSchema = z
 export const SearchInputSchema = z.strictObject({ search: SearchSchema }).optional();
 
 /** The number of matching results on all pages. */
-export const TotalSchema = z.number().int().nonnegative().optional();
+export const TotalSchema = z.number().int().nonnegative();
 
 type Texts = readonly (string | null | undefined)[];
 

@@ -23,7 +23,7 @@ export const UpgradePlanSchema = z.object({
       memberId: MemberIdSchema,
       name: z.string(),
       isLeader: z.boolean(),
-      /** The running and installed versions. Null if the replica does not respond or is too old to report them. */
+      /** The running and installed versions. Null if the replica does not respond. */
       programs: ProgramsSchema.omit({ memberId: true, name: true }).nullable(),
     }),
   ),

@@ -53,12 +53,12 @@ export const BackupStateSchema = z.object({
     targetAgeMs: z.number(),
   }),
   /** The rules in the replica's configuration, which apply while no cluster policy is set. */
-  fileRules: BackupRulesTextSchema.optional(),
+  fileRules: BackupRulesTextSchema,
   /**
    * The keys that the replica's configuration sets explicitly, mapped to where they are set. These keys override the
    * cluster policy.
    */
-  explicitKeys: z.record(z.string(), z.string()).optional(),
+  explicitKeys: z.record(z.string(), z.string()),
   /** The lower retention that a restored policy requests and that no user has confirmed yet, or null if none. */
   desiredRetention: RetentionSchema.nullable().optional(),
   /** Whether the backup directory is on the same disk as the etcd data. Absent if unknown. */

@@ -1,3 +1,5 @@
+import { toRulesText } from './rules-text';
+import { BackupRulesSchema } from '../config/backup-schema';
 import { describe, expect, it } from 'vitest';
 import type { BackupState, CatalogRecord } from './catalog';
 import { type CatalogEntry, computeBackupStatus, mergeCopies, summarizeBackupRedundancy } from './merge-copies';
@@ -66,6 +68,8 @@ const state = (replica: string, enabled: boolean, targetAgeMs: number): BackupSt
     copies: true,
     targetAgeMs,
   },
+  fileRules: toRulesText(BackupRulesSchema.parse({})),
+  explicitKeys: {},
   freeBytes: 5,
   lastSuccessAtMs: T0,
   lastFailure: { atMs: T0, code: 'DISK_FULL', message: 'full' },

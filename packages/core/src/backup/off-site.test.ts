@@ -1,3 +1,5 @@
+import { toRulesText } from './rules-text';
+import { BackupRulesSchema } from '../config/backup-schema';
 import { describe, expect, it } from 'vitest';
 import type { Snapshot } from '../api/backups';
 import type { BackupState } from './catalog';
@@ -51,6 +53,8 @@ const makeState = (
   v: 1,
   replica,
   policy: { enabled: true, intervalMs: 1, dir: '/b', retention: kept, each: false, copies: true, targetAgeMs: 1 },
+  fileRules: toRulesText(BackupRulesSchema.parse({})),
+  explicitKeys: {},
   freeBytes: null,
   lastSuccessAtMs: null,
   lastFailure: null,

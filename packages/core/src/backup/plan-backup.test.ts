@@ -1,3 +1,5 @@
+import { toRulesText } from './rules-text';
+import { BackupRulesSchema } from '../config/backup-schema';
 import { describe, expect, it } from 'vitest';
 import type { BackupState } from './catalog';
 import { type BackupPlanInput, planBackup } from './plan-backup';
@@ -22,6 +24,8 @@ const makeState = (
     targetAgeMs: 12 * HOUR,
     ...policy,
   },
+  fileRules: toRulesText(BackupRulesSchema.parse({})),
+  explicitKeys: {},
   freeBytes: 1,
   lastSuccessAtMs: null,
   lastFailure: null,

@@ -1,3 +1,4 @@
+import { toRulesText } from './rules-text';
 import { describe, expect, it } from 'vitest';
 import { type BackupRules, BackupRulesSchema } from '../config/backup-schema';
 import type { BackupState, CatalogRecord } from './catalog';
@@ -23,6 +24,8 @@ const makeState = (
     v: 1,
     replica,
     policy: toPlanningPolicy(backupRules, dir),
+    fileRules: toRulesText(backupRules),
+    explicitKeys: {},
     freeBytes: 1,
     lastSuccessAtMs: null,
     lastFailure: null,

@@ -47,6 +47,7 @@ const join: JoinProgress = {
   percent: 10,
   etaSeconds: null,
   stallReason: 'no contact for 20 s',
+  tokenId: 'aaaabbbbcc',
   startedAt: '',
   updatedAt: '',
 };

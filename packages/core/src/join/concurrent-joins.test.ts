@@ -9,7 +9,7 @@ import type { JoinRecord } from './join-record';
 import type { Joiner } from './wire';
 
 const NOW = 1_000_000;
-const host = (name: string, etcd = '3.6.17') => ({ name, versions: { etcd, quorate: '0.4.0' } }) as Joiner;
+const host = (name: string, etcd = '3.6.17') => ({ name, versions: { etcd, quorate: '0.5.0' } }) as Joiner;
 const join = (name: string, overrides: Partial<JoinRecord>) =>
   ({
     id: name,

@@ -109,7 +109,7 @@ export const JoinProgressSchema = z.object({
   /** The reason why the join makes no progress, or null while it does. */
   stallReason: z.string().nullable(),
   /** The public ID of the join token. */
-  tokenId: z.string().optional(),
+  tokenId: z.string(),
   /** The results of the cluster's preflight checks. The joining host prints its own results. */
   checks: z.array(JoinCheckSchema).optional(),
   /** When the join started, in ISO 8601 (UTC). */

@@ -167,19 +167,18 @@ export const ReplicaStatusSchema = z.object({
   replicaUrl: z.string(),
   hasCaKey: z.boolean(),
   /** The Raft connections of the replica's etcd. */
-  links: z.array(PeerLinkSchema).max(64).default([]),
+  links: z.array(PeerLinkSchema).max(64),
   /** The latest defragmentation that this replica ran, or null if there is none to report. */
-  reclaim: PeerDefragmentStateSchema.nullable().default(null),
+  reclaim: PeerDefragmentStateSchema.nullable(),
   /** The disks that store the replica's data and backups. */
-  disks: z.array(DiskSchema).max(8).default([]),
+  disks: z.array(DiskSchema).max(8),
   /** The versions and stale member records in its database, or null if the database cannot be read. */
-  etcdData: EtcdDataSchema.nullable().default(null),
-  /** Null if the replica does not support rolling upgrades. */
-  programs: ProgramStatusSchema.nullable().default(null),
+  etcdData: EtcdDataSchema.nullable(),
+  programs: ProgramStatusSchema,
   /** The host's wall clock, in ISO 8601. */
   time: z.string(),
   /** The cluster time that the replica uses. Null until it has compared its clock with a majority. */
-  clusterTime: z.string().nullable().default(null),
+  clusterTime: z.string().nullable(),
 });
 export type ReplicaStatus = z.infer<typeof ReplicaStatusSchema>;
 

@@ -29,19 +29,19 @@ export const GenerationResponseSchema = z.object({
   clusterId: z.string(),
   generation: z.number().int().positive(),
   /** Whether the responder's etcd responds. */
-  isEtcdRunning: z.boolean().optional(),
+  isEtcdRunning: z.boolean(),
   /** See `GenerationMark`. */
-  sinceMs: z.number().int().nullable().default(null),
+  sinceMs: z.number().int().nullable(),
   /** The age of the generation by the responder's clock, or null if unknown. */
-  ageMs: z.number().int().nonnegative().nullable().default(null),
+  ageMs: z.number().int().nonnegative().nullable(),
   /** Whether the responder sees a leader and a majority of the voters. */
-  hasQuorum: z.boolean().optional(),
+  hasQuorum: z.boolean(),
   /** The revoked certificates that the responder knows, as a base64 list signed by the cluster CA. */
   ended: z.string().max(1_000_000).optional(),
   /** True if the caller's certificate is revoked, which means that its member was removed. */
   hasLeft: z.boolean().optional(),
   /** The newer generations that started while the responder's cluster had quorum. */
-  outlived: z.array(GenerationMarkSchema).max(64).default([]),
+  outlived: z.array(GenerationMarkSchema).max(64),
 });
 export type GenerationResponse = z.output<typeof GenerationResponseSchema>;
 
@@ -66,7 +66,7 @@ type GenerationView = {
  * peer of its generation. If the start time is unknown, having quorum now counts.
  */
 export const hasOutlived = (
-  later: GenerationResponse,
+  later: Pick<GenerationResponse, 'generation' | 'sinceMs' | 'ageMs'>,
   { generation, nowMs, responses, hadQuorumAt: livedAt, outlived }: GenerationView,
 ): boolean =>
   outlived.some((entry) => isSameGeneration(entry, later)) ||
@@ -74,6 +74,6 @@ export const hasOutlived = (
   responses.some(
     (entry) =>
       entry.generation === generation &&
-      entry.hasQuorum === true &&
+      entry.hasQuorum &&
       entry.outlived.some((known) => isSameGeneration(known, later)),
   );

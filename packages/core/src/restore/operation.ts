@@ -55,8 +55,8 @@ export const RestoreOperationSchema = z.object({
   fromGeneration: z.number().int().positive(),
   toGeneration: z.number().int().positive(),
   /**
-   * The highest revision that the cluster is known to have reached. The restored data starts far above it. Absent if a
-   * replica is too old to support this.
+   * The highest revision that the cluster is known to have reached. The restored data starts far above it. It can be
+   * absent in an undo, and in an operation that was rebuilt from its outcome record.
    */
   reachedRevision: z
     .string()

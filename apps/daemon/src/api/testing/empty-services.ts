@@ -38,7 +38,7 @@ const noWorker = async (): Promise<never> => {
 };
 const noWorkers: ExternalWorkers = {
   register: noWorker,
-  list: async () => ({ workers: [], nextCursor: null }),
+  list: async () => ({ workers: [], nextCursor: null, total: 0 }),
   claim: noWorker,
   sync: noWorker,
   heartbeat: noWorker,
@@ -60,7 +60,7 @@ const noSchedules: Schedules = {
   check: noSchedule,
   listRecords: async () => [],
   get: noSchedule,
-  list: async () => ({ schedules: [], unreadable: [], nextCursor: null }),
+  list: async () => ({ schedules: [], unreadable: [], nextCursor: null, total: 0 }),
   pause: noSchedule,
   resume: noSchedule,
   remove: noSchedule,
@@ -71,7 +71,7 @@ const noSnapshot = async (): Promise<never> => {
   throw new AppError('NOT_FOUND', { message: 'the backup does not exist' });
 };
 const noBackups: ApiServices['backups'] = {
-  list: async () => ({ snapshots: [], nextCursor: null }),
+  list: async () => ({ snapshots: [], nextCursor: null, total: 0 }),
   show: noSnapshot,
   status: async () => ({
     replicas: [],

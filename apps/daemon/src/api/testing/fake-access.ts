@@ -236,7 +236,7 @@ const fakeUserServices = (
       removeIdentityLink: async (input) => record('removeIdentityLink', [input], { revoked: 1, change: null }),
     },
     users: {
-      list: async (page) => record('users', [page], { users: [user()], nextCursor: null }),
+      list: async (page) => record('users', [page], { users: [user()], nextCursor: null, total: 1 }),
       get: (id) => user({ id }),
       create: async (input, { actor: caller }) =>
         record('createUser', [input, caller], { user: user({ userName: input.userName }), password: 'made-password' }),
@@ -253,7 +253,7 @@ const fakeUserServices = (
         record('init', [input, caller], { user: user({ userName: input.userName }), password: null }),
     },
     sessions: {
-      list: () => ({ sessions: [session], nextCursor: null }),
+      list: () => ({ sessions: [session], nextCursor: null, total: 1 }),
       revoke: async (id, { actor: caller }) => record('revokeSession', [id, caller], { revoked: 1 }),
     },
     projectMembers: {
@@ -262,7 +262,7 @@ const fakeUserServices = (
       revokeOrphanedRoles: async () => undefined,
     },
     apiTokens: {
-      list: () => ({ tokens: [token], nextCursor: null }),
+      list: () => ({ tokens: [token], nextCursor: null, total: 1 }),
       create: async (input, { actor: caller }) =>
         record('createApiToken', [input, caller], {
           token: { ...token, name: input.name },

@@ -128,6 +128,7 @@ const databaseUsage: DatabaseUsage = {
     { name: 'events', keys: 12, bytes: 4_000 },
   ],
   isComplete: true,
+  countedAgoMs: 0,
 };
 
 const defragmentState = (overrides: Partial<PeerDefragmentState>): PeerDefragmentState => ({

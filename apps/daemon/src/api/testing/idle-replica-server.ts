@@ -15,7 +15,7 @@ export const idleReplicaServer = async (): Promise<TcpServer> => {
     recovery: () => null,
     identify: () => null,
     revokedAt: () => null,
-    describeGeneration: () => ({ ...generation, sinceMs: null, ageMs: null, outlived: [] }),
+    describeGeneration: () => ({ ...generation, isEtcdRunning: true, sinceMs: null, ageMs: null, hasQuorum: true, outlived: [] }),
     describeMember: () => ({ index: null, hasQuorum: true, hasStaleData: false }),
     certificate: () => certificate,
     caCertPem: () => pki.ca.certPem,

@@ -39,10 +39,10 @@ export const createFakeBackups = (base: BackupServices, status: () => ClusterSta
   return {
     backups: {
       ...base.backups,
-      list: async ({ search }) => ({
-        snapshots: [...filterBySearch(snapshots, search, ({ name }) => [name])],
-        nextCursor: null,
-      }),
+      list: async ({ search }) => {
+        const matches = [...filterBySearch(snapshots, search, ({ name }) => [name])];
+        return { snapshots: matches, nextCursor: null, total: matches.length };
+      },
       show: async (name) => find(name),
       status: async () => backupStatus(snapshots),
     },

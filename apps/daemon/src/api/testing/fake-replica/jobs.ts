@@ -21,11 +21,10 @@ export const createFakeJobServices = (
     jobs: { ...base.jobs, ...fakeJobs({ jobs, queues: buildQueues(jobs), lines: sampleLogLines() }) },
     schedules: {
       ...base.schedules,
-      list: async ({ search }) => ({
-        schedules: [...filterBySearch(schedules, search, ({ name }) => [name])],
-        unreadable: [],
-        nextCursor: null,
-      }),
+      list: async ({ search }) => {
+        const matches = [...filterBySearch(schedules, search, ({ name }) => [name])];
+        return { schedules: matches, unreadable: [], nextCursor: null, total: matches.length };
+      },
       get: async (name) => {
         const found = schedules.find((schedule) => schedule.name === name);
         if (found === undefined) throw new AppError('NOT_FOUND', { message: `schedule ${name} does not exist` });
@@ -34,9 +33,8 @@ export const createFakeJobServices = (
     },
     workers: {
       ...base.workers,
-      list: async ({ search }) => ({
-        nextCursor: null,
-        workers: [
+      list: async ({ search }) => {
+        const workers = [
           ...filterBySearch<Worker>(
             [
               ...[0, 1, 2].map((number) => ({
@@ -63,8 +61,9 @@ export const createFakeJobServices = (
             search,
             ({ name, kinds }) => [name, ...kinds],
           ),
-        ],
-      }),
+        ];
+        return { workers, nextCursor: null, total: workers.length };
+      },
     },
   };
 };

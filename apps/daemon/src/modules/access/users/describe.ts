@@ -124,7 +124,7 @@ export type PageRequest = {
   readonly search?: string | undefined;
 };
 /** The pagination fields of a list response. `nextCursor` is null on the last page. */
-export type PageInfo = { nextCursor: string | null; total?: number };
+export type PageInfo = { nextCursor: string | null; total: number };
 
 /**
  * Returns the page of the sorted `rows` that follows the cursor.

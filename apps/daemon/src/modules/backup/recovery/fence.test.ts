@@ -20,8 +20,18 @@ beforeEach(async () => {
 });
 afterEach(() => rm(dataDir, { recursive: true, force: true }));
 
+const RESPONSE: GenerationResponse = {
+  clusterId: CLUSTER,
+  generation: 1,
+  isEtcdRunning: true,
+  sinceMs: null,
+  ageMs: null,
+  hasQuorum: false,
+  outlived: [],
+};
+
 /**
- * Runs the check. `responses` maps a replica's URL to its generation or its full response. Other URLs are unreachable.
+ * Runs the check. `responses` maps a replica's URL to its generation or response fields. Other URLs are unreachable.
  */
 const check = (
   responses: Record<string, number | Partial<GenerationResponse>>,
@@ -33,7 +43,7 @@ const check = (
         call: async ({ url, schema }) => {
           const response = responses[url];
           if (response === undefined) throw new AppError('DAEMON_UNREACHABLE', { message: 'nobody there' });
-          return schema.parse(typeof response === 'number' ? { clusterId: CLUSTER, generation: response } : response);
+          return schema.parse({ ...RESPONSE, ...(typeof response === 'number' ? { generation: response } : response) });
         },
       },
       clock: { now: () => Date.UTC(2026, 10, 21) },
@@ -123,7 +133,7 @@ describe('checking the generations of the other replicas', () => {
     });
   });
 
-  it('reports whether all other etcd members run, and assumes so for members that do not say', async () => {
+  it('reports whether all other etcd members run', async () => {
     const response = (isEtcdRunning: boolean) => ({ clusterId: CLUSTER, generation: 1, isEtcdRunning });
     expect(await check({ [N1_URL]: response(true), [N2_URL]: 1 })).toEqual({
       areRunning: true,
@@ -168,11 +178,10 @@ describe('a newer generation that started while the old one still had quorum', (
   const NOW = Date.UTC(2026, 10, 21);
   const SINCE = NOW - 61_000;
   const newerGeneration = (overrides: Partial<GenerationResponse> = {}): GenerationResponse => ({
-    clusterId: CLUSTER,
+    ...RESPONSE,
     generation: 3,
     sinceMs: SINCE,
     ageMs: 60_000,
-    outlived: [],
     ...overrides,
   });
   /** Creates a fake quorum history. `recorded` collects the generations that the check marks as outlived. */

@@ -95,7 +95,7 @@ export const checkGeneration = async (deps: FenceDeps, signal: AbortSignal): Pro
     .filter(({ generation, hasQuorum }) => generation > deps.generation && !deps.isRestoring({ generation, hasQuorum }))
     .toSorted((a, b) => b.generation - a.generation)[0];
   const result = {
-    areRunning: responses.every(({ generation, isEtcdRunning }) => generation !== undefined && isEtcdRunning !== false),
+    areRunning: responses.every(({ isEtcdRunning }) => isEtcdRunning === true),
     competingReplica: null,
   };
   const evidence = {
@@ -130,13 +130,7 @@ export const checkGeneration = async (deps: FenceDeps, signal: AbortSignal): Pro
   // or if this replica's quorum outlived it.
   const isObsolete = savedFence.generation <= deps.generation || fencingPeerGeneration !== null;
   const { generation, sinceMs, startedAtMs = savedFence.metAtMs } = savedFence;
-  const savedGeneration = {
-    clusterId: deps.clusterId,
-    generation,
-    sinceMs,
-    ageMs: Math.max(0, Math.round(evidence.nowMs - startedAtMs)),
-    outlived: [],
-  };
+  const savedGeneration = { generation, sinceMs, ageMs: Math.max(0, Math.round(evidence.nowMs - startedAtMs)) };
   if (isObsolete || hasOutlived(savedGeneration, evidence)) {
     await removeFile(fenceFile(deps.dataDir));
     return result;

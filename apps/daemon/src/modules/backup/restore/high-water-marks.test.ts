@@ -25,7 +25,7 @@ describe('the highest revision and the next generation', () => {
   it('skips the revisions and the generation of a recovery that another voter has undone', async () => {
     const fetchReadiness = async () =>
       ({
-        versions: { quorate: '0.4.0' },
+        versions: { quorate: '0.5.0' },
         recovered: { generation: 2, firstRevision: '1000000060' },
       }) as RestoreReadiness;
     const journal = { current: () => null } as Journal;

@@ -34,19 +34,19 @@ export const OutcomeRecordSchema = z.object({
    *
    * `restored` and `undone` are stored in the new data and mean that the operation completed.
    */
-  outcome: z.enum(['requested', 'decided', 'aborted', 'returned', 'restored', 'undone']).default('restored'),
+  outcome: z.enum(['requested', 'decided', 'aborted', 'returned', 'restored', 'undone']),
   /** The backup's name, or an empty string for an undo. */
   snapshot: z.string(),
-  /** The coordinating replica, or an empty string if it is unknown. */
-  coordinator: z.string().default(''),
+  /** The name of the coordinating replica. */
+  coordinator: z.string(),
   by: z.string(),
-  requester: RestoreRequesterSchema.nullable().default(null),
+  requester: RestoreRequesterSchema.nullable(),
   /** The reason for an abort or a rollback. */
-  reason: z.string().nullable().default(null),
+  reason: z.string().nullable(),
   /** The time at which the operation started, in Unix milliseconds. */
-  startedAtMs: z.number().default(0),
+  startedAtMs: z.number(),
   atMs: z.number(),
-  counts: RestoreCountsSchema.nullable().default(null),
+  counts: RestoreCountsSchema.nullable(),
 });
 export type OutcomeRecord = z.output<typeof OutcomeRecordSchema>;
 export type RestoreOutcome = OutcomeRecord['outcome'];

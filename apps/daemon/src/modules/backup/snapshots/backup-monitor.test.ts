@@ -1,3 +1,5 @@
+import { toRulesText } from '@quorate/core/backup/rules-text';
+import { BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import type { BackupState, CatalogRecord } from '@quorate/core/backup/catalog';
 import type { Verification } from '@quorate/core/backup/verification';
 import { NO_BACKUPS } from '@quorate/core/health/backup-health';
@@ -10,6 +12,8 @@ const makeState = (replica: string, overrides: Partial<BackupState> = {}): Backu
   v: 1,
   replica,
   policy: { enabled: true, intervalMs: 1, dir: '/b', retention, each: false, copies: true, targetAgeMs: 1 },
+  fileRules: toRulesText(BackupRulesSchema.parse({})),
+  explicitKeys: {},
   freeBytes: 1,
   lastSuccessAtMs: null,
   lastFailure: null,

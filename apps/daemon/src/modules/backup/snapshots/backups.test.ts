@@ -1,3 +1,5 @@
+import { toRulesText } from '@quorate/core/backup/rules-text';
+import { BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import type { Snapshot } from '@quorate/core/api/backups';
 import type { EnqueueJob } from '@quorate/core/api/jobs';
 import type { BackupState } from '@quorate/core/backup/catalog';
@@ -32,6 +34,8 @@ const state = (
     copies: true,
     targetAgeMs: 1,
   },
+  fileRules: toRulesText(BackupRulesSchema.parse({})),
+  explicitKeys: {},
   freeBytes: overrides.freeBytes ?? null,
   lastSuccessAtMs: null,
   lastFailure: null,

@@ -232,7 +232,7 @@ const describePolicy = async (
   const files = [
     localRules,
     ...states.flatMap(({ replica, policy, fileRules }) =>
-      replica === self || policy.dir === '' || fileRules === undefined ? [] : [fileRules],
+      replica === self || policy.dir === '' ? [] : [fileRules],
     ),
   ];
   const findState = (replica: string) => states.find((state) => state.replica === replica);
@@ -275,10 +275,8 @@ const preview = async (
   const storedStates = await deps.store.states(signal);
   const list = await deps.store.list(signal);
   const replicas = deps.replicas();
-  const proposedPolicy = ({ policy, fileRules }: BackupState): BackupState['policy'] => {
-    if (!files) return toPlanningPolicy(rules, policy.dir);
-    return fileRules === undefined ? policy : toPlanningPolicy(BackupRulesSchema.parse(fileRules), policy.dir);
-  };
+  const proposedPolicy = ({ policy, fileRules }: BackupState): BackupState['policy'] =>
+    toPlanningPolicy(files ? BackupRulesSchema.parse(fileRules) : rules, policy.dir);
   const { removed, next } = previewPolicy({
     nowMs: deps.clock.now(),
     replicas,

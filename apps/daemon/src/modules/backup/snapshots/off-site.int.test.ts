@@ -1,5 +1,7 @@
 // Tests uploads to and downloads from the object store, with a real etcd, a test S3 server and fake replicas.
 
+import { toRulesText } from '@quorate/core/backup/rules-text';
+import { BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import { createHash, randomBytes } from 'node:crypto';
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -105,7 +107,7 @@ const createReplica = async (name: string, depOverrides: Partial<OffSiteDeps> = 
   const offSite = { ...INITIAL_FOLLOW_UP_STATE, place: LOCATION };
   const state = createLocalBackupState(
     { store, clock: systemClock, logger: silentLogger, onPublished: () => undefined },
-    { replica: name, policy, offSite },
+    { replica: name, policy, fileRules: toRulesText(BackupRulesSchema.parse({})), explicitKeys: {}, offSite },
   );
   const replicas: BackupReplica[] = ['n1', 'n2'].map((one) => ({
     name: one,

@@ -56,7 +56,7 @@ const requireTicket = (ticket: string): void => {
 const fakeBackups: ApiServices['backups'] = {
   list: async (input) => {
     calls.push(input);
-    return { snapshots: [snapshot], nextCursor: NAME };
+    return { snapshots: [snapshot], nextCursor: NAME, total: 2 };
   },
   show: async () => snapshot,
   status: async () => ({

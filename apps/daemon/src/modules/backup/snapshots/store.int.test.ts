@@ -1,5 +1,7 @@
 // Tests the backups store against a real etcd.
 
+import { toRulesText } from '@quorate/core/backup/rules-text';
+import { BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import type { BackupState, CatalogRecord } from '@quorate/core/backup/catalog';
 import { formatSnapshotName } from '@quorate/core/backup/snapshot-name';
 import { bytes } from '@quorate/etcd/testing/bytes';
@@ -35,6 +37,8 @@ const state = (replica: string, failuresInRow: number): BackupState => ({
     copies: true,
     targetAgeMs: 1,
   },
+  fileRules: toRulesText(BackupRulesSchema.parse({})),
+  explicitKeys: {},
   freeBytes: null,
   lastSuccessAtMs: null,
   lastFailure: null,

@@ -1,5 +1,7 @@
 // Tests the success ping against a local HTTP server, with a fake store and clock.
 
+import { toRulesText } from '@quorate/core/backup/rules-text';
+import { BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { BackupState, CatalogRecord } from '@quorate/core/backup/catalog';
@@ -60,7 +62,7 @@ const createReplica = (url: string, stored: BackupState | null = null) => {
   const ping = { lastSuccessAtMs: null, lastFailure: null, failuresInRow: 0, notifiedAtMs: null };
   const state = createLocalBackupState(
     { store, clock, logger: silentLogger, onPublished: () => undefined },
-    { replica: 'n1', policy, ping },
+    { replica: 'n1', policy, fileRules: toRulesText(BackupRulesSchema.parse({})), explicitKeys: {}, ping },
   );
   const runPass = createSuccessPinger({
     store,

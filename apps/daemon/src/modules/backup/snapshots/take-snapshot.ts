@@ -199,7 +199,7 @@ const listOwnSnapshots = async (
 };
 
 /** Replaces the general hint of a DISK_FULL error with the setting and the value that would make backups fit. */
-const withRetentionAdvice = async (error: AppError, { policy, explicitKeys = {} }: BackupState): Promise<AppError> => {
+const withRetentionAdvice = async (error: AppError, { policy, explicitKeys }: BackupState): Promise<AppError> => {
   const stored = await readSnapshots(policy.dir, Number.MAX_SAFE_INTEGER).catch(() => []);
   const { neededBytes, freeBytes } = error.data;
   const missingBytes = typeof neededBytes === 'number' && typeof freeBytes === 'number' ? neededBytes - freeBytes : 1;

@@ -17,7 +17,7 @@ import {
 } from '@quorate/core/api/diagnostics';
 import type { MetricsPoint } from '@quorate/core/api/metrics';
 import type { Member } from '@quorate/core/cluster/member';
-import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import type { Disk } from '@quorate/core/health/disk';
 import type { EtcdProcess } from '@quorate/etcd/api';
 import { createHostStatsMeter, readHostUsage } from '@quorate/host/host-stats';
@@ -68,17 +68,10 @@ export const createDiagnosticsService = (context: DiagnosticsContext, { logTail,
       return await client().call({ ...call, url: replicaUrl, method: 'POST', timeoutMs: REQUEST_TIMEOUT_MS });
     } catch (error) {
       call.signal.throwIfAborted();
-      const hint = 'Run "journalctl -u quorated" on the host of that replica.';
-      if (isAppError(error, 'NOT_FOUND'))
-        throw new AppError('UNSUPPORTED', {
-          message: `replica ${name} runs a version of Quorate that does not support remote diagnostics`,
-          hint,
-          cause: error,
-        });
       // Do not pass on the original error code. A client would blame this replica and fail over to another one.
       throw new AppError('HOST_UNREACHABLE', {
         message: `replica ${name} is not responding: ${toAppError(error).message}`,
-        hint,
+        hint: 'Run "journalctl -u quorated" on the host of that replica.',
         cause: error,
       });
     }
@@ -127,7 +120,7 @@ export const createDiagnosticsService = (context: DiagnosticsContext, { logTail,
     },
     /**
      * Returns log lines of the named replica.
-     * @throws AppError `MEMBER_NOT_FOUND`, `HOST_UNREACHABLE`, or `UNSUPPORTED` if the replica's version is too old.
+     * @throws AppError `MEMBER_NOT_FOUND` or `HOST_UNREACHABLE`.
      */
     log: async (
       { replica, ...query }: LogQuery & { readonly replica: string },

@@ -23,7 +23,7 @@ import { startNetworkReports } from './reports';
 import { startStateUpdates } from './state-updates';
 
 const POLL = { timeout: 10_000, interval: 20 };
-const FACTS = { cpus: 1, memoryBytes: 1, arch: 'x64', accel: null, qemuVersion: null, quorateVersion: '0.4.0' };
+const FACTS = { cpus: 1, memoryBytes: 1, arch: 'x64', accel: null, qemuVersion: null, quorateVersion: '0.5.0' };
 const stopping = new AbortController();
 const { signal } = stopping;
 setMaxListeners(0, signal);

@@ -23,7 +23,7 @@ const FACTS: NodeRecord['facts'] = {
   arch: 'x64',
   accel: 'tcg',
   qemuVersion: '7.2.0',
-  quorateVersion: '0.4.0',
+  quorateVersion: '0.5.0',
 };
 
 let server: TestEtcd;

@@ -69,7 +69,7 @@ const createVm = async () => {
 };
 
 const buildNode = (isAlive: boolean): NodeRecord => {
-  const facts = { cpus: 1, memoryBytes: 1, arch: 'x64', accel: null, qemuVersion: null, quorateVersion: '0.4.0' };
+  const facts = { cpus: 1, memoryBytes: 1, arch: 'x64', accel: null, qemuVersion: null, quorateVersion: '0.5.0' };
   return { ...buildNodeRecord({ name: 'n1', publicKeyPem: 'PUBLIC KEY', facts }, 0), isAlive };
 };
 

@@ -48,7 +48,7 @@ const fakeSchedules: Schedules = {
   get: async (name) => schedule({ name }),
   list: async (input) => {
     receivedInputs.push(input);
-    return { schedules: [schedule()], unreadable: ['broken'], nextCursor: null };
+    return { schedules: [schedule()], unreadable: ['broken'], nextCursor: null, total: 1 };
   },
   pause: async ({ ifMatch }) => {
     checkEtag(ifMatch);

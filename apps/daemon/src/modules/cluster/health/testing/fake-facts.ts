@@ -73,7 +73,7 @@ export const makePeerReport = (
       reclaim: null,
       disks: [],
       etcdData: null,
-      programs: null,
+      programs: { isServing: true, isQuorateNew: false, restarts: 'itself', failed: null },
       time: new Date(NOON_MS).toISOString(),
       clusterTime: null,
       ...statusOverrides,

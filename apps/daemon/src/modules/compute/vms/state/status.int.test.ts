@@ -27,7 +27,7 @@ beforeEach(() => server.clear());
 const openStore = () => createVmsStore(createResources({ etcd: server.client }));
 const readStatus = async (name: string) => (await openStore().read(signal)).status(name);
 const storeNode = (name: string, isAlive: boolean) => {
-  const facts = { cpus: 8, memoryBytes: 2 ** 32, arch: 'x64', accel: null, qemuVersion: null, quorateVersion: '0.4.0' };
+  const facts = { cpus: 8, memoryBytes: 2 ** 32, arch: 'x64', accel: null, qemuVersion: null, quorateVersion: '0.5.0' };
   const nodes = createNodesStore(server.client, createResources({ etcd: server.client }));
   const put = nodes.put({ ...buildNodeRecord({ name, publicKeyPem: null, facts }, Date.parse(SILENT_SINCE)), isAlive });
   return server.client.txn({ compares: [], then: [put] }, { signal });
