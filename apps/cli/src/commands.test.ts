@@ -79,7 +79,7 @@ describe('quorate cluster status', () => {
           code: 'EVEN_VOTERS',
           severity: 'warning',
           title: 'An even number of voters',
-          why: 'No gain.',
+          impact: 'No gain.',
           evidence: '4 voters',
           remedy: 'Add one.',
           subject: null,

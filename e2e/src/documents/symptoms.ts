@@ -170,10 +170,10 @@ export const renderSymptoms = (topics: readonly Topic[], getTitle: (document: st
     ),
   ]);
   const renderHealthCheck = (code: HealthCheckCode): string => {
-    const { severity, title, why, remedy } = buildHealthCheck(code, exampleFacts[code]);
+    const { severity, title, impact, remedy } = buildHealthCheck(code, exampleFacts[code]);
     return renderEntry(code, {
       [`Example (${severity})`]: toMarkdown(title),
-      Details: toMarkdown(why),
+      Details: toMarkdown(impact),
       Fix: toMarkdown(remedy),
       Guide: link(healthCheckDocumentationLinks[code]),
     });

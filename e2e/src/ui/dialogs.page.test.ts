@@ -252,8 +252,8 @@ test.describe('dialogs and drawers', () => {
     replica,
   }) => {
     const hold = {
-      why: 'restored',
-      what: 'restored from quorate-20260606T031500Z.db on quorate-0',
+      reason: 'restored',
+      message: 'restored from quorate-20260606T031500Z.db on quorate-0',
       sinceMs: Date.now() - 60_000,
     } as const;
     replica.setFacts({ suspension: { hold, contested: null, waiting: { schedules: 1, jobs: 14 } } });

@@ -165,7 +165,7 @@ test.describe('search and overview', { tag: '@extended' }, () => {
     replica,
   }) => {
     const takeOverButton = page.getByRole('button', { name: 'Take over…' });
-    const hold = { why: 'restored', what: 'restored from a snapshot', sinceMs: Date.now() } as const;
+    const hold = { reason: 'restored', message: 'restored from a snapshot', sinceMs: Date.now() } as const;
     replica.setFacts({ suspension: { hold, contested: null, waiting: { schedules: 0, jobs: 0 } } });
     await expect(takeOverButton).toBeVisible();
     replica.setUnreachable('quorate-1', 'quorate-2');

@@ -33,7 +33,7 @@ Examples:
         );
         if (suspensionCheck !== undefined && options.yes !== true) {
           session.terminal.out(
-            `${suspensionCheck.title}\n${suspensionCheck.why}\nDetails: ${suspensionCheck.evidence}\n`,
+            `${suspensionCheck.title}\n${suspensionCheck.impact}\nDetails: ${suspensionCheck.evidence}\n`,
           );
           await confirm(session, {
             expected: 'take-over',

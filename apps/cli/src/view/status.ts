@@ -53,7 +53,7 @@ const formatHealthCheck = (check: HealthCheck, terminal: Pick<Terminal, 'hasColo
   const subject = check.subject === null ? '' : ` (${check.subject})`;
   const lines = [
     `  ${colorize(terminal, SEVERITY_STYLES[check.severity], check.severity)} ${check.code}${sanitizeLine(subject)}: ${sanitizeLine(check.title)}`,
-    `    impact: ${sanitizeLine(check.why)}`,
+    `    impact: ${sanitizeLine(check.impact)}`,
     `    details: ${sanitizeLine(check.evidence)}`,
     `    to fix: ${sanitizeLine(check.remedy)}`,
   ];

@@ -118,7 +118,7 @@ const fakePort = (overrides: Partial<ReplicaPort> = {}): ReplicaPort => ({
   snapshot: async (name) => ({ stream: Readable.from([Buffer.from(name)]), sizeBytes: name.length }),
   defragment: async () => ({ done: null }),
   rebuild: async () => ({ name: 'n1' }),
-  rejoin: async ({ reason }, peer) => ({ verdict: 'refused', why: `${peer.memberName} ${peer.generation} ${reason}` }),
+  rejoin: async ({ reason }, peer) => ({ verdict: 'refused', reason: `${peer.memberName} ${peer.generation} ${reason}` }),
   hash: async () => ({ hash: 1, compactRevision: '-1' }),
   replicaStatus: async () => ({
     memberId: '1a',
@@ -432,7 +432,7 @@ describe('replica listener', () => {
       call({ port: listener.port, path: '/v1/replica/rejoin', body: { reason }, as });
     expect(await send(await pki.leaf({ generation: 1 }))).toMatchObject({
       status: 200,
-      json: { verdict: 'refused', why: expect.stringMatching(/ 1 fenced$/) },
+      json: { verdict: 'refused', reason: expect.stringMatching(/ 1 fenced$/) },
     });
     expect(statusAndCode(await send())).toEqual([401, 'UNAUTHENTICATED']);
     expect(statusAndCode(await send(await pki.leaf({ kind: 'peer' })))).toEqual([403, 'FORBIDDEN']);

@@ -70,7 +70,7 @@ const install = async (file: string | undefined, options: ConfigOptions): Promis
     const failureRecorder: FailureRecorder = request && {
       write: async (version, reason) => {
         const choice = await readEtcdChoice(paths.dataDir);
-        await writeEtcdChoice(paths.dataDir, { ...choice, failed: { attempt: request.attempt, version, why: reason } });
+        await writeEtcdChoice(paths.dataDir, { ...choice, failed: { attempt: request.attempt, version, reason } });
       },
     };
     const version = await switchRelease(resolve(file ?? request?.archive ?? ''), paths, failureRecorder);

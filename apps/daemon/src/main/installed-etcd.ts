@@ -70,7 +70,7 @@ export const requireCompatibleEtcd = async (
   const { binary, version, verdict } = await evaluateInstalledEtcd(options);
   if (verdict.kind === 'serves') return { binary, version };
   throw new AppError('ETCD_CHANGE_REFUSED', {
-    message: verdict.why,
+    message: verdict.message,
     hint: verdict.fix,
     data: { reason: verdict.reason, version },
   });
@@ -91,7 +91,7 @@ export const watchEtcdVersions = (
     const { binary, version, data, verdict } = await evaluateInstalledEtcd(options);
     if (lastChecked?.binary !== binary) lastChecked = { binary, stamp: null };
     context.setEtcdVersions({
-      incompatibleEtcd: verdict.kind === 'refused' ? { version, why: verdict.why, fix: verdict.fix } : null,
+      incompatibleEtcd: verdict.kind === 'refused' ? { version, reason: verdict.message, fix: verdict.fix } : null,
       etcdData: data,
     });
     await repairMemberRecords({ etcd: context.etcd, logger }, data?.flaws ?? [], signal);

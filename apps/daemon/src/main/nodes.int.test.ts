@@ -378,7 +378,7 @@ describe('nodes of a running replica', { timeout: 60_000 }, () => {
 
   it('drops all node links while the cluster is suspended', async () => {
     const { joined } = await joinAndRun('h7');
-    const suspended = { ...ORIGINAL_CLUSTER, hold: { why: 'restored', what: 'a test', sinceMs: Date.now() } };
+    const suspended = { ...ORIGINAL_CLUSTER, hold: { reason: 'restored', message: 'a test', sinceMs: Date.now() } };
     await runEtcdctl(replica, 'put', keys.suspensionState, JSON.stringify(suspended));
     await vi.waitFor(async () => expect(await tryLink(joined)).toBe('CLONE_SUSPENDED'), POLL_OPTIONS);
     expect((await listNodes()).filter(({ status }) => status.freeDiskBytes !== null)).toEqual([]);

@@ -152,7 +152,7 @@ const requireSnapshotKey = async ({ file, kit, paths }: RestoreOptions, takenAt:
   const [firstKey] = availableKeys;
   if (kit !== null && firstKey !== undefined)
     throw kitMismatchError('CLUSTER_KEY_DIVERGED', {
-      what: 'cluster key',
+      kind: 'cluster key',
       has: firstKey.key.keyId,
       needs: requiredKeyId,
       createdAt: kit.createdAt,

@@ -137,7 +137,7 @@ const waitForRetry = async (
           return 'again';
         }
         if (response?.verdict === 'refused' && exitReason === 'removed') {
-          logger.warn({ reason: response.why }, "the cluster denied this host's rejoin request");
+          logger.warn({ reason: response.reason }, "the cluster denied this host's rejoin request");
           return 'end';
         }
         if (response?.verdict === 'waiting' && !hasLoggedPendingApproval) {

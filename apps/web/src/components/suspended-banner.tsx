@@ -38,7 +38,7 @@ export const SuspendedBanner = ({ healthChecks }: Pick<ClusterStatus, 'healthChe
         </Button>
       }
     >
-      <p className="max-w-prose">{healthCheck.why}</p>
+      <p className="max-w-prose">{healthCheck.impact}</p>
       <p className="max-w-prose wrap-anywhere">
         <TextWithTimes text={capitalizeSentence(healthCheck.evidence)} />
       </p>

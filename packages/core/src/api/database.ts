@@ -44,8 +44,8 @@ export const DatabaseUsageSchema = z.object({
 export type DatabaseUsage = z.infer<typeof DatabaseUsageSchema>;
 
 export const DEFRAGMENT_STEP_PHASES = ['waiting', 'running', 'done', 'skipped', 'failed'] as const;
-export const PeerDefragmentStepSchema = z.object({
-  what: z.enum(['compact', 'defragment', 'disarm']),
+const DefragmentStepSchema = z.object({
+  action: z.enum(['compact', 'defragment', 'disarm']),
   /** The member that is defragmented, or null for a cluster-wide step. */
   member: z.string().nullable(),
   phase: z.enum(DEFRAGMENT_STEP_PHASES),
@@ -54,39 +54,21 @@ export const PeerDefragmentStepSchema = z.object({
   bytesBefore: z.number().int().nullable(),
   bytesAfter: z.number().int().nullable(),
 });
-export type PeerDefragmentStep = z.infer<typeof PeerDefragmentStepSchema>;
+export type DefragmentStep = z.infer<typeof DefragmentStepSchema>;
 
-/** The state of a defragmentation as replicas exchange it. */
-export const PeerDefragmentStateSchema = z.object({
+/** The response of `POST` and `GET /v1/cluster/database/defragment`. Replicas also report it to each other. */
+export const DefragmentStatusSchema = z.object({
   /** `none` means that no reachable replica has run a defragmentation since it started. */
   phase: z.enum(['none', 'running', 'done', 'failed']),
   /** The replica that coordinates the defragmentation. Empty if the phase is `none`. */
   replica: z.string(),
   startedAt: z.string().nullable(),
   endedAt: z.string().nullable(),
-  steps: z.array(PeerDefragmentStepSchema).max(64),
+  steps: z.array(DefragmentStepSchema).max(64),
   /** The error if the defragmentation failed, otherwise null. */
   error: z.object({ code: z.string(), message: z.string(), hint: z.string() }).nullable(),
 });
-export type PeerDefragmentState = z.infer<typeof PeerDefragmentStateSchema>;
-
-const DefragmentStepSchema = PeerDefragmentStepSchema.omit({ what: true, message: true }).extend({
-  action: PeerDefragmentStepSchema.shape.what,
-  message: PeerDefragmentStepSchema.shape.message,
-});
-export type DefragmentStep = z.infer<typeof DefragmentStepSchema>;
-
-/** The response of `POST` and `GET /v1/cluster/database/defragment`. */
-export const DefragmentStatusSchema = PeerDefragmentStateSchema.extend({
-  steps: z.array(DefragmentStepSchema).max(64),
-});
 export type DefragmentStatus = z.infer<typeof DefragmentStatusSchema>;
-
-/** Converts the state that replicas exchange to the form that the API returns. */
-export const toDefragmentStatus = (state: PeerDefragmentState): DefragmentStatus => ({
-  ...state,
-  steps: state.steps.map(({ what, message, ...step }) => ({ ...step, action: what, message })),
-});
 
 /** A replica's response to another replica's request to defragment its etcd member. */
 export const DefragmentResultSchema = z.object({

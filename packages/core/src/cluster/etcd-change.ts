@@ -39,7 +39,7 @@ type EtcdChange = { readonly servedBy: string | null; readonly next: string; rea
 export type EtcdVerdict =
   | { readonly kind: 'serves' }
   /** etcd would exit at startup (`older`) or use the wrong member list (`records`). `fix` tells the user what to do. */
-  | { readonly kind: 'refused'; readonly reason: 'older' | 'records'; readonly why: string; readonly fix: string };
+  | { readonly kind: 'refused'; readonly reason: 'older' | 'records'; readonly message: string; readonly fix: string };
 
 const COMPATIBLE: EtcdVerdict = { kind: 'serves' };
 
@@ -70,7 +70,7 @@ export const evaluateEtcdChange = ({ servedBy, next, data }: EtcdChange): EtcdVe
   return {
     kind: 'refused',
     reason: 'records',
-    why: `the database of this replica, written by etcd ${servedBy ?? 'before 3.5.26'}, still lists ${staleRecords.join(' and ')}, and etcd ${next} would use these outdated records`,
+    message: `the database of this replica, written by etcd ${servedBy ?? 'before 3.5.26'}, still lists ${staleRecords.join(' and ')}, and etcd ${next} would use these outdated records`,
     fix: `Install etcd ${MIN_RECOMMENDED_ETCD} or a newer 3.5 release${removed.length === 0 ? ', or 3.6,' : ''} on every replica first. That version corrects the records within seconds. Then upgrade to etcd ${next}.`,
   };
 };
@@ -78,7 +78,7 @@ export const evaluateEtcdChange = ({ servedBy, next, data }: EtcdChange): EtcdVe
 const rejectOlderVersion = ({ servedBy, next, data }: EtcdChange, dataVersion: string): EtcdVerdict => ({
   kind: 'refused',
   reason: 'older',
-  why: `the data of this replica was written by etcd ${servedBy ?? dataVersion}, and etcd ${next} cannot read it`,
+  message: `the data of this replica was written by etcd ${servedBy ?? dataVersion}, and etcd ${next} cannot read it`,
   fix:
     data.downgradeTo === toMinorVersion(next)
       ? `The cluster is being downgraded to ${data.downgradeTo}, but etcd on this replica was replaced too early. Start the replica with etcd ${dataVersion} again, wait a minute, and then replace etcd.`

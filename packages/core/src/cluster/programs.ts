@@ -8,7 +8,7 @@ import { MemberIdSchema } from './member';
 const VersionSchema = z.string().max(64);
 
 /** A new version that failed to start, after which the replica rolled back to its previous version. */
-export const FailedProgramSchema = z.object({ attempt: z.string(), version: VersionSchema, why: z.string() });
+export const FailedProgramSchema = z.object({ attempt: z.string(), version: VersionSchema, reason: z.string() });
 
 /**
  * How a replica switches to a new Quorate version. `itself`: the process re-executes itself. `supervisor`: the process

@@ -37,13 +37,13 @@ export type TimerRequest = {
   readonly fsyncP99Ms: number | null;
 };
 
-/** The chosen timers with an explanation in `why`, or the reason why the request was rejected. */
+/** The chosen timers with an explanation, or the reason why the request was rejected. */
 export type TimerChoice =
   | {
       readonly ok: true;
       readonly timers: Timers;
       readonly profile: TimerProfile | 'custom';
-      readonly why: string;
+      readonly explanation: string;
     }
   | { readonly ok: false; readonly reason: string };
 
@@ -54,15 +54,15 @@ export const chooseTimers = (request: TimerRequest): TimerChoice => {
   if (heartbeatMs !== undefined || electionMs !== undefined)
     return { ok: false, reason: 'the heartbeat interval and the election timeout must be set together' };
   if (profile === 'auto') return chooseFastest(request);
-  if (profile === 'default') return { ok: true, timers: TIMER_PROFILES.default, profile, why: 'the etcd defaults' };
+  if (profile === 'default') return { ok: true, timers: TIMER_PROFILES.default, profile, explanation: 'the etcd defaults' };
   const reason = findUnsafeLatency(TIMER_PROFILES[profile], request);
   if (reason !== null) return { ok: false, reason: `profile ${profile}: ${reason}` };
-  return { ok: true, timers: TIMER_PROFILES[profile], profile, why: `safe with ${describeMeasured(request)}` };
+  return { ok: true, timers: TIMER_PROFILES[profile], profile, explanation: `safe with ${describeMeasured(request)}` };
 };
 
 const chooseCustom = (timers: Timers, measured: Measurements): TimerChoice => {
   const reason = findUnsafeRatio(timers) ?? findUnsafeLatency(timers, measured);
-  return reason === null ? { ok: true, timers, profile: 'custom', why: 'as configured' } : { ok: false, reason };
+  return reason === null ? { ok: true, timers, profile: 'custom', explanation: 'as configured' } : { ok: false, reason };
 };
 
 /** Chooses the fastest safe profile, or `default` if a measurement is missing. */
@@ -73,7 +73,7 @@ const chooseFastest = (measured: Measurements): TimerChoice => {
       ok: true,
       timers: TIMER_PROFILES.default,
       profile: 'default',
-      why: 'the round-trip time or the fsync latency is unknown',
+      explanation: 'the round-trip time or the fsync latency is unknown',
     };
   for (const profile of ['fast', 'lan'] as const)
     if (findUnsafeLatency(TIMER_PROFILES[profile], measured) === null)
@@ -81,13 +81,13 @@ const chooseFastest = (measured: Measurements): TimerChoice => {
         ok: true,
         timers: TIMER_PROFILES[profile],
         profile,
-        why: `the fastest profile that is safe with ${describeMeasured(measured)}`,
+        explanation: `the fastest profile that is safe with ${describeMeasured(measured)}`,
       };
   return {
     ok: true,
     timers: TIMER_PROFILES.default,
     profile: 'default',
-    why: `no faster profile is safe with ${describeMeasured(measured)}`,
+    explanation: `no faster profile is safe with ${describeMeasured(measured)}`,
   };
 };
 

@@ -68,14 +68,14 @@ describe('planUpgrade', () => {
     ];
     expect(plan(restarting, { restartingId: '6e32' })).toEqual({
       kind: 'wait',
-      why: 'n2 is restarting with etcd 3.6.17',
+      reason: 'n2 is restarting with etcd 3.6.17',
     });
     const starting = [member('n1', '3.5.36'), member('n2', '3.6.17', { isReady: false }), member('n3', '3.5.36')];
     expect(plan(starting, { restartingId: '6e32' })).toMatchObject({ kind: 'wait' });
   });
 
   it('pauses if the new version failed to start, until the upgrade is resumed', () => {
-    const failed = { attempt: '00112233445566aa.1', version: '3.6.17', why: 'too many learners' };
+    const failed = { attempt: '00112233445566aa.1', version: '3.6.17', reason: 'too many learners' };
     const rolledBack = [
       member('n1', '3.5.36'),
       member('n2', '3.5.36', {
@@ -85,7 +85,7 @@ describe('planUpgrade', () => {
     ];
     expect(plan(rolledBack, { restartingId: '6e32' })).toEqual({
       kind: 'hold',
-      why: 'etcd 3.6.17 failed to start on n2 (too many learners), so the replica was rolled back to 3.5.36',
+      reason: 'etcd 3.6.17 failed to start on n2 (too many learners), so the replica was rolled back to 3.5.36',
     });
     expect(plan(rolledBack, { attempt: 2 })).toMatchObject({ kind: 'restart', to: '6e32' });
   });
@@ -99,7 +99,7 @@ describe('planUpgrade', () => {
         programs: { etcd: '3.5.36', etcdData, quorate: '0.1.1', isQuorateNew: false, restarts: 'itself', failed: null },
       }),
     );
-    expect(plan(flawed)).toMatchObject({ kind: 'wait', why: expect.stringContaining('the removed member 6e39') });
+    expect(plan(flawed)).toMatchObject({ kind: 'wait', reason: expect.stringContaining('the removed member 6e39') });
   });
 
   it('downgrades the cluster version before any replica runs an older etcd', () => {
@@ -130,9 +130,9 @@ describe('planUpgrade', () => {
   });
 
   it('does nothing while paused or after the upgrade has finished', () => {
-    expect(plan(oldMembers, { held: { by: 'ada', why: 'paused by ada', atMs: 0 } })).toEqual({
+    expect(plan(oldMembers, { held: { by: 'ada', reason: 'paused by ada', atMs: 0 } })).toEqual({
       kind: 'wait',
-      why: 'paused by ada',
+      reason: 'paused by ada',
     });
     expect(plan(oldMembers, { endedAtMs: 5 })).toEqual({ kind: 'over' });
   });

@@ -38,7 +38,7 @@ export const UpgradeSchema = z.object({
    */
   snapshot: z.object({ jobId: z.string().nullable(), name: z.string().nullable(), isVerified: z.boolean() }).nullable(),
   /** Set while the upgrade is paused. `by` is null if the upgrade paused itself. */
-  held: z.object({ by: z.string().nullable(), why: z.string(), atMs: z.number().int() }).nullable(),
+  held: z.object({ by: z.string().nullable(), reason: z.string(), atMs: z.number().int() }).nullable(),
   /** Increases each time the upgrade is resumed, so that a failed step is retried. */
   attempt: z.number().int().positive(),
   startedAtMs: z.number().int(),
@@ -75,7 +75,7 @@ export type UpgradingMember = {
     readonly isQuorateNew: boolean;
     readonly restarts: ProgramStatus['restarts'];
     /** The version that failed to start on this replica and was rolled back, if any. */
-    readonly failed: { readonly attempt: string; readonly version: string; readonly why: string } | null;
+    readonly failed: { readonly attempt: string; readonly version: string; readonly reason: string } | null;
   } | null;
 };
 
@@ -168,31 +168,31 @@ export type UpgradeView = GateView & { readonly upgrade: Upgrade };
 
 /**
  * The next action of an upgrade, which makes at most one change. `hold` pauses the upgrade until a user resumes it,
- * `restart` lets the member `to` restart, and `over` means that the upgrade has ended. `why` is a status message.
+ * `restart` lets the member `to` restart, and `over` means that the upgrade has ended. `reason` is a status message.
  */
 export type UpgradeStep =
   | { readonly kind: 'over' }
-  | { readonly kind: 'wait'; readonly why: string }
-  | { readonly kind: 'hold'; readonly why: string }
+  | { readonly kind: 'wait'; readonly reason: string }
+  | { readonly kind: 'hold'; readonly reason: string }
   | { readonly kind: 'snapshot' }
   /** Downgrade the cluster version to the minor version `to`, which must happen before any member runs that version. */
   | { readonly kind: 'lead-back'; readonly to: string }
   | { readonly kind: 'next-round' }
-  | { readonly kind: 'restart'; readonly to: string; readonly why: string };
+  | { readonly kind: 'restart'; readonly to: string; readonly reason: string };
 
 /** Returns the next step of the upgrade. */
 export const planUpgrade = (view: UpgradeView): UpgradeStep => {
   const { upgrade, members } = view;
   const round = upgrade.rounds[upgrade.round];
   if (!isUpgrading(upgrade)) return { kind: 'over' };
-  if (upgrade.held !== null) return { kind: 'wait', why: upgrade.held.why };
+  if (upgrade.held !== null) return { kind: 'wait', reason: upgrade.held.reason };
   if (round === undefined) return { kind: 'next-round' };
   if (upgrade.snapshot !== null && !upgrade.snapshot.isVerified) return { kind: 'snapshot' };
   const failed = members.find(({ programs }) => programs?.failed?.attempt === getUpgradeAttemptId(upgrade));
   if (failed !== undefined)
     return {
       kind: 'hold',
-      why: `${describeRound(round)} failed to start on ${displayName(failed)} (${failed.programs?.failed?.why}), so the replica was rolled back to ${getRunningVersion(failed, round)}`,
+      reason: `${describeRound(round)} failed to start on ${displayName(failed)} (${failed.programs?.failed?.reason}), so the replica was rolled back to ${getRunningVersion(failed, round)}`,
     };
   const pending = members.filter((member) => !hasCompletedRound(member, round));
   const restarting = pending.find(({ id }) => id === upgrade.restartingId);
@@ -200,19 +200,19 @@ export const planUpgrade = (view: UpgradeView): UpgradeStep => {
     const needsManualRestart = round.program === 'quorate' && restarting.programs?.restarts === 'person';
     return {
       kind: 'wait',
-      why: needsManualRestart
+      reason: needsManualRestart
         ? `quorated on ${displayName(restarting)} must be restarted manually`
         : `${displayName(restarting)} is restarting with ${describeRound(round)}`,
     };
   }
   const failure = findGateFailure(evaluateGates(view));
-  if (failure !== null) return { kind: 'wait', why: `${failure}; restarts are paused` };
+  if (failure !== null) return { kind: 'wait', reason: `${failure}; restarts are paused` };
   const prerequisite = pending.flatMap((member) => findPrerequisite(member, round) ?? [])[0];
   if (prerequisite !== undefined) return prerequisite;
   const [next] = sortByRestartOrder(pending);
   return next === undefined
     ? { kind: 'next-round' }
-    : { kind: 'restart', to: next.id, why: `${displayName(next)} restarts next with ${describeRound(round)}` };
+    : { kind: 'restart', to: next.id, reason: `${displayName(next)} restarts next with ${describeRound(round)}` };
 };
 
 /** Returns the step that must come before this member's etcd can be replaced, or null if there is none. */
@@ -224,11 +224,11 @@ const findPrerequisite = (
   const verdict = evaluateEtcdChange({ servedBy: programs.etcd, next: version, data: programs.etcdData });
   if (verdict.kind === 'serves') return null;
   // The running etcd version corrects its stale records automatically.
-  if (verdict.reason === 'records') return { kind: 'wait', why: verdict.why };
-  if (!isDowngrade) return { kind: 'hold', why: `${verdict.why}. ${verdict.fix}` };
+  if (verdict.reason === 'records') return { kind: 'wait', reason: verdict.message };
+  if (!isDowngrade) return { kind: 'hold', reason: `${verdict.message}. ${verdict.fix}` };
   if (programs.etcdData.downgradeTo !== toMinorVersion(version))
     return { kind: 'lead-back', to: toMinorVersion(version) };
-  return { kind: 'wait', why: `the databases are being converted to the format of etcd ${toMinorVersion(version)}` };
+  return { kind: 'wait', reason: `the databases are being converted to the format of etcd ${toMinorVersion(version)}` };
 };
 
 /** Sorts members into restart order: the followers by name, then the leader. */

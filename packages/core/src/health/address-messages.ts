@@ -20,7 +20,7 @@ export const addressMessages = {
   VIRTUAL_IP_FAILING: ({ name, reason }) => ({
     severity: 'warning',
     title: `${name} cannot manage the virtual IP.`,
-    why: 'If no other replica can take over the virtual IP, clients that use it cannot reach the cluster.',
+    impact: 'If no other replica can take over the virtual IP, clients that use it cannot reach the cluster.',
     evidence: reason,
     remedy: `Compare virtual_ip.address, virtual_ip.interface and virtual_ip.script in the configuration of ${name} with the output of "ip address" on that host. The replica retries automatically.`,
     subject: name,
@@ -28,7 +28,7 @@ export const addressMessages = {
   ADDRESS_CHANGED: ({ name, from, to, others }) => ({
     severity: 'critical',
     title: `The IP address of ${name} has changed, and it cannot find the other replicas.`,
-    why: 'The other replicas still use its old address, and their addresses may have changed too. No data is lost, so do not start a quorum recovery.',
+    impact: 'The other replicas still use its old address, and their addresses may have changed too. No data is lost, so do not start a quorum recovery.',
     evidence: `${name} moved from ${from} to ${to}; it is searching for ${formatList(others)} at the old addresses and in its own subnet`,
     remedy: `Run "quorated address set ${others.map((other) => `${other}=ADDRESS`).join(' ')}" as root on this host. The replicas share the new addresses, so you need to run the command on only one host. Alternatively, give the hosts their old addresses again.`,
     subject: name,
@@ -36,7 +36,7 @@ export const addressMessages = {
   ADDRESS_MISSING: ({ name, formerUrl, isAlone }) => ({
     severity: isAlone ? 'info' : 'critical',
     title: `${name} is waiting for an IP address.`,
-    why: isAlone
+    impact: isAlone
       ? 'The replica is reachable only from its own host, so no other replica can join.'
       : 'The other replicas cannot reach this replica. Its data is intact, and it reconnects automatically when the host gets an address.',
     evidence: `${formerUrl === null ? 'the replica has never had a routable address' : `the previous peer URL was ${formerUrl}`}; etcd.peer_url is auto`,
@@ -46,7 +46,7 @@ export const addressMessages = {
   ADDRESS_REFUSED: ({ name, url, reason }) => ({
     severity: 'warning',
     title: `The cluster rejected the new address of ${name}.`,
-    why: 'The other replicas still use its old address. The update is retried automatically.',
+    impact: 'The other replicas still use its old address. The update is retried automatically.',
     evidence: `${url}: ${reason}`,
     remedy:
       'If two hosts have the same IP address or the same etcd.peer_url, change one of them. Otherwise, wait for the next retry.',

@@ -17,8 +17,8 @@ export const evaluateSuspension = ({ suspension: { hold, contested, waiting }, n
     ? []
     : [
         buildHealthCheck('CLONE_SUSPENDED', {
-          why: hold.why,
-          what: hold.what,
+          reason: hold.reason,
+          message: hold.message,
           agoMs: Math.max(0, nowMs - hold.sinceMs),
           ...waiting,
         }),
@@ -27,7 +27,7 @@ export const evaluateSuspension = ({ suspension: { hold, contested, waiting }, n
     ? []
     : [
         buildHealthCheck('BACKUP_LOCATION_CONFLICT', {
-          what: contested.what,
+          message: contested.message,
           agoMs: Math.max(0, nowMs - contested.sinceMs),
         }),
       ]),
@@ -49,9 +49,9 @@ export const evaluateBackups = ({ backups, members, nowMs }: HealthView): Health
     ...(backups.heldRetention === null ? [] : [buildHealthCheck('BACKUP_RETENTION_SUSPENDED', backups.heldRetention)]),
     ...(backups.targetAgeMs === null ? [] : evaluateRecoveryKit(backups.kit)),
     ...(backups.continuous?.isBehind ? [buildHealthCheck('CONTINUOUS_BACKUP_LAGGING', backups.continuous)] : []),
-    ...backups.following.map(({ what, place, atMs, ...rest }) => {
+    ...backups.following.map(({ kind, place, atMs, ...rest }) => {
       const facts = { ...rest, agoMs: Math.max(0, nowMs - atMs) };
-      return what === 'ping'
+      return kind === 'ping'
         ? buildHealthCheck('BACKUP_PING_FAILING', facts)
         : buildHealthCheck('BACKUP_OFF_SITE_FAILING', { ...facts, place });
     }),

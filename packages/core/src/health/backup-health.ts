@@ -18,7 +18,7 @@ export type BackupHealth = {
    * The failing follow-up steps of a backup: uploads to the object store (`off-site`) and monitoring pings (`ping`).
    */
   readonly following: readonly {
-    readonly what: 'off-site' | 'ping';
+    readonly kind: 'off-site' | 'ping';
     readonly name: string;
     /** The location of the object store. Empty for a ping. */
     readonly place: string;

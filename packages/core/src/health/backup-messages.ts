@@ -34,7 +34,7 @@ export const backupMessages = {
   BACKUP_FAILING: ({ name, message, hint, failuresInRow, agoMs }) => ({
     severity: 'warning',
     title: `Cluster backups are failing on ${name}.`,
-    why: 'New changes are not backed up until a backup succeeds. Quorate retries automatically, with increasing delays.',
+    impact: 'New changes are not backed up until a backup succeeds. Quorate retries automatically, with increasing delays.',
     evidence: `${message}; ${formatFailureCount(failuresInRow)}, most recently ${formatTimeAgo(agoMs)}`,
     remedy: `${hint ?? 'Run "quorate backup status" to see the cause and how to fix it.'} Afterward, run "quorate backup create --replica ${name}" to test the fix.`,
     subject: name,
@@ -42,7 +42,7 @@ export const backupMessages = {
   BACKUP_STALE: ({ ageMs, targetAgeMs }) => ({
     severity: 'warning',
     title: ageMs === null ? 'There is no verified cluster backup.' : 'The latest verified cluster backup is too old.',
-    why: 'If all replicas fail, any change that is not in a verified backup may be lost.',
+    impact: 'If all replicas fail, any change that is not in a verified backup may be lost.',
     evidence: `${ageMs === null ? 'no backup has been verified' : `the latest verified backup is ${formatDuration(floorToMinutes(ageMs))} old`}; the target age is ${formatDuration(targetAgeMs)}`,
     remedy:
       'Run "quorate backup status" to check that backups are created and pass verification. Run "quorate backup policy show" to check that the interval is shorter than the target age.',
@@ -51,7 +51,7 @@ export const backupMessages = {
   BACKUP_ON_ONE_DISK: ({ name, isAlone }) => ({
     severity: isAlone ? 'info' : 'warning',
     title: `The latest cluster backups are stored only on the data disk of ${name}.`,
-    why: 'If that disk fails, both the data and its backups will be lost.',
+    impact: 'If that disk fails, both the data and its backups will be lost.',
     evidence: `no recent verified copy exists on another replica, on another disk or in an object store`,
     remedy: isAlone
       ? 'Configure an object store or a directory on another disk, with "Edit policy" on the Cluster backups page or with "quorate backup policy set --dir /mnt/backups". Alternatively, add a replica to store copies.'
@@ -61,7 +61,7 @@ export const backupMessages = {
   BACKUP_ON_REMOVED_REPLICAS: ({ names }) => ({
     severity: 'warning',
     title: 'The latest verified cluster backups are stored only on removed replicas.',
-    why: `${formatList(names)} ${names.length === 1 ? 'is' : 'are'} no longer in the cluster, so the backups stored there are not available for a restore.`,
+    impact: `${formatList(names)} ${names.length === 1 ? 'is' : 'are'} no longer in the cluster, so the backups stored there are not available for a restore.`,
     evidence: `no current replica has an equally recent verified backup`,
     remedy:
       'Run "quorate backup create". After the new backup is verified, the unavailable backups are removed from the list.',
@@ -70,7 +70,7 @@ export const backupMessages = {
   BACKUP_RETENTION_SUSPENDED: ({ kept, desired }) => ({
     severity: 'warning',
     title: 'Backup pruning is paused until you confirm the retention policy.',
-    why: 'The restored data contains an older policy that keeps fewer backups. Applying that policy would delete backups that you may still need.',
+    impact: 'The restored data contains an older policy that keeps fewer backups. Applying that policy would delete backups that you may still need.',
     evidence: `retention before the restore: ${formatRetention(kept)}; restored retention: ${formatRetention(desired)}`,
     remedy: `To keep the previous retention, run "quorate backup policy set ${formatRetentionFlags(kept)}". To accept the restored retention and delete the extra backups, run "quorate backup policy set ${formatRetentionFlags(desired)}".`,
     subject: null,
@@ -78,7 +78,7 @@ export const backupMessages = {
   RECOVERY_KIT_MISSING: () => ({
     severity: 'warning',
     title: 'There is no recovery kit.',
-    why: 'If all hosts are lost, restoring a backup requires the CA and the cluster key. Backups do not contain these keys.',
+    impact: 'If all hosts are lost, restoring a backup requires the CA and the cluster key. Backups do not contain these keys.',
     evidence: 'no recovery kit has been created',
     remedy:
       'Create a recovery kit on the Certificates page or with "quorate recovery-kit create". Store it separately from the backups.',
@@ -87,7 +87,7 @@ export const backupMessages = {
   RECOVERY_KIT_OUTDATED: ({ problem }) => ({
     severity: 'warning',
     title: 'The latest recovery kit is out of date.',
-    why: 'If all hosts are lost, the kit cannot be used to restore new backups.',
+    impact: 'If all hosts are lost, the kit cannot be used to restore new backups.',
     evidence:
       problem === 'older-ca'
         ? 'the cluster CA was rotated after the kit was created'
@@ -99,7 +99,7 @@ export const backupMessages = {
   BACKUP_OFF_SITE_FAILING: ({ name, place, message, hint, failuresInRow, agoMs }) => ({
     severity: 'warning',
     title: `${name} cannot upload cluster backups to ${place}.`,
-    why: 'Backups are still created, but they are stored only on the replicas until uploads work again. Uploads are retried automatically.',
+    impact: 'Backups are still created, but they are stored only on the replicas until uploads work again. Uploads are retried automatically.',
     evidence: `${message}; ${formatFailureCount(failuresInRow)}, most recently ${formatTimeAgo(agoMs)}`,
     remedy: `${hint ?? 'Check the object store and the workers.backup.s3 settings.'} "quorate backup policy show" shows where each setting is defined.`,
     subject: name,
@@ -107,7 +107,7 @@ export const backupMessages = {
   BACKUP_PING_FAILING: ({ name, message, failuresInRow, agoMs }) => ({
     severity: 'warning',
     title: `${name} cannot send the backup success ping.`,
-    why: 'Backups are still created, but the monitoring service at ping_url may report them as missing.',
+    impact: 'Backups are still created, but the monitoring service at ping_url may report them as missing.',
     evidence: `${message}; ${formatFailureCount(failuresInRow)}, most recently ${formatTimeAgo(agoMs)}`,
     remedy: `Check ping_url with "quorate backup policy show", and make sure that ${name} can reach that URL. The ping is retried automatically.`,
     subject: name,
@@ -115,7 +115,7 @@ export const backupMessages = {
   CONTINUOUS_BACKUP_LAGGING: ({ place, lagMs, problem }) => ({
     severity: 'warning',
     title: `Continuous backup to ${place} is lagging.`,
-    why: 'If all replicas fail now, the changes that have not been uploaded will be lost. Continuous backup catches up automatically when it can.',
+    impact: 'If all replicas fail now, the changes that have not been uploaded will be lost. Continuous backup catches up automatically when it can.',
     evidence: `the last ${formatDuration(Math.round(lagMs / 1_000) * 1_000)} of changes have not been uploaded: ${problem ?? 'changes are written faster than they can be uploaded'}`,
     remedy:
       problem === null

@@ -95,7 +95,7 @@ export const computeMessages = {
   VM_FAILED: (vms) => ({
     severity: 'warning',
     title: `${countVms(vms, 'has', 'have')} failed.`,
-    why: 'A VM that crashed, had a kernel panic, was paused by a failed disk write or exists on no node stays down until an operator acts.',
+    impact: 'A VM that crashed, had a kernel panic, was paused by a failed disk write or exists on no node stays down until an operator acts.',
     evidence: describeFirst(vms, ({ vm, node, state }) => `${vm} on ${node} ${FAILED_VM_STATES[state]}`),
     remedy: `Find the cause with "quorate vm show ${toVmArgument(vms)}" and "quorate vm logs ${toVmArgument(vms)}". Then start a crashed VM, reset a panicked VM, or fix the storage and resume a paused VM. Delete a missing VM, and restore it from a backup if you need it. To leave the VM off, run "quorate vm poweroff ${toVmArgument(vms)}".`,
     subject: null,
@@ -103,7 +103,7 @@ export const computeMessages = {
   VM_HA_RESTART_FAILED: (vms) => ({
     severity: 'critical',
     title: `High availability cannot restart ${vms.length === 1 ? `VM ${vms[0]?.vm}` : `${vms.length} VMs`}.`,
-    why: 'An HA VM is down, because no node can run it, it failed after every restart, or a revert was interrupted.',
+    impact: 'An HA VM is down, because no node can run it, it failed after every restart, or a revert was interrupted.',
     evidence: describeFirst(vms, ({ vm, reason }) => `${vm}: ${shorten(reason)}`),
     remedy: `If no node can run the VM, repair or add a node, or stop other VMs. The VM then starts automatically. Otherwise, fix the cause that "quorate vm show ${toVmArgument(vms)}" reports, and run "quorate vm start ${toVmArgument(vms)}".`,
     subject: null,
@@ -111,7 +111,7 @@ export const computeMessages = {
   VM_HA_CAPACITY_LOW: (nodes) => ({
     severity: 'warning',
     title: `The cluster cannot restart all HA VMs if ${nodes.length === 1 ? `node ${nodes[0]?.node}` : `one of ${nodes.length} nodes`} fails.`,
-    why: 'An HA VM can fail over only to a ready node that has its storage pools, satisfies its placement rules and has enough capacity.',
+    impact: 'An HA VM can fail over only to a ready node that has its storage pools, satisfies its placement rules and has enough capacity.',
     evidence: describeFirst(
       nodes,
       ({ node, vms }) =>
@@ -124,7 +124,7 @@ export const computeMessages = {
   VM_FIREWALL_NOT_ENFORCED: (vms) => ({
     severity: 'warning',
     title: `The firewall rules of ${vms.length === 1 ? `VM ${vms[0]?.vm}` : `${vms.length} VMs`} are not enforced.`,
-    why: 'The VM was already running when the rules began to apply to it, and its node cannot filter its traffic.',
+    impact: 'The VM was already running when the rules began to apply to it, and its node cannot filter its traffic.',
     evidence: describeFirst(vms, ({ vm, reason }) => `${vm}: ${reason}`),
     remedy: 'Restart the VM on a node that can enforce security groups, or stop the VM.',
     subject: null,
@@ -132,7 +132,7 @@ export const computeMessages = {
   NODE_KVM_UNAVAILABLE: (nodes) => ({
     severity: 'warning',
     title: `VMs cannot use KVM on ${nodes.length === 1 ? `node ${nodes[0]?.node}` : `${nodes.length} nodes`}.`,
-    why: 'Without KVM, VMs are emulated and many times slower. A node on which KVM has worked does not fall back to emulation, so its VMs may fail to start.',
+    impact: 'Without KVM, VMs are emulated and many times slower. A node on which KVM has worked does not fall back to emulation, so its VMs may fail to start.',
     evidence: describeFirst(nodes, ({ node, reason }) => `${node}: ${reason}`),
     remedy:
       "Enable hardware virtualization in the host's firmware or hypervisor, and load the module kvm_intel or kvm_amd. The node repeats its test automatically. Then stop and start the emulated VMs. To accept emulation, set node.accel to tcg and restart the node's daemon.",
@@ -141,7 +141,7 @@ export const computeMessages = {
   NODE_WATCHDOG_FAILED: (nodes) => ({
     severity: 'warning',
     title: `The watchdog device is not armed on ${nodes.length === 1 ? `node ${nodes[0]?.node}` : `${nodes.length} nodes`}.`,
-    why: 'The node runs HA VMs without its configured watchdog device. Self-fencing still works, but the host is not reset if it hangs.',
+    impact: 'The node runs HA VMs without its configured watchdog device. Self-fencing still works, but the host is not reset if it hangs.',
     evidence: describeFirst(nodes, ({ node, reason }) => `${node}: ${reason}`),
     remedy:
       "Load the device's driver without nowayout and with a timeout of at least 5 seconds, and make sure that no other program uses the device. The node retries every minute. To run without the device, remove node.watchdog_device and restart the node's daemon.",
@@ -150,7 +150,7 @@ export const computeMessages = {
   POOL_MOUNT_UNSAFE: (directories) => ({
     severity: 'critical',
     title: `${countPools(directories)} mounted with unsafe NFS settings.`,
-    why: 'These settings can corrupt VM disks. HA VMs in the pool cannot start on the affected nodes or fail over to them.',
+    impact: 'These settings can corrupt VM disks. HA VMs in the pool cannot start on the affected nodes or fail over to them.',
     evidence: describeFirst(directories, (entry) => `${describeDirectory(entry)}: ${shorten(entry.reason)}`),
     remedy: `Drain the node, unmount the export, and mount it with the options "${NFS_MOUNT_OPTIONS}". Leave the kernel parameter nfs.recover_lost_locks off.`,
     subject: null,
@@ -158,7 +158,7 @@ export const computeMessages = {
   POOL_NEARLY_FULL: (directories) => ({
     severity: directories.some(({ isFull }) => isFull) ? 'critical' : 'warning',
     title: `${countPools(directories)} nearly full.`,
-    why: 'VM disks grow as guests write to them. When a storage pool is full, the VMs that write to it are paused.',
+    impact: 'VM disks grow as guests write to them. When a storage pool is full, the VMs that write to it are paused.',
     evidence: describeFirst(
       directories,
       (entry) =>
@@ -171,7 +171,7 @@ export const computeMessages = {
   POOL_UNUSABLE: (directories) => ({
     severity: 'critical',
     title: `${countPools(directories)} unusable on ${pluralize(new Set(directories.map(({ node }) => node)).size, 'node')}.`,
-    why: 'A node cannot start VMs from a storage pool that it cannot access, and its running VMs may hang or be paused. Its HA VMs wait too, unless another node can use the pool and the pool is on Ceph, NFS 4.1 or NFS 4.2.',
+    impact: 'A node cannot start VMs from a storage pool that it cannot access, and its running VMs may hang or be paused. Its HA VMs wait too, unless another node can use the pool and the pool is on Ceph, NFS 4.1 or NFS 4.2.',
     evidence: describeFirst(directories, (entry) => `${describeDirectory(entry)}: ${shorten(entry.reason)}`),
     remedy:
       "On the node, check that the pool's file system is mounted and responds, and that Quorate can access the directory. For an RBD pool, check Ceph's status, the key and the node's packages. The pool then becomes usable automatically.",
@@ -180,7 +180,7 @@ export const computeMessages = {
   VM_BACKUP_REPOSITORY_CORRUPT: (repositories) => ({
     severity: 'warning',
     title: 'A repository of VM backups failed its check.',
-    why: 'Existing backups in the repository may not be restorable. New backups are slower, because they verify the data that they reuse.',
+    impact: 'Existing backups in the repository may not be restorable. New backups are slower, because they verify the data that they reuse.',
     evidence: describeFirst(repositories, ({ id, location }) => `repository ${id} in ${location}`),
     remedy:
       'Check the storage, and back up the VMs again. Delete the backups that fail verification, prune the repository, and then run "quorate vm backup repository check ID".',
@@ -189,7 +189,7 @@ export const computeMessages = {
   PROJECT_OVER_QUOTA: (quotas) => ({
     severity: 'warning',
     title: 'A project uses more than its quota.',
-    why: "The project's VMs keep running, but every request that needs more of the resource fails.",
+    impact: "The project's VMs keep running, but every request that needs more of the resource fails.",
     evidence: describeFirst(quotas, ({ project, quota, used, limit }) => `${project} (${quota}: ${used} of ${limit})`),
     remedy: 'Delete or downsize VMs of the project, or raise the quota with "quorate project set NAME".',
     subject: null,
@@ -197,7 +197,7 @@ export const computeMessages = {
   SITE_BACKUP_INCOMPLETE: (missing) => ({
     severity: 'warning',
     title: 'Some files or images have no backup in the object store.',
-    why: 'A file or image has not been uploaded for more than an hour, so it would not survive the loss of all hosts.',
+    impact: 'A file or image has not been uploaded for more than an hour, so it would not survive the loss of all hosts.',
     evidence: describeFirst(missing, ({ kind, name }) => `${kind} ${name}`),
     remedy:
       'Run "quorate site upload" to retry the upload and see its errors. After the loss of all hosts, run "quorate site restore" first.',
@@ -206,7 +206,7 @@ export const computeMessages = {
   LOAD_BALANCER_UNHEALTHY: (balancers) => ({
     severity: 'warning',
     title: `${balancers.length === 1 ? `Load balancer ${balancers[0]?.name} is` : `${balancers.length} load balancers are`} unhealthy.`,
-    why: 'Connections fail if a load balancer has no healthy backend, or if a node cannot listen on its port.',
+    impact: 'Connections fail if a load balancer has no healthy backend, or if a node cannot listen on its port.',
     evidence: describeFirst(balancers, ({ name, reason }) => `${name}: ${shorten(reason)}`),
     remedy:
       'Run "quorate load-balancer show NAME". Check that the backend VMs run, have matching labels and accept connections on the target port. If another process uses the published port, stop that process or publish a different port.',
@@ -215,7 +215,7 @@ export const computeMessages = {
   VM_BACKUP_FAILED: (vms) => ({
     severity: 'warning',
     title: `${countVms(vms, 'could')} not be backed up.`,
-    why: 'The latest backup of the VM failed or did not pass verification, so recent changes to its disks may not be recoverable.',
+    impact: 'The latest backup of the VM failed or did not pass verification, so recent changes to its disks may not be recoverable.',
     evidence: describeFirst(vms, ({ vm, reason }) => `${vm}: ${shorten(reason)}`),
     remedy: `Fix the cause, and run "quorate vm backup create ${toVmArgument(vms)}". The check passes after the next successful backup of the VM. After a failed verification, that backup must be verified.`,
     subject: null,
@@ -223,7 +223,7 @@ export const computeMessages = {
   VM_BACKUP_OVERDUE: (vms) => ({
     severity: 'warning',
     title: `${countVms(vms, 'is', 'are')} overdue for a scheduled backup.`,
-    why: 'A backup policy or schedule was due more than six hours ago, and has not backed up the VM since then.',
+    impact: 'A backup policy or schedule was due more than six hours ago, and has not backed up the VM since then.',
     evidence: describeFirst(
       vms,
       ({ vm, dueAtMs, ...source }) =>

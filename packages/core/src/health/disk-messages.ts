@@ -28,7 +28,7 @@ export const diskMessages = {
     return {
       severity: 'warning',
       title: `Other users on ${name} can access keys or data.`,
-      why: 'A user who can read these files can steal credentials. A user who can change them can take over the cluster.',
+      impact: 'A user who can read these files can steal credentials. A user who can change them can take over the cluster.',
       evidence: named.map(({ path, problem }) => `${path} ${problem}`).join('; ') + overflowSuffix,
       remedy: `Run as root on ${name}: "${named.map(({ command }) => command).join(' && ')}". No restart is needed.`,
       subject: name,
@@ -41,7 +41,7 @@ export const diskMessages = {
     return {
       severity: isFull && use === 'data' ? 'critical' : 'warning',
       title: `The ${use === 'data' ? 'data' : 'backup'} disk on ${name} is ${isFull ? 'full' : 'nearly full'}.`,
-      why:
+      impact:
         use === 'data'
           ? 'etcd stops when it cannot write to disk, which reduces failure tolerance by one.'
           : 'Backups fail when the disk is full.',
@@ -53,7 +53,7 @@ export const diskMessages = {
   DISK_READ_ONLY: ({ name, disk: { use, path } }) => ({
     severity: use === 'data' ? 'critical' : 'warning',
     title: `The ${use === 'data' ? 'data' : 'backup'} disk on ${name} is read-only.`,
-    why:
+    impact:
       use === 'data'
         ? 'etcd stops when it cannot write to disk, which reduces failure tolerance by one.'
         : 'Backups cannot be written to this disk.',

@@ -111,8 +111,8 @@ const view = (overrides: Partial<HealthView> = {}): HealthView => {
 const summarizeChecks = (overrides: Partial<HealthView> = {}): string[] =>
   evaluateHealthChecks(view(overrides)).map(({ code, severity, evidence }) => `${code} ${severity}: ${evidence}`);
 const retention = (newest: number, daily = 0) => ({ newest, hourly: 0, daily, weekly: 0, monthly: 0 });
-const failedFollowUp = (what: 'off-site' | 'ping', place: string) => ({
-  what,
+const failedFollowUp = (kind: 'off-site' | 'ping', place: string) => ({
+  kind,
   name: 'n1',
   place,
   message: 'no answer',
@@ -401,7 +401,7 @@ describe('evaluateHealthChecks', () => {
       {
         incompatibleEtcd: {
           version: '3.7.4',
-          why: 'the database lists voters as learners',
+          reason: 'the database lists voters as learners',
           fix: 'Install 3.5.26 first.',
         },
       },
@@ -614,7 +614,7 @@ describe('the health check catalog', () => {
   it.each(HEALTH_CHECK_CODES)('has complete messages for %s', (code) => {
     const check = buildHealthCheck(code, exampleFacts[code]);
     expect(HealthCheckSchema.parse(check)).toEqual(check);
-    for (const text of [check.title, check.why, check.evidence, check.remedy]) {
+    for (const text of [check.title, check.impact, check.evidence, check.remedy]) {
       expect(text.length).toBeGreaterThan(0);
       expect(text).not.toMatch(/undefined|null|NaN|\[object/);
     }

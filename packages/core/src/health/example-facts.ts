@@ -68,8 +68,8 @@ export const exampleFacts: { readonly [Code in HealthCheckCode]: HealthCheckFact
   BACKUP_RETENTION_SUSPENDED: { kept: retention(60), desired: retention(7) },
   RECOVERY_KIT_MISSING: {},
   RECOVERY_KIT_OUTDATED: { problem: 'older-ca' },
-  CLONE_SUSPENDED: { why: 'restored', what: 'restored from s.db', agoMs: 1, schedules: 1, jobs: 2 },
-  BACKUP_LOCATION_CONFLICT: { what: 'replica n0 of another cluster writes to the same backup location', agoMs: 1 },
+  CLONE_SUSPENDED: { reason: 'restored', message: 'restored from s.db', agoMs: 1, schedules: 1, jobs: 2 },
+  BACKUP_LOCATION_CONFLICT: { message: 'replica n0 of another cluster writes to the same backup location', agoMs: 1 },
   BACKUP_OFF_SITE_FAILING: { name: 'quorate-1', place: 's3:b', message: 'm', failuresInRow: 1, agoMs: 1 },
   CONTINUOUS_BACKUP_LAGGING: { place: 's3:b', lagMs: 60_000, problem: 'm' },
   BACKUP_PING_FAILING: { name: 'quorate-1', message: 'm', failuresInRow: 2, agoMs: 1 },
@@ -91,7 +91,7 @@ export const exampleFacts: { readonly [Code in HealthCheckCode]: HealthCheckFact
   ETCD_BINARY_INCOMPATIBLE: {
     name: 'quorate-1',
     version: '3.7.4',
-    why: 'w',
+    reason: 'w',
     fix: 'Upgrade all replicas to etcd 3.6 first, then upgrade to 3.7.',
   },
   ETCD_ADVISORY: { versions: ['3.5.1'], names: ['quorate-1'], stale: [] },
@@ -131,7 +131,7 @@ export const exampleFacts: { readonly [Code in HealthCheckCode]: HealthCheckFact
   UPGRADE_RUNNING: { to: 'etcd 3.6.17', now: 'n1 is restarting', pauseReason: null, sinceMs: 1_000 },
   CLOCK_BEHIND_DATA: { name: 'quorate-0', behindMs: 40 * 86_400_000, latestAt: '2026-02-11T03:04:05.000Z' },
   CLOCK_SKEW: { name: 'quorate-1', offsetMs: -5_000, others: ['quorate-0'], isOutvoted: false },
-  VERSION_SKEW: { what: 'etcd', versions: ['3.5.1', '3.6.0'], downgradeTo: null, defects: ['3.5.1'] },
+  VERSION_SKEW: { component: 'etcd', versions: ['3.5.1', '3.6.0'], downgradeTo: null, defects: ['3.5.1'] },
   RUNTIME_END_OF_LIFE: { name: 'quorate-1', version: '20.20.2', endOfLife: '2026-04-30' },
   FILE_PERMISSIONS_UNSAFE: {
     name: 'quorate-1',

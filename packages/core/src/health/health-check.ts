@@ -10,9 +10,9 @@ export type Severity = z.infer<typeof SeveritySchema>;
 export const HealthCheckSchema = z.object({
   code: HealthCheckCodeSchema,
   severity: SeveritySchema,
-  /** A one-sentence summary of the problem. `why` explains its impact, and `remedy` explains how to fix it. */
+  /** A one-sentence summary of the problem. `impact` describes its effect, and `remedy` explains how to fix it. */
   title: z.string(),
-  why: z.string(),
+  impact: z.string(),
   /** The measurements and names that show the problem. */
   evidence: z.string(),
   remedy: z.string(),

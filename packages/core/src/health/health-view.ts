@@ -44,7 +44,7 @@ export type HealthView = {
   /** The disks of this replica and of all reachable replicas. */
   readonly disks: readonly { readonly name: string; readonly disk: Disk }[];
   /** Set if the etcd binary that is installed on this host is incompatible with the existing data. */
-  readonly incompatibleEtcd: { readonly version: string; readonly why: string; readonly fix: string } | null;
+  readonly incompatibleEtcd: { readonly version: string; readonly reason: string; readonly fix: string } | null;
   /** The version and membership information in the databases of this replica and of the reachable replicas. */
   readonly etcdData: readonly { readonly name: string; readonly data: EtcdData }[];
   /** True if the configured `etcd.mode` is ignored because of the existing data. */
@@ -57,7 +57,7 @@ export type HealthView = {
     | { readonly state: 'missing'; readonly formerUrl: string | null }
     /** The address has changed, the other replicas do not know the new one, and there is no leader. */
     | { readonly state: 'moved'; readonly from: string; readonly to: string }
-    | { readonly state: 'refused'; readonly url: string; readonly why: string };
+    | { readonly state: 'refused'; readonly url: string; readonly reason: string };
   /** This replica's certificates. `isRenewed` is true for those that Quorate renews automatically. */
   readonly certificates: readonly { readonly file: string; readonly notAfterMs: number; readonly isRenewed: boolean }[];
   /** The reason why the custom TLS files cannot be used, or null if they work or none are configured. */

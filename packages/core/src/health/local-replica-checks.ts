@@ -81,6 +81,6 @@ const evaluateAddress = ({ address, members }: HealthView, name: string): Health
         ? []
         : [buildHealthCheck('ADDRESS_CHANGED', { name, from: address.from, to: address.to, others })];
     case 'refused':
-      return [buildHealthCheck('ADDRESS_REFUSED', { name, url: address.url, reason: address.why })];
+      return [buildHealthCheck('ADDRESS_REFUSED', { name, url: address.url, reason: address.reason })];
   }
 };

@@ -36,7 +36,7 @@ const quorumMessages = {
   NO_LEADER: ({ reachable, voters }) => ({
     severity: 'critical',
     title: 'The cluster has no leader, so writes are blocked.',
-    why: 'A leader election is in progress or is failing. An election usually takes one or two election timeouts.',
+    impact: 'A leader election is in progress or is failing. An election usually takes one or two election timeouts.',
     evidence: `${reachable} of ${voters} voters are up, but none is the leader`,
     remedy:
       'Wait a few seconds. If the problem persists, check the network between the replicas, and their clocks and disks.',
@@ -47,7 +47,7 @@ const quorumMessages = {
       ? {
           severity: 'info',
           title: 'The cluster has only one replica and is not highly available.',
-          why: 'If this replica fails, the cluster will be unavailable. If its disk fails, the cluster data will be lost.',
+          impact: 'If this replica fails, the cluster will be unavailable. If its disk fails, the cluster data will be lost.',
           evidence: '1 voter',
           remedy:
             'Add two replicas. Run "quorate cluster join-token create --max-uses 2", then run "quorated join" on each new host.',
@@ -56,7 +56,7 @@ const quorumMessages = {
       : {
           severity: 'warning',
           title: 'One more voter failure will cause a loss of quorum.',
-          why: 'Only the minimum number of voters is up. Without quorum, the cluster cannot accept writes.',
+          impact: 'Only the minimum number of voters is up. Without quorum, the cluster cannot accept writes.',
           evidence: `${reachable} of ${voters} voters are up${down.length > 0 ? `; down: ${formatList(down)}` : ''}`,
           remedy:
             down.length > 0
@@ -67,7 +67,7 @@ const quorumMessages = {
   EVEN_VOTERS: ({ voters, toleranceNominal }) => ({
     severity: 'info',
     title: 'The cluster has an even number of voters.',
-    why: `${voters} voters tolerate no more failures than ${voters - 1}, but every write needs one more acknowledgment.`,
+    impact: `${voters} voters tolerate no more failures than ${voters - 1}, but every write needs one more acknowledgment.`,
     evidence: `${voters} voters, failure tolerance ${toleranceNominal}`,
     remedy: 'Add or remove one replica.',
     subject: null,
@@ -75,7 +75,7 @@ const quorumMessages = {
   GENERATIONS_DIVERGED: ({ generation, other, otherGeneration }) => ({
     severity: 'critical',
     title: 'Split brain: two clusters with the same identity are running.',
-    why: 'One cluster was recovered or restored while the other still had quorum. Both accept writes, so their data is diverging.',
+    impact: 'One cluster was recovered or restored while the other still had quorum. Both accept writes, so their data is diverging.',
     evidence: `this cluster is at generation ${generation}, but ${other} is at generation ${otherGeneration}`,
     remedy:
       'Decide which cluster to keep. On each host of the other cluster, stop quorated or run "quorated join --invite qri_… --force". The join moves the old data to the set-aside directory.',
@@ -84,7 +84,7 @@ const quorumMessages = {
   RECOVERED_SINGLE_REPLICA: ({ name, at, fromGeneration }) => ({
     severity: 'warning',
     title: `${name} is the only replica after a quorum recovery.`,
-    why: 'The cluster has no redundancy. If the disk of this replica fails, the cluster data will be lost.',
+    impact: 'The cluster has no redundancy. If the disk of this replica fails, the cluster data will be lost.',
     evidence: `recovered from generation ${fromGeneration} at ${formatTime(at)}; 1 voter`,
     remedy:
       'Add replicas now. Run "quorate cluster join-token create", then run "quorated join --invite qri_… --force" on each new or old host. Until you do, you can roll back the recovery with "quorate recover undo" if the failed hosts return with their data.',
@@ -99,7 +99,7 @@ const memberMessages = {
       : {
           severity: 'warning',
           title: report === null ? `${name} is unreachable.` : `etcd on ${name} is unavailable.`,
-          why: `${report === null ? 'The replica or its network connection may be down' : 'quorated is running on that host and has reported the cause'}. ${isStandby ? 'The replica is a standby, so quorum is not affected' : 'Failure tolerance is reduced by one until the replica recovers'}.`,
+          impact: `${report === null ? 'The replica or its network connection may be down' : 'quorated is running on that host and has reported the cause'}. ${isStandby ? 'The replica is a standby, so quorum is not affected' : 'Failure tolerance is reduced by one until the replica recovers'}.`,
           evidence:
             report?.reason ??
             (lastContactAt === null
@@ -114,7 +114,7 @@ const memberMessages = {
   MEMBER_IN_MAINTENANCE: ({ name, until, reason, by, isUp }) => ({
     severity: 'info',
     title: `${name} is in maintenance mode${isUp ? '' : ' and is down'}.`,
-    why: 'The replica will not become the leader or run jobs, and warnings about it are suppressed.',
+    impact: 'The replica will not become the leader or run jobs, and warnings about it are suppressed.',
     evidence: `${reason === '' ? '' : `${reason}; `}set by ${by} until ${formatTime(until)}`,
     remedy: `Maintenance mode expires automatically. To end it now, run "quorate cluster member uncordon ${name}".`,
     subject: name,
@@ -122,7 +122,7 @@ const memberMessages = {
   LEARNER_STALLED: ({ name, reason }) => ({
     severity: 'warning',
     title: `The join of ${name} has stalled.`,
-    why: 'Replicas join one at a time, so other joins are blocked. The learner will be evicted if it continues to make no progress.',
+    impact: 'Replicas join one at a time, so other joins are blocked. The learner will be evicted if it continues to make no progress.',
     evidence: reason,
     remedy: `Check the quorated log on ${name}. Run the same "quorated join" command to resume the join, or to start over after an eviction.`,
     subject: name,
@@ -130,7 +130,7 @@ const memberMessages = {
   LEARNER_DANGLING: ({ id, name, peerUrl }) => ({
     severity: 'warning',
     title: `Learner ${name || id} is not part of any active join.`,
-    why: 'A dangling learner does not affect quorum, but it blocks other joins until it is removed or promoted.',
+    impact: 'A dangling learner does not affect quorum, but it blocks other joins until it is removed or promoted.',
     evidence: `member ${id} at ${peerUrl} has no join record`,
     remedy: `Run "quorate cluster member remove ${id}". Otherwise, the learner will be evicted automatically if it makes no progress.`,
     subject: name || id,
@@ -138,7 +138,7 @@ const memberMessages = {
   JOIN_ROLLED_BACK: ({ name, reason, agoMs }) => ({
     severity: 'warning',
     title: `The join of ${name} was rolled back.`,
-    why: 'The cluster membership is unchanged, and the attempt does not count toward the usage limit of the join token.',
+    impact: 'The cluster membership is unchanged, and the attempt does not count toward the usage limit of the join token.',
     evidence: `${reason || 'no reason was recorded'}; ${formatTimeAgo(agoMs)}`,
     remedy: `Run the same "quorated join" command on ${name} again. The command repeats every check and prints the fix for each one that fails.`,
     subject: name,
@@ -146,7 +146,7 @@ const memberMessages = {
   MEMBER_CORRUPT: ({ name, revision, hash, majorityHash, majority }) => ({
     severity: 'critical',
     title: `The data on ${name} is corrupt, and its etcd was stopped.`,
-    why: 'The database of this replica differs from the majority, so etcd would have returned wrong values. The other replicas keep running, with failure tolerance reduced by one.',
+    impact: 'The database of this replica differs from the majority, so etcd would have returned wrong values. The other replicas keep running, with failure tolerance reduced by one.',
     evidence: `at revision ${revision}, the hash is ${hash} on ${name} but ${majorityHash} on ${formatList(majority)}`,
     remedy: `Check the disk and memory of the host. Then run "quorate cluster member rebuild ${name}" on another replica. The command removes the member, moves its data to the set-aside directory and joins it again.`,
     subject: name,
@@ -154,7 +154,7 @@ const memberMessages = {
   ETCD_RESTARTING: ({ name, restarts, reason, remedy }) => ({
     severity: 'critical',
     title: `etcd on ${name} is crashing repeatedly.`,
-    why: 'The replica is unavailable while its etcd is not running.',
+    impact: 'The replica is unavailable while its etcd is not running.',
     evidence: `${restarts === 1 ? '1 restart' : `${restarts} restarts`}; last reason: ${reason}`,
     remedy: remedy ?? 'Run "journalctl -u quorated" on that host and check the last lines of the etcd log.',
     subject: name,
@@ -162,7 +162,7 @@ const memberMessages = {
   NODE_NOT_READY: ({ name, since }) => ({
     severity: 'warning',
     title: `Node ${name} is not ready.`,
-    why: 'Its VMs show their last known state and cannot be managed. HA VMs are restarted on other nodes.',
+    impact: 'Its VMs show their last known state and cannot be managed. HA VMs are restarted on other nodes.',
     evidence: `no heartbeat since ${formatTime(since)}`,
     remedy: `Check that the node is running and can reach port 8443 on the replicas. If it was shut down on purpose, run "quorate node drain ${name}". If it is permanently gone, run "quorate node delete ${name}".`,
     subject: name,
@@ -170,7 +170,7 @@ const memberMessages = {
   NODE_SHARED_USER: ({ name }) => ({
     severity: 'warning',
     title: `VMs on node ${name} run as the same user as the daemon.`,
-    why: "A guest that exploits a flaw in QEMU could read the daemon's keys and use its admin socket.",
+    impact: "A guest that exploits a flaw in QEMU could read the daemon's keys and use its admin socket.",
     evidence: 'the daemon is not running as root, or is not allowed to start processes as another user',
     remedy:
       'Run the daemon as root (the default for package installations) and restart the VMs. If you trust all guests, set "node.allow_shared_user: true" on that host.',
@@ -179,7 +179,7 @@ const memberMessages = {
   FILES_UNDER_REPLICATED: ({ name, files }) => ({
     severity: 'warning',
     title: `${name} cannot replicate ${files.length === 1 ? 'a file' : `${files.length} files`}.`,
-    why: 'The affected files have fewer copies than intended, and backups do not include file contents.',
+    impact: 'The affected files have fewer copies than intended, and backups do not include file contents.',
     evidence: files
       .slice(0, 3)
       .map(({ file, reason }) => `${file}: ${reason}`)
@@ -191,7 +191,7 @@ const memberMessages = {
   CA_KEY_MISSING: ({ name }) => ({
     severity: 'warning',
     title: `Voter ${name} does not have the CA key.`,
-    why: 'The replica cannot accept joins or renew its own certificates.',
+    impact: 'The replica cannot accept joins or renew its own certificates.',
     evidence: 'the CA key file is missing; a new voter downloads it from another voter',
     remedy:
       'The replica retries the download automatically while other voters are up. If the problem persists, check that it can reach their replica port (8443).',
@@ -200,7 +200,7 @@ const memberMessages = {
   CLUSTER_KEY_MISSING: ({ name }) => ({
     severity: 'warning',
     title: `Voter ${name} does not have the cluster key.`,
-    why: 'The replica cannot encrypt or decrypt stored secrets. Signing in through this replica may fail, and it cannot provide the key to other replicas.',
+    impact: 'The replica cannot encrypt or decrypt stored secrets. Signing in through this replica may fail, and it cannot provide the key to other replicas.',
     evidence: 'the file cluster.key is missing and has not been downloaded from another voter yet',
     remedy:
       'The replica retries the download automatically while other voters are up. If the problem persists, check that it can reach their replica port (8443). Alternatively, copy cluster.key from the recovery kit to the directory of the CA key and restart the replica.',
@@ -209,7 +209,7 @@ const memberMessages = {
   UPGRADE_RUNNING: ({ to, now, pauseReason, sinceMs }) => ({
     severity: pauseReason !== null || sinceMs > UPGRADE_ROUND_SLOW_MS ? 'warning' : 'info',
     title: pauseReason === null ? `A rolling upgrade to ${to} is in progress.` : `The upgrade to ${to} has stopped.`,
-    why: 'The replicas run different versions until the upgrade finishes.',
+    impact: 'The replicas run different versions until the upgrade finishes.',
     evidence: `${pauseReason ?? now ?? 'in progress'}; the current round has been running for ${formatCoarseDuration(sinceMs)}`,
     remedy:
       pauseReason === null
@@ -226,7 +226,7 @@ const replicaMessages = {
       fullInMs === null
         ? `The database on ${name} is nearly full.`
         : `The database on ${name} is expected to be full in ${formatCoarseDuration(fullInMs)}.`,
-    why: 'When the database reaches its quota, the cluster will reject all writes.',
+    impact: 'When the database reaches its quota, the cluster will reject all writes.',
     evidence: `${formatBytes(sizeBytes)} of ${formatBytes(quotaBytes)} used (${Math.floor((100 * sizeBytes) / quotaBytes)}%)${fullInMs === null ? '' : `; full in ${formatCoarseDuration(fullInMs)} at the current growth rate`}`,
     remedy:
       'Run "quorate cluster defrag" to see what uses the space and to reclaim unused space. If that is not enough, delete unneeded data, or raise etcd.quota_backend_bytes on every replica and restart the replicas one at a time.',
@@ -235,7 +235,7 @@ const replicaMessages = {
   ALARM_NOSPACE: ({ message }) => ({
     severity: 'critical',
     title: 'The database is full, so only reads and deletes are accepted.',
-    why: 'An etcd member reached its quota and raised the NOSPACE alarm. The alarm blocks writes on the whole cluster until it is disarmed.',
+    impact: 'An etcd member reached its quota and raised the NOSPACE alarm. The alarm blocks writes on the whole cluster until it is disarmed.',
     evidence: message,
     remedy:
       'Run "quorate cluster defrag" to compact and defragment every member and disarm the alarm. If the database is still too large, the command temporarily adds some space. Then delete the largest items that the command lists, or raise etcd.quota_backend_bytes.',
@@ -244,7 +244,7 @@ const replicaMessages = {
   ALARM_CORRUPT: ({ message }) => ({
     severity: 'critical',
     title: 'etcd detected data corruption on a member.',
-    why: 'The data hashes of the members differ, so etcd raised the CORRUPT alarm and rejects all writes. Reads still work, but may return corrupt data.',
+    impact: 'The data hashes of the members differ, so etcd raised the CORRUPT alarm and rejects all writes. Reads still work, but may return corrupt data.',
     evidence: message,
     remedy:
       'Identify the corrupt member, remove it from the cluster, move its data directory to a backup location, and join it again.',
@@ -253,7 +253,7 @@ const replicaMessages = {
   TLS_FILES_INVALID: ({ name, reason }) => ({
     severity: 'warning',
     title: `${name} cannot load its TLS certificate or key.`,
-    why: 'The public listener keeps using the previous certificate, or a certificate from the cluster CA if there was none. That certificate may expire, or browsers may not trust it.',
+    impact: 'The public listener keeps using the previous certificate, or a certificate from the cluster CA if there was none. That certificate may expire, or browsers may not trust it.',
     evidence: reason,
     remedy:
       'Fix the files set in listeners.public.cert_file and key_file. They are reloaded within a minute, without a restart.',
@@ -262,7 +262,7 @@ const replicaMessages = {
   MODE_IGNORED: ({ name }) => ({
     severity: 'info',
     title: `The etcd.mode setting on ${name} is ignored.`,
-    why: 'The configuration requests a join, but the replica already has data from its own cluster. A replica always starts with its existing data.',
+    impact: 'The configuration requests a join, but the replica already has data from its own cluster. A replica always starts with its existing data.',
     evidence: 'etcd.mode is "join", but the data directory was not created by a join',
     remedy:
       'To join the other cluster, run "quorated join" on that host. The command moves the existing data to the set-aside directory. To keep the current cluster, set etcd.mode to "single".',
@@ -271,7 +271,7 @@ const replicaMessages = {
   BACKUP_CORRUPT: ({ replica, name, check, detail, hasOther }) => ({
     severity: 'warning',
     title: `Cluster backup ${name} on ${replica} is corrupt.`,
-    why: hasOther
+    impact: hasOther
       ? 'This copy failed a test restore. Another replica has a verified copy.'
       : 'This copy failed a test restore, and no other copy has been verified.',
     evidence: `the check "${check}" failed: ${detail}`,
@@ -282,7 +282,7 @@ const replicaMessages = {
   RECORD_UNREADABLE: ({ keys }) => ({
     severity: 'warning',
     title: 'Some stored records have an invalid format.',
-    why: 'Quorate ignores these records. They were written by a different version or edited manually.',
+    impact: 'Quorate ignores these records. They were written by a different version or edited manually.',
     evidence: formatList(keys),
     remedy:
       'Upgrade all replicas to the same version. If the problem persists, report it as a bug and include the listed keys.',
@@ -298,7 +298,7 @@ const restoreMessages = {
     return {
       severity: isOverdue ? 'warning' : 'info',
       title: isOverdue ? `${operation} is taking longer than expected.` : `${operation} is in progress.`,
-      why: isCommitted
+      impact: isCommitted
         ? 'The operation is committed, and every replica applies it, including replicas that come online later. Writes to a replica that has not switched yet are kept only in its archived data.'
         : 'No data has been replaced yet. When the operation is committed, the current data will be archived, including any writes made in the meantime. No other restore can start until this one finishes.',
       evidence: `${name ?? 'undo'} (ID ${id}), requested on ${coordinator} ${formatTimeAgo(agoMs)}; phase on this replica: ${phase}`,

@@ -32,7 +32,7 @@ export const pendingMessages = {
   REJOIN_WAITING: ({ name, reason, agoMs }) => ({
     severity: 'warning',
     title: `${name} is requesting to rejoin the cluster.`,
-    why: {
+    impact: {
       removed: 'The replica was removed from the cluster, either while it was offline or by mistake.',
       fenced: 'The cluster was recovered or restored without this replica.',
       corrupt:
@@ -48,13 +48,13 @@ export const pendingMessages = {
     ...(kind === undefined
       ? {
           title: `Jobs or schedules are pinned to ${replica}, which is not in the cluster.`,
-          why: 'A job or schedule that is pinned to a replica cannot run on any other replica.',
+          impact: 'A job or schedule that is pinned to a replica cannot run on any other replica.',
           remedy: `Assign the schedules to another replica with "quorate schedule set NAME --replica …", and cancel the jobs (see "quorate job list --phase queued"). Alternatively, add a replica named ${replica}.`,
           subject: replica,
         }
       : {
           title: `No worker is available for ${kind} jobs.`,
-          why: 'Jobs of this kind are run by external workers. They stay queued until a worker claims them.',
+          impact: 'Jobs of this kind are run by external workers. They stay queued until a worker claims them.',
           remedy: `Start a worker for ${kind} jobs, or cancel the jobs (see "quorate job list --phase queued --kind ${kind}").`,
           subject: kind,
         }),
@@ -62,7 +62,7 @@ export const pendingMessages = {
   ALERTS_FAILING: ({ channel, failure }) => ({
     severity: 'warning',
     title: `Alerts cannot be delivered to channel ${channel}.`,
-    why: 'The recipients of this channel are not being notified. Delivery of firing alerts is retried until it succeeds.',
+    impact: 'The recipients of this channel are not being notified. Delivery of firing alerts is retried until it succeeds.',
     evidence: failure,
     remedy: `Fix the receiver, or change the channel with "quorate alert channel set ${channel}". Then test the channel: "quorate alert channel test ${channel}".`,
     subject: channel,
@@ -70,7 +70,7 @@ export const pendingMessages = {
   CA_ROTATION_RUNNING: ({ phase, now, isHeld, sinceMs }) => ({
     severity: sinceMs > (isHeld ? ROTATION_PAUSED_MS : ROTATION_SLOW_MS) ? 'warning' : 'info',
     title: isHeld ? 'The CA rotation is paused while the replicas trust both CAs.' : 'A CA rotation is in progress.',
-    why: isHeld
+    impact: isHeld
       ? 'The pause gives you time to install the new CA on clients. The rotation must be resumed manually, and no replica can join until it finishes.'
       : 'The replicas restart one at a time, and no replica can join until the rotation finishes. The rotation continues automatically after an outage.',
     evidence: `in phase ${phase} for ${formatCoarseDuration(sinceMs)}${now === null ? '' : `: ${now}`}`,

@@ -27,7 +27,7 @@ export const describeNoQuorum = ({ voters, needed, reachable, down, isOwnEtcd }:
     return {
       ...common,
       title: 'The cluster cannot accept writes because etcd is not responding.',
-      why: 'This replica is the only voter, so every write needs its etcd process.',
+      impact: 'This replica is the only voter, so every write needs its etcd process.',
       evidence: `quorated is running on ${formatList(down)}, but its etcd is not responding`,
       remedy: LOCAL_ETCD_REMEDY,
     };
@@ -35,7 +35,7 @@ export const describeNoQuorum = ({ voters, needed, reachable, down, isOwnEtcd }:
     return {
       ...common,
       title: 'The cluster cannot accept writes because etcd has no leader.',
-      why: 'Enough voters are running, but the etcd member of this replica has been without a leader for more than ten seconds.',
+      impact: 'Enough voters are running, but the etcd member of this replica has been without a leader for more than ten seconds.',
       evidence: `${reachable} of ${voters} voters respond to status requests`,
       remedy:
         'Check that the replicas can reach each other on the etcd peer port (2380 by default). If the hosts are overloaded, reduce their load or raise etcd.election_timeout.',
@@ -43,7 +43,7 @@ export const describeNoQuorum = ({ voters, needed, reachable, down, isOwnEtcd }:
   return {
     ...common,
     title: 'Quorum is lost, so the cluster cannot accept writes.',
-    why: 'Every write must be acknowledged by a majority of voters, and too few voters are up.',
+    impact: 'Every write must be acknowledged by a majority of voters, and too few voters are up.',
     evidence: `${reachable} of ${voters} voters ${reachable === 1 ? 'is' : 'are'} up, but quorum requires ${needed}; down: ${formatList(down)}`,
     remedy: `Start at least ${needed - reachable} of the replicas that are down. They reconnect automatically with their existing data. Do not remove members or delete data directories.`,
   };
@@ -53,7 +53,7 @@ export const describeNoQuorum = ({ voters, needed, reachable, down, isOwnEtcd }:
 export const describeLocalEtcdDown = (name: string): Messages => ({
   severity: 'warning',
   title: `etcd on ${name} is not responding.`,
-  why: 'This replica is running, but it cannot serve requests without its etcd process.',
+  impact: 'This replica is running, but it cannot serve requests without its etcd process.',
   evidence: 'status requests to the local etcd fail',
   remedy: LOCAL_ETCD_REMEDY,
   subject: name,
@@ -66,7 +66,7 @@ export const describeSlowReplicas = ({ names }: { readonly names: readonly strin
     names.length === 1
       ? `${formatList(names)} is responding slowly.`
       : `Several replicas are responding slowly: ${formatList(names)}.`,
-  why: 'The cluster has quorum, but requests take longer than usual and some may time out.',
+  impact: 'The cluster has quorum, but requests take longer than usual and some may time out.',
   evidence: 'status requests took longer than 0.9 s for at least three seconds',
   remedy:
     'Check the CPU load, disk latency and network of these hosts. Do not restart or remove a replica because it is slow.',

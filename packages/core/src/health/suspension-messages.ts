@@ -10,10 +10,10 @@ type SuspensionReason = 'restored' | 'cloned' | 'moved';
 
 /** What one replica knows about the suspension of its cluster. */
 export type SuspensionHealth = {
-  /** The reason (`why`), description (`what`) and start of the suspension, or null if the cluster is not suspended. */
-  readonly hold: { readonly why: SuspensionReason; readonly what: string; readonly sinceMs: number } | null;
+  /** The reason, description and start of the suspension, or null if the cluster is not suspended. */
+  readonly hold: { readonly reason: SuspensionReason; readonly message: string; readonly sinceMs: number } | null;
   /** Set if another cluster writes to the same backup location. */
-  readonly contested: { readonly what: string; readonly sinceMs: number } | null;
+  readonly contested: { readonly message: string; readonly sinceMs: number } | null;
   /** The numbers of schedules and jobs that are waiting to run. */
   readonly waiting: { readonly schedules: number; readonly jobs: number };
 };
@@ -22,13 +22,13 @@ export const NOT_SUSPENDED: SuspensionHealth = { hold: null, contested: null, wa
 
 export type SuspensionFacts = {
   CLONE_SUSPENDED: {
-    readonly why: SuspensionReason;
-    readonly what: string;
+    readonly reason: SuspensionReason;
+    readonly message: string;
     readonly agoMs: number;
     readonly schedules: number;
     readonly jobs: number;
   };
-  BACKUP_LOCATION_CONFLICT: { readonly what: string; readonly agoMs: number };
+  BACKUP_LOCATION_CONFLICT: { readonly message: string; readonly agoMs: number };
 };
 
 type Entry<Code extends keyof SuspensionFacts> = (facts: SuspensionFacts[Code]) => Omit<HealthCheck, 'code'>;
@@ -40,20 +40,20 @@ const REASON_MESSAGES = {
 } as const satisfies Record<SuspensionReason, string>;
 
 export const suspensionMessages: { readonly [Code in keyof SuspensionFacts]: Entry<Code> } = {
-  CLONE_SUSPENDED: ({ why, what, agoMs, schedules, jobs }) => ({
+  CLONE_SUSPENDED: ({ reason, message, agoMs, schedules, jobs }) => ({
     severity: 'warning',
     title: 'This cluster may be a clone, so jobs, schedules, alerts and S3 uploads are suspended.',
-    why: `${REASON_MESSAGES[why]}. If both were active, they would run the same jobs, send the same requests and delete each other's backups.`,
-    evidence: `${what}, ${formatTimeAgo(agoMs)}; suspended: ${formatCount(jobs, 'job')}, ${formatCount(schedules, 'schedule')}, monitoring pings and object store uploads`,
+    impact: `${REASON_MESSAGES[reason]}. If both were active, they would run the same jobs, send the same requests and delete each other's backups.`,
+    evidence: `${message}, ${formatTimeAgo(agoMs)}; suspended: ${formatCount(jobs, 'job')}, ${formatCount(schedules, 'schedule')}, monitoring pings and object store uploads`,
     remedy:
       'If this cluster replaces the original, make sure that the original is permanently shut down. Then run "quorate cluster take-over", or use the banner in the dashboard. If this cluster is only a test copy, no action is needed.',
     subject: null,
   }),
-  BACKUP_LOCATION_CONFLICT: ({ what, agoMs }) => ({
+  BACKUP_LOCATION_CONFLICT: ({ message, agoMs }) => ({
     severity: 'critical',
     title: 'A clone of this cluster is running.',
-    why: 'Both clusters run the same jobs and use the same backup location. This cluster has stopped uploading and deleting backups in that location.',
-    evidence: `${what}; detected ${formatTimeAgo(agoMs)}`,
+    impact: 'Both clusters run the same jobs and use the same backup location. This cluster has stopped uploading and deleting backups in that location.',
+    evidence: `${message}; detected ${formatTimeAgo(agoMs)}`,
     remedy:
       'Shut down the clone, or join its hosts to this cluster. Then run "quorate cluster take-over" on this cluster. Uploads resume in a new folder, and the backups in the old folder are kept.',
     subject: null,

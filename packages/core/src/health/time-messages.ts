@@ -41,7 +41,7 @@ export const timeMessages = {
   CLOCK_SKEW: ({ name, offsetMs, others, isOutvoted }) => ({
     severity: 'warning',
     title: `The clock of ${name} is ${formatOffset(offsetMs)} ${offsetMs > 0 ? 'ahead' : 'behind'}.`,
-    why: isOutvoted
+    impact: isOutvoted
       ? 'Schedules, sessions and tokens use the time of the majority and are not affected. However, each host validates certificates with its own clock, so a large clock skew breaks TLS connections between replicas.'
       : 'With only two clocks, Quorate cannot determine which one is correct. Schedules, sessions and tokens use the clock of the other replica, which may be the wrong one.',
     evidence: `compared with ${others.length === 1 ? 'the clock' : 'the clocks'} of ${formatList(others)}`,
@@ -51,7 +51,7 @@ export const timeMessages = {
   CLOCK_BEHIND_DATA: ({ name, behindMs, latestAt }) => ({
     severity: 'warning',
     title: `The clock of ${name} is ${formatOffset(behindMs)} behind the latest timestamp in its data.`,
-    why: 'Either the clock is behind now, or it was ahead when the data was written. Schedules, expiration times and backup retention depend on this clock.',
+    impact: 'Either the clock is behind now, or it was ahead when the data was written. Schedules, expiration times and backup retention depend on this clock.',
     evidence: `the latest event is dated ${formatTime(latestAt)}`,
     remedy: `Run "date -u" on ${name}. If the clock is wrong, run "timedatectl set-ntp true". If it is right, no action is needed.`,
     subject: name,
@@ -65,7 +65,7 @@ export const timeMessages = {
     return {
       severity: isValid && leftMs > 30 * DAY_MS ? 'warning' : 'critical',
       title,
-      why: isValid
+      impact: isValid
         ? 'When the CA expires, all cluster certificates will become invalid, and the replicas will be unable to connect to each other.'
         : 'Replicas cannot open new connections to each other, and no replica can join. Existing connections keep working.',
       evidence: `valid from ${formatTime(notBefore)} to ${formatTime(notAfter)}`,
@@ -76,7 +76,7 @@ export const timeMessages = {
   CERTIFICATE_EXPIRING: ({ name, file, leftMs, notAfter, isRenewed }) => ({
     severity: leftMs < CERTIFICATE_CRITICAL_MS ? 'critical' : 'warning',
     title: leftMs <= 0 ? `A certificate of ${name} has expired.` : `A certificate of ${name} expires soon.`,
-    why: isRenewed
+    impact: isRenewed
       ? 'The other replicas reject new connections that use an expired certificate. Existing connections keep working.'
       : 'Browsers and API clients cannot connect to the public listener of this replica while its certificate is expired.',
     evidence: `${file} is valid until ${formatTime(notAfter)}${leftMs > 0 ? ` (${pluralize(Math.floor(leftMs / DAY_MS), 'day')} left)` : ''}`,

@@ -28,12 +28,12 @@ const evaluateVersions = ({ members, etcdData }: HealthView): HealthCheck[] => {
   const quorate = uniqueVersions(members.map(({ quorateVersion }) => quorateVersion));
   if (quorate.length > 1)
     checks.push(
-      buildHealthCheck('VERSION_SKEW', { what: 'Quorate', versions: quorate, downgradeTo: null, defects: [] }),
+      buildHealthCheck('VERSION_SKEW', { component: 'Quorate', versions: quorate, downgradeTo: null, defects: [] }),
     );
   const downgradeTo = etcdData.find(({ data }) => data.downgradeTo !== null)?.data.downgradeTo ?? null;
   if (etcd.length > 1)
     checks.push(
-      buildHealthCheck('VERSION_SKEW', { what: 'etcd', versions: etcd, downgradeTo, defects: buggyVersions }),
+      buildHealthCheck('VERSION_SKEW', { component: 'etcd', versions: etcd, downgradeTo, defects: buggyVersions }),
     );
   return checks;
 };

@@ -9,7 +9,7 @@ export type VersionFacts = {
   ETCD_BINARY_INCOMPATIBLE: {
     readonly name: string;
     readonly version: string;
-    readonly why: string;
+    readonly reason: string;
     readonly fix: string;
   };
   /**
@@ -23,7 +23,7 @@ export type VersionFacts = {
   };
   /** `downgradeTo` is the target version of a downgrade in progress. `defects` lists the `versions` with known bugs. */
   VERSION_SKEW: {
-    readonly what: 'Quorate' | 'etcd';
+    readonly component: 'Quorate' | 'etcd';
     readonly versions: readonly string[];
     readonly downgradeTo: string | null;
     readonly defects: readonly string[];
@@ -35,11 +35,11 @@ export type VersionFacts = {
 export const versionMessages: {
   readonly [Code in keyof VersionFacts]: (facts: VersionFacts[Code]) => Omit<HealthCheck, 'code'>;
 } = {
-  ETCD_BINARY_INCOMPATIBLE: ({ name, version, why, fix }) => ({
+  ETCD_BINARY_INCOMPATIBLE: ({ name, version, reason, fix }) => ({
     severity: 'warning',
     title: `etcd ${version} is installed on ${name}, but is incompatible with the existing data.`,
-    why: 'The previous etcd version is still running. After that process exits, the replica will stay down until a compatible version is installed.',
-    evidence: why,
+    impact: 'The previous etcd version is still running. After that process exits, the replica will stay down until a compatible version is installed.',
+    evidence: reason,
     remedy: fix,
     subject: name,
   }),
@@ -48,7 +48,7 @@ export const versionMessages: {
       ? {
           severity: 'info',
           title: 'An older etcd version left outdated membership records.',
-          why: 'etcd 3.6 and newer would fail to start with these records. The records are corrected automatically.',
+          impact: 'etcd 3.6 and newer would fail to start with these records. The records are corrected automatically.',
           evidence: `outdated records found in the database of ${formatList(stale)}`,
           remedy:
             'Do not upgrade to etcd 3.6 until this health check clears, which takes at most a minute. If it does not clear, check that a majority of voters is up.',
@@ -57,26 +57,26 @@ export const versionMessages: {
       : {
           severity: 'info',
           title: 'This etcd version has known membership bugs.',
-          why: `Before ${recommendedEtcd.version}, etcd does not record promotions in its database and may keep removed members. etcd 3.6 and newer fail to start with such records.`,
+          impact: `Before ${recommendedEtcd.version}, etcd does not record promotions in its database and may keep removed members. etcd 3.6 and newer fail to start with such records.`,
           evidence: `etcd ${formatList(versions)} on ${formatList(names)}`,
           remedy: `Upgrade etcd to ${recommendedEtcd.version} or a newer 3.5 release, one replica at a time. The new version corrects the records. After this health check clears, you can upgrade to 3.6.`,
           subject: null,
         },
-  VERSION_SKEW: ({ what, versions, downgradeTo, defects }) => ({
+  VERSION_SKEW: ({ component, versions, downgradeTo, defects }) => ({
     severity: 'info',
-    title: `The replicas run different versions of ${what}.`,
-    why:
+    title: `The replicas run different versions of ${component}.`,
+    impact:
       downgradeTo === null
         ? 'Mixed versions are expected during an upgrade, but should be temporary.'
-        : `The cluster is being downgraded to ${what} ${downgradeTo}.`,
-    evidence: `${what} ${formatList(versions)}`,
+        : `The cluster is being downgraded to ${component} ${downgradeTo}.`,
+    evidence: `${component} ${formatList(versions)}`,
     remedy: getVersionSkewRemedy({ versions, downgradeTo, defects }),
     subject: null,
   }),
   RUNTIME_END_OF_LIFE: ({ name, version, endOfLife }) => ({
     severity: 'warning',
     title: `${name} runs Node.js ${version}, which has reached its end of life.`,
-    why: 'This Node.js version no longer receives security fixes, and the replica uses it for TLS connections.',
+    impact: 'This Node.js version no longer receives security fixes, and the replica uses it for TLS connections.',
     evidence: `support ended on ${endOfLife}`,
     remedy: `Run "sudo quorated install quorate_VERSION_linux_ARCHITECTURE.tar.gz" on ${name}, one replica at a time. This release archive includes Node.js. In a container, use the latest image.`,
     subject: name,
@@ -88,7 +88,7 @@ const getVersionSkewRemedy = ({
   versions,
   downgradeTo,
   defects,
-}: Omit<VersionFacts['VERSION_SKEW'], 'what'>): string => {
+}: Omit<VersionFacts['VERSION_SKEW'], 'component'>): string => {
   if (downgradeTo !== null)
     return `Downgrade all replicas to ${versions.findLast((version) => version.startsWith(`${downgradeTo}.`)) ?? downgradeTo}.`;
   if (defects.length === 0) return `Upgrade all replicas to ${versions.at(-1)}.`;

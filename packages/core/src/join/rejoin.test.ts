@@ -32,7 +32,7 @@ describe('decideRejoin', () => {
     expect(decideRejoin(facts({ policy: 'automatic', leftAtMs: null }))).toEqual({ kind: 'wait' });
     expect(decideRejoin(facts({ policy: 'never' }))).toMatchObject({
       kind: 'refuse',
-      why: expect.stringContaining('membership.rejoin'),
+      reason: expect.stringContaining('membership.rejoin'),
     });
   });
 
@@ -41,7 +41,7 @@ describe('decideRejoin', () => {
     expect(decideRejoin(facts({ row: storedRequest('waiting') }))).toEqual({ kind: 'wait' });
     expect(decideRejoin(facts({ policy: 'automatic', row: storedRequest('refused') }))).toEqual({
       kind: 'refuse',
-      why: 'denied by ada',
+      reason: 'denied by ada',
     });
     expect(decideRejoin(facts({ policy: 'never', row: storedRequest('approved') })).kind).toBe('refuse');
   });

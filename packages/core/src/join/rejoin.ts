@@ -43,7 +43,7 @@ export type RejoinTicket = z.infer<typeof TicketSchema>;
 export const RejoinResponseSchema = z.discriminatedUnion('verdict', [
   z.object({ verdict: z.literal('admitted'), ticket: TicketSchema }),
   z.object({ verdict: z.literal('waiting') }),
-  z.object({ verdict: z.literal('refused'), why: z.string().max(500) }),
+  z.object({ verdict: z.literal('refused'), reason: z.string().max(500) }),
 ]);
 export type RejoinResponse = z.infer<typeof RejoinResponseSchema>;
 
@@ -83,7 +83,7 @@ export type RejoinFacts = {
 export type RejoinDecision =
   | { readonly kind: 'admit' }
   | { readonly kind: 'wait' }
-  | { readonly kind: 'refuse'; readonly why: string };
+  | { readonly kind: 'refuse'; readonly reason: string };
 
 /**
  * Decides whether a replica may rejoin. An administrator's decision overrides the policy, except for `never`. A
@@ -101,12 +101,12 @@ export const decideRejoin = ({
 }: RejoinFacts): RejoinDecision => {
   // Only a replica with corrupt data may replace its existing member.
   if ((member === 'away' || member === 'in-contact') && reason !== 'corrupt')
-    return { kind: 'refuse', why: 'a member with this name is still in the cluster and must be removed first' };
-  if (policy === 'never') return { kind: 'refuse', why: 'rejoining is disabled (membership.rejoin is "never")' };
+    return { kind: 'refuse', reason: 'a member with this name is still in the cluster and must be removed first' };
+  if (policy === 'never') return { kind: 'refuse', reason: 'rejoining is disabled (membership.rejoin is "never")' };
   // Never replace a running member. Either it stopped only a moment ago, or two hosts share one certificate.
   if (member === 'in-contact') return { kind: 'wait' };
   const decided = record?.publicKeySha256 === publicKeySha256 ? record : null;
-  if (decided?.state === 'refused') return { kind: 'refuse', why: `denied by ${decided.by ?? 'an administrator'}` };
+  if (decided?.state === 'refused') return { kind: 'refuse', reason: `denied by ${decided.by ?? 'an administrator'}` };
   if (decided?.state === 'approved') return { kind: 'admit' };
   const isRecent = (atMs: number | null): boolean => atMs !== null && nowMs - atMs <= AUTOMATIC_WITHIN_MS;
   return isRecent(demotedAtMs) || (policy === 'automatic' && isRecent(leftAtMs)) ? { kind: 'admit' } : { kind: 'wait' };

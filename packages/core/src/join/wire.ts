@@ -14,7 +14,7 @@
  * - `POST /v1/replica/hand-over` asks the leader to transfer leadership. Only voters may call it.
  */
 import { z } from 'zod';
-import { DefragmentResultSchema, PeerDefragmentStateSchema } from '../api/database';
+import { DefragmentResultSchema, DefragmentStatusSchema } from '../api/database';
 import { EtcdDataSchema } from '../cluster/etcd-change';
 import { PeerLinkSchema } from '../cluster/links';
 import { MemberIdSchema, MemberNameSchema } from '../cluster/member';
@@ -169,7 +169,7 @@ export const ReplicaStatusSchema = z.object({
   /** The Raft connections of the replica's etcd. */
   links: z.array(PeerLinkSchema).max(64),
   /** The latest defragmentation that this replica ran, or null if there is none to report. */
-  reclaim: PeerDefragmentStateSchema.nullable(),
+  reclaim: DefragmentStatusSchema.nullable(),
   /** The disks that store the replica's data and backups. */
   disks: z.array(DiskSchema).max(8),
   /** The versions and stale member records in its database, or null if the database cannot be read. */

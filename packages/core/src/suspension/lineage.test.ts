@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { formatLineage, ORIGINAL_CLUSTER, withNewLineage, withRecoveryLineage, withTakeover } from './lineage';
 
-const hold = { why: 'restored', what: 'from a.db', sinceMs: 1 } as const;
+const hold = { reason: 'restored', message: 'from a.db', sinceMs: 1 } as const;
 const confirmation = { by: 'ada', atMs: 2 };
 
 describe('lineage', () => {
@@ -15,12 +15,12 @@ describe('lineage', () => {
     const copy = withNewLineage(ORIGINAL_CLUSTER, { lineage: 'g2-aaaaaa', hold, confirmation: null });
     const takeover = { lineage: 'g2-cccccc', confirmation };
     expect(withTakeover(copy, takeover)).toEqual({ ...copy, hold: null, confirmation });
-    expect(withTakeover({ ...copy, hold: { ...hold, why: 'cloned' } }, takeover)).toMatchObject({
+    expect(withTakeover({ ...copy, hold: { ...hold, reason: 'cloned' } }, takeover)).toMatchObject({
       lineage: 'g2-cccccc',
       former: ['', 'g2-aaaaaa'],
       hold: null,
     });
-    const contested = { place: 'p', what: 'n0 writes there', sinceMs: 1 };
+    const contested = { place: 'p', message: 'n0 writes there', sinceMs: 1 };
     expect(withTakeover({ ...ORIGINAL_CLUSTER, contested }, takeover)).toMatchObject({
       lineage: 'g2-cccccc',
       former: [''],

@@ -22,10 +22,10 @@ export const SuspensionRecordSchema = z.object({
   lineage: LineageSchema,
   /** The ancestor lineages, oldest first. The cluster reads their backups but never modifies them. */
   former: z.array(LineageSchema),
-  /** The suspension, with a message for users in `what`. Null if the cluster is not suspended. */
-  hold: z.object({ why: z.enum(SUSPENSION_REASONS), what: z.string(), sinceMs: z.number() }).nullable(),
+  /** The suspension, with a message for users. Null if the cluster is not suspended. */
+  hold: z.object({ reason: z.enum(SUSPENSION_REASONS), message: z.string(), sinceMs: z.number() }).nullable(),
   /** Set if another cluster writes to the same backup location (`place`). This cluster then stops writing there. */
-  contested: z.object({ place: z.string(), what: z.string(), sinceMs: z.number() }).nullable(),
+  contested: z.object({ place: z.string(), message: z.string(), sinceMs: z.number() }).nullable(),
   /** The latest takeover: who confirmed that this cluster replaces the original, and when. */
   confirmation: z.object({ by: z.string(), atMs: z.number() }).nullable(),
 });
@@ -72,7 +72,7 @@ export const withTakeover = (
   before: SuspensionRecord,
   { lineage, confirmation }: { readonly lineage: string; readonly confirmation: SuspensionRecord['confirmation'] },
 ): SuspensionRecord =>
-  before.contested !== null || before.hold?.why === 'cloned'
+  before.contested !== null || before.hold?.reason === 'cloned'
     ? withNewLineage(before, { lineage, hold: null, confirmation })
     : { ...before, hold: null, confirmation };
 

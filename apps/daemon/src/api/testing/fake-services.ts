@@ -2,7 +2,7 @@
 
 import type { AdoptState } from '@quorate/core/api/adopt';
 import type { ClusterStatus, QuorumReport } from '@quorate/core/api/cluster';
-import type { DatabaseUsage, PeerDefragmentState } from '@quorate/core/api/database';
+import type { DatabaseUsage, DefragmentStatus } from '@quorate/core/api/database';
 import type { JoinToken } from '@quorate/core/api/join-tokens';
 import { previewLeadership } from '@quorate/core/cluster/leadership';
 import type { Member } from '@quorate/core/cluster/member';
@@ -131,14 +131,14 @@ const databaseUsage: DatabaseUsage = {
   countedAgoMs: 0,
 };
 
-const defragmentState = (overrides: Partial<PeerDefragmentState>): PeerDefragmentState => ({
+const defragmentState = (overrides: Partial<DefragmentStatus>): DefragmentStatus => ({
   phase: 'none',
   replica: 'n1',
   startedAt: '2026-01-02T03:04:05.000Z',
   endedAt: null,
   steps: [
     {
-      what: 'defragment',
+      action: 'defragment',
       member: 'n1',
       phase: 'done',
       message: 'took 9 ms',

@@ -44,7 +44,7 @@ export const QuorumBanner = ({ status }: { readonly status: ClusterStatus }) => 
     return (
       <Notice tone="critical" role="alert" title={healthCheck.title}>
         <p>
-          {healthCheck.why} {healthCheck.remedy}
+          {healthCheck.impact} {healthCheck.remedy}
         </p>
       </Notice>
     );
@@ -71,7 +71,7 @@ export const SlowBanner = ({ status }: { readonly status: ClusterStatus }) => {
   if (healthCheck === undefined) return null;
   return (
     <Notice tone="warning" role="status" title={healthCheck.title}>
-      <p>{healthCheck.why}</p>
+      <p>{healthCheck.impact}</p>
     </Notice>
   );
 };

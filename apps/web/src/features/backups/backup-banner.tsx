@@ -134,7 +134,7 @@ export const BackupHealthNotices = ({ replicas }: Pick<BackupStatus, 'replicas'>
 
 const HealthCheckText = ({ healthCheck }: { readonly healthCheck: HealthCheck }) => (
   <>
-    <p className="max-w-prose">{healthCheck.why}</p>
+    <p className="max-w-prose">{healthCheck.impact}</p>
     <p className="max-w-prose text-soft wrap-anywhere">{capitalizeSentence(healthCheck.evidence)}</p>
   </>
 );

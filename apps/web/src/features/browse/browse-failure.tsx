@@ -12,7 +12,7 @@ import { findReachableReplica } from './other-replicas';
 type BrowseFailureProps = {
   readonly error: unknown;
   /** The title of the error, for example "Failed to open the backup". */
-  readonly what: string;
+  readonly title: string;
   /** The replicas with another copy, which are offered if this copy is corrupt. */
   readonly otherReplicas?: readonly string[];
   readonly onRetry: () => void;
@@ -22,7 +22,7 @@ type BrowseFailureProps = {
  * Shows why a backup cannot be read, with a Retry button. If another replica has a copy, also offers to switch to that
  * replica.
  */
-export const BrowseFailure = ({ error, what, otherReplicas = [], onRetry }: BrowseFailureProps) => {
+export const BrowseFailure = ({ error, title, otherReplicas = [], onRetry }: BrowseFailureProps) => {
   const { readBlockedReason, status } = usePageContext();
   const failure = toApiFailure(error);
   const replicasWithCopy =
@@ -39,7 +39,7 @@ export const BrowseFailure = ({ error, what, otherReplicas = [], onRetry }: Brow
       <FailureNotice
         failure={failure}
         tone="warning"
-        errorTitle={what}
+        errorTitle={title}
         hint={getHint(failure.code, target !== null) ?? readBlockedReason}
       />
       <div className="flex flex-wrap gap-2">

@@ -53,7 +53,7 @@ export const ComparePanel = ({ params, onChange }: ComparePanelProps) => {
         <CompareFilters params={params} snapshots={snapshots} onChange={onChange} />
         {list.error !== null && (
           <div className="p-4">
-            <BrowseFailure error={list.error} what="Failed to compare the backup" onRetry={list.retry} />
+            <BrowseFailure error={list.error} title="Failed to compare the backup" onRetry={list.retry} />
           </div>
         )}
         <DifferenceList

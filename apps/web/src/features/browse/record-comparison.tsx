@@ -26,7 +26,7 @@ export const RecordComparison = ({ snapshot, path, against }: RecordComparisonPr
     if (toApiFailure(query.error).code === 'NOT_FOUND')
       return <p className="text-soft">{formatNotFoundMessage(against)}</p>;
     return (
-      <BrowseFailure error={query.error} what="Failed to compare the record" onRetry={() => void query.refetch()} />
+      <BrowseFailure error={query.error} title="Failed to compare the record" onRetry={() => void query.refetch()} />
     );
   }
   return <ComparisonResult data={query.data} isBusy={query.isFetching} onRefresh={() => void query.refetch()} />;

@@ -67,7 +67,7 @@ export const RecordDrawer = ({ params, path, restoreDialog, onClose }: RecordDra
         </Notice>
       )}
       {query.isError && !isMissing && (
-        <BrowseFailure error={query.error} what="Failed to load the record" onRetry={() => void query.refetch()} />
+        <BrowseFailure error={query.error} title="Failed to load the record" onRetry={() => void query.refetch()} />
       )}
       {record && (
         <div role="group" aria-label="Actions" className="flex flex-wrap gap-2 empty:hidden">

@@ -47,7 +47,7 @@ export const RecordsPanel = ({ params, families, restoreDialog, onChange }: Reco
       <RecordFilters params={params} families={families} onChange={onChange} />
       {list.error !== null && (
         <div className="p-4">
-          <BrowseFailure error={list.error} what="Failed to load the records" onRetry={list.retry} />
+          <BrowseFailure error={list.error} title="Failed to load the records" onRetry={list.retry} />
         </div>
       )}
       {list.isComplete && list.records.length === 0 ? (

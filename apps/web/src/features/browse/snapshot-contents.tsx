@@ -48,7 +48,7 @@ export const SnapshotContents = ({ params, restoreDialog, onChange }: SnapshotCo
     return (
       <BrowseFailure
         error={query.error}
-        what="Failed to open the backup"
+        title="Failed to open the backup"
         otherReplicas={listReplicasWithOtherCopies(snapshotInfo, serving.name ?? status.servedBy.name)}
         onRetry={() => void query.refetch()}
       />

@@ -69,7 +69,7 @@ export const CertificatesPage = () => {
             tone={healthCheck.severity}
             title={healthCheck.title}
           >
-            <p>{healthCheck.why}</p>
+            <p>{healthCheck.impact}</p>
             <p className="text-soft">{healthCheck.evidence}</p>
             <p>{healthCheck.remedy}</p>
           </Notice>

@@ -116,7 +116,7 @@ const HealthCheckItem = ({ check, onDismiss }: { readonly check: HealthCheck; re
           </p>
           <div hidden={!isOpen} className="max-w-3xl wrap-anywhere text-soft">
             <p>
-              <TextWithTimes text={check.why} />
+              <TextWithTimes text={check.impact} />
             </p>
             <p>
               Observed: <TextWithTimes text={check.evidence} />

@@ -60,8 +60,8 @@ describe('createBackupMonitor', () => {
       ],
     });
     expect(monitor.health().following).toEqual([
-      { what: 'off-site', name: 'n1', place: 's3:b', failuresInRow: 3, message: 'full', atMs: 5 },
-      { what: 'ping', name: 'n2', place: '', failuresInRow: 3, message: 'full', atMs: 5 },
+      { kind: 'off-site', name: 'n1', place: 's3:b', failuresInRow: 3, message: 'full', atMs: 5 },
+      { kind: 'ping', name: 'n2', place: '', failuresInRow: 3, message: 'full', atMs: 5 },
     ]);
     monitor.updateClusterStatus({
       ...nothingVerified,

@@ -90,15 +90,15 @@ const findDeferredRetention = (states: readonly BackupState[]): BackupHealth['he
 
 const listFollowUpFailures = ({ replica, offSite, ping }: BackupState): BackupHealth['following'] =>
   [
-    { what: 'off-site' as const, place: offSite?.place ?? '', followUp: offSite },
-    { what: 'ping' as const, place: '', followUp: ping },
-  ].flatMap(({ what, place, followUp }) => {
+    { kind: 'off-site' as const, place: offSite?.place ?? '', followUp: offSite },
+    { kind: 'ping' as const, place: '', followUp: ping },
+  ].flatMap(({ kind, place, followUp }) => {
     const { lastFailure = null, failuresInRow = 0 } = followUp ?? {};
     return lastFailure === null
       ? []
       : [
           {
-            what,
+            kind,
             name: replica,
             place,
             message: lastFailure.message,

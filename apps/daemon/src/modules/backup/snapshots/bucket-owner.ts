@@ -37,7 +37,7 @@ export type OwnerDeps = {
   readonly clock: Pick<Clock, 'now'>;
   /** Called when another cluster with this identity writes to the folder. `isOlder` is true if it started earlier. */
   readonly onCompetingCluster: (
-    competitor: { readonly place: string; readonly what: string; readonly isOlder: boolean },
+    competitor: { readonly place: string; readonly message: string; readonly isOlder: boolean },
     signal: AbortSignal,
   ) => Promise<void>;
 };
@@ -67,7 +67,7 @@ export const renewOwnership = async (deps: OwnerDeps, externalPass: ExternalPass
   const description = `replica ${owner.replica} of another cluster with the same cluster ID (running since ${formatTime(owner.runsSinceMs)}) is writing backups to ${current.place}`;
   // Overwrite the file, so that the newer cluster also detects the conflict.
   if (!isOlder) await writeNewNonce();
-  await deps.onCompetingCluster({ place: current.place, what: description, isOlder }, externalPass);
+  await deps.onCompetingCluster({ place: current.place, message: description, isOlder }, externalPass);
   throw new AppError('CONFLICT', {
     message: description,
     hint: 'Run "quorate status" to see the failing health checks.',

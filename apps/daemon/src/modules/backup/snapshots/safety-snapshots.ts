@@ -65,9 +65,9 @@ export const createSnapshotBeforeUpgrade = (
     getSnapshotProgress: async (jobId: string, signal: AbortSignal): Promise<SnapshotProgress> => {
       const { phase, result, error } = await showJob(jobId, signal);
       if (phase === 'failed' || phase === 'cancelled' || phase === 'quarantined')
-        return { state: 'failed', name: null, why: error?.message ?? `the backup job finished in the state ${phase}` };
+        return { state: 'failed', name: null, reason: error?.message ?? `the backup job finished in the state ${phase}` };
       const name = getSnapshotName(result);
-      if (phase !== 'succeeded' || name === null) return { state: 'under-way', name: null, why: '' };
+      if (phase !== 'succeeded' || name === null) return { state: 'under-way', name: null, reason: '' };
       const { state, copies } = await showSnapshot(name, signal);
       const failed = copies
         .flatMap(({ verification }) => verification.checks)
@@ -75,17 +75,17 @@ export const createSnapshotBeforeUpgrade = (
       return {
         state: state === 'not-yet' ? 'under-way' : state,
         name,
-        why: failed === undefined ? '' : `${failed.check}: ${failed.detail}`,
+        reason: failed === undefined ? '' : `${failed.check}: ${failed.detail}`,
       };
     },
   };
 };
 
-/** The progress of the safety snapshot. `name` is set once the file exists, and `why` describes a failure. */
+/** The progress of the safety snapshot. `name` is set once the file exists, and `reason` describes a failure. */
 type SnapshotProgress = {
   readonly state: 'under-way' | 'verified' | 'failed';
   readonly name: string | null;
-  readonly why: string;
+  readonly reason: string;
 };
 
 const getSnapshotName = (result: unknown): string | null =>

@@ -209,7 +209,7 @@ type AddressState = {
 
 const toAddressHealth = ({ url, hasAddress, listed, isLeaderless, rejection }: AddressState): HealthView['address'] => {
   if (!hasAddress) return { state: 'missing', formerUrl: listed[0] ?? null };
-  if (rejection !== null) return { state: 'refused', url, why: rejection };
+  if (rejection !== null) return { state: 'refused', url, reason: rejection };
   return isLeaderless && listed.length > 0 && !listed.includes(url)
     ? { state: 'moved', from: listed.join(', '), to: url }
     : null;

@@ -80,11 +80,11 @@ const formatHeadline = ({ state, severity, title }: AlertMessage): string =>
   `[${state === 'raised' ? severity : state}] ${title}`;
 
 const formatBody = (message: AlertMessage): string => {
-  const { state, why, evidence, remedy, since, until, cluster, sentBy, id } = message;
+  const { state, impact, evidence, remedy, since, until, cluster, sentBy, id } = message;
   const details =
     state === 'resolved'
       ? [`This alert is resolved. It was firing from ${formatTime(since)} to ${formatTime(until ?? since)}.`]
-      : [why, `Details: ${evidence}`, `Suggested action: ${remedy}`, `Firing since: ${formatTime(since)}`];
+      : [impact, `Details: ${evidence}`, `Suggested action: ${remedy}`, `Firing since: ${formatTime(since)}`];
   return [
     ...details,
     `Status of cluster ${cluster.id}, as reported by ${sentBy}: ${cluster.quorum}`,

@@ -84,7 +84,7 @@ export const createAlertsService = (context: AlertsContext) => {
         (await store.read({ signal })).channels.find((entry) => entry.name === name) ?? throwChannelNotFound(name);
       const testText = {
         title: 'Test alert',
-        why: `This test confirms that alerts are delivered to the alert channel ${name}.`,
+        impact: `This test confirms that alerts are delivered to the alert channel ${name}.`,
         evidence: `Test requested by ${actor.name}`,
         remedy: 'No action is required.',
       };
@@ -246,7 +246,7 @@ const createNotifier =
   };
 
 const toAlert = ({ clusterId, generation }: AlertsContext, incident: Incident): Alert => {
-  const { code, severity, subject, title, why, evidence, remedy, sinceMs, untilMs, episode } = incident;
+  const { code, severity, subject, title, impact, evidence, remedy, sinceMs, untilMs, episode } = incident;
   const id = createHash('sha256')
     .update(`${clusterId} ${generation} ${toAlertKey(incident)} ${episode}`)
     .digest('hex')
@@ -257,7 +257,7 @@ const toAlert = ({ clusterId, generation }: AlertsContext, incident: Incident): 
     severity,
     subject,
     title,
-    why,
+    impact,
     evidence,
     remedy,
     since: new Date(sinceMs).toISOString(),

@@ -5,7 +5,7 @@
  * A full database rejects writes, so the progress is kept in memory, and other replicas read it from this replica's
  * status.
  */
-import type { DefragmentResult, PeerDefragmentState, PeerDefragmentStep } from '@quorate/core/api/database';
+import type { DefragmentResult, DefragmentStatus, DefragmentStep } from '@quorate/core/api/database';
 import type { Member } from '@quorate/core/cluster/member';
 import { reportDependableQuorum } from '@quorate/core/cluster/quorum';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
@@ -41,7 +41,7 @@ export type DefragmentationDeps = {
 const KEEP_REVISIONS = 1_000n;
 const COMPACT_TIMEOUT_MS = 10 * 60_000;
 
-const INITIAL_STATE: PeerDefragmentState = {
+const INITIAL_STATE: DefragmentStatus = {
   phase: 'none',
   replica: '',
   startedAt: null,
@@ -71,14 +71,14 @@ export const createDefragmentationRunner = (deps: DefragmentationDeps) => {
   };
 
   return {
-    state: (): PeerDefragmentState => state,
+    state: (): DefragmentStatus => state,
     /** Returns the state to report to other replicas, or null if no run has been started here. */
-    reportedState: (): PeerDefragmentState | null => (state.phase === 'none' ? null : state),
+    reportedState: (): DefragmentStatus | null => (state.phase === 'none' ? null : state),
     /**
      * Starts a run, or returns the state of the run in progress. `onEnd` is called once if this call started a run,
      * even if the run fails.
      */
-    start: (onEnd: (finalState: PeerDefragmentState) => Promise<void>): PeerDefragmentState => {
+    start: (onEnd: (finalState: DefragmentStatus) => Promise<void>): DefragmentStatus => {
       if (running !== null) return state;
       state = { ...INITIAL_STATE, phase: 'running', replica: deps.replica, startedAt: now() };
       running = execute()
@@ -99,14 +99,14 @@ const defragmentCluster = async (deps: DefragmentationDeps, tracker: StepTracker
   const { etcd, signal } = deps;
   const isFull = (await etcd.alarms({ signal })).some(({ kind }) => kind === 'NOSPACE');
   const plan = planDefragmentation(deps.members());
-  const compaction = tracker.add({ what: 'compact', member: null });
+  const compaction = tracker.add({ action: 'compact', member: null });
   const defragmentations = plan.defragment.map((member) => ({
     member,
-    step: tracker.add({ what: 'defragment', member: formatMemberLabel(member) }),
+    step: tracker.add({ action: 'defragment', member: formatMemberLabel(member) }),
   }));
   for (const { member, reason } of plan.skipped)
-    tracker.add({ what: 'defragment', member: formatMemberLabel(member) }).set({ phase: 'skipped', message: reason });
-  const disarmStep = isFull ? tracker.add({ what: 'disarm', member: null }) : null;
+    tracker.add({ action: 'defragment', member: formatMemberLabel(member) }).set({ phase: 'skipped', message: reason });
+  const disarmStep = isFull ? tracker.add({ action: 'disarm', member: null }) : null;
   const lock = isFull ? null : await deps.acquireLock(signal);
   if (!isFull && lock === null)
     throw new AppError('CONFLICT', {
@@ -154,13 +154,13 @@ const requireSpareVoter = (members: readonly Member[], isFull: boolean): void =>
 
 const disarm = async (
   { etcd, quotaBytes, signal }: DefragmentationDeps,
-  steps: readonly PeerDefragmentStep[],
+  steps: readonly DefragmentStep[],
 ): Promise<StepResult> => {
   const alarms = (await etcd.alarms({ signal })).filter(({ kind }) => kind === 'NOSPACE');
   for (const alarm of alarms) await etcd.disarm(alarm, { signal });
   const largest = Math.max(
     0,
-    ...steps.flatMap(({ what, bytesAfter }) => (what === 'defragment' && bytesAfter !== null ? [bytesAfter] : [])),
+    ...steps.flatMap(({ action, bytesAfter }) => (action === 'defragment' && bytesAfter !== null ? [bytesAfter] : [])),
   );
   const usedPercent = Math.floor((100 * largest) / quotaBytes);
   const message =
@@ -178,19 +178,19 @@ type StepResult = {
 };
 
 type TrackedStep = {
-  readonly set: (changes: Partial<PeerDefragmentStep>) => void;
+  readonly set: (changes: Partial<DefragmentStep>) => void;
   /** Runs the step and records its progress and result. Rethrows the step's error. */
   readonly run: (action: () => Promise<StepResult>) => Promise<void>;
 };
 type StepTracker = {
-  readonly add: (step: Pick<PeerDefragmentStep, 'what' | 'member'>) => TrackedStep;
-  readonly steps: () => readonly PeerDefragmentStep[];
+  readonly add: (step: Pick<DefragmentStep, 'action' | 'member'>) => TrackedStep;
+  readonly steps: () => readonly DefragmentStep[];
 };
 
 const MESSAGE_MAX_LENGTH = 500;
 
-const createStepTracker = (onChange: (steps: PeerDefragmentStep[]) => void): StepTracker => {
-  const steps: PeerDefragmentStep[] = [];
+const createStepTracker = (onChange: (steps: DefragmentStep[]) => void): StepTracker => {
+  const steps: DefragmentStep[] = [];
   const add: StepTracker['add'] = (step) => {
     const index = steps.push({ ...step, phase: 'waiting', message: '', bytesBefore: null, bytesAfter: null }) - 1;
     const set: TrackedStep['set'] = (changes) => {

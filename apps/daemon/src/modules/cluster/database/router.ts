@@ -1,5 +1,5 @@
 /** The API procedures that show the usage of the etcd database and defragment it. */
-import { DatabaseUsageSchema, DefragmentStatusSchema, toDefragmentStatus } from '@quorate/core/api/database';
+import { DatabaseUsageSchema, DefragmentStatusSchema } from '@quorate/core/api/database';
 import { t } from '../../../platform/rpc/init';
 import { operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
 import type { MaintenanceService } from './service';
@@ -44,9 +44,7 @@ const defragment = operatorProcedure
   })
   .output(DefragmentStatusSchema)
   .mutation(({ ctx }) =>
-    toDefragmentStatus(
-      ctx.services.database.startDefragmentation({ actor: ctx.actor, from: ctx.from, requestId: ctx.requestId }),
-    ),
+        ctx.services.database.startDefragmentation({ actor: ctx.actor, from: ctx.from, requestId: ctx.requestId }),
   );
 
 const defragmentStatus = viewerProcedure
@@ -60,6 +58,6 @@ const defragmentStatus = viewerProcedure
     },
   })
   .output(DefragmentStatusSchema)
-  .query(({ ctx }) => toDefragmentStatus(ctx.services.database.defragmentationState()));
+  .query(({ ctx }) => ctx.services.database.defragmentationState());
 
 export const databaseRouter = t.router({ usage, defragment, defragmentStatus });

@@ -3,7 +3,7 @@
  * is nearly full, and when it is full.
  */
 
-import type { DatabaseUsage, DefragmentResult, PeerDefragmentState } from '@quorate/core/api/database';
+import type { DatabaseUsage, DefragmentResult, DefragmentStatus } from '@quorate/core/api/database';
 import type { Member } from '@quorate/core/cluster/member';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { type ErrorCode, isErrorCode } from '@quorate/core/errors/codes';
@@ -119,7 +119,7 @@ export const createMaintenanceService = (context: MaintenanceContext, deps: Main
      * Starts a cluster-wide defragmentation, or returns the state of the one in progress. Works while the database is
      * full.
      */
-    startDefragmentation: (requester: DefragmentRequester): PeerDefragmentState => {
+    startDefragmentation: (requester: DefragmentRequester): DefragmentStatus => {
       const latest = getLatestState(context, runner);
       if (latest.phase === 'running' && latest.replica !== self().name) return latest;
       return runner.start((finalState) =>
@@ -127,7 +127,7 @@ export const createMaintenanceService = (context: MaintenanceContext, deps: Main
       );
     },
     /** Returns the state of the latest defragmentation on any replica. */
-    defragmentationState: (): PeerDefragmentState => getLatestState(context, runner),
+    defragmentationState: (): DefragmentStatus => getLatestState(context, runner),
     /**
      * Called after a write was rejected because the database is full. Resolves to true when the write can be retried.
      */
@@ -271,7 +271,7 @@ const toDatabaseUsage = (
 /**
  * Returns the most recently started defragmentation, among this replica's and those that other replicas have reported.
  */
-const getLatestState = ({ observer }: MaintenanceContext, runner: DefragmentationRunner): PeerDefragmentState => {
+const getLatestState = ({ observer }: MaintenanceContext, runner: DefragmentationRunner): DefragmentStatus => {
   const reported = observer.members().flatMap(({ id }) => observer.getPeerReport(id)?.status.reclaim ?? []);
   return reported.reduce(
     (newest, state) => ((state.startedAt ?? '') > (newest.startedAt ?? '') ? state : newest),
@@ -281,7 +281,7 @@ const getLatestState = ({ observer }: MaintenanceContext, runner: Defragmentatio
 
 type FinishedRun = Pick<MaintenanceDeps, 'appendAudit'> & {
   readonly requester: DefragmentRequester;
-  readonly finalState: PeerDefragmentState;
+  readonly finalState: DefragmentStatus;
 };
 
 /** Records the event and the audit entry of a finished run. If etcd still rejects writes, the runner logs the error. */
@@ -318,13 +318,13 @@ const recordResult = async (
   );
 };
 
-const getErrorCode = ({ error }: PeerDefragmentState): ErrorCode | null =>
+const getErrorCode = ({ error }: DefragmentStatus): ErrorCode | null =>
   error !== null && isErrorCode(error.code) ? error.code : null;
 
-const formatSummary = ({ steps }: PeerDefragmentState): string =>
+const formatSummary = ({ steps }: DefragmentStatus): string =>
   steps
-    .flatMap(({ what, member, bytesBefore, bytesAfter }) =>
-      what === 'defragment' && bytesBefore !== null && bytesAfter !== null
+    .flatMap(({ action, member, bytesBefore, bytesAfter }) =>
+      action === 'defragment' && bytesBefore !== null && bytesAfter !== null
         ? [`${member}: ${formatBytes(bytesBefore)} → ${formatBytes(bytesAfter)}`]
         : [],
     )

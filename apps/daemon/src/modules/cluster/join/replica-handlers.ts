@@ -5,7 +5,7 @@
 
 import { X509Certificate } from 'node:crypto';
 import type { Certificate } from '@quorate/core/api/certificates';
-import type { PeerDefragmentState } from '@quorate/core/api/database';
+import type { DefragmentStatus } from '@quorate/core/api/database';
 import type { PeerLink } from '@quorate/core/cluster/links';
 import { addSample, estimateEtaSeconds, type ProgressSample, percentApplied } from '@quorate/core/cluster/progress';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -52,7 +52,7 @@ export type ReplicaHandlersDeps = ClusterSideDeps & {
   /** Returns the Raft connections of this member. */
   readonly links: () => readonly PeerLink[];
   readonly certificates: () => Promise<readonly Certificate[]>;
-  readonly reclaim: () => PeerDefragmentState | null;
+  readonly reclaim: () => DefragmentStatus | null;
   readonly disks: () => readonly Disk[];
   /** Returns the reason why etcd does not respond, or null if no reason is known. */
   readonly getEtcdFailure: () => AppError | null;

@@ -53,7 +53,7 @@ const switchEtcdVersion = async (member: TestMember, directory: string): Promise
   await member.halt();
   await member.use(directory);
   const verdict = evaluateEtcdChange({ servedBy: null, next: member.version(), data: await readMemberData(member) });
-  if (verdict.kind === 'refused') throw new Error(verdict.why);
+  if (verdict.kind === 'refused') throw new Error(verdict.message);
   await member.use(directory);
   await member.start();
 };

@@ -91,7 +91,7 @@ describe('a rejoin request', () => {
   it('stays denied until it is approved, even under the automatic policy', async () => {
     await requestRejoin();
     await decide('refused');
-    expect(await requestRejoin(rejoins({ policy: 'automatic' }))).toEqual({ verdict: 'refused', why: 'denied by ada' });
+    expect(await requestRejoin(rejoins({ policy: 'automatic' }))).toEqual({ verdict: 'refused', reason: 'denied by ada' });
     await decide('approved');
     expect((await requestRejoin()).verdict).toBe('admitted');
   });
@@ -108,7 +108,7 @@ describe('a rejoin request', () => {
       await requestRejoin(rejoins({ policy: 'automatic' }), peer({ memberName: existingMemberName })),
     ).toMatchObject({
       verdict: 'refused',
-      why: expect.stringContaining('must be removed first'),
+      reason: expect.stringContaining('must be removed first'),
     });
     expect(tickets).toEqual([]);
   });

@@ -76,7 +76,7 @@ export const createRejoins = (deps: RejoinsDeps) => {
         row: record,
         publicKeySha256,
       });
-      if (decision.kind === 'refuse') return { verdict: 'refused', why: decision.why };
+      if (decision.kind === 'refuse') return { verdict: 'refused', reason: decision.reason };
       if (decision.kind === 'wait') {
         const waitingRecord: RejoinRecord = {
           v: 1,

@@ -139,7 +139,7 @@ export const startLineage = async (
   signal: AbortSignal,
 ): Promise<void> => {
   const description = `restored from ${basename(file)} on ${name}`;
-  const suspension = by === null ? { why: 'restored' as const, what: description, sinceMs: nowMs } : null;
+  const suspension = by === null ? { reason: 'restored' as const, message: description, sinceMs: nowMs } : null;
   const confirmation = by === null ? null : { by, atMs: nowMs };
   await createSuspensionStore(etcd).change(
     (record) =>
@@ -165,7 +165,7 @@ export const startLineage = async (
     {
       ...entry,
       before: null,
-      after: JSON.stringify({ what: description, generation }),
+      after: JSON.stringify({ description, generation }),
       result: 'done',
       code: null,
       requestId: '',

@@ -85,8 +85,8 @@ export const toKitError = (
   const { rowFingerprint, fileFingerprint, rowKeyId, fileKeyId } = error.data;
   const isCa = error.code === 'CA_DIVERGED';
   const kit = isCa
-    ? { what: 'CA' as const, has: String(fileFingerprint), needs: String(rowFingerprint) }
-    : { what: 'cluster key' as const, has: String(fileKeyId), needs: String(rowKeyId) };
+    ? { kind: 'CA' as const, has: String(fileFingerprint), needs: String(rowFingerprint) }
+    : { kind: 'cluster key' as const, has: String(fileKeyId), needs: String(rowKeyId) };
   return kitMismatchError(
     isCa ? 'CA_DIVERGED' : 'CLUSTER_KEY_DIVERGED',
     { ...kit, createdAt, takenAt, canDrop: !isCa },
@@ -95,7 +95,7 @@ export const toKitError = (
 };
 
 type KitMismatch = {
-  readonly what: 'CA' | 'cluster key';
+  readonly kind: 'CA' | 'cluster key';
   readonly has: string;
   readonly needs: string;
   readonly createdAt: string;
@@ -110,11 +110,11 @@ type KitMismatch = {
  */
 export const kitMismatchError = (
   code: 'CA_DIVERGED' | 'CLUSTER_KEY_DIVERGED',
-  { what, has, needs, createdAt, takenAt, canDrop }: KitMismatch,
+  { kind, has, needs, createdAt, takenAt, canDrop }: KitMismatch,
   cause?: unknown,
 ): AppError =>
   new AppError(code, {
-    message: `this recovery kit (created ${formatTime(createdAt)}) contains the ${what} ${has}, but the backup requires the ${what} ${needs}`,
+    message: `this recovery kit (created ${formatTime(createdAt)}) contains the ${kind} ${has}, but the backup requires the ${kind} ${needs}`,
     hint: [
       `The backup is intact. Use a recovery kit created ${takenAt === null ? 'later' : `after ${formatTime(takenAt)}`}, or a backup from the time of this kit. "quorated recovery-kit open FILE" shows the contents of a kit.`,
       ...(canDrop

@@ -38,7 +38,7 @@ const marksCodec = createCodec(MarksSchema);
 /** An unreadable record counts as suspended. A takeover overwrites it. */
 const UNREADABLE: SuspensionRecord = {
   ...ORIGINAL_CLUSTER,
-  hold: { why: 'restored', what: 'this version of Quorate cannot read the stored suspension state', sinceMs: 0 },
+  hold: { reason: 'restored', message: 'this version of Quorate cannot read the stored suspension state', sinceMs: 0 },
 };
 
 /** Creates the suspension store. */

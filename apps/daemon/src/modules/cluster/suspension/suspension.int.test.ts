@@ -76,7 +76,7 @@ const start = async (
 const updateRecord = (fields: Partial<SuspensionRecord>) =>
   createSuspensionStore(etcd.client).change((before) => ({ ...before, ...fields }), { signal: testController.signal });
 const SUSPENDED: Partial<SuspensionRecord> = {
-  hold: { why: 'restored', what: 'from a.db', sinceMs: 1 },
+  hold: { reason: 'restored', message: 'from a.db', sinceMs: 1 },
   lineage: 'g2-aaaaaa',
   former: [''],
 };
@@ -107,7 +107,7 @@ describe('a restored copy of a cluster', () => {
     await updateRecord(SUSPENDED);
     const replica = await start('a1');
     const other = await start('a2');
-    expect([replica.gate.isOpen(), other.gate.isOpen(), replica.service.status().hold?.what]).toEqual([
+    expect([replica.gate.isOpen(), other.gate.isOpen(), replica.service.status().hold?.message]).toEqual([
       false,
       false,
       'from a.db',
@@ -164,7 +164,7 @@ describe('a replica whose data was cloned to another host', () => {
   it('is suspended until a takeover, and then accepts the new host', async () => {
     await (await start('a1')).stop();
     const clone = await start('a1', { fingerprint: OTHER_HOST });
-    expect([clone.gate.isOpen(), clone.service.status().hold?.why]).toEqual([false, 'moved']);
+    expect([clone.gate.isOpen(), clone.service.status().hold?.reason]).toEqual([false, 'moved']);
     await clone.service.takeOver('ada', testController.signal);
     await clone.isOpen();
     await clone.stop();

@@ -54,15 +54,15 @@ export type DataOrigin = {
  * suspended. `contested` is set if a newer clone writes to this cluster's backup location.
  */
 export type SuspensionStatus = {
-  readonly hold: (Omit<Suspension, 'why'> & { readonly why: Suspension['why'] | 'moved' }) | null;
+  readonly hold: (Omit<Suspension, 'reason'> & { readonly reason: Suspension['reason'] | 'moved' }) | null;
   readonly contested: SuspensionRecord['contested'];
 };
 
 /**
- * Another cluster with the same identity. `place` is the location it writes to, `what` describes it for users, and
+ * Another cluster with the same identity. `place` is the location it writes to, `message` describes it for users, and
  * `isOlder` is true if it has been running for longer than this cluster.
  */
-type CompetingCluster = { readonly place: string; readonly what: string; readonly isOlder: boolean };
+type CompetingCluster = { readonly place: string; readonly message: string; readonly isOlder: boolean };
 
 /**
  * Creates the suspension service of this replica. The gate stays closed until `initialize` has run and `follow` has
@@ -90,7 +90,7 @@ export const createSuspensionService = (deps: SuspensionDeps) => {
     gate.set(isOpen);
     if (before !== isOpen)
       logger.warn(
-        { reason: status().hold?.what ?? null },
+        { reason: status().hold?.message ?? null },
         isOpen
           ? 'jobs, schedules, alerts and uploads are enabled'
           : 'jobs, schedules, alerts and uploads are suspended, because this cluster may be a clone',
@@ -143,7 +143,7 @@ export const createSuspensionService = (deps: SuspensionDeps) => {
         await store.recordMoved({ ...self(), atMs: clock.now() }, { signal });
       if (duplicateUrl !== null)
         await reportCompetingCluster(
-          { place: '', what: `another host at ${duplicateUrl} has the same identity as this replica`, isOlder: true },
+          { place: '', message: `another host at ${duplicateUrl} has the same identity as this replica`, isOlder: true },
           signal,
         );
       isInitialized = true;
@@ -170,7 +170,7 @@ export const createSuspensionService = (deps: SuspensionDeps) => {
         { signal },
         true,
       );
-      const reason = before.hold?.what ?? before.contested?.what ?? 'unknown';
+      const reason = before.hold?.message ?? before.contested?.message ?? 'unknown';
       const detail = `Resumed by ${by}. Reason for the suspension: ${reason}`.slice(0, 500);
       deps.recordEvent({ type: 'cluster.taken-over', subject: self().name, detail });
       return { wasSuspended, before };
@@ -191,8 +191,8 @@ const toStatus = (state: SuspensionState | null, localId: string): SuspensionSta
   const { row: record, moved = [] } = state ?? {};
   const localMove = moved.find(({ memberId }) => memberId === localId);
   const moveHold = localMove && {
-    why: 'moved' as const,
-    what: `replica ${localMove.name} is running on a different host than before`,
+    reason: 'moved' as const,
+    message: `replica ${localMove.name} is running on a different host than before`,
     sinceMs: localMove.atMs,
   };
   return { hold: record?.hold ?? moveHold ?? null, contested: record?.contested ?? null };
@@ -200,9 +200,9 @@ const toStatus = (state: SuspensionState | null, localId: string): SuspensionSta
 
 const withCompetingCluster = (
   record: SuspensionRecord,
-  { place, what, isOlder }: CompetingCluster,
+  { place, message, isOlder }: CompetingCluster,
   sinceMs: number,
 ): SuspensionRecord =>
   isOlder
-    ? { ...record, hold: record.hold ?? { why: 'cloned', what, sinceMs } }
-    : { ...record, contested: { place, what, sinceMs } };
+    ? { ...record, hold: record.hold ?? { reason: 'cloned', message, sinceMs } }
+    : { ...record, contested: { place, message, sinceMs } };

@@ -24,13 +24,13 @@ import { buildUpgradePlan, checkSupportedVersions, type PlanDeps } from './plan-
 import type { UpgradeStore } from './store';
 
 /**
- * The progress of the pre-upgrade backup. `name` is set once the backup has been created, and `why` is the reason for a
+ * The progress of the pre-upgrade backup. `name` is set once the backup has been created, and `reason` explains a
  * failure.
  */
 export type SnapshotProgress = {
   readonly state: 'under-way' | 'verified' | 'failed';
   readonly name: string | null;
-  readonly why: string;
+  readonly reason: string;
 };
 
 export type UpgradeDeps = PlanDeps & {
@@ -111,7 +111,7 @@ export const createUpgradeCoordinator = (deps: UpgradeDeps) => ({
   pause: (actorName: string, signal: AbortSignal): Promise<Upgrade> =>
     updateUpgrade(deps, signal, (upgrade) =>
       upgrade.held === null
-        ? { ...upgrade, held: { by: actorName, why: `paused by ${actorName}`, atMs: deps.clock.now() } }
+        ? { ...upgrade, held: { by: actorName, reason: `paused by ${actorName}`, atMs: deps.clock.now() } }
         : upgrade,
     ),
 
@@ -183,7 +183,7 @@ const applyStep = async (
     case 'wait':
       return upgrade;
     case 'hold':
-      return { ...upgrade, restartingId: null, held: { by: null, why: step.why, atMs } };
+      return { ...upgrade, restartingId: null, held: { by: null, reason: step.reason, atMs } };
     case 'lead-back':
       await deps.enableEtcdDowngrade(step.to, signal);
       return upgrade;
@@ -221,7 +221,7 @@ const advanceSnapshot = async (deps: UpgradeDeps, upgrade: Upgrade, signal: Abor
     return {
       ...upgrade,
       snapshot: { jobId: null, name: null, isVerified: false },
-      held: { by: null, why: `the pre-upgrade backup failed: ${progress.why}`, atMs: deps.clock.now() },
+      held: { by: null, reason: `the pre-upgrade backup failed: ${progress.reason}`, atMs: deps.clock.now() },
     };
   if (progress.state === 'verified')
     return { ...upgrade, snapshot: { ...snapshot, name: progress.name, isVerified: true } };
@@ -230,11 +230,11 @@ const advanceSnapshot = async (deps: UpgradeDeps, upgrade: Upgrade, signal: Abor
 
 const reportProgress = ({ logger, recordEvent }: UpgradeDeps, upgrade: Upgrade): void => {
   logger.info(
-    { id: upgrade.id, round: upgrade.round, upgrading: upgrade.restartingId, pauseReason: upgrade.held?.why },
+    { id: upgrade.id, round: upgrade.round, upgrading: upgrade.restartingId, pauseReason: upgrade.held?.reason },
     'the upgrade advanced to the next step',
   );
   if (upgrade.held !== null)
-    recordEvent({ type: 'upgrade.stopped', subject: upgrade.id, detail: `The upgrade is paused: ${upgrade.held.why}` });
+    recordEvent({ type: 'upgrade.stopped', subject: upgrade.id, detail: `The upgrade is paused: ${upgrade.held.reason}` });
   if (upgrade.endedAtMs !== null)
     recordEvent({
       type: 'upgrade.completed',
@@ -283,5 +283,5 @@ const describeStep = (step: UpgradeStep, snapshot: string | null): string | null
   if (step.kind === 'snapshot')
     return snapshot === null ? 'creating the pre-upgrade backup' : `verifying backup ${snapshot}`;
   if (step.kind === 'lead-back') return `downgrading the cluster to etcd ${step.to}`;
-  return step.kind === 'next-round' ? 'all replicas have completed this upgrade round' : step.why;
+  return step.kind === 'next-round' ? 'all replicas have completed this upgrade round' : step.reason;
 };

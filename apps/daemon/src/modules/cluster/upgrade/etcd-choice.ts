@@ -66,7 +66,7 @@ export const rollBackEtcdTrial = async (dataDir: string, error: Pick<AppError, '
   const { trial } = await readEtcdChoice(dataDir);
   if (trial === null) return false;
   const { attempt, version, before } = trial;
-  await writeEtcdChoice(dataDir, { chosen: before, trial: null, failed: { attempt, version, why: error.message } });
+  await writeEtcdChoice(dataDir, { chosen: before, trial: null, failed: { attempt, version, reason: error.message } });
   return true;
 };
 

@@ -71,7 +71,7 @@ export const upgradeIfSelected = async (deps: LocalUpgradeDeps, signal: AbortSig
     await writeEtcdChoice(deps.dataDir, {
       ...choice,
       trial: null,
-      failed: { attempt: getUpgradeAttemptId(upgrade), version: round.version, why: reason },
+      failed: { attempt: getUpgradeAttemptId(upgrade), version: round.version, reason },
     });
   }
   return upgrade;

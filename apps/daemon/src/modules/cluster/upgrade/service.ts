@@ -376,7 +376,7 @@ const startUpgradeLoop = (context: UpgradeContext, { store, logger, lead, status
 const toHealthView = ({ rounds, roundAtMs, held }: Upgrade, currentStep: string | null) => ({
   to: describeUpgradeTarget(rounds),
   now: currentStep,
-  pauseReason: held?.why ?? null,
+  pauseReason: held?.reason ?? null,
   roundAtMs,
 });
 
