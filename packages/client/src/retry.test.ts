@@ -16,11 +16,11 @@ const RETRYABLE_CODES = [
 
 describe('decideRetry', () => {
   it.each(RETRYABLE_CODES)('retries a query on another replica after %s', (code) => {
-    expect(decideRetry({ kind: 'query', hasKey: false, code }).next).toBe('elsewhere');
+    expect(decideRetry({ kind: 'query', hasKey: false, code }).next).toBe('next-replica');
   });
 
   it.each(RETRYABLE_CODES)('retries a mutation with an idempotency key after %s', (code) => {
-    expect(decideRetry({ kind: 'mutation', hasKey: true, code }).next).toBe('elsewhere');
+    expect(decideRetry({ kind: 'mutation', hasKey: true, code }).next).toBe('next-replica');
   });
 
   it.each(['DAEMON_UNREACHABLE', 'TIMEOUT', 'STOPPING', 'ETCD_UNAVAILABLE', 'NO_LEADER', 'NO_QUORUM'])(
@@ -31,7 +31,7 @@ describe('decideRetry', () => {
   it.each(['STARTING', 'LEARNER_READ_ONLY', 'NOT_ACTIVE', 'CA_KEY_MISSING'])(
     'retries a mutation without a key after %s, because the replica did not process it',
     (code) => {
-      expect(decideRetry({ kind: 'mutation', hasKey: false, code }).next).toBe('elsewhere');
+      expect(decideRetry({ kind: 'mutation', hasKey: false, code }).next).toBe('next-replica');
     },
   );
 
@@ -42,7 +42,7 @@ describe('decideRetry', () => {
 
   it('waits for an election, and does not blame the endpoint for it', () => {
     expect(decideRetry({ kind: 'query', hasKey: false, code: 'NO_LEADER' })).toEqual({
-      next: 'elsewhere',
+      next: 'next-replica',
       afterMs: 250,
     });
     expect(blamesEndpoint('NO_LEADER')).toBe(false);

@@ -11,35 +11,35 @@ import type { ErrorCode } from '@quorate/core/errors/codes';
 export type CallKind = 'query' | 'mutation' | 'subscription';
 
 /**
- * What to do after a failure. `elsewhere` retries, on another replica if possible. `probe-for-quorum` probes the other
+ * What to do after a failure. `next-replica` retries, on another replica if possible. `probe-for-quorum` probes the other
  * replicas once, and the call fails if none is ready.
  */
 export type Verdict =
   | { readonly next: 'give-up' }
-  | { readonly next: 'elsewhere'; readonly afterMs: number }
+  | { readonly next: 'next-replica'; readonly afterMs: number }
   | { readonly next: 'probe-for-quorum' };
 
 type RetryRule = {
   /** True if the request may have been executed. False if the replica rejected it before processing it. */
   readonly mayHaveRun: boolean;
-  readonly next: 'elsewhere' | 'probe-for-quorum';
+  readonly next: 'next-replica' | 'probe-for-quorum';
   /** The delay before the next attempt, in milliseconds. */
   readonly afterMs: number;
 };
 
 /** The error codes for which a retry may succeed. Every other code is final. */
 const RETRY_RULES = {
-  DAEMON_UNREACHABLE: { mayHaveRun: true, next: 'elsewhere', afterMs: 0 },
-  TIMEOUT: { mayHaveRun: true, next: 'elsewhere', afterMs: 0 },
-  STARTING: { mayHaveRun: false, next: 'elsewhere', afterMs: 0 },
-  STOPPING: { mayHaveRun: true, next: 'elsewhere', afterMs: 0 },
-  NOT_ACTIVE: { mayHaveRun: false, next: 'elsewhere', afterMs: 0 },
-  LEARNER_READ_ONLY: { mayHaveRun: false, next: 'elsewhere', afterMs: 0 },
+  DAEMON_UNREACHABLE: { mayHaveRun: true, next: 'next-replica', afterMs: 0 },
+  TIMEOUT: { mayHaveRun: true, next: 'next-replica', afterMs: 0 },
+  STARTING: { mayHaveRun: false, next: 'next-replica', afterMs: 0 },
+  STOPPING: { mayHaveRun: true, next: 'next-replica', afterMs: 0 },
+  NOT_ACTIVE: { mayHaveRun: false, next: 'next-replica', afterMs: 0 },
+  LEARNER_READ_ONLY: { mayHaveRun: false, next: 'next-replica', afterMs: 0 },
   /** The replica became a voter seconds ago, and cannot store results for idempotency keys yet. */
-  CA_KEY_MISSING: { mayHaveRun: false, next: 'elsewhere', afterMs: 0 },
-  ETCD_UNAVAILABLE: { mayHaveRun: true, next: 'elsewhere', afterMs: 0 },
+  CA_KEY_MISSING: { mayHaveRun: false, next: 'next-replica', afterMs: 0 },
+  ETCD_UNAVAILABLE: { mayHaveRun: true, next: 'next-replica', afterMs: 0 },
   /** An election takes about a second and affects all replicas. */
-  NO_LEADER: { mayHaveRun: true, next: 'elsewhere', afterMs: 250 },
+  NO_LEADER: { mayHaveRun: true, next: 'next-replica', afterMs: 250 },
   /** This replica may be the one that is partitioned from the majority. */
   NO_QUORUM: { mayHaveRun: true, next: 'probe-for-quorum', afterMs: 0 },
 } as const satisfies Partial<Record<ErrorCode, RetryRule>>;
@@ -51,7 +51,7 @@ export const decideRetry = ({ kind, hasKey, code }: FailedCall): Verdict => {
   const rule = hasRetryRule(code) ? RETRY_RULES[code] : null;
   if (rule === null) return { next: 'give-up' };
   if (kind === 'mutation' && !hasKey && rule.mayHaveRun) return { next: 'give-up' };
-  return rule.next === 'elsewhere' ? { next: 'elsewhere', afterMs: rule.afterMs } : { next: 'probe-for-quorum' };
+  return rule.next === 'next-replica' ? { next: 'next-replica', afterMs: rule.afterMs } : { next: 'probe-for-quorum' };
 };
 
 /**

@@ -34,7 +34,7 @@ describe('the certificate revocation list', () => {
   it('is accepted only if the CA that signed it is trusted', async () => {
     const ca = await createCa();
     const other = await createCa();
-    const der = await signRevocationList(ca, dir, { ended: revoked, nowMs: AT_MS });
+    const der = await signRevocationList(ca, dir, { revoked, nowMs: AT_MS });
     expect(await parseRevocationList(der, other.certPem + ca.certPem)).toEqual(revoked);
     await expect(parseRevocationList(der, other.certPem)).rejects.toMatchObject({ code: 'CERT_INVALID' });
     await expect(parseRevocationList(der.subarray(0, 90), ca.certPem)).rejects.toMatchObject({ code: 'CERT_INVALID' });
@@ -43,7 +43,7 @@ describe('the certificate revocation list', () => {
   it('can be verified and read by OpenSSL', async () => {
     const ca = await createCa();
     await writeFile(join(dir, 'ca.crt'), ca.certPem);
-    await writeFile(join(dir, 'list.crl'), await signRevocationList(ca, dir, { ended: revoked, nowMs: AT_MS }));
+    await writeFile(join(dir, 'list.crl'), await signRevocationList(ca, dir, { revoked, nowMs: AT_MS }));
     const args = [
       'crl',
       '-in',
@@ -63,12 +63,12 @@ describe('the certificate revocation list', () => {
 
   it('keeps the saved entries if the CRL file cannot be written', async () => {
     const ca = await createCa();
-    await saveRevocationList(ca, dir, { ended: revoked, nowMs: AT_MS });
+    await saveRevocationList(ca, dir, { revoked, nowMs: AT_MS });
     await rm(revocationFile(dir));
     await mkdir(revocationFile(dir));
     await expect(loadRevocationList(ca, dir)).rejects.toThrow();
     await rm(revocationFile(dir), { recursive: true });
-    expect(await loadRevocationList(ca, dir)).toMatchObject({ saved: { ended: revoked }, isLost: false });
+    expect(await loadRevocationList(ca, dir)).toMatchObject({ saved: { revoked }, isLost: false });
   });
 
   it('is created even without the CA key, and is repaired if a file is corrupt', async () => {
@@ -77,19 +77,19 @@ describe('the certificate revocation list', () => {
     expect(new Set(await readLocalSerials(dir)).size).toBe(3);
     const learner = { ...ca, keyPem: null };
     expect(await loadRevocationList(learner, dir)).toMatchObject({
-      saved: { ended: [], signedBy: null },
+      saved: { revoked: [], signedBy: null },
       isLost: false,
     });
-    await saveRevocationList(ca, dir, { ended: revoked, nowMs: AT_MS });
+    await saveRevocationList(ca, dir, { revoked, nowMs: AT_MS });
     const original = await readFile(revocationFile(dir));
     await writeFile(revocationFile(dir), 'no list');
     expect(await loadRevocationList(ca, dir)).toMatchObject({
-      saved: { ended: revoked, signedBy: ca.fingerprint },
+      saved: { revoked, signedBy: ca.fingerprint },
       isLost: false,
     });
     expect(await readFile(revocationFile(dir))).toEqual(original);
     await writeFile(join(dir, 'revoked.json'), '{');
-    expect(await loadRevocationList(ca, dir)).toMatchObject({ saved: { ended: [] }, isLost: true });
+    expect(await loadRevocationList(ca, dir)).toMatchObject({ saved: { revoked: [] }, isLost: true });
     expect(await parseRevocationList(await readFile(revocationFile(dir)), ca.certPem)).toEqual([]);
   });
 });

@@ -63,7 +63,7 @@ const chooseSigner = async ({ certPem, keyPem }: ClusterCa, pkiDir: string): Pro
 export const signRevocationList = async (
   ca: ClusterCa,
   pkiDir: string,
-  { ended: revoked, nowMs }: { ended: readonly RevokedCertificate[]; nowMs: number },
+  { revoked, nowMs }: { revoked: readonly RevokedCertificate[]; nowMs: number },
 ): Promise<Buffer> => {
   const asn1 = await loadAsn1();
   const { AsnConvert } = asn1;
@@ -131,7 +131,7 @@ const decodeCrl = (asn1: Asn1, der: Uint8Array) => {
 
 const SavedRevocationListSchema = z.object({
   v: z.literal(1),
-  ended: z.array(z.object({ serial: z.string().regex(/^[0-9a-f]+$/), atMs: z.number().int() })),
+  revoked: z.array(z.object({ serial: z.string().regex(/^[0-9a-f]+$/), atMs: z.number().int() })),
   /** The fingerprint of the signing CA, or null if this replica signed the CRL with its peer key. */
   signedBy: z.string().nullable(),
   /** The DER CRL that etcd reads, in base64. */
@@ -146,10 +146,10 @@ const savedFile = (pkiDir: string): string => join(pkiDir, 'revoked.json');
 export const saveRevocationList = async (
   ca: ClusterCa,
   pkiDir: string,
-  content: { ended: readonly RevokedCertificate[]; nowMs: number },
+  content: { revoked: readonly RevokedCertificate[]; nowMs: number },
 ): Promise<SavedRevocationList> => {
   const crl = (await signRevocationList(ca, pkiDir, content)).toString('base64');
-  const saved = { ended: [...content.ended], signedBy: ca.keyPem === null ? null : ca.fingerprint, crl };
+  const saved = { revoked: [...content.revoked], signedBy: ca.keyPem === null ? null : ca.fingerprint, crl };
   await writeFileAtomic(savedFile(pkiDir), `${JSON.stringify({ v: 1, ...saved })}\n`);
   await restoreRevocationFile(pkiDir, saved);
   return saved;
@@ -178,7 +178,7 @@ export const loadRevocationList = async (
   try {
     saved = SavedRevocationListSchema.parse(JSON.parse(text ?? ''));
   } catch {
-    return { saved: await saveRevocationList(ca, pkiDir, { ended: [], nowMs: Date.now() }), isLost: text !== null };
+    return { saved: await saveRevocationList(ca, pkiDir, { revoked: [], nowMs: Date.now() }), isLost: text !== null };
   }
   await restoreRevocationFile(pkiDir, saved);
   return { saved, isLost: false };

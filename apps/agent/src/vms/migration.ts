@@ -169,7 +169,7 @@ export const pollMigrationVerdict = (vm: ManagedVm, firstDelayMs: number): void 
  * Asks the cluster for the verdict on the VM's migration, and applies it. The caller must not hold the VM's lock.
  *
  * - `open`: the migration is undecided, so nothing changes.
- * - `here`: the VM belongs on this node and continues here.
+ * - `keep`: the VM belongs on this node and continues here.
  * - `reserved`: the process is terminated, but the mark and the volumes are kept.
  * - Otherwise, the VM and its unused volumes are removed from this node.
  */
@@ -193,7 +193,7 @@ export const settleMigration = async (vm: ManagedVm, callerSignal: AbortSignal):
     if (!isStillMarked()) return;
     rmSync(join(vm.dir, EXPORT_DIR), { recursive: true, force: true });
     deleteMigrationKeyFile(vm.dir);
-    if (verdict.kind === 'here') return keepOnThisNode(vm, verdict, signal);
+    if (verdict.kind === 'keep') return keepOnThisNode(vm, verdict, signal);
     await vm.terminate({ state: 'stopped' });
     if (verdict.kind === 'reserved') return;
     await removeVolumes(vm, verdict.unused);
@@ -216,7 +216,7 @@ const removeVolumes = async ({ context }: ManagedVm, volumes: readonly Volume[])
  */
 const keepOnThisNode = async (
   vm: ManagedVm,
-  { spec, isStale }: Extract<MigrationVerdict, { kind: 'here' }>,
+  { spec, isStale }: Extract<MigrationVerdict, { kind: 'keep' }>,
   signal: AbortSignal,
 ): Promise<void> => {
   const { migration, state } = vm.record;

@@ -145,7 +145,7 @@ describe('formatting a comparison', () => {
 describe('formatting a search across backups', () => {
   it('shows which backup contains the record and which command to run next', () => {
     const searched = [
-      { name: 'b', outcome: 'elsewhere' as const },
+      { name: 'b', outcome: 'not-local' as const },
       { name: 'a', outcome: 'found' as const },
     ];
     expect(

@@ -91,8 +91,8 @@ export const formatRecordComparison = ({ before, after, records, fields }: Compa
 const OUTCOME_LABELS = {
   found: 'found',
   'not-found': 'not found',
-  elsewhere: 'skipped (stored on another replica)',
-  broken: 'skipped (cannot be opened)',
+  'not-local': 'skipped (stored on another replica)',
+  corrupt: 'skipped (cannot be opened)',
 } as const satisfies Record<LastSeenOutput['searched'][number]['outcome'], string>;
 
 /** Formats the outcome for each backup that was searched for a record, and the command to run next. */

@@ -21,7 +21,7 @@ describe('detectHomeReplicaChange', () => {
     const moved = { ...r3, publicUrl: 'https://10.0.0.9:8080' };
     expect([detect({ ...moved, phase: 'unreachable' }), detect(moved)]).toEqual([
       null,
-      { kind: 'elsewhere', publicUrl: 'https://10.0.0.9:8080' },
+      { kind: 'moved', publicUrl: 'https://10.0.0.9:8080' },
     ]);
   });
 });

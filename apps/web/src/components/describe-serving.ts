@@ -33,12 +33,12 @@ export const describeSwitchReason = (name: string, reason: string): string =>
   reason === USER_REQUESTED ? 'you switched replicas' : `${name} ${describeFailoverReason(reason)}`;
 
 /**
- * `removed`: the home replica is no longer a member. `elsewhere`: it is reachable, but at a different URL than the
+ * `removed`: the home replica is no longer a member. `moved`: it is reachable, but at a different URL than the
  * page's.
  */
 export type HomeReplicaChange =
   | { readonly kind: 'removed' }
-  | { readonly kind: 'elsewhere'; readonly publicUrl: string };
+  | { readonly kind: 'moved'; readonly publicUrl: string };
 
 /**
  * Returns how the home replica has changed since the page was loaded, or null if there is no relevant change. `id` and
@@ -52,6 +52,6 @@ export const detectHomeReplicaChange = (
   if (member === undefined) return { kind: 'removed' };
   const { phase, publicUrl } = member;
   return isUp({ phase }) && publicUrl !== null && normalizeEndpointUrl(publicUrl) !== home
-    ? { kind: 'elsewhere', publicUrl }
+    ? { kind: 'moved', publicUrl }
     : null;
 };

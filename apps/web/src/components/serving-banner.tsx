@@ -78,7 +78,7 @@ export const ServingBanner = ({ serving, home, homeChange, onReturn, onDismiss }
       {!onReturn && serving.url !== home && (
         <p>
           {homeChange?.kind === 'removed' && "The URL in your browser's address bar no longer works. "}
-          {homeChange?.kind === 'elsewhere' ? (
+          {homeChange?.kind === 'moved' ? (
             <>
               {homeName} has a new address:{' '}
               <ReplicaLink publicUrl={homeChange.publicUrl}>open its dashboard</ReplicaLink>

@@ -187,10 +187,10 @@ export const LastSeenOutputSchema = z.object({
   /** The newest searched snapshot that contains the record, or null if none does. */
   found: z.object({ name: z.string(), record: RecordHeadSchema }).nullable(),
   /**
-   * The searched snapshots, newest first. `found` and `not-found` say whether the record was found. `elsewhere` means
-   * that this replica has no copy of the snapshot, and `broken` that it cannot be opened.
+   * The searched snapshots, newest first. `found` and `not-found` say whether the record was found. `not-local` means
+   * that this replica has no copy of the snapshot, and `corrupt` that it cannot be opened.
    */
-  searched: z.array(z.object({ name: z.string(), outcome: z.enum(['found', 'not-found', 'elsewhere', 'broken']) })),
+  searched: z.array(z.object({ name: z.string(), outcome: z.enum(['found', 'not-found', 'not-local', 'corrupt']) })),
   /** The next older snapshot, with which the client can continue the search, or null if there is none. */
   nextName: z.string().nullable(),
 });

@@ -143,9 +143,9 @@ describe('planCaRotation', () => {
   });
 
   it('is finished when done or aborted, and waits while the member list is empty', () => {
-    expect(planCaRotation({ rotation: rotationAt('done'), members: members(), reports: [] })).toEqual({ kind: 'over' });
+    expect(planCaRotation({ rotation: rotationAt('done'), members: members(), reports: [] })).toEqual({ kind: 'done' });
     expect(planCaRotation({ rotation: rotationAt('aborted'), members: members(), reports: [] })).toEqual({
-      kind: 'over',
+      kind: 'done',
     });
     expect(planCaRotation({ rotation: rotationAt('issue'), members: [], reports: [] })).toMatchObject({ kind: 'wait' });
   });

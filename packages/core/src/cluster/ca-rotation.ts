@@ -108,7 +108,7 @@ export type CaRotationView = {
 };
 
 /**
- * The next action of a rotation, which makes at most one change. `restart` lets the member `to` restart, `over` means
+ * The next action of a rotation, which makes at most one change. `restart` lets the member `to` restart, `done` means
  * that the rotation has finished, and `reason` is a status message for users.
  */
 export type CaRotationStep =
@@ -117,7 +117,7 @@ export type CaRotationStep =
   | { readonly kind: 'wait'; readonly reason: string }
   /** All replicas have finished the phase, and the rotation is paused until an administrator resumes it. */
   | { readonly kind: 'held'; readonly reason: string }
-  | { readonly kind: 'over' };
+  | { readonly kind: 'done' };
 
 const NEXT_PHASE: Readonly<Record<CaRotationPhase, CaRotationPhase | null>> = {
   'trust-both': 'issue',
@@ -134,7 +134,7 @@ const NEXT_PHASE: Readonly<Record<CaRotationPhase, CaRotationPhase | null>> = {
  */
 export const planCaRotation = ({ rotation, members, reports }: CaRotationView): CaRotationStep => {
   const next = NEXT_PHASE[rotation.phase];
-  if (next === null) return { kind: 'over' };
+  if (next === null) return { kind: 'done' };
   if (members.length === 0) return { kind: 'wait', reason: 'the member list is not available yet' };
   const progress = (id: string) => caProgress(reports.find(({ memberId }) => memberId === id) ?? null, rotation);
   const pending = members.filter(({ id }) => progress(id) !== 'complete');

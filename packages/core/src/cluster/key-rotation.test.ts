@@ -58,7 +58,7 @@ describe('planKeyRotation', () => {
   });
 
   it('is finished when done, and waits while the member list is empty', () => {
-    expect(planKeyRotation({ rotation: rotation('done'), members, reports: [] })).toEqual({ kind: 'over' });
+    expect(planKeyRotation({ rotation: rotation('done'), members, reports: [] })).toEqual({ kind: 'done' });
     expect(planKeyRotation({ rotation: rotation('use'), members: [], reports: [] })).toEqual({
       kind: 'wait',
       reason: 'the member list is not available yet',

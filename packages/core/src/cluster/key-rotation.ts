@@ -46,14 +46,14 @@ export type KeyRotationView = {
   readonly reports: readonly KeyRotationReport[];
 };
 /**
- * The next action of a rotation. `reencrypt` re-encrypts the stored secrets, and `over` means that the rotation is
- * done.
+ * The next action of a rotation. `reencrypt` re-encrypts the stored secrets, and `done` means that the rotation has
+ * finished.
  */
 export type KeyRotationStep =
   | { readonly kind: 'advance'; readonly phase: KeyRotationPhase }
   | { readonly kind: 'reencrypt' }
   | { readonly kind: 'wait'; readonly reason: string }
-  | { readonly kind: 'over' };
+  | { readonly kind: 'done' };
 
 /** Returns true if a key rotation exists and is not done. */
 export const isKeyRotating = (rotation: Pick<KeyRotation, 'phase'> | null): boolean =>
@@ -70,7 +70,7 @@ export const hasCompletedKeyPhase = (
 
 /** Returns the next step of the rotation. A phase ends only after all members have finished it. */
 export const planKeyRotation = ({ rotation, members, reports }: KeyRotationView): KeyRotationStep => {
-  if (rotation.phase === 'done') return { kind: 'over' };
+  if (rotation.phase === 'done') return { kind: 'done' };
   const pending = members.filter(
     (member) =>
       !hasCompletedKeyPhase(

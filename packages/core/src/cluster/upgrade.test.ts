@@ -134,7 +134,7 @@ describe('planUpgrade', () => {
       kind: 'wait',
       reason: 'paused by ada',
     });
-    expect(plan(oldMembers, { endedAtMs: 5 })).toEqual({ kind: 'over' });
+    expect(plan(oldMembers, { endedAtMs: 5 })).toEqual({ kind: 'done' });
   });
 });
 

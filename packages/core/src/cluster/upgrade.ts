@@ -168,10 +168,10 @@ export type UpgradeView = GateView & { readonly upgrade: Upgrade };
 
 /**
  * The next action of an upgrade, which makes at most one change. `hold` pauses the upgrade until a user resumes it,
- * `restart` lets the member `to` restart, and `over` means that the upgrade has ended. `reason` is a status message.
+ * `restart` lets the member `to` restart, and `done` means that the upgrade has ended. `reason` is a status message.
  */
 export type UpgradeStep =
-  | { readonly kind: 'over' }
+  | { readonly kind: 'done' }
   | { readonly kind: 'wait'; readonly reason: string }
   | { readonly kind: 'hold'; readonly reason: string }
   | { readonly kind: 'snapshot' }
@@ -184,7 +184,7 @@ export type UpgradeStep =
 export const planUpgrade = (view: UpgradeView): UpgradeStep => {
   const { upgrade, members } = view;
   const round = upgrade.rounds[upgrade.round];
-  if (!isUpgrading(upgrade)) return { kind: 'over' };
+  if (!isUpgrading(upgrade)) return { kind: 'done' };
   if (upgrade.held !== null) return { kind: 'wait', reason: upgrade.held.reason };
   if (round === undefined) return { kind: 'next-round' };
   if (upgrade.snapshot !== null && !upgrade.snapshot.isVerified) return { kind: 'snapshot' };

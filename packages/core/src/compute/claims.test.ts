@@ -25,7 +25,7 @@ describe('decideRestart', () => {
     ['whose job waits for a lost node', { task: activeTask('vm.snapshot') }, 'start'],
     ['that is being stopped', { task: activeTask('vm.stop') }, 'wait'],
     ['whose start was cancelled', { state: 'stopped', task: { kind: 'vm.start', job: 'cancelled' } }, 'drop'],
-    ['whose disks were never created', { task: { kind: 'vm.create', job: 'over' } }, 'leave'],
+    ['whose disks were never created', { task: { kind: 'vm.create', job: 'ended' } }, 'leave'],
     [
       'whose disks were created by a job that was then canceled',
       { task: { kind: 'vm.create', job: 'cancelled' }, hasDisks: true },

@@ -77,9 +77,9 @@ const RESTART_DELAY_MS = 5_000;
 /** The state of an HA VM that should be running but has no claim. */
 export type UnclaimedVm = {
   /**
-   * The VM's unfinished task, or null if there is none. `job` is `over` if the job has ended without being canceled.
+   * The VM's unfinished task, or null if there is none. `job` is `ended` if the job has ended without being canceled.
    */
-  readonly task: { readonly kind: string; readonly job: 'alive' | 'cancelled' | 'over' } | null;
+  readonly task: { readonly kind: string; readonly job: 'alive' | 'cancelled' | 'ended' } | null;
   /**
    * The state that the VM's node reports. `lost` means that the node sends no heartbeats, `silent` that it sends
    * heartbeats but does not respond, and `absent` that it does not know the VM.

@@ -153,16 +153,16 @@ const VerdictSchema = z.discriminatedUnion('kind', [
    * The VM belongs to the requesting node. `spec` is its new spec, or null to keep the node's spec. `isStale` means
    * that the VM may have run elsewhere in the meantime, so a paused process on this node must not resume.
    */
-  z.object({ kind: z.literal('here'), spec: VmSpecSchema.nullable(), isStale: z.boolean().optional() }),
+  z.object({ kind: z.literal('keep'), spec: VmSpecSchema.nullable(), isStale: z.boolean().optional() }),
   /**
    * The VM belongs to the other node, which has not taken over yet. The node stops the process and keeps everything
    * else.
    */
   z.object({ kind: z.literal('reserved') }),
-  z.object({ kind: z.literal('elsewhere'), unused: z.array(VolumeSchema) }),
+  z.object({ kind: z.literal('remove'), unused: z.array(VolumeSchema) }),
 ]);
 /**
- * The outcome of a migration for one node. `elsewhere` means that the VM is on another node or was deleted, so the node
+ * The outcome of a migration for one node. `remove` means that the VM is on another node or was deleted, so the node
  * deletes the `unused` volumes.
  */
 export type MigrationVerdict = z.infer<typeof VerdictSchema>;

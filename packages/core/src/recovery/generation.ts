@@ -37,7 +37,7 @@ export const GenerationResponseSchema = z.object({
   /** Whether the responder sees a leader and a majority of the voters. */
   hasQuorum: z.boolean(),
   /** The revoked certificates that the responder knows, as a base64 list signed by the cluster CA. */
-  ended: z.string().max(1_000_000).optional(),
+  revocationList: z.string().max(1_000_000).optional(),
   /** True if the caller's certificate is revoked, which means that its member was removed. */
   hasLeft: z.boolean().optional(),
   /** The newer generations that started while the responder's cluster had quorum. */

@@ -18,12 +18,12 @@ export type PeerRecovery = z.output<typeof PeerRecoverySchema>;
 
 /**
  * A command from the recovering replica.
- * - `stand-aside`: stop etcd. The receiver first verifies that it has no quorum, and that its log is not newer unless
- *   `acceptLoss` is set.
+ * - `stop-etcd`: stop etcd for the recovery. The receiver first verifies that it has no quorum, and that its log
+ *   is not newer unless `acceptLoss` is set.
  * - `release`: the recovery was abandoned.
  */
 export const RecoveryOrderSchema = z.discriminatedUnion('order', [
-  z.object({ order: z.literal('stand-aside'), report: SurvivorReportSchema, acceptLoss: z.boolean() }),
+  z.object({ order: z.literal('stop-etcd'), report: SurvivorReportSchema, acceptLoss: z.boolean() }),
   z.object({ order: z.literal('release') }),
 ]);
 export type RecoveryOrder = z.output<typeof RecoveryOrderSchema>;

@@ -29,29 +29,29 @@ describe('a prepared replica', () => {
 
   it('checks etcd if the coordinator is unreachable or has no record, and waits only for an unreachable one', () => {
     expect(decideRestore(localState('prepared'), others('silent', 'prepared'))).toMatchObject({
-      act: 'ask',
+      act: 'read-decision',
       mayReconnect: true,
     });
     expect(decideRestore(localState('prepared'), others('silent', 'silent'))).toMatchObject({
-      act: 'ask',
+      act: 'read-decision',
       mayReconnect: true,
     });
     expect(decideRestore(localState('prepared'), others('unknown', 'prepared'))).toMatchObject({
-      act: 'ask',
+      act: 'read-decision',
       mayReconnect: false,
     });
-    expect(decideRestore(localState('prepared'), [])).toMatchObject({ act: 'ask', mayReconnect: true });
+    expect(decideRestore(localState('prepared'), [])).toMatchObject({ act: 'read-decision', mayReconnect: true });
   });
 });
 
 describe('the coordinator', () => {
   it('checks etcd immediately after an interruption, because it may have committed', () => {
     expect(decideRestore(localState('prepared', 'n0'), others('prepared', 'prepared'))).toMatchObject({
-      act: 'ask',
+      act: 'read-decision',
       mayReconnect: false,
     });
     expect(decideRestore(localState('prepared', 'n0'), others('silent', 'silent'))).toMatchObject({
-      act: 'ask',
+      act: 'read-decision',
       mayReconnect: false,
     });
   });
@@ -89,7 +89,7 @@ describe('a committed restore that fails to start', () => {
   });
 
   it('is never rolled back once any replica has served the data', () => {
-    expect(act(localState('failed'), others('done', 'failed'))).toBe('alone');
+    expect(act(localState('failed'), others('done', 'failed'))).toBe('left-behind');
     expect(act(localState('switched'), others('done', 'failed'))).toBe('commit');
   });
 });

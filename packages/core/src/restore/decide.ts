@@ -13,13 +13,13 @@ export type LocalRestoreState = { readonly name: string; readonly phase: Restore
  * - `commit`: continue the restore.
  * - `abort`: roll back.
  * - `wait`: the outcome is not decided yet.
- * - `ask`: read the decision from etcd, because the coordinator may be gone or is this replica after a crash. An open
- *   decision is closed immediately, unless the coordinator `mayReconnect`.
- * - `alone`: other replicas serve the restored data, but this replica cannot.
+ * - `read-decision`: read the decision from etcd, because the coordinator may be gone or is this replica after a crash.
+ *   An open decision is closed immediately, unless the coordinator `mayReconnect`.
+ * - `left-behind`: other replicas serve the restored data, but this replica cannot.
  */
 export type RestoreDecision =
-  | { readonly act: 'commit' | 'abort' | 'wait' | 'alone'; readonly reason: string }
-  | { readonly act: 'ask'; readonly reason: string; readonly mayReconnect: boolean };
+  | { readonly act: 'commit' | 'abort' | 'wait' | 'left-behind'; readonly reason: string }
+  | { readonly act: 'read-decision'; readonly reason: string; readonly mayReconnect: boolean };
 
 /**
  * Decides the next action for this replica.
@@ -36,13 +36,13 @@ export const decideRestore = (local: LocalRestoreState, others: readonly PeerRes
   const abortedPeer = others.find(hasAborted);
   if (abortedPeer !== undefined) return { act: 'abort', reason: `${abortedPeer.name} aborted the restore` };
   if (local.name === local.coordinator)
-    return { act: 'ask', reason: 'the restore was interrupted before it was committed', mayReconnect: false };
+    return { act: 'read-decision', reason: 'the restore was interrupted before it was committed', mayReconnect: false };
   const state = others.find(({ name }) => name === local.coordinator)?.state ?? 'silent';
   if (state === 'unknown')
-    return { act: 'ask', reason: `${local.coordinator} has no record of the restore`, mayReconnect: false };
+    return { act: 'read-decision', reason: `${local.coordinator} has no record of the restore`, mayReconnect: false };
   if (state === 'silent')
     return {
-      act: 'ask',
+      act: 'read-decision',
       reason: `${local.coordinator} is unreachable and had not committed the restore`,
       mayReconnect: true,
     };
@@ -57,7 +57,7 @@ const decideAfterCommit = (
   const served = others.find(({ state }) => state === 'done');
   const hasFailed = local.phase === 'failed';
   if (served !== undefined)
-    return { act: hasFailed ? 'alone' : 'commit', reason: `${served.name} is already serving the restored data` };
+    return { act: hasFailed ? 'left-behind' : 'commit', reason: `${served.name} is already serving the restored data` };
   const voters = others.length + 1;
   const unavailable = others.filter((peer) => peer.state === 'failed' || hasAborted(peer));
   const remaining = voters - unavailable.length - (hasFailed ? 1 : 0);

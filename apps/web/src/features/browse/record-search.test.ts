@@ -36,8 +36,8 @@ describe('search for the latest backup that contains a record', () => {
 
   it('reports how many backups were searched and how many were skipped', () => {
     const searched: LastSeenOutput['searched'] = [
-      { name: A, outcome: 'elsewhere' },
-      { name: B, outcome: 'broken' },
+      { name: A, outcome: 'not-local' },
+      { name: B, outcome: 'corrupt' },
       { name: C, outcome: 'not-found' },
     ];
     const exhausted = withResponse(withStart(idleSearch, A), { found: null, searched, nextName: null });

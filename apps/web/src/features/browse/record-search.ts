@@ -50,8 +50,8 @@ export const withFailure = (search: RecordSearch, failure: ApiFailure): RecordSe
 export const outcomeLabels = {
   found: 'Found',
   'not-found': 'Not found',
-  elsewhere: 'Skipped: stored on another replica',
-  broken: 'Skipped: failed to open',
+  'not-local': 'Skipped: stored on another replica',
+  corrupt: 'Skipped: failed to open',
 } as const satisfies Record<LastSeenOutput['searched'][number]['outcome'], string>;
 
 /** Describes the progress or result of the search. Returns an empty string if the search is idle or has failed. */

@@ -275,7 +275,7 @@ describe('finding the latest backup that contains a record', () => {
   it('searches from newest to oldest, and skips backups that lack the record, are remote or are corrupt', async () => {
     const found = await browse.lastSeen({ name: CORRUPT, path: 'access/users/bob', limit: 5 }, signal);
     expect(found.found).toMatchObject({ name: THIRD, record: { path: 'access/users/bob' } });
-    expect(found.searched.map(({ outcome }) => outcome)).toEqual(['broken', 'elsewhere', 'found']);
+    expect(found.searched.map(({ outcome }) => outcome)).toEqual(['corrupt', 'not-local', 'found']);
     const before = await browse.lastSeen({ name: SECOND, path: 'access/users/bob', limit: 5 }, signal);
     expect(before).toMatchObject({ found: { name: FIRST }, nextName: null });
   });

@@ -289,7 +289,7 @@ const findLastSeen = async (
     const result = await searchSnapshot(deps, { name: candidate, path }, signal);
     searched.push({ name: candidate, outcome: result.outcome });
     if (result.record !== null) return { found: { name: candidate, record: result.record }, searched, nextName };
-    if (result.outcome !== 'elsewhere') openedCount += 1;
+    if (result.outcome !== 'not-local') openedCount += 1;
     if (openedCount >= limit) return { found: null, searched, nextName };
   }
   return { found: null, searched, nextName: null };
@@ -307,8 +307,8 @@ const searchSnapshot = async (
       return kv === null ? notFound('not-found') : { outcome: 'found' as const, record: toRecordHead(kv) };
     });
   } catch (error) {
-    if (isAppError(error, 'SNAPSHOT_NOT_LOCAL') || isAppError(error, 'NOT_FOUND')) return notFound('elsewhere');
-    if (isAppError(error, 'SNAPSHOT_CORRUPT')) return notFound('broken');
+    if (isAppError(error, 'SNAPSHOT_NOT_LOCAL') || isAppError(error, 'NOT_FOUND')) return notFound('not-local');
+    if (isAppError(error, 'SNAPSHOT_CORRUPT')) return notFound('corrupt');
     throw error;
   }
 };

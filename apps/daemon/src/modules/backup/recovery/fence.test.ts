@@ -99,7 +99,7 @@ describe('a replica that was removed while it was offline', () => {
   it('receives the list of revoked certificates from the other replicas', async () => {
     const received: string[] = [];
     await check(
-      { [N1_URL]: { clusterId: CLUSTER, generation: 1, ended: 'AAAA' } },
+      { [N1_URL]: { clusterId: CLUSTER, generation: 1, revocationList: 'AAAA' } },
       { onRevocationList: async (list) => void received.push(list) },
     );
     expect(received).toEqual(['AAAA']);

@@ -127,7 +127,7 @@ export const createGenerationMonitor = async (context: GenerationMonitorContext)
         ageMs,
         hasQuorum: quorumHistory.hasQuorum(),
         outlived: [...quorumHistory.outlived()],
-        ...(list === null ? {} : { ended: list }),
+        ...(list === null ? {} : { revocationList: list }),
       };
     },
     competingReplicas: () =>

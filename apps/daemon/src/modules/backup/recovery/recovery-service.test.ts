@@ -134,7 +134,7 @@ describe('starting a recovery', () => {
     expect(await service.view()).toMatchObject({ rejection: 'the replica is running its own recovery' });
     await expect
       .poll(() => calls, { timeout: 20_000 })
-      .toEqual(['stand-aside https://n2:8443', 'stopped', 'release https://n2:8443', 'restarted']);
+      .toEqual(['stop-etcd https://n2:8443', 'stopped', 'release https://n2:8443', 'restarted']);
     expect(journal.current()).toMatchObject({ outcome: 'failed', problem: expect.stringContaining('ENOENT') });
     expect(await service.status()).toMatchObject({ rejection: null, recovery: { outcome: 'failed', phase: null } });
   });
@@ -142,7 +142,7 @@ describe('starting a recovery', () => {
   it('releases all replicas and does not start if one of them refuses to stop', async () => {
     const order: RecoveryServiceDeps['order'] = async (url, { order: orderName }) => {
       calls.push(`${orderName} ${url}`);
-      if (orderName === 'stand-aside' && url.includes('n3'))
+      if (orderName === 'stop-etcd' && url.includes('n3'))
         throw new AppError('RECOVERY_REFUSED', {
           message: 'the cluster has quorum: a majority of voters just confirmed a read',
         });
@@ -177,7 +177,7 @@ describe('starting a recovery', () => {
   it("does not start on a replica that has stopped its etcd for another replica's recovery", async () => {
     const { service } = await createService();
     await service.handleOrder(
-      { order: 'stand-aside', report: makeReport('n2'), acceptLoss: false },
+      { order: 'stop-etcd', report: makeReport('n2'), acceptLoss: false },
       { memberName: 'n2' },
       NEVER,
     );

@@ -168,7 +168,7 @@ const stopPeers = async (
     others.map(async ({ name, replicaUrl }) => {
       const { report } = await deps.order(
         replicaUrl ?? '',
-        { order: 'stand-aside', report: local, acceptLoss },
+        { order: 'stop-etcd', report: local, acceptLoss },
         signal,
       );
       if (!acceptLoss && compareLogs(report, local) > 0)

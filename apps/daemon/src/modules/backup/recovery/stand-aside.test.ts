@@ -28,7 +28,7 @@ const createSurvivor = (overrides: Partial<StandAsideDeps> = {}) => {
   });
   const orderStop = (memberName = 'n1', order = {}) =>
     standAside.handleOrder(
-      { order: 'stand-aside', report: makeReport(memberName), acceptLoss: false, ...order },
+      { order: 'stop-etcd', report: makeReport(memberName), acceptLoss: false, ...order },
       { memberName },
       NEVER,
     );

@@ -38,7 +38,7 @@ export type StandAside = {
   ) => Promise<PeerRecovery>;
 };
 
-/** Creates the handler for the `stand-aside` and `release` orders. It rejects an order with `RECOVERY_REFUSED`. */
+/** Creates the handler for the `stop-etcd` and `release` orders. It rejects an order with `RECOVERY_REFUSED`. */
 export const createStandAside = (deps: StandAsideDeps): StandAside => {
   let recoveringReplica: string | null = null;
 
@@ -48,7 +48,7 @@ export const createStandAside = (deps: StandAsideDeps): StandAside => {
       : `the replica has already stopped its etcd for a recovery on ${recoveringReplica}`;
 
   const stopForRecovery = async (
-    { report, acceptLoss }: Extract<RecoveryOrder, { order: 'stand-aside' }>,
+    { report, acceptLoss }: Extract<RecoveryOrder, { order: 'stop-etcd' }>,
     name: string,
     signal: AbortSignal,
   ): Promise<void> => {
@@ -80,7 +80,7 @@ export const createStandAside = (deps: StandAsideDeps): StandAside => {
       rejection: recoveringReplica === null ? deps.findStopBlocker() : null,
     }),
     handleOrder: async (order, { memberName }, signal) => {
-      if (order.order === 'stand-aside') await stopForRecovery(order, memberName, signal);
+      if (order.order === 'stop-etcd') await stopForRecovery(order, memberName, signal);
       else if (recoveringReplica === memberName) deps.restartSoon();
       return { report: await deps.getLocalReport(), rejection: null };
     },

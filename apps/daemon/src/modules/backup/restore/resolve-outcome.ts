@@ -124,7 +124,7 @@ export const createFollower = (deps: FollowerDeps) => {
     const failure = phase === 'switched' ? deps.getEtcdFailure() : null;
     if (failure !== null) return deps.journal.fail(id, failure);
     if (decision.act === 'abort') return deps.participant.rollBack(id, decision.reason);
-    if (decision.act !== 'alone') return;
+    if (decision.act !== 'left-behind') return;
     if (failures < MAX_FAILURES) deps.restartSoon();
     else deps.onLeftBehind(decision.reason);
   };
@@ -138,10 +138,10 @@ export const createFollower = (deps: FollowerDeps) => {
     if (!hasSwitched && (phase !== 'prepared' || deps.isCoordinating(operation.id))) return;
     const peerStates = await fetchPeerStates(deps, operation, signal);
     const decision = decideRestore({ name: deps.selfName, phase, coordinator: operation.coordinator }, peerStates);
-    if (decision.act !== 'ask' || !decision.mayReconnect) unreachableSinceMs = null;
+    if (decision.act !== 'read-decision' || !decision.mayReconnect) unreachableSinceMs = null;
     if (signal.aborted) return;
     if (hasSwitched) return followSwitched(record, decision);
-    if (decision.act === 'ask') await resolveFromEtcd(record, decision, signal);
+    if (decision.act === 'read-decision') await resolveFromEtcd(record, decision, signal);
     if (decision.act === 'commit') await commit(operation.id, decision.reason);
     if (decision.act === 'abort') await abort(operation.id, decision.reason);
   };

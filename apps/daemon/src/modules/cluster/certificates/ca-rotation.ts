@@ -162,7 +162,7 @@ export const createCaRotation = (deps: CaRotationDeps) => {
       if (stored === null || !isRotating(stored.value)) return;
       const rotation = stored.value;
       const step = planCaRotation({ rotation, reports, members: deps.members() });
-      if (step.kind === 'wait' || step.kind === 'held' || step.kind === 'over') return;
+      if (step.kind === 'wait' || step.kind === 'held' || step.kind === 'done') return;
       const next: CaRotation =
         step.kind === 'restart'
           ? { ...rotation, restartingId: step.to }
@@ -293,7 +293,7 @@ const toCaRotationStatus = ({ rotation, reports, members }: CaRotationView): CaR
 };
 
 const describeStep = (step: ReturnType<typeof planCaRotation>): string | null => {
-  if (step.kind === 'over') return null;
+  if (step.kind === 'done') return null;
   return step.kind === 'advance'
     ? `all replicas have completed this phase; the next phase is ${step.phase}`
     : step.reason;

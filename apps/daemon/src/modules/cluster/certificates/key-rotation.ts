@@ -146,7 +146,7 @@ export const createKeyRotation = (deps: KeyRotationDeps) => {
       if (stored === null || !isKeyRotating(stored.value)) return;
       const rotation = stored.value;
       const step = planKeyRotation({ rotation, members: deps.members(), reports: await store.reports({ signal }) });
-      if (step.kind === 'wait' || step.kind === 'over') return;
+      if (step.kind === 'wait' || step.kind === 'done') return;
       if (step.kind === 'advance')
         return void (await store.change({ ...rotation, phase: step.phase }, stored, { signal }));
       await reencryptAndFinish(deps, stored, signal);
@@ -209,7 +209,7 @@ const toKeyRotationStatus = (
     to: rotation.to,
     startedAt: new Date(rotation.startedAtMs).toISOString(),
     startedBy: rotation.startedBy,
-    now: step.kind === 'wait' ? step.reason : step.kind === 'over' ? null : 'in progress',
+    now: step.kind === 'wait' ? step.reason : step.kind === 'done' ? null : 'in progress',
     replicas: view.members.map((member) => {
       const report = view.reports.find(
         ({ memberId, rotationId }) => memberId === member.id && rotationId === rotation.id,

@@ -37,7 +37,7 @@ const MAX_MERGED_LISTS = 64;
 export const createRevocations = (deps: RevocationsDeps) => {
   const { store, pkiDir, initial, ca, clock, logger } = deps;
   let saved = initial.saved;
-  const revokedAtBySerial = new Map(saved.ended.map(({ serial, atMs }) => [serial, atMs]));
+  const revokedAtBySerial = new Map(saved.revoked.map(({ serial, atMs }) => [serial, atMs]));
   /** The lists from other replicas that were already merged. They differ because each replica signs its own list. */
   const mergedLists = new Set<string>();
   const revocationCount = createFeed(0);
@@ -55,9 +55,9 @@ export const createRevocations = (deps: RevocationsDeps) => {
     const entries = listUnexpired();
     const signer = ca();
     const isSigned = entries.length === 0 || saved.signedBy === (signer.keyPem === null ? null : signer.fingerprint);
-    if (entries.length === saved.ended.length && isSigned) return restoreRevocationFile(pkiDir, saved);
-    const savedSerials = new Set(saved.ended.map(({ serial }) => serial));
-    saved = await saveRevocationList(signer, pkiDir, { ended: entries, nowMs: clock.now() });
+    if (entries.length === saved.revoked.length && isSigned) return restoreRevocationFile(pkiDir, saved);
+    const savedSerials = new Set(saved.revoked.map(({ serial }) => serial));
+    saved = await saveRevocationList(signer, pkiDir, { revoked: entries, nowMs: clock.now() });
     revocationCount.set(revocationCount.get() + entries.filter(({ serial }) => !savedSerials.has(serial)).length);
   };
   // Writes are serialized, so that the file that is written last contains all entries.
@@ -89,7 +89,7 @@ export const createRevocations = (deps: RevocationsDeps) => {
         .sort((entry, other) => entry.atMs - other.atMs)
         .map(({ serial }) => serial),
     /** Returns the signed CRL in base64 for other replicas, or null if it is empty or this replica cannot sign it. */
-    list: (): string | null => (saved.signedBy === null || saved.ended.length === 0 ? null : saved.crl),
+    list: (): string | null => (saved.signedBy === null || saved.revoked.length === 0 ? null : saved.crl),
     /**
      * Merges the CRL of another replica. A list that no trusted CA signed is ignored. The function never throws,
      * because the next sync retries a failed write.

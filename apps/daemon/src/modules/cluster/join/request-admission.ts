@@ -152,7 +152,7 @@ export const requestAdmission = async (
       const action = retry.nextAction(error);
       if (action === 'prepare') isPrepared = false;
       // This replica is down or has no leader, so try the other replicas first in the next attempt.
-      if (action === 'elsewhere') urls = [...urls.filter((url) => url !== session.url), session.url];
+      if (action === 'next-replica') urls = [...urls.filter((url) => url !== session.url), session.url];
     } finally {
       session.client.close();
     }
@@ -192,7 +192,7 @@ const createRetryPolicy = (deps: Pick<AdmissionDeps, 'clock' | 'report'>, timeou
 };
 
 /** Returns how to retry: wait in the queue, prepare again or try another replica. Returns null for a final error. */
-const classifyError = (error: unknown): 'queue' | 'prepare' | 'elsewhere' | null => {
+const classifyError = (error: unknown): 'queue' | 'prepare' | 'next-replica' | null => {
   if (!(error instanceof AppError)) return null;
   switch (error.code) {
     case 'JOIN_QUEUED':
@@ -211,7 +211,7 @@ const classifyError = (error: unknown): 'queue' | 'prepare' | 'elsewhere' | null
     case 'STARTING':
     case 'STOPPING':
     case 'DAEMON_UNREACHABLE':
-      return 'elsewhere';
+      return 'next-replica';
     default:
       return null;
   }

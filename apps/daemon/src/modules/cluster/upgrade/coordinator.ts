@@ -179,7 +179,7 @@ const applyStep = async (
 ): Promise<Upgrade> => {
   const atMs = deps.clock.now();
   switch (step.kind) {
-    case 'over':
+    case 'done':
     case 'wait':
       return upgrade;
     case 'hold':
@@ -279,7 +279,7 @@ const getUpgradeState = ({ held, endedAtMs }: Upgrade): UpgradeStatus['state'] =
 };
 
 const describeStep = (step: UpgradeStep, snapshot: string | null): string | null => {
-  if (step.kind === 'over') return null;
+  if (step.kind === 'done') return null;
   if (step.kind === 'snapshot')
     return snapshot === null ? 'creating the pre-upgrade backup' : `verifying backup ${snapshot}`;
   if (step.kind === 'lead-back') return `downgrading the cluster to etcd ${step.to}`;

@@ -180,7 +180,7 @@ const registerNodeHandlers = (deps: VmsDeps, reconcile: (node: string) => void):
     const verdict = await getMigrationVerdict(deps, { ...request, ...requester });
     const reconcileLater = () => clock.sleep(RECONCILE_DELAY_MS, deps.signal).then(() => reconcile(requester.node));
     // The VM may have no record, so reconcile the node once it has acted on the verdict.
-    if (verdict.kind === 'here' && (verdict.isStale || request.mark.generation !== deps.generation))
+    if (verdict.kind === 'keep' && (verdict.isStale || request.mark.generation !== deps.generation))
       void reconcileLater().catch(() => undefined);
     return verdict;
   });

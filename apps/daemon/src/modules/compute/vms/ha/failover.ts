@@ -160,7 +160,7 @@ const checkVm = async (
   const openTask = record.task?.isDone === false && record.task.generation === deps.generation ? record.task : null;
   const task: UnclaimedVm['task'] = openTask && {
     kind: openTask.kind,
-    job: job?.phase === 'cancelled' ? 'cancelled' : isJobActive(job) ? 'alive' : 'over',
+    job: job?.phase === 'cancelled' ? 'cancelled' : isJobActive(job) ? 'alive' : 'ended',
   };
   const nowMs = deps.clock.now();
   // Later VMs wait only for a restart, and for at most one lease period.

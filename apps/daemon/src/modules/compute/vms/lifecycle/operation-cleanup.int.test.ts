@@ -173,20 +173,20 @@ describe('a migration', () => {
     await untilPhase(replica, jobId, 'succeeded');
     expect(await readRecord()).toMatchObject({ node: 'n2', lastMigration: { attempt: mark.attempt } });
     expect([(await readRecord())?.task?.targetNode, await readSteps()]).toEqual([undefined, []]);
-    expect(await getVerdict()).toMatchObject({ kind: 'here' });
+    expect(await getVerdict()).toMatchObject({ kind: 'keep' });
   });
 
   it('releases the target and deletes the operation when it is canceled', async () => {
     const { replica, jobId, getVerdict } = await migrate();
     await replica.jobs.cancel(jobId, signal);
-    await expect.poll(getVerdict, POLL).toMatchObject({ kind: 'elsewhere' });
+    await expect.poll(getVerdict, POLL).toMatchObject({ kind: 'remove' });
     expect([(await readRecord())?.task?.targetNode, await readSteps()]).toEqual([undefined, []]);
   });
 
   it('cannot commit an attempt that was abandoned', async () => {
     const { id, jobId, prepared, mark, getVerdict, replica } = await migrate();
     await server.client.txn({ compares: [], then: [store().operations.removeForVm(id)] }, { signal });
-    expect(await getVerdict()).toMatchObject({ kind: 'elsewhere' });
+    expect(await getVerdict()).toMatchObject({ kind: 'remove' });
     prepared.resolve({});
     await expect.poll(async () => (await replica.jobs.show(jobId, signal)).endedAt, POLL).not.toBeNull();
     expect((await readRecord())?.lastMigration?.attempt).not.toBe(mark.attempt);

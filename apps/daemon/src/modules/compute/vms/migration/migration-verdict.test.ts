@@ -52,24 +52,24 @@ describe('the verdict for the source of a migration', () => {
     [
       'deletes the disks once the target has taken over',
       { record: migrated, peer: 'running' },
-      { kind: 'elsewhere', unused: [OLD] },
+      { kind: 'remove', unused: [OLD] },
     ],
     [
       'keeps the VM stopped if the target node and the record were deleted',
       { peer: null, isPeerRemoved: true },
-      { kind: 'here', spec: null, isStale: true },
+      { kind: 'keep', spec: null, isStale: true },
     ],
-    ['deletes the disks if the VM was deleted', { peer: null, isDeleted: true }, { kind: 'elsewhere', unused: [OLD] }],
+    ['deletes the disks if the VM was deleted', { peer: null, isDeleted: true }, { kind: 'remove', unused: [OLD] }],
     [
       'does not resume on the old disks if the VM has returned to this node',
       { record: { ...migrated, node: 'a' }, peer: null },
-      { kind: 'here', spec: migrated.spec, isStale: true },
+      { kind: 'keep', spec: migrated.spec, isStale: true },
     ],
     ['waits for the target after a restore', { record: before, peer: null, generation: 2 }, { kind: 'open' }],
     [
       'yields to a target that runs it, whatever a restored record says',
       { record: before, peer: 'running', generation: 2 },
-      { kind: 'elsewhere', unused: [] },
+      { kind: 'remove', unused: [] },
     ],
   ])('%s', async (_, scenario, verdict) => {
     expect(await getVerdict(scenario)).toEqual(verdict);

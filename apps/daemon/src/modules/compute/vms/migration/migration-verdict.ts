@@ -21,7 +21,7 @@ type VerdictRequest = {
 type AttemptId = { readonly id: string; readonly attempt: string };
 
 const UNDECIDED = { kind: 'open' } as const;
-const STAYS_HERE = { kind: 'here', spec: null } as const;
+const STAYS_HERE = { kind: 'keep', spec: null } as const;
 
 /** Finds a VM by ID. `isCertain` is false if an unreadable record could be that VM's. */
 const findVmById = async ({ store }: VmsDeps, id: string, signal: AbortSignal) => {
@@ -84,14 +84,14 @@ export const getMigrationVerdict = async (deps: VmsDeps, request: VerdictRequest
 };
 
 const elsewhere = ({ volumes }: MigrationMark, record: VmRecord | undefined): MigrationVerdict => ({
-  kind: 'elsewhere',
+  kind: 'remove',
   unused: volumes.filter((volume) => record === undefined || !includesVolume(getOwnedVolumes(record.spec), volume)),
 });
 
 const VERDICT_BY_ROLE = {
   both: ({ generation }, { mark, node }, record) => {
     if (mark.generation !== generation || record === undefined) return STAYS_HERE;
-    return record.node === node ? { kind: 'here', spec: record.spec } : elsewhere(mark, record);
+    return record.node === node ? { kind: 'keep', spec: record.spec } : elsewhere(mark, record);
   },
   target: (_, { mark, node }, record) => {
     // Compare the attempt too, because a failover may also have assigned an HA VM to this node.
@@ -106,7 +106,7 @@ const VERDICT_BY_ROLE = {
       const hasLeft =
         record.lastMigration?.attempt === mark.attempt ||
         mark.volumes.some((volume) => !includesVolume(getOwnedVolumes(record.spec), volume));
-      return hasLeft ? { kind: 'here', spec: record.spec, isStale: true } : STAYS_HERE;
+      return hasLeft ? { kind: 'keep', spec: record.spec, isStale: true } : STAYS_HERE;
     }
     // The source keeps its disks until the target has taken over. One node therefore always has the complete VM,
     // whatever a restored record says.
