@@ -46,7 +46,7 @@ describe('quorate upgrade plan', () => {
   });
 
   it('lists what is missing and reports that a failed check blocks the upgrade', async () => {
-    const failedCheck = { gate: 'members', outcome: 'red', detail: 'n3 does not answer' } as const;
+    const failedCheck = { gate: 'members', outcome: 'failed', detail: 'n3 does not answer' } as const;
     stubUpgradeService({
       plan: async () => upgradePlan({ gates: [failedCheck], missing: ['Put etcd 3.6 on every host.'], confirm: null }),
     });
@@ -82,7 +82,7 @@ describe('quorate upgrade start', () => {
   });
 
   it('names a check that failed only in the first plan', async () => {
-    const failedCheck = { gate: 'lag', outcome: 'red', detail: 'n3 is behind the leader' } as const;
+    const failedCheck = { gate: 'lag', outcome: 'failed', detail: 'n3 is behind the leader' } as const;
     stubUpgradeService({
       plan: async () => upgradePlan({ gates: [failedCheck], confirm: null }),
       start: () => Promise.reject(new AppError('CONFIRMATION_REQUIRED', { message: 'the confirmation is empty' })),

@@ -58,7 +58,7 @@ describe.runIf(hasQemu())('a rolling upgrade', () => {
     installVersion(NEXT_VERSION, GATE);
     const listFailedChecks = async () =>
       UpgradePlanSchema.parse(await cluster.replica(1).query('upgrade.plan', {})).gates.filter(
-        ({ outcome }) => outcome === 'red',
+        ({ outcome }) => outcome === 'failed',
       );
     await expect.poll(listFailedChecks, POLL).toEqual([]);
     const writes = startClientWrites(cluster);

@@ -54,7 +54,7 @@ describe('upgrading three replicas', () => {
     // The first plan runs every etcd binary on every replica, which can exceed the request timeout on a busy host.
     const listFailedChecks = async () => {
       const { gates } = UpgradePlanSchema.parse(await cluster.replica(1).query('upgrade.plan', { etcd: etcdPaths }));
-      return gates.filter(({ outcome }) => outcome === 'red');
+      return gates.filter(({ outcome }) => outcome === 'failed');
     };
     await expect.poll(listFailedChecks, { timeout: 60_000 }).toEqual([]);
     const writes = startClientWrites(cluster);

@@ -28,11 +28,11 @@ it('detects that the binary on disk was replaced, and reports its version', asyn
 
 it('is restarted by systemd only if systemd started this process directly', async () => {
   const paths = { file: join(directory, 'none'), executable: '' };
-  const execMode = findExecve() === null ? null : 'itself';
+  const execMode = findExecve() === null ? null : 'exec';
   expect((await inspectRunningRelease({ ...paths, env: { SYSTEMD_EXEC_PID: String(process.pid) } })).restarts).toBe(
     'supervisor',
   );
   expect((await inspectRunningRelease({ ...paths, env: { SYSTEMD_EXEC_PID: '1' } })).restarts).toBe(
-    execMode ?? 'person',
+    execMode ?? 'manual',
   );
 });

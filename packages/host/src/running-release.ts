@@ -33,7 +33,7 @@ const resolveInstalledPath = (file: string): string => {
 
 /** The release that this process runs, and its state on disk. */
 export type RunningRelease = {
-  /** How this process is restarted: by systemd (`supervisor`), by re-executing (`itself`) or manually (`person`). */
+  /** How this process is restarted: by systemd (`supervisor`), by re-executing (`exec`) or manually (`manual`). */
   readonly restarts: Programs['quorate']['restarts'];
   /** True if this process is the systemd service and runs from a standard directory, so an upgrade can replace it. */
   readonly isReplaceable: boolean;
@@ -95,7 +95,7 @@ const chooseRestartMethod = (env: Environment): RunningRelease['restarts'] => {
   // systemd restarts the daemon through launch.sh, which selects the Node.js of quorate-runtime. A re-executed daemon
   // would keep the path of its current Node.js.
   if (isSystemdService(env)) return 'supervisor';
-  return findExecve() === null ? 'person' : 'itself';
+  return findExecve() === null ? 'manual' : 'exec';
 };
 
 /** systemd sets SYSTEMD_EXEC_PID to the PID of the process that it started, so child processes do not match. */

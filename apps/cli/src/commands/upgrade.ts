@@ -124,7 +124,7 @@ const uploadCommand: CommandFactory = (run) =>
         printResult(
           session,
           response,
-          () => `uploaded Quorate ${response.program.version}; run "quorate upgrade start" to install it\n`,
+          () => `uploaded Quorate ${response.package.version}; run "quorate upgrade start" to install it\n`,
         );
       }),
     );

@@ -7,7 +7,7 @@ import { describeRound } from '@quorate/core/cluster/upgrade';
 import { formatTime } from '@quorate/core/text/format';
 import { formatKeyValues, formatTable, sanitizeLine } from './table';
 
-const OUTCOME_LABELS = { ok: 'ok', warning: 'note', red: 'FAILED' } as const;
+const OUTCOME_LABELS = { ok: 'ok', warning: 'note', failed: 'FAILED' } as const;
 const CHECK_NAMES: Partial<Record<Gate['gate'], string>> = { programs: 'versions', snapshot: 'backup' };
 const ROUND_STATES = { done: 'done', now: 'in progress', next: 'pending' } as const;
 

@@ -80,7 +80,7 @@ export const addLifecycleRoutes = (fastify: FastifyInstance, deps: LifecycleRout
       ),
     );
   });
-  fastify.get('/v1/replica/program/:sha256', { config: { accessRule: 'member' } }, async (request, reply) => {
+  fastify.get('/v1/replica/package/:sha256', { config: { accessRule: 'member' } }, async (request, reply) => {
     const { sha256 } = z.object({ sha256: z.string().regex(/^[0-9a-f]{64}$/) }).parse(request.params);
     return reply.type('application/octet-stream').send(await deps.replica().readUploadedPackage(sha256));
   });

@@ -213,7 +213,7 @@ const RESTART_EXIT_STATUS = 75;
  * it.
  */
 const replaceProcess = ({ restarts, executable }: Pick<RunningRelease, 'restarts' | 'executable'>): void => {
-  if (restarts === 'itself') {
+  if (restarts === 'exec') {
     const env = Object.fromEntries(
       Object.entries(readEnvironment()).flatMap(([name, value]) => (value === undefined ? [] : [[name, value]])),
     );

@@ -100,7 +100,7 @@ export const UploadPackageInputSchema = z.object({
 });
 
 export const UploadPackageOutputSchema = z.object({
-  program: UploadedPackageSchema.pick({ version: true, sha256: true, sizeBytes: true }),
+  package: UploadedPackageSchema.pick({ version: true, sha256: true, sizeBytes: true }),
 });
 export type UploadPackageOutput = z.infer<typeof UploadPackageOutputSchema>;
 

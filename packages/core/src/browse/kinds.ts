@@ -64,7 +64,7 @@ const KINDS = {
   'revoked-certificates': {},
   'recovery-kit': {},
   upgrade: { restored: 'deleted' },
-  'upgrade-program': { restored: 'deleted' },
+  'upgrade-package': { restored: 'deleted' },
   restored: { rejection: CLUSTER_STATE_REASON },
   'suspension/state': { category: 'status' },
   'suspension/moved': { category: 'internal', restored: 'always-deleted' },

@@ -11,10 +11,10 @@ const VersionSchema = z.string().max(64);
 export const FailedProgramSchema = z.object({ attempt: z.string(), version: VersionSchema, reason: z.string() });
 
 /**
- * How a replica switches to a new Quorate version. `itself`: the process re-executes itself. `supervisor`: the process
- * exits and systemd restarts it. `person`: an administrator must restart it on the host.
+ * How a replica switches to a new Quorate version. `exec`: the process re-executes itself. `supervisor`: the process
+ * exits and systemd restarts it. `manual`: an administrator must restart it on the host.
  */
-const RESTART_METHODS = ['itself', 'supervisor', 'person'] as const;
+const RESTART_METHODS = ['exec', 'supervisor', 'manual'] as const;
 
 /** The upgrade-related part of the status that every replica reports continuously. */
 export const ProgramStatusSchema = z.object({
@@ -47,12 +47,12 @@ export const ProgramsRequestSchema = z.object({ etcdFiles: EtcdFilesSchema });
 export type ProgramsRequest = z.infer<typeof ProgramsRequestSchema>;
 
 /**
- * An etcd executable on a host. `from` is `configured` if the host's configuration names it, `named` if the request
- * does, and `kept` if it is a saved copy of an executable that was replaced.
+ * An etcd executable on a host. `from` is `configured` if the host's configuration names it, `requested` if the request
+ * does, and `saved` if it is a saved copy of an executable that was replaced.
  */
 export const FoundEtcdSchema = z.object({
   file: z.string(),
-  from: z.enum(['configured', 'named', 'kept']),
+  from: z.enum(['configured', 'requested', 'saved']),
   /** Null if the executable cannot be used. `problem` then contains the reason. */
   version: VersionSchema.nullable(),
   problem: z.string().nullable(),

@@ -16,7 +16,7 @@ const member = (name: string, etcd: string, overrides: Partial<UpgradingMember> 
   isReady: true,
   isLeader: name === 'n1',
   lagEntries: 0,
-  programs: { etcd, etcdData: null, quorate: '0.1.1', isQuorateNew: false, restarts: 'itself', failed: null },
+  programs: { etcd, etcdData: null, quorate: '0.1.1', isQuorateNew: false, restarts: 'exec', failed: null },
   ...overrides,
 });
 const upgrade = (overrides: Partial<Upgrade> = {}): Upgrade => ({
@@ -79,7 +79,7 @@ describe('planUpgrade', () => {
     const rolledBack = [
       member('n1', '3.5.36'),
       member('n2', '3.5.36', {
-        programs: { etcd: '3.5.36', etcdData: null, quorate: '0.1.1', isQuorateNew: false, restarts: 'itself', failed },
+        programs: { etcd: '3.5.36', etcdData: null, quorate: '0.1.1', isQuorateNew: false, restarts: 'exec', failed },
       }),
       member('n3', '3.5.36'),
     ];
@@ -96,7 +96,7 @@ describe('planUpgrade', () => {
     const flawed = oldMembers.map(
       (oldMember): UpgradingMember => ({
         ...oldMember,
-        programs: { etcd: '3.5.36', etcdData, quorate: '0.1.1', isQuorateNew: false, restarts: 'itself', failed: null },
+        programs: { etcd: '3.5.36', etcdData, quorate: '0.1.1', isQuorateNew: false, restarts: 'exec', failed: null },
       }),
     );
     expect(plan(flawed)).toMatchObject({ kind: 'wait', reason: expect.stringContaining('the removed member 6e39') });
@@ -113,13 +113,13 @@ describe('planUpgrade', () => {
             etcdData,
             quorate: '0.1.1',
             isQuorateNew: false,
-            restarts: 'itself',
+            restarts: 'exec',
             failed: null,
           },
         };
       });
     const downgrade = { rounds: [{ program: 'etcd' as const, version: '3.5.36', isDowngrade: true }] };
-    expect(plan(withEtcdData({}), downgrade)).toEqual({ kind: 'lead-back', to: '3.5' });
+    expect(plan(withEtcdData({}), downgrade)).toEqual({ kind: 'downgrade', to: '3.5' });
     expect(plan(withEtcdData({ downgradeTo: '3.5' }), downgrade)).toMatchObject({ kind: 'wait' });
     expect(
       plan(withEtcdData({ downgradeTo: '3.5', clusterVersion: '3.5', storageVersion: '3.5' }), downgrade),

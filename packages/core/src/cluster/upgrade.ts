@@ -90,10 +90,10 @@ export const hasCompletedRound = (
 
 /** The preconditions, or "gates", that must pass before a replica restarts. */
 export const GATES = ['members', 'tolerance', 'lag', 'alarms', 'operations', 'programs', 'snapshot'] as const;
-/** The result of one gate. The outcome `red` blocks the upgrade. */
+/** The result of one gate. The outcome `failed` blocks the upgrade. */
 export const GateSchema = z.object({
   gate: z.enum(GATES),
-  outcome: z.enum(['ok', 'warning', 'red']),
+  outcome: z.enum(['ok', 'warning', 'failed']),
   detail: z.string(),
 });
 export type Gate = z.infer<typeof GateSchema>;
@@ -119,7 +119,7 @@ export const evaluateGates = ({ members, alarms, operations }: GateView): readon
   const tolerance = voters.filter(({ isReady }) => isReady).length - (Math.floor(voters.length / 2) + 1);
   const gate = (name: Gate['gate'], failure: string | null, ok: string): Gate => ({
     gate: name,
-    outcome: failure === null ? 'ok' : 'red',
+    outcome: failure === null ? 'ok' : 'failed',
     detail: failure ?? ok,
   });
   const votersReachable =
@@ -162,7 +162,7 @@ const findMembershipProblem = (members: readonly UpgradingMember[]): string | nu
 
 /** Returns the message of the first failed gate, or null if none failed. */
 export const findGateFailure = (gates: readonly Gate[]): string | null =>
-  gates.find(({ outcome }) => outcome === 'red')?.detail ?? null;
+  gates.find(({ outcome }) => outcome === 'failed')?.detail ?? null;
 
 export type UpgradeView = GateView & { readonly upgrade: Upgrade };
 
@@ -176,7 +176,7 @@ export type UpgradeStep =
   | { readonly kind: 'hold'; readonly reason: string }
   | { readonly kind: 'snapshot' }
   /** Downgrade the cluster version to the minor version `to`, which must happen before any member runs that version. */
-  | { readonly kind: 'lead-back'; readonly to: string }
+  | { readonly kind: 'downgrade'; readonly to: string }
   | { readonly kind: 'next-round' }
   | { readonly kind: 'restart'; readonly to: string; readonly reason: string };
 
@@ -197,7 +197,7 @@ export const planUpgrade = (view: UpgradeView): UpgradeStep => {
   const pending = members.filter((member) => !hasCompletedRound(member, round));
   const restarting = pending.find(({ id }) => id === upgrade.restartingId);
   if (restarting !== undefined) {
-    const needsManualRestart = round.program === 'quorate' && restarting.programs?.restarts === 'person';
+    const needsManualRestart = round.program === 'quorate' && restarting.programs?.restarts === 'manual';
     return {
       kind: 'wait',
       reason: needsManualRestart
@@ -227,7 +227,7 @@ const findPrerequisite = (
   if (verdict.reason === 'records') return { kind: 'wait', reason: verdict.message };
   if (!isDowngrade) return { kind: 'hold', reason: `${verdict.message}. ${verdict.fix}` };
   if (programs.etcdData.downgradeTo !== toMinorVersion(version))
-    return { kind: 'lead-back', to: toMinorVersion(version) };
+    return { kind: 'downgrade', to: toMinorVersion(version) };
   return { kind: 'wait', reason: `the databases are being converted to the format of etcd ${toMinorVersion(version)}` };
 };
 

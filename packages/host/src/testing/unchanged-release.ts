@@ -4,7 +4,7 @@ const UNCHANGED = { onDisk: null, isNew: false };
 
 /** A fake for tests: a running release whose binary on disk never changes. */
 export const unchangedRelease: RunningRelease = {
-  restarts: 'person',
+  restarts: 'manual',
   isReplaceable: false,
   executable: () => '',
   onDisk: () => UNCHANGED,

@@ -63,7 +63,7 @@ export const fakeUpgrade = (
     uploadPackage: async ({ archive }, { actor }) => {
       const content = Buffer.from(archive, 'base64');
       return record('uploadPackage', [content.toString(), actor.name], {
-        program: { version: '0.9.0', sha256: 'ab'.repeat(32), sizeBytes: content.length },
+        package: { version: '0.9.0', sha256: 'ab'.repeat(32), sizeBytes: content.length },
       });
     },
     start: async (input, { actor }) =>

@@ -25,7 +25,7 @@ export const clusterRecords = {
   'revoked-certificates': createDecoder(RevocationSchema),
   'recovery-kit': createDecoder(RecoveryKitRecordSchema),
   upgrade: createDecoder(UpgradeSchema),
-  'upgrade-program': createDecoder(UploadedPackageSchema),
+  'upgrade-package': createDecoder(UploadedPackageSchema),
   'suspension/state': createDecoder(SuspensionRecordSchema),
   replicas: createDecoder(ReplicaRecordSchema),
   duties: createDecoder(DutiesSchema),

@@ -46,7 +46,7 @@ export const keys = {
   /** The latest rolling upgrade. */
   upgrade: `${ROOT}/upgrade`,
   /** The Quorate package that was uploaded for the next upgrade. The archive is on the replicas' disks. */
-  uploadedPackage: `${ROOT}/upgrade-program`,
+  uploadedPackage: `${ROOT}/upgrade-package`,
   /** The latest rotation of the cluster key. */
   keyRotation: `${ROOT}/cluster-key-rotation`,
   /** The prefix of users, sessions and tokens. Every replica watches and caches it (`modules/access`). */

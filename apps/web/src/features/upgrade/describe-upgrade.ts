@@ -27,7 +27,7 @@ const BADGES = {
 export const CHECK_DISPLAY = {
   ok: { tone: 'ok', label: 'Passed' },
   warning: { tone: 'warning', label: 'Warning' },
-  red: { tone: 'critical', label: 'Failed' },
+  failed: { tone: 'critical', label: 'Failed' },
 } as const satisfies Record<Gate['outcome'], { readonly tone: Tone; readonly label: string }>;
 
 /** Splits the text of a field into paths, one per non-empty line. */

@@ -42,7 +42,7 @@ export const UpgradeDialog = ({ disabledReason, onClose }: UpgradeDialogProps) =
   /** Uploads a package. `fileKey` makes the inputs for different files distinguishable. */
   const upload = useApiMutation({
     run: async ({ file }: { readonly file: File; readonly fileKey: string }, idempotency) =>
-      (await api.upgrade.uploadPackage.mutate({ archive: await readBase64(file) }, idempotency)).program,
+      (await api.upgrade.uploadPackage.mutate({ archive: await readBase64(file) }, idempotency)).package,
     onSuccess: () => queryClient.invalidateQueries(trpc.upgrade.plan.pathFilter()),
   });
   const confirm = plan.data?.confirm ?? null;

@@ -23,5 +23,5 @@ export const upgradePlanQuery = (trpc: Trpc, options: UpgradeOptions) =>
     ...ABORT_ON_UNMOUNT,
     gcTime: 0,
     refetchInterval: ({ state: { error, data } }) =>
-      error !== null || data?.gates.some(({ outcome }) => outcome === 'red') ? POLL_MS.waiting : false,
+      error !== null || data?.gates.some(({ outcome }) => outcome === 'failed') ? POLL_MS.waiting : false,
   });

@@ -67,13 +67,13 @@ export const createSnapshotBeforeUpgrade = (
       if (phase === 'failed' || phase === 'cancelled' || phase === 'quarantined')
         return { state: 'failed', name: null, reason: error?.message ?? `the backup job finished in the state ${phase}` };
       const name = getSnapshotName(result);
-      if (phase !== 'succeeded' || name === null) return { state: 'under-way', name: null, reason: '' };
+      if (phase !== 'succeeded' || name === null) return { state: 'in-progress', name: null, reason: '' };
       const { state, copies } = await showSnapshot(name, signal);
       const failed = copies
         .flatMap(({ verification }) => verification.checks)
         .find(({ outcome }) => outcome === 'failed');
       return {
-        state: state === 'not-yet' ? 'under-way' : state,
+        state: state === 'not-yet' ? 'in-progress' : state,
         name,
         reason: failed === undefined ? '' : `${failed.check}: ${failed.detail}`,
       };
@@ -83,7 +83,7 @@ export const createSnapshotBeforeUpgrade = (
 
 /** The progress of the safety snapshot. `name` is set once the file exists, and `reason` describes a failure. */
 type SnapshotProgress = {
-  readonly state: 'under-way' | 'verified' | 'failed';
+  readonly state: 'in-progress' | 'verified' | 'failed';
   readonly name: string | null;
   readonly reason: string;
 };

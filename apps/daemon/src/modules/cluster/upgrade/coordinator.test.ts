@@ -42,7 +42,7 @@ describe('an upgrade plan', () => {
     const upgrades = clusterWith(['0.6.0', '0.5.0', running], onDisk);
     const plan = await upgrades.plan(options, signal);
     expect(plan.confirm).toBeNull();
-    expect(plan.gates).toContainEqual({ gate: 'programs', outcome: 'red', detail: message });
+    expect(plan.gates).toContainEqual({ gate: 'programs', outcome: 'failed', detail: message });
     const start = upgrades.start({ ...options, confirm: onDisk, by: 'admin', id: '0'.repeat(16) }, signal);
     await expect(start).rejects.toMatchObject({ code: 'UPGRADE_UNSUPPORTED', message });
   });

@@ -28,7 +28,7 @@ import type { UpgradeStore } from './store';
  * failure.
  */
 export type SnapshotProgress = {
-  readonly state: 'under-way' | 'verified' | 'failed';
+  readonly state: 'in-progress' | 'verified' | 'failed';
   readonly name: string | null;
   readonly reason: string;
 };
@@ -139,7 +139,7 @@ const requireStartable = (
   { confirm, rounds, missing, gates }: UpgradePlan,
   input: Pick<StartUpgradeInput, 'confirm'>,
 ): void => {
-  const failedGate = gates.find(({ outcome }) => outcome === 'red');
+  const failedGate = gates.find(({ outcome }) => outcome === 'failed');
   if (failedGate !== undefined)
     throw new AppError('CONFLICT', {
       message: `cannot start the upgrade: ${failedGate.detail}`,
@@ -184,7 +184,7 @@ const applyStep = async (
       return upgrade;
     case 'hold':
       return { ...upgrade, restartingId: null, held: { by: null, reason: step.reason, atMs } };
-    case 'lead-back':
+    case 'downgrade':
       await deps.enableEtcdDowngrade(step.to, signal);
       return upgrade;
     case 'restart':
@@ -282,6 +282,6 @@ const describeStep = (step: UpgradeStep, snapshot: string | null): string | null
   if (step.kind === 'done') return null;
   if (step.kind === 'snapshot')
     return snapshot === null ? 'creating the pre-upgrade backup' : `verifying backup ${snapshot}`;
-  if (step.kind === 'lead-back') return `downgrading the cluster to etcd ${step.to}`;
+  if (step.kind === 'downgrade') return `downgrading the cluster to etcd ${step.to}`;
   return step.kind === 'next-round' ? 'all replicas have completed this upgrade round' : step.reason;
 };

@@ -1,6 +1,6 @@
 /**
  * Decides which etcd binary this replica starts: the configured one, unless an upgrade has chosen another. The choice
- * is stored in `etcd-choice.json` in the data directory. `etcd-kept/` holds a copy of the previous binary, so that a
+ * is stored in `etcd-choice.json` in the data directory. `etcd-saved/` holds a copy of the previous binary, so that a
  * rollback is possible even after a package has replaced the file.
  *
  * A new binary is on trial until it has served requests. If it fails to start, the next start uses the previous binary.
@@ -13,10 +13,10 @@ import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
 
 /**
- * `from` is `named` for a path that a user specified for an upgrade, and `kept` for a saved copy of a binary that ran.
+ * `from` is `requested` for a path that a user specified for an upgrade, and `saved` for a saved copy of a binary that ran.
  * A saved copy overrides a path in the configuration, but a named binary does not.
  */
-const ChosenSchema = z.object({ file: z.string(), version: z.string(), from: z.enum(['named', 'kept']) });
+const ChosenSchema = z.object({ file: z.string(), version: z.string(), from: z.enum(['requested', 'saved']) });
 export type ChosenEtcd = z.infer<typeof ChosenSchema>;
 
 const EtcdChoiceSchema = z.object({
@@ -51,7 +51,7 @@ export const writeEtcdChoice = (dataDir: string, choice: Omit<EtcdChoice, 'v'>):
  * value is a path, it overrides a binary that was named for an upgrade.
  */
 export const etcdToStart = ({ chosen }: EtcdChoice, configured: string): string => {
-  if (chosen === null || (chosen.from === 'named' && configured.includes('/'))) return configured;
+  if (chosen === null || (chosen.from === 'requested' && configured.includes('/'))) return configured;
   return chosen.file;
 };
 
@@ -81,17 +81,17 @@ export const saveRunningExecutable = async (
   await copyFile(`/proc/${pid}/exe`, `${file}.new`);
   await chmod(`${file}.new`, 0o700);
   await rename(`${file}.new`, file);
-  return { file, version, from: 'kept' };
+  return { file, version, from: 'saved' };
 };
 
 /**
  * Deletes the saved binaries, unless one of them is the chosen binary. Call this only while no upgrade is in progress.
  */
 export const removeSavedBinaries = async (dataDir: string): Promise<void> => {
-  if ((await readEtcdChoice(dataDir)).chosen?.from !== 'kept')
+  if ((await readEtcdChoice(dataDir)).chosen?.from !== 'saved')
     await rm(savedBinariesDir(dataDir), { recursive: true, force: true });
 };
 
 const choiceFilePath = (dataDir: string): string => join(dataDir, 'etcd-choice.json');
 /** Returns the directory of the saved etcd binaries. */
-export const savedBinariesDir = (dataDir: string): string => join(dataDir, 'etcd-kept');
+export const savedBinariesDir = (dataDir: string): string => join(dataDir, 'etcd-saved');

@@ -21,7 +21,7 @@ export type FindDeps = {
 };
 
 /**
- * Inspects the configured binary, the paths in `named` and the saved copies. Returns each one's version, or why it is
+ * Inspects the configured binary, the paths in `requested` and the saved copies. Returns each one's version, or why it is
  * unusable.
  */
 export const findEtcdBinaries = async (
@@ -49,16 +49,16 @@ export const findEtcdBinaries = async (
     ...named.map((file) =>
       isPinned
         ? {
-            from: 'named' as const,
+            from: 'requested' as const,
             file,
             version: null,
             problem: `etcd.binary is set to ${deps.configured} on this host, which takes precedence`,
           }
-        : inspect('named', file, () => requireTrustedFile(file)),
+        : inspect('requested', file, () => requireTrustedFile(file)),
     ),
     ...savedFiles
       .filter((name) => !name.endsWith('.new'))
-      .map((name) => inspect('kept', join(deps.savedBinariesDir, name), async () => join(deps.savedBinariesDir, name))),
+      .map((name) => inspect('saved', join(deps.savedBinariesDir, name), async () => join(deps.savedBinariesDir, name))),
   ]);
 };
 

@@ -19,7 +19,7 @@ type LocalReleaseContext = Pick<ServiceContext, 'client' | 'clock' | 'etcd' | 'o
   readonly program: RunningRelease;
 };
 
-const packageDir = ({ paths }: LocalReleaseContext): string => join(paths.dataDir, 'program');
+const packageDir = ({ paths }: LocalReleaseContext): string => join(paths.dataDir, 'package');
 
 /** Creates the manager of the uploaded package from the service context. */
 export const createLocalUploadedPackages = (context: LocalReleaseContext): UploadedPackages =>

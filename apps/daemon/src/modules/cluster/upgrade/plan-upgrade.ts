@@ -72,7 +72,7 @@ export const buildUpgradePlan = async (
     ...evaluateGates(view).map((gate) => (gate.gate === 'members' && checkStandbys(view, rounds)) || gate),
     unsupported === null
       ? checkVersionsReported(reports)
-      : { gate: 'programs', outcome: 'red', detail: unsupported.message },
+      : { gate: 'programs', outcome: 'failed', detail: unsupported.message },
     ...(options.snapshot ? [await checkSnapshot(deps, signal)] : []),
   ];
   return {
@@ -107,7 +107,7 @@ const checkVersionsReported = (
     return { gate: 'programs', outcome: 'ok', detail: 'all replicas reported their installed versions' };
   return {
     gate: 'programs',
-    outcome: 'red',
+    outcome: 'failed',
     detail: `${unreported.join(', ')} did not report the installed versions; every replica must be online`,
   };
 };
@@ -116,18 +116,18 @@ const checkSnapshot = async ({ snapshotProblem }: PlanDeps, signal: AbortSignal)
   const problem = await snapshotProblem(signal);
   return {
     gate: 'snapshot',
-    outcome: problem === null ? 'ok' : 'red',
+    outcome: problem === null ? 'ok' : 'failed',
     detail: problem ?? 'a cluster backup will be created and verified first',
   };
 };
 
 const collectNotes = (programs: readonly Programs[], rounds: readonly UpgradeRound[]): string[] => {
   const manuallyStarted = rounds.some(({ program }) => program === 'quorate')
-    ? programs.filter(({ quorate }) => quorate.restarts === 'person')
+    ? programs.filter(({ quorate }) => quorate.restarts === 'manual')
     : [];
   const ignoredBinaries = programs.flatMap(({ name, etcd }) =>
     etcd.found.flatMap(({ from, file, problem }) =>
-      from === 'named' && problem !== null ? [`${name}: ignoring ${file}: ${problem}.`] : [],
+      from === 'requested' && problem !== null ? [`${name}: ignoring ${file}: ${problem}.`] : [],
     ),
   );
   return [
@@ -146,7 +146,7 @@ const checkStandbys = ({ members }: Pick<UpgradeView, 'members'>, rounds: readon
   const blocker = members.some(({ isStandby }) => isStandby) ? findStandbyVersionBlocker(goals) : null;
   return blocker === null
     ? null
-    : { gate: 'members', outcome: 'red', detail: `${blocker} Promote or remove the standby replicas first` };
+    : { gate: 'members', outcome: 'failed', detail: `${blocker} Promote or remove the standby replicas first` };
 };
 
 /**

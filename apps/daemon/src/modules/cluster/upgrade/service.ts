@@ -196,7 +196,7 @@ const startUpgrades = (context: UpgradeContext, local: LocalDeps) => {
         signal,
       );
       audit.change({ target: uploaded.version, after: { sha256: uploaded.sha256, sizeBytes: uploaded.sizeBytes } });
-      return { program: uploaded };
+      return { package: uploaded };
     },
     /** Starts an upgrade, which continues in the background. */
     start: async (
@@ -297,7 +297,7 @@ const toUpgradingMember = (
           etcdData,
           quorate: quorateVersion,
           isQuorateNew: programStatus?.isQuorateNew ?? false,
-          restarts: programStatus?.restarts ?? 'person',
+          restarts: programStatus?.restarts ?? 'manual',
           failed: programStatus?.failed ?? null,
         };
   return {
@@ -333,7 +333,7 @@ const startUpgradeLoop = (context: UpgradeContext, { store, logger, lead, status
     mayStart: rest.mayStart,
     install: createInstaller(context, rest.uploadedPackages),
     restart: (mode) => {
-      if (mode === 'again' || program.restarts !== 'person')
+      if (mode === 'again' || program.restarts !== 'manual')
         context.restart(mode === 'again' ? 'upgraded' : 'version-changed', RESTART_AFTER_MS);
     },
     failpoint: context.failpoint,

@@ -1,6 +1,6 @@
 /**
  * Manages the Quorate package that an administrator uploaded for the next upgrade. The receiving replica verifies the
- * package and stores it in `program/` in its data directory, and the other replicas download it from any replica that
+ * package and stores it in `package/` in its data directory, and the other replicas download it from any replica that
  * has it. One etcd record identifies the package.
  *
  * The daemon may not write executables, so `quorate-install.service` installs the package (`cli/install.ts`).
@@ -92,7 +92,7 @@ export const createUploadedPackages = ({ store, dir, otherReplicaUrls, stream, c
     if (uploaded === null || existsSync(archivePath(dir, uploaded))) return uploaded;
     for (const url of otherReplicaUrls()) {
       const archive = await collect(
-        stream({ url, path: `/v1/replica/program/${uploaded.sha256}`, signal }),
+        stream({ url, path: `/v1/replica/package/${uploaded.sha256}`, signal }),
         uploaded.sizeBytes,
       ).catch(() => null);
       signal.throwIfAborted();
