@@ -48,7 +48,7 @@ describe.skipIf(!hasQemu())('storage', { timeout: 240_000 }, () => {
       writeFileSync(localPath('fast', `${round}.raw`), 'manual');
       rmSync(localPath('fast', `${round - 1}.raw`), { force: true });
       const { first } = JSON.parse(await runCli(round % 3, 'pool scan fast --wait --json'));
-      expect(first).toEqual({ appeared: [`${round}.raw`], missing: round === 0 ? [] : [`${round - 1}.raw`] });
+      expect(first).toEqual({ discovered: [`${round}.raw`], missing: round === 0 ? [] : [`${round - 1}.raw`] });
     }
     await expect.poll(() => runCli(2, 'pool show fast'), POLL).toMatch(/8\.raw +quorate-1 +missing/);
     await expect.poll(() => runCli(2, 'pool list'), POLL).toMatch(/fast +quorate-1 .*ready/);

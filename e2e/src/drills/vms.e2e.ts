@@ -116,7 +116,7 @@ describe.skipIf(!hasQemu())('VMs', () => {
       /quorate-2 still hosts these VMs/,
     );
     const removed = await replicaAt(0).mutate('nodes.delete', { name: 'quorate-2', force: true, confirm: 'quorate-2' });
-    expect(removed).toMatchObject({ forgotten: vmsOnNode.map(({ name }) => name) });
+    expect(removed).toMatchObject({ removedVms: vmsOnNode.map(({ name }) => name) });
     replicaAt(2).start();
     // A VM that was renamed after the restore gets its original name back, because that name is free again.
     const expected = vmsOnNode.map(({ name, pid }) => ({ name: name.replace(/-.{8}$/, ''), pid }));

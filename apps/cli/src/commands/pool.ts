@@ -112,7 +112,7 @@ const formatMount = ({ fileSystem }: PoolNode): string =>
 const formatLastScan = ({ status: { lastScan } }: Pool, { terminal }: Session): string =>
   lastScan === null
     ? 'never'
-    : `${formatTimeAgo(lastScan.at, terminal.now())} (${count(lastScan.appeared, 'new volume')}, ${lastScan.missing} missing)`;
+    : `${formatTimeAgo(lastScan.at, terminal.now())} (${count(lastScan.discovered, 'new volume')}, ${lastScan.missing} missing)`;
 
 const formatPools = (pools: readonly Pool[], session: Session): string => {
   const rows = pools.flatMap((pool) => pool.status.nodes.map((poolNode) => ({ pool, poolNode })));
@@ -174,7 +174,7 @@ const formatVolumes = ({ volumes, isComplete }: PoolVolumes, { terminal }: Sessi
     [
       { title: 'VOLUME', cell: ({ name }) => sanitizeLine(name) },
       { title: 'NODE', cell: ({ node }) => node ?? 'all' },
-      { title: 'STATE', cell: ({ state }) => (state === 'appeared' ? 'new' : state) },
+      { title: 'STATE', cell: ({ state }) => state },
       { title: 'OWNER', cell: ({ owner }) => (owner === null ? '-' : `${OWNER_KINDS[owner.kind]} ${owner.name}`) },
       { title: 'USED', cell: ({ sizeBytes }) => formatSize(sizeBytes), align: 'right' },
       { title: 'VIRTUAL SIZE', cell: ({ virtualBytes }) => formatSize(virtualBytes), align: 'right', extra: 1 },
@@ -272,10 +272,10 @@ const scanCommand: CommandFactory = (run) =>
         if (!wait) return printResult(session, task, () => `${task.jobId}\n`);
         const result = PoolScanResultSchema.parse((await followTask(session, client, task.jobId)).result);
         const lines = [
-          `Storage pool ${name}: ${count(result.volumes, 'volume')}, ${result.appeared} new, ${result.missing} missing, ${formatBytes(result.freeBytes)} free`,
-          ...result.first.appeared.map((volume) => `New volume: ${volume}`),
+          `Storage pool ${name}: ${count(result.volumes, 'volume')}, ${result.discovered} new, ${result.missing} missing, ${formatBytes(result.freeBytes)} free`,
+          ...result.first.discovered.map((volume) => `New volume: ${volume}`),
           ...result.first.missing.map((volume) => `Missing volume: ${volume}`),
-          ...result.unanswered.map((node) => `Node ${node} was not scanned because it did not report on this pool.`),
+          ...result.skippedNodes.map((node) => `Node ${node} was not scanned because it did not report on this pool.`),
         ];
         printResult(session, result, () => lines.map((line) => `${sanitizeLine(line)}\n`).join(''));
       }),

@@ -284,10 +284,10 @@ const scanCommand: CommandFactory = (run) =>
         api.vmBackups.scan.mutate(undefined, callOptions),
       );
       const result = VmBackupScanResultSchema.parse((await followTask(session, client, jobId)).result);
-      const lines = [`VM backups: ${result.found} found, ${result.gone} missing`];
+      const lines = [`VM backups: ${result.found} found, ${result.missing} missing`];
       if (result.unsupported > 0) lines.push(describeUnsupportedBackups(result.unsupported));
       if (result.ignored > 0) lines.push(`Ignored restic snapshots without a valid manifest: ${result.ignored}`);
-      lines.push(...result.unanswered.map((reason) => `Not scanned: ${sanitizeLine(reason)}`));
+      lines.push(...result.errors.map((reason) => `Not scanned: ${sanitizeLine(reason)}`));
       printResult(session, result, () => `${lines.join('\n')}\n`);
     }),
   );

@@ -111,16 +111,16 @@ describe.skipIf(installedQemu === null)('storage pools and images', () => {
 
   it('detects manually added and deleted volumes in a scan, and reports each once', async () => {
     writeFileSync(join(path, 'by hand.qcow2'), createQcow2());
-    expect(await scan()).toMatchObject({ volumes: 1, first: { appeared: ['by hand.qcow2'], missing: [] } });
-    expect(await listVolumes()).toEqual(['by hand.qcow2 appeared']);
-    expect(await scan()).toMatchObject({ volumes: 1, appeared: 0 });
+    expect(await scan()).toMatchObject({ volumes: 1, first: { discovered: ['by hand.qcow2'], missing: [] } });
+    expect(await listVolumes()).toEqual(['by hand.qcow2 new']);
+    expect(await scan()).toMatchObject({ volumes: 1, discovered: 0 });
     rmSync(join(path, 'by hand.qcow2'));
     expect(await scan()).toMatchObject({ volumes: 0, first: { missing: ['by hand.qcow2'] } });
     expect(await listVolumes()).toEqual(['by hand.qcow2 missing']);
     expect(await scan()).toMatchObject({ missing: 0 });
     await expect
       .poll(() => listEventTypes('fast'), POLL_OPTIONS)
-      .toEqual(['pool.created', 'pool.volumes-appeared', 'pool.volumes-missing']);
+      .toEqual(['pool.created', 'pool.volumes-discovered', 'pool.volumes-missing']);
   });
 
   it('still scans a directory of workers.pools by its path', async () => {
@@ -210,7 +210,7 @@ describe.skipIf(installedQemu === null)('storage pools and images', () => {
     renameSync(join(path, readdirSync(path).find((name) => /^web1.*disk0/.test(name)) ?? ''), join(path, 'kept.qcow2'));
     expect(await listVolumes()).toEqual([
       'image base present',
-      'kept.qcow2 appeared',
+      'kept.qcow2 new',
       'vm web1 present',
       'vm web1 missing',
     ]);

@@ -324,7 +324,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
     expect((await runJob('vmBackups.create', { vm: 'web1', node: 'n1' })).error).toMatchObject({
       code: 'REPOSITORY_MISSING',
     });
-    expect(await expectJobSucceeds('vmBackups.scan', {})).toMatchObject({ gone: 0, unanswered: [expect.any(String)] });
+    expect(await expectJobSucceeds('vmBackups.scan', {})).toMatchObject({ missing: 0, errors: [expect.any(String)] });
   });
 
   it('that were taken manually are not pruned by a schedule', { tags: ['extended'] }, async () => {
@@ -413,14 +413,14 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
       found: 3,
       unsupported: 0,
       ignored: 1,
-      gone: 0,
-      unanswered: [],
+      missing: 0,
+      errors: [],
       objectStoreError: null,
     });
     await expectJobSucceeds('vmBackups.restore', { id: ids[2], as: 'web1' });
 
     await runWithRestic('node', `restic forget ${(await listBackups())[1]?.snapshotId}`);
-    expect(await expectJobSucceeds('vmBackups.scan', {})).toMatchObject({ found: 0, gone: 1 });
+    expect(await expectJobSucceeds('vmBackups.scan', {})).toMatchObject({ found: 0, missing: 1 });
     await expect(mutate('vmBackups.delete', { id: ids[0] })).rejects.toThrow(/CONFIRMATION_REQUIRED/);
     for (const { id } of await listBackups()) await expectJobSucceeds('vmBackups.delete', { id, confirm: 'web1' });
     for (const { id } of await listRepositories()) await expectJobSucceeds('vmBackupRepositories.prune', { id });

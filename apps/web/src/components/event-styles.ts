@@ -89,7 +89,7 @@ export const EVENT_STYLES: Readonly<Record<EventType, EventStyle>> = {
   'pool.created': { icon: HardDrive, before: 'Storage pool', after: 'was created' },
   'pool.changed': { icon: HardDrive, before: 'Storage pool', after: 'was assigned to different nodes' },
   'pool.deleted': { icon: HardDrive, before: 'Storage pool', after: 'was deleted' },
-  'pool.volumes-appeared': { icon: HardDrive, before: 'New volumes were found in storage pool', after: '' },
+  'pool.volumes-discovered': { icon: HardDrive, before: 'New volumes were found in storage pool', after: '' },
   'pool.volumes-missing': { icon: FileX, before: 'Volumes are missing from storage pool', after: '' },
   'vm.backed-up': { icon: Archive, before: 'VM', after: 'was backed up' },
   'vm.backup-failed': { icon: FileX, before: 'A backup of VM', after: 'failed' },

@@ -41,7 +41,7 @@ export const SnapshotCopySchema = z.object({
    */
   isReplicaRemoved: z.boolean().optional(),
   verification: z.object({
-    state: z.enum(['verified', 'failed', 'not-yet']),
+    state: z.enum(['verified', 'failed', 'pending']),
     at: z.string().nullable(),
     checks: z.array(CheckSchema),
     /** The measured time to restore the snapshot and start an etcd from it, until that etcd responded. */
@@ -76,7 +76,7 @@ export const SnapshotSchema = z.object({
   durationMs: z.number(),
   copies: z.array(SnapshotCopySchema).min(1),
   /** The best state of any copy. One verified copy makes the snapshot verified. */
-  state: z.enum(['verified', 'failed', 'not-yet']),
+  state: z.enum(['verified', 'failed', 'pending']),
 });
 export type Snapshot = z.infer<typeof SnapshotSchema>;
 

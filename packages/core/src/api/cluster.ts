@@ -176,14 +176,14 @@ export type SimulateInput = z.infer<typeof SimulateInputSchema>;
 
 /**
  * The state of a replica after a simulated failure:
- * - `leads`: the leader, or the only member that can become the leader
- * - `follows`: a voter that is directly connected to the leader
+ * - `leader`: the leader, or the only member that can become the leader
+ * - `follower`: a voter that is directly connected to the leader
  * - `undecided`: works or fails, depending on which member is elected
- * - `copies`: a learner that is directly connected to the leader
- * - `alone`: up, but without a leader
+ * - `learner`: a learner that is directly connected to the leader
+ * - `no-leader`: up, but without a leader
  * - `down`: not running
  */
-export const PREDICTED_STATES = ['leads', 'follows', 'undecided', 'copies', 'alone', 'down'] as const;
+export const PREDICTED_STATES = ['leader', 'follower', 'undecided', 'learner', 'no-leader', 'down'] as const;
 export const ReplicaPredictionSchema = z.object({
   id: MemberIdSchema,
   name: z.string(),

@@ -56,6 +56,6 @@ export const RemoveNodeInputSchema = nodeKind.deleteSchema.extend({
   confirm: z.string().max(64).optional().describe('The node name, as confirmation. Required with `force`.'),
 });
 export type RemoveNodeInput = z.output<typeof RemoveNodeInputSchema>;
-/** `forgotten` lists the names of the VMs that were removed from the cluster with the node. */
-export const RemoveNodeOutputSchema = z.object({ name: z.string(), forgotten: z.array(z.string()) });
+/** `removedVms` lists the names of the VMs that were removed from the cluster with the node. */
+export const RemoveNodeOutputSchema = z.object({ name: z.string(), removedVms: z.array(z.string()) });
 export type RemoveNodeOutput = z.infer<typeof RemoveNodeOutputSchema>;

@@ -19,10 +19,10 @@ export const PoolVolumeSchema = z.object({
   /** The node that stores the volume, or null if the pool is shared. */
   node: z.string().nullable(),
   /**
-   * An `appeared` volume was not created by Quorate and is new in the last scan or since then. A `missing` volume does
+   * A `new` volume was not created by Quorate, and was first seen in the last scan or later. A `missing` volume does
    * not exist, although a VM needs it or a scan had seen it.
    */
-  state: z.enum(['present', 'appeared', 'missing']),
+  state: z.enum(['present', 'new', 'missing']),
   /** Null if the volume belongs to nothing that the cluster knows. */
   owner: z.object({ kind: z.enum(['vm', 'image']), name: z.string() }).nullable(),
   format: z.enum(['qcow2', 'raw']).nullable(),
@@ -126,7 +126,7 @@ export const poolKind = defineKind({
     /** The names of the VMs that have a volume in the pool. */
     vms: z.array(z.string()),
     /** The time of the last scan, and the numbers of new and missing volumes that it found. */
-    lastScan: z.object({ at: z.string(), appeared: z.number(), missing: z.number() }).nullable(),
+    lastScan: z.object({ at: z.string(), discovered: z.number(), missing: z.number() }).nullable(),
   },
 });
 export type Pool = ResourceOf<typeof poolKind>;
@@ -145,17 +145,17 @@ export type DeletePoolInput = z.output<typeof DeletePoolInputSchema>;
 export const PoolTaskSchema = z.object({ name: z.string(), jobId: JobIdSchema });
 export type PoolTask = z.infer<typeof PoolTaskSchema>;
 /**
- * The result of a pool scan job. `first` lists some of the volume names in each category. `unanswered` lists the nodes
+ * The result of a pool scan job. `first` lists some of the volume names in each category. `skippedNodes` lists the nodes
  * that were skipped because they did not respond.
  */
 export const PoolScanResultSchema = z.object({
   pool: z.string(),
   volumes: z.number(),
-  appeared: z.number(),
+  discovered: z.number(),
   missing: z.number(),
-  first: z.object({ appeared: z.array(z.string()), missing: z.array(z.string()) }),
+  first: z.object({ discovered: z.array(z.string()), missing: z.array(z.string()) }),
   freeBytes: z.number(),
-  unanswered: z.array(z.string()),
+  skippedNodes: z.array(z.string()),
   tookMs: z.number(),
 });
 export type PoolScanResult = z.infer<typeof PoolScanResultSchema>;

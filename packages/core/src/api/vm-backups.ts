@@ -190,9 +190,9 @@ export const VmBackupScanResultSchema = z.object({
   /** The number of restic snapshots without a valid manifest. They are not listed as backups. */
   ignored: z.number(),
   /** The number of listed backups that no longer exist. */
-  gone: z.number(),
+  missing: z.number(),
   /** One message for each location that could not be scanned. */
-  unanswered: z.array(z.string()),
+  errors: z.array(z.string()),
   /** The reason if the object store is among those locations. */
   objectStoreError: z.string().nullable(),
 });

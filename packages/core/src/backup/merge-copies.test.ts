@@ -99,7 +99,7 @@ describe('mergeCopies', () => {
         verifications.map((verification, index) => makeEntry(`n${index}`, { verification, currentAtMs: T0 + index })),
         view,
       )[0];
-    expect(mergeWithVerifications(null, verification(T0, 'failed'))?.state).toBe('not-yet');
+    expect(mergeWithVerifications(null, verification(T0, 'failed'))?.state).toBe('pending');
     expect(mergeWithVerifications(verification(T0), verification(T0, 'failed'), null)).toMatchObject({
       state: 'verified',
       currentAt: '2026-06-06T03:15:00.002Z',
@@ -162,7 +162,7 @@ describe('copies on removed replicas', () => {
       ],
       now,
     );
-    expect([newer?.state, newer?.copies[0]?.isReplicaRemoved, older?.state]).toEqual(['not-yet', true, 'verified']);
+    expect([newer?.state, newer?.copies[0]?.isReplicaRemoved, older?.state]).toEqual(['pending', true, 'verified']);
     const snapshots = [newer, older].flatMap((entry) => entry ?? []);
     expect(computeBackupStatus([], snapshots, T0 + 10 * HOUR)).toMatchObject({
       newestVerifiedAgeMs: 10 * HOUR,

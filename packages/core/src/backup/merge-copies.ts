@@ -21,7 +21,7 @@ export type CatalogView = Lineage & {
 type Copy = Snapshot['copies'][number];
 
 /** Verification states, best first. A snapshot has the best state of any of its copies. */
-const STATES = ['verified', 'not-yet', 'failed'] as const satisfies readonly Snapshot['state'][];
+const STATES = ['verified', 'pending', 'failed'] as const satisfies readonly Snapshot['state'][];
 
 /**
  * Groups catalog records into snapshots, newest first. Files with the same name but different checksums are different
@@ -82,13 +82,13 @@ const toSnapshot = (entries: readonly CatalogEntry[], view: CatalogView): Snapsh
     state:
       STATES.find((state) =>
         copies.some(({ verification, isReplicaRemoved }) => isReplicaRemoved !== true && verification.state === state),
-      ) ?? 'not-yet',
+      ) ?? 'pending',
   };
 };
 
 const toCopyVerification = (verification: Verification | null): Copy['verification'] =>
   verification === null
-    ? { state: 'not-yet', at: null, checks: [], restoreMs: null }
+    ? { state: 'pending', at: null, checks: [], restoreMs: null }
     : {
         state: isVerified(verification) ? 'verified' : 'failed',
         at: iso(verification.atMs),

@@ -41,7 +41,7 @@ const snapshot = (
   generation: 1,
   durationMs: 1,
   copies,
-  state: copies.some(({ verification }) => verification.state === 'verified') ? 'verified' : 'not-yet',
+  state: copies.some(({ verification }) => verification.state === 'verified') ? 'verified' : 'pending',
   ...overrides,
 });
 const makeState = (
@@ -128,7 +128,7 @@ describe('planUploads', () => {
   it('selects locally verified snapshots that are not uploaded yet, newest first', () => {
     const snapshots = [
       snapshot(4),
-      snapshot(3, [makeCopy('n1', 'not-yet')]),
+      snapshot(3, [makeCopy('n1', 'pending')]),
       snapshot(2, [makeCopy('n1', 'failed')]),
       snapshot(1),
       snapshot(0, [makeCopy(LOCATION), makeCopy('n1')]),

@@ -24,13 +24,13 @@ const snapshot = (
   isOfThisCluster: true,
   generation: 1,
   durationMs: 1,
-  copies: Object.entries(copies).map(([replica, { state = 'not-yet', isReachable = true }]) => ({
+  copies: Object.entries(copies).map(([replica, { state = 'pending', isReachable = true }]) => ({
     replica,
     copiedFrom: null,
     isReachable,
     verification: { state, at: null, checks: [], restoreMs: null },
   })),
-  state: Object.values(copies).some(({ state }) => state === 'verified') ? 'verified' : 'not-yet',
+  state: Object.values(copies).some(({ state }) => state === 'verified') ? 'verified' : 'pending',
   ...overrides,
 });
 const makeRetention = (newest: number) => ({ newest, hourly: 0, daily: 0, weekly: 0, monthly: 0 });

@@ -34,7 +34,7 @@ describe('simulateLinks', () => {
       candidateIds: ['a', 'b', 'c'],
       needsElection: false,
     });
-    expect(predict('*VVV', { cut: 'ab' })).toEqual(['leads', 'alone', 'follows']);
+    expect(predict('*VVV', { cut: 'ab' })).toEqual(['leader', 'no-leader', 'follower']);
     expect(report).toMatchObject({ reachable: 3, hasQuorum: true });
   });
 
@@ -53,26 +53,26 @@ describe('simulateLinks', () => {
       { memberIds: ['b', 'c'], voters: 2, hasQuorum: true },
       { memberIds: ['a'], voters: 1, hasQuorum: false },
     ]);
-    expect(predict('*VVV', { cut: 'ab ac' })).toEqual(['alone', 'follows', 'follows']);
+    expect(predict('*VVV', { cut: 'ab ac' })).toEqual(['no-leader', 'follower', 'follower']);
   });
 
   it('elects the hub of a star topology, which is the only candidate', () => {
     const star = { cut: 'ab ac ad bc bd cd' };
     expect(simulate('*VVVVV', star)).toMatchObject({ leaderId: 'e', candidateIds: ['e'], needsElection: true });
-    expect(predict('*VVVVV', star)).toEqual(['follows', 'follows', 'follows', 'follows', 'leads']);
+    expect(predict('*VVVVV', star)).toEqual(['follower', 'follower', 'follower', 'follower', 'leader']);
     expect(simulate('*VVVVV', star).report.toleranceNow).toBe(0);
   });
 
   it('reports a replica as undecided if it cannot reach one of the candidates', () => {
     const { replicas } = simulate('*VVVV', { down: 'a', cut: 'bL' });
-    expect(replicas.map(({ prediction }) => prediction)).toEqual(['down', 'follows', 'follows', 'follows']);
+    expect(replicas.map(({ prediction }) => prediction)).toEqual(['down', 'follower', 'follower', 'follower']);
     // b, c, d and e can all win. The link between b and d is cut, so if either wins, the other has no leader.
     expect(predict('*VVVVV', { down: 'a', cut: 'bd' })).toEqual([
       'down',
       'undecided',
-      'follows',
+      'follower',
       'undecided',
-      'follows',
+      'follower',
     ]);
   });
 
@@ -88,8 +88,8 @@ describe('simulateLinks', () => {
   });
 
   it('lets a learner replicate while it reaches the leader, but never makes it a candidate', () => {
-    expect(predict('*VVVL')).toEqual(['leads', 'follows', 'follows', 'copies']);
-    expect(predict('*VVVL', { cut: 'ad' })).toEqual(['leads', 'follows', 'follows', 'alone']);
+    expect(predict('*VVVL')).toEqual(['leader', 'follower', 'follower', 'learner']);
+    expect(predict('*VVVL', { cut: 'ad' })).toEqual(['leader', 'follower', 'follower', 'no-leader']);
     expect(simulate('*VL').candidateIds).toEqual(['a']);
   });
 
@@ -166,7 +166,7 @@ describe('simulateLinks on random clusters', () => {
     check((input, { leaderId, replicas }) => {
       for (const replica of replicas)
         if (leaderId !== null && isCut(input, replica.id, leaderId))
-          expect(['alone', 'down', 'undecided']).toContain(replica.prediction);
+          expect(['no-leader', 'down', 'undecided']).toContain(replica.prediction);
     }));
 
   it('never improves when another link is cut', () =>

@@ -100,8 +100,8 @@ const predictState = (
   { leaders, reachableLeaders }: Leaders,
 ): ReplicaPrediction['prediction'] => {
   if (!topology.up.includes(member)) return 'down';
-  if (leaders.length === 1 && leaders[0] === member) return 'leads';
-  if (reachableLeaders.length === 0) return 'alone';
+  if (leaders.length === 1 && leaders[0] === member) return 'leader';
+  if (reachableLeaders.length === 0) return 'no-leader';
   if (reachableLeaders.length < leaders.length) return 'undecided';
-  return member.role === 'voter' ? 'follows' : 'copies';
+  return member.role === 'voter' ? 'follower' : 'learner';
 };

@@ -2,11 +2,7 @@
 import type { QuorumReport, ReplicaPrediction, SimulatedGroup } from '../api/cluster';
 import type { QuorumMember } from './quorum';
 
-/**
- * One replica's simulated outcome. The `prediction` is `leads` (the leader), `follows` (a voter that reaches the
- * leader), `copies` (a non-voter that reaches the leader), `undecided` (depends on the election), `alone` (reaches no
- * leader) or `down`.
- */
+/** One replica's simulated outcome. `PREDICTED_STATES` explains the values of `prediction`. */
 type ReplicaFacts = {
   readonly member: QuorumMember;
   readonly prediction: ReplicaPrediction['prediction'];
@@ -17,17 +13,17 @@ type ReplicaFacts = {
 /** Describes what a replica can still do. */
 export const describeAbility = ({ member, prediction, reachableLeaders }: ReplicaFacts): string => {
   switch (prediction) {
-    case 'leads':
+    case 'leader':
       return 'Is the leader. Serves reads and writes, and replicates the writes to the other members.';
-    case 'follows':
+    case 'follower':
       return reachableLeaders.includes(member)
         ? 'Keeps serving reads and writes, and can become the leader.'
         : 'Keeps serving reads and writes.';
     case 'undecided':
       return `Stays available only if ${joinWithOr(reachableLeaders.map(displayName))} wins the election.`;
-    case 'copies':
+    case 'learner':
       return 'Keeps replicating data, but does not vote.';
-    case 'alone':
+    case 'no-leader':
       return member.role !== 'voter'
         ? 'Cannot reach a leader, so its data becomes stale.'
         : 'Cannot reach a leader. Rejects writes and linearizable reads, and serves its last known data.';
@@ -39,16 +35,16 @@ export const describeAbility = ({ member, prediction, reachableLeaders }: Replic
 /** Describes what a client that is connected to the replica experiences. */
 export const describeClient = ({ member, prediction }: ReplicaFacts): string => {
   switch (prediction) {
-    case 'leads':
-    case 'follows':
+    case 'leader':
+    case 'follower':
       return 'All requests succeed.';
     case 'undecided':
       return 'Writes succeed or fail, depending on which voter wins the election.';
-    case 'copies':
+    case 'learner':
       return member.role === 'standby'
         ? 'All requests succeed. The standby forwards writes to the leader.'
         : 'Reads succeed. Writes fail, because a learner does not forward them to the leader.';
-    case 'alone':
+    case 'no-leader':
       return member.role === 'learner'
         ? 'Reads return the last known data of the replica. Writes fail.'
         : 'Reads return the last known data of the replica. Writes fail, and the client retries on another replica.';

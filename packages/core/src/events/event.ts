@@ -68,7 +68,7 @@ export const EVENT_TYPES = [
   'pool.created',
   'pool.changed',
   'pool.deleted',
-  'pool.volumes-appeared',
+  'pool.volumes-discovered',
   'pool.volumes-missing',
   'image.added',
   'image.rejected',

@@ -73,7 +73,7 @@ export const fakeNodes = (hasSampleData = false): ApiServices['nodes'] => {
         });
       if (get(name).status.used.vms > 0 && !force)
         throw new AppError('IN_USE', { message: `node ${name} still has VMs` });
-      return { ...(await service.delete(input, mutation)), forgotten: [] };
+      return { ...(await service.delete(input, mutation)), removedVms: [] };
     },
   };
 };

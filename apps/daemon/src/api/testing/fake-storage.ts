@@ -49,7 +49,7 @@ const VOLUMES: PoolVolume[] = [
     owner: { kind: 'vm', name: 'web1' },
     base: 'image-debian-13@5f1c2d3e4a5b6c7d.qcow2',
   },
-  { name: 'by-hand.qcow2', state: 'appeared', owner: null },
+  { name: 'by-hand.qcow2', state: 'new', owner: null },
   { name: 'old.raw', state: 'missing', owner: null, format: null, sizeBytes: null, virtualBytes: null },
 ].map(
   (volume) =>
@@ -88,7 +88,7 @@ export const fakePools = (hasSampleData = false, job = defaultJob): ApiServices[
       supportsLocks: false,
       nodes: [...readyOnNodes(NODES.slice(0, 2)), { node: 'quorate-2', ...unusable }],
       vms: ['web1'],
-      lastScan: { at: new Date().toISOString(), appeared: 1, missing: 1 },
+      lastScan: { at: new Date().toISOString(), discovered: 1, missing: 1 },
     },
   );
   const pools = createFakeResources(poolKind, {
@@ -114,7 +114,7 @@ export const fakePools = (hasSampleData = false, job = defaultJob): ApiServices[
     },
     scan: async (name) => {
       const pool = pools.get(name);
-      const lastScan = { at: new Date().toISOString(), appeared: 0, missing: 0 };
+      const lastScan = { at: new Date().toISOString(), discovered: 0, missing: 0 };
       pools.set(name, { ...pool, status: { ...pool.status, lastScan } });
       return { name, jobId: await job('storage-pool.scan', { pool: name }) };
     },

@@ -14,7 +14,7 @@ import {
 const NOW = Date.parse('2026-11-21T12:00:00.000Z');
 const createSnapshot = (
   takenAt: string,
-  state: 'verified' | 'not-yet' | 'failed' = 'verified',
+  state: 'verified' | 'pending' | 'failed' = 'verified',
   currentAt = takenAt,
 ) => ({
   takenAt,
@@ -44,7 +44,7 @@ describe('computeCoverage', () => {
       [
         createSnapshot('2026-11-20T18:00:00.000Z', 'failed'),
         createSnapshot('2026-11-20T12:00:00.000Z'),
-        createSnapshot('2026-11-20T06:00:00.000Z', 'not-yet'),
+        createSnapshot('2026-11-20T06:00:00.000Z', 'pending'),
       ],
       NOW,
     );
@@ -53,7 +53,7 @@ describe('computeCoverage', () => {
       findDay(computeCoverage([createSnapshot('2026-11-20T18:00:00.000Z', 'failed')], NOW), '2026-11-20')?.state,
     ).toBe('failed');
     expect(
-      findDay(computeCoverage([createSnapshot('2026-11-20T18:00:00.000Z', 'not-yet')], NOW), '2026-11-20')?.state,
+      findDay(computeCoverage([createSnapshot('2026-11-20T18:00:00.000Z', 'pending')], NOW), '2026-11-20')?.state,
     ).toBe('unverified');
   });
 
@@ -90,7 +90,7 @@ describe('calendar text', () => {
     expect(
       describeCoverage(
         computeCoverage(
-          [createSnapshot('2026-11-20T12:00:00.000Z', 'not-yet'), createSnapshot('2026-11-19T12:00:00.000Z', 'failed')],
+          [createSnapshot('2026-11-20T12:00:00.000Z', 'pending'), createSnapshot('2026-11-19T12:00:00.000Z', 'failed')],
           NOW,
         ),
       ),

@@ -6,7 +6,7 @@ const read = (query: string) => readSnapshotFilter(new URLSearchParams(query));
 
 describe('readSnapshotFilter', () => {
   it('reads the state and day and ignores invalid values', () => {
-    expect(read('state=not-yet&day=2026-11-21')).toEqual({ state: 'not-yet', day: '2026-11-21' });
+    expect(read('state=pending&day=2026-11-21')).toEqual({ state: 'pending', day: '2026-11-21' });
     expect(read('state=lost&day=yesterday&name=x')).toEqual({});
     expect(hasSnapshotFilter(read('state=failed'))).toBe(true);
     expect(hasSnapshotFilter(read('name=x'))).toBe(false);

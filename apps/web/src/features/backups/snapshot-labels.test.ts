@@ -8,7 +8,7 @@ describe('describeSnapshotState', () => {
   it('states how many copies passed verification', () => {
     expect(describeSnapshotState(createSnapshot(AT))).toBe('passed a test restore');
     expect(
-      describeSnapshotState(createSnapshot(AT, { copies: [createCopy('r1'), createCopy('r2', {}, 'not-yet')] })),
+      describeSnapshotState(createSnapshot(AT, { copies: [createCopy('r1'), createCopy('r2', {}, 'pending')] })),
     ).toBe('1 of 2 copies passed a test restore');
   });
 
@@ -19,12 +19,12 @@ describe('describeSnapshotState', () => {
   });
 
   it('distinguishes a pending verification from offline replicas', () => {
-    expect(describeSnapshotState(createSnapshot(AT, { state: 'not-yet' }))).toBe(
+    expect(describeSnapshotState(createSnapshot(AT, { state: 'pending' }))).toBe(
       'the backup is waiting for a test restore',
     );
     expect(
       describeSnapshotState(
-        createSnapshot(AT, { state: 'not-yet', copies: [createCopy('r1', { isReachable: false }, 'not-yet')] }),
+        createSnapshot(AT, { state: 'pending', copies: [createCopy('r1', { isReachable: false }, 'pending')] }),
       ),
     ).toBe('all replicas with a copy are offline');
   });
@@ -40,6 +40,6 @@ describe('getLatestRestoreMs', () => {
       measured('r3', '2026-11-22T03:16:00.000Z', null),
     ];
     expect(getLatestRestoreMs({ copies })).toBe(1_400);
-    expect(getLatestRestoreMs({ copies: [createCopy('r1', {}, 'not-yet')] })).toBeNull();
+    expect(getLatestRestoreMs({ copies: [createCopy('r1', {}, 'pending')] })).toBeNull();
   });
 });

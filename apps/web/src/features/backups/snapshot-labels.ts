@@ -6,11 +6,11 @@ export type SnapshotState = Snapshot['state'];
 type Copy = Snapshot['copies'][number];
 export type SnapshotCheck = Copy['verification']['checks'][number];
 
-export const SNAPSHOT_STATES = ['verified', 'not-yet', 'failed'] as const satisfies readonly SnapshotState[];
+export const SNAPSHOT_STATES = ['verified', 'pending', 'failed'] as const satisfies readonly SnapshotState[];
 
 export const stateStyles = {
   verified: { tone: 'ok', label: 'Verified' },
-  'not-yet': { tone: 'neutral', label: 'Not verified' },
+  'pending': { tone: 'neutral', label: 'Not verified' },
   failed: { tone: 'critical', label: 'Failed' },
 } as const satisfies Record<SnapshotState, { readonly tone: Tone; readonly label: string }>;
 
@@ -49,7 +49,7 @@ export const describeSnapshotState = (snapshot: Pick<Snapshot, 'state' | 'copies
       : `${count} of ${snapshot.copies.length} copies passed a test restore`;
   }
   if (snapshot.copies.every(({ isReachable }) => !isReachable)) return 'all replicas with a copy are offline';
-  if (snapshot.state === 'not-yet') return 'the backup is waiting for a test restore';
+  if (snapshot.state === 'pending') return 'the backup is waiting for a test restore';
   const failed = snapshot.copies
     .flatMap(({ verification }) => verification.checks)
     .find(({ outcome }) => outcome === 'failed');

@@ -6,7 +6,7 @@ const copy = (at: string | null, restoreMs: number | null): Snapshot['copies'][n
   replica: 'r1',
   copiedFrom: null,
   isReachable: true,
-  verification: { state: restoreMs === null ? 'not-yet' : 'verified', at, checks: [], restoreMs },
+  verification: { state: restoreMs === null ? 'pending' : 'verified', at, checks: [], restoreMs },
 });
 
 describe('estimateOpenTimeMs', () => {

@@ -26,7 +26,7 @@ describe('findReachableReplica', () => {
 });
 
 describe('listReplicasWithOtherCopies', () => {
-  const copy = (replica: string, state: 'verified' | 'failed' | 'not-yet' = 'verified', isReachable = true) => ({
+  const copy = (replica: string, state: 'verified' | 'failed' | 'pending' = 'verified', isReachable = true) => ({
     replica,
     copiedFrom: null,
     isReachable,
@@ -36,7 +36,7 @@ describe('listReplicasWithOtherCopies', () => {
   it('lists the other reachable replicas whose copies have not failed verification', () => {
     expect(
       listReplicasWithOtherCopies(
-        { copies: [copy('r1'), copy('r2', 'failed'), copy('r3', 'verified', false), copy('r4', 'not-yet')] },
+        { copies: [copy('r1'), copy('r2', 'failed'), copy('r3', 'verified', false), copy('r4', 'pending')] },
         'r1',
       ),
     ).toEqual(['r4']);

@@ -103,13 +103,13 @@ export const PoolsPanel = () => {
   );
 };
 
-const ScanResultNotice = ({ pool, volumes, appeared, missing, unanswered }: PoolScanResult) => (
+const ScanResultNotice = ({ pool, volumes, discovered, missing, skippedNodes }: PoolScanResult) => (
   <Notice
-    tone={missing > 0 || unanswered.length > 0 ? 'warning' : 'ok'}
+    tone={missing > 0 || skippedNodes.length > 0 ? 'warning' : 'ok'}
     role="status"
-    title={`Storage pool ${pool} has ${formatPlural(volumes, 'volume')}: ${appeared} new, ${missing} missing`}
+    title={`Storage pool ${pool} has ${formatPlural(volumes, 'volume')}: ${discovered} new, ${missing} missing`}
   >
-    {unanswered.length > 0 && <p>These nodes did not respond and were skipped: {formatList(unanswered)}.</p>}
+    {skippedNodes.length > 0 && <p>These nodes did not respond and were skipped: {formatList(skippedNodes)}.</p>}
   </Notice>
 );
 
@@ -145,7 +145,7 @@ const PoolRow = ({ pool, onAction }: { readonly pool: Pool; readonly onAction: (
         {lastScan ? <RelativeTime at={lastScan.at} /> : <span className="text-faint">never</span>}
         {lastScan && (
           <span className={`block text-xs ${lastScan.missing > 0 ? 'text-critical' : 'text-soft'}`}>
-            {lastScan.appeared} new, {lastScan.missing} missing
+            {lastScan.discovered} new, {lastScan.missing} missing
           </span>
         )}
       </Cell>
@@ -240,7 +240,7 @@ const PoolCapacity = ({ metadata: { name, isBuiltIn }, spec: { shared }, status:
   );
 };
 
-const VOLUME_SORT_ORDER = { missing: 0, appeared: 1, present: 2 } as const satisfies Record<
+const VOLUME_SORT_ORDER = { missing: 0, new: 1, present: 2 } as const satisfies Record<
   PoolVolume['state'],
   number
 >;
@@ -295,8 +295,8 @@ const VolumeRow = ({ name, node, state, owner, sizeBytes, virtualBytes, base }: 
       {base && <span className="block text-xs wrap-anywhere text-soft">backing file: {base}</span>}
     </RowHead>
     <Cell>
-      <StatusLabel tone={state === 'missing' ? 'critical' : state === 'appeared' ? 'info' : 'ok'}>
-        {state === 'appeared' ? 'new' : state}
+      <StatusLabel tone={state === 'missing' ? 'critical' : state === 'new' ? 'info' : 'ok'}>
+        {state}
       </StatusLabel>
     </Cell>
     <Cell>

@@ -9,11 +9,11 @@ import { isAddedMember, isSamePair, type Scenario, type SimulationResult } from 
 
 /** The label and color for each simulated state (`prediction`) of a replica. */
 export const PREDICTION_DISPLAY = {
-  leads: { tone: 'ok', label: 'Leader' },
-  follows: { tone: 'ok', label: 'Follower' },
-  copies: { tone: 'info', label: 'Replicating' },
+  'leader': { tone: 'ok', label: 'Leader' },
+  'follower': { tone: 'ok', label: 'Follower' },
+  'learner': { tone: 'info', label: 'Replicating' },
   undecided: { tone: 'warning', label: 'Uncertain' },
-  alone: { tone: 'warning', label: 'Read-only' },
+  'no-leader': { tone: 'warning', label: 'Read-only' },
   down: { tone: 'critical', label: 'Down' },
 } as const satisfies Record<ReplicaPrediction['prediction'], { readonly tone: Tone; readonly label: string }>;
 
@@ -43,9 +43,9 @@ export const drawSimulation = (
       label: replica.name,
       caption: isCandidate ? 'Candidate' : PREDICTION_DISPLAY[replica.prediction].label,
       variant: toNodeStyle(replica.prediction),
-      percent: replica.prediction === 'copies' ? 100 : null,
+      percent: replica.prediction === 'learner' ? 100 : null,
       isGhost: isAddedMember(replica.id),
-      isMuted: replica.prediction === 'alone' || replica.prediction === 'undecided',
+      isMuted: replica.prediction === 'no-leader' || replica.prediction === 'undecided',
     };
   });
   const isDown = (id: string): boolean =>
@@ -58,7 +58,7 @@ export const drawSimulation = (
 };
 
 const toNodeStyle = (prediction: ReplicaPrediction['prediction']): DrawnNode['variant'] => {
-  if (prediction === 'leads') return 'leader';
+  if (prediction === 'leader') return 'leader';
   if (prediction === 'down') return 'down';
-  return prediction === 'copies' ? 'learner' : 'voter';
+  return prediction === 'learner' ? 'learner' : 'voter';
 };

@@ -88,7 +88,7 @@ describe('choosing a replica for an existing snapshot', () => {
   });
 
   it('verifies on the requested replica, or else prefers a reachable, unverified copy', () => {
-    const all = copies(['n1', true, 'verified'], ['n2', false, 'not-yet'], ['n3', true, 'not-yet']);
+    const all = copies(['n1', true, 'verified'], ['n2', false, 'pending'], ['n3', true, 'pending']);
     expect([chooseVerifyReplica(all as Snapshot, null), chooseVerifyReplica(all as Snapshot, 'n2')]).toEqual([
       'n3',
       'n2',
@@ -98,7 +98,7 @@ describe('choosing a replica for an existing snapshot', () => {
   });
 
   it('never verifies a copy in an object store', () => {
-    const both = copies(['s3:b', true, 'not-yet'], ['n1', true, 'verified']);
+    const both = copies(['s3:b', true, 'pending'], ['n1', true, 'verified']);
     expect(chooseVerifyReplica(both as Snapshot, null)).toBe('n1');
     expect(() => chooseVerifyReplica(both as Snapshot, 's3:b')).toThrow('s3:b has no copy');
     expect(() => chooseVerifyReplica(copies(['s3:b', true, 'verified']) as Snapshot, null)).toThrow(

@@ -66,7 +66,7 @@ export const chooseVerifyReplica = ({ name, copies: all }: Snapshot, requested: 
     });
   }
   const reachable = copies.filter(({ isReachable }) => isReachable);
-  const best = reachable.find(({ verification }) => verification.state === 'not-yet') ?? reachable[0] ?? copies[0];
+  const best = reachable.find(({ verification }) => verification.state === 'pending') ?? reachable[0] ?? copies[0];
   return best?.replica ?? holders;
 };
 

@@ -29,10 +29,10 @@ const snapshot: Snapshot = {
       replica: 'n1',
       copiedFrom: null,
       isReachable: true,
-      verification: { state: 'not-yet', at: null, checks: [], restoreMs: null },
+      verification: { state: 'pending', at: null, checks: [], restoreMs: null },
     },
   ],
-  state: 'not-yet',
+  state: 'pending',
 };
 const manifest = {
   v: 1,
@@ -132,7 +132,7 @@ describe('backups REST API', () => {
       nextCursor: NAME,
     });
     expect(calls).toEqual([{ limit: 3, cursor: NAME }]);
-    expect(await (await call('GET', `/${NAME}`)).json()).toMatchObject({ snapshot: { state: 'not-yet' } });
+    expect(await (await call('GET', `/${NAME}`)).json()).toMatchObject({ snapshot: { state: 'pending' } });
     expect(await (await call('GET', '/status')).json()).toMatchObject({
       status: { newestVerifiedAgeMs: 5, targetAgeMs: 9 },
     });

@@ -73,7 +73,7 @@ export const createSnapshotBeforeUpgrade = (
         .flatMap(({ verification }) => verification.checks)
         .find(({ outcome }) => outcome === 'failed');
       return {
-        state: state === 'not-yet' ? 'in-progress' : state,
+        state: state === 'pending' ? 'in-progress' : state,
         name,
         reason: failed === undefined ? '' : `${failed.check}: ${failed.detail}`,
       };

@@ -53,7 +53,7 @@ const addRecord = async (deps: BackupsDeps, record: VmBackupRecord, { records, s
 const removeRecords = async (deps: BackupsDeps, missing: readonly VmBackupRecord[], { result, signal }: Scan) => {
   for (const record of missing.filter(({ phase }) => phase === 'kept')) {
     const change = (current: VmBackupRecord) => (current.work === null ? null : undefined);
-    if ((await updateBackupRecord(deps, { record, change }, signal)) === null) result.gone += 1;
+    if ((await updateBackupRecord(deps, { record, change }, signal)) === null) result.missing += 1;
   }
 };
 
@@ -144,7 +144,7 @@ export const scanBackups = async (deps: BackupsDeps, run: JobRun): Promise<VmBac
   const scan: Scan = {
     records,
     signal,
-    result: { found: 0, unsupported: 0, ignored: 0, gone: 0, unanswered: [], objectStoreError: null },
+    result: { found: 0, unsupported: 0, ignored: 0, missing: 0, errors: [], objectStoreError: null },
   };
   const failures = new Set<string>();
   const attempt = (place: BackupLocation, step: Promise<void>): Promise<unknown> => {
@@ -164,5 +164,5 @@ export const scanBackups = async (deps: BackupsDeps, run: JobRun): Promise<VmBac
   for (const location of locations) await attempt(location.place, scanRepositories(location));
   const { unsupported } = scan.result;
   if (unsupported > 0) run.log(describeUnsupportedBackups(unsupported), 'note');
-  return { ...scan.result, unanswered: [...failures] };
+  return { ...scan.result, errors: [...failures] };
 };

@@ -75,7 +75,7 @@ const ScanRecordSchema = z.object({
   jobId: z.string(),
   at: z.string(),
   unknownVolumes: z.array(z.string()),
-  appeared: z.array(z.string()),
+  discovered: z.array(z.string()),
   missing: z.array(z.string()),
 });
 export type ScanRecord = z.infer<typeof ScanRecordSchema>;

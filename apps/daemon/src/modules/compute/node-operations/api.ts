@@ -226,5 +226,5 @@ const deleteNode = async (
     if (forgotten.length > 0) audit.change({ after: { forgotten } });
     return hasMore ? deleteBatch(forgotten) : forgotten;
   };
-  return { name, forgotten: await deleteBatch([], resourceVersion) };
+  return { name, removedVms: await deleteBatch([], resourceVersion) };
 };

@@ -145,7 +145,7 @@ const summarizeScans = (scans: readonly ScanRecord[]): Pool['status']['lastScan'
     ? null
     : {
         at: lastScanAt,
-        appeared: scans.flatMap(({ appeared }) => appeared).length,
+        discovered: scans.flatMap(({ discovered }) => discovered).length,
         missing: scans.flatMap(({ missing }) => missing).length,
       };
 };

@@ -139,7 +139,7 @@ const classifyVolumes = (
   return [
     ...volumes.map((found): PoolVolume => {
       const owner = findOwner(found.name);
-      return { ...found, node, owner, state: owner === null && !unowned.has(found.name) ? 'appeared' : 'present' };
+      return { ...found, node, owner, state: owner === null && !unowned.has(found.name) ? 'new' : 'present' };
     }),
     ...[...expected].flatMap((name) =>
       names.has(name) || !isComplete ? [] : [{ ...missingVolume, name, owner: findOwner(name) }],
@@ -177,7 +177,7 @@ const listDirectories = async (
 /** Lists a pool for display. Volumes that the last scan found to be new or missing are still shown that way. */
 export const listPoolVolumes: typeof listDirectories = async (...args) =>
   (await listDirectories(...args)).map(({ volumes, ...listing }) => {
-    const appeared = new Set(listing.last?.value.appeared);
+    const discovered = new Set(listing.last?.value.discovered);
     const names = new Set(volumes.map(({ name }) => name));
     const gone = (listing.isComplete ? (listing.last?.value.missing ?? []) : []).filter((name) => !names.has(name));
     const missingVolume = {
@@ -191,8 +191,8 @@ export const listPoolVolumes: typeof listDirectories = async (...args) =>
     } as const;
     const marked = volumes.map(
       (volume): PoolVolume =>
-        volume.state === 'present' && volume.owner === null && appeared.has(volume.name)
-          ? { ...volume, state: 'appeared' }
+        volume.state === 'present' && volume.owner === null && discovered.has(volume.name)
+          ? { ...volume, state: 'new' }
           : volume,
     );
     return { ...listing, volumes: [...marked, ...gone.map((name) => ({ ...missingVolume, name }))] };
@@ -213,7 +213,7 @@ const saveScan = async (
       .filter(predicate)
       .slice(0, MAX_STORED_NAMES)
       .map(({ name }) => name);
-  const appeared = namesWhere(({ state }) => state === 'appeared');
+  const discovered = namesWhere(({ state }) => state === 'new');
   const missing = namesWhere(({ state }) => state === 'missing');
   const unowned = namesWhere(({ state, owner }) => state !== 'missing' && owner === null);
   const record: ScanRecord = {
@@ -223,7 +223,7 @@ const saveScan = async (
     jobId: run.id,
     at: new Date(deps.clock.now()).toISOString(),
     unknownVolumes: unowned,
-    appeared,
+    discovered,
     missing,
   };
   const { scans } = deps.store;
@@ -235,11 +235,11 @@ const saveScan = async (
   if (!(await commit(deps, txn, { signal: run.signal })).ok) return record;
   const newlyMissing = missing.filter((name) => !last?.value.missing.includes(name));
   const where = node === null ? '' : ` on ${node}`;
-  if (appeared.length > 0)
+  if (discovered.length > 0)
     deps.events.record({
-      type: 'pool.volumes-appeared',
+      type: 'pool.volumes-discovered',
       subject: pool,
-      detail: `New volumes found${where}: ${formatNames(appeared)}`,
+      detail: `New volumes found${where}: ${formatNames(discovered)}`,
     });
   if (newlyMissing.length > 0)
     deps.events.record({
@@ -286,16 +286,16 @@ export const scanPool = async (deps: PoolsDeps, name: string, run: JobRun): Prom
       )
     ).freeBytes;
   }
-  const appeared = records.flatMap((record) => record.appeared);
+  const discovered = records.flatMap((record) => record.discovered);
   const missing = records.flatMap((record) => record.missing);
   return {
     pool: name,
     volumes: listings.flatMap(({ volumes }) => volumes).filter(({ state }) => state !== 'missing').length,
-    appeared: appeared.length,
+    discovered: discovered.length,
     missing: missing.length,
-    first: { appeared: appeared.slice(0, MAX_REPORTED_NAMES), missing: missing.slice(0, MAX_REPORTED_NAMES) },
+    first: { discovered: discovered.slice(0, MAX_REPORTED_NAMES), missing: missing.slice(0, MAX_REPORTED_NAMES) },
     freeBytes,
-    unanswered: failed.flatMap(({ node }) => node ?? []),
+    skippedNodes: failed.flatMap(({ node }) => node ?? []),
     tookMs: Math.round(deps.clock.monotonic() - startedAt),
   };
 };

@@ -15,7 +15,7 @@ export const createCopy = (
   isReachable: true,
   verification: {
     state,
-    at: state === 'not-yet' ? null : '2026-11-21T03:16:00.000Z',
+    at: state === 'pending' ? null : '2026-11-21T03:16:00.000Z',
     checks:
       state === 'failed'
         ? [{ check: 'footer', outcome: 'failed', detail: 'the last 32 bytes are not the hash of the rest' }]
