@@ -1,6 +1,6 @@
 /**
  * Stores a node's VM records on disk: a directory with a `record.json` for each VM, and the fencing tokens of deleted
- * VMs in `forgotten.json`.
+ * VMs in `deleted-fences.json`.
  */
 import { mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -91,7 +91,7 @@ export const openRecordStore = async (root: string, logger: Logger) => {
   };
   const ids = (await readdir(root)).filter((name) => VmIdSchema.safeParse(name).success);
   const found = await Promise.all(ids.map((id) => read(join(vmDir(id), RECORD_FILE), RecordSchema)));
-  const deletedFencesFile = join(root, 'forgotten.json');
+  const deletedFencesFile = join(root, 'deleted-fences.json');
   let deletedFences = (await read(deletedFencesFile, z.array(z.tuple([z.string(), FenceSchema])))) ?? [];
   const withLock = createMutex();
 

@@ -19,7 +19,7 @@ describe('validateRecord', () => {
   it.each([
     [keys.admins, '{"v":1,"ids":[]}'],
     [keys.user('u'), '{"v":1}'],
-    [keys.jobs.own('abc12340v5000000001aaaabbbb'), 'not JSON'],
+    [keys.jobs.standalone('abc12340v5000000001aaaabbbb'), 'not JSON'],
     [keys.event('e'), '{}'],
     [keys.schedule('nightly'), '{"v":2}'],
     [keys.auditEntry(1), '[]'],

@@ -68,7 +68,7 @@ const KINDS = {
   restored: { rejection: CLUSTER_STATE_REASON },
   'suspension/state': { category: 'status' },
   'suspension/moved': { category: 'internal', restored: 'always-deleted' },
-  'suspension/place-mark': { category: 'internal', restored: 'always-deleted' },
+  'suspension/destination-marker': { category: 'internal', restored: 'always-deleted' },
 
   'access/users': { rejection: null },
   'access/credentials': {
@@ -173,7 +173,7 @@ const KINDS = {
   'jobs/queues': { rejection: null },
   'jobs/pages': { rejection: JOB_REASON },
   'jobs/completions': { rejection: JOB_REASON },
-  'jobs/own': { rejection: JOB_REASON },
+  'jobs/standalone': { rejection: JOB_REASON },
   'jobs/waiting': { rejection: JOB_REASON },
   'jobs/finished': { rejection: JOB_REASON },
   'jobs/quarantined': { rejection: JOB_REASON },
@@ -233,7 +233,7 @@ export const toForeignPath = (key: string): string => `${FOREIGN_PREFIX}${key}`;
 export const parseForeignKey = (path: string): string | null =>
   path.startsWith(FOREIGN_PREFIX) ? path.slice(FOREIGN_PREFIX.length) : null;
 
-/** Returns the kind of a record, such as "access/users", "jobs/own", "events" or "other". */
+/** Returns the kind of a record, such as "access/users", "jobs/standalone", "events" or "other". */
 export const getRecordKind = (path: string): string => {
   if (parseForeignKey(path) !== null) return FOREIGN_KIND;
   const [family = '', part] = path.split('/');

@@ -40,7 +40,7 @@ describe('redactRecord', () => {
     const record = {
       payload: { list: [`x ${SEALED} y`, 'qrt_api_abcdefghijkl'], key: '-----BEGIN RSA PRIVATE KEY-----\nabc' },
     };
-    expect(redactRecord('jobs/own/1', record)).toEqual({
+    expect(redactRecord('jobs/standalone/1', record)).toEqual({
       payload: { list: [`x ${REDACTED} y`, REDACTED], key: REDACTED },
     });
     expect(redactRecord('responses/o', { ciphertext: 'anything' })).toEqual({ ciphertext: REDACTED });

@@ -16,7 +16,7 @@ describe('individually restorable record kinds', () => {
     'access/setup',
     'access/credentials',
     'access/admins',
-    'jobs/own',
+    'jobs/standalone',
     'jobs/finished',
     'jobs/leases',
     'jobs/workers',

@@ -17,7 +17,7 @@ export const jobsRecords = {
   schedules: createDecoder(ScheduleRecordSchema),
   'jobs/pages': checkPage,
   'jobs/completions': endsCodec.decode,
-  'jobs/own': decodeJob,
+  'jobs/standalone': decodeJob,
   'jobs/waiting': decodeJob,
   'jobs/quarantined': decodeJob,
   'jobs/finished': decodeFinishedJob,

@@ -311,7 +311,7 @@ const toSettlement = (
   { id, digest, record }: OwnedMutation,
   outcome: Outcome,
 ): Parameters<IdempotencyStore['settle']>[2] => {
-  if (digest === null) return { kind: 'forgotten' };
+  if (digest === null) return { kind: 'deleted' };
   const response = toStoredResponse(deps, { id, digest, startedAtMs: record.value.startedAtMs, outcome });
   return response === null ? { kind: 'retry' } : { kind: 'completed', record: response };
 };

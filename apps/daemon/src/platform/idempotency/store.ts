@@ -69,12 +69,12 @@ export type MutationState =
 
 /**
  * What happens to the mutation record in the transaction that writes the audit entry. It is replaced by a stored
- * response (`completed`), marked for a retry (`retry`), or deleted (`forgotten`).
+ * response (`completed`), marked for a retry (`retry`), or deleted (`deleted`).
  */
 export type Settlement =
   | { readonly kind: 'completed'; readonly record: StoredResponse }
   | { readonly kind: 'retry' }
-  | { readonly kind: 'forgotten' };
+  | { readonly kind: 'deleted' };
 
 /** If `fence` is set and no longer holds, starting the mutation fails with `NOT_ACTIVE`. */
 type StartOptions = Pick<CommitOptions, 'signal'> & { readonly fence?: Fence | undefined };
@@ -114,7 +114,7 @@ const settle = (id: string, record: Stored<MutationRecord>, settlement: Settleme
   const key = keys.runningMutation(id);
   const deleteRecord: Op = { kind: 'delete', key };
   const toOps = (outcome: Settlement): Op[] => {
-    if (outcome.kind === 'forgotten') return [deleteRecord];
+    if (outcome.kind === 'deleted') return [deleteRecord];
     if (outcome.kind === 'retry') return [put(id, { ...record.value, phase: 'retry' }, record.lease)];
     return [
       deleteRecord,

@@ -42,7 +42,7 @@ export const createSweep = (deps: SweepDeps): ((signal: AbortSignal) => Promise<
     for (const { id, record } of running) {
       if (nowMs - (firstSeenAtMs.get(`${id} ${record.value.tryId}`) ?? nowMs) < ABANDONED_MS) continue;
       const entry = { ...record.value.entry, before: null, after: null, result: 'unknown' as const, code: null };
-      const settlement = record.value.digest === null ? ({ kind: 'forgotten' } as const) : ({ kind: 'retry' } as const);
+      const settlement = record.value.digest === null ? ({ kind: 'deleted' } as const) : ({ kind: 'retry' } as const);
       if ((await deps.appendAudit(entry, deps.store.settle(id, record, settlement), { signal })).ok) recorded += 1;
     }
     return recorded;

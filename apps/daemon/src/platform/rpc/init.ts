@@ -164,11 +164,11 @@ export type ProcedureMeta = {
   readonly acceptsCookie?: boolean;
   /**
    * How a mutation is recorded:
-   * - `once` (default): it is audited, and a retry with the same idempotency key gets the stored response.
+   * - `idempotent` (default): it is audited, and a retry with the same idempotency key gets the stored response.
    * - `audit-only`: it is audited, but its response is never stored.
    * - `never`: it is not recorded, because it changes nothing that affects other users.
    */
-  readonly record?: 'once' | 'audit-only' | 'never';
+  readonly record?: 'idempotent' | 'audit-only' | 'never';
   /**
    * Set if the mutation makes all its changes in one transaction, whose first write is a value that no other writer
    * produces. The mutation passes that transaction to `idempotency.deferTxn`, if present. The audit entry and the

@@ -127,7 +127,7 @@ const runAudited = async (
   const details: AuditDetails = { ...NO_AUDIT_DETAILS };
   const audit = createAuditNotes(details);
   // Public procedures return sessions, so their responses are never stored, even for an authenticated caller.
-  const record = meta?.record ?? (meta?.access === 'open' ? 'audit-only' : 'once');
+  const record = meta?.record ?? (meta?.access === 'open' ? 'audit-only' : 'idempotent');
   const { mutations } = requireServices(ctx);
   const rejection = mutations.getRejection?.() ?? null;
   if (rejection !== null) throw toTrpcError(rejection);
@@ -144,7 +144,7 @@ const runAudited = async (
     return toMutationResult(call, details, outcome);
   };
   const run = {
-    key: record === 'once' ? ctx.idempotencyKey : null,
+    key: record === 'idempotent' ? ctx.idempotencyKey : null,
     execute,
     signal: signal ?? ctx.closing,
     isOneWrite: meta?.isOneWrite === true,

@@ -67,7 +67,7 @@ export const keys = {
   accountLockout: (id: string) => `${ROOT}/access/account-lockouts/${id}`,
   addressCount: (id: string) => `${ROOT}/access/address-counts/${id}`,
   /** Exists if a single-use secret has been used. */
-  spent: (id: string) => `${ROOT}/access/used-nonces/${id}`,
+  usedNonce: (id: string) => `${ROOT}/access/used-nonces/${id}`,
   joinTokens: `${ROOT}/join-tokens/`,
   joinToken: (id: string) => `${ROOT}/join-tokens/${id}`,
   joins: `${ROOT}/joins/`,
@@ -141,7 +141,7 @@ export const keys = {
   /** Whether external actions are suspended. If the key is absent, they are allowed. */
   suspensionState: `${ROOT}/suspension/state`,
   /** The latest markers that this cluster wrote to its backup destination, so that it can recognize its own uploads. */
-  placeMark: `${ROOT}/suspension/place-mark`,
+  destinationMarker: `${ROOT}/suspension/destination-marker`,
   /** Replicas that now run on a different host, by member ID. A record remains until an unmoved replica has seen it. */
   movedReplicas: `${ROOT}/suspension/moved/`,
   movedReplica: (memberId: string) => `${ROOT}/suspension/moved/${memberId}`,
@@ -163,7 +163,7 @@ export const keys = {
     pageCompletions: (page: string) =>
       `${JOBS}/completions/${newestFirst(page.slice(10))}/${getJobQueueId(page)}/${page}/`,
     /** A job that has its own record. */
-    own: (id: string) => `${JOBS}/own/${id}`,
+    standalone: (id: string) => `${JOBS}/standalone/${id}`,
     waitingPrefix: `${JOBS}/waiting/`,
     waiting: (id: string) => `${JOBS}/waiting/${id}`,
     duePrefix: `${JOBS}/due/`,

@@ -22,7 +22,7 @@ describe('record kind tree', () => {
   });
 
   it("keeps a family's only kind as a child if it has a different name", () => {
-    expect(buildKindTree([kind('jobs/own', 2)])[0]).toMatchObject({ prefix: 'jobs/', kinds: [{ label: 'own' }] });
+    expect(buildKindTree([kind('jobs/standalone', 2)])[0]).toMatchObject({ prefix: 'jobs/', kinds: [{ label: 'standalone' }] });
   });
 
   it('lists keys that do not belong to Quorate last', () => {
@@ -39,6 +39,6 @@ describe('record kind tree', () => {
   it('chooses a prefix that matches a single-record kind but not kinds with longer names', () => {
     expect(getKindPrefix(kind('access/setup', 1), ['access/setup'])).toBe('access/setup');
     expect(getKindPrefix(kind('audit', 1), ['audit', 'audit-head'])).toBe('audit/');
-    expect(getKindPrefix(kind('jobs/own', 9), ['jobs/own'])).toBe('jobs/own/');
+    expect(getKindPrefix(kind('jobs/standalone', 9), ['jobs/standalone'])).toBe('jobs/standalone/');
   });
 });

@@ -83,7 +83,7 @@ export const createSessionsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseG
    */
   markUsed: async (use: { id: string; by: string; ttlSeconds: number }, options: CommitOptions): Promise<boolean> => {
     const lease = await grantLease({ etcd }, use.ttlSeconds, options);
-    const key = keys.spent(use.id);
+    const key = keys.usedNonce(use.id);
     const value = usedMarkerCodec.encode({ v: 1, by: use.by });
     const result = await commit(
       { etcd },

@@ -88,7 +88,7 @@ describe('createBookkeepingPredicate', () => {
     [
       'backup jobs',
       [
-        keys.jobs.own(backupJobId),
+        keys.jobs.standalone(backupJobId),
         keys.jobs.waiting(backupJobId),
         keys.jobs.finished('succeeded', targeted),
         keys.jobs.logs(targeted),
@@ -100,15 +100,15 @@ describe('createBookkeepingPredicate', () => {
       [
         keys.jobs.page(getPageName(backupJobId)),
         `${keys.jobs.pageCompletions(getPageName(backupJobId))}0`,
-        keys.jobs.own(backupJobId),
+        keys.jobs.standalone(backupJobId),
         keys.jobs.open(backupJobId),
       ],
       true,
     ],
     ['pages of other queues', [keys.jobs.page(getPageName(foreign))], false],
     ['the backup queue', [keys.jobs.queue(backupJobId.slice(0, 7)), keys.jobs.queue(targeted.slice(0, 7))], true],
-    ['jobs of other queues', [keys.jobs.own(foreign), keys.jobs.finished('failed', foreign)], false],
-    ['jobs for unknown replicas', [keys.jobs.own(elsewhere)], false],
+    ['jobs of other queues', [keys.jobs.standalone(foreign), keys.jobs.finished('failed', foreign)], false],
+    ['jobs for unknown replicas', [keys.jobs.standalone(elsewhere)], false],
     [
       'user data and settings',
       [keys.user('a'), keys.ca, keys.clusterKey, `${keys.root}schedules/x`, keys.jobs.queue(foreign.slice(0, 7))],

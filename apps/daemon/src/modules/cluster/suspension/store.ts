@@ -83,7 +83,7 @@ export const createSuspensionStore = (etcd: Etcd) => ({
         if (kind === 'put') found.set(kv.key, kv);
         else found.delete(kv.key);
       }
-      if (events.some(({ kv }) => kv.key !== keys.placeMark)) yield decodeState(found);
+      if (events.some(({ kv }) => kv.key !== keys.destinationMarker)) yield decodeState(found);
     }
   },
 
@@ -126,22 +126,22 @@ export const createSuspensionStore = (etcd: Etcd) => ({
    * Returns the nonces of the owner marks that this cluster has written to the location `locationName`, oldest first.
    */
   marksAt: async (locationName: string, signal: AbortSignal): Promise<readonly string[]> => {
-    const kv = await confirmedRead(etcd, () => etcd.get(keys.placeMark, { signal }));
+    const kv = await confirmedRead(etcd, () => etcd.get(keys.destinationMarker, { signal }));
     const storedMarks = kv === null ? null : tryDecode(marksCodec, kv);
     return storedMarks?.place === locationName ? storedMarks.nonces : [];
   },
   /** Remembers the nonce of an owner mark. Call this before the mark is written to the location. */
   addMark: async (locationName: string, nonce: string, write: WriteOptions): Promise<void> => {
     for (;;) {
-      const kv = await confirmedRead(etcd, () => etcd.get(keys.placeMark, { signal: write.signal }));
+      const kv = await confirmedRead(etcd, () => etcd.get(keys.destinationMarker, { signal: write.signal }));
       const storedMarks = kv === null ? null : tryDecode(marksCodec, kv);
       const nonces = [...(storedMarks?.place === locationName ? storedMarks.nonces : []), nonce].slice(-MAX_MARKS);
       const put: Op = {
         kind: 'put',
-        key: keys.placeMark,
+        key: keys.destinationMarker,
         value: marksCodec.encode({ v: 1, place: locationName, nonces }),
       };
-      const unchanged = { kind: 'mod-revision' as const, key: keys.placeMark, equals: kv?.modRevision ?? 0n };
+      const unchanged = { kind: 'mod-revision' as const, key: keys.destinationMarker, equals: kv?.modRevision ?? 0n };
       if ((await commit({ etcd }, { compares: [unchanged], then: [put] }, write)).ok) return;
     }
   },

@@ -178,7 +178,7 @@ describe('createJobsEngine', () => {
     const other = await enqueue(engine, 2);
     await server.client.txn({
       compares: [],
-      then: [{ kind: 'put', key: keys.jobs.own(id), value: new TextEncoder().encode('{broken') }],
+      then: [{ kind: 'put', key: keys.jobs.standalone(id), value: new TextEncoder().encode('{broken') }],
     });
     start('n2', async () => 'done');
     await expect.poll(() => readPhase(other), poll).toBe('succeeded');

@@ -286,13 +286,13 @@ const findImmediateClaim = (
 
 const toJobRefs = ({ page, texts, record: { timeoutMs } }: PageDraft): JobRef[] =>
   texts?.map((_, slot) => ({ id: idInPage(page, slot), storage: 'page', attempt: 1, timeoutMs })) ?? [
-    { id: idInPage(page, 0), storage: 'own', attempt: 1, timeoutMs },
+    { id: idInPage(page, 0), storage: 'standalone', attempt: 1, timeoutMs },
   ];
 
 /** Builds the put operation that stores the ready jobs of a draft. */
 const putDraft = ({ page, record, texts }: PageDraft): Extract<Op, { kind: 'put' }> => ({
   kind: 'put',
-  key: getStorageKey({ id: idInPage(page, 0), storage: texts === null ? 'own' : 'page' }),
+  key: getStorageKey({ id: idInPage(page, 0), storage: texts === null ? 'standalone' : 'page' }),
   value: texts === null ? encodeJson(record) : encodePage(record, texts),
 });
 

@@ -64,7 +64,7 @@ describe('the writes for a job with dependencies', () => {
     const { puts, deletes, counts } = summarize(write);
     const { awaits: _awaits, ...ready } = record;
     expect(puts).toEqual({
-      [keys.jobs.own(ID)]: { ...ready, readyAtMs: 100 },
+      [keys.jobs.standalone(ID)]: { ...ready, readyAtMs: 100 },
       [keys.jobs.open(ID)]: { v: 1, kind: record.kind, attempt: 1 },
     });
     expect(deletes).toEqual([keys.jobs.waiting(ID), keys.jobs.due(0, ID), ...edgeKeys(A, B)].sort());
@@ -81,7 +81,7 @@ describe('the writes for a job with dependencies', () => {
     expect(deletes).toEqual(edgeKeys(A, B));
     expect(counts).toEqual([]);
     expect(Object.keys(summarize(meetDependencies(makeWaitingJob({ runAtMs: 50 }), [A, B], 100)).puts)).toEqual([
-      keys.jobs.own(ID),
+      keys.jobs.standalone(ID),
       keys.jobs.open(ID),
     ]);
   });

@@ -84,7 +84,7 @@ describe('a queued job', () => {
     await unregisterWorker(server.client, worker, NEVER);
     expect((await readLostClaims(server.client, NEVER)).lost).toEqual([claim]);
     expect((await Promise.all([recover('w2'), recover('w3')])).sort()).toEqual([0, 1]);
-    const job = { id: ID, storage: 'own' as const, attempt: 1, record, sizeBytes: 0, rest: null };
+    const job = { id: ID, storage: 'standalone' as const, attempt: 1, record, sizeBytes: 0, rest: null };
     expect(
       await write(
         (await planOutcomes(endDeps(), claim, [{ job, end: { kind: 'succeeded', result: null }, endedAtMs: 9 }])).write,
@@ -92,7 +92,7 @@ describe('a queued job', () => {
     ).toBe(false);
     expect(await findJob(server.client, ID, NEVER)).toMatchObject({
       phase: 'queued',
-      storage: 'own',
+      storage: 'standalone',
       record: { attempts: 1, lost: 1 },
     });
   });

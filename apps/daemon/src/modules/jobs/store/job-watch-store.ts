@@ -20,7 +20,7 @@ export const watchJobKeys = async (
 ): Promise<JobWatches> => {
   const { revision } = await etcd.range({ prefix: keys.jobs.waiting(id), keysOnly: true, limit: 1 }, { signal });
   const prefixes = [
-    keys.jobs.own(id),
+    keys.jobs.standalone(id),
     keys.jobs.pageCompletions(getPageName(id)),
     keys.jobs.waiting(id),
     keys.jobs.quarantined(id),

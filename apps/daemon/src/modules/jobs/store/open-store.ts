@@ -29,7 +29,7 @@ export const parseOpenEntry = (kv: KeyValue): OpenEntry | null => {
   const id = key.slice(key.lastIndexOf('/') + 1);
   const { kind = UNKNOWN, attempt = 1, timeoutMs, slots } = readOrNull(kv, openCodec.decode) ?? {};
   if (getPageName(id) !== id)
-    return { key, modRevision, id, storage: 'own', kind, attempt, timeoutMs, slots: SINGLE_SLOT };
+    return { key, modRevision, id, storage: 'standalone', kind, attempt, timeoutMs, slots: SINGLE_SLOT };
   return slots === undefined ? null : { key, modRevision, id, storage: 'page', kind, attempt, timeoutMs, slots };
 };
 

@@ -128,7 +128,7 @@ type StoredJobRef = { readonly id: string; readonly storage: JobStorage };
 
 /** Returns the etcd key that holds a job's record. */
 export const getStorageKey = ({ id, storage }: StoredJobRef): string =>
-  storage === 'page' ? keys.jobs.page(getPageName(id)) : keys.jobs.own(id);
+  storage === 'page' ? keys.jobs.page(getPageName(id)) : keys.jobs.standalone(id);
 
 /**
  * A loaded job. If the job is unreadable, `record` is null and `rest` holds the remaining bytes. `rest` is also null if

@@ -111,8 +111,8 @@ export const locateJobs = async (
   const succeededByPage = new Map<string, Promise<readonly JobLocation[]>>();
   const keysPerJob = gets.length / ids.length;
   const locate = async (id: string, index: number): Promise<JobLocation | null> => {
-    const [own, page, ...inactive] = gets.slice(index * keysPerJob, (index + 1) * keysPerJob);
-    if (own) return { id, place: 'queued', storage: 'own', kv: own };
+    const [standalone, page, ...inactive] = gets.slice(index * keysPerJob, (index + 1) * keysPerJob);
+    if (standalone) return { id, place: 'queued', storage: 'standalone', kv: standalone };
     for (const [index, place] of INACTIVE_PLACES.entries())
       if (inactive[index]) return { id, place, kv: inactive[index] };
     if (page && listSlots(parseOpenEntry(page)?.slots ?? []).includes(getJobSlot(id)))

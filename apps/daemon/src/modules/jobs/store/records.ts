@@ -157,7 +157,7 @@ export const getUniqueKey = ({ kind, uniqueKey = '' }: Pick<JobRecord, 'kind' | 
 export type Step = { readonly ops: readonly Op[]; readonly counts: readonly CountChange[] };
 
 /** Where a queued or running job is stored: in a shared page or in its own record. */
-export type JobStorage = 'page' | 'own';
+export type JobStorage = 'page' | 'standalone';
 
 /** Builds the operation that makes a page or a job claimable. */
 export const putOpen = (id: string, open: ClaimableRecord): Op => ({
@@ -169,7 +169,7 @@ export const putOpen = (id: string, open: ClaimableRecord): Op => ({
 /** Builds the step that queues a job with its own record. */
 export const putReady = (id: string, record: JobRecord): Step => ({
   ops: [
-    { kind: 'put', key: keys.jobs.own(id), value: encodeJson(record) },
+    { kind: 'put', key: keys.jobs.standalone(id), value: encodeJson(record) },
     putOpen(id, { v: 1, kind: record.kind, timeoutMs: record.timeoutMs, attempt: record.attempts + 1 }),
   ],
   counts: [{ queueId: getJobQueueId(id), phase: 'queued', by: 1 }],

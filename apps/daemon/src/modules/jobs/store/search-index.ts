@@ -23,7 +23,7 @@ export type SkipJobs = (phase: JobPhase, after: string) => string | null;
 export type JobsIndex = SearchIndex<SkipJobs>;
 
 const { jobs } = keys;
-const QUEUED_PREFIXES = [jobs.pages, jobs.own('')];
+const QUEUED_PREFIXES = [jobs.pages, jobs.standalone('')];
 
 /** Creates the search index for jobs. */
 export const createJobsIndex = (deps: IndexDeps): JobsIndex => {

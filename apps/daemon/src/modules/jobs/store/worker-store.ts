@@ -203,7 +203,7 @@ const parseClaim = (kv: KeyValue): FoundClaim | null => {
   const { key, modRevision, createRevision } = kv;
   const { replica, claimedAtMs, pages = [] } = record;
   const jobs = [
-    ...record.jobs.map(({ id, attempt, timeoutMs }): JobRef => ({ id, storage: 'own', attempt, timeoutMs })),
+    ...record.jobs.map(({ id, attempt, timeoutMs }): JobRef => ({ id, storage: 'standalone', attempt, timeoutMs })),
     ...pages.flatMap(({ page, slots, timeoutMs }) =>
       listSlots(slots).map((slot): JobRef => ({ id: idInPage(page, slot), storage: 'page', attempt: 1, timeoutMs })),
     ),

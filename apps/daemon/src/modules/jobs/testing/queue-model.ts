@@ -365,6 +365,6 @@ const runAndVerify = async (world: World, corruptIds: readonly string[]): Promis
   const counts = await readTotalCounts(server);
   for (const phase of JOB_PHASES)
     expect([phase, counts[phase] ?? 0]).toEqual([phase, jobs.filter((job) => job.phase === phase).length]);
-  for (const prefix of [keys.jobs.claims, keys.jobs.openPrefix, keys.jobs.own('')])
+  for (const prefix of [keys.jobs.claims, keys.jobs.openPrefix, keys.jobs.standalone('')])
     expect((await server.client.range({ prefix })).kvs).toEqual([]);
 };
