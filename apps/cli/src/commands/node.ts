@@ -202,8 +202,8 @@ const deleteCommand = defineDeleteCommand({
   output: RemoveNodeOutputSchema,
   call: (api, { name, force = false }, callOptions) =>
     api.nodes.delete.mutate({ name, force, confirm: name }, callOptions),
-  format: ({ forgotten }, _session, { name }) =>
-    `Deleted node ${name}.${forgotten.length === 0 ? '' : ` VMs removed from the cluster: ${forgotten.join(', ')}.`}\n`,
+  format: ({ removedVms }, _session, { name }) =>
+    `Deleted node ${name}.${removedVms.length === 0 ? '' : ` VMs removed from the cluster: ${removedVms.join(', ')}.`}\n`,
 });
 
 type TokenOptions = { readonly ttl?: string; readonly maxUses?: string; readonly name?: string };

@@ -196,7 +196,7 @@ const deleteNode = async (
   const vmsStore = createVmsStore(deps.resources);
   /** Deletes one batch of the node's VMs, and the node together with the last batch. Returns all deleted VMs. */
   const deleteBatch = async (earlier: readonly string[], version?: string): Promise<string[]> => {
-    let forgotten = [...earlier];
+    let removedVms = [...earlier];
     let hasMore = false;
     await writer.delete({ name, resourceVersion: version }, mutation, async (current) => {
       const record = requireReadable(nodeKind, name, current);
@@ -210,12 +210,12 @@ const deleteNode = async (
       const vmNames = vms.filter((vm) => vm.value.node === name).map((vm) => vm.value.spec.name);
       if (!force) await requireEmpty(deps, { name, vms: vmNames }, signal);
       const batch = vmNames.slice(0, DELETE_BATCH_SIZE);
-      forgotten = [...new Set([...earlier, ...batch])];
+      removedVms = [...new Set([...earlier, ...batch])];
       hasMore = batch.length < vmNames.length;
       const then = [...allocationGuard.then, ...batch.flatMap(vmsStore.remove)];
       if (hasMore) return { record, compares: allocationGuard.compares, then };
       const serials = publicKeyPem === null ? [] : [serialForKey(publicKeyPem)];
-      const detail = `Deleted by ${actor.name}, along with the records of ${pluralize(forgotten.length, 'VM')}`;
+      const detail = `Deleted by ${actor.name}, along with the records of ${pluralize(removedVms.length, 'VM')}`;
       then.push(
         store.removeLiveness(name),
         ...(await buildRevokeOps(etcd, { serials, atMs: clock.now() }, { signal })),
@@ -223,8 +223,8 @@ const deleteNode = async (
       then.push(await events.toPut({ type: 'node.removed', subject: name, detail }, signal));
       return { compares: allocationGuard.compares, then };
     });
-    if (forgotten.length > 0) audit.change({ after: { forgotten } });
-    return hasMore ? deleteBatch(forgotten) : forgotten;
+    if (removedVms.length > 0) audit.change({ after: { removedVms } });
+    return hasMore ? deleteBatch(removedVms) : removedVms;
   };
   return { name, removedVms: await deleteBatch([], resourceVersion) };
 };
