@@ -85,6 +85,7 @@ describe('paginated lists', () => {
       return {
         users: [user({ userName: `u${pages.length}` })],
         nextCursor: pages.length % 3 === 0 ? null : `c${pages.length}`,
+        total: 3,
       };
     };
     fake = { ...fake, users: { ...fake.users, list } };

@@ -82,7 +82,12 @@ const useSchedules = (schedules: readonly Schedule[], unreadable: readonly strin
       },
       get: async (name) => find(name),
       list: async (input) =>
-        recordRequest('list', input, { schedules: [...schedules], unreadable: [...unreadable], nextCursor: null, total: schedules.length }),
+        recordRequest('list', input, {
+          schedules: [...schedules],
+          unreadable: [...unreadable],
+          nextCursor: null,
+          total: schedules.length,
+        }),
       pause: async (input) =>
         recordRequest('pause', input, { before: find(input.name), after: schedule({ isPaused: true }) }),
       resume: async (input) => recordRequest('resume', input, { before: find(input.name), after: schedule() }),

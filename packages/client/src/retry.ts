@@ -11,8 +11,8 @@ import type { ErrorCode } from '@quorate/core/errors/codes';
 export type CallKind = 'query' | 'mutation' | 'subscription';
 
 /**
- * What to do after a failure. `next-replica` retries, on another replica if possible. `probe-for-quorum` probes the other
- * replicas once, and the call fails if none is ready.
+ * What to do after a failure. `next-replica` retries, on another replica if possible. `probe-for-quorum` probes the
+ * other replicas once, and the call fails if none is ready.
  */
 export type Verdict =
   | { readonly next: 'give-up' }

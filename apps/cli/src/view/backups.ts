@@ -172,7 +172,7 @@ export const formatBackupDeletion = (
 const STATE_LABELS = {
   verified: 'verified',
   failed: 'FAILED',
-  'pending': 'not verified yet',
+  pending: 'not verified yet',
 } as const satisfies Record<Snapshot['state'], string>;
 
 const formatCopy = ({ replica, isReachable, isReplicaRemoved, verification }: Snapshot['copies'][number]): string => {

@@ -75,7 +75,9 @@ describe('procedure declarations', () => {
     const sessionMutations = procedures.filter(
       ({ procedure, type }) => type === 'mutation' && procedure.startsWith('session.'),
     );
-    expect(sessionMutations.filter(({ meta }) => meta.record === undefined || meta.record === 'idempotent')).toEqual([]);
+    expect(sessionMutations.filter(({ meta }) => meta.record === undefined || meta.record === 'idempotent')).toEqual(
+      [],
+    );
   });
 
   it('store the response of every account mutation for idempotent retries', () => {
@@ -83,7 +85,9 @@ describe('procedure declarations', () => {
       ({ procedure, type }) => type === 'mutation' && procedure.startsWith('account.'),
     );
     expect(accountMutations.length).toBeGreaterThan(0);
-    expect(accountMutations.filter(({ meta }) => meta.record !== undefined && meta.record !== 'idempotent')).toEqual([]);
+    expect(accountMutations.filter(({ meta }) => meta.record !== undefined && meta.record !== 'idempotent')).toEqual(
+      [],
+    );
   });
 
   it('require an API token scope for every REST tag except session, account and manifests', () => {

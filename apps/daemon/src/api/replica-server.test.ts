@@ -118,7 +118,10 @@ const fakePort = (overrides: Partial<ReplicaPort> = {}): ReplicaPort => ({
   snapshot: async (name) => ({ stream: Readable.from([Buffer.from(name)]), sizeBytes: name.length }),
   defragment: async () => ({ done: null }),
   rebuild: async () => ({ name: 'n1' }),
-  rejoin: async ({ reason }, peer) => ({ verdict: 'refused', reason: `${peer.memberName} ${peer.generation} ${reason}` }),
+  rejoin: async ({ reason }, peer) => ({
+    verdict: 'refused',
+    reason: `${peer.memberName} ${peer.generation} ${reason}`,
+  }),
   hash: async () => ({ hash: 1, compactRevision: '-1' }),
   replicaStatus: async () => ({
     memberId: '1a',

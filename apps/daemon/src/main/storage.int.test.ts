@@ -208,12 +208,7 @@ describe.skipIf(installedQemu === null)('storage pools and images', () => {
     await expect(mutate('images.delete', { name: 'base', confirm: 'base' })).rejects.toThrow(/IN_USE/);
     await expect(mutate('pools.delete', { name: 'fast', confirm: 'fast' })).rejects.toThrow(/IN_USE/);
     renameSync(join(path, readdirSync(path).find((name) => /^web1.*disk0/.test(name)) ?? ''), join(path, 'kept.qcow2'));
-    expect(await listVolumes()).toEqual([
-      'image base present',
-      'kept.qcow2 new',
-      'vm web1 present',
-      'vm web1 missing',
-    ]);
+    expect(await listVolumes()).toEqual(['image base present', 'kept.qcow2 new', 'vm web1 present', 'vm web1 missing']);
     await expectJobSucceeds('vms.delete', { name: 'web1', confirm: 'web1' });
   });
 

@@ -36,9 +36,7 @@ export const describeSwitchReason = (name: string, reason: string): string =>
  * `removed`: the home replica is no longer a member. `moved`: it is reachable, but at a different URL than the
  * page's.
  */
-export type HomeReplicaChange =
-  | { readonly kind: 'removed' }
-  | { readonly kind: 'moved'; readonly publicUrl: string };
+export type HomeReplicaChange = { readonly kind: 'removed' } | { readonly kind: 'moved'; readonly publicUrl: string };
 
 /**
  * Returns how the home replica has changed since the page was loaded, or null if there is no relevant change. `id` and

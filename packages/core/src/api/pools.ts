@@ -145,8 +145,8 @@ export type DeletePoolInput = z.output<typeof DeletePoolInputSchema>;
 export const PoolTaskSchema = z.object({ name: z.string(), jobId: JobIdSchema });
 export type PoolTask = z.infer<typeof PoolTaskSchema>;
 /**
- * The result of a pool scan job. `first` lists some of the volume names in each category. `skippedNodes` lists the nodes
- * that were skipped because they did not respond.
+ * The result of a pool scan job. `first` lists some of the volume names in each category. `skippedNodes` lists the
+ * nodes that did not respond.
  */
 export const PoolScanResultSchema = z.object({
   pool: z.string(),

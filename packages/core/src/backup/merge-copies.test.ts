@@ -1,8 +1,8 @@
-import { toRulesText } from './rules-text';
-import { BackupRulesSchema } from '../config/backup-schema';
 import { describe, expect, it } from 'vitest';
+import { BackupRulesSchema } from '../config/backup-schema';
 import type { BackupState, CatalogRecord } from './catalog';
 import { type CatalogEntry, computeBackupStatus, mergeCopies, summarizeBackupRedundancy } from './merge-copies';
+import { toRulesText } from './rules-text';
 import { formatSnapshotName } from './snapshot-name';
 import type { Verification } from './verification';
 

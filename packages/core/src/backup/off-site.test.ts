@@ -1,10 +1,10 @@
-import { toRulesText } from './rules-text';
-import { BackupRulesSchema } from '../config/backup-schema';
 import { describe, expect, it } from 'vitest';
 import type { Snapshot } from '../api/backups';
+import { BackupRulesSchema } from '../config/backup-schema';
 import type { BackupState } from './catalog';
 import { planOffSitePrune, planUploads, rankUploaders, sharedRetention } from './off-site';
 import { formatBucketLocation, getLineageFolder, isOffSite, isSameBucket } from './off-site-location';
+import { toRulesText } from './rules-text';
 import { formatSnapshotName } from './snapshot-name';
 
 const LOCATION = formatBucketLocation({ endpoint: 'https://s3.example.com', bucket: 'backups', prefix: '' });

@@ -1,8 +1,8 @@
-import { toRulesText } from './rules-text';
-import { BackupRulesSchema } from '../config/backup-schema';
 import { describe, expect, it } from 'vitest';
+import { BackupRulesSchema } from '../config/backup-schema';
 import type { BackupState } from './catalog';
 import { type BackupPlanInput, planBackup } from './plan-backup';
+import { toRulesText } from './rules-text';
 
 const HOUR = 3_600_000;
 const NOW = Date.UTC(2026, 5, 10, 12);

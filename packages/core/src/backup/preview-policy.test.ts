@@ -1,10 +1,10 @@
-import { toRulesText } from './rules-text';
 import { describe, expect, it } from 'vitest';
 import { type BackupRules, BackupRulesSchema } from '../config/backup-schema';
 import type { BackupState, CatalogRecord } from './catalog';
 import type { CatalogEntry } from './merge-copies';
 import { toPlanningPolicy } from './planning-policy';
 import { previewPolicy } from './preview-policy';
+import { toRulesText } from './rules-text';
 import { formatSnapshotName } from './snapshot-name';
 
 const HOUR = 3_600_000;

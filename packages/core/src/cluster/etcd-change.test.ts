@@ -47,7 +47,8 @@ describe('evaluateEtcdChange', () => {
     expect(
       evaluateEtcdChange({ servedBy: '3.5.16', next: '3.7.4', data: data({ flaws: [...learners, ...removed] }) }),
     ).toMatchObject({
-      message: 'the database of this replica, written by etcd 3.5.16, still lists voters 1a, 1b as learners and the removed member 1c, and etcd 3.7.4 would use these outdated records',
+      message:
+        'the database of this replica, written by etcd 3.5.16, still lists voters 1a, 1b as learners and the removed member 1c, and etcd 3.7.4 would use these outdated records',
       fix: expect.stringContaining('Install etcd 3.5.26 or a newer 3.5 release on every replica first'),
     });
     const tooSoon = evaluateEtcdChange({

@@ -54,7 +54,8 @@ export const chooseTimers = (request: TimerRequest): TimerChoice => {
   if (heartbeatMs !== undefined || electionMs !== undefined)
     return { ok: false, reason: 'the heartbeat interval and the election timeout must be set together' };
   if (profile === 'auto') return chooseFastest(request);
-  if (profile === 'default') return { ok: true, timers: TIMER_PROFILES.default, profile, explanation: 'the etcd defaults' };
+  if (profile === 'default')
+    return { ok: true, timers: TIMER_PROFILES.default, profile, explanation: 'the etcd defaults' };
   const reason = findUnsafeLatency(TIMER_PROFILES[profile], request);
   if (reason !== null) return { ok: false, reason: `profile ${profile}: ${reason}` };
   return { ok: true, timers: TIMER_PROFILES[profile], profile, explanation: `safe with ${describeMeasured(request)}` };
@@ -62,7 +63,9 @@ export const chooseTimers = (request: TimerRequest): TimerChoice => {
 
 const chooseCustom = (timers: Timers, measured: Measurements): TimerChoice => {
   const reason = findUnsafeRatio(timers) ?? findUnsafeLatency(timers, measured);
-  return reason === null ? { ok: true, timers, profile: 'custom', explanation: 'as configured' } : { ok: false, reason };
+  return reason === null
+    ? { ok: true, timers, profile: 'custom', explanation: 'as configured' }
+    : { ok: false, reason };
 };
 
 /** Chooses the fastest safe profile, or `default` if a measurement is missing. */

@@ -28,7 +28,8 @@ export const addressMessages = {
   ADDRESS_CHANGED: ({ name, from, to, others }) => ({
     severity: 'critical',
     title: `The IP address of ${name} has changed, and it cannot find the other replicas.`,
-    impact: 'The other replicas still use its old address, and their addresses may have changed too. No data is lost, so do not start a quorum recovery.',
+    impact:
+      'The other replicas still use its old address, and their addresses may have changed too. No data is lost, so do not start a quorum recovery.',
     evidence: `${name} moved from ${from} to ${to}; it is searching for ${formatList(others)} at the old addresses and in its own subnet`,
     remedy: `Run "quorated address set ${others.map((other) => `${other}=ADDRESS`).join(' ')}" as root on this host. The replicas share the new addresses, so you need to run the command on only one host. Alternatively, give the hosts their old addresses again.`,
     subject: name,

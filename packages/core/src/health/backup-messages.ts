@@ -34,7 +34,8 @@ export const backupMessages = {
   BACKUP_FAILING: ({ name, message, hint, failuresInRow, agoMs }) => ({
     severity: 'warning',
     title: `Cluster backups are failing on ${name}.`,
-    impact: 'New changes are not backed up until a backup succeeds. Quorate retries automatically, with increasing delays.',
+    impact:
+      'New changes are not backed up until a backup succeeds. Quorate retries automatically, with increasing delays.',
     evidence: `${message}; ${formatFailureCount(failuresInRow)}, most recently ${formatTimeAgo(agoMs)}`,
     remedy: `${hint ?? 'Run "quorate backup status" to see the cause and how to fix it.'} Afterward, run "quorate backup create --replica ${name}" to test the fix.`,
     subject: name,
@@ -70,7 +71,8 @@ export const backupMessages = {
   BACKUP_RETENTION_SUSPENDED: ({ kept, desired }) => ({
     severity: 'warning',
     title: 'Backup pruning is paused until you confirm the retention policy.',
-    impact: 'The restored data contains an older policy that keeps fewer backups. Applying that policy would delete backups that you may still need.',
+    impact:
+      'The restored data contains an older policy that keeps fewer backups. Applying that policy would delete backups that you may still need.',
     evidence: `retention before the restore: ${formatRetention(kept)}; restored retention: ${formatRetention(desired)}`,
     remedy: `To keep the previous retention, run "quorate backup policy set ${formatRetentionFlags(kept)}". To accept the restored retention and delete the extra backups, run "quorate backup policy set ${formatRetentionFlags(desired)}".`,
     subject: null,
@@ -78,7 +80,8 @@ export const backupMessages = {
   RECOVERY_KIT_MISSING: () => ({
     severity: 'warning',
     title: 'There is no recovery kit.',
-    impact: 'If all hosts are lost, restoring a backup requires the CA and the cluster key. Backups do not contain these keys.',
+    impact:
+      'If all hosts are lost, restoring a backup requires the CA and the cluster key. Backups do not contain these keys.',
     evidence: 'no recovery kit has been created',
     remedy:
       'Create a recovery kit on the Certificates page or with "quorate recovery-kit create". Store it separately from the backups.',
@@ -99,7 +102,8 @@ export const backupMessages = {
   BACKUP_OFF_SITE_FAILING: ({ name, place, message, hint, failuresInRow, agoMs }) => ({
     severity: 'warning',
     title: `${name} cannot upload cluster backups to ${place}.`,
-    impact: 'Backups are still created, but they are stored only on the replicas until uploads work again. Uploads are retried automatically.',
+    impact:
+      'Backups are still created, but they are stored only on the replicas until uploads work again. Uploads are retried automatically.',
     evidence: `${message}; ${formatFailureCount(failuresInRow)}, most recently ${formatTimeAgo(agoMs)}`,
     remedy: `${hint ?? 'Check the object store and the workers.backup.s3 settings.'} "quorate backup policy show" shows where each setting is defined.`,
     subject: name,
@@ -115,7 +119,8 @@ export const backupMessages = {
   CONTINUOUS_BACKUP_LAGGING: ({ place, lagMs, problem }) => ({
     severity: 'warning',
     title: `Continuous backup to ${place} is lagging.`,
-    impact: 'If all replicas fail now, the changes that have not been uploaded will be lost. Continuous backup catches up automatically when it can.',
+    impact:
+      'If all replicas fail now, the changes that have not been uploaded will be lost. Continuous backup catches up automatically when it can.',
     evidence: `the last ${formatDuration(Math.round(lagMs / 1_000) * 1_000)} of changes have not been uploaded: ${problem ?? 'changes are written faster than they can be uploaded'}`,
     remedy:
       problem === null

@@ -95,7 +95,8 @@ export const computeMessages = {
   VM_FAILED: (vms) => ({
     severity: 'warning',
     title: `${countVms(vms, 'has', 'have')} failed.`,
-    impact: 'A VM that crashed, had a kernel panic, was paused by a failed disk write or exists on no node stays down until an operator acts.',
+    impact:
+      'A VM that crashed, had a kernel panic, was paused by a failed disk write or exists on no node stays down until an operator acts.',
     evidence: describeFirst(vms, ({ vm, node, state }) => `${vm} on ${node} ${FAILED_VM_STATES[state]}`),
     remedy: `Find the cause with "quorate vm show ${toVmArgument(vms)}" and "quorate vm logs ${toVmArgument(vms)}". Then start a crashed VM, reset a panicked VM, or fix the storage and resume a paused VM. Delete a missing VM, and restore it from a backup if you need it. To leave the VM off, run "quorate vm poweroff ${toVmArgument(vms)}".`,
     subject: null,
@@ -111,7 +112,8 @@ export const computeMessages = {
   VM_HA_CAPACITY_LOW: (nodes) => ({
     severity: 'warning',
     title: `The cluster cannot restart all HA VMs if ${nodes.length === 1 ? `node ${nodes[0]?.node}` : `one of ${nodes.length} nodes`} fails.`,
-    impact: 'An HA VM can fail over only to a ready node that has its storage pools, satisfies its placement rules and has enough capacity.',
+    impact:
+      'An HA VM can fail over only to a ready node that has its storage pools, satisfies its placement rules and has enough capacity.',
     evidence: describeFirst(
       nodes,
       ({ node, vms }) =>
@@ -132,7 +134,8 @@ export const computeMessages = {
   NODE_KVM_UNAVAILABLE: (nodes) => ({
     severity: 'warning',
     title: `VMs cannot use KVM on ${nodes.length === 1 ? `node ${nodes[0]?.node}` : `${nodes.length} nodes`}.`,
-    impact: 'Without KVM, VMs are emulated and many times slower. A node on which KVM has worked does not fall back to emulation, so its VMs may fail to start.',
+    impact:
+      'Without KVM, VMs are emulated and many times slower. A node on which KVM has worked does not fall back to emulation, so its VMs may fail to start.',
     evidence: describeFirst(nodes, ({ node, reason }) => `${node}: ${reason}`),
     remedy:
       "Enable hardware virtualization in the host's firmware or hypervisor, and load the module kvm_intel or kvm_amd. The node repeats its test automatically. Then stop and start the emulated VMs. To accept emulation, set node.accel to tcg and restart the node's daemon.",
@@ -141,7 +144,8 @@ export const computeMessages = {
   NODE_WATCHDOG_FAILED: (nodes) => ({
     severity: 'warning',
     title: `The watchdog device is not armed on ${nodes.length === 1 ? `node ${nodes[0]?.node}` : `${nodes.length} nodes`}.`,
-    impact: 'The node runs HA VMs without its configured watchdog device. Self-fencing still works, but the host is not reset if it hangs.',
+    impact:
+      'The node runs HA VMs without its configured watchdog device. Self-fencing still works, but the host is not reset if it hangs.',
     evidence: describeFirst(nodes, ({ node, reason }) => `${node}: ${reason}`),
     remedy:
       "Load the device's driver without nowayout and with a timeout of at least 5 seconds, and make sure that no other program uses the device. The node retries every minute. To run without the device, remove node.watchdog_device and restart the node's daemon.",
@@ -150,7 +154,8 @@ export const computeMessages = {
   POOL_MOUNT_UNSAFE: (directories) => ({
     severity: 'critical',
     title: `${countPools(directories)} mounted with unsafe NFS settings.`,
-    impact: 'These settings can corrupt VM disks. HA VMs in the pool cannot start on the affected nodes or fail over to them.',
+    impact:
+      'These settings can corrupt VM disks. HA VMs in the pool cannot start on the affected nodes or fail over to them.',
     evidence: describeFirst(directories, (entry) => `${describeDirectory(entry)}: ${shorten(entry.reason)}`),
     remedy: `Drain the node, unmount the export, and mount it with the options "${NFS_MOUNT_OPTIONS}". Leave the kernel parameter nfs.recover_lost_locks off.`,
     subject: null,
@@ -171,7 +176,8 @@ export const computeMessages = {
   POOL_UNUSABLE: (directories) => ({
     severity: 'critical',
     title: `${countPools(directories)} unusable on ${pluralize(new Set(directories.map(({ node }) => node)).size, 'node')}.`,
-    impact: 'A node cannot start VMs from a storage pool that it cannot access, and its running VMs may hang or be paused. Its HA VMs wait too, unless another node can use the pool and the pool is on Ceph, NFS 4.1 or NFS 4.2.',
+    impact:
+      'A node cannot start VMs from a storage pool that it cannot access, and its running VMs may hang or be paused. Its HA VMs wait too, unless another node can use the pool and the pool is on Ceph, NFS 4.1 or NFS 4.2.',
     evidence: describeFirst(directories, (entry) => `${describeDirectory(entry)}: ${shorten(entry.reason)}`),
     remedy:
       "On the node, check that the pool's file system is mounted and responds, and that Quorate can access the directory. For an RBD pool, check Ceph's status, the key and the node's packages. The pool then becomes usable automatically.",
@@ -180,7 +186,8 @@ export const computeMessages = {
   VM_BACKUP_REPOSITORY_CORRUPT: (repositories) => ({
     severity: 'warning',
     title: 'A repository of VM backups failed its check.',
-    impact: 'Existing backups in the repository may not be restorable. New backups are slower, because they verify the data that they reuse.',
+    impact:
+      'Existing backups in the repository may not be restorable. New backups are slower, because they verify the data that they reuse.',
     evidence: describeFirst(repositories, ({ id, location }) => `repository ${id} in ${location}`),
     remedy:
       'Check the storage, and back up the VMs again. Delete the backups that fail verification, prune the repository, and then run "quorate vm backup repository check ID".',
@@ -197,7 +204,8 @@ export const computeMessages = {
   SITE_BACKUP_INCOMPLETE: (missing) => ({
     severity: 'warning',
     title: 'Some files or images have no backup in the object store.',
-    impact: 'A file or image has not been uploaded for more than an hour, so it would not survive the loss of all hosts.',
+    impact:
+      'A file or image has not been uploaded for more than an hour, so it would not survive the loss of all hosts.',
     evidence: describeFirst(missing, ({ kind, name }) => `${kind} ${name}`),
     remedy:
       'Run "quorate site upload" to retry the upload and see its errors. After the loss of all hosts, run "quorate site restore" first.',
@@ -215,7 +223,8 @@ export const computeMessages = {
   VM_BACKUP_FAILED: (vms) => ({
     severity: 'warning',
     title: `${countVms(vms, 'could')} not be backed up.`,
-    impact: 'The latest backup of the VM failed or did not pass verification, so recent changes to its disks may not be recoverable.',
+    impact:
+      'The latest backup of the VM failed or did not pass verification, so recent changes to its disks may not be recoverable.',
     evidence: describeFirst(vms, ({ vm, reason }) => `${vm}: ${shorten(reason)}`),
     remedy: `Fix the cause, and run "quorate vm backup create ${toVmArgument(vms)}". The check passes after the next successful backup of the VM. After a failed verification, that backup must be verified.`,
     subject: null,

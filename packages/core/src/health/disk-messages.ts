@@ -28,7 +28,8 @@ export const diskMessages = {
     return {
       severity: 'warning',
       title: `Other users on ${name} can access keys or data.`,
-      impact: 'A user who can read these files can steal credentials. A user who can change them can take over the cluster.',
+      impact:
+        'A user who can read these files can steal credentials. A user who can change them can take over the cluster.',
       evidence: named.map(({ path, problem }) => `${path} ${problem}`).join('; ') + overflowSuffix,
       remedy: `Run as root on ${name}: "${named.map(({ command }) => command).join(' && ')}". No restart is needed.`,
       subject: name,

@@ -47,7 +47,8 @@ const quorumMessages = {
       ? {
           severity: 'info',
           title: 'The cluster has only one replica and is not highly available.',
-          impact: 'If this replica fails, the cluster will be unavailable. If its disk fails, the cluster data will be lost.',
+          impact:
+            'If this replica fails, the cluster will be unavailable. If its disk fails, the cluster data will be lost.',
           evidence: '1 voter',
           remedy:
             'Add two replicas. Run "quorate cluster join-token create --max-uses 2", then run "quorated join" on each new host.',
@@ -75,7 +76,8 @@ const quorumMessages = {
   GENERATIONS_DIVERGED: ({ generation, other, otherGeneration }) => ({
     severity: 'critical',
     title: 'Split brain: two clusters with the same identity are running.',
-    impact: 'One cluster was recovered or restored while the other still had quorum. Both accept writes, so their data is diverging.',
+    impact:
+      'One cluster was recovered or restored while the other still had quorum. Both accept writes, so their data is diverging.',
     evidence: `this cluster is at generation ${generation}, but ${other} is at generation ${otherGeneration}`,
     remedy:
       'Decide which cluster to keep. On each host of the other cluster, stop quorated or run "quorated join --invite qri_… --force". The join moves the old data to the set-aside directory.',
@@ -122,7 +124,8 @@ const memberMessages = {
   LEARNER_STALLED: ({ name, reason }) => ({
     severity: 'warning',
     title: `The join of ${name} has stalled.`,
-    impact: 'Replicas join one at a time, so other joins are blocked. The learner will be evicted if it continues to make no progress.',
+    impact:
+      'Replicas join one at a time, so other joins are blocked. The learner will be evicted if it continues to make no progress.',
     evidence: reason,
     remedy: `Check the quorated log on ${name}. Run the same "quorated join" command to resume the join, or to start over after an eviction.`,
     subject: name,
@@ -138,7 +141,8 @@ const memberMessages = {
   JOIN_ROLLED_BACK: ({ name, reason, agoMs }) => ({
     severity: 'warning',
     title: `The join of ${name} was rolled back.`,
-    impact: 'The cluster membership is unchanged, and the attempt does not count toward the usage limit of the join token.',
+    impact:
+      'The cluster membership is unchanged, and the attempt does not count toward the usage limit of the join token.',
     evidence: `${reason || 'no reason was recorded'}; ${formatTimeAgo(agoMs)}`,
     remedy: `Run the same "quorated join" command on ${name} again. The command repeats every check and prints the fix for each one that fails.`,
     subject: name,
@@ -146,7 +150,8 @@ const memberMessages = {
   MEMBER_CORRUPT: ({ name, revision, hash, majorityHash, majority }) => ({
     severity: 'critical',
     title: `The data on ${name} is corrupt, and its etcd was stopped.`,
-    impact: 'The database of this replica differs from the majority, so etcd would have returned wrong values. The other replicas keep running, with failure tolerance reduced by one.',
+    impact:
+      'The database of this replica differs from the majority, so etcd would have returned wrong values. The other replicas keep running, with failure tolerance reduced by one.',
     evidence: `at revision ${revision}, the hash is ${hash} on ${name} but ${majorityHash} on ${formatList(majority)}`,
     remedy: `Check the disk and memory of the host. Then run "quorate cluster member rebuild ${name}" on another replica. The command removes the member, moves its data to the set-aside directory and joins it again.`,
     subject: name,
@@ -200,7 +205,8 @@ const memberMessages = {
   CLUSTER_KEY_MISSING: ({ name }) => ({
     severity: 'warning',
     title: `Voter ${name} does not have the cluster key.`,
-    impact: 'The replica cannot encrypt or decrypt stored secrets. Signing in through this replica may fail, and it cannot provide the key to other replicas.',
+    impact:
+      'The replica cannot encrypt or decrypt stored secrets. Signing in through this replica may fail, and it cannot provide the key to other replicas.',
     evidence: 'the file cluster.key is missing and has not been downloaded from another voter yet',
     remedy:
       'The replica retries the download automatically while other voters are up. If the problem persists, check that it can reach their replica port (8443). Alternatively, copy cluster.key from the recovery kit to the directory of the CA key and restart the replica.',
@@ -235,7 +241,8 @@ const replicaMessages = {
   ALARM_NOSPACE: ({ message }) => ({
     severity: 'critical',
     title: 'The database is full, so only reads and deletes are accepted.',
-    impact: 'An etcd member reached its quota and raised the NOSPACE alarm. The alarm blocks writes on the whole cluster until it is disarmed.',
+    impact:
+      'An etcd member reached its quota and raised the NOSPACE alarm. The alarm blocks writes on the whole cluster until it is disarmed.',
     evidence: message,
     remedy:
       'Run "quorate cluster defrag" to compact and defragment every member and disarm the alarm. If the database is still too large, the command temporarily adds some space. Then delete the largest items that the command lists, or raise etcd.quota_backend_bytes.',
@@ -244,7 +251,8 @@ const replicaMessages = {
   ALARM_CORRUPT: ({ message }) => ({
     severity: 'critical',
     title: 'etcd detected data corruption on a member.',
-    impact: 'The data hashes of the members differ, so etcd raised the CORRUPT alarm and rejects all writes. Reads still work, but may return corrupt data.',
+    impact:
+      'The data hashes of the members differ, so etcd raised the CORRUPT alarm and rejects all writes. Reads still work, but may return corrupt data.',
     evidence: message,
     remedy:
       'Identify the corrupt member, remove it from the cluster, move its data directory to a backup location, and join it again.',
@@ -253,7 +261,8 @@ const replicaMessages = {
   TLS_FILES_INVALID: ({ name, reason }) => ({
     severity: 'warning',
     title: `${name} cannot load its TLS certificate or key.`,
-    impact: 'The public listener keeps using the previous certificate, or a certificate from the cluster CA if there was none. That certificate may expire, or browsers may not trust it.',
+    impact:
+      'The public listener keeps using the previous certificate, or a certificate from the cluster CA if there was none. That certificate may expire, or browsers may not trust it.',
     evidence: reason,
     remedy:
       'Fix the files set in listeners.public.cert_file and key_file. They are reloaded within a minute, without a restart.',
@@ -262,7 +271,8 @@ const replicaMessages = {
   MODE_IGNORED: ({ name }) => ({
     severity: 'info',
     title: `The etcd.mode setting on ${name} is ignored.`,
-    impact: 'The configuration requests a join, but the replica already has data from its own cluster. A replica always starts with its existing data.',
+    impact:
+      'The configuration requests a join, but the replica already has data from its own cluster. A replica always starts with its existing data.',
     evidence: 'etcd.mode is "join", but the data directory was not created by a join',
     remedy:
       'To join the other cluster, run "quorated join" on that host. The command moves the existing data to the set-aside directory. To keep the current cluster, set etcd.mode to "single".',

@@ -20,7 +20,8 @@ export const networkMessages = {
   NETWORK_PEER_UNREACHABLE: (paths) => ({
     severity: 'warning',
     title: `Overlay traffic does not reach ${nameNodes(paths)}.`,
-    impact: 'The nodes are running, but probes through their WireGuard tunnel get no response. VMs on these nodes cannot reach each other. The usual cause is a blocked UDP port.',
+    impact:
+      'The nodes are running, but probes through their WireGuard tunnel get no response. VMs on these nodes cannot reach each other. The usual cause is a blocked UDP port.',
     evidence: describePaths(paths),
     remedy:
       'Allow the UDP port in both directions, in the firewalls of the hosts and in any firewall between them. If other nodes cannot reach the address, set node.network.address.',
@@ -29,7 +30,8 @@ export const networkMessages = {
   NETWORK_PATH_MTU_LOW: (paths) => ({
     severity: 'warning',
     title: `The path MTU to ${nameNodes(paths)} is too small for overlay networks.`,
-    impact: 'Small probes arrive, but full-size probes do not. Connections between VMs on these nodes hang when they send large packets.',
+    impact:
+      'Small probes arrive, but full-size probes do not. Connections between VMs on these nodes hang when they send large packets.',
     evidence: describePaths(paths),
     remedy:
       'Raise the MTU between the hosts to 1500 bytes, or allow IP fragments between them. Alternatively, move the VMs to a network with a smaller MTU ("quorate network create NAME --mtu 1280").',
@@ -38,7 +40,8 @@ export const networkMessages = {
   NETWORK_OUTBOUND_BLOCKED: (nodes) => ({
     severity: 'warning',
     title: `The host blocks the outbound traffic of VMs on ${nameNodes(nodes)}.`,
-    impact: 'Docker and many host firewalls drop forwarded packets. VMs can then reach each other, but nothing outside their network.',
+    impact:
+      'Docker and many host firewalls drop forwarded packets. VMs can then reach each other, but nothing outside their network.',
     evidence: describeReasons(nodes),
     remedy:
       "Allow forwarding from and to the interface quorate0 in the host's firewall. The VM networking guide has the rules for Docker, ufw and firewalld.",
@@ -47,7 +50,8 @@ export const networkMessages = {
   NETWORK_SERVICE_FAILED: (nodes) => ({
     severity: 'warning',
     title: `The network configuration is not applied on ${nameNodes(nodes)}.`,
-    impact: 'The network service is down, failed to apply a change, or did not receive the change from a replica. The previous configuration stays in effect, so VMs may fail to start and changed rules may not be enforced.',
+    impact:
+      'The network service is down, failed to apply a change, or did not receive the change from a replica. The previous configuration stays in effect, so VMs may fail to start and changed rules may not be enforced.',
     evidence: describeReasons(nodes),
     remedy:
       'On the node, run "systemctl status quorate-network" and "journalctl -u quorate-network", and fix the cause. If the unit is not installed, run "sudo quorated node enable". The node retries automatically.',
@@ -56,7 +60,8 @@ export const networkMessages = {
   NETWORK_FALLBACK: (nodes) => ({
     severity: 'warning',
     title: `VM networking is limited on ${nameNodes(nodes)}.`,
-    impact: 'With wireguard-go, traffic between nodes is slow and uses much CPU time. With user networking, VMs have only their forwarded ports and cannot reach other VMs or outside hosts.',
+    impact:
+      'With wireguard-go, traffic between nodes is slow and uses much CPU time. With user networking, VMs have only their forwarded ports and cannot reach other VMs or outside hosts.',
     evidence: describeFirst(
       nodes,
       ({ node, mode, missing }) =>
@@ -69,7 +74,8 @@ export const networkMessages = {
   NETWORK_RANGE_CONFLICT: (conflicts) => ({
     severity: 'warning',
     title: 'The subnet of an overlay network hides a route of a host.',
-    impact: 'Guests treat every address in their subnet as local, so they cannot reach outside hosts that have these addresses.',
+    impact:
+      'Guests treat every address in their subnet as local, so they cannot reach outside hosts that have these addresses.',
     evidence: describeFirst(
       conflicts,
       ({ network, cidr, node, route }) => `network ${network} (${cidr}) overlaps with ${route} on ${node}`,
@@ -84,7 +90,8 @@ export const networkMessages = {
       vms.length === 1
         ? `VM ${vms[0]?.vm} must restart to join its overlay network.`
         : `${vms.length} VMs must restart to join their overlay networks.`,
-    impact: 'A VM that was started before its node had overlay networks keeps its previous connection. The VM cannot reach the VMs in the overlay network, and security groups and load balancers do not apply to it.',
+    impact:
+      'A VM that was started before its node had overlay networks keeps its previous connection. The VM cannot reach the VMs in the overlay network, and security groups and load balancers do not apply to it.',
     evidence: describeFirst(vms, ({ vm, node }) => `${vm} on ${node}`),
     remedy:
       'Run "quorate vm reboot NAME" for each VM. A reboot from inside the guest is not enough. The VM keeps its addresses.',

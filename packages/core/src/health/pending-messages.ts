@@ -62,7 +62,8 @@ export const pendingMessages = {
   ALERTS_FAILING: ({ channel, failure }) => ({
     severity: 'warning',
     title: `Alerts cannot be delivered to channel ${channel}.`,
-    impact: 'The recipients of this channel are not being notified. Delivery of firing alerts is retried until it succeeds.',
+    impact:
+      'The recipients of this channel are not being notified. Delivery of firing alerts is retried until it succeeds.',
     evidence: failure,
     remedy: `Fix the receiver, or change the channel with "quorate alert channel set ${channel}". Then test the channel: "quorate alert channel test ${channel}".`,
     subject: channel,

@@ -35,7 +35,8 @@ export const describeNoQuorum = ({ voters, needed, reachable, down, isOwnEtcd }:
     return {
       ...common,
       title: 'The cluster cannot accept writes because etcd has no leader.',
-      impact: 'Enough voters are running, but the etcd member of this replica has been without a leader for more than ten seconds.',
+      impact:
+        'Enough voters are running, but the etcd member of this replica has been without a leader for more than ten seconds.',
       evidence: `${reachable} of ${voters} voters respond to status requests`,
       remedy:
         'Check that the replicas can reach each other on the etcd peer port (2380 by default). If the hosts are overloaded, reduce their load or raise etcd.election_timeout.',

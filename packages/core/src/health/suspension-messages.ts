@@ -52,7 +52,8 @@ export const suspensionMessages: { readonly [Code in keyof SuspensionFacts]: Ent
   BACKUP_LOCATION_CONFLICT: ({ message, agoMs }) => ({
     severity: 'critical',
     title: 'A clone of this cluster is running.',
-    impact: 'Both clusters run the same jobs and use the same backup location. This cluster has stopped uploading and deleting backups in that location.',
+    impact:
+      'Both clusters run the same jobs and use the same backup location. This cluster has stopped uploading and deleting backups in that location.',
     evidence: `${message}; detected ${formatTimeAgo(agoMs)}`,
     remedy:
       'Shut down the clone, or join its hosts to this cluster. Then run "quorate cluster take-over" on this cluster. Uploads resume in a new folder, and the backups in the old folder are kept.',

@@ -51,7 +51,8 @@ export const timeMessages = {
   CLOCK_BEHIND_DATA: ({ name, behindMs, latestAt }) => ({
     severity: 'warning',
     title: `The clock of ${name} is ${formatOffset(behindMs)} behind the latest timestamp in its data.`,
-    impact: 'Either the clock is behind now, or it was ahead when the data was written. Schedules, expiration times and backup retention depend on this clock.',
+    impact:
+      'Either the clock is behind now, or it was ahead when the data was written. Schedules, expiration times and backup retention depend on this clock.',
     evidence: `the latest event is dated ${formatTime(latestAt)}`,
     remedy: `Run "date -u" on ${name}. If the clock is wrong, run "timedatectl set-ntp true". If it is right, no action is needed.`,
     subject: name,

@@ -38,7 +38,8 @@ export const versionMessages: {
   ETCD_BINARY_INCOMPATIBLE: ({ name, version, reason, fix }) => ({
     severity: 'warning',
     title: `etcd ${version} is installed on ${name}, but is incompatible with the existing data.`,
-    impact: 'The previous etcd version is still running. After that process exits, the replica will stay down until a compatible version is installed.',
+    impact:
+      'The previous etcd version is still running. After that process exits, the replica will stay down until a compatible version is installed.',
     evidence: reason,
     remedy: fix,
     subject: name,

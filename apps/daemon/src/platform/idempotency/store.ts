@@ -69,7 +69,7 @@ export type MutationState =
 
 /**
  * What happens to the mutation record in the transaction that writes the audit entry. It is replaced by a stored
- * response (`completed`), marked for a retry (`retry`), or deleted (`deleted`).
+ * response (`completed`), marked for a retry (`retry`), or `deleted`.
  */
 export type Settlement =
   | { readonly kind: 'completed'; readonly record: StoredResponse }

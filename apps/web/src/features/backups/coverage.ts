@@ -35,7 +35,7 @@ export const coverageStart = (nowMs: number): number => getWeekStart(nowMs) - (C
 const stateRank: Record<DayState, number> = { future: 0, none: 0, failed: 1, unverified: 2, verified: 3 };
 const dayStateBySnapshotState = {
   verified: 'verified',
-  'pending': 'unverified',
+  pending: 'unverified',
   failed: 'failed',
 } as const satisfies Record<Snapshot['state'], DayState>;
 

@@ -10,7 +10,7 @@ export const SNAPSHOT_STATES = ['verified', 'pending', 'failed'] as const satisf
 
 export const stateStyles = {
   verified: { tone: 'ok', label: 'Verified' },
-  'pending': { tone: 'neutral', label: 'Not verified' },
+  pending: { tone: 'neutral', label: 'Not verified' },
   failed: { tone: 'critical', label: 'Failed' },
 } as const satisfies Record<SnapshotState, { readonly tone: Tone; readonly label: string }>;
 

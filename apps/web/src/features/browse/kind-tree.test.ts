@@ -22,7 +22,10 @@ describe('record kind tree', () => {
   });
 
   it("keeps a family's only kind as a child if it has a different name", () => {
-    expect(buildKindTree([kind('jobs/standalone', 2)])[0]).toMatchObject({ prefix: 'jobs/', kinds: [{ label: 'standalone' }] });
+    expect(buildKindTree([kind('jobs/standalone', 2)])[0]).toMatchObject({
+      prefix: 'jobs/',
+      kinds: [{ label: 'standalone' }],
+    });
   });
 
   it('lists keys that do not belong to Quorate last', () => {

@@ -240,10 +240,7 @@ const PoolCapacity = ({ metadata: { name, isBuiltIn }, spec: { shared }, status:
   );
 };
 
-const VOLUME_SORT_ORDER = { missing: 0, new: 1, present: 2 } as const satisfies Record<
-  PoolVolume['state'],
-  number
->;
+const VOLUME_SORT_ORDER = { missing: 0, new: 1, present: 2 } as const satisfies Record<PoolVolume['state'], number>;
 
 const VolumesDrawer = ({ name, onClose }: { readonly name: string; readonly onClose: () => void }) => {
   const trpc = useTRPC();
@@ -295,9 +292,7 @@ const VolumeRow = ({ name, node, state, owner, sizeBytes, virtualBytes, base }: 
       {base && <span className="block text-xs wrap-anywhere text-soft">backing file: {base}</span>}
     </RowHead>
     <Cell>
-      <StatusLabel tone={state === 'missing' ? 'critical' : state === 'new' ? 'info' : 'ok'}>
-        {state}
-      </StatusLabel>
+      <StatusLabel tone={state === 'missing' ? 'critical' : state === 'new' ? 'info' : 'ok'}>{state}</StatusLabel>
     </Cell>
     <Cell>
       {owner === null ? (

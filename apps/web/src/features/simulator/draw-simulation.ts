@@ -9,9 +9,9 @@ import { isAddedMember, isSamePair, type Scenario, type SimulationResult } from 
 
 /** The label and color for each simulated state (`prediction`) of a replica. */
 export const PREDICTION_DISPLAY = {
-  'leader': { tone: 'ok', label: 'Leader' },
-  'follower': { tone: 'ok', label: 'Follower' },
-  'learner': { tone: 'info', label: 'Replicating' },
+  leader: { tone: 'ok', label: 'Leader' },
+  follower: { tone: 'ok', label: 'Follower' },
+  learner: { tone: 'info', label: 'Replicating' },
   undecided: { tone: 'warning', label: 'Uncertain' },
   'no-leader': { tone: 'warning', label: 'Read-only' },
   down: { tone: 'critical', label: 'Down' },

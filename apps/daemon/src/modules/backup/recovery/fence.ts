@@ -89,7 +89,8 @@ export const checkGeneration = async (deps: FenceDeps, signal: AbortSignal): Pro
   );
   signal.throwIfAborted();
   const received = responses.filter((response): response is PeerResponse => response.generation !== undefined);
-  for (const { revocationList } of received) if (revocationList !== undefined) await deps.onRevocationList(revocationList);
+  for (const { revocationList } of received)
+    if (revocationList !== undefined) await deps.onRevocationList(revocationList);
   assertNotRemoved(deps, received);
   const newest = received
     .filter(({ generation, hasQuorum }) => generation > deps.generation && !deps.isRestoring({ generation, hasQuorum }))

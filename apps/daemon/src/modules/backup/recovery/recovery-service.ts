@@ -166,11 +166,7 @@ const stopPeers = async (
   const { local } = survey;
   const results = await Promise.allSettled(
     others.map(async ({ name, replicaUrl }) => {
-      const { report } = await deps.order(
-        replicaUrl ?? '',
-        { order: 'stop-etcd', report: local, acceptLoss },
-        signal,
-      );
+      const { report } = await deps.order(replicaUrl ?? '', { order: 'stop-etcd', report: local, acceptLoss }, signal);
       if (!acceptLoss && compareLogs(report, local) > 0)
         throw rejectionError(
           `its Raft log is newer (index ${report.lastIndex}) than the log on the recovering replica (index ${local.lastIndex})`,

@@ -1,7 +1,7 @@
-import { toRulesText } from '@quorate/core/backup/rules-text';
-import { BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import type { BackupState, CatalogRecord } from '@quorate/core/backup/catalog';
+import { toRulesText } from '@quorate/core/backup/rules-text';
 import type { Verification } from '@quorate/core/backup/verification';
+import { BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import { NO_BACKUPS } from '@quorate/core/health/backup-health';
 import { describe, expect, it } from 'vitest';
 import { createBackupMonitor, createCorruptSnapshotCache, findCorruptSnapshots } from './backup-monitor';

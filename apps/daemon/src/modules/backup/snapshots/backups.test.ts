@@ -1,9 +1,9 @@
-import { toRulesText } from '@quorate/core/backup/rules-text';
-import { BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import type { Snapshot } from '@quorate/core/api/backups';
 import type { EnqueueJob } from '@quorate/core/api/jobs';
 import type { BackupState } from '@quorate/core/backup/catalog';
+import { toRulesText } from '@quorate/core/backup/rules-text';
 import { formatSnapshotName } from '@quorate/core/backup/snapshot-name';
+import { BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import { describe, expect, it } from 'vitest';
 import type { MutationContext } from '../../../platform/store/txn';
 import { type BackupsDeps, createBackups } from './backups';

@@ -231,9 +231,7 @@ const describePolicy = async (
   const localRules = toRulesText(file);
   const files = [
     localRules,
-    ...states.flatMap(({ replica, policy, fileRules }) =>
-      replica === self || policy.dir === '' ? [] : [fileRules],
-    ),
+    ...states.flatMap(({ replica, policy, fileRules }) => (replica === self || policy.dir === '' ? [] : [fileRules])),
   ];
   const findState = (replica: string) => states.find((state) => state.replica === replica);
   const getDir = (replica: string): string =>

@@ -1,14 +1,14 @@
 // Tests uploads to and downloads from the object store, with a real etcd, a test S3 server and fake replicas.
 
-import { toRulesText } from '@quorate/core/backup/rules-text';
-import { BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import { createHash, randomBytes } from 'node:crypto';
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { BackupState, CatalogRecord } from '@quorate/core/backup/catalog';
 import { INITIAL_FOLLOW_UP_STATE } from '@quorate/core/backup/follow-up';
+import { toRulesText } from '@quorate/core/backup/rules-text';
 import { formatSnapshotName, manifestFileName, verificationFileName } from '@quorate/core/backup/snapshot-name';
+import { BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { createTestCerts } from '@quorate/etcd/testing/test-certs';
 import { type ObjectStore, openObjectStore } from '@quorate/host/object-store';

@@ -65,7 +65,11 @@ export const createSnapshotBeforeUpgrade = (
     getSnapshotProgress: async (jobId: string, signal: AbortSignal): Promise<SnapshotProgress> => {
       const { phase, result, error } = await showJob(jobId, signal);
       if (phase === 'failed' || phase === 'cancelled' || phase === 'quarantined')
-        return { state: 'failed', name: null, reason: error?.message ?? `the backup job finished in the state ${phase}` };
+        return {
+          state: 'failed',
+          name: null,
+          reason: error?.message ?? `the backup job finished in the state ${phase}`,
+        };
       const name = getSnapshotName(result);
       if (phase !== 'succeeded' || name === null) return { state: 'in-progress', name: null, reason: '' };
       const { state, copies } = await showSnapshot(name, signal);

@@ -1,9 +1,9 @@
 // Tests the backups store against a real etcd.
 
-import { toRulesText } from '@quorate/core/backup/rules-text';
-import { BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import type { BackupState, CatalogRecord } from '@quorate/core/backup/catalog';
+import { toRulesText } from '@quorate/core/backup/rules-text';
 import { formatSnapshotName } from '@quorate/core/backup/snapshot-name';
+import { BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import { bytes } from '@quorate/etcd/testing/bytes';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';

@@ -1,10 +1,10 @@
 // Tests the success ping against a local HTTP server, with a fake store and clock.
 
-import { toRulesText } from '@quorate/core/backup/rules-text';
-import { BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { BackupState, CatalogRecord } from '@quorate/core/backup/catalog';
+import { toRulesText } from '@quorate/core/backup/rules-text';
+import { BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import { silentLogger } from '@quorate/kit/logger';
 import { sendOutgoing } from '@quorate/kit/outgoing-request';
 import { DIRECT } from '@quorate/kit/proxy-settings';

@@ -44,7 +44,7 @@ const defragment = operatorProcedure
   })
   .output(DefragmentStatusSchema)
   .mutation(({ ctx }) =>
-        ctx.services.database.startDefragmentation({ actor: ctx.actor, from: ctx.from, requestId: ctx.requestId }),
+    ctx.services.database.startDefragmentation({ actor: ctx.actor, from: ctx.from, requestId: ctx.requestId }),
   );
 
 const defragmentStatus = viewerProcedure

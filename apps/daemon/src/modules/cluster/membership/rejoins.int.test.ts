@@ -91,7 +91,10 @@ describe('a rejoin request', () => {
   it('stays denied until it is approved, even under the automatic policy', async () => {
     await requestRejoin();
     await decide('refused');
-    expect(await requestRejoin(rejoins({ policy: 'automatic' }))).toEqual({ verdict: 'refused', reason: 'denied by ada' });
+    expect(await requestRejoin(rejoins({ policy: 'automatic' }))).toEqual({
+      verdict: 'refused',
+      reason: 'denied by ada',
+    });
     await decide('approved');
     expect((await requestRejoin()).verdict).toBe('admitted');
   });

@@ -143,7 +143,11 @@ export const createSuspensionService = (deps: SuspensionDeps) => {
         await store.recordMoved({ ...self(), atMs: clock.now() }, { signal });
       if (duplicateUrl !== null)
         await reportCompetingCluster(
-          { place: '', message: `another host at ${duplicateUrl} has the same identity as this replica`, isOlder: true },
+          {
+            place: '',
+            message: `another host at ${duplicateUrl} has the same identity as this replica`,
+            isOlder: true,
+          },
           signal,
         );
       isInitialized = true;

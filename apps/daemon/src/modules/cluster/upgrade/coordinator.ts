@@ -234,7 +234,11 @@ const reportProgress = ({ logger, recordEvent }: UpgradeDeps, upgrade: Upgrade):
     'the upgrade advanced to the next step',
   );
   if (upgrade.held !== null)
-    recordEvent({ type: 'upgrade.stopped', subject: upgrade.id, detail: `The upgrade is paused: ${upgrade.held.reason}` });
+    recordEvent({
+      type: 'upgrade.stopped',
+      subject: upgrade.id,
+      detail: `The upgrade is paused: ${upgrade.held.reason}`,
+    });
   if (upgrade.endedAtMs !== null)
     recordEvent({
       type: 'upgrade.completed',

@@ -13,7 +13,7 @@ import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
 
 /**
- * `from` is `requested` for a path that a user specified for an upgrade, and `saved` for a saved copy of a binary that ran.
+ * `from` is `requested` for a path that a user specified for an upgrade, and `saved` for a copy of a binary that ran.
  * A saved copy overrides a path in the configuration, but a named binary does not.
  */
 const ChosenSchema = z.object({ file: z.string(), version: z.string(), from: z.enum(['requested', 'saved']) });

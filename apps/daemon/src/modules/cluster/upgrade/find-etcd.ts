@@ -21,7 +21,7 @@ export type FindDeps = {
 };
 
 /**
- * Inspects the configured binary, the paths in `requested` and the saved copies. Returns each one's version, or why it is
+ * Inspects the configured binary, the paths in `named` and the saved copies. Returns each one's version, or why it is
  * unusable.
  */
 export const findEtcdBinaries = async (
@@ -58,7 +58,9 @@ export const findEtcdBinaries = async (
     ),
     ...savedFiles
       .filter((name) => !name.endsWith('.new'))
-      .map((name) => inspect('saved', join(deps.savedBinariesDir, name), async () => join(deps.savedBinariesDir, name))),
+      .map((name) =>
+        inspect('saved', join(deps.savedBinariesDir, name), async () => join(deps.savedBinariesDir, name)),
+      ),
   ]);
 };
 

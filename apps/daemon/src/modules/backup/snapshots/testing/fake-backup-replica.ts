@@ -45,7 +45,12 @@ export const createFakeBackupReplica = (
   };
   const state = createLocalBackupState(
     { store, clock, logger: silentLogger, onPublished: () => undefined },
-    { replica: name, policy: fullPolicy, fileRules: toRulesText(BackupRulesSchema.parse({ enabled: true, ...rules })), explicitKeys: {} },
+    {
+      replica: name,
+      policy: fullPolicy,
+      fileRules: toRulesText(BackupRulesSchema.parse({ enabled: true, ...rules })),
+      explicitKeys: {},
+    },
   );
   const events: Pick<QuorateEvent, 'type' | 'subject'>[] = [];
   const verified: string[] = [];
