@@ -23,7 +23,6 @@ import { startServices } from './services';
 
 type BaseContext = Omit<AgentContext, 'callReplica' | 'channels' | 'getHost' | 'handle' | 'isRemoved' | 'serve'>;
 
-/** Returns the agent's directory within a data directory. */
 export const getAgentDir = (dataDir: string): string => join(dataDir, 'node');
 
 /**

@@ -4,7 +4,6 @@ import { stringify } from 'yaml';
 /** The values that `--output` accepts. */
 export const OUTPUT_FORMATS = ['text', 'wide', 'json', 'yaml'] as const;
 export type OutputFormat = (typeof OUTPUT_FORMATS)[number];
-/** The global options that select the output format. */
 export type OutputOptions = { readonly json?: boolean; readonly output?: OutputFormat };
 
 /** Returns the selected format. `--json` wins over `--output`. */

@@ -15,7 +15,6 @@ import { sanitizeLine } from './view/table';
 /** The options that every command accepts, named as commander parses them. */
 export type GlobalOptions = ConnectionOptions & OutputOptions;
 
-/** The dependencies of one command invocation. */
 export type Session = {
   readonly terminal: Terminal;
   /** True if the output is for a program: JSON or YAML. Write it with `serialize`. */
@@ -50,7 +49,6 @@ export type SessionDeps = Pick<Session, 'terminal' | 'env' | 'signal' | 'default
   readonly checkOutcomeForMs?: number;
 };
 
-/** Creates the session for one command invocation. */
 export const createSession = (deps: SessionDeps, options: GlobalOptions): Session => {
   const contexts = createContextsFile(deps.env);
   const format = getOutputFormat(options);

@@ -14,7 +14,6 @@ export type Terminal = {
   readonly secretOut: SecretOutput;
   /** Writes to standard error, which carries prompts, notices and errors. */
   readonly err: (text: string) => void;
-  /** True if standard output is a terminal. */
   readonly isOutTty: boolean;
   /** True if the terminal is interactive, so that the command can prompt the user. */
   readonly isInteractive: boolean;

@@ -14,7 +14,6 @@ export type TopicCluster = Partial<Pick<ClusterOptions, 'count' | 'founders' | '
   readonly block: number;
 };
 
-/** The cluster and helpers that a scenario receives. */
 export type ScenarioContext = {
   readonly cluster: Cluster;
   readonly log: (line: string) => void;

@@ -156,5 +156,4 @@ export const createReplica = (group: ProcessGroup, spec: ReplicaSpec): Replica =
   };
 };
 
-/** Returns the etcd peer URL for an address. */
 export const formatPeerUrl = ({ host, peerPort }: ReplicaAddress): string => `https://${host}:${peerPort}`;

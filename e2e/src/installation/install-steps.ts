@@ -44,7 +44,6 @@ export const testVirtualIpFailover = async (hosts: Hosts): Promise<string> => {
   return `${next.name} holds the virtual IP after ${(durationMs / 1_000).toFixed(1)} s; ${firstLine(message)}`;
 };
 
-/** Returns the first line of a command's output. */
 export const firstLine = (text: string): string => text.split('\n')[0] ?? '';
 
 /** The join command that the dashboard and the CLI offer for a host without Quorate. */

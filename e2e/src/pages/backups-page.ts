@@ -20,7 +20,6 @@ export type BackupsPage = {
   readonly goTo: (path: string) => Promise<void>;
 };
 
-/** Creates the locators and actions for the "Cluster backups" page. */
 export const createBackupsPage = (page: Page): BackupsPage => {
   const list = page.getByRole('list', { name: 'Backups', exact: true });
   const drawer = page.getByRole('dialog', { name: 'Backup', exact: true });

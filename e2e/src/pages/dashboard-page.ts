@@ -28,7 +28,6 @@ export type DashboardPage = {
   }) => Promise<{ readonly invitation: string; readonly command: string }>;
 };
 
-/** Creates the locators and actions for the Overview page. */
 export const createDashboardPage = (page: Page): DashboardPage => {
   const dialog = page.getByRole('dialog').or(page.getByRole('alertdialog'));
   const readCodeBlock = async (label: string) =>

@@ -22,7 +22,6 @@ export type EventsPage = {
   readonly measureScrolling: () => Promise<ScrollMetrics>;
 };
 
-/** Creates the locators and actions for the Events page. */
 export const createEventsPage = (page: Page): EventsPage => {
   const scrollArea = page.getByRole('region', { name: 'Events, scrollable' });
   return {

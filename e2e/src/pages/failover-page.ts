@@ -38,7 +38,6 @@ export type FailoverPage = {
   readonly failOver: (failedReplica: Replica, fault: Fault) => Promise<void>;
 };
 
-/** Creates the locators and assertions for dashboard failover. */
 export const createFailoverPage = (page: Page, cluster: Cluster): FailoverPage => {
   const banner = page.getByRole('status').filter({ hasText: /Now served by|Served by .* again/ });
   const servedBy = page.getByText('Served by', { exact: true }).locator('..');

@@ -31,7 +31,6 @@ export type JobsPage = {
 
 const SCROLL_TIMEOUT_MS = 60_000;
 
-/** Creates the locators and actions for the Jobs page. */
 export const createJobsPage = (page: Page): JobsPage => {
   const drawer = page.getByRole('dialog').first();
   const list = page.getByRole('list', { name: 'Jobs', exact: true });

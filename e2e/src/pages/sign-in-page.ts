@@ -11,7 +11,6 @@ export type SignInPage = {
   readonly signOut: () => Promise<void>;
 };
 
-/** Creates the locators and actions for the sign-in form. */
 export const createSignInPage = (page: Page): SignInPage => ({
   heading: page.getByRole('heading', { name: 'Sign in to Quorate' }),
   signIn: async (publicUrl, user) => {

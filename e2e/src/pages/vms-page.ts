@@ -1,7 +1,6 @@
 /** The page object that browser tests use for the VM pages, including the serial console and the VNC console. */
 import { expect, type Page } from '@playwright/test';
 
-/** Creates the locators and actions for the VM pages. */
 export const createVmsPage = (page: Page) => {
   const press = (name: string): Promise<void> => page.getByRole('button', { name, exact: true }).click();
   const terminal = page.locator('.xterm-rows');

@@ -44,7 +44,6 @@ export const createEndpointList = (seeds: readonly string[], known: readonly str
   return { endpoints, currentUrl: first };
 };
 
-/** Returns the endpoint that currently receives requests. */
 export const currentEndpoint = ({ endpoints, currentUrl }: EndpointList): Endpoint =>
   endpoints.find((endpoint) => endpoint.url === currentUrl) ?? {
     url: currentUrl,

@@ -31,7 +31,6 @@ type Caller = (outcome: SettledJob | AppError) => void;
 type Poll = { readonly ids: Set<string>; readonly controller: AbortController };
 type Entry = { readonly callers: Set<Caller>; poll: Poll | null };
 
-/** Creates the `waitForJob` function of one client. */
 export const createResultWaiter = (deps: CallDeps): WaitForJob => {
   const entries = new Map<string, Entry>();
   const unsent = new Set<string>();

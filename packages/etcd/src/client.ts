@@ -22,7 +22,6 @@ import { createWatch } from './watch';
 export const createEtcdClient = (options: GrpcTransportOptions): EtcdClient =>
   createClientWithTransport(createGrpcTransport(options));
 
-/** Creates an etcd client on top of an existing transport. */
 export const createClientWithTransport = (transport: Transport): EtcdClient =>
   Object.freeze({
     ...createKv({ transport }),
@@ -62,7 +61,6 @@ const createLeases = (deps: {
   },
 });
 
-/** Creates the key-value methods. */
 const createKv = (deps: {
   readonly transport: Pick<Transport, 'bytes'>;
 }): Pick<EtcdClient, 'range' | 'get' | 'txn'> => {

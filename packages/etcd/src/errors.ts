@@ -329,7 +329,6 @@ const mappingForStatus = (status: number): ErrorMapping => {
   };
 };
 
-/** Returns true if the error is an etcd failure of one of the given kinds. */
 export const isEtcdFailure = (error: unknown, ...kinds: readonly EtcdFailure[]): error is AppError =>
   isAppError(error) && kinds.some((kind) => error.data.etcd === kind);
 

@@ -24,7 +24,6 @@ type RenewalStream = {
 const METHOD = Lease.method.leaseKeepAlive;
 const MAX_IDLE_MS = 1_000;
 
-/** Creates the client's `leaseKeepAliveOnce` method. */
 export const createLeaseKeepAlive = (transport: Pick<Transport, 'stream'>): EtcdClient['leaseKeepAliveOnce'] => {
   /** The idle streams with the timers that close them. The last one is reused first, so that surplus streams expire. */
   const idle: { readonly stream: RenewalStream; readonly timer: NodeJS.Timeout }[] = [];

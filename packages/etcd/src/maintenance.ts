@@ -13,7 +13,6 @@ type MaintenanceCalls = Pick<
   'status' | 'alarms' | 'disarm' | 'hashKv' | 'moveLeader' | 'compact' | 'defragment' | 'downgrade'
 >;
 
-/** Creates the maintenance methods of `EtcdClient`. */
 export const createMaintenance = (deps: { readonly transport: Pick<Transport, 'unary'> }): MaintenanceCalls => ({
   // This call is not retried, because callers use it to detect that etcd is down. It needs no leader.
   status: async (call) => {

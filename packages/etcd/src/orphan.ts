@@ -22,7 +22,6 @@ const POLL_MS = 20;
 
 export type ReapResult = { readonly kind: 'none' } | { readonly kind: 'ended'; readonly pid: number };
 
-/** Writes the PID file for the etcd that uses the data directory. */
 export const writePidFile = async (dataDir: string, pid: number): Promise<void> => {
   const record: PidRecord = { pid, startTime: await processStartTime(pid) };
   await writeFileAtomic(pidFile(dataDir), `${JSON.stringify(record)}\n`);

@@ -7,7 +7,6 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { crc32c } from './crc32c';
 import { bytesTag, varintTag } from './wire';
 
-/** etcd's WAL record types. */
 export const WAL_RECORD = { metadata: 1, entry: 2, state: 3, crc: 4, snapshot: 5 } as const;
 
 const FRAME_BYTES = 8;

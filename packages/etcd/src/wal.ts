@@ -33,7 +33,6 @@ export type WalSummary = {
 
 type MutableSummary = { -readonly [Field in Exclude<keyof WalSummary, 'end' | 'lastWriteAtMs'>]: bigint };
 
-/** Returns the WAL directory in an etcd data directory. */
 export const walDirPath = (etcdDir: string): string => join(etcdDir, 'member', 'wal');
 
 /**

@@ -25,7 +25,6 @@ const FAILED_PRECONDITION = 9;
 type Cursor = { next: bigint | null };
 type WatchOptions = Parameters<EtcdClient['watch']>[0];
 
-/** Creates the `watch` method of `EtcdClient`. */
 export const createWatch = (deps: { readonly transport: Pick<Transport, 'streamWithDecoder'> }): EtcdClient['watch'] =>
   async function* watch(options) {
     const cursor: Cursor = { next: options.fromRevision ?? null };

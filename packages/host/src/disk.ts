@@ -81,7 +81,6 @@ export const findMountPoint = async (path: string): Promise<string> => {
   return dir;
 };
 
-/** Returns true if two existing paths are on the same file system. */
 export const isSameFileSystem = async (a: string, b: string): Promise<boolean> =>
   (await stat(a)).dev === (await stat(b)).dev;
 

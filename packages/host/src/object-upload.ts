@@ -41,7 +41,6 @@ const READ_BYTES = 1_048_576;
  */
 const ABORT_TIMEOUT_MS = 10_000;
 
-/** Creates the upload operations for a bucket. */
 export const createUploader = (context: BucketContext) => ({
   send: (key: string, file: UploadFile, options: UploadOptions): Promise<void> => {
     const { sizeBytes, sha256 } = file;

@@ -66,7 +66,6 @@ export type Latch<T> = {
   readonly wait: (signal: AbortSignal) => Promise<T>;
 };
 
-/** Creates a latch that has no value yet. */
 export const createLatch = <T>(): Latch<T> => {
   let settled: { readonly value: T } | null = null;
   let resolvePromise: (value: T) => void = () => undefined;

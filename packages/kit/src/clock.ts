@@ -8,7 +8,6 @@ export type Clock = {
   readonly sleep: (ms: number, signal: AbortSignal) => Promise<void>;
 };
 
-/** The real clock of this host. */
 export const systemClock: Clock = Object.freeze({
   now: () => Date.now(),
   monotonic: () => performance.now(),

@@ -11,7 +11,6 @@ export type Feed<T> = {
   readonly watch: (signal: AbortSignal) => AsyncIterable<T>;
 };
 
-/** Creates a feed with an initial value. */
 export const createFeed = <T>(initial: T): Feed<T> => {
   let value = initial;
   let version = 0;

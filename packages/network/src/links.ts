@@ -45,7 +45,6 @@ export const readDevices = async (host: Host, namespace: Namespace): Promise<Map
   );
 };
 
-/** Returns true if the device exists. */
 export const hasDevice = async (host: Host, [namespace, name]: Device): Promise<boolean> =>
   (await readDevices(host, namespace)).has(name);
 

@@ -52,7 +52,6 @@ export const findPathToCa = (ca: X509Certificate, [leaf, issuer]: Chain): Chain 
     : null;
 };
 
-/** Splits a PEM text into its individual certificates. */
 export const splitPemCertificates = (text: string): readonly string[] =>
   text.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n?/g) ?? [];
 

@@ -38,7 +38,6 @@ const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
 const SUBKEY_BYTES = 32;
 
-/** Returns true if a text has the format of an encrypted secret. */
 export const isEncryptedSecret = (text: string): boolean => /^qs1\.[0-9a-f]{16}\.[\w-]+$/.test(text);
 
 /** Computes the ID of a cluster key: the first 16 hex digits of a labeled SHA-256 hash. It does not reveal the key. */

@@ -56,7 +56,6 @@ export const readGuestMemoryBytes = ({ pid }: QemuProcess): number | undefined =
   return bytes === undefined ? undefined : Number(bytes);
 };
 
-/** Returns true if the process is still running. */
 export const isAlive = ({ pid, startTime }: QemuProcess): Promise<boolean> => isProcessAlive(pid, startTime);
 
 /** Returns a polling delay of one sixteenth of the elapsed time, because most waits take only milliseconds. */

@@ -5,7 +5,6 @@ import { parseCidr } from '@quorate/core/compute/network';
 import { getIpv6Cidr, getNetworkDomain, getOverlayMtu } from '@quorate/core/compute/overlay';
 import { getSlot, type VmNic } from '@quorate/core/compute/vm';
 
-/** Returns the MAC of each NIC by its slot. */
 export const getMacsBySlot = (nics: readonly VmNic[]): Record<string, string> =>
   Object.fromEntries(nics.map((nic, index) => [getSlot(nic, index), nic.mac]));
 

@@ -9,7 +9,6 @@ import type { VmService } from '../vms/service';
 /** The pool in the agent's own directory, which every node has. */
 export const LOCAL_POOL_LOCATION = { name: LOCAL_POOL, type: 'dir', path: null } as const;
 
-/** The services that backups use. */
 export type BackupDeps = {
   readonly qemu: Qemu | null;
   readonly launcher: Launcher;

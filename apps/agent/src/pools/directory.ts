@@ -57,7 +57,6 @@ const IMPORT_RESERVE = { fraction: 0.05, maxBytes: 2 * 2 ** 30 };
 const DESCRIBE_CONCURRENCY = 16;
 const HEADER_BYTES = 1_024;
 
-/** Creates the driver for a directory pool. */
 export const createDirectoryDriver = (
   pool: PoolLocation,
   { dir, dataDir, nowMs, agentStartMs, pendingBytes, tool }: DriverContext,

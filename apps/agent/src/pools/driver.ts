@@ -20,7 +20,6 @@ export type PingResult =
   | { readonly kind: 'responding'; readonly rejectsFencedWrites: boolean; readonly isUnsafeForHa?: boolean }
   | { readonly kind: 'lost'; readonly error: AppError };
 
-/** A disk to create. */
 export type NewDisk = PoolEntry & {
   /** The size that a guest sees. */
   readonly sizeBytes: number;

@@ -58,7 +58,6 @@ const MAX_DECOMPRESSED_BYTES = 2 * 2 ** 40;
 /** The space that a qcow2 file may need for metadata, in addition to an estimate of its size. */
 const METADATA_MARGIN = { bytes: 4 * 2 ** 20, fraction: 0.01 };
 
-/** Registers the stream that imports an image. */
 export const registerImageImport = ({ serve }: Pick<AgentContext, 'serve'>, deps: ImportDeps): void =>
   serve(imageImportStream, async (request, linkSignal) => {
     const { stream, input, output } = createDuplex();

@@ -86,7 +86,6 @@ export const openPoolNode = async (pool: PoolLocation, getConnection?: () => Cep
 };
 type OpenNode = () => ReturnType<typeof openPoolNode>;
 
-/** Defines the tests of volumes. */
 export const testVolumes = (open: OpenNode): void => {
   it('creates a disk atomically and never overwrites one', async () => {
     const { driver, newVolume } = await open();
@@ -179,7 +178,6 @@ const testFencing = (open: OpenNode): void => {
   });
 };
 
-/** Defines the tests of VMs. */
 export const testVms = (open: OpenNode): void => {
   testFencing(open);
 

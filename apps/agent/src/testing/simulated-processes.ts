@@ -7,7 +7,6 @@
 /** The identity of every simulated process. */
 export const SIMULATED_PROCESS = { pid: 1, startTime: 'simulated:1' };
 
-/** Returns the start time of a simulated process. */
 export const processStartTime = async (): Promise<string> => SIMULATED_PROCESS.startTime;
 
 /** A simulated process never exits on its own. */

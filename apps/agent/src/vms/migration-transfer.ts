@@ -38,7 +38,6 @@ type StepInput = z.output<typeof migrationCalls.mirror.input>;
 /** `getMonitor` returns the QMP monitor on which the step must run its commands. */
 type Step = CallContext & { readonly vm: ManagedVm; readonly getMonitor: () => Promise<Qmp> };
 
-/** Registers the calls and streams that transfer a VM. */
 export const registerTransferCalls = (
   { handle, serve, channels }: Pick<AgentContext, 'channels' | 'handle' | 'serve'>,
   { get }: VmTable,

@@ -311,7 +311,6 @@ const channelDeleteCommand: CommandFactory = (run) =>
       }),
     );
 
-/** The `quorate alert` command group. */
 export const alertCommand = defineCommandGroup('alert', 'List and mute alerts, and manage alert channels.', [
   listCommand,
   defineCommandGroup('channel', 'Manage alert channels (webhook, Slack, ntfy and email).', [

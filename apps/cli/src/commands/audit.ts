@@ -168,7 +168,6 @@ const verifyFile = async (file: string, signal: AbortSignal): Promise<VerifyAudi
   return verifier.report();
 };
 
-/** The `quorate audit` command group. */
 export const auditCommand = defineCommandGroup('audit', 'List, export and verify the tamper-evident audit log.', [
   auditListCommand,
   auditVerifyCommand,

@@ -243,7 +243,6 @@ const backupPolicyShowCommand = defineShowCommand({
   format: ({ policy }, { terminal }) => formatBackupPolicy(policy, terminal.now()),
 });
 
-/** The `quorate backup policy` command group. */
 export const backupPolicyCommand: CommandFactory = (run) =>
   defineCommand(
     'policy',

@@ -193,7 +193,6 @@ const backupVerifyCommand: CommandFactory = (run) =>
         );
       }),
     );
-/** The `quorate backup` command group. */
 export const backupCommand = defineCommandGroup(
   'backup',
   'Manage cluster backups (verified etcd snapshots). For VM backups, see "quorate vm backup".',

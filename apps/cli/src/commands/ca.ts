@@ -181,7 +181,6 @@ const caRotateStatusCommand: CommandFactory = (run) =>
     }),
   );
 
-/** The `quorate ca` command group. */
 export const caCommand: CommandFactory = (run) =>
   defineCommand('ca', 'Export or rotate the cluster certificate authority (CA).')
     .addCommand(caBundleCommand(run))

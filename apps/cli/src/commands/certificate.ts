@@ -17,6 +17,5 @@ const certificateListCommand = defineListCommand({
   format: (list) => formatCertificates(list),
 });
 
-/** The `quorate certificate` command group. */
 export const certificateCommand: CommandFactory = (run) =>
   defineCommand('certificate', 'Inspect the TLS certificates of the cluster.').addCommand(certificateListCommand(run));

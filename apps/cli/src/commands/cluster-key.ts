@@ -73,7 +73,6 @@ const clusterKeyStatusCommand: CommandFactory = (run) =>
     }),
   );
 
-/** The `quorate cluster-key` command group. */
 export const clusterKeyCommand: CommandFactory = (run) =>
   defineCommand('cluster-key', 'Manage the cluster key, which encrypts stored secrets and backups.')
     .addCommand(clusterKeyRotateCommand(run))

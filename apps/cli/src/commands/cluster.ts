@@ -218,7 +218,6 @@ const followDefragmentation = async (
   }
 };
 
-/** The `quorate cluster` command group. */
 export const clusterCommand = defineCommandGroup(
   'cluster',
   'Manage the cluster, including members, leadership, join tokens, the etcd database and events.',

@@ -82,7 +82,6 @@ const configUseCommand: CommandFactory = (run) =>
       }),
     );
 
-/** The `quorate config` command group. */
 export const configCommand = defineCommandGroup(
   'config',
   "Manage client contexts. A context stores a cluster's endpoints, its trusted CA and your credentials.",

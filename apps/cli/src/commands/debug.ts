@@ -200,7 +200,6 @@ const bundleCommand: CommandFactory = (run) =>
       }),
     );
 
-/** The `quorate debug` command group. */
 export const debugCommand = defineCommandGroup(
   'debug',
   'Collect logs, host metrics and debug bundles from any replica.',

@@ -84,7 +84,6 @@ export const defineQueryCommand =
 /** Defines a `list` command for a list that the API returns in one response. */
 export const defineListCommand = defineQueryCommand('list');
 
-/** Defines a `show` command. */
 export const defineShowCommand = defineQueryCommand('show');
 
 /** Defines a `list` command with pagination, `--search` and `--watch`. `call` receives the page and custom options. */

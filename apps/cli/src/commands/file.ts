@@ -253,7 +253,6 @@ const deleteCommand = defineDeleteCommand({
   format: (_response, _session, { name }) => `deleted ${name}\n`,
 });
 
-/** The `quorate file` command group. */
 export const fileCommand = defineCommandGroup(
   'file',
   'Manage files that are replicated to all replicas, such as disk images and archives.',

@@ -127,7 +127,6 @@ const deleteCommand = defineDeleteCommand({
   format: (_response, _session, { name }) => `Deleted the URL and the custom images of catalog ${name}.\n`,
 });
 
-/** The `quorate image catalog` command group. */
 export const imageCatalogCommand = defineCommandGroup('catalog', 'Manage the catalogs of cloud images, and mirrors.', [
   listCommand,
   defineShowManifestCommand('ImageCatalog', 'a custom catalog', 'company'),
@@ -135,7 +134,6 @@ export const imageCatalogCommand = defineCommandGroup('catalog', 'Manage the cat
   deleteCommand,
 ]);
 
-/** The `quorate image fetch` command. */
 export const imageFetchCommand: CommandFactory = (run) =>
   defineCommand(
     'fetch',

@@ -247,7 +247,6 @@ const deleteCommand: CommandFactory = (run) =>
       }),
     );
 
-/** The `quorate image` command group. */
 export const imageCommand = defineResourceCommand(imageKind, {
   description: 'Manage disk images and ISO images for VMs.',
   formatList: (images, { terminal }) => formatTable(COLUMNS, images, terminal),

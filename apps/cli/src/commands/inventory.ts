@@ -18,7 +18,6 @@ type Options = {
   readonly allProjects?: boolean;
 };
 
-/** The `quorate inventory` command. */
 export const inventoryCommand: CommandFactory = (run) =>
   defineCommand('inventory', 'Print a dynamic inventory for Ansible, with VMs grouped by project, label and state.', [
     'quorate inventory',

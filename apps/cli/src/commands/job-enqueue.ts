@@ -257,7 +257,6 @@ type EnqueueOptions = JobOptions & {
   readonly file?: string;
 };
 
-/** The `quorate job enqueue` command. */
 export const jobEnqueueCommand: CommandFactory = (run) =>
   withJobOptions(
     defineCommand(

@@ -315,7 +315,6 @@ const jobWaitCommand: CommandFactory = (run) =>
         return waitForJobs(session, { client: await session.connect(), ids: [...new Set(ids)], timeoutMs });
       }),
     );
-/** The `quorate job` command group. */
 export const jobCommand = defineCommandGroup('job', 'Enqueue, inspect and manage background jobs.', [
   jobEnqueueCommand,
   jobListCommand,

@@ -220,7 +220,6 @@ const watchCommand: CommandFactory = (run) =>
       }),
     );
 
-/** The `quorate kv` command group. */
 export const kvCommand = defineCommandGroup(
   'kv',
   'Read, write and watch keys in the replicated key-value store, which holds data for your applications.',

@@ -8,7 +8,6 @@ import { getKindWord } from '../usage/tree';
 import { formatLabels } from '../view/labels';
 import { type CommandFactory, defineCommand, printResult, validateInput } from './command';
 
-/** The `--selector` option of list commands. */
 export const SELECTOR_OPTION = [
   '-l, --selector <selector>',
   'show only results whose labels match, such as app=web,tier!=db',

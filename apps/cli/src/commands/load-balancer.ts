@@ -157,7 +157,6 @@ const setCommand: CommandFactory = (run) =>
     }),
   );
 
-/** The `quorate load-balancer` command group. */
 export const loadBalancerCommand = defineResourceCommand(loadBalancerKind, {
   description: 'Manage TCP load balancers for VMs.',
   formatList: (balancers, { terminal }) =>

@@ -2,7 +2,6 @@
 import type { Session } from '../session';
 import { formatSeconds } from '../view/format';
 
-/** The flag and help text of `--local`. */
 export const LOCAL_OPTION = [
   '--local',
   "read the connected replica's local copy, which works without a quorum but may be out of date",

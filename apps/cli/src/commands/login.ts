@@ -20,7 +20,6 @@ import { revokeApiToken } from './token';
 type LoginOptions = CredentialOptions & { readonly ttl: string };
 type Login = { readonly credential: Credential; readonly client: QuorateClient };
 
-/** The `quorate login` command. */
 export const loginCommand: CommandFactory = (run) =>
   withCredentialOptions(
     defineCommand(

@@ -6,7 +6,6 @@ import { Command } from 'commander';
 import { getContext, withContext } from '../context/contexts';
 import type { Session } from '../session';
 import { type CommandFactory, printResult } from './command';
-/** The `quorate logout` command. */
 export const logoutCommand: CommandFactory = (run) =>
   new Command('logout')
     .description('Sign out by revoking and deleting the API token created by "quorate login". The context is kept.')

@@ -92,7 +92,6 @@ const parseKind = (text: string): ManifestKind => {
   });
 };
 
-/** The `quorate export` command. */
 export const exportCommand: CommandFactory = (run) =>
   defineCommand('export', 'Print existing resources as YAML manifests, without their secrets.', [
     'quorate export > cluster.yaml',

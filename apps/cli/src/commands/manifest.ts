@@ -53,7 +53,6 @@ const withRunOptions = (command: Command): Command =>
     .option('--timeout <duration>', 'stop requesting changes and waiting for them after this time', '30m')
     .option(...YES_OPTION);
 
-/** The `quorate apply` command. */
 export const applyCommand: CommandFactory = (run) =>
   withRunOptions(
     withPlanOptions(
@@ -67,7 +66,6 @@ export const applyCommand: CommandFactory = (run) =>
     .option('--allow-data-loss', 'allow changes that destroy VMs, disks, images or backups')
     .action(run(applyManifests));
 
-/** The `quorate diff` command. */
 export const diffCommand: CommandFactory = (run) =>
   withPlanOptions(
     defineFileCommand('diff', 'Show what "quorate apply" would change. Exit with status 1 if there are changes.', [

@@ -22,7 +22,6 @@ type MetricsOptions = {
 /** The smallest number of points that the trends API returns. */
 const MIN_TREND_POINTS = 10;
 
-/** The `quorate metrics` command. */
 export const metricsCommand: CommandFactory = (run) =>
   new Command('metrics')
     .description(

@@ -5,7 +5,6 @@ import { type CommandFactory, defineCommand, printResult, validateInput } from '
 
 type ExplainOptions = { readonly protocol?: 'tcp' | 'udp' | 'icmp'; readonly network?: string };
 
-/** The `quorate network explain` command. */
 export const networkExplainCommand: CommandFactory = (run) =>
   defineCommand('explain', 'Show whether a connection is allowed, and by which rule. No packets are sent.', [
     'quorate network explain web1 db1:5432',

@@ -218,7 +218,6 @@ const setRulesCommand: CommandFactory = (run) =>
       }),
     );
 
-/** The `quorate network` command group. */
 export const networkCommand = defineResourceCommand(networkKind, {
   description: 'Manage VM networks.',
   requiresAdmin: true,

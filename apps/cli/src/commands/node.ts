@@ -224,7 +224,6 @@ const tokenCreateCommand: CommandFactory = (run) =>
       }),
     );
 
-/** The `quorate node` command group. */
 export const nodeCommand = defineResourceCommand(nodeKind, {
   description: 'Manage nodes, the hosts that run VMs.',
   formatList: formatNodes,

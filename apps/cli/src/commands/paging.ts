@@ -43,7 +43,6 @@ export const withPagingAndSearch = (searchedFields: string, command: Command): C
 export const withSearchOption = (searchedFields: string, command: Command): Command =>
   command.option(...searchOption(searchedFields));
 
-/** Returns the syntax and the help text of `--search`. */
 export const searchOption = (searchedFields: string) =>
   ['--search <text>', `show only results that contain every word of the text (searches ${searchedFields})`] as const;
 

@@ -36,7 +36,6 @@ const PLACEMENT_OPTIONS = [
   ['--anti-affinity <vm>', 'avoid sharing a node with the specified VM'],
 ] as const;
 
-/** Adds the options that set placement rules. */
 export const withPlacementOptions = (command: Command): Command => {
   for (const [flags, help] of PLACEMENT_OPTIONS)
     command.option(flags, `${help}; can be repeated, or "none"`, (value: string, before: string[] = []) => [
@@ -59,7 +58,6 @@ export const parsePlacementOptions = (options: PlacementOptions) => {
   return { placement: hasRules ? rules : undefined, spread: toList(options.antiAffinity) };
 };
 
-/** The `quorate vm explain` command. */
 export const vmExplainCommand: CommandFactory = (run) =>
   defineCommand('explain', 'Show which nodes can run a VM, how they rank, and why the other nodes are rejected.', [
     'quorate vm explain web1',

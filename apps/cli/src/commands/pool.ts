@@ -281,7 +281,6 @@ const scanCommand: CommandFactory = (run) =>
       }),
     );
 
-/** The `quorate pool` command group. */
 export const poolCommand = defineResourceCommand(poolKind, {
   description: 'Manage storage pools, the directories and Ceph pools that store VM disks.',
   requiresAdmin: true,

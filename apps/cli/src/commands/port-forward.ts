@@ -18,7 +18,6 @@ type Mapping = { readonly localPort: number; readonly port: number };
 type Options = { readonly address: string; readonly stdio?: boolean; readonly domain?: string };
 type Streams = { readonly input: Readable; readonly output: Writable; readonly signal: AbortSignal };
 
-/** The `quorate port-forward` command. */
 export const portForwardCommand: CommandFactory = (run) =>
   defineCommand('port-forward', 'Forward local TCP ports to a VM through the API, until you press Ctrl-C.', [
     'quorate port-forward web1 8000:80',

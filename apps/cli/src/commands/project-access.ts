@@ -30,7 +30,6 @@ const parseMember = ({ user, group, tokenId }: MemberOptions): Pick<ProjectMembe
   });
 };
 
-/** The `quorate project members` command. */
 export const projectMembersCommand: CommandFactory = (run) =>
   defineCommand('members', 'List the users, OIDC groups and API tokens that have a role in a project.', [
     'quorate project members shop',
@@ -57,7 +56,6 @@ export const projectMembersCommand: CommandFactory = (run) =>
       }),
     );
 
-/** The `quorate project grant` command. */
 export const projectGrantCommand: CommandFactory = (run) =>
   withMemberOptions(
     defineCommand('grant', 'Give a user, an OIDC group or an API token a role in a project, or change that role.', [
@@ -80,7 +78,6 @@ export const projectGrantCommand: CommandFactory = (run) =>
       }),
     );
 
-/** The `quorate project revoke` command. */
 export const projectRevokeCommand: CommandFactory = (run) =>
   withMemberOptions(
     defineCommand('revoke', 'Revoke the role of a user, an OIDC group or an API token in a project.', [
@@ -96,7 +93,6 @@ export const projectRevokeCommand: CommandFactory = (run) =>
     }),
   );
 
-/** The `quorate project use` command. */
 export const projectUseCommand: CommandFactory = (run) =>
   defineCommand('use', 'Select the project for later commands, and save it in the current context.', [
     'quorate project use shop',

@@ -119,7 +119,6 @@ const setCommand: CommandFactory = (run) =>
     }),
   );
 
-/** The `quorate project` command group. */
 export const projectCommand = defineResourceCommand(projectKind, {
   description: 'Manage projects, their quotas and their members.',
   requiresAdmin: true,

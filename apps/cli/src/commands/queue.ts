@@ -181,7 +181,6 @@ const queueShowCommand: CommandFactory = (run) =>
         return printResult(session, queue, () => formatQueue(queue));
       }),
     );
-/** The `quorate queue` command group. */
 export const queueCommand = defineCommandGroup(
   'queue',
   'Inspect and pause job queues, and set their concurrency limits.',

@@ -165,7 +165,6 @@ const recoverUndoCommand: CommandFactory = (run) =>
       }),
     );
 
-/** The `quorate recover` command group. */
 export const recoverCommand: CommandFactory = (run) =>
   defineCommand(
     'recover',

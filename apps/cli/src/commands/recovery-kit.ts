@@ -152,7 +152,6 @@ const describeProblem = (problem: KitProblem): string => {
   }
 };
 
-/** The `quorate recovery-kit` command group. */
 export const recoveryKitCommand: CommandFactory = (run) =>
   defineCommand(
     'recovery-kit',

@@ -78,7 +78,6 @@ const showCommand: CommandFactory = (run) =>
       }),
     );
 
-/** The `quorate resource` command group. */
 export const resourceCommand = defineCommandGroup(
   'resource',
   'Show the metadata, spec and status of compute resources.',

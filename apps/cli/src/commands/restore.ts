@@ -189,7 +189,6 @@ const restoreUndoCommand: CommandFactory = (run) =>
       }),
     );
 
-/** The `quorate restore` command group. */
 export const restoreCommand: CommandFactory = (run) =>
   defineCommand('restore', 'Restore the whole cluster from a cluster backup, or undo a restore.')
     .addCommand(restorePlanCommand(run))

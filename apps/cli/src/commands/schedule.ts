@@ -258,7 +258,6 @@ const scheduleShowCommand = defineShowCommand({
   call: (api, { name }, callOptions) => api.schedules.get.query({ name }, callOptions),
   format: ({ schedule }, { terminal }) => formatSchedule(schedule, terminal.now()),
 });
-/** The `quorate schedule` command group. */
 export const scheduleCommand = defineCommandGroup(
   'schedule',
   'Manage recurring jobs that run on a cron schedule or at a fixed interval.',

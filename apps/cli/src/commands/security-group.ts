@@ -45,7 +45,6 @@ const rejectInput = (message: string, hint: string): never => {
   throw new AppError('INVALID_INPUT', { message, hint });
 };
 
-/** Returns the fields of the spec that the options set. */
 const parseSpecOptions = (options: SpecOptions): Partial<SecurityGroupSpec> => {
   // An unset shell variable must not select all VMs.
   if (options.selector?.trim() === '') rejectInput('the selector is empty', 'Use --all-vms to select all VMs.');
@@ -145,7 +144,6 @@ const ruleCommand = defineCommandGroup('rule', 'Add or delete individual rules.'
   }),
 ]);
 
-/** The `quorate security-group` command group. */
 export const securityGroupCommand = defineResourceCommand(securityGroupKind, {
   description: 'Manage firewall rules for VMs.',
   formatList: (groups, { terminal }) => formatGroups(groups, terminal),

@@ -48,7 +48,6 @@ const sessionRevokeCommand: CommandFactory = (run) =>
       }),
     );
 
-/** The `quorate session` command group. */
 export const sessionCommand: CommandFactory = (run) =>
   defineCommand('session', 'List and revoke dashboard sessions.')
     .addCommand(sessionListCommand(run))

@@ -28,6 +28,5 @@ Examples:
       }),
     );
 
-/** The `quorate settings` command group. */
 export const settingsCommand: CommandFactory = (run) =>
   defineCommand('settings', 'Show the effective configuration of a replica.').addCommand(settingsShowCommand(run));

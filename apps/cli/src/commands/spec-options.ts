@@ -27,7 +27,6 @@ const TYPES: Readonly<Record<string, SpecField['type']>> = {
 };
 const PLACEHOLDERS = { string: 'value', number: 'n', json: 'json' } as const;
 
-/** Returns the fields of `spec` in the schema of a request. */
 export const listSpecFields = (requestSchema: z.ZodType): SpecField[] => {
   const spec = z.toJSONSchema(requestSchema, { io: 'input', unrepresentable: 'any' }).properties?.spec as JsonSchema;
   return Object.entries((spec.properties ?? {}) as Record<string, JsonSchema>).map(([name, field]) => {

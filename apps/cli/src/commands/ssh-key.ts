@@ -61,7 +61,6 @@ const deleteCommand = defineDeleteCommand({
     `Deleted SSH key ${name}. To remove the key from an existing VM, use "quorate vm cloud-init set".\n`,
 });
 
-/** The `quorate ssh-key` command group. */
 export const sshKeyCommand = defineCommandGroup('ssh-key', 'Manage the SSH keys for your new VMs.', [
   listCommand,
   defineShowManifestCommand('SSHKey', 'an SSH key', 'laptop'),

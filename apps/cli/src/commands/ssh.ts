@@ -18,7 +18,6 @@ import { type CommandFactory, defineCommand, ExitStatus, printResult, validateIn
 import { MAX_PAGE_SIZE } from './paging';
 import { getResource } from './resource-requests';
 
-/** The `quorate ssh` command. */
 export const sshCommand: CommandFactory = (run) =>
   defineCommand(
     'ssh',
@@ -69,7 +68,6 @@ export const DOMAIN_OPTION = [
   'suffix of the host names; use a different one for each cluster',
 ] as const;
 
-/** The `quorate ssh-config` command. */
 export const sshConfigCommand: CommandFactory = (run) =>
   defineCommand(
     'ssh-config',

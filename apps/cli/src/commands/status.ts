@@ -63,7 +63,6 @@ const formatSummary = (summary: Summary): string => {
   return summary.total === 0 ? 'none' : `${summary.total} (${states.join(', ')})`;
 };
 
-/** The `quorate status` command. */
 export const statusCommand: CommandFactory = (run) =>
   defineCommand(
     'status',

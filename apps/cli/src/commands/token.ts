@@ -201,7 +201,6 @@ const tokenRevokeCommand: CommandFactory = (run) =>
       }),
     );
 
-/** The `quorate token` command group. */
 export const tokenCommand = defineCommandGroup('token', 'Manage API tokens for scripts and other API clients.', [
   tokenListCommand,
   tokenCreateCommand,

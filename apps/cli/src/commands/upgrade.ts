@@ -224,7 +224,6 @@ const resumeCommand: CommandFactory = (run) =>
     }),
   );
 
-/** The `quorate upgrade` command group. */
 export const upgradeCommand: CommandFactory = (run) =>
   defineCommand('upgrade', 'Perform a rolling upgrade of Quorate and etcd.')
     .addCommand(uploadCommand(run))

@@ -229,7 +229,6 @@ const userUpdateCommand: CommandFactory = (run) =>
         printResult(session, updated, () => formatUser(updated.user, session.terminal.now()));
       }),
     );
-/** The `quorate user` command group. */
 export const userCommand = defineCommandGroup('user', 'Manage user accounts and their roles.', [
   userListCommand,
   userCreateCommand,

@@ -178,7 +178,6 @@ const runCommand: CommandFactory = (run) =>
       }),
     );
 
-/** The `quorate vm backup policy` command group. */
 export const vmBackupPolicyCommand = defineResourceCommand(vmBackupPolicyKind, {
   description:
     'Manage VM backup policies, which back up VMs on a schedule. For cluster backups, use "quorate backup policy".',
@@ -207,7 +206,6 @@ export const vmBackupPolicyCommand = defineResourceCommand(vmBackupPolicyKind, {
   ],
 });
 
-/** The `quorate vm backup status` command. */
 export const vmBackupStatusCommand: CommandFactory = (run) =>
   withPaging(
     defineCommand('status', 'Show the latest backup and the backup policies of each VM.', [

@@ -321,7 +321,6 @@ const deleteCommand: CommandFactory = (run) =>
       }),
     );
 
-/** The `quorate vm backup` command group. */
 export const vmBackupCommand = defineCommandGroup(
   'backup',
   "Manage VM backups. A VM backup is a copy of a VM's disks on another node or in the object store.",

@@ -67,7 +67,6 @@ export const runChange = async (session: Session, options: RunChangeOptions): Pr
   printResult(session, change, () => `${message}\n`);
 };
 
-/** The `quorate vm wait` command. */
 export const vmWaitCommand: CommandFactory = (run) =>
   defineCommand(
     'wait',

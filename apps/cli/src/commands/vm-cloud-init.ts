@@ -38,7 +38,6 @@ const withSharedOptions = (command: Command): Command =>
     .option('--network-config <file>', 'file with a cloud-init network configuration of version 1 or 2')
     .option('--allow-invalid', 'accept user data, a network configuration or a user name that fails validation');
 
-/** Adds the cloud-init options of a new VM to a command. */
 export const withCloudInitOptions = (command: Command): Command =>
   withSharedOptions(command.option('--user <name>', "name of the guest user (default: the image's default user)"))
     .option('--saved-keys', 'add your saved SSH keys (default: only without --ssh-key)')
@@ -129,7 +128,6 @@ const setCommand: CommandFactory = (run) =>
       }),
     );
 
-/** The `quorate vm cloud-init` command group. */
 export const vmCloudInitCommand = defineCommandGroup(
   'cloud-init',
   "Manage a VM's SSH keys, password, user data and network configuration.",

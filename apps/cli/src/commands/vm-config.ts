@@ -119,7 +119,6 @@ type CreateOptions = TaskOptions &
   DiskAndPlacementOptions &
   PlacementOptions & { readonly start: boolean };
 
-/** The `quorate vm create` command. */
 export const vmCreateCommand: CommandFactory = (run) =>
   withCreateOptions(
     defineCommand(
@@ -192,7 +191,6 @@ export const vmCreateCommand: CommandFactory = (run) =>
       }),
     );
 
-/** The `quorate vm set` command. */
 export const vmSetCommand: CommandFactory = (run) =>
   withSharedOptions(
     defineVmChangeCommand(

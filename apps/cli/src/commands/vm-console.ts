@@ -23,7 +23,6 @@ const MAX_RETRY_DELAY_MS = 8_000;
  */
 const RESET_TERMINAL_MODES = '\u001b[0m\u001b[?25h\u001b[?1000l\u001b[?2004l';
 
-/** The `quorate vm console` command. */
 export const consoleCommand: CommandFactory = (run) =>
   defineCommand(
     'console',
@@ -44,7 +43,6 @@ export const consoleCommand: CommandFactory = (run) =>
       }),
     );
 
-/** The `quorate vm logs` command. */
 export const logsCommand: CommandFactory = (run) =>
   defineCommand(
     'logs',

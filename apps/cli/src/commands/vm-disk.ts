@@ -172,7 +172,6 @@ const deleteCommand: CommandFactory = (run) =>
       }),
     );
 
-/** The `quorate vm disk` command group. */
 export const vmDiskCommand = defineCommandGroup('disk', 'Manage the disks of a VM.', [
   listCommand,
   createCommand,

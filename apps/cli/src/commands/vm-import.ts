@@ -114,7 +114,6 @@ const importVm = async (session: Session, options: ImportOptions, path: string):
   );
 };
 
-/** The `quorate vm import` command. */
 export const vmImportCommand: CommandFactory = (run) =>
   withSettingOptions(
     defineCommand(

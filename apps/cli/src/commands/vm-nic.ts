@@ -200,7 +200,6 @@ const deleteCommand: CommandFactory = (run) =>
       }),
     );
 
-/** The `quorate vm nic` command group. */
 export const vmNicCommand = defineCommandGroup('nic', 'Manage the network interfaces (NICs) of a VM.', [
   listCommand,
   addCommand,

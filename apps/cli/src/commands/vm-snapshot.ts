@@ -93,7 +93,6 @@ const deleteCommand: CommandFactory = (run) =>
       }),
     );
 
-/** The `quorate vm snapshot` command group. */
 export const vmSnapshotCommand = defineCommandGroup('snapshot', 'Manage VM snapshots.', [
   createCommand,
   listCommand,

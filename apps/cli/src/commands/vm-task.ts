@@ -17,11 +17,8 @@ import { followJob } from './job-wait';
 /** The options of a command that starts a job. `--no-wait` sets `wait` to false. */
 export type TaskOptions = { readonly wait: boolean };
 
-/** The name and help text of the `<vm>` argument. */
 export const VM_ARGUMENT = ['<vm>', 'name of the VM'] as const;
-/** The flag and help text of `--yes`. */
 export const YES_OPTION = ['--yes', 'skip the confirmation prompt'] as const;
-/** The flag and help text of `--no-wait`. */
 export const NO_WAIT_OPTION = ['--no-wait', 'print the job ID and exit without waiting for the job to finish'] as const;
 
 /** Creates a command that starts a job on one VM, with the `<vm>` argument and the `--no-wait` option. */

@@ -206,7 +206,6 @@ const deleteCommand: CommandFactory = (run) =>
       ),
     );
 
-/** The `quorate vm` command group. */
 export const vmCommand = defineResourceCommand(vmKind, {
   description: 'Manage virtual machines (VMs).',
   formatDetails: (vm, { terminal }) => formatVm(vm, terminal.now()),

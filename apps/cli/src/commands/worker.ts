@@ -17,7 +17,6 @@ const workerListCommand = definePagedListCommand({
   format: ({ workers }, { terminal }) => formatWorkers(workers, terminal.now()),
 });
 
-/** The `quorate worker` command group. */
 export const workerCommand: CommandFactory = (run) =>
   defineCommand(
     'worker',

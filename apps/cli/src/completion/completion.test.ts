@@ -133,7 +133,6 @@ const zsh = shellPath('zsh');
 const fish = shellPath('fish');
 
 describe.skipIf(fish === null)('completion in fish (skipped where fish is not installed)', () => {
-  /** Returns the completions that fish offers for this command line. */
   const fishCompletions = async (line: string): Promise<readonly string[]> => {
     const script = `source completion.fish; complete -C ${JSON.stringify(line)}`;
     const env = {

@@ -7,7 +7,6 @@ export const flattenCommands = (command: Command): readonly Command[] => [
   ...command.commands.flatMap(flattenCommands),
 ];
 
-/** Returns true for a command that has no subcommands. */
 export const isLeaf = (command: Command): boolean => command.commands.length === 0;
 
 /** Returns the words that select a command, starting with the program's name: `['quorate', 'vm', 'list']`. */

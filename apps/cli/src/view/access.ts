@@ -6,7 +6,6 @@ import { formatTime } from '@quorate/core/text/format';
 import { formatTimeAgo, formatTimeUntil } from './format';
 import { formatKeyValues, formatTable, sanitizeLine } from './table';
 
-/** Formats a table with one row per user. */
 export const formatUsers = (users: readonly User[], nowMs: number): string =>
   users.length === 0
     ? 'No users found. Create the first administrator with "quorated init".\n'
@@ -24,7 +23,6 @@ export const formatUsers = (users: readonly User[], nowMs: number): string =>
         users,
       );
 
-/** Formats the details of one user. */
 export const formatUser = (user: User, nowMs: number): string =>
   formatKeyValues([
     ['name', user.userName],
@@ -46,7 +44,6 @@ export const formatGeneratedPassword = (message: string, password: string | null
     ? `${sanitizeLine(message)}\n`
     : `${sanitizeLine(message)}\n\npassword  ${password}\n\nThis password is shown only once and must be changed at next sign-in.\n`;
 
-/** Formats a table with one row per session. */
 export const formatSessions = (sessions: readonly Session[], nowMs: number): string =>
   sessions.length === 0
     ? 'No active sessions found.\n'
@@ -67,7 +64,6 @@ export const formatSessions = (sessions: readonly Session[], nowMs: number): str
         sessions,
       );
 
-/** Formats a table with one row per API token. */
 export const formatApiTokens = (tokens: readonly ApiToken[], nowMs: number): string =>
   tokens.length === 0
     ? 'No API tokens found. Create one with "quorate token create NAME --role viewer".\n'

@@ -6,7 +6,6 @@ import { formatDuration } from '@quorate/core/config/duration';
 import { formatBytes, formatSeconds, formatTimeAgo, formatTimestamp, formatTimeUntil } from './format';
 import { type DisplayOptions, formatKeyValues, formatTable, sanitizeLine } from './table';
 
-/** Formats a table with one row per cluster backup. */
 export const formatSnapshots = (snapshots: readonly Snapshot[], nowMs: number, display?: DisplayOptions): string =>
   snapshots.length === 0
     ? 'No cluster backups found. Create one with "quorate backup create".\n'

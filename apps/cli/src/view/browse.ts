@@ -50,7 +50,6 @@ export const formatRecords = ({ records, searched, nextCursor }: ListRecordsOutp
   return list + formatContinuationHint(searched, nextCursor);
 };
 
-/** Formats the metadata and the value of one record. */
 export const formatRecord = ({ snapshot, record }: ShowRecordOutput): string => {
   const details = formatKeyValues([
     ['record', record.path],

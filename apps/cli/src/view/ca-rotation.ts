@@ -13,7 +13,6 @@ const PHASE_LABELS: Readonly<Record<CaRotationStatus['phase'], string>> = {
   aborted: 'aborted',
 };
 
-/** Returns the label of a CA rotation phase. */
 export const formatCaPhase = (phase: CaRotationStatus['phase']): string => PHASE_LABELS[phase];
 
 /** Formats the status of a CA rotation and each replica's progress. `rotation` is null if the CA was never rotated. */

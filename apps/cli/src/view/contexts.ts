@@ -43,7 +43,6 @@ export const describeContexts = ({ current, contexts }: Contexts): RedactedConte
             },
     }));
 
-/** Formats a table with one row per context. */
 export const formatContexts = (contexts: readonly RedactedContext[], nowMs: number): string =>
   contexts.length === 0
     ? 'No contexts found. Create one with "quorate login --endpoint https://HOST:8080".\n'
@@ -57,7 +56,6 @@ export const formatContexts = (contexts: readonly RedactedContext[], nowMs: numb
         contexts,
       );
 
-/** Formats the details of one context. */
 export const formatContext = (context: RedactedContext, nowMs: number): string =>
   formatKeyValues([
     ['name', `${context.name}${context.isCurrent ? ' (current)' : ''}`],

@@ -67,7 +67,6 @@ export const formatDefragmentStep = ({
   return `${head.padEnd(24)} ${phase}${sizes}${message === '' ? '' : ` (${sanitizeLine(message)})`}`;
 };
 
-/** Formats the summary of a finished defragmentation. */
 export const formatDefragmentSummary = ({ replica, steps }: DefragmentStatus): string => {
   const done = steps.filter(({ action, phase }) => action === 'defragment' && phase === 'done').length;
   const skipped = steps.filter(({ phase }) => phase === 'skipped').length;

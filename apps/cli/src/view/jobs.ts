@@ -4,7 +4,6 @@ import type { z } from 'zod';
 import { formatTimeAgo, formatTimeUntil } from './format';
 import { type DisplayOptions, formatTable, sanitizeLine } from './table';
 
-/** Formats a table with one row per job. */
 export const formatJobs = (jobs: readonly Job[], nowMs: number, display?: DisplayOptions): string =>
   jobs.length === 0
     ? 'No jobs found.\n'
@@ -25,7 +24,6 @@ export const formatJobs = (jobs: readonly Job[], nowMs: number, display?: Displa
         display,
       );
 
-/** Formats a job's ID, phase and status as one line. */
 export const formatJobLine = (job: Job, nowMs: number): string =>
   `${sanitizeLine([job.id, job.phase, formatJobStatus(job, nowMs)].filter((part) => part !== '').join('  '))}\n`;
 

@@ -13,7 +13,6 @@ export const formatLeadership = (leadership: LeadershipPreview): string => {
   return `leader: ${sanitizeLine(leader)}\n${candidates.length === 0 ? '' : `\n${formatTable(columns, candidates)}`}\n${formatQuorumLine(leadership.quorum)}\n`;
 };
 
-/** Formats the preview of a leadership transfer and its consequences. */
 export const formatLeadershipTransfer = ({ leader, successor, consequences }: LeadershipPreview): string => {
   const title = `transfer leadership from ${leader?.name ?? '(none)'} to ${successor?.name ?? '(none)'}`;
   return `${sanitizeLine(title)}\n\n${consequences.map((line) => `- ${sanitizeLine(line)}\n`).join('')}`;

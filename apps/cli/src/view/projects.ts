@@ -15,7 +15,6 @@ const formatUsage = ({ spec, status: { used } }: Project, field: keyof ProjectUs
 const formatAllowed = (allowed: readonly string[] | string): string =>
   allowed.includes(ALLOW_ALL) ? 'all' : String(allowed) || 'none';
 
-/** Formats the table of `quorate project list`. */
 export const formatProjects = (projects: readonly Project[], display: DisplayOptions): string => {
   if (projects.length === 0) return 'No projects found. An administrator can give you a role in a project.\n';
   return formatTable<Project>(
@@ -35,7 +34,6 @@ export const formatProjects = (projects: readonly Project[], display: DisplayOpt
   );
 };
 
-/** Formats the limits and the usage of one project. */
 export const formatProject = (project: Project): string => {
   const { spec } = project;
   const describe = (field: keyof ProjectUsage): string =>

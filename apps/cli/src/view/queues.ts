@@ -22,7 +22,6 @@ export const formatQueues = ({ queues }: { readonly queues: readonly Queue[] }):
         queues,
       );
 
-/** Formats the details of one queue. */
 export const formatQueue = (queue: Queue): string =>
   formatKeyValues([
     ['name', queue.name],

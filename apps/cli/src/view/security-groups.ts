@@ -46,7 +46,6 @@ export const formatGroup = (group: SecurityGroup): string => {
   return fields + (admitsProxy ? '' : note) + formatWarnings(warnings);
 };
 
-/** Formats groups as a table. */
 export const formatGroups = (groups: readonly SecurityGroup[], display: DisplayOptions): string => {
   if (groups.length === 0) return 'No security groups found. To create one, run "quorate security-group create".\n';
   return formatTable<SecurityGroup>(

@@ -44,7 +44,6 @@ export const formatPolicy = (policy: VmBackupPolicy, terminal: Terminal): string
   return fields + failures.join('');
 };
 
-/** Formats policies as a table. */
 export const formatPolicies = (policies: readonly VmBackupPolicy[], terminal: Terminal): string => {
   if (policies.length === 0)
     return 'No VM backup policies found. To create a policy, run "quorate vm backup policy create".\n';

@@ -4,7 +4,6 @@ import { describeDiskLimits, describeDiskState, type ListedDisk, listVmDisks } f
 import { formatBytes } from './format';
 import { type DisplayOptions, formatTable } from './table';
 
-/** Formats the table of `quorate vm disk list`. */
 export const formatVmDisks = (vm: Vm, display: DisplayOptions): string =>
   formatTable<ListedDisk>(
     [

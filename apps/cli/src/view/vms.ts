@@ -119,7 +119,6 @@ const formatFailedChanges = (vms: readonly Vm[]): string => {
   return lines.length === 0 ? '' : `\nFailed changes:\n${lines.join('')}`;
 };
 
-/** Formats a table of a VM's snapshots. */
 export const formatVmSnapshots = (
   { metadata: { fullName: vm }, status: { snapshots } }: Vm,
   terminal: DisplayOptions & Pick<Terminal, 'now'>,
@@ -189,7 +188,6 @@ const getUnmetSpecLines = (status: VmStatus) => {
   return [[unmet.isFailed ? 'Failed change' : 'Requested change', `${unmet.message} (${unmet.reason})`] as const];
 };
 
-/** Formats the state and configuration of one VM. */
 export const formatVm = (vm: Vm, nowMs: number): string => {
   const { metadata, spec, status } = vm;
   const placement = mergePlacementRules(undefined, { ...spec.placement, spread: spec.spread ?? [] });

@@ -2,7 +2,6 @@ import type { Worker } from '@quorate/core/api/workers';
 import { formatTimeAgo } from './format';
 import { formatTable } from './table';
 
-/** Formats the output of `quorate worker list` as a table with one row per worker. */
 export const formatWorkers = (workers: readonly Worker[], nowMs: number): string =>
   workers.length === 0
     ? 'No workers found. Check that workers.enabled is true on at least one replica.\n'

@@ -13,7 +13,6 @@ import type { ApiServices } from '../platform/rpc/services';
 /** The schema of the response body of all health endpoints. */
 export const HEALTH_BODY = z.object({ status: z.enum(['ok', 'fail']), reason: z.string().nullable() });
 
-/** The timeout of one health check. */
 export const HEALTH_TIMEOUT_MS = 6_000;
 const DEFAULT_NOT_LEADER_STATUS = 404;
 /**

@@ -9,7 +9,6 @@ import { readIdentity } from '../modules/cluster/supervisor/identity';
 import { type ConfigOptions, loadConfigForWriting, withConfigOptions } from './options';
 import { runCommand } from './print-error';
 
-/** Defines `quorated ca` and its subcommands. */
 export const caCommand = (): Command => {
   const command = new Command('ca').description('Manage the cluster certificate authority (CA) on this host.');
   command.addCommand(

@@ -35,7 +35,6 @@ const RUNNING_RELEASE_DIR = dirname(fileURLToPath(import.meta.url));
 const ROLLBACK_HINT =
   'The previous release was restored. Run "journalctl -u quorated" to see the log of the failed release.';
 
-/** Defines `quorated install`. */
 export const installCommand = (): Command =>
   withConfigOptions(
     new Command('install').description(

@@ -1,6 +1,5 @@
 import type { ConfigOptions } from './options';
 
-/** The flags of `quorated join`. */
 export type JoinOptions = ConfigOptions & {
   readonly cpUrl?: string;
   readonly token?: string;

@@ -15,7 +15,6 @@ import { type JoinPlan, prepareJoin } from './join-plan';
 import { withConfigOptions } from './options';
 import { runCommand } from './print-error';
 
-/** Defines `quorated join`. */
 export const joinCommand = (): Command =>
   withConfigOptions(
     new Command('join').description(

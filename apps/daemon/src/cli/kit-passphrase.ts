@@ -9,7 +9,6 @@ import { promptSecret, readPasswordFromInput } from './read-password';
 
 export type PassphraseOptions = { readonly passphraseFile?: string; readonly passphraseStdin?: boolean };
 
-/** Adds the options that supply the recovery kit's passphrase to a command. */
 export const withPassphraseOptions = (command: Command): Command =>
   command
     .option('--passphrase-file <file>', 'read the recovery kit passphrase from the first line of this file')

@@ -11,7 +11,6 @@ import { parseAndRun, runCommand } from './print-error';
 
 type Options = { readonly stateDir: string; readonly runDir: string; readonly teardown?: boolean };
 
-/** Defines the command. */
 export const networkServiceCommand = (): Command =>
   new Command('network-service')
     .description(

@@ -39,7 +39,6 @@ import { withRestoreSubcommands } from './restore-undo';
 import { uninstallCommand } from './uninstall';
 import { userCommand } from './user';
 
-/** Creates the tree of commands. */
 export const createProgram = (): Command => {
   const program = new Command('quorated')
     .description(

@@ -33,7 +33,6 @@ type Options = ConfigOptions & {
 
 const NEVER_ABORTED = new AbortController().signal;
 
-/** Defines `quorated recover` and its subcommands. */
 export const recoverCommand = (): Command => {
   const command = new Command('recover')
     .description('Recover from permanent quorum loss by restarting the cluster with this host as its only replica.')

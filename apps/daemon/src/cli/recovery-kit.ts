@@ -13,7 +13,6 @@ import { runCommand } from './print-error';
 
 type OpenOptions = PassphraseOptions & { readonly to?: string; readonly json?: boolean };
 
-/** Defines `quorated recovery-kit` and its subcommand. */
 export const recoveryKitCommand = (): Command => {
   const command = new Command('recovery-kit').description(
     'Work with recovery kit files on this host. Does not require a running quorated or a configuration file.',

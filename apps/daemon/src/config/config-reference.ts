@@ -2,7 +2,6 @@
 import { type ConfigKey, listConfigKeys, toEnvVariable } from './config-keys';
 import { COMMAND_VARIABLES } from './overlay';
 
-/** One row of the reference table. */
 export type ConfigRow = {
   readonly key: string;
   readonly variable: string;
@@ -22,7 +21,6 @@ export const describeConfig = (): ConfigRow[] =>
     description: key.isSecret ? `${key.description} The value is never displayed or logged.` : key.description,
   }));
 
-/** Renders the complete Markdown page. */
 export const renderConfigReference = (): string => {
   const rows = describeConfig();
   const { groups } = listConfigKeys();

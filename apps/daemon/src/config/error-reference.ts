@@ -1,7 +1,6 @@
 /** Generates docs/reference/errors.md, which lists every error code with its HTTP status, tRPC code and exit status. */
 import { type ErrorCode, errorTable } from '@quorate/core/errors/codes';
 
-/** Renders the complete Markdown page. */
 export const renderErrorReference = (): string => {
   const rows = Object.entries(errorTable)
     .sort(([a], [b]) => (a < b ? -1 : 1))

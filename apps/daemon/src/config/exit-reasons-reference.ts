@@ -7,7 +7,6 @@ const SECTIONS: readonly { readonly ends: ExitReasonInfo['ends']; readonly title
   { ends: 'etcd', title: 'etcd stops and the daemon keeps running' },
 ];
 
-/** Renders the complete Markdown page. */
 export const renderExitReasonsReference = (): string => {
   const rows = Object.entries(exitReasons as Readonly<Record<string, ExitReasonInfo>>);
   const escapeCell = (text: string) => text.replaceAll('|', '\\|').replaceAll('<', '&lt;');

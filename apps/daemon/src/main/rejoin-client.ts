@@ -25,7 +25,6 @@ import { type Identity, readIdentity } from '../modules/cluster/supervisor/ident
 import { toInstallPaths } from './host';
 import type { RunOptions } from './run-options';
 
-/** The options that a host needs to request a rejoin. */
 export type RejoinOptions = Pick<RunOptions, 'config' | 'paths' | 'logger'>;
 
 const REQUEST_TIMEOUT_MS = 10_000;

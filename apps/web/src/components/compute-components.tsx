@@ -41,7 +41,6 @@ const DASHBOARD_HINTS: Readonly<Record<string, string>> = {
   IMAGE_INVALID: 'Use a qcow2, raw or ISO file that does not refer to a backing file or any other external file.',
 };
 
-/** Displays inline code. */
 export const Code = ({ children }: { readonly children: ReactNode }) => (
   <code className="rounded-sm bg-raised px-1 font-mono text-xs">{children}</code>
 );
@@ -50,7 +49,6 @@ export const Code = ({ children }: { readonly children: ReactNode }) => (
 export const vmPagePath = (name: string, tab?: string): string =>
   `/vms?name=${encodeURIComponent(name)}${tab ? `&tab=${tab}` : ''}`;
 
-/** Links to a VM's page. */
 export const VmLink = ({ name }: { readonly name: string }) => (
   <PageLink href={vmPagePath(name)} className={LINK_CLASSES}>
     {name}

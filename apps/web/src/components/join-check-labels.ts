@@ -2,7 +2,6 @@
 
 import type { CheckId, JoinCheck } from '@quorate/core/join/saga';
 
-/** The display name of each preflight check. */
 export const JOIN_CHECK_LABELS = {
   token: 'Join token',
   'cluster-token': 'Cluster token',

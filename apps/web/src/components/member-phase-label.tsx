@@ -5,7 +5,6 @@ import type { Tone } from '../ui/tone';
 
 type PhaseStyle = { readonly tone: Tone; readonly label: string; readonly icon?: LucideIcon };
 
-/** The display style of each member phase. */
 export const MEMBER_PHASE_STYLES = {
   ready: { tone: 'ok', label: 'Ready' },
   slow: { tone: 'warning', label: 'Slow', icon: Hourglass },
@@ -15,7 +14,6 @@ export const MEMBER_PHASE_STYLES = {
   unreachable: { tone: 'critical', label: 'Unreachable', icon: CircleX },
 } as const satisfies Record<MemberPhase, PhaseStyle>;
 
-/** Shows a member's phase as a label with an icon. */
 export const MemberPhaseLabel = ({ member }: { readonly member: Pick<Member, 'phase'> }) => {
   const style: PhaseStyle = MEMBER_PHASE_STYLES[member.phase];
   return (

@@ -25,7 +25,6 @@ export const securityGroupPath = (name: string): string => `/networks?tab=securi
 export const connectionCheckPath = (fields: Partial<Record<'from' | 'to' | 'port', string>>): string =>
   `/networks?${new URLSearchParams({ tab: 'check', ...fields })}`;
 
-/** Links to a security group. */
 export const SecurityGroupLink = ({ name }: { readonly name: string }) => (
   <PageLink href={securityGroupPath(name)} className={LINK_CLASSES}>
     {name}

@@ -26,7 +26,6 @@ export const QUOTAS = [
 
 type QuotaMeterProps = { readonly project: Project; readonly quota: (typeof QUOTAS)[number] };
 
-/** Shows how much of one quota a project uses. */
 export const QuotaMeter = ({ project, quota: { key, label, format } }: QuotaMeterProps) => {
   const used = project.status.used[key];
   const limit = toQuotaLimits(project.spec.quota)[key];
@@ -43,7 +42,6 @@ export const QuotaMeter = ({ project, quota: { key, label, format } }: QuotaMete
   );
 };
 
-/** Shows the use of all quotas of a project. */
 export const QuotaUse = ({ project }: { readonly project: Project }) => (
   <dl className="grid grid-cols-2 gap-3 sm:grid-cols-4">
     {QUOTAS.map((quota) => (

@@ -21,7 +21,6 @@ export type ApiFailure = {
   readonly outcome?: 'checking' | 'unknown';
 };
 
-/** Converts any value thrown by an API call to an `ApiFailure`. */
 export const toApiFailure = (thrown: unknown): ApiFailure => {
   const error = toClientError(thrown);
   return error.data.mayBeApplied === true ? { ...fromAppError(error), outcome: 'unknown' } : fromAppError(error);

@@ -4,7 +4,6 @@ import { Menu } from '@base-ui/react/menu';
 import { Ellipsis, type LucideIcon } from 'lucide-react';
 import { useId, useRef } from 'react';
 
-/** One entry of an `ActionMenu`. */
 export type MenuAction = {
   /** Ends with "…" if the action opens a dialog. */
   readonly label: string;

@@ -8,7 +8,6 @@ type FileFieldProps = {
   readonly onFile: (file: File | null) => void;
 };
 
-/** A labeled input for choosing one local file. */
 export const FileField = ({ label, hint, accept, onFile }: FileFieldProps) => {
   const id = useId();
   return (

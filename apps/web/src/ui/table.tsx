@@ -51,7 +51,6 @@ const labelCells = (table: HTMLTableElement): void => {
 type CellProps = { readonly align?: 'left' | 'right'; readonly children: ReactNode };
 const spacing = 'px-3 py-2 first:pl-4 last:pr-4 2xl:px-4';
 
-/** A column heading. */
 export const Head = ({ align = 'left', children }: CellProps) => (
   <th scope="col" className={`font-medium whitespace-nowrap ${spacing} ${align === 'right' ? 'text-right' : ''}`}>
     {children}

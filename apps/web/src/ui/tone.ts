@@ -7,7 +7,6 @@ export type Tone = 'ok' | 'info' | 'warning' | 'critical' | 'neutral';
 
 type ToneStyle = { readonly icon: LucideIcon; readonly text: string; readonly fill: string; readonly edge: string };
 
-/** The icon and the text, background and border classes of each tone. */
 export const TONE_STYLES = {
   ok: { icon: CircleCheck, text: 'text-ok', fill: 'bg-ok-soft', edge: 'border-ok-line' },
   info: { icon: Info, text: 'text-info', fill: 'bg-info-soft', edge: 'border-info-line' },

@@ -42,7 +42,6 @@ export const WORKER_CONCURRENCY = 100;
 const JOB_KIND = 'bench.run';
 const PayloadSchema = z.object({ at: z.number(), text: z.string() });
 
-/** Connects a producer to the queue. */
 export const connectProducer = async (target: QueueTarget): Promise<Producer> => {
   if (target.product === 'bullmq') {
     const queue = await openBullMqQueue(target);
@@ -71,7 +70,6 @@ export const startWorker = async (target: QueueTarget, handler: Handler): Promis
   return worker;
 };
 
-/** Opens the benchmark's BullMQ queue. */
 export const openBullMqQueue = async ({ connection }: BullMqTarget): Promise<BullMqQueue> => {
   const { Queue } = await loadPeer<BullMqLibrary>('bullmq');
   return new Queue(QUEUE_NAME, { connection });

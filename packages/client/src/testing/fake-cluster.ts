@@ -30,7 +30,6 @@ export type FakeCluster = {
   readonly requests: readonly ReceivedRequest[];
 };
 
-/** Creates a successful tRPC response. */
 export const okResponse = (data: unknown): Response => Response.json({ result: { data } });
 
 /** Creates an error response in the daemon's format. */

@@ -33,7 +33,6 @@ const COMMON_PASSWORDS = new Set(
   ).split(' '),
 );
 
-/** The result of `checkPassword`. */
 export type PasswordVerdict =
   | { readonly ok: true; readonly password: string }
   | { readonly ok: false; readonly reason: string };

@@ -74,7 +74,6 @@ export const applyStep = (before: Incident | undefined, step: IncidentStep): Inc
 };
 
 const RANK = { info: 0, warning: 1, critical: 2 } as const satisfies Record<Severity, number>;
-/** Returns true if `severity` is at least as severe as `minimum`. */
 export const isSeverityAtLeast = (severity: Severity, minimum: Severity): boolean => RANK[severity] >= RANK[minimum];
 
 /**

@@ -129,7 +129,6 @@ const ProjectMetadataSchema = MetadataSchema.required({ project: true });
 const PROJECT_FIELD = { project: ProjectNameSchema.optional().describe('Default: the project of the request.') };
 type ByScope<InScope, InProject, InCluster> = InScope extends 'project' ? InProject : InCluster;
 
-/** Returns the plural of a noun. */
 export const pluralizeNoun = (noun: string): string => `${noun.replace(/([^aeiou])y$/, '$1ie')}s`;
 
 /** Declares a kind of resource. List the result in `resource-kinds.ts`. */

@@ -14,7 +14,6 @@ export const SettingSchema = z.object({
 });
 export type Setting = z.infer<typeof SettingSchema>;
 
-/** The response of `GET /v1/settings`. */
 export const SettingsOutputSchema = z.object({
   replica: z.string(),
   /** The path of the configuration file, or null if the replica runs without one. */

@@ -12,7 +12,6 @@ export const DiskBytesSchema = z
   .max(64 * 2 ** 20 * MIB)
   .multipleOf(MIB, 'must be a multiple of 1 MiB, specified in bytes');
 
-/** A disk of a VM. */
 export const VmDiskInfoSchema = z.object({
   slot: z.number().int(),
   pool: z.string(),
@@ -30,7 +29,6 @@ export type VmDiskInfo = z.infer<typeof VmDiskInfoSchema>;
 
 const Bus = DiskBusSchema.optional();
 
-/** A disk to create. */
 export const DiskRequestSchema = z.strictObject({
   sizeBytes: DiskBytesSchema.optional().describe(
     'Disk size in bytes. Default: the size of the image, or 1 GiB without an image.',

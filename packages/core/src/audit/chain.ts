@@ -23,7 +23,6 @@ export const computeEntryHash = (
   sha256: Sha256,
 ): string => sha256(canonicalJson(entry));
 
-/** Returns a copy of the entry with its `hash` field set. */
 export const withEntryHash = (entry: Omit<AuditEntry, 'hash'>, sha256: Sha256): AuditEntry => ({
   ...entry,
   hash: computeEntryHash(entry, sha256),

@@ -35,7 +35,6 @@ export const mergeCopies = (entries: readonly CatalogEntry[], view: CatalogView)
         compare(b.name, a.name) || STATES.indexOf(a.state) - STATES.indexOf(b.state) || compare(a.sha256, b.sha256),
     );
 
-/** Groups the entries by file name and checksum. */
 const groupByFile = (entries: readonly CatalogEntry[]): readonly (readonly CatalogEntry[])[] => {
   const files = new Map<string, CatalogEntry[]>();
   for (const entry of entries) {

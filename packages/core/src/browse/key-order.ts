@@ -87,7 +87,6 @@ export const nextStride = (
   return { length: stride.length === null ? commonPrefixLength(first, last) + 1 : stride.length + 1 };
 };
 
-/** Returns the length of the common prefix of two keys. */
 export const commonPrefixLength = (a: string, b: string): number => {
   let length = 0;
   while (length < a.length && a[length] === b[length]) length += 1;

@@ -99,7 +99,6 @@ export type RotatingMember = {
   readonly isReady: boolean;
   readonly isLeader: boolean;
 };
-/** The input of `planCaRotation`. */
 export type CaRotationView = {
   readonly rotation: CaRotation;
   /** All members of the etcd cluster. */

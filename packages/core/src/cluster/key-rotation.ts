@@ -14,7 +14,6 @@ export type KeyRotationPhase = z.infer<typeof KeyRotationPhaseSchema>;
 
 const KeyIdSchema = z.string().regex(/^[0-9a-f]{16}$/);
 
-/** The stored record of a cluster key rotation. */
 export const KeyRotationSchema = z.object({
   v: z.literal(1),
   id: KeyIdSchema,

@@ -6,7 +6,6 @@ import type { QuorumReport } from '../api/cluster';
 import { isUp, type Member, type MemberRole } from './member';
 import { outageSummary } from './outage-summary';
 
-/** The fields of a member that quorum arithmetic needs. */
 export type QuorumMember = {
   readonly id: string;
   readonly name: string;
@@ -18,7 +17,6 @@ export type QuorumMember = {
   readonly isLeader: boolean;
 };
 
-/** Converts an API member to a `QuorumMember`. */
 export const toQuorumMember = (member: Member): QuorumMember => ({
   id: member.id,
   name: member.name,

@@ -5,7 +5,6 @@ import { type QuorumMember, reportQuorum } from './quorum';
 import { simulateLinks } from './simulate-links';
 import { describeSimulation } from './simulate-messages';
 
-/** The current state of the cluster. */
 export type CurrentCluster = {
   readonly members: readonly QuorumMember[];
   /** The links that are already cut. */

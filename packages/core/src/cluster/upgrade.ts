@@ -20,7 +20,6 @@ export const UpgradeRoundSchema = z.object({
 });
 export type UpgradeRound = z.infer<typeof UpgradeRoundSchema>;
 
-/** The stored record of a rolling upgrade. */
 export const UpgradeSchema = z.object({
   v: z.literal(1),
   id: z.string().regex(/^[0-9a-f]{16}$/),
@@ -54,7 +53,6 @@ export const isUpgrading = (upgrade: Pick<Upgrade, 'endedAtMs'> | null): boolean
 /** Returns an ID for the current attempt that is unique across all upgrades. */
 export const getUpgradeAttemptId = ({ id, attempt }: Pick<Upgrade, 'id' | 'attempt'>): string => `${id}.${attempt}`;
 
-/** The fields of a member that the upgrade planner needs. */
 export type UpgradingMember = {
   readonly id: string;
   readonly name: string;

@@ -51,7 +51,6 @@ const DESCRIPTIONS: Readonly<Record<Capability, string>> = {
   'x86-64-v4': 'does not support the CPU model x86-64-v4',
 };
 
-/** Returns true if the node reports the capability. */
 export const hasCapability = ({ capabilities }: CapableNode, capability: Capability): boolean =>
   capabilities?.includes(capability) ?? false;
 

@@ -3,7 +3,6 @@ import ipaddr from 'ipaddr.js';
 
 export const LINK_LOCAL_CIDR = 'fe80::/64';
 
-/** Returns true if an address or CIDR block is IPv6. */
 export const isIpv6 = (text: string): boolean => text.includes(':');
 
 /** Returns true if the block contains the address. A block never contains an address of the other IP version. */

@@ -134,7 +134,6 @@ export const migrationCalls = {
 /** Identifies one part of a transfer. `disk` is a slot, or null for the memory. */
 const PartSchema = z.object({ id: VmIdSchema, attempt: AttemptSchema, disk: z.number().int().min(0).nullable() });
 
-/** The streams of a migration. */
 export const migrationStreams = {
   /** Opens when the node has a free migration slot, and holds the slot until it closes. It carries no data. */
   slot: nodeStream('migration.slot', EmptySchema),

@@ -19,7 +19,6 @@ const DESCRIPTIONS = {
   user: 'restricted user networking',
 } as const satisfies Record<NetworkBackend, string>;
 
-/** Returns true if the VM has a NIC in an overlay network. */
 export const hasOverlayNic = ({ nics }: WithNics): boolean => nics.some(({ network }) => network.type === 'overlay');
 
 /**

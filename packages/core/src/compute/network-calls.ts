@@ -19,7 +19,6 @@ const FilterUpdateSchema = z.object({
 });
 export type FilterUpdate = z.infer<typeof FilterUpdateSchema>;
 
-/** The calls about a node's networks. */
 export const networkCalls = {
   /** Each replica sends this when a link starts and after every change. Resolves when the node enforces the update. */
   filter: nodeCall('network.filter', FilterUpdateSchema, z.object({})),
@@ -57,7 +56,6 @@ export const networkCalls = {
   ),
 };
 
-/** The requests that an agent sends about its networks. */
 export const networkRequests = {
   /** Resolves after the replica has sent the node a state that includes every acknowledged change. */
   refresh: agentRequest('network.refresh', z.object({}), z.object({})),

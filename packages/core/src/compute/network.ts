@@ -32,10 +32,8 @@ export const getDefaultNetwork = (project: string): NetworkPlan => ({
   project,
 });
 
-/** Converts a dotted IPv4 address to a number. */
 export const ipv4ToNumber = (address: string): number =>
   address.split('.').reduce((sum, part) => sum * 256 + Number(part), 0);
-/** Converts a number to a dotted IPv4 address. */
 export const numberToIpv4 = (number: number): string =>
   [24, 16, 8, 0].map((shift) => (number >>> shift) & 255).join('.');
 

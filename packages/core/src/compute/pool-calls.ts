@@ -39,7 +39,6 @@ const PoolSpaceSchema = z.object({
 });
 export type PoolSpace = z.infer<typeof PoolSpaceSchema>;
 
-/** The calls about a pool as a whole. */
 export const poolCalls = {
   /**
    * Writes a marker file that assigns an existing directory to the pool. `wasMarked` means that the directory already
@@ -95,7 +94,6 @@ export const poolStreams = {
   trial: nodeStream('pool.trial', ProbeInputSchema.extend({ part: z.number().int().min(0) })),
 };
 
-/** The calls about a single volume. */
 export const volumeCalls = {
   /**
    * Copies a volume from another node, over a channel to that node's stream `volume.read`. The volume is validated and

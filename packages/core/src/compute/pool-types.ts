@@ -80,7 +80,6 @@ export const POOL_TYPES: Readonly<Record<PoolType, PoolTypeDefinition>> = {
   },
 };
 
-/** Returns the capabilities of a pool's type. */
 export const getPoolCapabilities = ({ type }: { readonly type: PoolType }): PoolCapabilities =>
   POOL_TYPES[type].capabilities;
 

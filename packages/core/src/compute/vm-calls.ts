@@ -50,7 +50,6 @@ const DesiredVmSchema = FencedSchema.extend({
 });
 export type DesiredVm = z.infer<typeof DesiredVmSchema>;
 
-/** The calls that a replica makes about VMs. */
 export const vmCalls = {
   /**
    * Gives the node the desired state of its VMs. The node applies it in the background, and reports each result in the
@@ -151,7 +150,6 @@ export const vmStreams = {
   tunnel: nodeStream('vm.tunnel', VmInputSchema.extend({ port: z.number().int().min(1).max(65_535) })),
 };
 
-/** The requests that an agent sends about its VMs. */
 export const vmRequests = {
   /**
    * Announces that the status of these VMs has changed. The replica reads the statuses with `vmCalls.list`, and

@@ -20,7 +20,6 @@ export const getAttachedDisks = ({ disks }: Pick<VmSpec, 'disks'>): SlottedDisk[
 export const getAllDisks = (spec: Disks): SlottedDisk[] =>
   [...getAttachedDisks(spec), ...(spec.unusedDisks ?? [])].sort((a, b) => a.slot - b.slot);
 
-/** Returns the slots of the attached disks. */
 export const getAttachedSlots = (spec: Pick<VmSpec, 'disks'>): number[] =>
   getAttachedDisks(spec).map(({ slot }) => slot);
 

@@ -4,7 +4,6 @@
  */
 import { z } from 'zod';
 
-/** The definition of one setting. */
 export type VmSetting<Schema extends z.ZodType = z.ZodType> = {
   /** An integer, boolean, enum, bounded string, or a list of enum values. */
   readonly schema: Schema;

@@ -384,7 +384,6 @@ export const errorTable = {
 
 export type ErrorCode = keyof typeof errorTable;
 
-/** Returns the table entry for an error code. */
 export const getErrorDefinition = (code: ErrorCode): ErrorDefinition => errorTable[code];
 
 /** Returns true if `text` is a known error code. Use it to validate codes received over the network. */

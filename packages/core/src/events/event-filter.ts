@@ -14,7 +14,6 @@ export type EventFilter = {
   readonly text?: string | undefined;
 };
 
-/** Returns true if the filter has no criteria. */
 export const isEmptyFilter = ({ type, subject, subjectId, replica, text }: EventFilter): boolean =>
   [type, subject, subjectId, replica, text].every((criterion) => criterion === undefined);
 

@@ -1,7 +1,6 @@
 // The list of all health checks. "Add a health check" in CONTRIBUTING.md describes the steps for a new one.
 import { z } from 'zod';
 
-/** The codes of all health checks. */
 export const HEALTH_CHECK_CODES = [
   'NO_QUORUM',
   'NO_LEADER',

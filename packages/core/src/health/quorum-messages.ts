@@ -60,7 +60,6 @@ export const describeLocalEtcdDown = (name: string): Messages => ({
   subject: name,
 });
 
-/** Returns the REPLICAS_SLOW messages. */
 export const describeSlowReplicas = ({ names }: { readonly names: readonly string[] }): Messages => ({
   severity: 'warning',
   title:

@@ -72,7 +72,6 @@ export const getJobRank = (id: string): string => id.slice(QUEUE_CHARS + SHARD_C
 export const getPageName = (id: string): string => id.slice(0, PAGE_CHARS);
 /** Returns the job's slot, which is its index within its page. */
 export const getJobSlot = (id: string): number => Number.parseInt(id.slice(PAGE_CHARS), 36);
-/** Returns the ID of the job in the given slot of a page. */
 export const idInPage = (page: string, slot: number): string =>
   page + (DIGITS.charAt(slot / 36) + DIGITS.charAt(slot % 36));
 

@@ -4,7 +4,6 @@
  */
 import { z } from 'zod';
 
-/** The maximum number of jobs in one page. */
 export const MAX_JOBS_PER_PAGE = 250;
 
 const SlotSchema = z.number().int().min(0).max(MAX_JOBS_PER_PAGE);

@@ -23,7 +23,6 @@ const ITEM_ELEMENTS = ['item', 'storageitem', 'ethernetportitem'];
 const MAX_ITEMS = 2_000;
 const UNIT_PREFIXES = ['', 'k', 'm', 'g', 't'];
 
-/** Returns the `ResourceType` of an item. */
 export const getResourceType = (item: XmlNode): number => Number(getText(item, 'resourcetype'));
 
 /**

@@ -25,7 +25,6 @@ export type Ticks = {
   readonly newest: (span: Span, limit: number) => readonly number[];
 };
 
-/** The minimum interval of a schedule. */
 export const INTERVAL_MIN_MS = 1_000;
 
 /**

@@ -23,7 +23,6 @@ export type FeatureGate = {
  */
 export const RELEASE: { readonly featureGates: readonly FeatureGate[] } = { featureGates: [] };
 
-/** Returns true if a Quorate version has the feature. */
 export const hasFeature = (version: string, { since }: Pick<FeatureGate, 'since'>): boolean =>
   compareNatural(version, since) >= 0;
 

@@ -6,7 +6,6 @@ import { toAgeIdentity } from '@quorate/kit/age';
 import { type Encoding, encodeSnapshot, type IdentityLookup, type SnapshotFileKey } from '../snapshot-codec';
 import type { SnapshotDecodeDeps } from '../stored-snapshot';
 
-/** Returns the SHA-256 hash of the bytes. */
 export const sha256 = (bytes: Uint8Array): Buffer => createHash('sha256').update(bytes).digest();
 
 /** Creates a fake snapshot with a valid SHA-256 footer. Half of its content is compressible. */

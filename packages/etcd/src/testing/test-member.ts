@@ -11,7 +11,6 @@ import { findEtcdTool, testPath } from './etcd-binary';
 import { freePorts } from './free-port';
 import { createTestCerts, type TestCerts } from './test-certs';
 
-/** The common name of the test certificate. */
 export const TEST_CN = 'etcd-test';
 
 export type TestMember = {

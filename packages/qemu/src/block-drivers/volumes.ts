@@ -8,7 +8,6 @@ import { RBD_BLOCK_DRIVER } from './rbd';
 
 const BLOCK_DRIVERS: Readonly<Record<PoolType, BlockDriver>> = { dir: FILE_BLOCK_DRIVER, rbd: RBD_BLOCK_DRIVER };
 
-/** Returns the block driver for the type of a volume's pool. */
 export const getBlockDriver = ({ pool }: Pick<Volume, 'pool'>): BlockDriver => BLOCK_DRIVERS[pool.type];
 
 /** Returns the name and the format with which QEMU's tools open a volume. */

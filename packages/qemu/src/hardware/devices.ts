@@ -37,9 +37,7 @@ const FIRST_SATA_CONTROLLER_ADDRESS = 0xa;
 
 const NIC_DRIVERS = { virtio: 'virtio-net-pci', e1000e: 'e1000e', e1000: 'e1000', vmxnet3: 'vmxnet3' } as const;
 
-/** Returns the QEMU device ID of the disk in a slot. */
 export const diskDeviceId = (slot: number): string => `disk-device${slot}`;
-/** Returns the QEMU device ID of the NIC in a slot. */
 export const nicDeviceId = (slot: number): string => `nic-device${slot}`;
 /** Returns the QEMU device ID of CD drive 0 or 1. */
 export const cdDeviceId = (drive: number): string => `cd-device${drive}`;

@@ -57,7 +57,6 @@ export const testRbdPool = async (pool: PoolLocation, ceph: CephTools): Promise<
   await ceph.blocklist(UNUSED_CLIENT_ADDRESS, 1);
 };
 
-/** Creates the driver for an RBD pool. */
 export const createRbdDriver = (pool: PoolLocation, rbdContext: RbdContext): PoolDriver => {
   const { connections, searchPath, staging, tool } = rbdContext;
   const ceph = createCephTools(pool, searchPath, () => connections.getLogin(pool));

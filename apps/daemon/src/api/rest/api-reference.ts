@@ -4,7 +4,6 @@ import { z } from 'zod';
 import { HEALTH_ROUTES, HEALTH_TIMEOUT_MS } from '../health-routes';
 import { describeAccess, listResourceKinds, type RestOperation, restOperations } from './operations';
 
-/** Renders the API reference as Markdown. */
 export const renderApiReference = (): string =>
   [INTRODUCTION, renderEndpointTable(), renderOperations(), renderHealthSection(), CLOSING].join('\n');
 

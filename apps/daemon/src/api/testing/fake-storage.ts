@@ -255,7 +255,6 @@ export const fakeVmBackups = (hasSampleData = false, job = defaultJob): ApiServi
   };
 };
 
-/** Creates a fake service for backup repositories. */
 export const fakeBackupRepositories = (
   hasSampleData = false,
   job = defaultJob,

@@ -27,7 +27,6 @@ const initAccess = adminProcedure
     };
   });
 
-/** The procedures for managing who has access to the cluster. */
 export const accessRouter = t.router({
   users: usersRouter,
   sessions: sessionsRouter,

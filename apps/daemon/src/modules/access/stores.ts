@@ -7,7 +7,6 @@ import { createThrottleStore } from './sessions/throttle-store';
 import { createSetupStore } from './users/setup-store';
 import { createUsersStore } from './users/store';
 
-/** Creates all etcd stores of the access module. */
 export const createAccessStores = (etcd: EtcdClient) => ({
   records: createAccessRecords(etcd),
   users: createUsersStore(etcd),

@@ -9,7 +9,6 @@ import { planManifest } from './plan';
 import { toPlannedResource } from './plan-resource';
 import type { ManifestsService } from './router';
 
-/** Creates the services of the module. */
 export const startManifestsModule = (context: ServiceContext, { queue }: Pick<VmsDeps, 'queue'>) => {
   const toContext = (request: ManifestRequest) => {
     const { actor, services, signal } = request;

@@ -56,7 +56,6 @@ const BATCH_LIMITS = { entries: 24, ops: 96, bytes: 400_000 };
 /** Replicas append concurrently, and one of them wins each round. This many rounds are enough for five replicas. */
 const APPEND_ROUNDS = 64;
 
-/** Returns the SHA-256 hash of `text` in hex. */
 export const sha256Hex = (text: string): string => hashOf('sha256', text);
 
 /** `arePending` is true for pending entries, which another replica may be chaining at the same time. */

@@ -14,7 +14,6 @@ import type { CommitOptions } from '../store/txn';
 /** Events are kept for 30 days. The events of one hour share a lease, so expiry does not depend on a wall clock. */
 const EVENT_TTL_SECONDS = 30 * 24 * 3600;
 
-/** Creates the events store. */
 export const createEventsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant' | 'watch'>) => {
   const records = createRecords(etcd, {
     schema: EventSchema,

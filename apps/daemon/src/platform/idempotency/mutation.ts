@@ -67,7 +67,6 @@ type AuditRecord = PlannedEntry & {
   readonly code: ErrorCode | null;
 };
 
-/** The dependencies of the idempotency service. */
 export type IdempotencyDeps = {
   readonly store: IdempotencyStore;
   /** Appends an audit entry, atomically with the comparisons and writes in `extraOps`. */
@@ -181,7 +180,6 @@ export const classifyOutcome = (outcome: Outcome): Finality => {
 export const isStoreUnavailable = (error: AppError): boolean =>
   ['NO_QUORUM', 'NO_LEADER', 'ETCD_UNAVAILABLE', 'NO_SPACE', 'ETCD_CORRUPT'].includes(error.code);
 
-/** The stored outcome of a mutation. */
 const StoredOutcomeSchema = z.union([
   z.object({ kind: z.literal('response'), data: z.unknown().optional() }).strict(),
   z

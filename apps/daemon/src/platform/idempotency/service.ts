@@ -76,7 +76,6 @@ type OwnedMutation = {
   readonly isRetry: boolean;
 };
 
-/** Creates the runner that executes mutations idempotently. */
 export const createMutationRunner = (deps: IdempotencyDeps) => {
   /** The attempts that are running on this replica, by mutation ID. */
   const inFlight = new Map<string, Promise<unknown>>();

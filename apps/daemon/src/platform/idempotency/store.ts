@@ -134,7 +134,6 @@ const settle = (id: string, record: Stored<MutationRecord>, settlement: Settleme
   };
 };
 
-/** Creates the store for mutations in progress and stored responses. */
 export const createIdempotencyStore = (
   etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant'>,
   clock: { readonly monotonic: () => number },

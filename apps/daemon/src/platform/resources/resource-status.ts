@@ -40,7 +40,6 @@ type StatusDeps<T> = {
 /** Each status needs two comparisons, and etcd allows 128. */
 const STATUSES_PER_TRANSACTION = 60;
 
-/** Creates the status store of one kind of resource. */
 export const createStatusStore = <T extends Revisions, Report>(
   { plural, reportSchema }: { readonly plural: string; readonly reportSchema: z.ZodType<Report> },
   { etcd, clock, getResource, sync, onChange }: StatusDeps<T>,

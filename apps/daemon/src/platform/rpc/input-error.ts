@@ -4,7 +4,6 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { describeIssue } from '@quorate/core/text/validation';
 import { z } from 'zod';
 
-/** Returns true if `error` was thrown by a zod schema. */
 export const isZodError = (error: unknown): error is z.core.$ZodError => error instanceof z.core.$ZodError;
 
 /**

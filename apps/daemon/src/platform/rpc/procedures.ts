@@ -138,7 +138,6 @@ export const viewerProcedure = authenticatedProcedure.meta({ access: 'viewer' })
 export const operatorProcedure = authenticatedProcedure.meta({ access: 'operator' });
 /** The base for procedures that add a host to the cluster. `membership.admission_role` sets the required role. */
 export const admissionProcedure = authenticatedProcedure.meta({ access: 'admission' });
-/** The base for procedures that require the admin role. */
 export const adminProcedure = authenticatedProcedure.meta({ access: 'admin' });
 
 /** Returns the error for a caller without valid credentials. */

@@ -2,7 +2,6 @@
 import type { EtcdClient } from '@quorate/etcd/api';
 import { commit, grantLease } from './txn';
 
-/** The etcd operations that `tryLock` needs. */
 export type LockEtcd = Pick<EtcdClient, 'txn' | 'status' | 'get' | 'leaseGrant' | 'leaseRevoke' | 'leaseKeepAliveOnce'>;
 
 /**

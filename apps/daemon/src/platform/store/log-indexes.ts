@@ -16,7 +16,6 @@ export const mapIndex = <A, B>(
 /** Finds the inclusive ranges of sequence numbers that may contain matches, oldest first. */
 export type AuditIndex = SearchIndex<readonly { readonly first: number; readonly last: number }[]>;
 
-/** Creates the search index of the audit log. */
 export const createAuditIndex = (deps: IndexDeps): AuditIndex => {
   // The head is written with every entry. Without its trailing slash, the entries' prefix also covers the head key.
   const log = {
@@ -37,7 +36,6 @@ export const createAuditIndex = (deps: IndexDeps): AuditIndex => {
  */
 export type EventsIndex = SearchIndex<readonly Span[]>;
 
-/** Creates the search index of the event log. */
 export const createEventsIndex = (deps: IndexDeps): EventsIndex => {
   const log = {
     watched: keys.events,

@@ -8,13 +8,11 @@ import { keyToPath } from './walk-records';
 
 /** Throws AppError if the record is invalid. */
 type RecordDecoder = (kv: KeyValue) => unknown;
-/** The decoders that a module provides, by record kind. */
 export type RecordDecoders = Readonly<Partial<Record<StoredKind, RecordDecoder>>>;
 
 /** Returns why this version cannot read the record, or null if it can or if the record's kind has no decoder. */
 export type RecordCheck = (kv: KeyValue) => string | null;
 
-/** Creates a decoder that validates records against `schema`. */
 export const createDecoder = (schema: z.ZodType): RecordDecoder => createCodec(schema).decode;
 
 /**

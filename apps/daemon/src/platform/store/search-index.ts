@@ -18,7 +18,6 @@ import { withBoundedRanges } from './bounded-ranges';
 import { confirmedRead } from './confirmed-read';
 import { toSearchTerms, toSearchText } from './records';
 
-/** The dependencies of a search index. */
 export type IndexDeps = {
   readonly etcd: Pick<EtcdClient, 'range' | 'status' | 'watch'>;
   readonly logger: Pick<Logger, 'warn'>;

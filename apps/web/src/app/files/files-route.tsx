@@ -3,7 +3,6 @@
 import { FilesPanel } from '../../features/files/files-panel';
 import { AppFrame } from '../app-frame';
 
-/** The Files page, which lists the replicated files. */
 export const FilesRoute = () => (
   <AppFrame
     title="Files"

@@ -4,7 +4,6 @@ import { CatalogImagesPanel, CatalogSourcesPanel } from '../../features/vms/cata
 import { ImagesPanel } from '../../features/vms/images-panel';
 import { AppFrame } from '../app-frame';
 
-/** The Images page. */
 export const ImagesRoute = () => (
   <AppFrame title="Images" description="Cloud images and installer ISOs for creating VMs.">
     {({ currentUser }) => (

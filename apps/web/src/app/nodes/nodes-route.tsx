@@ -3,7 +3,6 @@
 import { NodesPanel } from '../../features/nodes/nodes-panel';
 import { AppFrame } from '../app-frame';
 
-/** The Nodes page. */
 export const NodesRoute = () => (
   <AppFrame title="Nodes" description="The hosts that run VMs, with their state and capacity.">
     {() => <NodesPanel />}

@@ -3,7 +3,6 @@
 import { ProjectsPanel } from '../../features/projects/projects-panel';
 import { AppFrame } from '../app-frame';
 
-/** The Projects page. */
 export const ProjectsRoute = () => (
   <AppFrame title="Projects" description="A project gives a team its own VMs, images, networks and quotas.">
     {() => <ProjectsPanel />}

@@ -5,7 +5,6 @@ import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
 import { listShortcuts } from './shortcuts';
 
-/** The dialog that lists the keyboard shortcuts. */
 export const ShortcutsHelp = ({ onClose }: { readonly onClose: () => void }) => (
   <Dialog open onClose={onClose} title="Keyboard shortcuts" footer={<Button onClick={onClose}>Close</Button>}>
     <dl className="grid grid-cols-[auto_1fr] items-center gap-x-6 gap-y-2">

@@ -59,7 +59,6 @@ export const Selectable = <Item,>({ selection, item, name, children }: Selectabl
   </div>
 );
 
-/** The checkbox that selects one item. */
 export const SelectionCheckbox = <Item,>({
   selection,
   item,

@@ -28,7 +28,6 @@ export const JOB_PHASE_STYLES = {
 /** The job phases in display order. */
 export const JOB_PHASE_ORDER = Object.keys(JOB_PHASE_STYLES) as JobPhase[];
 
-/** Shows a job's phase as a label with an icon. */
 export const JobPhaseLabel = ({ phase, pill = false }: { readonly phase: JobPhase; readonly pill?: boolean }) => {
   const style: JobPhaseStyle = JOB_PHASE_STYLES[phase];
   return (

@@ -1,7 +1,6 @@
 /** The options and values of the "Create API token" form, and their conversion to API input. */
 import { escalatingScopes, type ProjectRoles, type Role, type Scope } from '@quorate/core/access/role';
 
-/** The display label of each API scope. */
 export const scopeLabels = {
   cluster: 'Cluster and replicas',
   'join-tokens': 'Join tokens',

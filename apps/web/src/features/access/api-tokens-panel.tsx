@@ -126,7 +126,6 @@ type RevokeApiTokenDialogProps = {
   readonly onClose: () => void;
 };
 
-/** Asks for confirmation and then revokes an API token. */
 const RevokeApiTokenDialog = ({ token, disabledReason, onClose }: RevokeApiTokenDialogProps) => {
   const { access } = useApi();
   const revocation = useApiMutation({

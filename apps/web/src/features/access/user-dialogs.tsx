@@ -87,7 +87,6 @@ export const ResetPasswordDialog = ({ user, disabledReason, isSelf, onClose }: U
   );
 };
 
-/** Asks for confirmation and then disables a user. */
 export const DisableUserDialog = ({ user, disabledReason, isSelf, onClose }: UserDialogProps) => {
   const { access } = useApi();
   const disable = useApiMutation({
@@ -162,7 +161,6 @@ type RevokeSessionsDialogProps = Omit<UserDialogProps, 'user'> & {
   readonly sessionIds: readonly string[];
 };
 
-/** Asks for confirmation and then revokes all sessions of a user. */
 export const RevokeSessionsDialog = ({
   userName,
   sessionIds,

@@ -14,7 +14,6 @@ export type UsersListProps = {
   readonly onOpen: (user: User) => void;
 };
 
-/** Shows the users as a table. */
 export const UserTable = ({ users, selfId, onOpen }: UsersListProps) => (
   <Table
     label="Users"

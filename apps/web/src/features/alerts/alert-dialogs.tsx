@@ -232,7 +232,6 @@ const FilterFields = () => {
   );
 };
 
-/** Confirms deleting an alert channel. */
 export const DeleteChannelDialog = ({ name, onClose }: DialogProps & { readonly name: string }) => {
   const api = useApi();
   const mutation = useApiMutation({

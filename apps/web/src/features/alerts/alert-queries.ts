@@ -22,7 +22,6 @@ export const useInvalidateAlerts = (): (() => Promise<void>) => {
   return () => queryClient.invalidateQueries(trpc.alerts.pathFilter());
 };
 
-/** The display name of each type of channel. */
 export const CHANNEL_KIND_LABELS = {
   webhook: 'Webhook',
   slack: 'Slack-compatible webhook',

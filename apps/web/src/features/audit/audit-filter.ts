@@ -40,7 +40,6 @@ export const readAuditFilter = (query: Pick<URLSearchParams, 'get'>): AuditFilte
   };
 };
 
-/** Returns true if no filter field is set. */
 export const isEmptyAuditFilter = (filter: AuditFilter): boolean =>
   Object.values(filter).every((value) => value === undefined);
 

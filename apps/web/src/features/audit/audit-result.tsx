@@ -9,7 +9,6 @@ const RESULT_STYLES = {
   unknown: { tone: 'neutral', label: 'Unknown' },
 } as const satisfies Record<AuditEntry['result'], { tone: Tone; label: string }>;
 
-/** Returns the display label of an audit result. */
 export const resultLabel = (result: AuditEntry['result']): string => RESULT_STYLES[result].label;
 
 /** Shows the result of an audit log entry, with its error code if it has one. */

@@ -1,6 +1,5 @@
 // Compares the before and after values of an audit log entry for display.
 
-/** The change of one field of a record. */
 export type FieldChange = {
   /** The field's path, such as "uses.limit". It is empty if the record is not an object. */
   readonly path: string;

@@ -44,7 +44,6 @@ export const snapshotQuery = (trpc: Trpc, name: string) =>
 
 const KINDS = ['backup.snapshot', 'backup.verify'] as const;
 
-/** The query key of `operationsQuery`. */
 export const operationsKey = (trpc: Trpc) => derivedQueryKey(trpc.jobs.list.pathKey(), { kinds: KINDS });
 
 /** Polls the running backup and verification jobs, regardless of who started them. */

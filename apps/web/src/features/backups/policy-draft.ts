@@ -9,7 +9,6 @@ export type Rules = BackupPolicy['rules'];
 type NumberRule = { [Rule in keyof Rules]: Rules[Rule] extends number ? Rule : never }[keyof Rules];
 /** The rules as form values, with numbers as strings. */
 export type PolicyDraft = Omit<Rules, NumberRule> & Readonly<Record<NumberRule, string>>;
-/** The validation message of each invalid rule. */
 export type RuleProblems = Partial<Record<keyof Rules, string>>;
 
 const NUMBER_RULES = [
@@ -40,7 +39,6 @@ export const ruleNames: Record<keyof Rules, string> = {
 };
 const RULES = Object.keys(ruleNames) as (keyof Rules)[];
 
-/** Converts stored rules to form values. */
 export const toPolicyDraft = (rules: Rules): PolicyDraft => ({
   ...rules,
   retention: String(rules.retention),
@@ -96,7 +94,6 @@ export const toRuleProblems = (issues: unknown): RuleProblems => {
   return Object.fromEntries(entries);
 };
 
-/** Returns true if every rule has the same value in both sets. */
 export const isSameRules = (a: Rules, b: Rules): boolean => RULES.every((rule) => a[rule] === b[rule]);
 
 /** Formats the value of a rule for display. */
@@ -142,7 +139,6 @@ export type DestinationDraft = Readonly<
 /** The value that the user enters to remove the heartbeat URL. */
 export const NO_PING = 'none';
 
-/** Converts the stored destinations to form values. */
 export const toDestinationDraft = ({ dir, s3 }: Destinations): DestinationDraft => ({
   dir: dir ?? '',
   endpoint: s3?.endpoint ?? '',
@@ -187,7 +183,6 @@ export const getDestinationChange = (draft: DestinationDraft, current: Destinati
 /** The values of the policy form. */
 export type PolicyValues = PolicyDraft & { readonly place: DestinationDraft };
 
-/** Fills the policy form from a stored policy. */
 export const toPolicyValues = ({ rules, place }: BackupPolicy): PolicyValues => ({
   ...toPolicyDraft(rules),
   place: toDestinationDraft(place),

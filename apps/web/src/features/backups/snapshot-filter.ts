@@ -20,7 +20,6 @@ export const readSnapshotFilter = (query: Pick<URLSearchParams, 'get'>): Snapsho
   return { ...(state ? { state } : {}), ...(/^\d{4}-\d{2}-\d{2}$/.test(day) ? { day } : {}) };
 };
 
-/** Returns true if any filter is set. */
 export const hasSnapshotFilter = (filter: SnapshotFilter): boolean => Object.keys(filter).length > 0;
 
 /**

@@ -7,7 +7,6 @@ import type { QueryChanges } from '../../lib/use-query-params';
 export const LIVE = 'live';
 export const CHANGES = ['added', 'removed', 'changed'] as const satisfies readonly RecordChange[];
 
-/** The state of the backup browser. */
 export type BrowseParams = {
   readonly snapshot: string;
   readonly view: 'records' | 'compare';

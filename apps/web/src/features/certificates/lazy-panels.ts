@@ -2,7 +2,6 @@
 
 import { createLazyComponent } from '../../lib/lazy-component';
 
-/** The Recovery kit panel. */
 export const lazyRecoveryKitPanel = createLazyComponent(() =>
   import('./recovery-kit-panel').then((file) => file.RecoveryKitPanel),
 );

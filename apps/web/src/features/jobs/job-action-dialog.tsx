@@ -15,7 +15,6 @@ export const actionIcons = { retry: RotateCw, cancel: Ban, delete: Trash2 } as c
 >;
 
 type JobActionDialogProps = {
-  /** The job to act on. */
   readonly job: Job;
   readonly action: JobAction;
   readonly disabledReason: string | null;

@@ -31,5 +31,4 @@ export const readJobFilter = (query: Pick<URLSearchParams, 'get'>): JobFilter =>
   };
 };
 
-/** Returns true if any filter is set. */
 export const hasJobFilter = (filter: JobFilter): boolean => Object.keys(filter).length > 0;

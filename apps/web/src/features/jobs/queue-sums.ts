@@ -19,7 +19,6 @@ export const sumCounts = (queues: readonly Pick<Queue, 'name' | 'counts'>[], que
 export const countActiveJobs = (counts: PhaseCounts): number =>
   counts.running + counts.queued + counts.retrying + counts.scheduled;
 
-/** Returns the number of jobs in all phases. */
 export const countAllJobs = (counts: PhaseCounts): number =>
   JOB_PHASE_ORDER.reduce((sum, phase) => sum + counts[phase], 0);
 

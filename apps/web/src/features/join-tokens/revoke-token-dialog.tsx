@@ -15,7 +15,6 @@ type RevokeTokenDialogProps = {
   readonly onClose: () => void;
 };
 
-/** Asks for confirmation and then revokes a join token. */
 export const RevokeTokenDialog = ({ token, disabledReason, onClose }: RevokeTokenDialogProps) => {
   const revocation = useRevokeJoinToken();
   const remainingUses = token.maxUses - token.uses.length;

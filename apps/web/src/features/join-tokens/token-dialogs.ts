@@ -6,7 +6,6 @@ import { createLazyDialog } from '../../components/lazy-dialog';
 export const addReplicaDialog = createLazyDialog(() =>
   import('./add-replica-dialog').then((file) => file.AddReplicaDialog),
 );
-/** The dialog that revokes a join token. */
 export const revokeTokenDialog = createLazyDialog(() =>
   import('./revoke-token-dialog').then((file) => file.RevokeTokenDialog),
 );

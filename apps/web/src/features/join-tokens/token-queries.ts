@@ -58,7 +58,6 @@ export const useCreateJoinToken = (): ApiMutation<NewJoinToken, CreateJoinTokenO
   });
 };
 
-/** Returns the mutation that revokes the join token with the given ID. */
 export const useRevokeJoinToken = (): ApiMutation<string, { token: JoinToken }> => {
   const api = useApi();
   const onSettled = useInvalidateTokens();

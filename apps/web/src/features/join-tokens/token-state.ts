@@ -7,7 +7,6 @@ import type { Tone } from '../../ui/tone';
 export type TokenState = JoinToken['state'];
 type TokenStateDisplay = { readonly tone: Tone; readonly label: string; readonly icon: LucideIcon };
 
-/** The label, color and icon of each token state. */
 export const TOKEN_STATE_DISPLAY = {
   active: { tone: 'ok', label: 'Active', icon: CircleCheck },
   exhausted: { tone: 'neutral', label: 'Used up', icon: CircleDashed },

@@ -3,7 +3,6 @@ import { type Selection, SelectionCheckbox } from '../../components/bulk/selecti
 import { Cell, Head, RowHead, Table } from '../../ui/table';
 import { TokenAction, TokenCreation, TokenExpiry, TokenIdentity, TokenStateMark, TokenUses } from './token-facts';
 
-/** The props that the table and the cards have in common. */
 export type TokenListProps = {
   readonly tokens: readonly JoinToken[];
   readonly selection: Selection<JoinToken>;
@@ -11,7 +10,6 @@ export type TokenListProps = {
   readonly onRevoke: (token: JoinToken) => void;
 };
 
-/** Shows the join tokens in a table, with one row per token and its uses. */
 export const TokenTable = ({ tokens, selection, disabledReason, onRevoke }: TokenListProps) => (
   <Table
     label="Join tokens"

@@ -20,7 +20,6 @@ export type AdoptDraft = {
 
 /** The name of a text field in the form. */
 export type DraftField = Exclude<keyof AdoptDraft, 'force'>;
-/** An error message for each field that has an error. */
 export type DraftErrors = Readonly<Partial<Record<DraftField, string>>>;
 
 /**

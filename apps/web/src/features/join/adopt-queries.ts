@@ -20,7 +20,6 @@ export const adoptStateQuery = (trpc: Trpc, tokenId: string) =>
     },
   );
 
-/** Returns whether the adoption has reached a final phase. */
 export const isAdoptFinished = ({ phase }: Pick<AdoptState, 'phase'>): boolean =>
   phase === 'promoted' || phase === 'failed' || phase === 'checked';
 

@@ -41,7 +41,6 @@ const HEALTH_TONES = { up: 'ok', down: 'critical', unknown: 'neutral' } as const
 const VISIBLE_BACKENDS = 25;
 const VISIBLE_ENDPOINTS = 4;
 
-/** Shows the state of a load balancer. */
 export const BalancerState = ({ state }: Pick<LoadBalancer['status'], 'state'>) => (
   <StatusLabel tone={STATE_TONES[state]}>{state}</StatusLabel>
 );

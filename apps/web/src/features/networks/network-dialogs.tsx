@@ -101,7 +101,6 @@ const toNetworkInput = (values: typeof NEW_NETWORK) => {
   return { metadata: { name }, spec };
 };
 
-/** Creates an overlay network or a bridge network. */
 export const CreateNetworkDialog = ({ onClose }: { readonly onClose: () => void }) => {
   const api = useApi();
   const { form, control, values } = useApiForm({

@@ -17,7 +17,6 @@ export const evaluateTolerance = (quorum: QuorumReport): Verdict => {
   return { tone: 'ok', label: 'Healthy' };
 };
 
-/** The tone and label of each health check severity. */
 export const severityVerdicts = {
   critical: { tone: 'critical', label: 'Critical' },
   warning: { tone: 'warning', label: 'Warning' },

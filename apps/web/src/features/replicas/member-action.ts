@@ -18,7 +18,6 @@ import {
 
 type ActionDisplay = { readonly verb: string; readonly icon: LucideIcon; readonly isDestructive: boolean };
 
-/** The button label and icon of each action. */
 export const MEMBER_ACTION_DISPLAY = {
   transfer: { verb: 'Make leader', icon: Crown, isDestructive: false },
   set: { verb: 'Change role', icon: Scale, isDestructive: false },

@@ -1,6 +1,5 @@
 import type { Member } from '@quorate/core/cluster/member';
 
-/** The props of every dialog that performs an action on a cluster member. */
 export type MemberDialogProps = {
   /** The member as it was when the dialog opened. The member may leave the cluster while the dialog is open. */
   readonly member: Member;

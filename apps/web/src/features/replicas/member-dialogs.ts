@@ -23,7 +23,6 @@ const restart = createLazyDialog<MemberDialogProps>(() =>
 );
 const demote = createLazyDialog<MemberDialogProps>(() => import('./standby-dialogs').then((file) => file.DemoteDialog));
 
-/** The dialog for each member action. */
 export const memberDialogs: Readonly<Record<MemberAction, LazyComponent<MemberDialogProps>>> = {
   transfer,
   set: changeRole,

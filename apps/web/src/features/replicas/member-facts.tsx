@@ -73,7 +73,6 @@ export const MemberIdentity = ({ member, onOpen }: FactProps & { readonly onOpen
   </div>
 );
 
-/** Shows a warning if the member is a stuck learner. */
 export const StuckLearnerWarning = ({ member }: FactProps) => {
   const reason = describeStuckLearner(member);
   return reason === null ? null : (

@@ -18,9 +18,7 @@ import {
   StuckLearnerWarning,
 } from './member-facts';
 
-/** The props that the table and the cards have in common. */
 export type MemberListProps = {
-  /** The members to show. */
   readonly members: readonly Member[];
   /** All members of the cluster, because the actions that are allowed on one member depend on the others. */
   readonly allMembers: readonly Member[];
@@ -29,7 +27,6 @@ export type MemberListProps = {
   readonly onAction: MemberActionHandler;
 };
 
-/** Shows the replicas in a table, with one row per replica. */
 export const MemberTable = ({ members, ...rest }: MemberListProps) => (
   <Table
     label="Replicas"

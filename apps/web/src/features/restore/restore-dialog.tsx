@@ -19,7 +19,6 @@ import { RestorePlanView } from './restore-plan-view';
 import { invalidateRestoreStatus, restorePlanQuery } from './restore-queries';
 
 type RestoreDialogProps = {
-  /** The name of the backup to restore. */
   readonly name: string;
   readonly onClose: () => void;
   /** Called when the user confirms. From then on, the polled restore status shows the outcome. */

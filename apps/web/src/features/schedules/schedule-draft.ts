@@ -57,7 +57,6 @@ export const newScheduleDraft = (zone: string): ScheduleDraft => ({
   job: newJobDraft,
 });
 
-/** Converts an existing schedule to form values. */
 export const toScheduleDraft = (
   { name, timing, job, missed, overlap, isPaused }: Schedule,
   zone: string,

@@ -7,7 +7,6 @@ import type { DrawnNode } from '../../components/topology/topology-node';
 import type { Tone } from '../../ui/tone';
 import { isAddedMember, isSamePair, type Scenario, type SimulationResult } from './scenario';
 
-/** The label and color for each simulated state (`prediction`) of a replica. */
 export const PREDICTION_DISPLAY = {
   leader: { tone: 'ok', label: 'Leader' },
   follower: { tone: 'ok', label: 'Follower' },

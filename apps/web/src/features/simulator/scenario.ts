@@ -21,7 +21,6 @@ export type Scenario = {
 /** Updates the scenario by applying a function to its latest value. */
 export type ChangeScenario = (edit: (current: Scenario) => Scenario) => void;
 
-/** The scenario without any changes. */
 export const EMPTY_SCENARIO: Scenario = { down: [], cut: [], added: 0 };
 /** The largest number of voters that etcd recommends. */
 export const MAX_VOTERS = 7;

@@ -23,7 +23,6 @@ const BADGES = {
   done: { tone: 'ok', label: 'Completed' },
 } as const satisfies Record<UpgradeStatus['state'], { readonly tone: Tone; readonly label: string }>;
 
-/** The label and color for each outcome of a pre-upgrade check. */
 export const CHECK_DISPLAY = {
   ok: { tone: 'ok', label: 'Passed' },
   warning: { tone: 'warning', label: 'Warning' },

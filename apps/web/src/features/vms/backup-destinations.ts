@@ -21,7 +21,6 @@ type Storage = {
   }[];
 };
 
-/** Describes where a backup or a repository is stored. */
 export const describeLocation = (place: VmBackup['place']): string =>
   place.kind === 'node' ? `Pool ${place.pool} on ${place.node}` : 'Object store (S3)';
 

@@ -178,7 +178,6 @@ export const RestoreBackupDialog = ({ backup: { id, vm, project }, onClose }: Pr
   );
 };
 
-/** A dialog that copies a backup to another destination. */
 export const CopyBackupDialog = ({
   backup: { id, vm },
   onStarted,

@@ -117,7 +117,6 @@ const MatchingVms = ({ selector }: { readonly selector: string }) => {
   return `${count === 1 ? '1 VM matches' : `${count} VMs match`}: ${names}${rest}`;
 };
 
-/** A dialog that asks for confirmation and then deletes a policy. */
 export const DeleteBackupPolicyDialog = ({ policy, onClose }: Props<VmBackupPolicy>) => {
   const api = useApi();
   const name = policy.metadata.fullName;

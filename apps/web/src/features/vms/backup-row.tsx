@@ -27,7 +27,6 @@ const OUTCOMES = {
 } as const;
 const DETAIL_CLASSES = 'block text-xs text-soft';
 
-/** Shows a backup with its actions. */
 export const BackupRow = ({ backup, showVmName, onAction }: RowProps) => {
   const { disabledReasonFor, currentUser } = usePageContext();
   const disabledReason = disabledReasonFor('developer', backup.project);

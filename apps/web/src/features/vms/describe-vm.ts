@@ -17,7 +17,6 @@ type StateDisplay = {
   readonly meaning?: string;
 };
 
-/** The label, color and explanation of each VM state. */
 export const VM_STATE_DISPLAY: Readonly<Record<VmState, StateDisplay>> = {
   running: { label: 'running', tone: 'ok' },
   starting: { label: 'starting', tone: 'info' },

@@ -69,7 +69,6 @@ export const useVmList = (filter: VmFilter) => {
   };
 };
 
-/** The result of `useVmList`. */
 export type VmList = ReturnType<typeof useVmList>;
 
 /** Stores the cursors that lead to the current page, and discards them when `filterKey` changes. */

@@ -163,5 +163,4 @@ export const useVmActions = (vms: readonly Vm[]) => {
   };
 };
 
-/** The result of `useVmActions`. */
 export type VmActions = ReturnType<typeof useVmActions>;

@@ -145,7 +145,6 @@ export const DiskAttachmentDialog = ({ vm, disk: { slot, isAttached, bus }, onCl
   );
 };
 
-/** Deletes an unused disk. */
 export const DeleteDiskDialog = ({ vm, disk: { slot, sizeBytes }, onClose }: DiskProps) => {
   const name = vm.metadata.fullName;
   const api = useApi();

@@ -103,7 +103,6 @@ export const DisksPanel = ({ vm }: Props) => {
   );
 };
 
-/** Lists the CD drives. */
 export const CdDrivesPanel = ({ vm }: Props) => {
   const editReason = useBlockedReason(vm, 'edit');
   const startReason = useBlockedReason(vm, 'start');

@@ -162,7 +162,6 @@ export const validateNics = (nics: readonly NicDraft[]): string | null =>
 export const MEMORY_MESSAGE = 'Enter a whole number from 16 to 4194304.';
 export const DISK_MESSAGE = 'Enter a size from 0.001 to 65536 GiB.';
 
-/** Converts a VM's NICs to form values. */
 export const toNicDrafts = ({ status: { nics } }: Vm): NicDraft[] =>
   nics.map(({ network, forwards, mac, model, vlan, rateLimitMbps, securityGroups = false, antiSpoofing = false }) => ({
     network,
@@ -175,7 +174,6 @@ export const toNicDrafts = ({ status: { nics } }: Vm): NicDraft[] =>
     existing: { mac, model, securityGroups, antiSpoofing },
   }));
 
-/** Converts the form values of NICs to the NICs of an API request. */
 export const toNicRequests = (nics: readonly NicDraft[]): NicRequest[] =>
   nics.map(({ network, forwards, model, vlan, rateLimitMbps, securityGroups, antiSpoofing, existing }) => {
     // An omitted option would keep the current value of an existing NIC.

@@ -48,7 +48,6 @@ type PlacementProps = {
   readonly defaultPoolLabel: string;
 };
 
-/** The fields that select a node and a storage pool. */
 export const PlacementFields = ({ from, defaultPoolLabel }: PlacementProps) => {
   const { control } = useVmForm<'node' | 'pool'>();
   const nodes = (useNodes().data?.items ?? []).filter((node) => canRunVms(node) && node.metadata.name !== from);

@@ -28,7 +28,6 @@ type ApiTokensDeps = {
   readonly clock: Pick<Clock, 'now'>;
 };
 
-/** Creates the service behind the API token procedures. */
 export const createApiTokensService = (deps: ApiTokensDeps) => {
   const { view, store } = deps;
   const toApiToken = (record: ApiTokenRecord): ApiToken =>

@@ -32,7 +32,6 @@ export type LinkResult = {
 
 const ACCOUNT_PAGE_PATH = '/account';
 
-/** Creates the account methods for linking and unlinking an OIDC identity. */
 export const createIdentityLink = (deps: LinkDeps) => ({
   /**
    * Verifies the password and returns the provider's authorization URL and a ticket. Does not change the user.

@@ -32,7 +32,6 @@ export type OidcSignInResult = SignInResult & {
 
 const MAX_CONFLICTS = 8;
 
-/** Creates the session methods that start and finish an OIDC sign-in. */
 export const createOidcSignIn = (deps: OidcSignInDeps) => ({
   /**
    * Returns the provider's authorization URL and a ticket for the browser, without writing to etcd.

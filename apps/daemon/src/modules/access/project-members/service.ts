@@ -26,7 +26,6 @@ type RoleChange = RevokeProjectRoleInput & { readonly role: ProjectRole | null }
 /** A user, group or token, which may or may not have a role in a given project. */
 type Grantee = Omit<ProjectMember, 'role'> & { readonly projectRoles?: ProjectRoles | undefined };
 
-/** Creates the service behind the `access.projectMembers` procedures. */
 export const createProjectMembersService = (deps: Deps) => ({
   /** Lists the members of a project. Throws `NOT_FOUND` if the project does not exist. */
   list: async (project: string, signal: AbortSignal): Promise<ProjectMember[]> => {

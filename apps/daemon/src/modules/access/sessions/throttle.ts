@@ -61,7 +61,6 @@ type ThrottleDeps = {
   readonly logger: Pick<Logger, 'warn'>;
 };
 
-/** Creates the sign-in throttle. */
 export const createThrottle = ({ store, clock, logger }: ThrottleDeps) => {
   /** Reads, updates and writes the counters, and retries on a conflict. */
   const updateCounters = async (

@@ -75,7 +75,6 @@ export const describeSessionUser = (
   hasIdentity: record.oidcSubject !== null,
 });
 
-/** Converts a session record into its API representation. */
 export const describeSession = (
   { view, lastUsed }: Omit<DescribeContext, 'nowMs'>,
   record: SessionRecord,

@@ -236,6 +236,5 @@ const toStored = (value: UserRecord, revision: bigint): Stored<UserRecord> => ({
   lease: 0n,
 });
 
-/** Creates the `NOT_FOUND` error for a user ID. */
 export const userNotFoundError = (id: string): AppError =>
   new AppError('NOT_FOUND', { message: `user ${id} does not exist`, data: { id } });

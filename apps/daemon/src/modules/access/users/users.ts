@@ -30,7 +30,6 @@ type UsersDeps = EditDeps & {
   readonly setup: Pick<ReturnType<typeof createSetup>, 'init'>;
 };
 
-/** Creates the service behind the user administration procedures. */
 export const createUsersService = (deps: UsersDeps) => {
   const { view } = deps;
   const searchUsers = createListing(deps, () => ({

@@ -56,7 +56,6 @@ const SIZES_WAIT_MS = 300;
 
 export type BrowseService = ReturnType<typeof createBrowseService>;
 
-/** Creates the service for browsing and comparing cluster backups. */
 export const createBrowseService = (deps: BrowseDeps) => {
   /** The sizes are cached by the etcd client of an open backup, so they are released when the backup is closed. */
   const sizeCache = new WeakMap<object, Promise<ReadonlyMap<string, KindSizes> | null>>();

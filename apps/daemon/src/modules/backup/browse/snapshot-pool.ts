@@ -30,7 +30,6 @@ export type SnapshotPool = {
     callback: (snapshots: readonly ReadableSnapshot[]) => Promise<T>,
     signal: AbortSignal,
   ) => Promise<T>;
-  /** Returns whether the file is already open. */
   readonly isOpen: (file: string) => boolean;
   /** Closes all snapshots and cancels pending opens. Never throws. */
   readonly close: () => Promise<void>;

@@ -51,7 +51,6 @@ export type RecordRestoreDeps = {
 
 export type RecordRestoreService = ReturnType<typeof createRecordRestoreService>;
 
-/** Creates the service that plans, applies, undoes and lists record restores. */
 export const createRecordRestoreService = (deps: RecordRestoreDeps) => ({
   plan: async ({ name, ...selection }: PlanRecordRestoreInput, signal: AbortSignal): Promise<RecordRestorePlan> =>
     (

@@ -81,7 +81,6 @@ const TRANSITIONS: Readonly<Record<RestoreOutcome, readonly RestoreOutcome[]>> =
 
 type Etcd = RecordsEtcd & Pick<EtcdClient, 'range' | 'leaseGrant' | 'watch'>;
 
-/** Creates the store for the etcd operations of a cluster restore. */
 export const createRestoreStore = (etcd: Etcd) => {
   const audit = createAuditStore(etcd);
   const events = createEventsStore(etcd);

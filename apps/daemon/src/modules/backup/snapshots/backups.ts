@@ -50,7 +50,6 @@ type DeleteResult = { readonly deleted: string[]; readonly waiting: string[] };
 const DELETION_TIMEOUT_MS = 5_000;
 const POLL_INTERVAL_MS = 100;
 
-/** Creates the backup operations that the API router calls. */
 export const createBackups = (deps: BackupsDeps) => ({
   ...createQueries(deps),
   /**

@@ -20,7 +20,6 @@ const codec = createCodec(ContinuousRecordSchema);
 const LOCK_TTL_SECONDS = 2;
 const READ_TIMEOUT_MS = 1_000;
 
-/** Creates the store that the continuous backup uploader uses. */
 export const createContinuousStore = (etcd: EtcdClient) => {
   const get = (signal: AbortSignal) => confirmedRead(etcd, () => etcd.get(keys.continuous, { signal }));
   return {

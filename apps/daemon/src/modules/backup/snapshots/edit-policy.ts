@@ -50,7 +50,6 @@ type PolicyDeps = {
 
 export type PolicyEditor = ReturnType<typeof createPolicyEditor>;
 
-/** Creates the policy operations that the API router calls. */
 export const createPolicyEditor = (deps: PolicyDeps) => ({
   /**
    * Returns the policy and its status on each replica.

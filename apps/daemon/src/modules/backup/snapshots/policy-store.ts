@@ -19,7 +19,6 @@ const codec = createCodec(BackupPolicyRecordSchema);
 export const parsePolicyRules = ({ rules }: Pick<BackupPolicyRecord, 'rules'>): BackupRules =>
   BackupRulesSchema.parse(rules);
 
-/** Creates the store for the single policy record. */
 export const createBackupPolicyStore = (etcd: Pick<EtcdClient, 'txn' | 'status' | 'range' | 'get' | 'watch'>) => ({
   /** Returns the policy, or null if none is set. */
   find: async (signal: AbortSignal): Promise<FoundBackupPolicy | null> => {

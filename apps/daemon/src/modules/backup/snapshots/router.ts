@@ -190,7 +190,6 @@ const uploadSnapshot = adminProcedure
   .output(SnapshotUploadSchema)
   .mutation(({ ctx, input }) => ctx.services.backups.upload(input.name));
 
-/** The `backups` API router. */
 export const backupsRouter = t.router({
   list: listSnapshots,
   status: showBackupStatus,

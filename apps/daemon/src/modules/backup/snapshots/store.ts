@@ -64,7 +64,6 @@ const createLists = (etcd: BackupsEtcd) => {
   return { lists, commitRecord };
 };
 
-/** Creates the operations on the backup states of the replicas. */
 const createStateStore = (etcd: BackupsEtcd) => {
   const readState = async (replica: string, signal: AbortSignal) => {
     const kv = await confirmedRead(etcd, () => etcd.get(keys.backupState(replica), { signal }));
@@ -111,7 +110,6 @@ const createStateStore = (etcd: BackupsEtcd) => {
   };
 };
 
-/** Creates the store for the catalog, the backup states and the deletion requests. */
 export const createBackupsStore = (etcd: BackupsEtcd) => {
   const { lists, commitRecord } = createLists(etcd);
   const find = async (replica: string, name: string, signal: AbortSignal): Promise<FoundSnapshot | null> => {

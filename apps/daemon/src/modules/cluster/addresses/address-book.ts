@@ -27,7 +27,6 @@ export type AddressBook = {
   readonly resolveListeners: (id: string, stored: StoredAddresses) => Listeners;
 };
 
-/** Creates an empty address book. */
 export const createAddressBook = (): AddressBook => {
   const entries = new Map<string, Entry>();
   return {

@@ -23,7 +23,6 @@ const WRITE_TIMEOUT_MS = 2_000;
 /** Further steps are dropped. The limit matters if a replica flaps for days while the cluster has no quorum. */
 const MAX_PENDING_STEPS = 2_000;
 
-/** Creates the incident journal of this replica. */
 export const createJournal = ({ observer, self, stores }: JournalContext, store: AlertsStore) => {
   let stored: StoredAlerts | null = null;
   let steps: readonly IncidentStep[] = [];

@@ -13,7 +13,6 @@ import { keys, keysForKind } from '../../../platform/store/keys';
 import { type Codec, createCodec, type RecordsEtcd, tryDecode } from '../../../platform/store/records';
 import { type CommitOptions, commit, grantLease } from '../../../platform/store/txn';
 
-/** The etcd keys of alert channels. */
 export const CHANNELS = keysForKind('alerts/channels');
 const MUTES = keysForKind('alerts/mutes');
 const INCIDENTS = keysForKind('alerts/incidents');

@@ -59,7 +59,6 @@ export type StartCaRotationOptions = {
   readonly hold?: boolean;
 };
 
-/** Creates the coordinator of CA rotations. */
 export const createCaRotation = (deps: CaRotationDeps) => {
   let startingFingerprint: string | null = null;
 

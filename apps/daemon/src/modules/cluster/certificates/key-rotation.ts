@@ -54,7 +54,6 @@ export type KeyRotationDeps = {
   readonly recordEvent: RecordEvent;
 };
 
-/** Creates the cluster key rotation logic for one voter. */
 export const createKeyRotation = (deps: KeyRotationDeps) => {
   const { store, file } = deps;
 

@@ -25,7 +25,6 @@ type RevocationEtcd = RecordsEtcd & Pick<EtcdClient, 'leaseGrant'>;
 export const watchRevocations = (etcd: Pick<EtcdClient, 'watch'>, signal: AbortSignal): AsyncIterable<unknown> =>
   etcd.watch({ prefix: REVOCATION_KEYS.prefix, signal });
 
-/** Creates the store for revoked certificates. */
 export const createRevocationsStore = (etcd: RevocationEtcd) => {
   const records = createRecords(etcd, { schema: RevocationSchema, ...REVOCATION_KEYS });
   return {

@@ -24,7 +24,6 @@ export type CorruptMemberRecord = z.infer<typeof CorruptMemberRecordSchema>;
 
 const MARK_KEYS = keysForKind('maintenance/corrupt');
 
-/** Creates the store of corrupt-member marks. */
 export const createCorruptStore = (etcd: RecordsEtcd) => {
   const records = createRecords(etcd, { schema: CorruptMemberRecordSchema, ...MARK_KEYS });
   return {

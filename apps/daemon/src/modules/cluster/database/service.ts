@@ -51,7 +51,6 @@ type MaintenanceContext = Pick<
   };
 
 type MaintenanceDeps = {
-  /** Restarts the local etcd. */
   readonly restartLocalEtcd: (reason: EtcdStopReason) => void;
   /** Returns the running etcd process. The value is only compared, to detect a restart. */
   readonly etcdProcess: () => unknown;
@@ -72,7 +71,6 @@ export type DefragmentRequester = {
   readonly requestId: string;
 };
 
-/** Creates the database maintenance service. */
 export const createMaintenanceService = (context: MaintenanceContext, deps: MaintenanceDeps) => {
   const { clock, config, etcd, observer, self, signal } = context;
   const { quota_backend_bytes: quotaBytes } = config.etcd;

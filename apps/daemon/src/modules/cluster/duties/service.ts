@@ -34,7 +34,6 @@ const LEADERSHIP_DESCRIPTIONS = {
   never: 'is a witness',
 } as const satisfies Record<Leadership, string>;
 
-/** Creates the duties service. */
 export const createDutiesService = (
   context: DutiesContext,
   { handOver, isStopping, mayRestart, onChange }: DutiesDeps,

@@ -52,7 +52,6 @@ const POLLS_BEFORE_REPORT = 4;
 const POLL_INTERVAL_MS = 10_000;
 const REWATCH_DELAY_MS = 1_000;
 
-/** Creates a pending work monitor from the given data sources. */
 export const createPendingWorkMonitor = (deps: PendingWorkDeps): PendingWorkMonitor => {
   /** Maps the name of each active schedule to the replica that it is bound to, or to null. */
   const scheduled = new Map<string, string | null>();

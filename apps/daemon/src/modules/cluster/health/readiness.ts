@@ -8,7 +8,6 @@ import { systemClock } from '@quorate/kit/clock';
 import type { ServiceContext } from '../../../platform/context';
 import type { ClusterStores } from '../stores';
 
-/** The result of a readiness check of this replica. */
 export type Readiness = {
   /** Whether the process is alive. It is always true, because a dead process does not respond. */
   readonly live: true;

@@ -16,7 +16,6 @@ const NOTIFY_TIMEOUT_MS = 5_000;
 /** The time limit per replica. If two of five replicas do not respond, there is still time to try a third. */
 const CALL_TIMEOUT_MS = 1_500;
 const RETRY_DELAY_MS = 500;
-/** The maximum length of the reason in the request. */
 const MAX_REASON_LENGTH = 500;
 
 export type AbortNotice = {

@@ -56,7 +56,6 @@ const CLEANUP_TIMEOUT_MS = 10_000;
 const HOST_ERROR_WAIT_MS = 30_000;
 /** The maximum number of remote joins that are kept in memory. */
 const MAX_TRACKED_JOINS = 64;
-/** The maximum length of a join token's name. */
 const MAX_TOKEN_NAME_LENGTH = 63;
 
 /** The in-memory information about a remote join that this replica started. */
@@ -70,7 +69,6 @@ type TrackedJoin = {
   error: Failure | null;
 };
 
-/** Creates the service that starts remote joins and reports their state. */
 export const createRemoteJoins = (deps: RemoteJoinsDeps): RemoteJoins => {
   const trackedJoins = new Map<string, TrackedJoin>();
   const track = (tracked: TrackedJoin): TrackedJoin => {

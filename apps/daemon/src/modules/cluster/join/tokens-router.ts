@@ -95,5 +95,4 @@ const revokeJoinToken = operatorProcedure
     token: await ctx.services.tokens.revoke(input.id, toMutationContext(ctx, signal)),
   }));
 
-/** The API procedures that create, list and revoke join tokens. */
 export const joinTokensRouter = t.router({ create: createJoinToken, list: listJoinTokens, revoke: revokeJoinToken });

@@ -39,7 +39,6 @@ export type JoinTokenRecord = z.infer<typeof JoinTokenRecordSchema>;
  */
 const RETENTION_SECONDS = 8 * 24 * 3600;
 
-/** Creates the store for join token records in etcd. */
 export const createJoinTokensStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant'>) => {
   const records = createRecords(etcd, {
     schema: JoinTokenRecordSchema,

@@ -51,7 +51,6 @@ type TokensDeps = {
 
 const defaultClusterToken = lazy(() => ConfigSchema.parse({}).etcd.cluster_token);
 
-/** Creates the service that creates, lists and revokes join tokens. */
 export const createJoinTokens = (deps: TokensDeps) => ({
   create: async (
     input: CreateJoinTokenInput,

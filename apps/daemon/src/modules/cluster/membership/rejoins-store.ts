@@ -14,7 +14,6 @@ const TTL_SECONDS = { waiting: 300, approved: 900, refused: null } as const sati
   number | null
 >;
 
-/** Creates the store for rejoin requests in etcd. */
 export const createRejoinsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant'>) => {
   const records = createRecords(etcd, { schema: RejoinRecordSchema, ...keysForKind('rejoins') });
   return {

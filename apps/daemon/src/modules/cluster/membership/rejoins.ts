@@ -42,7 +42,6 @@ export type RejoinsDeps = {
 /** The minimum interval between renewals of the record of a waiting replica. */
 const RENEW_INTERVAL_MS = 60_000;
 
-/** Creates the service that handles, lists and decides rejoin requests. */
 export const createRejoins = (deps: RejoinsDeps) => {
   const { store, clock, logger } = deps;
   return {

@@ -354,7 +354,6 @@ const watchCluster = memberProcedure
     for await (const status of statuses) yield toEnvelope(getVisibleStatus(ctx.actor, status));
   });
 
-/** The `cluster` procedures of the API. */
 export const clusterRouter = t.router({
   status: clusterStatus,
   watch: watchCluster,

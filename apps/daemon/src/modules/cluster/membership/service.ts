@@ -51,7 +51,6 @@ type MembershipServiceDeps = Pick<MembershipDeps, 'onChange' | 'getJoinReport' |
 
 type Actor = { readonly name: string };
 
-/** Creates the membership service. */
 export const createMembershipService = (context: MembershipContext, deps: MembershipServiceDeps) => {
   const { clock, etcd, events, observer, stores } = context;
   const { onChange, undoJoin } = deps;

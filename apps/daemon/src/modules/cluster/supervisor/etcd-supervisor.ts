@@ -16,7 +16,6 @@ import type { Clock } from '@quorate/kit/clock';
 import { createFeed, type Feed } from '@quorate/kit/feed';
 import type { Logger } from '@quorate/kit/logger';
 
-/** The state of the supervised etcd process. */
 export type SupervisorState =
   | { readonly phase: 'starting' }
   | { readonly phase: 'running'; readonly pid: number; readonly restarts: number }

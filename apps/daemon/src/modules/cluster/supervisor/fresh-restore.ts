@@ -47,7 +47,6 @@ export type FreshRestoreDeps = {
   readonly report: (line: string) => void;
 };
 
-/** The options of a restore onto this host. */
 export type FreshRestoreOptions = {
   readonly file: string;
   readonly name: string;

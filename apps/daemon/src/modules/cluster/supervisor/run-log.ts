@@ -3,7 +3,6 @@
 import type { AppError } from '@quorate/core/errors/app-error';
 import type { Logger } from '@quorate/kit/logger';
 
-/** The stage of a replica's run. */
 export type Stage = 'starting' | 'joining' | 'serving' | 'stopping' | 'failed' | 'waiting';
 
 /** The progress of a run. Steps are written to the log, and local commands can follow them through the admin socket. */

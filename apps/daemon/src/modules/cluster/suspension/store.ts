@@ -41,7 +41,6 @@ const UNREADABLE: SuspensionRecord = {
   hold: { reason: 'restored', message: 'this version of Quorate cannot read the stored suspension state', sinceMs: 0 },
 };
 
-/** Creates the suspension store. */
 export const createSuspensionStore = (etcd: Etcd) => ({
   find: async (signal: AbortSignal): Promise<SuspensionRecord> =>
     decodeRecord(await confirmedRead(etcd, () => etcd.get(keys.suspensionState, { signal }))),

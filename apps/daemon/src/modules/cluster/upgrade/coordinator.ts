@@ -48,7 +48,6 @@ export type UpgradeDeps = PlanDeps & {
 
 export type UpgradeCoordinator = ReturnType<typeof createUpgradeCoordinator>;
 
-/** Creates the upgrade coordinator. */
 export const createUpgradeCoordinator = (deps: UpgradeDeps) => ({
   plan: (options: UpgradeOptions, signal: AbortSignal): Promise<UpgradePlan> => buildUpgradePlan(deps, options, signal),
 

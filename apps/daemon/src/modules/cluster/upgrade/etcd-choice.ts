@@ -93,5 +93,4 @@ export const removeSavedBinaries = async (dataDir: string): Promise<void> => {
 };
 
 const choiceFilePath = (dataDir: string): string => join(dataDir, 'etcd-choice.json');
-/** Returns the directory of the saved etcd binaries. */
 export const savedBinariesDir = (dataDir: string): string => join(dataDir, 'etcd-saved');

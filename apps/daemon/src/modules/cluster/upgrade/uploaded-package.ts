@@ -34,7 +34,6 @@ export type UploadedPackageDeps = {
 
 type Upload = { readonly archive: Buffer; readonly sha256: string | undefined; readonly by: string };
 
-/** Creates the manager of the uploaded package on this replica. */
 export const createUploadedPackages = ({ store, dir, otherReplicaUrls, stream, clock }: UploadedPackageDeps) => ({
   /**
    * Verifies and stores an uploaded package.
@@ -118,7 +117,6 @@ export type UploadedPackages = ReturnType<typeof createUploadedPackages>;
 
 const ARCHIVE_SUFFIX = '.tar.gz';
 const archiveName = ({ sha256 }: Pick<UploadedPackage, 'sha256'>): string => `${sha256}${ARCHIVE_SUFFIX}`;
-/** Returns the path of a package's archive in `dir`. */
 export const archivePath = (dir: string, uploaded: Pick<UploadedPackage, 'sha256'>): string =>
   join(dir, archiveName(uploaded));
 

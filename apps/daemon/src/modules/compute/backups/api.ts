@@ -43,7 +43,6 @@ const getJobSubject = async (deps: BackupsDeps, record: VmBackupRecord, signal: 
   ...toSeries(record.vm),
 });
 
-/** Creates the operations on backups. */
 export const createVmBackups = (deps: BackupsDeps) => ({
   list: async ({ vm, orphaned }: ListVmBackupsInput, signal: AbortSignal): Promise<ListVmBackupsOutput> => {
     const getOwner = await deps.index.readOwners(signal);

@@ -13,7 +13,6 @@ import type { NodesService } from '../nodes/service';
 import type { PoolsService } from '../pools/service';
 import type { NodeQueue } from './node-queue';
 
-/** The part of the service context that the VM backup service uses. */
 export type VmBackupsContext = Pick<
   ServiceContext,
   'ca' | 'clock' | 'failpoint' | 'clusterKey' | 'etcd' | 'resources' | 'events' | 'gate' | 'logger'
@@ -21,7 +20,6 @@ export type VmBackupsContext = Pick<
   Pick<SnapshotContext, 'suspension'> &
   WithJobsStores;
 
-/** The other services that the VM backup service uses. */
 export type VmBackupsServiceDeps = {
   readonly links: NodeLinks;
   readonly nodes: NodesService['all'];

@@ -28,7 +28,6 @@ export const CLEANUP_TIMEOUT_MS = 4_000;
 const PRUNE_DELAY_MS = 3_600_000;
 const PRUNE_INTERVAL_MS = 24 * 3_600_000;
 
-/** Builds the `NOT_FOUND` error for a VM backup. */
 export const backupNotFoundError = (id: string): AppError =>
   new AppError('NOT_FOUND', {
     message: `VM backup ${id} does not exist`,

@@ -36,7 +36,6 @@ const BACKUP_CONCURRENCY = 16;
 /** A prune or a check needs an exclusive lock, so it retries for about a day until no backup or restore is running. */
 const EXCLUSIVE_JOB_OPTIONS = { ...LONG_JOB_OPTIONS, retry: { attempts: 100, first: 1_000, factor: 2, cap: 900_000 } };
 
-/** Creates the VM backup service and its job kinds. */
 export const createVmBackupsService = (context: VmBackupsContext, services: VmBackupsServiceDeps) => {
   const deps: BackupsDeps = {
     ...context,

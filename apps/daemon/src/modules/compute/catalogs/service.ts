@@ -54,7 +54,6 @@ const LOOKUP_TIMEOUT_MS = 20_000;
 const MAX_LOOKUP_ATTEMPTS = 3;
 const SHA256_DIGITS = 64;
 
-/** Creates the image catalog service and its job kind. */
 export const createCatalogsService = (context: CatalogsContext, services: CatalogsServiceDeps) => {
   const deps = { ...context, ...services, store: createCatalogsStore(context.etcd) };
   return {

@@ -65,7 +65,6 @@ type ConsolesDeps = {
   readonly findVm: (name: string, signal: AbortSignal) => Promise<ConsoleVm | null>;
 };
 
-/** Creates the console service from a VM lookup function and the node links. */
 export const createConsoles = ({ links, findVm }: ConsolesDeps): Consoles => {
   const streams = { console: new Set<{ readonly id: string }>(), tunnel: new Set<{ readonly id: string }>() };
   const requireCapacity = ({ id, name }: ConsoleVm, type: StreamType): void => {

@@ -24,6 +24,5 @@ const CatalogRecordSchema = z.object({
 });
 export const catalogCodec = createCodec(CatalogRecordSchema);
 
-/** Creates the store of image catalogs. */
 export const createCatalogsStore = (etcd: RecordsEtcd) =>
   createRecordStore(etcd, { schema: CatalogRecordSchema, kind: 'compute/catalogs' });

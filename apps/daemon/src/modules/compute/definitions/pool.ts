@@ -172,7 +172,6 @@ export const createPoolsStore = (resources: Resources) => ({
 });
 export type PoolsStore = ReturnType<typeof createPoolsStore>;
 
-/** Returns the ID of a directory's scan record. */
 export const toScanId = ({ pool, node }: Pick<ScanRecord, 'pool' | 'node'>): string =>
   node === null ? pool : `${pool}@${node}`;
 

@@ -8,7 +8,6 @@ import { defineStandardResource } from './standard';
 
 export const projectResource = defineStandardResource(projectKind);
 
-/** Returns the store of projects. */
 export const createProjectsStore = (resources: Resources) => resources.of(projectResource);
 
 /**

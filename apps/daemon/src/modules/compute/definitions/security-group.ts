@@ -6,7 +6,6 @@ import { defineStandardResource } from './standard';
 
 export const securityGroupResource = defineStandardResource(securityGroupKind);
 
-/** Returns the store of security groups. */
 export const createSecurityGroupsStore = (resources: Resources) => {
   const store = resources.of(securityGroupResource);
   return {

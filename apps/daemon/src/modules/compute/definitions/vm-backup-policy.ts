@@ -30,7 +30,6 @@ export const policyResource: KindDefinition<typeof vmBackupPolicyKind, PolicyRec
   indexes: {},
 };
 
-/** Returns the store of VM backup policies. */
 export const createPoliciesStore = (resources: Resources) => resources.of(policyResource);
 export type PoliciesStore = ReturnType<typeof createPoliciesStore>;
 

@@ -135,12 +135,10 @@ export const repositoryCodec = createCodec(RepositoryRecordSchema);
 /** The condition in a VM's status that says whether the VM's latest backup job succeeded. */
 export const BACKED_UP_CONDITION = 'BackedUp';
 
-/** Creates the store of VM backup records. */
 export const createVmBackupsStore = (etcd: RecordsEtcd) =>
   createRecordStore(etcd, { schema: VmBackupRecordSchema, kind: 'compute/vm-backups' });
 export type VmBackupsStore = ReturnType<typeof createVmBackupsStore>;
 
-/** Creates the store of repository records. */
 export const createRepositoriesStore = (etcd: RecordsEtcd) =>
   createRecordStore(etcd, { schema: RepositoryRecordSchema, kind: 'compute/backup-repositories' });
 export type RepositoriesStore = ReturnType<typeof createRepositoriesStore>;

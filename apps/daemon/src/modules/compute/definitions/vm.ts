@@ -29,7 +29,6 @@ import { createOperationsStore } from './vm-operation';
 const DELETED = keysForKind('compute/deleted');
 /** `createdAt` is that of the deleted VM. */
 const TombstoneSchema = z.object({ createdAt: z.string() });
-/** The etcd key of the allocation guard. */
 const ALLOCATION_GUARD_KEY = keysForKind('compute/allocation-guard').getKey('all');
 
 /** A start, a stop or an edit, with its progress. See "Desired state" in DESIGN.md. */

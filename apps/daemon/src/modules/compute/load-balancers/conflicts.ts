@@ -24,7 +24,6 @@ type Request = { readonly name: string; readonly project: string; readonly spec:
 const listTcpPorts = (nics: readonly { readonly forwards: readonly Forward[] }[]): number[] =>
   nics.flatMap(({ forwards }) => forwards.filter(({ protocol }) => protocol === 'tcp').map(({ hostPort }) => hostPort));
 
-/** Returns the error `IN_USE` for a node port. */
 export const portInUseError = (port: number, user: string): AppError =>
   new AppError('IN_USE', { message: `port ${port} is already used by ${user}`, hint: 'Choose a different node port.' });
 

@@ -23,7 +23,6 @@ import {
 } from './protected-endpoints';
 import type { ReportingNode } from './topology';
 
-/** The part of the service context that the update loop uses. */
 export type FilterUpdatesContext = Pick<
   ServiceContext,
   | 'clock'
@@ -38,7 +37,6 @@ export type FilterUpdatesContext = Pick<
   | 'signal'
   | 'untilServing'
 >;
-/** The other services that the update loop uses. */
 export type FilterSources = {
   readonly links: Omit<NodeLinks, 'open'>;
   readonly nodes: (signal: AbortSignal) => Promise<readonly NodeInfo[]>;

@@ -15,7 +15,6 @@ const STARTUP = { durationMs: 20_000, intervalMs: 1_000 };
 /** The report of a node that stops responding is kept for this long, so that one timeout does not resolve an alert. */
 const MAX_REPORT_AGE_MS = 60_000;
 
-/** Starts requesting reports. */
 export const startNetworkReports = (
   context: Pick<ServiceContext, 'logger' | 'signal'> & { readonly clock: Clock },
   links: Pick<NodeLinks, 'call' | 'connectedNodes' | 'onConnected' | 'statusTimeoutMs'>,

@@ -38,7 +38,6 @@ export type NodeCaller = {
   readonly needsNoRecord: boolean;
 };
 
-/** The part of the service context that node admission uses. */
 export type AdmissionContext = Pick<
   ServiceContext,
   'ca' | 'clock' | 'clusterId' | 'etcd' | 'events' | 'gate' | 'generation' | 'generationSinceMs' | 'observer' | 'self'

@@ -16,7 +16,6 @@ import { commit } from '../../../platform/store/txn';
 import { buildNodeRecord, type KnownNodes, type NodesStore } from '../definitions/node';
 import { type NodeCaller, serialForKey } from './admission';
 
-/** The part of the service context that presence tracking uses. */
 export type PresenceContext = Pick<
   ServiceContext,
   'clock' | 'config' | 'etcd' | 'events' | 'logger' | 'signal' | 'untilServing'

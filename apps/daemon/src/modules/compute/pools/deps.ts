@@ -12,13 +12,11 @@ import type { VmBackupsStore } from '../definitions/vm-backup';
 import type { NodesService } from '../nodes/service';
 import { getBuiltInFields, notFoundError } from '../resources/writer';
 
-/** The part of the service context that the storage pool service uses. */
 export type PoolsContext = Pick<
   ServiceContext,
   'clock' | 'clusterKey' | 'config' | 'etcd' | 'resources' | 'events' | 'gate' | 'logger' | 'proxySettings' | 'signal'
 >;
 
-/** The other services that the storage pool service uses. */
 export type PoolsServiceDeps = {
   readonly links: NodeLinks;
   readonly nodes: NodesService['all'];

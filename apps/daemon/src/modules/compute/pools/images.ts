@@ -55,7 +55,6 @@ const READINESS = {
 } as const;
 const BUILT_IN = { status: 'true', reason: 'BuiltIn', message: '', since: new Date(0).toISOString() } as const;
 
-/** Creates the image operations. */
 export const createImages = (deps: PoolsDeps) => {
   const { service, writer } = createBasicResourceService(deps, imageResource, {
     maxCount: MAX_IMAGES,

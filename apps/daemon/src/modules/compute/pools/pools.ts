@@ -39,7 +39,6 @@ type WriteDeps = PoolsDeps & { readonly writer: ResourceWriter<PoolRecord> };
 const MAX_POOLS = 64;
 const LIST_TIMEOUT_MS = 5_000;
 
-/** Creates the pool operations. */
 export const createPools = (deps: PoolsDeps) => {
   const { store } = deps;
   const { findHaProblem, getFreeBytes, readCurrent, readRecent } = createSpaceCache(deps);

@@ -26,7 +26,6 @@ export type ReadyImage = {
 export const toReadyImage = ({ name, sha256, file, content, defaults }: ImageRecord): ReadyImage | null =>
   content === null || sha256 === null ? null : { name, sha256, file, defaults, ...content };
 
-/** Returns the volume of an image's base image in a pool. */
 export const baseImageVolume = (image: Pick<ReadyImage, 'format' | 'name' | 'sha256'>, pool: PoolLocation): Volume => ({
   pool,
   name: baseImageName(image),

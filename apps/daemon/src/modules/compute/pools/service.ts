@@ -25,7 +25,6 @@ import { transferVolume } from './volume-transfer';
 
 const DAY_MS = 24 * 3_600_000;
 
-/** Creates the storage pool service and its job kinds. */
 export const createPoolsService = (context: PoolsContext, services: PoolsServiceDeps) => {
   const deps = {
     ...context,

@@ -48,7 +48,6 @@ type BlobStoreDeps = {
   readonly onCorrupt: () => void;
 };
 
-/** Creates the blob store for the directory `deps.dir`. */
 export const createBlobStore = (deps: BlobStoreDeps) => {
   const { dir } = deps;
   const writers = new Map<string, { readonly stop: AbortController; readonly done: Promise<unknown> }>();

@@ -31,7 +31,6 @@ import {
 } from './peers';
 import type { FileRecord, FilesSnapshot, FilesStore } from './store';
 
-/** The dependencies of the file operations. */
 export type FilesDeps = Pick<ServiceContext, 'clock' | 'config'> & {
   readonly store: FilesStore;
   readonly blobs: BlobStore;
@@ -56,7 +55,6 @@ const FILES_MAX = 1_000;
  */
 const REPLICATION_WAIT = { waitMs: 30_000, pollMs: 250 };
 
-/** Creates the file operations that the API exposes. */
 export const createFiles = (deps: FilesDeps) => {
   const { store, peers } = deps;
   return {

@@ -20,7 +20,6 @@ type KvContext = Pick<ServiceContext, 'clock' | 'config' | 'etcd' | 'observer'> 
   readonly maxAgeMs: () => number | null;
 };
 
-/** Creates the service that the `kv` API procedures call. */
 export const createKvService = ({ clock, config, etcd, historyId, maxAgeMs, observer }: KvContext) => {
   const { quota_bytes: quotaBytes } = config.kv;
   const createStore = (consistency: Consistency) => createKvStore(withConsistency(etcd, consistency));

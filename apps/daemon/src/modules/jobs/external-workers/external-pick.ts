@@ -33,7 +33,6 @@ const getClasses = (
     }));
 };
 
-/** Picks the queued jobs to claim for a request. */
 export const pickForRequest = (deps: ExternalPickDeps, input: ClaimJobsInput): PickResult =>
   pickJobs(deps.engine.queueCache.open, {
     classes: getClasses(deps, input),

@@ -55,7 +55,6 @@ export type ExternalRegistry = {
   ) => Promise<z.output<typeof ListWorkersOutputSchema>>;
 };
 
-/** Creates the registry that registers, finds and lists workers. */
 export const createExternalRegistry = ({
   etcd,
   clock,
@@ -143,14 +142,12 @@ const findWorker = async (etcd: JobsEtcd, id: string, signal: AbortSignal): Prom
   return found;
 };
 
-/** Creates the `WORKER_UNKNOWN` error for a worker ID. */
 export const unknownWorkerError = (id: string): AppError =>
   new AppError('WORKER_UNKNOWN', {
     message: `external worker ${id} is not registered, or its lease has expired`,
     data: { id },
   });
 
-/** Converts a newly registered worker to its API representation. */
 export const newWorkerView = ({ registration, name, startedAtMs, leaseSeconds }: ExternalWorker): Worker => ({
   ...{
     id: registration.id,

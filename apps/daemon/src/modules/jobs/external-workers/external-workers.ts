@@ -64,7 +64,6 @@ export type ExternalWorkers = {
 const REPORT_LANES = 4;
 const OUTCOME_LANES = 2;
 
-/** Creates the external worker service of one replica. */
 export const createExternalWorkers = (deps: ExternalWorkersDeps): ExternalWorkers => {
   const { etcd, clock, random, engine, replica, signal: serviceSignal, canClaim = () => true } = deps;
   const lane = (name: string): Lane => createLane(etcd, `${replica}-${name}`);

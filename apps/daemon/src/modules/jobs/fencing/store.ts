@@ -48,7 +48,6 @@ const unchangedSince = (modRevision: bigint): Compare => ({
 /** The offset of a cluster that has never stored one. */
 export const NO_FENCE_OFFSET: FenceOffset = { offset: 0n, floor: 0n, unchanged: unchangedSince(0n) };
 
-/** Creates the store that reads and replaces the offset record in etcd. */
 export const createFenceOffsetStore = (etcd: RecordsEtcd) => ({
   /** Reads the offset with a linearizable read. Throws `NO_QUORUM` if the cluster has no quorum. */
   read: async (signal: AbortSignal): Promise<StoredFenceOffset> => {

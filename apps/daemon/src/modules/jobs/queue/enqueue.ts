@@ -186,7 +186,6 @@ const createCallTaker = ({ clock, random }: Pick<WriterDeps, 'clock' | 'random'>
   };
 };
 
-/** Creates the job writer of one replica. */
 export const createWriter = ({ lanes, clock, signal, random, metrics }: WriterDeps): Writer => {
   const takeCalls = createCallTaker({ clock, random });
   let worker: LocalWorker | null = null;

@@ -29,7 +29,6 @@ export const mapAccepted = async <T, R>(
   return items.map((item) => (item instanceof AppError ? item : (results[next++] as ItemResult<R>)));
 };
 
-/** Converts a rejection to its API representation. */
 export const toItemError = (error: AppError): ItemError => {
   const { code, detail, hint, data = {} } = toProblem(error, '');
   return { code, message: detail, hint, data };

@@ -24,7 +24,6 @@ type JobFactoryDeps = {
 type KindAndPayload = Pick<JobRequest, 'kind' | 'payload' | 'secrets'>;
 type Guard = { readonly compares: readonly Compare[]; readonly ops: (jobId: string) => readonly Op[] };
 
-/** Creates the job factory of one replica. */
 export const createJobFactory = ({ engine, service, etcd, clock }: JobFactoryDeps) => ({
   /**
    * Validates a job, and throws the same errors as enqueueing. The returned `enqueue` writes the job and returns its

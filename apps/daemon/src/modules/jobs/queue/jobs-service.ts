@@ -66,7 +66,6 @@ export type JobsService = {
   readonly queues: (signal: AbortSignal) => Promise<readonly Queue[]>;
 };
 
-/** Creates the jobs service of one replica. */
 export const createJobsService = ({ etcd, clock, engine, replica, index, requireSpace }: ServiceDeps): JobsService => {
   const buckets = createBuckets(etcd);
   const { find, cancel, retry, remove } = createChangeJobs({ etcd, clock, engine, replica, buckets });

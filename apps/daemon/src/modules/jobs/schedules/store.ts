@@ -76,7 +76,6 @@ const READ_PAGE_SIZE = 20;
 /** Records above this size are not cached in memory. */
 const MAX_CACHED_BYTES = 4_096;
 
-/** Creates the store for schedules. */
 export const createSchedulesStore = (etcd: SchedulesEtcd) => {
   const readPage = async (
     options: { after: string | null; limit: number; revision?: bigint },

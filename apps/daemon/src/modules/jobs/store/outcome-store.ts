@@ -46,7 +46,6 @@ const staysInPage = ({ job, end }: AttemptOutcome): boolean =>
  * for.
  */
 export type TxnBudget = { ops: number; bytes: number; readonly classes: Set<string> };
-/** Creates the budget for one transaction. */
 export const createBudget = (ops: number, bytes = LANE_BYTES_MAX): TxnBudget => ({ ops, bytes, classes: new Set() });
 
 /**

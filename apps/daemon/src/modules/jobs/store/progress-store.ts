@@ -33,7 +33,6 @@ export const putProgress = (worker: Registration, id: string, { percent, message
   lease: worker.lease,
 });
 
-/** Builds the operation that deletes a job's progress. */
 export const dropProgress = (id: string): Op => ({ kind: 'delete', key: keys.jobs.progress(id) });
 
 /** Returns those of the job IDs that have stored progress, with one read. */

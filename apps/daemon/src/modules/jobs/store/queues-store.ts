@@ -25,7 +25,6 @@ export const queueIdOfClass = ({ queue, kind, replica }: JobClass): string =>
     ? queueIdOfName(queue)
     : digestToQueueId(sha256(JSON.stringify([queue, kind, replica])));
 
-/** Returns the class that a record describes. */
 export const toJobClass = ({ name, kind, replica }: QueueRecord): JobClass => ({
   queue: name,
   kind: kind ?? null,

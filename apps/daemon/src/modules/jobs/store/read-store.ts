@@ -33,7 +33,6 @@ import {
 } from './records';
 import { type FoundClaim, type JobRef, type JobsEtcd, readClaims, readJobValues } from './worker-store';
 
-/** The location of a job in etcd. */
 export type JobLocation = {
   readonly id: string;
   readonly place: Exclude<JobPhase, 'scheduled' | 'retrying'> | 'waiting';
@@ -70,7 +69,6 @@ const getPossibleKeys = (id: string): readonly string[] => [
   ),
 ];
 
-/** Returns the location of a job in a claim. */
 export const toRunningLocation = (claim: FoundClaim, { id, storage }: JobRef): JobLocation => ({
   id,
   place: 'running',
@@ -212,7 +210,6 @@ export type QueueCounts = {
   readonly changedAtRevision: bigint;
 };
 
-/** Reads all job classes. */
 export const readClasses = async (
   etcd: ReadEtcd,
   signal: AbortSignal,

@@ -224,7 +224,6 @@ export const putQuarantined = (id: string, value: Uint8Array): Step => ({
   counts: [{ queueId: getJobQueueId(id), phase: 'quarantined', by: 1 }],
 });
 
-/** Builds a delete operation. */
 export const deleteOp = (key: string): Op => ({ kind: 'delete', key });
 /** Builds a compare that holds while the key has this mod revision. */
 export const unchanged = ({ key, modRevision }: Pick<KeyValue, 'key' | 'modRevision'>): Compare => ({

@@ -25,7 +25,6 @@ export type JobsIndex = SearchIndex<SkipJobs>;
 const { jobs } = keys;
 const QUEUED_PREFIXES = [jobs.pages, jobs.standalone('')];
 
-/** Creates the search index for jobs. */
 export const createJobsIndex = (deps: IndexDeps): JobsIndex => {
   // Every write of the queue changes a lane key, so the newest lane key shows the latest write.
   const log = {

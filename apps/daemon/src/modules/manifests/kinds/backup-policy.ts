@@ -5,7 +5,6 @@ import { fieldError, type KindHandler } from '../kind-handler';
 import { atField, referTo } from './references';
 import { createStandardHandler } from './standard';
 
-/** The manifest handler for VM backup policies. */
 export const backupPolicyHandler: KindHandler<'BackupPolicy'> = {
   ...createStandardHandler(policyResource),
   uses: ['Node', 'StoragePool'],

@@ -7,7 +7,6 @@ import { PRIORITY, requireUsableAddress } from './vm-nics';
 
 const NETWORK_PATH = ['spec', 'network'];
 
-/** The manifest handler for load balancers. */
 export const loadBalancerHandler: KindHandler<'LoadBalancer'> = {
   ...createStandardHandler(loadBalancerResource),
   uses: ['Network', 'VM'],

@@ -16,7 +16,6 @@ type FetchKindDeps = {
 
 const TIMEOUT_MS = 6 * 3_600_000;
 
-/** Declares the `backup.fetch` job kind. */
 export const backupFetchKind = ({ fetch }: FetchKindDeps): DeclaredJobKind =>
   defineJobKind({
     kind: 'backup.fetch',

@@ -24,7 +24,6 @@ type SnapshotKindDeps = {
 /** Allows for a database of several gigabytes with a low rate limit. */
 const TIMEOUT_MS = 6 * 3_600_000;
 
-/** Declares the `backup.snapshot` job kind. */
 export const backupSnapshotKind = ({ take }: SnapshotKindDeps): DeclaredJobKind =>
   defineJobKind({
     kind: 'backup.snapshot',

@@ -24,7 +24,6 @@ const CompactSchema = z.strictObject({
     .describe('The number of recent etcd revisions to keep.'),
 });
 
-/** Defines the `maintenance.compact` job kind. */
 export const defineCompactJob = ({
   etcd,
 }: {

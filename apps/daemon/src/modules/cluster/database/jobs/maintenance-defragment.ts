@@ -34,7 +34,6 @@ const POLL_INTERVAL_MS = 250;
 const LEADER_DELAY_MS = 3_000;
 const TIMEOUT_MS = 30 * 60_000;
 
-/** Defines the `maintenance.defragment` job kind. */
 export const defineDefragmentJob = (deps: DefragmentDeps): DeclaredJobKind =>
   defineJobKind({
     kind: 'maintenance.defragment',

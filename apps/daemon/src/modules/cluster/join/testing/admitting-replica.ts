@@ -173,7 +173,6 @@ export const startAdmittingReplica = async (address: string): Promise<AdmittingR
   };
 };
 
-/** The replica URLs of the fake cluster. */
 export const REPLICA_URLS = ['https://127.0.24.1:8443', 'https://127.0.24.2:8443'];
 const CHECK = { id: 'dial-back-peer', side: 'cluster', detail: 'the port answers' } as const;
 

@@ -20,9 +20,7 @@ export const makeInstallPaths = (dataDir: string): InstallPaths => ({
   pkiDir: join(dataDir, 'pki'),
 });
 
-/** Creates a temporary data directory. */
 export const makeDataDir = (): Promise<string> => mkdtemp(join(tmpdir(), 'quorate-install-'));
-/** Removes a data directory and its content. */
 export const removeDataDir = (dataDir: string): Promise<void> => rm(dataDir, { recursive: true, force: true });
 
 /** The files of a replica that previously formed a single-member cluster. */

@@ -25,7 +25,6 @@ type ClaimRequest = {
   readonly precondition: Compare;
 };
 
-/** Creates the store of HA claims. */
 export const createClaimsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant' | 'watch'>) => {
   const records = createRecords(etcd, { schema: ClaimSchema, ...CLAIMS });
   const absent = (key: string): Compare => ({ kind: 'create-revision', key, equals: 0n });

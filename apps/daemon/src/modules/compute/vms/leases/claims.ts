@@ -15,7 +15,6 @@ type Deps = Pick<ServiceContext, 'clock' | 'config' | 'etcd' | 'gate' | 'generat
   readonly store: VmsStore;
 };
 
-/** Creates the claim operations of one replica. */
 export const createClaims = (deps: Deps) => {
   const { clock, config, etcd, gate, generation, signal: serviceSignal, store } = deps;
   const nodeLeases = createNodeLeases(deps);

@@ -18,7 +18,6 @@ import { defineTaskHandler, type RequestContext, type TaskContext, type TaskHand
 import { requireAbsentIfUnreported } from '../state/unreported-vms';
 import { removeRestoreVolumes } from './restore-cleanup';
 
-/** Creates the API method that deletes a VM. */
 export const createDeleteOperation = (deps: VmsDeps) => {
   const defineOperation = createOperationFactory(deps);
   const startDeletion = defineOperation('vm.delete', async (found, { name, confirm }: DeleteVmInput, signal) => {
@@ -41,7 +40,6 @@ export const createDeleteOperation = (deps: VmsDeps) => {
   };
 };
 
-/** Creates the handler of `vm.delete` jobs. */
 export const createDeleteHandler = (deps: VmsDeps): TaskHandler =>
   defineTaskHandler(deps, { kind: 'vm.delete', shape: {}, work: (_, task) => deleteVm(deps, task) });
 
@@ -105,6 +103,5 @@ export const createOrRollBack = async (
   }
 };
 
-/** Returns true if the task's VM is defined on its node. */
 export const isDefinedOnNode = async ({ record, call }: TaskContext): Promise<boolean> =>
   (await call(vmCalls.list, {})).vms.some(({ id }) => id === record.spec.id);

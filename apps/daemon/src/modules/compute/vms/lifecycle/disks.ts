@@ -185,7 +185,6 @@ const deleteDisk = async (deps: VmsDeps, disk: SlottedDisk, task: TaskContext): 
   return void (await call(volumeCalls.remove, { volume: disk.volume }));
 };
 
-/** Creates the job handlers that add and delete disks. */
 export const createDiskHandlers = (deps: VmsDeps): readonly TaskHandler[] => {
   const shape = { disk: SlottedDiskSchema };
   return [

@@ -25,7 +25,6 @@ import { planEditedSettings } from './hardware';
 import { resolveIsos, withInsertedIsos } from './isos';
 import { validateDisks } from './plan-disks';
 
-/** Creates the API methods that edit a VM and resize a disk. */
 export const createEditOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
   const defineOperation = createOperationFactory(deps);
   const defineChange = createChangeFactory(deps, hooks);
@@ -96,7 +95,6 @@ const planEdit = async (
   };
 };
 
-/** Creates the job handlers for editing a VM and for resizing a disk. */
 export const createEditHandlers = (deps: VmsDeps): readonly TaskHandler[] => [
   defineTaskHandler(deps, {
     kind: 'vm.edit',

@@ -235,7 +235,6 @@ const importDisks = async (deps: VmsDeps, { file, diskFiles }: z.infer<typeof Pa
   return spec;
 };
 
-/** Creates the handler of `vm.import` jobs. */
 export const createImportHandler = (deps: VmsDeps, watch: (task: VmTask) => void): TaskHandler =>
   defineProvisioningHandler(deps, {
     kind: 'vm.import',

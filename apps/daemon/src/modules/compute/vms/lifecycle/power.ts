@@ -46,7 +46,6 @@ const planBootFromIso = async (
 /** Creates the operation that stops a VM with a job. A drain uses it, because a drain responds with jobs. */
 export const createStopJobOperation = (deps: VmsDeps) => createOperationFactory(deps)('vm.stop', planStop);
 
-/** Creates the API methods that change a VM's power state. */
 export const createPowerOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
   const defineOperation = createOperationFactory(deps);
   const defineChange = createChangeFactory(deps, hooks);

@@ -93,7 +93,6 @@ export const requireNameFree = (found: StoredVm | null): void => {
   throw new AppError(error.code, { message: error.message, hint, data: error.data });
 };
 
-/** Returns the record of a new VM. */
 export const newStoredVm = (spec: VmSpec, node: string, isStarted: boolean): StoredVm => ({
   value: { v: 1, spec, node, desired: isStarted ? 'running' : 'stopped', task: null },
   modRevision: 0n,

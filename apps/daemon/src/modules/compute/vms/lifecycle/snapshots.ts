@@ -14,7 +14,6 @@ import { defineTaskHandler, type TaskHandler } from '../state/tasks';
 
 const MAX_SNAPSHOTS = 32;
 
-/** Creates the API methods for VM snapshots. */
 export const createSnapshotOperations = (deps: VmsDeps) => {
   const defineOperation = createOperationFactory(deps);
   return {
@@ -56,7 +55,6 @@ const requireSnapshot = ({ name, snapshots }: VmSpec, snapshotName: string) => {
   });
 };
 
-/** Creates the job handlers for VM snapshots. */
 export const createSnapshotHandlers = (deps: VmsDeps): readonly TaskHandler[] => {
   const snapshot = ComputeNameSchema;
   return [

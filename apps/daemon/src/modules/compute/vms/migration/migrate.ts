@@ -157,7 +157,6 @@ export const createMigrations = (
   return { migrate, drain };
 };
 
-/** Creates the job handler for migrations. */
 export const createMigrationHandler = (deps: VmsDeps) =>
   defineTaskHandler(deps, {
     kind: 'vm.migrate',

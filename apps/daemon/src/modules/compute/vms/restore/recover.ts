@@ -187,7 +187,6 @@ const findFallbackPools = async ({ links }: VmsDeps, spec: VmSpec, { request, cl
   return fallbacks;
 };
 
-/** Creates the handler of `vm.recover` jobs. */
 export const createRecoverHandler = (deps: VmsDeps): TaskHandler =>
   defineTaskHandler(deps, {
     kind: 'vm.recover',

@@ -19,7 +19,6 @@ import type { VmLocator } from './locator';
 import type { VmStatuses } from './status';
 import type { UsageCache } from './usage';
 
-/** The part of the service context that the VM service uses. */
 export type VmsContext = Pick<
   ServiceContext,
   | 'clock'
@@ -38,7 +37,6 @@ export type VmsContext = Pick<
 
 export type UsableImage = Awaited<ReturnType<PoolsService['image']>>;
 
-/** The other services that the VM service uses. */
 export type VmsServiceDeps = {
   readonly links: NodeLinks;
   readonly nodes: NodesService['all'];

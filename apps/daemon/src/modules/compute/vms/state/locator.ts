@@ -21,7 +21,6 @@ type Query = { readonly atMs: number; readonly ids: Promise<ReadonlySet<string> 
 export const LOCATE_TIMEOUT_MS = 3_000;
 const MAX_AGE_MS = 60_000;
 
-/** Creates the locator of a replica. */
 export const createVmLocator = ({ clock, links }: Deps) => {
   const queries = new Map<string, Query>();
   // While a node was disconnected, another generation may have controlled it.

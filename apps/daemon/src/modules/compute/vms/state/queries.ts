@@ -271,7 +271,6 @@ const describeVms = async (deps: VmsDeps, vms: readonly VmResource[], signal: Ab
   return Promise.all(vms.map((vm) => toVm(deps, cache.get(vm.name) ?? vm, signal)));
 };
 
-/** Creates the API methods that read VMs. */
 export const createVmQueries = (deps: VmsDeps) => {
   const getUsed = trackUsedAmounts(deps.store);
   const locateVm = async (name: string, signal: AbortSignal) => {

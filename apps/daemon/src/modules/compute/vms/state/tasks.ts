@@ -45,7 +45,6 @@ export const findVm = async (
   signal: AbortSignal,
 ): Promise<VmResource> => (await store.get(name, signal)) ?? throwVmNotFound(name);
 
-/** Throws `NOT_FOUND` for a VM. */
 export const throwVmNotFound = (name: string): never => {
   throw notFoundError(vmKind, name);
 };
@@ -204,7 +203,6 @@ const writeTask = async (
   return { name, node: records[0].value.node, jobId, ...(warnings?.length ? { warnings } : {}) };
 };
 
-/** The context that a task's handler receives. */
 export type TaskContext = {
   /** The VM's record at the start of this attempt. */
   readonly record: VmRecord;
@@ -292,13 +290,11 @@ export const withReservedDiskSpace = async <T>(
   }
 };
 
-/** Returns the record with its task marked as done. */
 export const markTaskDone = (record: VmRecord): VmRecord => ({
   ...record,
   task: record.task && { ...record.task, isDone: true },
 });
 
-/** The definition of a task kind. */
 export type TaskDefinition<Shape extends z.ZodRawShape, Result = Outcome> = {
   readonly kind: TaskKindName;
   /** The zod shape of the payload, without the fields that identify the VM. */

@@ -18,7 +18,6 @@ const USAGE_INTERVAL_MS = 10_000;
 /** Older samples no longer describe the VM, and are not shown. */
 const MAX_SAMPLE_AGE_MS = 60_000;
 
-/** Creates the usage cache. */
 export const createUsageCache = ({ clock, links, signal }: UsageDeps) => {
   const samples = new Map<string, NodeSamples>();
   const requestedAtMs = new Map<string, number>();

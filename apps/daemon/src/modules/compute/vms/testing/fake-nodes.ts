@@ -75,7 +75,6 @@ type ReplicaOptions = {
   readonly generation?: number;
   /** Runs after a task has been planned and before its transaction. */
   readonly beforeCommit?: () => Promise<unknown>;
-  /** The fake of the VM backup service. */
   readonly backups?: object;
 };
 
