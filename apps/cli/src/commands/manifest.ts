@@ -18,7 +18,7 @@ import { z } from 'zod';
 import { createTooLargeError, readManifestFiles, readSecrets } from '../manifests/files';
 import { type ParsedDocument, parseManifests } from '../manifests/parse';
 import { ManifestError, type Problem } from '../manifests/problems';
-import { type ApplyResult, runRounds, toInitialState } from '../manifests/rounds';
+import { type ApplyResult, runRounds, toInitialState } from './manifest-rounds';
 import type { Session } from '../session';
 import { count } from '../view/format';
 import { countActions, formatPlan, formatRestartNotice } from '../view/manifests';

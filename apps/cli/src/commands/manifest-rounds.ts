@@ -13,8 +13,8 @@ import {
 } from '@quorate/core/api/manifests';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import type { QuorateClient } from '../client';
-import { isRetryableQueryError } from '../commands/command';
-import { createDisconnectReporter } from '../commands/watch';
+import { isRetryableQueryError } from './command';
+import { createDisconnectReporter } from './watch';
 import type { Session } from '../session';
 import { formatFinishedAction, formatResource } from '../view/manifests';
 import { sanitizeLine } from '../view/table';
