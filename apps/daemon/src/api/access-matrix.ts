@@ -13,7 +13,8 @@ import { AUDIT_EXPORT_PATH } from './rest/audit-export';
 import { FILE_CONTENT_PATH } from './rest/file-contents';
 import { METRICS_PATH } from './rest/metrics-exposition';
 import { OPENAPI_PATH } from './rest/openapi';
-import { declaredProcedures, type RestOperation, restOperations } from './rest/operations';
+import { type RestOperation, restOperations } from './rest/operations';
+import { declaredProcedures } from './router';
 import { SNAPSHOT_FILE_PATH, SNAPSHOT_MANIFEST_PATH } from './rest/snapshot-files';
 
 /** Maps each route that is not a procedure to the procedure that the route calls to check access. */

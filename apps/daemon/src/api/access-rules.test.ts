@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { restTags } from '../platform/rpc/init';
 import { checkAccess } from '../platform/rpc/procedures';
-import { declaredProcedures } from './rest/operations';
+import { declaredProcedures } from './router';
 import { actor } from './testing/fake-access';
 
 /**

@@ -4,8 +4,7 @@ import { callTRPCProcedure } from '@trpc/server';
 import type { FastifyReply } from 'fastify';
 import type { ApiContext } from '../platform/rpc/init';
 import { requestSignal } from './http/request-signal';
-import { declaredProcedures } from './rest/operations';
-import { appRouter } from './router';
+import { appRouter, declaredProcedures } from './router';
 
 type Call = { readonly path: string; readonly ctx: ApiContext; readonly getRawInput: () => Promise<unknown> };
 type PendingCall = {

@@ -12,6 +12,7 @@ import { jobsRoutes } from '../modules/jobs/routes';
 import { manifestsRoutes } from '../modules/manifests/routes';
 import { platformRoutes } from '../platform/routes';
 import { createTrpc, t } from '../platform/rpc/init';
+import { listProcedures, type ProcedureDeclaration } from '../platform/rpc/introspect';
 
 const routes = {
   ...accessRoutes,
@@ -33,3 +34,6 @@ export const pulseRouter = createTrpc(PULSE_MS).router(routes);
 
 /** The type from which the dashboard and the client library infer all procedures. */
 export type AppRouter = typeof appRouter;
+
+/** Returns the dotted name and declaration of every procedure in the API router. */
+export const declaredProcedures = (): readonly ProcedureDeclaration[] => listProcedures(appRouter);

@@ -7,7 +7,7 @@
 import { finished, Readable } from 'node:stream';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { FastifyReply, FastifyRequest, preParsingAsyncHookHandler } from 'fastify';
-import { suspendRequestTimeout } from '../rest/file-transfer';
+import { suspendRequestTimeout } from './request-timeout';
 
 /** This exceeds the body limit of every endpoint except the package upload. */
 export const LARGE_BODY_BYTES = 12 * 1024 * 1024;

@@ -6,8 +6,7 @@ import { type FastifyTRPCPluginOptions, fastifyRequestHandler, fastifyTRPCPlugin
 import type { FastifyInstance, FastifyPluginAsync, FastifyRequest, preParsingAsyncHookHandler } from 'fastify';
 import type { ApiContext } from '../../platform/rpc/init';
 import { fromTrpcError } from '../../platform/rpc/trpc-error';
-import { declaredProcedures } from '../rest/operations';
-import { type AppRouter, appRouter, pulseRouter } from '../router';
+import { type AppRouter, appRouter, declaredProcedures, pulseRouter } from '../router';
 import { BODY_LIMIT_BYTES } from './app';
 import { restrictLargeBodies } from './large-bodies';
 import { getErrorHeaders, logFailure } from './problem-reply';

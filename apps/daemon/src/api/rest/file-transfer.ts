@@ -10,6 +10,7 @@ import type { ByteRange } from '@quorate/kit/transfer-tickets';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { ApiContext } from '../../platform/rpc/init';
 import { callProcedure } from '../call-procedure';
+import { suspendRequestTimeout } from '../http/request-timeout';
 
 export const MEDIA_TYPE = 'application/octet-stream';
 const DRAIN_MS = 10_000;
@@ -118,32 +119,3 @@ const parseRange = (header: string | undefined): ByteRange | null => {
 
 const isStream = (body: unknown): body is IncomingMessage =>
   typeof body === 'object' && body !== null && Symbol.asyncIterator in body;
-
-/** For each server with running uploads: its original request timeout and the number of uploads. */
-const suspendedTimeouts = new WeakMap<object, { readonly timeoutMs: number; count: number }>();
-
-/**
- * Disables the server's request timeout for an upload, and returns a function that restores it. Node.js has only one
- * timeout for the whole server. Only clients that may upload can cause this, and inactive connections are still closed.
- */
-export const suspendRequestTimeout = ({ socket }: IncomingMessage): (() => void) => {
-  const server: unknown = 'server' in socket ? socket.server : null;
-  if (
-    typeof server !== 'object' ||
-    server === null ||
-    !('requestTimeout' in server) ||
-    typeof server.requestTimeout !== 'number'
-  )
-    return () => undefined;
-  const limited = server as { requestTimeout: number };
-  const suspended = suspendedTimeouts.get(server) ?? { timeoutMs: limited.requestTimeout, count: 0 };
-  suspendedTimeouts.set(server, suspended);
-  suspended.count += 1;
-  limited.requestTimeout = 0;
-  return () => {
-    suspended.count -= 1;
-    if (suspended.count > 0) return;
-    limited.requestTimeout = suspended.timeoutMs;
-    suspendedTimeouts.delete(server);
-  };
-};

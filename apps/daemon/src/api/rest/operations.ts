@@ -8,9 +8,8 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { TRPCProcedureType } from '@trpc/server';
 import { z } from 'zod';
 import { type RestMeta, restTags } from '../../platform/rpc/init';
-import { listProcedures, type ProcedureDeclaration } from '../../platform/rpc/introspect';
 import { getRequiredProjectRole } from '../../platform/rpc/project-access';
-import { appRouter } from '../router';
+import { declaredProcedures } from '../router';
 
 /** A procedure as the REST API exposes it. */
 export type RestOperation = {
@@ -36,9 +35,6 @@ export type RestOperation = {
   /** The names of the path parameters, in order. */
   readonly pathParams: readonly string[];
 };
-
-/** Returns the dotted name and declaration of every procedure in the API router. */
-export const declaredProcedures = (): readonly ProcedureDeclaration[] => listProcedures(appRouter);
 
 /**
  * Returns all REST operations, including aliases, in the order of the router. Procedures that are available only on the
