@@ -90,7 +90,6 @@ const UNORDERED_DIRECTORIES = [
   'apps/daemon/src/modules/access',
   'apps/daemon/src/modules/cluster',
   'apps/daemon/src/modules/jobs',
-  'apps/daemon/src/platform',
   'e2e/src',
   'packages/core/src',
   'packages/network/src',

@@ -1,4 +1,4 @@
-import { auditRouter } from './audit/router';
+import { auditRouter } from './rpc/audit-router';
 import { eventsRouter } from './events/router';
 
 /** The platform's tRPC routers, keyed by their name in the API. */

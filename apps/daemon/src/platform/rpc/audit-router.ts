@@ -1,11 +1,11 @@
 // The API procedures that read and verify the audit log.
 
 import { ListAuditInputSchema, ListAuditOutputSchema, VerifyAuditOutputSchema } from '@quorate/core/api/audit';
-import { t } from '../rpc/init';
-import { operatorProcedure } from '../rpc/procedures';
-import type { AuditService } from './service';
+import { t } from './init';
+import { operatorProcedure } from './procedures';
+import type { AuditService } from '../audit/service';
 
-declare module '../rpc/services' {
+declare module './services' {
   interface ApiServices {
     readonly audit: Pick<AuditService, 'export' | 'list' | 'verify'>;
   }
