@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { adminsCodec } from '../modules/access/users/store';
+import { adminsCodec } from '../modules/access/definitions/user';
 import { keys } from '../platform/store/keys';
 import { validateRecord } from './records';
 

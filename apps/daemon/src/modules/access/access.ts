@@ -23,12 +23,12 @@ import { createAuthenticator, isDigestOf, sha256 } from './authentication/authen
 import { createLastUsedTracker } from './authentication/last-used';
 import { createRoleCheck } from './project-members/role-check';
 import { createProjectMembersService } from './project-members/service';
-import type { AccessKeyGetter } from './sessions/signed-secrets';
+import type { AccessKeyGetter } from './authentication/signed-secrets';
 import type { AccessStores } from './stores';
 import type { PasswordHasher } from './users/password-hash';
-import type { SetupStore } from './users/setup-store';
-import type { UsersStore } from './users/store';
-import { createUserServices } from './users/user-services';
+import type { SetupStore } from './definitions/setup';
+import type { UsersStore } from './definitions/user';
+import { createUserServices } from './user-services';
 
 export type AccessDeps = {
   readonly stores: AccessStores;

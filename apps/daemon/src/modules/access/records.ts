@@ -1,10 +1,10 @@
 import { createDecoder, type RecordDecoders } from '../../platform/store/record-decoders';
-import { apiTokenCodec } from './api-tokens/store';
-import { groupCodec } from './project-members/store';
-import { sessionCodec } from './sessions/store';
-import { accountLockoutCodec } from './sessions/throttle-store';
-import { SetupRecordSchema } from './users/setup-store';
-import { adminsCodec, credentialsCodec, idCodec, userCodec } from './users/store';
+import { apiTokenCodec } from './definitions/api-token';
+import { groupCodec } from './definitions/group';
+import { sessionCodec } from './definitions/session';
+import { accountLockoutCodec } from './definitions/throttle';
+import { SetupRecordSchema } from './definitions/setup';
+import { adminsCodec, credentialsCodec, idCodec, userCodec } from './definitions/user';
 
 /** The decoders of the records that the access module stores, by record kind. */
 export const accessRecords = {

@@ -1,11 +1,11 @@
 import type { EtcdClient } from '@quorate/etcd/api';
-import { createApiTokensStore } from './api-tokens/store';
+import { createApiTokensStore } from './definitions/api-token';
 import { createAccessRecords } from './authentication/access-records';
-import { createProjectMembersStore } from './project-members/store';
-import { createSessionsStore } from './sessions/store';
-import { createThrottleStore } from './sessions/throttle-store';
-import { createSetupStore } from './users/setup-store';
-import { createUsersStore } from './users/store';
+import { createProjectMembersStore } from './definitions/group';
+import { createSessionsStore } from './definitions/session';
+import { createThrottleStore } from './definitions/throttle';
+import { createSetupStore } from './definitions/setup';
+import { createUsersStore } from './definitions/user';
 
 export const createAccessStores = (etcd: EtcdClient) => ({
   records: createAccessRecords(etcd),

@@ -15,10 +15,10 @@ import type { AccessView } from '../authentication/access-view';
 import { getAncestorTokens, getApiTokenState, MAX_TOKEN_ANCESTORS, sha256 } from '../authentication/authenticate';
 import type { LastUsedTracker } from '../authentication/last-used';
 import { newestFirst } from '../authentication/ordered-table';
-import { getUserRoles } from '../project-members/effective-roles';
+import { getUserRoles } from '../authentication/effective-roles';
 import type { CheckRoles } from '../project-members/role-check';
 import { createListing, describeApiToken, type PageInfo, type PageRequest, paginate } from '../users/describe';
-import type { ApiTokenRecord, ApiTokensStore } from './store';
+import type { ApiTokenRecord, ApiTokensStore } from '../definitions/api-token';
 
 type ApiTokensDeps = {
   readonly view: AccessView;

@@ -13,10 +13,10 @@ import { systemClock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { type Loop, runLoop } from '@quorate/kit/loop';
 import { z } from 'zod';
-import { ApiTokenRecordSchema } from '../api-tokens/store';
-import { GroupRecordSchema } from '../project-members/store';
-import { SessionRecordSchema } from '../sessions/store';
-import { UserRecordSchema } from '../users/store';
+import { ApiTokenRecordSchema } from '../definitions/api-token';
+import { GroupRecordSchema } from '../definitions/group';
+import { SessionRecordSchema } from '../definitions/session';
+import { UserRecordSchema } from '../definitions/user';
 import type { AccessSnapshot, AccessView } from './access-view';
 
 const CacheSchema = z.object({

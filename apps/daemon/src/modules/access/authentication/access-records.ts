@@ -3,10 +3,10 @@
 import type { EtcdClient, KeyValue } from '@quorate/etcd/api';
 import { keys } from '../../../platform/store/keys';
 import type { Stored } from '../../../platform/store/records';
-import { type ApiTokenRecord, apiTokenCodec } from '../api-tokens/store';
-import { type GroupRecord, groupCodec } from '../project-members/store';
-import { type SessionRecord, sessionCodec } from '../sessions/store';
-import { type AccountLockoutRecord, accountLockoutCodec } from '../sessions/throttle-store';
+import { type ApiTokenRecord, apiTokenCodec } from '../definitions/api-token';
+import { type GroupRecord, groupCodec } from '../definitions/group';
+import { type SessionRecord, sessionCodec } from '../definitions/session';
+import { type AccountLockoutRecord, accountLockoutCodec } from '../definitions/throttle';
 import {
   type AdminsRecord,
   adminsCodec,
@@ -14,7 +14,7 @@ import {
   credentialsCodec,
   type UserRecord,
   userCodec,
-} from '../users/store';
+} from '../definitions/user';
 
 /**
  * A record that the view tracks. `id` is the last segment of the key, and `stored` is null if the record was deleted. A

@@ -4,7 +4,7 @@ import { createFeed } from '@quorate/kit/feed';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterEach, describe, expect, it } from 'vitest';
 import { waitUntil } from '../testing/test-replicas';
-import type { UserRecord } from '../users/store';
+import type { UserRecord } from '../definitions/user';
 import type { AccessChanges, AccessRecord } from './access-records';
 import { createAccessView } from './access-view';
 

@@ -12,11 +12,11 @@ import { createFeed, type Feed } from '@quorate/kit/feed';
 import type { Logger } from '@quorate/kit/logger';
 import { type Loop, runLoop } from '@quorate/kit/loop';
 import type { Stored } from '../../../platform/store/records';
-import type { ApiTokenRecord } from '../api-tokens/store';
-import type { GroupRecord } from '../project-members/store';
-import type { SessionRecord } from '../sessions/store';
-import type { AccountLockoutRecord } from '../sessions/throttle-store';
-import type { CredentialsRecord, UserRecord } from '../users/store';
+import type { ApiTokenRecord } from '../definitions/api-token';
+import type { GroupRecord } from '../definitions/group';
+import type { SessionRecord } from '../definitions/session';
+import type { AccountLockoutRecord } from '../definitions/throttle';
+import type { CredentialsRecord, UserRecord } from '../definitions/user';
 import type { AccessChanges, AccessRecord, AccessRecords } from './access-records';
 import { byUserName, createOrderedTable, newestFirst } from './ordered-table';
 

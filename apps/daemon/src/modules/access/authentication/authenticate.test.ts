@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { clusterKeyFromBytes } from '@quorate/pki/secret-cipher';
 import { describe, expect, it } from 'vitest';
-import { signSecret } from '../sessions/signed-secrets';
-import type { SessionRecord } from '../sessions/store';
+import { signSecret } from './signed-secrets';
+import type { SessionRecord } from '../definitions/session';
 import { createAuthenticator } from './authenticate';
 
 const NOW = 1_750_000_000_000;

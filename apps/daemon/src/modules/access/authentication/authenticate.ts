@@ -9,11 +9,11 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
 import { type Actor, LOCAL_ADMINISTRATOR, type Origin } from '../../../platform/rpc/actor';
-import type { ApiTokenRecord } from '../api-tokens/store';
-import { getTokenRoles, getUserRoles } from '../project-members/effective-roles';
-import { type AccessKeyGetter, verifySecret } from '../sessions/signed-secrets';
-import type { SessionRecord, SessionsStore } from '../sessions/store';
-import { signTicket, TICKET_MS, type Ticket, ticketId, verifyTicket } from '../sessions/tickets';
+import type { ApiTokenRecord } from '../definitions/api-token';
+import { getTokenRoles, getUserRoles } from './effective-roles';
+import { type AccessKeyGetter, verifySecret } from './signed-secrets';
+import type { SessionRecord, SessionsStore } from '../definitions/session';
+import { signTicket, TICKET_MS, type Ticket, ticketId, verifyTicket } from './tickets';
 import type { AccessView } from './access-view';
 import type { LastUsedTracker } from './last-used';
 

@@ -7,8 +7,8 @@ import { isAppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { type Loop, runLoop } from '@quorate/kit/loop';
-import type { ApiTokensStore } from '../api-tokens/store';
-import type { SessionsStore } from '../sessions/store';
+import type { ApiTokensStore } from '../definitions/api-token';
+import type { SessionsStore } from '../definitions/session';
 import type { AccessView } from './access-view';
 
 const FLUSH_INTERVAL_MS = 60_000;

@@ -10,9 +10,9 @@ import type { Logger } from '@quorate/kit/logger';
 import type { ActorMutationContext } from '../../../platform/rpc/actor';
 import type { AccessView } from '../authentication/access-view';
 import { saveWithNewEpoch } from '../sessions/revoke-sessions';
-import type { SessionsStore } from '../sessions/store';
+import type { SessionsStore } from '../definitions/session';
 import { loadCallerAccount, type PasswordCheckDeps, verifyPassword } from '../users/account';
-import type { StoredUser, UserRecord, UsersStore } from '../users/store';
+import { type StoredUser, type UserRecord, type UsersStore, withoutIdentityLink } from '../definitions/user';
 import { logRejection } from './diagnosis';
 import type { CallbackInput, OidcExchange } from './exchange';
 
@@ -123,12 +123,6 @@ export const createIdentityLink = (deps: LinkDeps) => ({
       if (result !== null) return result;
     }
   },
-});
-
-/** Returns a copy of the user record without its link to the identity provider. */
-export const withoutIdentityLink = ({ linkedAtMs: _, groups: _groups, ...record }: UserRecord): UserRecord => ({
-  ...record,
-  oidcSubject: null,
 });
 
 /**

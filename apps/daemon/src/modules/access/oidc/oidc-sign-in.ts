@@ -8,7 +8,7 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { Logger } from '@quorate/kit/logger';
 import type { Origin } from '../../../platform/rpc/actor';
 import type { SessionIssuer, SignInResult } from '../sessions/session-issuer';
-import { type AccessKeyGetter, requireKey } from '../sessions/signed-secrets';
+import { type AccessKeyGetter, requireKey } from '../authentication/signed-secrets';
 import type { Throttle } from '../sessions/throttle';
 import { logRejection } from './diagnosis';
 import type { AuthorizedIdentity, CallbackInput, OidcExchange } from './exchange';

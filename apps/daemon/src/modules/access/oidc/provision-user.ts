@@ -15,7 +15,7 @@ import type { AccessView } from '../authentication/access-view';
 import type { CheckRoles } from '../project-members/role-check';
 import { planAdminsChange } from '../users/edit-users';
 import { newCredentials, newUserId } from '../users/new-user';
-import type { StoredUser, UserRecord, UsersStore } from '../users/store';
+import type { StoredUser, UserRecord, UsersStore } from '../definitions/user';
 import { deriveDisplayName, deriveUserName } from './claims';
 import { logRejection } from './diagnosis';
 import type { OidcIdentity } from './provider';

@@ -6,9 +6,9 @@ import type { RecordEvent } from '@quorate/core/events/event';
 import { withTimeout } from '@quorate/kit/abort';
 import type { Actor } from '../../../platform/rpc/actor';
 import type { AccessView } from '../authentication/access-view';
-import type { AccessKeyGetter } from '../sessions/signed-secrets';
+import type { AccessKeyGetter } from '../authentication/signed-secrets';
 import { createOidcExchange, type OidcExchange } from './exchange';
-import { decryptIdToken } from './id-token';
+import { decryptIdToken } from '../sessions/id-token';
 import { createIdentityLink } from './link-identity';
 import { createOidcSignIn } from './oidc-sign-in';
 

@@ -7,7 +7,7 @@
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { Logger } from '@quorate/kit/logger';
 import { z } from 'zod';
-import { type AccessKeyGetter, requireKey } from '../sessions/signed-secrets';
+import { type AccessKeyGetter, requireKey } from '../authentication/signed-secrets';
 import { logRejection } from './diagnosis';
 
 /** The lifetime of a ticket. It gives the user time to enter a password and a second factor at the provider. */

@@ -8,8 +8,8 @@ import type { PasskeyChallenge } from '@quorate/core/api/passkeys';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
-import { type AccessKeyGetter, requireKey } from '../sessions/signed-secrets';
-import type { SessionsStore } from '../sessions/store';
+import { type AccessKeyGetter, requireKey } from '../authentication/signed-secrets';
+import type { SessionsStore } from '../definitions/session';
 
 export type ChallengeDeps = {
   readonly key: AccessKeyGetter;

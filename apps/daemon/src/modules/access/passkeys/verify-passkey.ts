@@ -2,7 +2,7 @@
 import type { PasskeyAssertion } from '@quorate/core/api/passkeys';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Logger } from '@quorate/kit/logger';
-import type { CredentialsRecord } from '../users/store';
+import type { CredentialsRecord } from '../definitions/user';
 import { type ChallengeDeps, decryptChallenge, markChallengeUsed } from './challenges';
 
 export type PasskeyDeps = ChallengeDeps & {

@@ -10,10 +10,9 @@ import type { AccessRecord } from '../authentication/access-records';
 import type { AccessView } from '../authentication/access-view';
 import { getAncestorTokens, getApiTokenState } from '../authentication/authenticate';
 import type { AccessStores } from '../stores';
-import { requireUnscoped } from '../users/edit-users';
-import { getTokenRoles } from './effective-roles';
-import { type CheckRoles, requireProject } from './role-check';
-import { getGroupId } from './store';
+import { getTokenRoles } from '../authentication/effective-roles';
+import { type CheckRoles, requireProject, requireUnscoped } from './role-check';
+import { getGroupId } from '../definitions/group';
 
 type Deps = {
   readonly view: AccessView;

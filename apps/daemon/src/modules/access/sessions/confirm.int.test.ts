@@ -14,7 +14,7 @@ import {
   type TestReplica,
   type TestReplicas,
 } from '../testing/test-replicas';
-import { createUsersStore } from '../users/store';
+import { createUsersStore } from '../definitions/user';
 
 let server: TestEtcd;
 let replicas: TestReplicas;

@@ -13,11 +13,11 @@ import type { Clock } from '@quorate/kit/clock';
 import type { Origin } from '../../../platform/rpc/actor';
 import type { AccessView, CredentialSummary } from '../authentication/access-view';
 import { ACCESS_TOKEN_MS, sha256 } from '../authentication/authenticate';
-import { encryptIdToken } from '../oidc/id-token';
-import { describeSessionUser } from '../users/describe';
-import type { CredentialsRecord, StoredUser, UserRecord, UsersStore } from '../users/store';
-import { type AccessKeyGetter, requireKey, signSecret } from './signed-secrets';
-import type { SessionRecord, SessionsStore } from './store';
+import { encryptIdToken } from './id-token';
+import type { CredentialsRecord, StoredUser, UserRecord, UsersStore } from '../definitions/user';
+import { type AccessKeyGetter, requireKey, signSecret } from '../authentication/signed-secrets';
+import type { SessionRecord, SessionsStore } from '../definitions/session';
+import { getUserRoles } from '../authentication/effective-roles';
 
 /** The maximum lifetime of a session. */
 export const SESSION_LIFETIME_MS = 7 * 86_400_000;
@@ -138,3 +138,19 @@ export const sessionEndedError = (): AppError =>
     message: 'the session has expired or was signed out',
     data: { reason: 'session-ended' },
   });
+
+/** Converts a user record into the summary that session responses contain. */
+export const describeSessionUser = (
+  view: Pick<AccessView, 'groups'>,
+  record: UserRecord,
+  credentialSummary: CredentialSummary | null,
+): SessionResponse['user'] => ({
+  id: record.id,
+  userName: record.userName,
+  displayName: record.displayName,
+  ...getUserRoles(view, record),
+  hasTwoFactor: credentialSummary?.hasTwoFactor ?? false,
+  mustChangePassword: credentialSummary?.mustChangePassword ?? false,
+  hasPassword: credentialSummary?.hasPassword ?? false,
+  hasIdentity: record.oidcSubject !== null,
+});

@@ -20,7 +20,7 @@ import type {
   ThrottleKeys,
   ThrottleState,
   ThrottleStore,
-} from './throttle-store';
+} from '../definitions/throttle';
 
 export type Attempt = {
   /** The username that was entered, or null to throttle only the IP address (setup, OIDC and passkey sign-in). */

@@ -6,9 +6,9 @@ import { createFeed } from '@quorate/kit/feed';
 import type { Stored } from '../../../platform/store/records';
 import type { CommitResult } from '../../../platform/store/txn';
 import type { AccessRecord, AccessRecords } from '../authentication/access-records';
-import type { AddressCountRecord } from '../sessions/throttle-store';
+import type { AddressCountRecord } from '../definitions/throttle';
 import type { AccessStores } from '../stores';
-import type { AdminsChange, UserRecord, UsersStore } from '../users/store';
+import type { AdminsChange, UserRecord, UsersStore } from '../definitions/user';
 
 type Kind = AccessRecord['kind'];
 type RecordOfKind<K extends Kind> = NonNullable<Extract<AccessRecord, { kind: K }>['stored']>['value'];

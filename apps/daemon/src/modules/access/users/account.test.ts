@@ -2,7 +2,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { expect, it, vi } from 'vitest';
 import type { ActorMutationContext } from '../../../platform/rpc/actor';
 import { type PasswordCheckDeps, verifyPassword } from './account';
-import type { StoredUser } from './store';
+import type { StoredUser } from '../definitions/user';
 
 const overloaded = () => Promise.reject(new AppError('RATE_LIMITED', { message: 'too many password checks' }));
 

@@ -4,18 +4,16 @@
  */
 import type { ApiToken, Session, User } from '@quorate/core/api/access';
 import { createSearchIndex, partitionPoint } from '@quorate/core/api/search';
-import type { SessionResponse } from '@quorate/core/api/session';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
-import type { ApiTokenRecord } from '../api-tokens/store';
+import type { ApiTokenRecord } from '../definitions/api-token';
 import type { AccessView, CredentialSummary } from '../authentication/access-view';
 import { getApiTokenState, SESSION_IDLE_TIMEOUT_MS } from '../authentication/authenticate';
 import type { LastUsedTracker } from '../authentication/last-used';
 import type { PageOrder } from '../authentication/ordered-table';
-import { getUserRoles } from '../project-members/effective-roles';
-import type { SessionRecord } from '../sessions/store';
+import type { SessionRecord } from '../definitions/session';
 import { getLockoutId } from '../sessions/throttle';
-import type { UserRecord } from './store';
+import type { UserRecord } from '../definitions/user';
 
 type DescribeContext = {
   readonly view: Pick<AccessView, 'lockouts' | 'users' | 'credentialSummary' | 'apiTokens'>;
@@ -58,22 +56,6 @@ export const describeUser = (
     etag: user.modRevision.toString(),
   };
 };
-
-/** Converts a user record into the summary that session responses contain. */
-export const describeSessionUser = (
-  view: Pick<AccessView, 'groups'>,
-  record: UserRecord,
-  credentialSummary: CredentialSummary | null,
-): SessionResponse['user'] => ({
-  id: record.id,
-  userName: record.userName,
-  displayName: record.displayName,
-  ...getUserRoles(view, record),
-  hasTwoFactor: credentialSummary?.hasTwoFactor ?? false,
-  mustChangePassword: credentialSummary?.mustChangePassword ?? false,
-  hasPassword: credentialSummary?.hasPassword ?? false,
-  hasIdentity: record.oidcSubject !== null,
-});
 
 export const describeSession = (
   { view, lastUsed }: Omit<DescribeContext, 'nowMs'>,

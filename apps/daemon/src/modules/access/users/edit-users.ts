@@ -2,22 +2,21 @@
  * Creates, updates and deletes users. Each change is one transaction that also updates the list of administrators if
  * necessary, which guarantees that the last administrator cannot be removed.
  */
-import { formatProjectRoles, includesRoles, type RoleHolder } from '@quorate/core/access/project-access';
-import { roleAllows } from '@quorate/core/access/role-allows';
+import { formatProjectRoles, includesRoles } from '@quorate/core/access/project-access';
 import type { CreateUserInput, UpdateUserInput, User } from '@quorate/core/api/access';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
-import type { Actor, ActorMutationContext } from '../../../platform/rpc/actor';
+import type { ActorMutationContext } from '../../../platform/rpc/actor';
 import type { Stored } from '../../../platform/store/records';
-import type { ApiTokensStore } from '../api-tokens/store';
+import type { ApiTokensStore } from '../definitions/api-token';
 import type { AccessView } from '../authentication/access-view';
-import type { CheckRoles } from '../project-members/role-check';
+import { type CheckRoles, requireUnscoped } from '../project-members/role-check';
 import { revokeAllSessions, tryCleanup } from '../sessions/revoke-sessions';
-import type { SessionsStore } from '../sessions/store';
+import type { SessionsStore } from '../definitions/session';
 import { describeUser } from './describe';
 import { deriveTemporaryPassword, newCredentials, newUserId, requireStrongPassword } from './new-user';
 import type { PasswordHasher } from './password-hash';
-import type { AdminsChange, UserRecord, UsersStore } from './store';
+import type { AdminsChange, UserRecord, UsersStore } from '../definitions/user';
 
 export type EditDeps = {
   readonly view: AccessView;
@@ -43,21 +42,6 @@ export const getUser = (
   const user = latest && (cached?.modRevision ?? 0n) < latest.modRevision ? latest : cached;
   if (!user) throw userNotFoundError(id);
   return describeUser({ view, nowMs: clock.now() }, user);
-};
-
-/**
- * Prevents a scoped API token from escaping its scopes through a user account, which has no scopes.
- *
- * @throws AppError `FORBIDDEN` if the caller has scopes and the roles allow more than reading.
- */
-export const requireUnscoped = (actor: Pick<Actor, 'name' | 'scopes'>, roles: RoleHolder): void => {
-  if (actor.scopes === null || includesRoles({ role: 'viewer' }, roles)) return;
-  const role = roleAllows(roles.role, 'operator') ? roles.role : 'developer';
-  throw new AppError('FORBIDDEN', {
-    message: `API token ${actor.name} is limited to the scopes ${actor.scopes.join(', ')}, so it cannot grant the broader role ${role}`,
-    hint: 'Use an API token without scopes, or sign in as a user.',
-    data: { role, scopes: actor.scopes },
-  });
 };
 
 /**

@@ -3,7 +3,7 @@ import { checkPassword } from '@quorate/core/access/password';
 import { formatGroups } from '@quorate/core/access/secret';
 import { AppError } from '@quorate/core/errors/app-error';
 import { encodeBase32 } from '@quorate/core/join/base32';
-import type { CredentialsRecord } from './store';
+import type { CredentialsRecord } from '../definitions/user';
 
 /** Derives a user ID from a random seed: "u" followed by 16 base32 characters. */
 export const newUserId = (seed: Uint8Array): string => `u${encodeBase32(seed.subarray(0, 10))}`;

@@ -8,20 +8,13 @@ import type { CreateUserInput, InitInput, UpdateUserInput, User } from '@quorate
 import type { ActorMutationContext } from '../../../platform/rpc/actor';
 import type { AccessView } from '../authentication/access-view';
 import { byUserName } from '../authentication/ordered-table';
-import { withoutIdentityLink } from '../oidc/link-identity';
-import { getUserRoles } from '../project-members/effective-roles';
+import { withoutIdentityLink } from '../definitions/user';
+import { getUserRoles } from '../authentication/effective-roles';
 import { saveWithNewEpoch } from '../sessions/revoke-sessions';
 import { getLockoutId, isLockoutIdOf, type Throttle } from '../sessions/throttle';
 import { createListing, describeUser, type PageInfo, type PageRequest, paginate } from './describe';
-import {
-  createUser,
-  type EditDeps,
-  getUser,
-  removeUser,
-  requireUnscoped,
-  updateUser,
-  userNotFoundError,
-} from './edit-users';
+import { createUser, type EditDeps, getUser, removeUser, updateUser, userNotFoundError } from './edit-users';
+import { requireUnscoped } from '../project-members/role-check';
 import { deriveTemporaryPassword } from './new-user';
 import type { createSetup } from './setup';
 

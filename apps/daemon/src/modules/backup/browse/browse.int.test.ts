@@ -13,7 +13,7 @@ import { silentLogger } from '@quorate/kit/logger';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { validateRecord } from '../../../main/records';
 import { keys } from '../../../platform/store/keys';
-import { credentialsCodec, userCodec } from '../../access/users/store';
+import { credentialsCodec, userCodec } from '../../access/definitions/user';
 import { createBrowseService } from './browse';
 import { createSnapshotPool, type SnapshotPool } from './snapshot-pool';
 

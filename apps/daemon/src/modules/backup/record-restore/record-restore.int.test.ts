@@ -17,7 +17,7 @@ import { silentLogger } from '@quorate/kit/logger';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
-import { adminsCodec, createUsersStore, credentialsCodec, userCodec } from '../../access/users/store';
+import { adminsCodec, createUsersStore, credentialsCodec, userCodec } from '../../access/definitions/user';
 import { createSchedulesStore, scheduleCodec } from '../../jobs/schedules/store';
 import { queueIdOfName } from '../../jobs/store/queues-store';
 import { queueCodec } from '../../jobs/store/records';

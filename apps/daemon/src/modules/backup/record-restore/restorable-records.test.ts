@@ -1,7 +1,7 @@
 import type { KeyValue } from '@quorate/etcd/api';
 import { describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
-import { credentialsCodec, userCodec } from '../../access/users/store';
+import { credentialsCodec, userCodec } from '../../access/definitions/user';
 import { scheduleCodec } from '../../jobs/schedules/store';
 import { queueIdOfClass, queueIdOfName } from '../../jobs/store/queues-store';
 import { queueCodec } from '../../jobs/store/records';

@@ -13,7 +13,7 @@ import {
   idCodec,
   type UserRecord,
   userCodec,
-} from '../../access/users/store';
+} from '../../access/definitions/user';
 import type { EvaluationContext, KeyWrite, RecordEvaluation, RecordPair } from './evaluation';
 
 /** Determines whether restoring the user creates it, changes it, has no effect, or is rejected. */

@@ -10,7 +10,7 @@ import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
 import { createCodec, type Stored } from '../../../platform/store/records';
 import { type CommitOptions, type CommitResult, commit, grantLease } from '../../../platform/store/txn';
-import { adminsCodec } from '../../access/users/store';
+import { adminsCodec } from '../../access/definitions/user';
 import type { AdminChange, KeyWrite } from './evaluation';
 
 const RestoreProgressRecordSchema = z.object({

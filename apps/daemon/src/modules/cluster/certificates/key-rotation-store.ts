@@ -19,7 +19,7 @@ import {
   type Stored,
 } from '../../../platform/store/records';
 import { type CommitOptions, commit } from '../../../platform/store/txn';
-import { credentialsCodec } from '../../access/users/store';
+import { credentialsCodec } from '../../access/definitions/user';
 import { scheduleCodec } from '../../jobs/schedules/store';
 import { CHANNELS, channelCodec } from '../alerts/store';
 import { ClusterKeyRecordSchema } from './cluster-key-store';

@@ -15,7 +15,7 @@ import {
 } from '@quorate/pki/cluster-key';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { keys, keysForKind } from '../../../platform/store/keys';
-import { type CredentialsRecord, credentialsCodec } from '../../access/users/store';
+import { type CredentialsRecord, credentialsCodec } from '../../access/definitions/user';
 import { type ScheduleRecord, scheduleCodec } from '../../jobs/schedules/store';
 import { createClusterKeyStore } from './cluster-key-store';
 import { createKeyRotation, type KeyRotator } from './key-rotation';

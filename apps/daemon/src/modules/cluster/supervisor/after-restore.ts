@@ -12,7 +12,7 @@ import { createAuditStore } from '../../../platform/audit/store';
 import { keys } from '../../../platform/store/keys';
 import { createCodec } from '../../../platform/store/records';
 import { pathToKey } from '../../../platform/store/walk-records';
-import { credentialsCodec, userCodec } from '../../access/users/store';
+import { credentialsCodec, userCodec } from '../../access/definitions/user';
 import { type CaRecord, CaRecordSchema } from '../certificates/ca-store';
 import { type ClusterKeyRecord, ClusterKeyRecordSchema } from '../certificates/cluster-key-store';
 import { ReplicaRecordSchema } from '../membership/replicas-store';

@@ -7,8 +7,8 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { ServiceContext } from '../../../platform/context';
 import type { Actor } from '../../../platform/rpc/actor';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
-import { createApiTokensStore } from '../../access/api-tokens/store';
-import { createUsersStore } from '../../access/users/store';
+import { createApiTokensStore } from '../../access/definitions/api-token';
+import { createUsersStore } from '../../access/definitions/user';
 import { createSshKeysStore, type StoredSshKey } from '../definitions/ssh-key';
 
 const MAX_KEYS = 20;

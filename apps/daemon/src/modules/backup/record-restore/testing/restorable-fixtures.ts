@@ -1,6 +1,6 @@
 /** Test fixtures for the kinds of records that can be restored from a backup. */
 import type { QueueRecord } from '@quorate/core/jobs/job-record';
-import type { CredentialsRecord, UserRecord } from '../../../access/users/store';
+import type { CredentialsRecord, UserRecord } from '../../../access/definitions/user';
 import type { ScheduleRecord } from '../../../jobs/schedules/store';
 
 /** Returns an hourly schedule for an HTTP job. */

@@ -2,10 +2,10 @@
 
 import { intersectRoles, mergeProjectRoles } from '@quorate/core/access/project-access';
 import { type Actor, LOCAL_ADMINISTRATOR } from '../../../platform/rpc/actor';
-import type { ApiTokenRecord } from '../api-tokens/store';
-import type { AccessView } from '../authentication/access-view';
-import type { UserRecord } from '../users/store';
-import { getGroupId } from './store';
+import type { ApiTokenRecord } from '../definitions/api-token';
+import type { AccessView } from './access-view';
+import type { UserRecord } from '../definitions/user';
+import { getGroupId } from '../definitions/group';
 
 type Roles = Pick<Actor, 'role' | 'projectRoles'>;
 type RolesView = Pick<AccessView, 'users' | 'groups'>;

@@ -13,11 +13,11 @@ import type { LastUsedTracker } from '../authentication/last-used';
 import { createChallenge } from '../passkeys/challenges';
 import { type PasskeyDeps, SIGN_IN_PURPOSE, verifyPasskey } from '../passkeys/verify-passkey';
 import type { PasswordHasher } from '../users/password-hash';
-import type { CredentialsRecord, StoredUser, UsersStore } from '../users/store';
-import type { SessionIssuer, SignInResult } from './session-issuer';
-import { type AccessKeyGetter, requireKey } from './signed-secrets';
-import type { Attempt, Throttle } from './throttle';
-import { consumeCode } from './two-factor-codes';
+import type { CredentialsRecord, StoredUser, UsersStore } from '../definitions/user';
+import type { SessionIssuer, SignInResult } from '../sessions/session-issuer';
+import { type AccessKeyGetter, requireKey } from '../authentication/signed-secrets';
+import type { Attempt, Throttle } from '../sessions/throttle';
+import { consumeCode } from '../sessions/two-factor-codes';
 
 type SignInDeps = PasskeyDeps & {
   readonly view: AccessView;

@@ -23,12 +23,12 @@ import {
 } from '@quorate/core/api/passkeys';
 import { OidcFinishInputSchema, OidcStartOutputSchema } from '@quorate/core/api/session';
 import { z } from 'zod';
-import { t } from '../../../platform/rpc/init';
-import { selfProcedure, toMutationContext } from '../../../platform/rpc/procedures';
-import type { AccessService } from '../access';
-import { getCallbackUrl } from '../oidc/callback';
+import { t } from '../../platform/rpc/init';
+import { selfProcedure, toMutationContext } from '../../platform/rpc/procedures';
+import type { AccessService } from './access';
+import { getCallbackUrl } from './oidc/callback';
 
-declare module '../../../platform/rpc/services' {
+declare module '../../platform/rpc/services' {
   interface ApiServices {
     readonly account: AccessService['account'];
   }

@@ -10,7 +10,7 @@ import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys, keysForKind } from '../../../platform/store/keys';
 import { createCodec, type RecordsEtcd, type Stored } from '../../../platform/store/records';
 import { type CommitOptions, type CommitResult, commit } from '../../../platform/store/txn';
-import { type SessionRecord, sessionCodec } from '../sessions/store';
+import { type SessionRecord, sessionCodec } from './session';
 
 /**
  * A stored user. Credentials are a separate record, so that a sign-in does not conflict with an edit of the user. Times
@@ -309,3 +309,9 @@ const put = (key: string, value: Uint8Array, lease?: bigint): Op => ({
   ...(lease ? { lease } : {}),
 });
 const remove = (key: string): Op => ({ kind: 'delete', key });
+
+/** Returns a copy of the user record without its link to the identity provider. */
+export const withoutIdentityLink = ({ linkedAtMs: _, groups: _groups, ...record }: UserRecord): UserRecord => ({
+  ...record,
+  oidcSubject: null,
+});

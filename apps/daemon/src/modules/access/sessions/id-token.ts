@@ -3,8 +3,8 @@
  * the provider. It grants no access to Quorate, but it contains personal data.
  */
 import { isAppError } from '@quorate/core/errors/app-error';
-import { type AccessKeyGetter, requireKey } from '../sessions/signed-secrets';
-import type { SessionRecord } from '../sessions/store';
+import { type AccessKeyGetter, requireKey } from '../authentication/signed-secrets';
+import type { SessionRecord } from '../definitions/session';
 
 /**
  * Encrypts an ID token for storage in the given session.

@@ -3,7 +3,7 @@ import { createFeed } from '@quorate/kit/feed';
 import { clusterKeyFromBytes } from '@quorate/pki/secret-cipher';
 import { describe, expect, it } from 'vitest';
 import { type Actor, LOCAL_ADMINISTRATOR } from '../../../platform/rpc/actor';
-import { ACCESS_TOKEN_MS, type AuthenticatorDeps, createAuthenticator } from '../authentication/authenticate';
+import { ACCESS_TOKEN_MS, type AuthenticatorDeps, createAuthenticator } from './authenticate';
 import { TICKET_MS, ticketId } from './tickets';
 
 const ORIGIN = { from: '192.0.2.7', agent: '' };

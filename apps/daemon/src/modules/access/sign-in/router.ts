@@ -23,7 +23,7 @@ import { type ApiContext, t } from '../../../platform/rpc/init';
 import { publicProcedure, selfProcedure } from '../../../platform/rpc/procedures';
 import type { AccessService } from '../access';
 import { getCallbackUrl } from '../oidc/callback';
-import type { SignInResult } from './session-issuer';
+import type { SignInResult } from '../sessions/session-issuer';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
