@@ -7,7 +7,7 @@ import type { AuditLog } from '../../platform/audit/audit-log';
 import type { ContextOf } from '../../platform/context';
 import { totpEncryptionContext } from '../access/sessions/two-factor-codes';
 import type { JobsModule } from '../jobs/module';
-import { payloadContext } from '../jobs/queue/payload-vault';
+import { payloadContext } from '../jobs/store/payload-vault';
 import type { AddressesService } from './addresses/service';
 import { channelContext } from './alerts/channels';
 import { createAlertsService } from './alerts/service';

@@ -14,7 +14,7 @@ import { createResources } from '../../platform/resources/resource-store';
 import { defineJobKind } from '../jobs/job-kind';
 import { createJobsEngine } from '../jobs/queue/engine';
 import { createJobFactory } from '../jobs/queue/job-factory';
-import { createJobsApi } from '../jobs/queue/jobs-api';
+import { createJobsApi } from '../jobs/jobs-api';
 import { createJobsService } from '../jobs/queue/jobs-service';
 import { fireDue } from '../jobs/schedules/fire';
 import { createSchedules } from '../jobs/schedules/schedules';

@@ -4,7 +4,7 @@ import type { ContextOf } from '../../platform/context';
 import { startFencing } from './fencing/service';
 import { commandRunKind } from './kinds/command-run';
 import { httpRequestKind } from './kinds/http-request';
-import { startJobQueue } from './queue/service';
+import { startJobQueue } from './service';
 import { startSchedulesService } from './schedules/service';
 
 type JobsContext = Omit<ContextOf<typeof startJobQueue>, 'fencing'> &

@@ -4,7 +4,7 @@
  */
 import { toAppError } from '@quorate/core/errors/app-error';
 import type { JobsService } from '../../jobs/queue/jobs-service';
-import type { EnqueueOne } from '../../jobs/queue/service';
+import type { EnqueueOne } from '../../jobs/service';
 import type { Backups } from './backups';
 import { chooseSnapshotReplica } from './choose-replica';
 import { BACKUP_QUEUE, getBackupReplicas, type SnapshotContext } from './context';

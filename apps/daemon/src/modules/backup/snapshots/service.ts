@@ -16,7 +16,7 @@ import { isSameFileSystem } from '@quorate/host/disk';
 import { systemClock } from '@quorate/kit/clock';
 import { type Loop, runLoop } from '@quorate/kit/loop';
 import { createTransferTickets } from '@quorate/kit/transfer-tickets';
-import type { EnqueueOne, JobQueue } from '../../jobs/queue/service';
+import type { EnqueueOne, JobQueue } from '../../jobs/service';
 import { createBackups, createSnapshotReader, createStatusCalculator, readBackupStates } from './backups';
 import { fetchFromReplica, startCatalogLoops } from './catalog-loops';
 import { buildVerifyJob, getBackupReplicas, getLineage, removeOpenedSnapshots, type SnapshotContext } from './context';

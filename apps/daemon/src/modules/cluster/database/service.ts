@@ -20,7 +20,7 @@ import type { PeerIdentity } from '@quorate/pki/types';
 import type { AuditDraft } from '../../../platform/audit/store';
 import type { ServiceContext } from '../../../platform/context';
 import type { CommitOptions } from '../../../platform/store/txn';
-import type { EnqueueOne } from '../../jobs/queue/service';
+import type { EnqueueOne } from '../../jobs/service';
 import type { WithClusterStores } from '../stores';
 import { createAutoDefragment } from './auto-defragment';
 import { createDefragmentationRunner, type DefragmentationRunner } from './defragmentation-runner';

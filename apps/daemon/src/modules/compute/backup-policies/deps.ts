@@ -1,6 +1,6 @@
 /** The dependency types that the files of the VM backup policy service share. */
 import type { ServiceContext } from '../../../platform/context';
-import type { JobQueue } from '../../jobs/queue/service';
+import type { JobQueue } from '../../jobs/service';
 import type { WithJobsStores } from '../../jobs/stores';
 import type { VmBackupsService } from '../backups/service';
 import type { VmsStore } from '../definitions/vm';

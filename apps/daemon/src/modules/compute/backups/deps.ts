@@ -4,7 +4,7 @@ import type { NodeLinks } from '@quorate/agent/client/links';
 import type { ServiceContext } from '../../../platform/context';
 import type { SnapshotContext } from '../../backup/snapshots/context';
 import type { SnapshotService } from '../../backup/snapshots/service';
-import type { JobQueue } from '../../jobs/queue/service';
+import type { JobQueue } from '../../jobs/service';
 import type { WithJobsStores } from '../../jobs/stores';
 import type { VmsStore } from '../definitions/vm';
 import type { RepositoriesStore, VmBackupsStore } from '../definitions/vm-backup';

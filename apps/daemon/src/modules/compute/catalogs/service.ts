@@ -21,7 +21,7 @@ import { z } from 'zod';
 import type { ServiceContext } from '../../../platform/context';
 import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
-import type { JobQueue } from '../../jobs/queue/service';
+import type { JobQueue } from '../../jobs/service';
 import { createCatalogsStore } from '../definitions/catalog';
 import { createPoolsStore } from '../definitions/pool';
 import type { NodesService } from '../nodes/service';

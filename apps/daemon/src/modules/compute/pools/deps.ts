@@ -5,7 +5,7 @@ import { LOCAL_POOL, poolKind } from '@quorate/core/api/pools';
 import { lazy } from '@quorate/kit/lazy';
 import type { ServiceContext } from '../../../platform/context';
 import type { FilesService } from '../../data/files/service';
-import type { JobQueue } from '../../jobs/queue/service';
+import type { JobQueue } from '../../jobs/service';
 import type { PoolRecord, PoolsStore } from '../definitions/pool';
 import type { VmsStore } from '../definitions/vm';
 import type { VmBackupsStore } from '../definitions/vm-backup';

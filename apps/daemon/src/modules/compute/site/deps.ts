@@ -3,7 +3,7 @@ import type { NodeLinks } from '@quorate/agent/client/links';
 import type { ServiceContext } from '../../../platform/context';
 import type { SnapshotService } from '../../backup/snapshots/service';
 import type { FilesService } from '../../data/files/service';
-import type { JobQueue } from '../../jobs/queue/service';
+import type { JobQueue } from '../../jobs/service';
 import type { NodesApi } from '../node-operations/api';
 import type { NodesService } from '../nodes/service';
 import type { PoolsService } from '../pools/service';

@@ -14,12 +14,12 @@ import type { JobsEngine } from '../queue/engine';
 import type { Lane } from '../store/lane';
 import { unchanged } from '../store/records';
 import { type FoundClaim, getFencingToken, type JobsEtcd, readClaims, readJobValues } from '../store/worker-store';
-import type { Claimant } from '../worker/claim';
-import { createClaim, type LoadedClaim, loadClaim } from '../worker/claim';
-import { readySinceMs } from '../worker/job-metrics';
-import { createLaneMutex } from '../worker/lane-mutex';
+import type { Claimant } from '../lifecycle/claim';
+import { createClaim, type LoadedClaim, loadClaim } from '../lifecycle/claim';
+import { readySinceMs } from '../lifecycle/job-metrics';
+import { createLaneMutex } from '../store/lane-mutex';
 import { acceptNewJobs, type ExternalPickDeps, pickForRequest } from './external-pick';
-import { type ExternalRegistry, type ExternalWorker, unknownWorkerError } from './external-registry';
+import { type ExternalRegistry, type ExternalWorker, unknownWorkerError } from '../store/external-registry';
 
 /** The minimum wait, even for `wait: 0`, because the queued jobs may have to be read from etcd first. */
 const SHORTEST_WAIT_MS = 250;

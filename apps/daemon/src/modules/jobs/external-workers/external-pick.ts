@@ -2,8 +2,8 @@
 import { type ClaimJobsInput, SYNC_LIMITS } from '@quorate/core/api/workers';
 import type { Clock } from '@quorate/kit/clock';
 import type { JobsEngine } from '../queue/engine';
-import { type Claimant, type LoadedClaim, newClaim } from '../worker/claim';
-import { type PickOptions, type PickResult, pickJobs } from '../worker/pick-jobs';
+import { type Claimant, type LoadedClaim, newClaim } from '../lifecycle/claim';
+import { type PickOptions, type PickResult, pickJobs } from '../lifecycle/pick-jobs';
 
 export type ExternalPickDeps = {
   readonly clock: Clock;

@@ -13,7 +13,7 @@ import { type Progress, putProgress, readProgress } from '../store/progress-stor
 import { joinWrites, unchanged } from '../store/records';
 import { type FoundClaim, type JobsEtcd, mapJobsToClaims, readClaims, registered } from '../store/worker-store';
 import { createPendingLines, PENDING_MAX_BYTES } from '../worker/log-buffer';
-import type { ExternalWorker } from './external-registry';
+import type { ExternalWorker } from '../store/external-registry';
 
 /** The maximum number of conflicts. A write conflicts if another request changes the worker's claim or a job's log. */
 const MAX_CONFLICTS = 20;

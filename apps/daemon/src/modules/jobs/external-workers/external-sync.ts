@@ -8,8 +8,8 @@ import { readCancelRequests } from '../store/changes-store';
 import { type JobsEtcd, readClaims } from '../store/worker-store';
 import type { ClaimedAttempt, createExternalClaim } from './external-claim';
 import { checkResultSize, rejectBuiltInKinds } from './external-input';
-import type { ExternalOutcomeWriter } from './external-outcome-writer';
-import type { ExternalRegistry, ExternalWorker } from './external-registry';
+import type { ExternalOutcomeWriter } from '../lifecycle/external-outcome-writer';
+import type { ExternalRegistry, ExternalWorker } from '../store/external-registry';
 import { type createExternalReport, hasProgress } from './external-report';
 
 type SyncDeps = {

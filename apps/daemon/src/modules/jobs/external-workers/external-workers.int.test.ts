@@ -16,7 +16,7 @@ import { keys } from '../../../platform/store/keys';
 import { defineJobKind } from '../job-kind';
 import { createJobsEngine } from '../queue/engine';
 import { createJobsService, type JobsService } from '../queue/jobs-service';
-import { createPayloadVault } from '../queue/payload-vault';
+import { createPayloadVault } from '../store/payload-vault';
 import { waitForWorkers } from '../testing/wait-for-workers';
 import { createExternalWorkers, type ExternalWorkers } from './external-workers';
 

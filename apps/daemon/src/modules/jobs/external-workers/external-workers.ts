@@ -21,11 +21,11 @@ import { readCancelRequests } from '../store/changes-store';
 import { createBuckets } from '../store/expiry-buckets';
 import { createLane, type Lane } from '../store/lane';
 import { getFencingToken, type JobsEtcd, readClaims, unregisterWorker } from '../store/worker-store';
-import { createLanePool } from '../worker/lane-mutex';
+import { createLanePool } from '../store/lane-mutex';
 import { type ClaimedAttempt, createExternalClaim } from './external-claim';
 import { checkResultSize, rejectBuiltInKinds } from './external-input';
-import { createExternalOutcomeWriter } from './external-outcome-writer';
-import { createExternalRegistry, type ExternalRegistry, newWorkerView } from './external-registry';
+import { createExternalOutcomeWriter } from '../lifecycle/external-outcome-writer';
+import { createExternalRegistry, type ExternalRegistry, newWorkerView } from '../store/external-registry';
 import { createExternalReport } from './external-report';
 import { type RequestSignals, readCancelledJobs, syncWorker } from './external-sync';
 

@@ -22,7 +22,7 @@ import {
   toNewJobView,
   writeJobs,
 } from './accept-jobs';
-import { createOpsEstimator, ENQUEUE_OPS_MAX, type Guard, type NewJob } from './enqueue';
+import { createOpsEstimator, ENQUEUE_OPS_MAX, type Guard, type NewJob } from '../lifecycle/enqueue';
 import { type ItemResult, mapAccepted, toItemRejection } from './item-results';
 import { toJob } from './job-view';
 import { buildNewJob, type JobRequest } from './new-job';

@@ -17,7 +17,7 @@ import { getUniqueKey } from '../store/records';
 import { absent, type JobsEtcd } from '../store/worker-store';
 import { resolveDependencies } from './check-dependencies';
 import type { JobsEngine } from './engine';
-import { createOpsEstimator, ENQUEUE_OPS_MAX, type Guard, type NewJob } from './enqueue';
+import { createOpsEstimator, ENQUEUE_OPS_MAX, type Guard, type NewJob } from '../lifecycle/enqueue';
 import { toJob } from './job-view';
 import { buildNewJob, type JobRequest } from './new-job';
 

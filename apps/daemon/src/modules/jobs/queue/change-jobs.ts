@@ -17,7 +17,7 @@ import { planLogDeletion } from '../store/log-store';
 import { type FoundJob, findJob } from '../store/read-store';
 import { joinWrites, unchanged } from '../store/records';
 import type { JobsEtcd } from '../store/worker-store';
-import { createLaneMutex } from '../worker/lane-mutex';
+import { createLaneMutex } from '../store/lane-mutex';
 import type { JobsEngine } from './engine';
 import { toJob } from './job-view';
 

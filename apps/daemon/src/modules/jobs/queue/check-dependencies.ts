@@ -2,8 +2,8 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import { readStates } from '../store/dependents-store';
 import type { JobsEtcd } from '../store/worker-store';
-import { formatDependencyError } from './dependents';
-import type { NewJob } from './enqueue';
+import { formatDependencyError } from '../lifecycle/dependents';
+import type { NewJob } from '../lifecycle/enqueue';
 
 export type DependencyCheck = {
   readonly jobs: readonly NewJob[];

@@ -13,14 +13,14 @@ import { createBuckets } from '../store/expiry-buckets';
 import { createLane } from '../store/lane';
 import { ensureQueue } from '../store/queues-store';
 import type { JobsEtcd } from '../store/worker-store';
-import { type JobMetricsSink, NOOP_METRICS } from '../worker/job-metrics';
-import { createLaneMutex } from '../worker/lane-mutex';
-import { createQueueCache, type QueueCache } from '../worker/queue-cache';
+import { type JobMetricsSink, NOOP_METRICS } from '../lifecycle/job-metrics';
+import { createLaneMutex } from '../store/lane-mutex';
+import { createQueueCache, type QueueCache } from '../lifecycle/queue-cache';
 import { runWorkerSession, type WorkPass } from '../worker/worker';
 import type { WorkerDeps } from '../worker/worker-deps';
-import { createDependents, type Dependents } from './dependents';
-import { createWriter, type Enqueuer } from './enqueue';
-import { type PayloadVault, plaintextVault } from './payload-vault';
+import { createDependents, type Dependents } from '../lifecycle/dependents';
+import { createWriter, type Enqueuer } from '../lifecycle/enqueue';
+import { type PayloadVault, plaintextVault } from '../store/payload-vault';
 
 export type EngineOptions = {
   readonly replica: string;

@@ -10,10 +10,10 @@ import type { Clock } from '@quorate/kit/clock';
 import { findJob } from '../store/read-store';
 import type { JobsEtcd } from '../store/worker-store';
 import type { JobsEngine } from './engine';
-import type { Guard as BatchGuard } from './enqueue';
+import type { Guard as BatchGuard } from '../lifecycle/enqueue';
 import type { JobsService } from './jobs-service';
 import { buildNewJob, type JobRequest } from './new-job';
-import type { StoredPayload } from './payload-vault';
+import type { StoredPayload } from '../store/payload-vault';
 
 type JobFactoryDeps = {
   readonly engine: Pick<JobsEngine, 'enqueuer' | 'kinds' | 'queueId' | 'vault'>;

@@ -18,7 +18,7 @@ import { keys } from '../../../platform/store/keys';
 import { defineJobKind, type JobResult, type JobRun } from '../job-kind';
 import { createLane } from '../store/lane';
 import { sweepPages } from '../store/maintenance-store';
-import { OFFERS_MAX } from '../worker/offers';
+import { OFFERS_MAX } from '../lifecycle/offers';
 import { createJobsEngine } from './engine';
 import { createJobsService } from './jobs-service';
 

@@ -21,7 +21,7 @@ import { defineJobKind } from '../job-kind';
 import { createJobsEngine } from '../queue/engine';
 import { createJobFactory } from '../queue/job-factory';
 import { createJobsService, type JobsService } from '../queue/jobs-service';
-import { createPayloadVault } from '../queue/payload-vault';
+import { createPayloadVault } from '../store/payload-vault';
 import { fireDue } from './fire';
 import { startScheduler } from './scheduler';
 import { createSchedules } from './schedules';

@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
-import type { JobQueue } from '../queue/service';
+import type { JobQueue } from '../service';
 import { watchRoster } from '../store/worker-store';
 import type { WithJobsStores } from '../stores';
 import { startScheduler } from './scheduler';

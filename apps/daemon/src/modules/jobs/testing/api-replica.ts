@@ -13,11 +13,11 @@ import { fakeServices } from '../../../api/testing/fake-services';
 import type { ApiContext } from '../../../platform/rpc/init';
 import { createExternalWorkers } from '../external-workers/external-workers';
 import { createJobsEngine } from '../queue/engine';
-import type { Enqueuer } from '../queue/enqueue';
+import type { Enqueuer } from '../lifecycle/enqueue';
 import { createJobsService } from '../queue/jobs-service';
-import { createPayloadVault } from '../queue/payload-vault';
+import { createPayloadVault } from '../store/payload-vault';
 import { createQueueSettings } from '../queue/queue-settings';
-import { type JobMetricsSink, NOOP_METRICS } from '../worker/job-metrics';
+import { type JobMetricsSink, NOOP_METRICS } from '../lifecycle/job-metrics';
 
 const clusterKey = createClusterKey().key;
 const vault = createPayloadVault({ key: () => clusterKey });

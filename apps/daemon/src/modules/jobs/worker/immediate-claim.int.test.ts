@@ -16,7 +16,7 @@ import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { defineJobKind, type JobRun } from '../job-kind';
 import { createJobsEngine, type JobsEngine } from '../queue/engine';
-import type { Guard } from '../queue/enqueue';
+import type { Guard } from '../lifecycle/enqueue';
 import { changeQueue, findQueue } from '../store/queues-store';
 import { findJob, readQueues } from '../store/read-store';
 import { absent } from '../store/worker-store';

@@ -25,7 +25,7 @@ import {
 import { readLogTail } from '../store/log-store';
 import { dropProgress, type Progress, putProgress } from '../store/progress-store';
 import { type JobsEtcd, type Registration, registered } from '../store/worker-store';
-import { createBatcher } from './batcher';
+import { createBatcher } from '../store/batcher';
 import { createPendingLines, createTokenBucket, PENDING_MAX_BYTES, type PendingLines } from './log-buffer';
 
 /** How long lines are buffered, unless they fill a chunk first. */

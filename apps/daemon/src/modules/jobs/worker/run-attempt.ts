@@ -7,7 +7,7 @@ import type { JobRecord } from '@quorate/core/jobs/job-record';
 import { formatBytes, formatElapsed } from '@quorate/core/text/format';
 import { getRetryAfterMs } from '@quorate/kit/retry-after';
 import type { AnyJobKind, JobResult, JobRun } from '../job-kind';
-import { type PayloadVault, plaintextVault } from '../queue/payload-vault';
+import { type PayloadVault, plaintextVault } from '../store/payload-vault';
 import type { AttemptReport, OpenReport, Reporter } from './report';
 import type { Stopper } from './stopper';
 

@@ -2,13 +2,13 @@
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import type { AnyJobKind } from '../job-kind';
-import type { Dependents } from '../queue/dependents';
-import type { Writer } from '../queue/enqueue';
-import type { PayloadVault } from '../queue/payload-vault';
+import type { Dependents } from '../lifecycle/dependents';
+import type { Writer } from '../lifecycle/enqueue';
+import type { PayloadVault } from '../store/payload-vault';
 import type { Buckets } from '../store/expiry-buckets';
 import type { JobsEtcd, Registration } from '../store/worker-store';
-import type { JobMetricsSink } from './job-metrics';
-import type { QueueCache } from './queue-cache';
+import type { JobMetricsSink } from '../lifecycle/job-metrics';
+import type { QueueCache } from '../lifecycle/queue-cache';
 
 export type WorkerDeps = {
   readonly etcd: JobsEtcd;

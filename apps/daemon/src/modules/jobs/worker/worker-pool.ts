@@ -4,17 +4,17 @@
  */
 
 import { getPageName } from '@quorate/core/jobs/job-id';
-import { startExternalMonitor } from '../external-workers/external-monitor';
-import type { LocalWorker } from '../queue/enqueue';
-import { createIntake } from '../queue/intake';
+import { startExternalMonitor } from './external-monitor';
+import type { LocalWorker } from '../lifecycle/enqueue';
+import { createIntake } from './intake';
 import { createLane, type Lane } from '../store/lane';
 import type { AttemptOutcome } from '../store/outcome-store';
 import { getFencingToken } from '../store/worker-store';
 import { createCapacity } from './capacity';
-import type { LoadedClaim } from './claim';
-import { readySinceMs } from './job-metrics';
+import type { LoadedClaim } from '../lifecycle/claim';
+import { readySinceMs } from '../lifecycle/job-metrics';
 import { startMaintenance } from './maintenance';
-import { type ActiveClaim, createOutcomeWriter } from './outcome-writer';
+import { type ActiveClaim, createOutcomeWriter } from '../lifecycle/outcome-writer';
 import { createReporter } from './report';
 import { runAttempt, STOP } from './run-attempt';
 import { createStopper, type Stopper } from './stopper';

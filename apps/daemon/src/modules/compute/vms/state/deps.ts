@@ -4,7 +4,7 @@ import type { NodeLinks } from '@quorate/agent/client/links';
 import type { ServiceContext } from '../../../../platform/context';
 import type { FilesService } from '../../../data/files/service';
 import type { Fencing } from '../../../jobs/fencing/service';
-import type { JobQueue } from '../../../jobs/queue/service';
+import type { JobQueue } from '../../../jobs/service';
 import type { VmBackupsService } from '../../backups/service';
 import type { CatalogsService } from '../../catalogs/service';
 import type { NodesStore } from '../../definitions/node';

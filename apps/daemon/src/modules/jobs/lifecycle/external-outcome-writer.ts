@@ -22,10 +22,10 @@ import {
   readJobValues,
   registered,
 } from '../store/worker-store';
-import { createBatcher } from '../worker/batcher';
-import { loadClaim } from '../worker/claim';
-import type { JobMetricsSink } from '../worker/job-metrics';
-import type { ExternalWorker } from './external-registry';
+import { createBatcher } from '../store/batcher';
+import { loadClaim } from './claim';
+import type { JobMetricsSink } from './job-metrics';
+import type { ExternalWorker } from '../store/external-registry';
 
 export type ExternalOutcome = {
   readonly worker: ExternalWorker;

@@ -14,9 +14,9 @@ import { createBudget, type TxnBudget } from '../store/outcome-store';
 import { encodePage, fitsPage, getStorageKey, isSameHead, PAGE_CHARS, textInPage } from '../store/pages';
 import { encodeJson, joinWrites, putOpen, putReady, putWaiting } from '../store/records';
 import type { JobRef } from '../store/worker-store';
-import { createBatcher } from '../worker/batcher';
-import type { JobMetricsSink } from '../worker/job-metrics';
-import type { OutcomeBatch } from '../worker/outcome-writer';
+import { createBatcher } from '../store/batcher';
+import type { JobMetricsSink } from './job-metrics';
+import type { OutcomeBatch } from './outcome-writer';
 
 /** A validated job that has no ID yet. */
 export type NewJob = { readonly queueId: string; readonly priority: number; readonly record: JobRecord };

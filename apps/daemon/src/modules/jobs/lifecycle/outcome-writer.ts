@@ -5,7 +5,7 @@
 import { isRetryableEtcdWrite } from '@quorate/etcd/errors';
 import type { Clock } from '@quorate/kit/clock';
 import { keys } from '../../../platform/store/keys';
-import type { Limits } from '../queue/limits';
+import type { Limits } from './limits';
 import type { Lane, LaneWrite } from '../store/lane';
 import {
   type AttemptOutcome,
@@ -18,7 +18,7 @@ import {
 import { joinWrites } from '../store/records';
 import { type FoundClaim, type JobsEtcd, type Registration, registered } from '../store/worker-store';
 import type { JobMetricsSink } from './job-metrics';
-import { createLaneMutex } from './lane-mutex';
+import { createLaneMutex } from '../store/lane-mutex';
 
 /** A batch of outcomes that the writer has taken. The writer then calls either `onWritten` or `writeSeparately`. */
 export type OutcomeBatch = {

@@ -5,14 +5,14 @@
 import type { EnqueueJob, Job } from '@quorate/core/api/jobs';
 import { AppError } from '@quorate/core/errors/app-error';
 import { describeJobWait, isStranded } from '@quorate/core/jobs/waits-for';
-import type { ServiceContext } from '../../../platform/context';
-import type { ExternalWorkers } from '../external-workers/external-workers';
-import type { BatchItem } from './accept-batch';
-import type { EnqueueResult } from './accept-jobs';
-import type { JobsEngine } from './engine';
-import { mapAccepted, toItemRejection } from './item-results';
-import type { JobFactory } from './job-factory';
-import type { JobsService } from './jobs-service';
+import type { ServiceContext } from '../../platform/context';
+import type { ExternalWorkers } from './external-workers/external-workers';
+import type { BatchItem } from './queue/accept-batch';
+import type { EnqueueResult } from './queue/accept-jobs';
+import type { JobsEngine } from './queue/engine';
+import { mapAccepted, toItemRejection } from './queue/item-results';
+import type { JobFactory } from './queue/job-factory';
+import type { JobsService } from './queue/jobs-service';
 
 /** The sources of the reasons why a job cannot start. */
 export type WaitReasonSources = {

@@ -1,7 +1,7 @@
 /**
  * Sends batches over a set of lanes. Whenever a lane is free, all work that has accumulated is sent as one transaction.
  */
-import type { Lane } from '../store/lane';
+import type { Lane } from './lane';
 
 export type Batcher = {
   /** Signals that there may be new work. Work from the same event loop iteration is batched together. */

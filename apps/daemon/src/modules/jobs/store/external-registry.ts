@@ -13,8 +13,8 @@ import { randomHex } from '@quorate/kit/ids';
 import type { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
-import { readOrNull, workerCodec } from '../store/records';
-import { changeWorker, type JobsEtcd, type Registration, readClaims, registerWorker } from '../store/worker-store';
+import { readOrNull, workerCodec } from './records';
+import { changeWorker, type JobsEtcd, type Registration, readClaims, registerWorker } from './worker-store';
 
 /** The maximum number of job kinds that are stored per worker. The most recently requested kinds are kept. */
 const KINDS_MAX = 256;

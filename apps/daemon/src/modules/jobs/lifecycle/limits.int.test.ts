@@ -14,9 +14,9 @@ import { defineJobKind, type JobRun } from '../job-kind';
 import { changeQueue, ensureQueue, findQueue, type QueueRules } from '../store/queues-store';
 import { readQueues } from '../store/read-store';
 import { waitForWorkers } from '../testing/wait-for-workers';
-import { createJobsEngine } from './engine';
-import { createJobsService } from './jobs-service';
-import { createQueueSettings } from './queue-settings';
+import { createJobsEngine } from '../queue/engine';
+import { createJobsService } from '../queue/jobs-service';
+import { createQueueSettings } from '../queue/queue-settings';
 
 const NEVER = new AbortController().signal;
 const poll = { timeout: 30_000, interval: 20 };

@@ -7,7 +7,7 @@ import type { Clock } from '@quorate/kit/clock';
 import { isLearnerRejection } from '@quorate/kit/failure-log';
 import type { Logger } from '@quorate/kit/logger';
 import type { FenceOffset } from '../fencing/store';
-import { createLimits } from '../queue/limits';
+import { createLimits } from './limits';
 import { watchCancelRequests } from '../store/changes-store';
 import { watchFreed } from '../store/limits-store';
 import { watchClaimable } from '../store/open-store';

@@ -2,7 +2,7 @@ import { systemClock } from '@quorate/kit/clock';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { KnownQueue } from '../store/queues-store';
-import { readySinceMs } from '../worker/job-metrics';
+import { readySinceMs } from './job-metrics';
 import { admitWithin, createLimits } from './limits';
 
 const NEVER = new AbortController().signal;

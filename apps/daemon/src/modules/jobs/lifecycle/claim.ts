@@ -8,7 +8,7 @@ import { isRetryableEtcdWrite } from '@quorate/etcd/errors';
 import { createBackoff } from '@quorate/kit/backoff';
 import type { Clock } from '@quorate/kit/clock';
 import { keys } from '../../../platform/store/keys';
-import type { Admission } from '../queue/limits';
+import type { Admission } from './limits';
 import type { Lane } from '../store/lane';
 import { getEntryJobs, takeFromEntries } from '../store/open-store';
 import { createLoader, getStorageKey, type LoadedJob } from '../store/pages';

@@ -7,12 +7,12 @@ import { isLocalClass } from '@quorate/core/jobs/job-class';
 import { createLane, type Lane } from '../store/lane';
 import { toJobClass } from '../store/queues-store';
 import { registered } from '../store/worker-store';
-import { createBatcher } from '../worker/batcher';
-import type { WorkerCapacity } from '../worker/capacity';
-import { createClaim, type LoadedClaim, newClaim } from '../worker/claim';
-import { HEAD_START_MS, type Picked, type PickOptions, pickJobs } from '../worker/pick-jobs';
-import type { WorkerDeps, WorkerSession } from '../worker/worker-deps';
-import type { LocalWorker } from './enqueue';
+import { createBatcher } from '../store/batcher';
+import type { WorkerCapacity } from './capacity';
+import { createClaim, type LoadedClaim, newClaim } from '../lifecycle/claim';
+import { HEAD_START_MS, type Picked, type PickOptions, pickJobs } from '../lifecycle/pick-jobs';
+import type { WorkerDeps, WorkerSession } from './worker-deps';
+import type { LocalWorker } from '../lifecycle/enqueue';
 
 /** The delay between tries while the etcd database is full. */
 const NO_SPACE_DELAY_MS = 1_000;

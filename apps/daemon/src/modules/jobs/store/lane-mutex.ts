@@ -1,6 +1,6 @@
 /** Lets several callers share lanes, which allow only one transaction in flight at a time. */
 import { AppError } from '@quorate/core/errors/app-error';
-import type { Lane } from '../store/lane';
+import type { Lane } from './lane';
 
 /** Creates a mutex for a lane. The returned function runs each caller's work in order. */
 export const createLaneMutex = (lane: Lane) => {

@@ -16,8 +16,8 @@ import { createBuckets } from '../store/expiry-buckets';
 import { createLane } from '../store/lane';
 import { findJob } from '../store/read-store';
 import { joinWrites, putFinished } from '../store/records';
-import { createJobsEngine } from './engine';
-import { createJobsService, type JobsService } from './jobs-service';
+import { createJobsEngine } from '../queue/engine';
+import { createJobsService, type JobsService } from '../queue/jobs-service';
 
 const NEVER = new AbortController().signal;
 const poll = { timeout: 15_000, interval: 20 };
