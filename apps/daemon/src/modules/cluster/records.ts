@@ -14,7 +14,7 @@ import { RecoveryKitRecordSchema } from './certificates/recovery-kit-store';
 import { RevocationSchema } from './certificates/revocations-store';
 import { CorruptMemberRecordSchema } from './corruption/store';
 import { JoinTokenRecordSchema } from './join/tokens-store';
-import { ReplicaRecordSchema } from './membership/replicas-store';
+import { ReplicaRecordSchema } from './definitions/replica';
 
 /** The decoders of the records that the cluster module stores, by record kind. */
 export const clusterRecords = {

@@ -7,7 +7,7 @@ import { diagnosticsRouter } from './diagnostics/router';
 import type { Readiness } from './health/readiness';
 import { hostRouter } from './join/host-router';
 import { joinTokensRouter } from './join/tokens-router';
-import { clusterRouter } from './membership/router';
+import { clusterRouter } from './router';
 import { metricsRouter } from './metrics/router';
 import { settingsRouter } from './settings/router';
 import { upgradeRouter } from './upgrade/router';

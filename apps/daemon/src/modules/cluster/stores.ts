@@ -5,12 +5,12 @@ import { createClusterKeyStore } from './certificates/cluster-key-store';
 import { createRecoveryKitStore } from './certificates/recovery-kit-store';
 import { createRevocationsStore } from './certificates/revocations-store';
 import { createMaintenanceStore } from './database/store';
-import { createDutiesStore } from './duties/store';
+import { createDutiesStore } from './definitions/duties';
 import { createJoinsStore } from './join/store';
 import { createJoinTokensStore } from './join/tokens-store';
 import { createRejoinsStore } from './membership/rejoins-store';
 import { createRemovalsStore } from './membership/removals-store';
-import { createReplicasStore } from './membership/replicas-store';
+import { createReplicasStore } from './definitions/replica';
 import { createSuspensionStore } from './suspension/store';
 
 /** Creates the stores that several features share. A feature creates a store that only it uses. */

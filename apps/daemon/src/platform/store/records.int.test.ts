@@ -5,7 +5,7 @@ import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-e
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { createCaStore } from '../../modules/cluster/certificates/ca-store';
-import { createReplicasStore, type ReplicaRecord } from '../../modules/cluster/membership/replicas-store';
+import { createReplicasStore, type ReplicaRecord } from '../../modules/cluster/definitions/replica';
 import { keys } from './keys';
 import { createRecords } from './records';
 

@@ -21,7 +21,7 @@ import {
 } from '../../../modules/cluster/health/testing/fake-facts';
 import { makeJoiner } from '../../../modules/cluster/join/testing/join-fixtures';
 import { previewMemberRemoval } from '../../../modules/cluster/membership/removal';
-import type { ClusterApi } from '../../../modules/cluster/membership/router';
+import type { ClusterApi } from '../../../modules/cluster/router';
 
 /** The name of the fake replica. */
 export const SELF = 'quorate-0';

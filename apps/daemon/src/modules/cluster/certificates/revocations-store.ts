@@ -9,7 +9,7 @@ import { z } from 'zod';
 import { keys, keysForKind } from '../../../platform/store/keys';
 import { createCodec, createRecords, type ReadOptions, type RecordsEtcd } from '../../../platform/store/records';
 import { type CommitOptions, commit, grantLease } from '../../../platform/store/txn';
-import { ReplicaRecordSchema } from '../membership/replicas-store';
+import { ReplicaRecordSchema } from '../definitions/replica';
 
 /** How long a revocation is kept. Leaf certificates are valid for at most a year. */
 export const REVOCATION_TTL_MS = 400 * 86_400_000;

@@ -2,7 +2,7 @@ import type { EtcdClient } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { withMemberNames } from './member-names';
-import { createReplicasStore } from './replicas-store';
+import { createReplicasStore } from '../definitions/replica';
 
 let etcd: TestEtcd;
 beforeAll(async () => {

@@ -4,8 +4,8 @@
  * callers can still be looked up by name. etcd also does not know which learners are standbys.
  */
 import type { EtcdClient } from '@quorate/etcd/api';
-import { createDutiesStore } from '../duties/store';
-import { createReplicasStore } from './replicas-store';
+import { createDutiesStore } from '../definitions/duties';
+import { createReplicasStore } from '../definitions/replica';
 
 /** Wraps an etcd client so that `memberList` fills in missing voter names and sets `isStandby` on standbys. */
 export const withMemberNames = (etcd: EtcdClient): EtcdClient => {

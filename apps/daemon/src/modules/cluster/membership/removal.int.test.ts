@@ -15,7 +15,7 @@ import { type FinalizeDeps, finalizeRemovals } from './finalize-removals';
 import { transferLeadership } from './leadership';
 import { previewMemberRemoval, type RemovalDeps, removeMember } from './removal';
 import { createRemovalsStore } from './removals-store';
-import { createReplicasStore } from './replicas-store';
+import { createReplicasStore } from '../definitions/replica';
 import { type GrowingCluster, NEVER_ABORTED, startGrowingCluster } from './testing/growing-cluster';
 
 /** Builds a member as the health observer would report it. */

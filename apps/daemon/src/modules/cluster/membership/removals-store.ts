@@ -7,7 +7,7 @@ import { keys } from '../../../platform/store/keys';
 import { createRecords, type ReadOptions, type RecordsEtcd, type Stored } from '../../../platform/store/records';
 import { type CommitOptions, commit, grantLease } from '../../../platform/store/txn';
 import { buildRevokeMemberOps } from '../certificates/revocations-store';
-import { FORMER_URL_RETENTION_MS } from './replicas-store';
+import { FORMER_URL_RETENTION_MS } from '../definitions/replica';
 
 /** A removal in progress, with the event to record once the member is gone. */
 const RemovalRecordSchema = z.object({

@@ -15,7 +15,7 @@ import { pathToKey } from '../../../platform/store/walk-records';
 import { credentialsCodec, userCodec } from '../../access/definitions/user';
 import { type CaRecord, CaRecordSchema } from '../certificates/ca-store';
 import { type ClusterKeyRecord, ClusterKeyRecordSchema } from '../certificates/cluster-key-store';
-import { ReplicaRecordSchema } from '../membership/replicas-store';
+import { ReplicaRecordSchema } from '../definitions/replica';
 import { createSuspensionStore } from '../suspension/store';
 
 /** The highest Unicode code point. Appended to a prefix, it sorts after every key with that prefix. */

@@ -18,7 +18,7 @@ import type { ClusterCa } from '@quorate/pki/types';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createCaStore } from '../certificates/ca-store';
 import { createClusterKeyStore } from '../certificates/cluster-key-store';
-import { createReplicasStore } from '../membership/replicas-store';
+import { createReplicasStore } from '../definitions/replica';
 import { type FreshRestoreDeps, finishRestore, hasData, type RestorePaths, restoreFresh } from './fresh-restore';
 import { readIdentity, writeIdentity } from './identity';
 import type { KitKeys } from './kit-keys';

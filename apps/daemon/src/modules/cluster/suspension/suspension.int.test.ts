@@ -11,7 +11,7 @@ import { createExternalGate } from '@quorate/kit/external-gate';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
-import { createReplicasStore } from '../membership/replicas-store';
+import { createReplicasStore } from '../definitions/replica';
 import { createSuspensionStore } from './store';
 import { createSuspensionService } from './suspension';
 

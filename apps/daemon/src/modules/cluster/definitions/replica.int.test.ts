@@ -7,7 +7,7 @@ import {
   FORMER_URL_RETENTION_MS,
   listFormerPublicUrls,
   type ReplicaRecord,
-} from './replicas-store';
+} from './replica';
 
 let server: TestEtcd;
 beforeAll(async () => {

@@ -29,7 +29,7 @@ import { isAppError } from '@quorate/core/errors/app-error';
 import { lazyPerKey } from '@quorate/kit/lazy';
 import { type TrackedEnvelope, tracked } from '@trpc/server';
 import { z } from 'zod';
-import { t } from '../../../platform/rpc/init';
+import { t } from '../../platform/rpc/init';
 import {
   adminProcedure,
   admissionProcedure,
@@ -37,15 +37,15 @@ import {
   operatorProcedure,
   toMutationContext,
   viewerProcedure,
-} from '../../../platform/rpc/procedures';
-import { streamUntil } from '../../../platform/rpc/stream';
-import type { CorruptionService } from '../corruption/service';
-import { dutiesProcedures } from '../duties/router';
-import type { RemoteJoins } from '../join/remote-join';
-import type { SuspensionService } from '../suspension/suspension';
-import type { Rejoins } from './rejoins';
-import type { MembershipService } from './service';
-import type { ClusterView } from './view';
+} from '../../platform/rpc/procedures';
+import { streamUntil } from '../../platform/rpc/stream';
+import type { CorruptionService } from './corruption/service';
+import { dutiesProcedures } from './duties/router';
+import type { RemoteJoins } from './join/remote-join';
+import type { SuspensionService } from './suspension/suspension';
+import type { Rejoins } from './membership/rejoins';
+import type { MembershipService } from './membership/service';
+import type { ClusterView } from './membership/view';
 
 /** The cluster operations that the API procedures call. */
 export type ClusterApi = ClusterView &
@@ -57,7 +57,7 @@ export type ClusterApi = ClusterView &
     readonly takeOver: SuspensionService['takeOver'];
   };
 
-declare module '../../../platform/rpc/services' {
+declare module '../../platform/rpc/services' {
   interface ApiServices {
     readonly cluster: ClusterApi;
     /** Asks remote hosts to join this cluster. */
