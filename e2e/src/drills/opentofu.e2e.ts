@@ -17,7 +17,7 @@ import {
   openWorkspace,
   PROVIDER_DIR,
   runBuildScript,
-} from '../harness/opentofu';
+} from './opentofu-commands';
 import { canRunOverlay } from '../harness/overlay-requirements';
 import { repoRoot } from '../harness/paths';
 import { describeExit } from '../harness/replica-process';

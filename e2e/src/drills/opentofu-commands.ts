@@ -3,8 +3,8 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { findCommand, readDocumentedCommands } from '../documents/commands';
-import { childEnv, repoRoot } from './paths';
-import { expectSuccess, runCommand } from './run-command';
+import { childEnv, repoRoot } from '../harness/paths';
+import { expectSuccess, runCommand } from '../harness/run-command';
 
 type Env = Readonly<Record<string, string>>;
 /** A line of OpenTofu's output with `-json`. */
