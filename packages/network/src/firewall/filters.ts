@@ -5,7 +5,6 @@ import { toAppError } from '@quorate/core/errors/app-error';
 import type { Host } from '../host';
 import type { Namespace } from '../layout';
 import type { DesiredState, Failure } from '../protocol';
-import { withRestrictedPorts } from '../proxy/host-ports';
 import { detectConnectionLimit } from './connection-limit';
 import { createRuleset, type Ruleset } from './ruleset';
 import type { Table } from './syntax';
@@ -17,6 +16,7 @@ import {
   renderTransitTables,
 } from './tables';
 import { detectTracking, type Tracking } from './tracking';
+import { isIPv4 } from 'node:net';
 
 const MAX_DELETE_ATTEMPTS = 10;
 const NO_TRACKING = 'security groups require the kernel module nf_conntrack_bridge or br_netfilter';
@@ -131,4 +131,24 @@ export const createFilters = (host: Host) => {
       return failures;
     },
   };
+};
+
+/**
+ * Returns the protected endpoints together with the published ports that have allowed sources. NAT gives a guest's
+ * traffic the address of its node, which may be an allowed source, so guests must not reach these ports on any node.
+ */
+const withRestrictedPorts = ({
+  cluster,
+  protectedEndpoints,
+}: DesiredState): DesiredState['protectedEndpoints'] => {
+  const restricted = (cluster?.overlays ?? [])
+    .flatMap(({ balancers }) => balancers.flatMap(({ published }) => published ?? []))
+    .filter(({ allowedSources }) => allowedSources.length > 0);
+  if (cluster === null || restricted.length === 0) return protectedEndpoints;
+  const hosts = new Set([
+    ...protectedEndpoints.flatMap((endpoints) => (endpoints.service === 'cluster' ? endpoints.hosts : [])),
+    ...cluster.peers.map(({ endpoint }) => endpoint.host).filter((host) => isIPv4(host)),
+    ...restricted.flatMap(({ virtualIps = [] }) => virtualIps),
+  ]);
+  return [...protectedEndpoints, { service: 'cluster', hosts: [...hosts], ports: restricted.map(({ port }) => port) }];
 };

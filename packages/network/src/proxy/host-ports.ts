@@ -1,6 +1,6 @@
 /** Lists and checks the host ports that port forwards and load balancers use. */
 import { once } from 'node:events';
-import { createServer, isIPv4 } from 'node:net';
+import { createServer } from 'node:net';
 import type { Forward } from '@quorate/core/compute/vm';
 import type { DesiredState } from '../protocol';
 
@@ -34,24 +34,4 @@ export const probeTcpPort = async (address: string, port: number): Promise<strin
   } finally {
     await new Promise((resolve) => server.close(resolve));
   }
-};
-
-/**
- * Returns the protected endpoints together with the published ports that have allowed sources. NAT gives a guest's
- * traffic the address of its node, which may be an allowed source, so guests must not reach these ports on any node.
- */
-export const withRestrictedPorts = ({
-  cluster,
-  protectedEndpoints,
-}: DesiredState): DesiredState['protectedEndpoints'] => {
-  const restricted = (cluster?.overlays ?? [])
-    .flatMap(({ balancers }) => balancers.flatMap(({ published }) => published ?? []))
-    .filter(({ allowedSources }) => allowedSources.length > 0);
-  if (cluster === null || restricted.length === 0) return protectedEndpoints;
-  const hosts = new Set([
-    ...protectedEndpoints.flatMap((endpoints) => (endpoints.service === 'cluster' ? endpoints.hosts : [])),
-    ...cluster.peers.map(({ endpoint }) => endpoint.host).filter((host) => isIPv4(host)),
-    ...restricted.flatMap(({ virtualIps = [] }) => virtualIps),
-  ]);
-  return [...protectedEndpoints, { service: 'cluster', hosts: [...hosts], ports: restricted.map(({ port }) => port) }];
 };
