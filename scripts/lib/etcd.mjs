@@ -15,7 +15,7 @@ import { SetupProblem } from './problem.mjs';
  * those bugs should not affect tests and benchmarks.
  */
 const { version: minimum } = JSON.parse(
-  readFileSync(join(root, 'packages/core/src/health/recommended-etcd.json'), 'utf8'),
+  readFileSync(join(root, 'packages/core/src/cluster/recommended-etcd.json'), 'utf8'),
 );
 
 /** The next Debian release, whose etcd is new enough. Its packages also run on the two previous releases. */

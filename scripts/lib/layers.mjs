@@ -87,7 +87,6 @@ export function locate(path) {
 
 /** The directories whose folders still import each other. Do not add to this list. */
 const UNORDERED_DIRECTORIES = [
-  'packages/core/src',
 ];
 
 /**

@@ -6,7 +6,8 @@
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { type Snapshot, SnapshotOutputSchema } from '@quorate/core/api/backups';
+import { SnapshotOutputSchema } from '@quorate/core/api/backups';
+import type { Snapshot } from '@quorate/core/backup/reports';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type ObjectStore, startObjectStore } from '../harness/object-store';
 import { expectStatus } from '../harness/operator';

@@ -1,7 +1,7 @@
 // Prints the progress of a replica's join while the lab starts.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { JoinProgress } from '@quorate/core/join/saga';
+import type { JoinProgress } from '@quorate/core/cluster/join-saga';
 import type { Cluster } from '../harness/cluster';
 import type { Replica } from '../harness/replica';
 

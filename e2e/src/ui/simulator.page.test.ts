@@ -1,7 +1,7 @@
 /** Tests the failure simulator against a fake replica: in Chromium, through the REST API and with the CLI. */
 
 import { expect, type Locator, type Page } from '@playwright/test';
-import { SimulateOutputSchema } from '@quorate/core/api/cluster';
+import { SimulateOutputSchema } from '@quorate/core/cluster/reports';
 import { saveScreenshot } from '../harness/browser';
 import { parseJsonBody } from '../harness/http';
 import { expectSuccess } from '../harness/run-command';

@@ -4,7 +4,7 @@
  */
 import { basename } from 'node:path';
 import { toMinorVersion } from '@quorate/core/cluster/etcd-change';
-import { compareNatural } from '@quorate/core/cluster/natural-order';
+import { compareNatural } from '@quorate/core/text/natural-order';
 import { AppError } from '@quorate/core/errors/app-error';
 import { readBuckets } from './database-file';
 import { databaseFilePath } from './etcd-data';

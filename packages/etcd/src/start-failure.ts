@@ -4,7 +4,7 @@
  */
 
 import { MIN_RECOMMENDED_ETCD } from '@quorate/core/cluster/etcd-change';
-import { formatDuration } from '@quorate/core/config/duration';
+import { formatDuration } from '@quorate/core/text/duration';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
 import type { EtcdExit } from './api';

@@ -1,5 +1,5 @@
 import { isIP } from 'node:net';
-import { formatAddress } from '@quorate/core/config/address';
+import { formatAddress } from '@quorate/core/text/address';
 import { describe, expect, it } from 'vitest';
 import {
   type HostAddress,

@@ -6,7 +6,7 @@
 
 import { timingSafeEqual } from 'node:crypto';
 import net from 'node:net';
-import { formatAddress } from '@quorate/core/config/address';
+import { formatAddress } from '@quorate/core/text/address';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { SocketFailure } from '@quorate/kit/socket-failure';
 import { bindableHost } from './bindable';

@@ -10,7 +10,7 @@ import https from 'node:https';
 import { Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { S3Client } from '@aws-sdk/client-s3';
-import { canonicalAddress, isLoopbackHost } from '@quorate/core/config/address';
+import { canonicalAddress, isLoopbackHost } from '@quorate/core/text/address';
 import { AppError } from '@quorate/core/errors/app-error';
 import { systemClock } from '@quorate/kit/clock';
 import type { ExternalPass } from '@quorate/kit/external-gate';

@@ -2,7 +2,7 @@
 
 import { readdir, readFile, readlink } from 'node:fs/promises';
 import { isIP } from 'node:net';
-import { ipv6FromHex } from '@quorate/core/config/address';
+import { ipv6FromHex } from '@quorate/core/text/address';
 import type { Endpoint } from './addresses';
 
 /** The address and port of one end of a TCP connection. */

@@ -1,4 +1,4 @@
-import { formatAddress } from '@quorate/core/config/address';
+import { formatAddress } from '@quorate/core/text/address';
 import { AppError } from '@quorate/core/errors/app-error';
 import { percentile } from './percentile';
 import { probeTcp } from './tcp';

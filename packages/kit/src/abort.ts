@@ -2,7 +2,7 @@
  * Helpers for cancellation with AbortSignal. Each helper removes its abort listener when the wait ends, so the helpers
  * are safe to use with long-lived signals.
  */
-import { formatDuration } from '@quorate/core/config/duration';
+import { formatDuration } from '@quorate/core/text/duration';
 
 /** Returns true if the error or one of its causes is an AbortError, which means that the work was canceled. */
 export const isAbort = (error: unknown): boolean => hasName(error, 'AbortError');

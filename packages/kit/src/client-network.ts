@@ -1,4 +1,4 @@
-import { canonicalAddress, parseAddress } from '@quorate/core/config/address';
+import { canonicalAddress, parseAddress } from '@quorate/core/text/address';
 
 /**
  * Returns the key under which rate limits count a client. The key is the IPv4 address, or the /64 prefix of an IPv6

@@ -1,6 +1,6 @@
 // Orderly shutdown. Startup code registers a cleanup step for each resource, and shutdown runs the steps in reverse.
 
-import { formatDuration } from '@quorate/core/config/duration';
+import { formatDuration } from '@quorate/core/text/duration';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type Clock, systemClock } from './clock';
 

@@ -1,7 +1,7 @@
 // Runs short-lived external commands with a timeout and bounded output.
 
 import { spawn } from 'node:child_process';
-import { formatDuration } from '@quorate/core/config/duration';
+import { formatDuration } from '@quorate/core/text/duration';
 import { AppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from './abort';
 

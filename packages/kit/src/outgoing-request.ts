@@ -8,7 +8,7 @@ import { createHmac } from 'node:crypto';
 import type { LookupAddress } from 'node:dns';
 import { lookup } from 'node:dns/promises';
 import { isIP, type LookupFunction } from 'node:net';
-import { withoutBrackets } from '@quorate/core/config/address';
+import { withoutBrackets } from '@quorate/core/text/address';
 import { AppError } from '@quorate/core/errors/app-error';
 import { raceAbort, withTimeout } from './abort';
 import { isLocalAddress } from './address-guard';

@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { checkServerIdentity, type PeerCertificate } from 'node:tls';
-import { canonicalAddress } from '@quorate/core/config/address';
+import { canonicalAddress } from '@quorate/core/text/address';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { HttpsProxyAgent } from 'https-proxy-agent';
 import { isAbort } from './abort';

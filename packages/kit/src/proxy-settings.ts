@@ -4,7 +4,7 @@
  * precedence, as in curl. Traffic inside the cluster never uses these settings.
  */
 import { BlockList, isIP, isIPv6 } from 'node:net';
-import { canonicalAddress, isLoopbackHost, parseAddress } from '@quorate/core/config/address';
+import { canonicalAddress, isLoopbackHost, parseAddress } from '@quorate/core/text/address';
 import { AppError } from '@quorate/core/errors/app-error';
 
 type Variables = Readonly<Record<string, string | undefined>>;

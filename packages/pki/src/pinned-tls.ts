@@ -13,7 +13,7 @@ import https from 'node:https';
 import { isIP } from 'node:net';
 import tls from 'node:tls';
 import { CA_SUCCESSOR_PATH, CaSuccessorOutputSchema } from '@quorate/core/api/ca-rotation';
-import { formatAddress } from '@quorate/core/config/address';
+import { formatAddress } from '@quorate/core/text/address';
 import { AppError } from '@quorate/core/errors/app-error';
 import { CLOCK_FAIL_MS } from '@quorate/core/join/checks';
 import { formatTime } from '@quorate/core/text/format';

@@ -8,7 +8,7 @@ import { createHash } from 'node:crypto';
 import { dirname, join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { addAbortSignal } from 'node:stream';
-import type { ImageFormat } from '@quorate/core/api/images';
+import type { ImageFormat } from '@quorate/core/compute/image';
 import {
   baseImageName,
   type ImportedImage,

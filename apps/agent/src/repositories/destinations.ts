@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import type { RepositoryDestination } from '@quorate/core/compute/repository-calls';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { assertNever } from '@quorate/core/errors/assert-never';
-import { getLowSpaceThreshold } from '@quorate/core/health/disk';
+import { getLowSpaceThreshold } from '@quorate/core/cluster/disk';
 import { openObjectStore } from '@quorate/host/object-store';
 import { raceAbort } from '@quorate/kit/abort';
 import type { ExternalPass } from '@quorate/kit/external-gate';

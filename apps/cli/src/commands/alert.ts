@@ -1,6 +1,6 @@
 // Implements `quorate alert`, which lists and mutes alerts and manages the channels that receive notifications.
 
-import { CHANNEL_KINDS, type Channel, type ChannelKind } from '@quorate/core/alerts/channel';
+import { type Channel, CHANNEL_KINDS, type ChannelKind } from '@quorate/core/api/alert-channels';
 import {
   type AlertsOutput,
   AlertsOutputSchema,

@@ -4,12 +4,8 @@ import { createReadStream, createWriteStream } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import {
-  ListAuditInputSchema,
-  ListAuditOutputSchema,
-  type VerifyAuditOutput,
-  VerifyAuditOutputSchema,
-} from '@quorate/core/api/audit';
+import { ListAuditInputSchema, ListAuditOutputSchema } from '@quorate/core/api/audit';
+import { type VerifyAuditOutput, VerifyAuditOutputSchema } from '@quorate/core/audit/chain';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { describeIssue } from '@quorate/core/text/validation';
 import { Command, Option } from 'commander';

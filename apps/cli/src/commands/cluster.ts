@@ -2,9 +2,9 @@
 // imports the others.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { SimulateOutputSchema } from '@quorate/core/api/cluster';
+import { SimulateOutputSchema } from '@quorate/core/cluster/reports';
 import { DatabaseUsageSchema, type DefragmentStatus, DefragmentStatusSchema } from '@quorate/core/api/database';
-import { NodeFailureSchema } from '@quorate/core/api/placement';
+import { NodeFailureSchema } from '@quorate/core/compute/placement-reports';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import { Command } from 'commander';

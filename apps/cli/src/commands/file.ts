@@ -16,7 +16,7 @@ import {
   StoredFileSchema,
 } from '@quorate/core/api/files';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { describeCopies } from '@quorate/core/files/describe-copies';
+import { describeCopies } from '@quorate/core/descriptions/file-copies';
 import { systemClock } from '@quorate/kit/clock';
 import { hashFile, hashStream } from '@quorate/kit/hash-file';
 import type { QuorateClient } from '../client';

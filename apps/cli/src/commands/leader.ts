@@ -1,6 +1,7 @@
 // Implements `quorate cluster leader`, which shows the etcd leader and transfers leadership to another voter.
 
-import { LeadershipPreviewSchema, TransferLeadershipOutputSchema } from '@quorate/core/api/cluster';
+import { TransferLeadershipOutputSchema } from '@quorate/core/api/cluster';
+import { LeadershipPreviewSchema } from '@quorate/core/cluster/reports';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatLeadership, formatLeadershipTransfer } from '../view/leadership';
 import { type CommandFactory, confirm, defineCommand, findMember, printResult } from './command';

@@ -10,7 +10,7 @@ import {
   PlanManifestInputSchema,
   type PlannedResource,
 } from '@quorate/core/api/manifests';
-import { parseDurationMs } from '@quorate/core/config/duration';
+import { parseDurationMs } from '@quorate/core/text/duration';
 import { AppError } from '@quorate/core/errors/app-error';
 import { toFullName } from '@quorate/core/resources/names';
 import type { Command } from 'commander';

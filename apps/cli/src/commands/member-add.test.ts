@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { AdoptState } from '@quorate/core/api/adopt';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { JoinCheck } from '@quorate/core/join/saga';
+import type { JoinCheck } from '@quorate/core/cluster/join-saga';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
 import { type FakeServices, fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import { silentLogger } from '@quorate/kit/logger';

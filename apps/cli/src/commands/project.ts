@@ -1,6 +1,7 @@
 // Implements `quorate project`.
 
-import { ALLOW_ALL, type ProjectSpec, projectKind, UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/api/projects';
+import { projectKind } from '@quorate/core/api/projects';
+import { ALLOW_ALL, type ProjectSpec, UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/compute/project';
 import { AppError } from '@quorate/core/errors/app-error';
 import { toSize } from '@quorate/core/resources/size';
 import type { Command } from 'commander';

@@ -2,7 +2,7 @@
 
 import { ListQueuesOutputSchema, type Queue, QueueSchema } from '@quorate/core/api/jobs';
 import { ChangeQueueInputSchema, type DrainQueueOutput, DrainQueueOutputSchema } from '@quorate/core/api/queues';
-import { parseDurationMs } from '@quorate/core/config/duration';
+import { parseDurationMs } from '@quorate/core/text/duration';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { QuorateClient } from '../client';
 import { count } from '../view/format';

@@ -8,7 +8,7 @@ import {
   ScheduleInputSchema,
   ScheduleOutputSchema,
 } from '@quorate/core/api/schedules';
-import { formatDuration } from '@quorate/core/config/duration';
+import { formatDuration } from '@quorate/core/text/duration';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { Option } from 'commander';
 import type { z } from 'zod';

@@ -9,7 +9,7 @@ import {
   type VmBackupPolicySpec,
   vmBackupPolicyKind,
 } from '@quorate/core/api/vm-backup-policies';
-import { describePolicyRetention, describePolicyRun } from '@quorate/core/compute/describe-backup-policy';
+import { describePolicyRetention, describePolicyRun } from '@quorate/core/descriptions/vm-backup-policy';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type Command, Option } from 'commander';
 import type { Session } from '../session';

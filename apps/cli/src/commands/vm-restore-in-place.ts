@@ -2,7 +2,7 @@
 
 import { VmBackupSchema } from '@quorate/core/api/vm-backups';
 import { RestoreInPlacePlanSchema } from '@quorate/core/api/vm-restore-in-place';
-import { describeDiskChange } from '@quorate/core/compute/describe-disk-change';
+import { describeDiskChange } from '@quorate/core/descriptions/disk-change';
 import { AppError } from '@quorate/core/errors/app-error';
 import { Option } from 'commander';
 import type { Session } from '../session';

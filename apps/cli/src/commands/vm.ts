@@ -13,7 +13,7 @@ import { describeRelay } from '@quorate/core/compute/migration-report';
 import { type VmState, VmStateSchema } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatElapsed } from '@quorate/core/text/format';
-import { listVmDisks } from '@quorate/core/text/vm-disks';
+import { listVmDisks } from '@quorate/core/descriptions/vm-disks';
 import { Option } from 'commander';
 import { formatBytes } from '../view/format';
 import { formatSelected } from '../view/labels';

@@ -1,7 +1,7 @@
 // Formats the text output of `quorate cluster member add`, which adopts a running host as a replica.
 
 import type { AdoptState } from '@quorate/core/api/adopt';
-import type { JoinCheck } from '@quorate/core/join/saga';
+import type { JoinCheck } from '@quorate/core/cluster/join-saga';
 import { formatJoinLine } from './members';
 import { sanitizeLine } from './table';
 

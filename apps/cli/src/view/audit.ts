@@ -1,6 +1,8 @@
 // Formats the text output of `quorate audit`.
 
-import type { AuditEntry, ListAuditOutput, VerifyAuditOutput } from '@quorate/core/api/audit';
+import type { ListAuditOutput } from '@quorate/core/api/audit';
+import type { VerifyAuditOutput } from '@quorate/core/audit/chain';
+import type { AuditEntry } from '@quorate/core/audit/entry';
 import { formatTime } from '@quorate/core/text/format';
 import { formatTable } from './table';
 

@@ -1,6 +1,6 @@
 // Formats the text output of `quorate cluster leader`.
 
-import type { LeadershipPreview } from '@quorate/core/api/cluster';
+import type { LeadershipPreview } from '@quorate/core/cluster/reports';
 import { formatQuorumLine } from './members';
 import { formatTable, sanitizeLine } from './table';
 

@@ -1,11 +1,6 @@
 /** Formats the output of `vm explain`, `cluster rebalance` and `cluster simulate`. */
-import type {
-  ExplainVmOutput,
-  NodeFailure,
-  NodeVerdict,
-  RebalancePlan,
-  VmFailureOutcome,
-} from '@quorate/core/api/placement';
+import type { ExplainVmOutput, NodeVerdict } from '@quorate/core/api/placement';
+import type { NodeFailure, RebalancePlan, VmFailureOutcome } from '@quorate/core/compute/placement-reports';
 import { formatBytes } from './format';
 import { type DisplayOptions, formatTable, sanitizeLine } from './table';
 

@@ -1,5 +1,6 @@
 /** Formats projects for `quorate project`. */
-import { ALLOW_ALL, type Project, type ProjectUsage, toQuotaLimits } from '@quorate/core/api/projects';
+import type { Project } from '@quorate/core/api/projects';
+import { ALLOW_ALL, type ProjectUsage, toQuotaLimits } from '@quorate/core/compute/project';
 import { formatQuotaAmount } from '@quorate/core/compute/project-limits';
 import { pluralize } from '@quorate/core/text/format';
 import { formatLabels, getLabelLines, NAME_COLUMN } from './labels';

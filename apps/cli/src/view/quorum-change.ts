@@ -1,7 +1,7 @@
 // Formats previews of membership changes and simulated failures. Each preview compares the quorum before and after.
 
-import type { QuorumReport, RemovalPreview, SimulateOutput } from '@quorate/core/api/cluster';
-import type { Safety } from '@quorate/core/api/member-operations';
+import type { QuorumReport, RemovalPreview, SimulateOutput } from '@quorate/core/cluster/reports';
+import type { Safety } from '@quorate/core/health/safety';
 import type { Member } from '@quorate/core/cluster/member';
 import { formatTable, sanitizeLine } from './table';
 

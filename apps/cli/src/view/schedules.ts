@@ -1,7 +1,7 @@
 // Formats the text output of `quorate schedule`.
 
 import type { ListSchedulesOutputSchema, Schedule } from '@quorate/core/api/schedules';
-import { formatDuration } from '@quorate/core/config/duration';
+import { formatDuration } from '@quorate/core/text/duration';
 import type { z } from 'zod';
 import { formatTimeAgo, formatTimestamp, formatTimeUntil } from './format';
 import { formatKeyValues, formatTable, sanitizeLine } from './table';

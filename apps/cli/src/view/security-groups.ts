@@ -1,6 +1,7 @@
 // Formats security groups and the explanation of a connection.
 
-import type { ConnectionExplanation, ExplainStep, SecurityGroup } from '@quorate/core/api/security-groups';
+import type { SecurityGroup } from '@quorate/core/api/security-groups';
+import type { ConnectionExplanation, ExplainStep } from '@quorate/core/compute/connection-explanation';
 import { type Direction, formatSecurityRule, type SecurityRule } from '@quorate/core/compute/security-rules';
 import { formatLabels, getLabelLines, NAME_COLUMN } from './labels';
 import { type DisplayOptions, formatKeyValues, formatTable, sanitizeLine } from './table';

@@ -5,7 +5,7 @@ import {
   describeDestination,
   describePolicyRetention,
   describePolicyRun,
-} from '@quorate/core/compute/describe-backup-policy';
+} from '@quorate/core/descriptions/vm-backup-policy';
 import { formatTime } from '@quorate/core/text/format';
 import type { Session } from '../session';
 import { formatTimeAgo } from './format';

@@ -12,10 +12,11 @@ import { SnapshotNameSchema } from '@quorate/core/api/backups';
 import { CA_SUCCESSOR_PATH, CaSuccessorInputSchema, CaSuccessorOutputSchema } from '@quorate/core/api/ca-rotation';
 import { LocalCertificatesSchema } from '@quorate/core/api/certificates';
 import { HostStatsSchema, LogQuerySchema, ReadLogOutputSchema, TrendGridSchema } from '@quorate/core/api/diagnostics';
-import { FileInventorySchema, Sha256Schema } from '@quorate/core/api/files';
-import { RestartRequestSchema, SafetySchema } from '@quorate/core/api/member-operations';
+import { FileInventorySchema } from '@quorate/core/api/files';
+import { Sha256Schema } from '@quorate/core/text/checksums';
+import { RestartRequestSchema } from '@quorate/core/api/member-operations';
 import { AddressExchangeResponseSchema, ReplicaAddressesSchema } from '@quorate/core/cluster/replica-addresses';
-import { FitnessSchema } from '@quorate/core/cluster/safety';
+import { FitnessSchema, SafetySchema } from '@quorate/core/health/safety';
 import {
   NODE_GENERATION_PATH,
   NODE_JOIN_PATH,
@@ -25,7 +26,7 @@ import {
 } from '@quorate/core/compute/node-wire';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { PeerViewSchema } from '@quorate/core/join/join-record';
-import { JoinIdSchema } from '@quorate/core/join/saga';
+import { JoinIdSchema } from '@quorate/core/cluster/join-saga';
 import {
   CaKeyResponseSchema,
   CommitRequestSchema,

@@ -10,9 +10,8 @@ import { clearAgentStatus, readAgentStatus, waitForAgentConnection } from '@quor
 import { readNodeIdentity } from '@quorate/agent/node-membership';
 import { getAgentDir } from '@quorate/agent/run-agent';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
-import { SafetySchema } from '@quorate/core/api/member-operations';
 import { type Node, nodeKind } from '@quorate/core/api/nodes';
-import { findRestartingOperations } from '@quorate/core/cluster/safety';
+import { findRestartingOperations, SafetySchema } from '@quorate/core/health/safety';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { AGENT_UNIT, restartUnit, unitState } from '@quorate/host/systemd';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';

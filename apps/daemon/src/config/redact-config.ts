@@ -1,4 +1,4 @@
-import { formatDuration } from '@quorate/core/config/duration';
+import { formatDuration } from '@quorate/core/text/duration';
 import type { Config } from '@quorate/core/config/schema';
 import { listConfigKeys } from './config-keys';
 import { getAt, type Tree, withValue } from './tree';

@@ -4,7 +4,7 @@
 
 import { isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
-import { canonicalAddress, isLoopbackHost } from '@quorate/core/config/address';
+import { canonicalAddress, isLoopbackHost } from '@quorate/core/text/address';
 import { parseInitialCluster } from '@quorate/core/config/initial-cluster';
 import type { Config } from '@quorate/core/config/schema';
 import { type AddressSnapshot, type HostAddress, pickAddress, readHostAddresses } from '@quorate/host/addresses';

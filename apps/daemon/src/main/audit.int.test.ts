@@ -1,7 +1,8 @@
 // Runs an in-process replica. A failpoint interrupts a request after its change, before the response is recorded.
 
 import { join } from 'node:path';
-import { ListAuditOutputSchema, VerifyAuditOutputSchema } from '@quorate/core/api/audit';
+import { ListAuditOutputSchema } from '@quorate/core/api/audit';
+import { VerifyAuditOutputSchema } from '@quorate/core/audit/chain';
 import { CreateJoinTokenOutputSchema, ListJoinTokensOutputSchema } from '@quorate/core/api/join-tokens';
 import { requestJson } from '@quorate/kit/http-json';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';

@@ -8,7 +8,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { BackupPolicy } from '@quorate/core/api/backup-policy';
-import type { BackupStatus, Snapshot } from '@quorate/core/api/backups';
+import type { BackupStatus, Snapshot } from '@quorate/core/backup/reports';
 import { formatBucketLocation } from '@quorate/core/backup/off-site-location';
 import { parseSnapshotTime } from '@quorate/core/backup/snapshot-name';
 import { startTestStore, type TestStore } from '@quorate/host/testing/test-store';

@@ -1,10 +1,9 @@
 // Resolves the configuration against the actual host: its addresses, its etcd binary and etcd's timers.
 // A replica does this at each start, and the join, restore and recover commands do the same.
 
-import { chooseTimers } from '@quorate/core/cluster/timers';
+import { chooseTimers, type Timers } from '@quorate/core/cluster/timers';
 import type { Config } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { Timers } from '@quorate/core/join/wire';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { readEtcdVersion } from '@quorate/etcd/version';
 import { measureFsync, nearestDirectory } from '@quorate/host/disk';

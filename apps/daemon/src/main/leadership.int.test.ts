@@ -3,11 +3,8 @@
 // @module-tag extended
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import {
-  ClusterStatusSchema,
-  LeadershipPreviewSchema,
-  TransferLeadershipOutputSchema,
-} from '@quorate/core/api/cluster';
+import { ClusterStatusSchema, TransferLeadershipOutputSchema } from '@quorate/core/api/cluster';
+import { LeadershipPreviewSchema } from '@quorate/core/cluster/reports';
 import { ListEventsOutputSchema } from '@quorate/core/api/events';
 import { createClusterCa } from '@quorate/pki/ca';
 import { writeClusterCa } from '@quorate/pki/ca-files';

@@ -1,7 +1,7 @@
 // Opens the three listeners of a replica: the admin socket, the public listener and the replica listener.
 // `runReplica` opens them before etcd is ready, so that a replica can report why it is not serving.
 
-import { splitList } from '@quorate/core/config/address';
+import { splitList } from '@quorate/core/text/address';
 import { bindableHost, canListen } from '@quorate/host/bindable';
 import type { Closer } from '@quorate/kit/closer';
 import { identifyPeerWithTrustBundle } from '@quorate/pki/ca-trust';

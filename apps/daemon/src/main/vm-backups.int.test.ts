@@ -12,7 +12,7 @@ import { promisify } from 'node:util';
 import { attachConsole, killQemusUnder, signal } from '@quorate/agent/testing/test-node';
 import { EnqueuedSchema, JobSchema } from '@quorate/core/api/jobs';
 import { KeyRotationOutputSchema } from '@quorate/core/api/key-rotation';
-import { UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/api/projects';
+import { UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/compute/project';
 import {
   BackupRepositoryPasswordSchema,
   ListBackupRepositoriesOutputSchema,

@@ -15,7 +15,7 @@ import { killQemusUnder } from '@quorate/agent/testing/test-node';
 import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { parseInvitation } from '@quorate/core/join/invitation';
-import { describeDiskState, listVmDisks } from '@quorate/core/text/vm-disks';
+import { describeDiskState, listVmDisks } from '@quorate/core/descriptions/vm-disks';
 import { testPath } from '@quorate/etcd/testing/etcd-binary';
 import { systemClock } from '@quorate/kit/clock';
 import { createCloser } from '@quorate/kit/closer';

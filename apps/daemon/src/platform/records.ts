@@ -1,4 +1,4 @@
-import { AuditEntrySchema } from '@quorate/core/api/audit';
+import { AuditEntrySchema } from '@quorate/core/audit/entry';
 import { EventSchema } from '@quorate/core/events/event';
 import { createDecoder, type RecordDecoders } from './store/record-decoders';
 

@@ -1,4 +1,4 @@
-import type { JoinCheck } from '@quorate/core/join/saga';
+import type { JoinCheck } from '@quorate/core/cluster/join-saga';
 import type { Tone } from '../ui/tone';
 import { TONE_STYLES } from '../ui/tone';
 import { JOIN_CHECK_LABELS, sortJoinChecks } from './join-check-labels';

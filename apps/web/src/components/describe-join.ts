@@ -1,6 +1,6 @@
 // Describes the progress of a replica's join in text.
 
-import type { JoinPhase, JoinProgress } from '@quorate/core/join/saga';
+import type { JoinPhase, JoinProgress } from '@quorate/core/cluster/join-saga';
 import { formatPlural, formatSpan } from '../lib/format';
 
 /** The display text of each join phase. */

@@ -1,6 +1,6 @@
 // Labels, ordering and summaries for the preflight checks of a join.
 
-import type { CheckId, JoinCheck } from '@quorate/core/join/saga';
+import type { CheckId, JoinCheck } from '@quorate/core/cluster/join-saga';
 
 export const JOIN_CHECK_LABELS = {
   token: 'Join token',

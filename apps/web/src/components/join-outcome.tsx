@@ -1,6 +1,6 @@
 // Components that show the steps and the preflight checks of a replica's join.
 
-import type { JoinProgress } from '@quorate/core/join/saga';
+import type { JoinProgress } from '@quorate/core/cluster/join-saga';
 import { CircleCheck, CircleDashed, CircleX, LoaderCircle, type LucideIcon } from 'lucide-react';
 import type { ReactNode } from 'react';
 import { CheckList } from './check-list';

@@ -1,4 +1,4 @@
-import type { JoinProgress } from '@quorate/core/join/saga';
+import type { JoinProgress } from '@quorate/core/cluster/join-saga';
 import { ProgressBar } from '../ui/progress-bar';
 import { describeJoin, hasFailedChecks } from './describe-join';
 

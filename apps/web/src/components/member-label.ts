@@ -1,7 +1,7 @@
 // Helpers for displaying etcd members.
 
 import type { Member } from '@quorate/core/cluster/member';
-import { compareNatural } from '@quorate/core/cluster/natural-order';
+import { compareNatural } from '@quorate/core/text/natural-order';
 
 /** Returns a member's name, or its ID if it has no name yet. */
 export const memberLabel = (member: Pick<Member, 'id' | 'name'>): string =>

@@ -3,7 +3,8 @@
 // Components for creating a resource in a project, and for showing the project's quotas.
 
 import { canManageProject } from '@quorate/core/access/project-access';
-import { type Project, toQuotaLimits } from '@quorate/core/api/projects';
+import type { Project } from '@quorate/core/api/projects';
+import { toQuotaLimits } from '@quorate/core/compute/project';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { toFullName } from '@quorate/core/resources/names';
 import { type ReactNode, useState } from 'react';

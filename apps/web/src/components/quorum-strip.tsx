@@ -1,4 +1,4 @@
-import type { QuorumReport } from '@quorate/core/api/cluster';
+import type { QuorumReport } from '@quorate/core/cluster/reports';
 import { capitalize, formatPlural } from '../lib/format';
 import { StatusLabel } from '../ui/status-label';
 

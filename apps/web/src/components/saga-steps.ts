@@ -1,4 +1,4 @@
-import type { JoinPhase, JoinProgress } from '@quorate/core/join/saga';
+import type { JoinPhase, JoinProgress } from '@quorate/core/cluster/join-saga';
 import { hasFailedChecks } from './describe-join';
 
 type StepState = 'done' | 'active' | 'waiting' | 'failed';

@@ -1,6 +1,6 @@
 'use client';
 
-import type { ManifestKind } from '@quorate/core/manifests/kinds';
+import type { ManifestKind } from '@quorate/core/api/manifest-kinds';
 import { useQuery } from '@tanstack/react-query';
 import { Download } from 'lucide-react';
 import { stringify } from 'yaml';

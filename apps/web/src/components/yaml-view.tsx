@@ -2,7 +2,7 @@
 
 // The action "View as YAML". The dialog and the YAML library are loaded on demand.
 
-import type { ManifestKind } from '@quorate/core/manifests/kinds';
+import type { ManifestKind } from '@quorate/core/api/manifest-kinds';
 import { FileCode } from 'lucide-react';
 import { useState } from 'react';
 import type { MenuAction } from '../ui/action-menu';

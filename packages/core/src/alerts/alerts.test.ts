@@ -7,7 +7,8 @@ import { reportQuorum, toQuorumMember } from '../cluster/quorum';
 import { exampleFacts } from '../health/example-facts';
 import type { HealthCheck } from '../health/health-check';
 import { buildHealthCheck } from '../health/message-catalog';
-import { type Channel, getPendingNotification, isQuiet } from './channel';
+import { getPendingNotification, isQuiet } from './channel';
+import type { Channel } from '../api/alert-channels';
 import {
   applyStep,
   filterStepsAfterPartition,

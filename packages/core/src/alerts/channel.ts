@@ -1,49 +1,10 @@
 /**
- * The schemas of alert channels and mutes, and the pure rules that decide which notification a channel should receive.
+ * The records of alert channels and mutes, and the pure rules that decide which notification a channel should receive.
  */
 
 import { z } from 'zod';
-import { SeveritySchema } from '../health/health-check';
-import { TimeZoneSchema } from '../schedules/time-zone';
 import { type AlertState, type Incident, isSeverityAtLeast } from './incident';
-
-export const CHANNEL_KINDS = ['webhook', 'slack', 'ntfy', 'mail'] as const;
-export const ChannelKindSchema = z.enum(CHANNEL_KINDS);
-export type ChannelKind = z.infer<typeof ChannelKindSchema>;
-
-const TimeOfDaySchema = z
-  .string()
-  .regex(/^([01]\d|2[0-3]):[0-5]\d$/, 'the time must have the format HH:MM, from 00:00 to 23:59');
-const StoredQuietHoursSchema = z.object({ from: TimeOfDaySchema, to: TimeOfDaySchema, timeZone: z.string().max(64) });
-export type QuietHours = z.infer<typeof StoredQuietHoursSchema>;
-
-/** Quiet hours in an API request. Unlike the stored form, this schema validates the time zone. */
-export const QuietHoursSchema = StoredQuietHoursSchema.extend({
-  timeZone: TimeZoneSchema.default('UTC'),
-})
-  .strict()
-  .refine(({ from, to }) => from !== to, 'the start and end of the quiet hours must be different times');
-
-/** An alert channel without its secrets, as the API returns it. */
-export const ChannelSchema = z.object({
-  name: z.string(),
-  kind: ChannelKindSchema,
-  /** The scheme, host and port of the channel's URL. The rest is omitted, because it often acts as a credential. */
-  origin: z.string(),
-  from: z.string().nullable(),
-  to: z.array(z.string()),
-  /** The minimum severity of the alerts that the channel receives. */
-  severity: SeveritySchema,
-  /**
-   * The daily quiet hours, during which only critical alerts are sent. Other alerts follow afterward if they are still
-   * firing.
-   */
-  quiet: StoredQuietHoursSchema.nullable(),
-  /** The reason why the last notification failed, or null if it was delivered or none was sent. */
-  failure: z.string().nullable(),
-  updatedBy: z.string(),
-});
-export type Channel = z.infer<typeof ChannelSchema>;
+import { type Channel, ChannelSchema, type QuietHours } from '../api/alert-channels';
 
 /** The stored record of a channel. `ciphertext` is its `ChannelTarget` as encrypted JSON. */
 export const ChannelRecordSchema = ChannelSchema.extend({

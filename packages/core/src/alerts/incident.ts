@@ -9,7 +9,7 @@
 import { z } from 'zod';
 import type { ClusterStatus } from '../api/cluster';
 import { isUp, type Member } from '../cluster/member';
-import { findRestartingOperations } from '../cluster/safety';
+import { findRestartingOperations } from '../health/safety';
 import type { EventType } from '../events/event';
 import { type HealthCheck, HealthCheckSchema, type Severity } from '../health/health-check';
 

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { ProjectRoleSchema, ProjectRolesSchema, RoleSchema, ScopeSchema } from '../access/role';
 import { DisplayNameSchema, UserNameSchema } from '../access/user-name';
-import { DurationSchema } from '../config/duration';
+import { DurationSchema } from '../text/duration';
 import { ProjectNameSchema } from '../resources/names';
 import { SearchSchema, TotalSchema } from './search';
 

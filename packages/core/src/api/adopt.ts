@@ -8,7 +8,7 @@
 
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
-import { JoinCheckSchema, JoinProgressSchema } from '../join/saga';
+import { JoinCheckSchema, JoinProgressSchema } from '../cluster/join-saga';
 
 const UrlInput = z
   .string()

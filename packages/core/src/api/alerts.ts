@@ -1,8 +1,8 @@
 /** API schemas for alerts, alert channels and mutes (`/v1/alerts`). */
 import { z } from 'zod';
 import { DisplayNameSchema } from '../access/user-name';
-import { ChannelKindSchema, ChannelSchema, QuietHoursSchema } from '../alerts/channel';
-import { DurationSchema } from '../config/duration';
+import { ChannelKindSchema, ChannelSchema, QuietHoursSchema } from './alert-channels';
+import { DurationSchema } from '../text/duration';
 import { HealthCheckCodeSchema } from '../health/codes';
 import { HealthCheckSchema, SeveritySchema } from '../health/health-check';
 

@@ -69,11 +69,3 @@ export const DefragmentStatusSchema = z.object({
   error: z.object({ code: z.string(), message: z.string(), hint: z.string() }).nullable(),
 });
 export type DefragmentStatus = z.infer<typeof DefragmentStatusSchema>;
-
-/** A replica's response to another replica's request to defragment its etcd member. */
-export const DefragmentResultSchema = z.object({
-  bytesBefore: z.number().int(),
-  bytesAfter: z.number().int(),
-  tookMs: z.number(),
-});
-export type DefragmentResult = z.infer<typeof DefragmentResultSchema>;

@@ -4,8 +4,8 @@
  */
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
-import { DurationSchema } from '../config/duration';
-import { DiskSchema } from '../health/disk';
+import { DurationSchema } from '../text/duration';
+import { DiskSchema } from '../cluster/disk';
 import { TREND_DAYS } from '../health/trend-metrics';
 
 /** The resource usage of a process. `cpuPercent` is relative to one CPU. */

@@ -3,6 +3,7 @@
  * addressed by their SHA-256, and a file name refers to such contents.
  */
 import { z } from 'zod';
+import { Sha256Schema } from '../text/checksums';
 
 /** A file name that is safe to use in a URL, in an HTTP header and in the file system. */
 export const FileNameSchema = z
@@ -12,7 +13,6 @@ export const FileNameSchema = z
     'must be 1 to 100 letters, digits, "_", ".", "+", "@" or "-", starting with a letter, digit or "_"',
   )
   .describe('File name, for example `debian-13.iso`.');
-export const Sha256Schema = z.string().regex(/^[0-9a-f]{64}$/, 'must be a SHA-256 checksum (64 lowercase hex digits)');
 
 /**
  * A file is `uploading` until one replica has all of it, then `copying`, and `stored` once a majority of the voters has

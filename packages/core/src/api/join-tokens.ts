@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import { DisplayNameSchema } from '../access/user-name';
-import { DurationSchema } from '../config/duration';
+import { DurationSchema } from '../text/duration';
 import { PageInputSchema } from './access';
 import { TotalSchema } from './search';
 

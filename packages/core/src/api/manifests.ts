@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import { ComputeNameSchema } from '../compute/vm';
-import { MANIFEST_KINDS, ManifestKindSchema } from '../manifests/kinds';
+import { MANIFEST_KINDS, ManifestKindSchema } from './manifest-kinds';
 import { JobIdSchema } from './jobs';
 import { API_VERSION, SelectorSchema } from './resources';
 import { WarningsSchema } from './warnings';

@@ -6,8 +6,8 @@ import { z } from 'zod';
 import { DisplayNameSchema } from '../access/user-name';
 import { LeadershipSchema, MemberIdSchema, MemberSchema } from '../cluster/member';
 import { REPLACES_AFTER_MS } from '../cluster/standby';
-import { DurationSchema } from '../config/duration';
-import { QuorumReportSchema } from './cluster';
+import { DurationSchema } from '../text/duration';
+import { QuorumReportSchema } from '../cluster/reports';
 
 const MAINTENANCE_MS = { min: 1_000, max: 30 * 86_400_000 } as const;
 /** The maximum time that one safety check waits. A client that wants to wait longer repeats the request. */
@@ -52,17 +52,6 @@ export const FailoverSafeInputSchema = z.object({
     .describe('How long to wait for the check to pass, at most "5s".'),
 });
 export const RebootSafeInputSchema = NamedMemberInputSchema.extend(FailoverSafeInputSchema.shape);
-
-export const SafetySchema = z.object({
-  isSafe: z.boolean(),
-  /** The member whose shutdown was evaluated. Null if the check was about the leader and there is no leader. */
-  member: z.object({ id: MemberIdSchema, name: z.string() }).nullable(),
-  /** The reasons why the shutdown is unsafe, one sentence each. Empty if it is safe. */
-  reasons: z.array(z.string()),
-  before: QuorumReportSchema,
-  after: QuorumReportSchema,
-});
-export type Safety = z.infer<typeof SafetySchema>;
 
 export const RestartMemberInputSchema = NamedMemberInputSchema.extend({
   force: z

@@ -25,19 +25,6 @@ export const PlanRebalanceInputSchema = z.object({
   includeLocalDisks: z.boolean().default(false).describe('Also migrate VMs whose disks must be copied.'),
 });
 export type PlanRebalanceInput = z.output<typeof PlanRebalanceInputSchema>;
-export const RebalancePlanSchema = z.object({
-  /** The migrations do not depend on each other, so they can run in any order. */
-  migrations: z.array(
-    z.object({ name: z.string(), from: z.string(), to: z.string(), memoryBytes: z.number(), reason: z.string() }),
-  ),
-  /** The share of physical memory that is allocated on each node that the plan changes. */
-  nodes: z.array(z.object({ node: z.string(), beforePercent: z.number(), afterPercent: z.number() })),
-  /** The VMs that violate a required placement rule and cannot be migrated. */
-  unresolved: z.array(z.object({ name: z.string(), node: z.string(), reason: z.string() })),
-  /** True if planning stopped at a limit, so another rebalance may find more migrations. */
-  isTruncated: z.boolean(),
-});
-export type RebalancePlan = z.infer<typeof RebalancePlanSchema>;
 
 export const SimulateNodeFailureInputSchema = z.object({
   nodes: z.array(MemberNameSchema).max(64).default([]).describe('Names of the nodes to simulate as down.'),
@@ -52,20 +39,3 @@ export const SimulateNodeFailureInputSchema = z.object({
     .describe('Assume that the cluster also loses quorum, which stops all HA VMs.'),
 });
 export type SimulateNodeFailureInput = z.output<typeof SimulateNodeFailureInputSchema>;
-const VmFailureOutcomeSchema = z.object({
-  name: z.string(),
-  node: z.string(),
-  ha: z.boolean(),
-  /** The node on which the VM would restart, or null if the VM would stay stopped. */
-  restartsOn: z.string().nullable(),
-  /** Why an HA VM would stay stopped, or null. */
-  problem: z.string().nullable(),
-});
-export type VmFailureOutcome = z.infer<typeof VmFailureOutcomeSchema>;
-export const NodeFailureSchema = z.object({
-  nodes: z.array(z.object({ name: z.string(), isReplica: z.boolean() })),
-  /** The running VMs that would stop. */
-  vms: z.array(VmFailureOutcomeSchema),
-  canRestartAllHaVms: z.boolean(),
-});
-export type NodeFailure = z.infer<typeof NodeFailureSchema>;

@@ -11,9 +11,6 @@ import { PoolLocationSchema } from '../compute/vm';
 import { JobIdSchema } from './jobs';
 import { defineKind, type ResourceOf } from './resources';
 
-/** The name of the built-in pool that every node has in its data directory. */
-export const LOCAL_POOL = 'local';
-
 export const PoolVolumeSchema = z.object({
   name: z.string(),
   /** The node that stores the volume, or null if the pool is shared. */

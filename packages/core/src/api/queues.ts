@@ -1,6 +1,6 @@
 /** API schemas for changing, pausing and draining queues. `QueueSchema` in `jobs.ts` describes the queue itself. */
 import { z } from 'zod';
-import { DurationSchema } from '../config/duration';
+import { DurationSchema } from '../text/duration';
 import { QueueNameSchema, QueueSchema } from './jobs';
 
 const LimitSchema = z.number().int().min(1).max(100_000).nullable();

@@ -4,9 +4,9 @@
  */
 
 import { z } from 'zod';
-import { DurationSchema } from '../config/duration';
+import { DurationSchema } from '../text/duration';
 import { EnqueueJobSchema, JobIdSchema } from './jobs';
-import { JsonSchema } from './json';
+import { JsonSchema } from '../text/json-value';
 import { SearchSchema, TotalSchema } from './search';
 
 /** The limit allows for the schedule of a VM backup policy, whose name contains the policy's full name. */

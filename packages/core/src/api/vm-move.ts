@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { ComputeNameSchema, ForwardSchema, FullNameSchema, MAX_NICS } from '../compute/vm';
 import { ProjectNameSchema } from '../resources/names';
-import { ProjectUsageSchema } from './projects';
+import { ProjectUsageSchema } from '../compute/project';
 import { vmKind } from './vms';
 
 const { resourceVersion } = vmKind.deleteSchema.shape;

@@ -18,7 +18,7 @@ import {
   VmStateSchema,
 } from '../compute/vm';
 import { VM_SETTING_FIELDS } from '../compute/vm-settings';
-import { DurationSchema } from '../config/duration';
+import { DurationSchema } from '../text/duration';
 import { JobErrorSchema, JobIdSchema } from './jobs';
 import { defineKind, ListResourcesInputSchema, type ResourceOf, WatchResourcesInputSchema } from './resources';
 import { DiskBytesSchema, VmDiskInfoSchema } from './vm-disks';

@@ -5,7 +5,7 @@
  */
 import { z } from 'zod';
 import { ItemErrorSchema, JobIdSchema, JobKindSchema, JobSchema, QueueNameSchema } from './jobs';
-import { JsonSchema } from './json';
+import { JsonSchema } from '../text/json-value';
 import { SearchSchema, TotalSchema } from './search';
 
 export const WorkerIdSchema = z

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
-import type { AuditEntry } from '../api/audit';
+import type { AuditEntry } from './entry';
 import { canonicalJson } from './canonical-json';
 import { createChainVerifier, GENESIS, GENESIS_HASH, withEntryHash } from './chain';
 

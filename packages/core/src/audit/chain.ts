@@ -3,8 +3,21 @@
  * inserting an entry changes all later hashes. The caller supplies the hash function, because this code runs in the
  * daemon, in the client and in the browser.
  */
-import type { AuditEntry, VerifyAuditOutput } from '../api/audit';
+import type { AuditEntry } from './entry';
 import { canonicalJson } from './canonical-json';
+import { z } from 'zod';
+
+/** `POST /v1/audit/verify`: the result of verifying the hash chain from the oldest retained entry to the newest. */
+export const VerifyAuditOutputSchema = z.object({
+  ok: z.boolean(),
+  entries: z.number().int(),
+  firstSeq: z.number().int().nullable(),
+  lastSeq: z.number().int().nullable(),
+  lastHash: z.string().nullable(),
+  /** The first invalid entry and a description of the problem, or null if the chain is valid. */
+  problem: z.object({ seq: z.number().int(), message: z.string() }).nullable(),
+});
+export type VerifyAuditOutput = z.infer<typeof VerifyAuditOutputSchema>;
 
 /** Returns the SHA-256 hash of a UTF-8 string as 64 hexadecimal digits. */
 export type Sha256 = (text: string) => string;

@@ -1,10 +1,6 @@
 /** Describes how a snapshot file is stored: exactly as etcd wrote it, compressed, encrypted, or both. */
 import { z } from 'zod';
-
-/** Limited to what Node.js can stream natively. A file that is compressed but not encrypted is a regular gzip file. */
-export const SNAPSHOT_COMPRESSIONS = ['none', 'gzip'] as const;
-/** `cluster-key` means the age format, with an identity that is derived from the cluster key. */
-export const SNAPSHOT_ENCRYPTIONS = ['none', 'cluster-key'] as const;
+import { SNAPSHOT_COMPRESSIONS, SNAPSHOT_ENCRYPTIONS } from '../config/backup-schema';
 
 const encodingFields = {
   compression: z.enum(SNAPSHOT_COMPRESSIONS),

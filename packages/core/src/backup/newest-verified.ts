@@ -1,4 +1,4 @@
-import type { Snapshot } from '../api/backups';
+import type { Snapshot } from './reports';
 import { isFromFuture } from './snapshot-name';
 
 /**

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Snapshot } from '../api/backups';
+import type { Snapshot } from './reports';
 import { BackupRulesSchema } from '../config/backup-schema';
 import type { BackupState } from './catalog';
 import { planOffSitePrune, planUploads, rankUploaders, sharedRetention } from './off-site';

@@ -2,7 +2,7 @@
  * Plans which replica uploads a snapshot to the object store, and which uploaded snapshots are deleted. Replicas can
  * share a bucket without coordination, because they run these pure functions on the same records.
  */
-import type { Snapshot } from '../api/backups';
+import type { Snapshot } from './reports';
 import type { BackupState } from './catalog';
 import { findNewestVerified } from './newest-verified';
 import { isSameBucket } from './off-site-location';

@@ -1,5 +1,5 @@
 /** Plans which snapshots a replica copies from other replicas, so that losing one host does not lose a backup. */
-import type { Snapshot } from '../api/backups';
+import type { Snapshot } from './reports';
 import { isOffSite } from './off-site-location';
 import { planPrune, type Retention } from './retention';
 

@@ -1,5 +1,5 @@
 /** Checks a user's request to delete a snapshot, and lists the affected copies. */
-import type { Snapshot } from '../api/backups';
+import type { Snapshot } from './reports';
 import { findNewestVerified } from './newest-verified';
 
 export type DeletionPlan = {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Snapshot } from '../api/backups';
+import type { Snapshot } from './reports';
 import { planCopies } from './plan-copies';
 import { planDeletion } from './plan-deletion';
 import { formatSnapshotName } from './snapshot-name';

@@ -1,7 +1,7 @@
 /** Converts backup rules to the text format that users read and write. */
 import { z } from 'zod';
 import { type BackupRules, BackupRulesSchema } from '../config/backup-schema';
-import { formatDuration } from '../config/duration';
+import { formatDuration } from '../text/duration';
 
 /** Backup rules as used in records, API responses and forms, with durations such as "6h". Unknown keys are dropped. */
 export const BackupRulesTextSchema = z.object({

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { getRecordFamily, getRecordKind, isInternalKind, parseForeignKey, toForeignPath } from './kinds';
+import { getRecordFamily, getRecordKind, isInternalKind } from './kinds';
+import { parseForeignKey, toForeignPath } from '../api/foreign-keys';
 
 describe('record kinds', () => {
   it.each([

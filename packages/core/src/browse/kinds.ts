@@ -10,6 +10,7 @@
  */
 
 import { type KnownKind, RESOURCE_KINDS } from '../api/resource-kinds';
+import { FOREIGN_KIND, parseForeignKey } from '../api/foreign-keys';
 
 type KindTraits = {
   /**
@@ -207,9 +208,6 @@ export type RestorableKind = KindsWith<{ readonly rejection: null }>;
 /** All kinds except the daemon's internal state. */
 export type ReadableKind = Exclude<StoredKind, KindsWith<{ readonly category: 'internal' }>>;
 
-const FOREIGN_KIND = 'other';
-const FOREIGN_PREFIX = `${FOREIGN_KIND}:`;
-
 const TRAITS_BY_KIND: ReadonlyMap<string, KindTraits> = new Map<string, KindTraits>([
   ...Object.entries(KINDS),
   [FOREIGN_KIND, { rejection: 'was not created by Quorate' }],
@@ -226,12 +224,6 @@ export const isStoredKind = (kind: string): kind is StoredKind => kind !== FOREI
 /** Returns the kinds whose traits satisfy the predicate, in table order. */
 export const filterKinds = (predicate: (traits: KindTraits) => boolean): readonly StoredKind[] =>
   [...TRAITS_BY_KIND].flatMap(([kind, traits]) => (isStoredKind(kind) && predicate(traits) ? [kind] : []));
-
-/** Returns the record path of a foreign key, which is a key outside of Quorate's root prefix. */
-export const toForeignPath = (key: string): string => `${FOREIGN_PREFIX}${key}`;
-/** Returns the etcd key of a foreign record, or null if the path belongs to Quorate. */
-export const parseForeignKey = (path: string): string | null =>
-  path.startsWith(FOREIGN_PREFIX) ? path.slice(FOREIGN_PREFIX.length) : null;
 
 /** Returns the kind of a record, such as "access/users", "jobs/standalone", "events" or "other". */
 export const getRecordKind = (path: string): string => {

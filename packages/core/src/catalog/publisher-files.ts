@@ -1,5 +1,5 @@
 /** Parses what publishers put next to their images: checksum files and directory listings. */
-import { compareNatural } from '../cluster/natural-order';
+import { compareNatural } from '../text/natural-order';
 
 /** The checksum of one file, in lowercase hexadecimal. `file` is null for a line that has only a checksum. */
 export type ChecksumLine = { readonly file: string | null; readonly digest: string };

@@ -10,7 +10,7 @@ import {
 } from './auto-leadership-transfer';
 import { getMemberDuties, NO_DUTIES, withLeadership, withMaintenance } from './duties';
 import { type Leadership, type Member, MemberSchema } from './member';
-import { evaluateShutdownSafety, type Fitness, type SafetyView } from './safety';
+import { evaluateShutdownSafety, type Fitness, type SafetyView } from '../health/safety';
 
 const NOW = 1_000_000_000;
 const UNKNOWN = {

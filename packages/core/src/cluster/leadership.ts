@@ -1,4 +1,4 @@
-import type { LeadershipPreview } from '../api/cluster';
+import type { LeadershipPreview } from './reports';
 import { AppError } from '../errors/app-error';
 import { pluralize } from '../text/format';
 import type { Member } from './member';

@@ -5,7 +5,7 @@
  * including etcd's own checks and the lag limit for promotions.
  */
 import { isUp, type Member } from './member';
-import { compareNatural } from './natural-order';
+import { compareNatural } from '../text/natural-order';
 import { previewRemoval } from './preview-change';
 import { reportDependableQuorum, reportQuorum, toQuorumMember } from './quorum';
 import { findStandbyBlocker } from './standby';

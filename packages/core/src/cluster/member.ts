@@ -1,7 +1,7 @@
 // The schemas of a cluster member as the API, the CLI and the dashboard show it.
 
 import { z } from 'zod';
-import { JoinProgressSchema } from '../join/saga';
+import { JoinProgressSchema } from './join-saga';
 
 /**
  * A member ID as etcd's tools print it: an unsigned 64-bit integer in lowercase hex. It can exceed 2^53, so it is never

@@ -12,7 +12,7 @@
  * - The learner must be reachable. Neither lag check detects a learner that caught up and then failed. Promoting such a
  *   learner would increase the quorum without adding a vote, which would stop a single-voter cluster.
  */
-import type { JoinPhase } from '../join/saga';
+import type { JoinPhase } from './join-saga';
 import type { MemberRole } from './member';
 
 export type PlannedMember = {

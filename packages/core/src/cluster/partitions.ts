@@ -2,7 +2,7 @@
  * Quorum arithmetic for a cluster in which some Raft links are cut (broken). A leader needs a majority of voters that
  * it can reach directly. The failure simulation uses these functions.
  */
-import type { QuorumReport } from '../api/cluster';
+import type { QuorumReport } from './reports';
 import type { Link } from './links';
 import { outageSummary } from './outage-summary';
 import { describeQuorum, type QuorumMember, votesNeeded } from './quorum';

@@ -2,7 +2,7 @@
  * Plans the update of a member's peer URL after its address has changed. etcd's member list never contains the same URL
  * twice, so an update can take several steps.
  */
-import { isLoopbackHost, normalizeUrl, parsePlainUrl } from '../config/address';
+import { isLoopbackHost, normalizeUrl, parsePlainUrl } from '../text/address';
 
 type ListedMember = { readonly id: string; readonly name: string; readonly peerUrls: readonly string[] };
 

@@ -1,5 +1,5 @@
 /** Previews how removing or promoting a member would change quorum and failure tolerance, and whether that is safe. */
-import type { QuorumReport, RemovalPreview } from '../api/cluster';
+import type { QuorumReport, RemovalPreview } from './reports';
 import { AppError } from '../errors/app-error';
 import { outageCause } from './outage-summary';
 import { type QuorumMember, reportQuorum, withSlowAsDown } from './quorum';

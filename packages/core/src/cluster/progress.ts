@@ -2,8 +2,8 @@
  * Computes a learner's catch-up progress, estimated time remaining and stall reason for the API, the CLI and the
  * dashboard.
  */
-import { formatDuration } from '../config/duration';
-import type { JoinPhase } from '../join/saga';
+import { formatDuration } from '../text/duration';
+import type { JoinPhase } from './join-saga';
 
 export type ProgressSample = { readonly atMs: number; readonly appliedIndex: bigint };
 

@@ -2,7 +2,7 @@
  * Quorum arithmetic: whether a cluster has quorum and how many failures it tolerates. The daemon, the CLI and the
  * dashboard all show these results. Membership changes are decided in `membership-plan.ts`.
  */
-import type { QuorumReport } from '../api/cluster';
+import type { QuorumReport } from './reports';
 import { isUp, type Member, type MemberRole } from './member';
 import { outageSummary } from './outage-summary';
 

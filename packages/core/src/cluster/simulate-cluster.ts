@@ -1,4 +1,4 @@
-import type { SimulateInput, SimulateOutput } from '../api/cluster';
+import type { SimulateInput, SimulateOutput } from './reports';
 import { AppError } from '../errors/app-error';
 import { type LinkPair, reportPartitionedQuorum } from './partitions';
 import { type QuorumMember, reportQuorum } from './quorum';

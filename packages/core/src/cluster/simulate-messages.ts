@@ -1,5 +1,5 @@
 /** Turns the results of `simulate-links.ts` into messages for users. */
-import type { QuorumReport, ReplicaPrediction, SimulatedGroup } from '../api/cluster';
+import type { QuorumReport, ReplicaPrediction, SimulatedGroup } from './reports';
 import type { QuorumMember } from './quorum';
 
 /** One replica's simulated outcome. `PREDICTED_STATES` explains the values of `prediction`. */

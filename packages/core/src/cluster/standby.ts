@@ -4,10 +4,10 @@
  *
  * etcd cannot turn a voter into a learner, so a demoted voter is removed and then rejoins.
  */
-import { formatDuration } from '../config/duration';
+import { formatDuration } from '../text/duration';
 import type { Duties, Standby } from './duties';
 import { isUp, type Member } from './member';
-import { compareNatural } from './natural-order';
+import { compareNatural } from '../text/natural-order';
 import { previewRemoval, type RemovalVerdict } from './preview-change';
 import { toQuorumMember } from './quorum';
 

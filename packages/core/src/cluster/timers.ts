@@ -8,7 +8,14 @@
  *
  * The `default` profile has etcd's defaults. Measurements never reject it, so that a replica can always start.
  */
-import type { Timers } from '../join/wire';
+import { z } from 'zod';
+
+/** The heartbeat interval and election timeout of etcd. */
+export const TimersSchema = z.object({
+  heartbeatMs: z.number().int().positive(),
+  electionMs: z.number().int().positive(),
+});
+export type Timers = z.infer<typeof TimersSchema>;
 
 export const TIMER_PROFILES = {
   default: { heartbeatMs: 100, electionMs: 1000 },

@@ -2,12 +2,7 @@
  * Predicts whether a new connection is allowed, and by which rule. It evaluates the same resolved rules that nodes load
  * into nftables, and sends no packets.
  */
-import {
-  type ConnectionExplanation,
-  type ExplainConnectionInput,
-  type ExplainStep,
-  PROXY_SOURCE,
-} from '../api/security-groups';
+import { type ConnectionExplanation, type ExplainConnectionInput, type ExplainStep, PROXY_SOURCE } from './connection-explanation';
 import { AppError } from '../errors/app-error';
 import { cidrContains, isIpv6, toHostCidr } from './ip-ranges';
 import type { LoadBalancerSpec } from './load-balancer';

@@ -6,7 +6,7 @@
  * already sent go unnoticed. The fast path is used for memory blocks whose size is a multiple of 64 pages.
  * Source: `cpu_physical_memory_sync_dirty_bitmap` in QEMU's include/exec/ram_addr.h, fixed in March 2024.
  */
-import { compareNatural } from '../cluster/natural-order';
+import { compareNatural } from '../text/natural-order';
 import type { VmSpec } from './vm';
 
 /** A node's QEMU. `version` is QEMU's version, for example "7.2.22". */

@@ -1,6 +1,6 @@
 /** The calls that copy a base image between a node and the object store. Their inputs contain secrets. */
 import { z } from 'zod';
-import { Sha256Schema } from '../api/files';
+import { Sha256Schema } from '../text/checksums';
 import { nodeCall } from './link';
 import { S3DestinationSchema } from './repository-calls';
 import { VolumeSchema } from './vm';

@@ -1,7 +1,7 @@
 /** The stream with which a replica has a node import an image into a storage pool. */
 import { z } from 'zod';
-import { Sha256Schema } from '../api/files';
-import { type ImageFormat, ImageFormatSchema, ImageNameSchema, Sha512Schema, SourceFormatSchema } from '../api/images';
+import { Sha256Schema, Sha512Schema } from '../text/checksums';
+import { type ImageFormat, ImageFormatSchema, ImageNameSchema, SourceFormatSchema } from './image';
 import { nodeStream } from './link';
 import { PoolLocationSchema, VolumeNameSchema, VolumeSchema } from './vm';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { ImageFormat } from '../api/images';
+import type { ImageFormat } from './image';
 import { IMAGE_HEADER_BYTES, validateImageHeader } from './image-header';
 
 type Patch = readonly [at: number, bytes: readonly number[]];

@@ -3,7 +3,7 @@
  * image, because opening an image can make QEMU open other files that its header names.
  */
 
-import type { ImageFormat, SourceFormat } from '../api/images';
+import type { ImageFormat, SourceFormat } from './image';
 import { AppError } from '../errors/app-error';
 import { formatBytes } from '../text/format';
 

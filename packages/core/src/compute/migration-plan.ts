@@ -2,7 +2,7 @@
  * Pure functions that the migration job uses to decide which volumes to copy and whether the guest can keep running.
  */
 
-import { compareNatural } from '../cluster/natural-order';
+import { compareNatural } from '../text/natural-order';
 import { DEVICE_RULES, findDeviceReason, type PlanVolume } from './devices';
 import type { MigrationHost } from './migration-calls';
 import type { NetworkBackend } from './network-backend';

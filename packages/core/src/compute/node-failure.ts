@@ -1,5 +1,5 @@
 /** Predicts what happens to the VMs if nodes fail. */
-import type { VmFailureOutcome } from '../api/placement';
+import type { VmFailureOutcome } from './placement-reports';
 import { createClusterLoad } from './cluster-load';
 import { evaluateNodes, findBestNode, type PlacementCluster, toPlacementError } from './placement';
 

@@ -6,6 +6,9 @@ import { z } from 'zod';
 import { RbdPathSchema } from './rbd';
 import type { PoolLocation } from './vm';
 
+/** The name of the built-in pool that every node has in its data directory. */
+export const LOCAL_POOL = 'local';
+
 export type PoolType = PoolLocation['type'];
 
 /** What the storage of a pool can do. */

@@ -1,5 +1,5 @@
 /** Checks changes against the quota of a project and against the pools, bridges, VLANs and ports that it may use. Pure. */
-import { ALLOW_ALL, type ProjectSpec, type ProjectUsage, toQuotaLimits } from '../api/projects';
+import { ALLOW_ALL, type ProjectSpec, type ProjectUsage, toQuotaLimits } from './project';
 import { formatBytes } from '../text/format';
 import { isPortInRanges } from './load-balancer';
 import type { VmSpec } from './vm';

@@ -1,5 +1,5 @@
 /** The default size of a new VM, which the API applies and the dashboard shows in its form. */
-import type { ImageDefaults } from '../api/images';
+import type { ImageDefaults } from './image';
 
 /** The guest's user if neither the request nor the image names one. Ubuntu cannot create a user named "admin". */
 export const FALLBACK_USER = 'quorate';

@@ -3,10 +3,14 @@
  * own configuration takes precedence. docs/reference/config.md is generated from the `describe()` texts.
  */
 import { z } from 'zod';
-import { SNAPSHOT_COMPRESSIONS, SNAPSHOT_ENCRYPTIONS } from '../backup/encoding';
 import { TimeZoneSchema } from '../schedules/time-zone';
-import { DurationSchema } from './duration';
+import { DurationSchema } from '../text/duration';
 import { PingUrlSchema, S3ConfigSchema } from './off-site-schema';
+
+/** Limited to what Node.js can stream natively. A file that is compressed but not encrypted is a regular gzip file. */
+export const SNAPSHOT_COMPRESSIONS = ['none', 'gzip'] as const;
+/** `cluster-key` means the age format, with an identity that is derived from the cluster key. */
+export const SNAPSHOT_ENCRYPTIONS = ['none', 'cluster-key'] as const;
 
 const rules = {
   enabled: z

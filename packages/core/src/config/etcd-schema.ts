@@ -2,7 +2,7 @@
 // docs/reference/config.md is generated from the `describe()` texts.
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
-import { DurationSchema } from './duration';
+import { DurationSchema } from '../text/duration';
 
 export const EtcdConfigSchema = z.strictObject({
   mode: z

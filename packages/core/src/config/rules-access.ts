@@ -1,4 +1,4 @@
-import { isLoopbackHost, withoutBrackets } from './address';
+import { isLoopbackHost, withoutBrackets } from '../text/address';
 import type { OidcConfig } from './oidc-schema';
 import type { RuleProblem } from './rule-problem';
 import type { Config } from './schema';

@@ -3,7 +3,7 @@
  * never wrongly believe that backups are running.
  */
 import type { BackupRules } from './backup-schema';
-import { formatDuration } from './duration';
+import { formatDuration } from '../text/duration';
 import type { RuleProblem } from './rule-problem';
 import type { Config } from './schema';
 

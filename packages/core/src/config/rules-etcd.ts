@@ -1,6 +1,6 @@
 import { MemberNameSchema } from '../cluster/member';
-import { isLoopbackHost, isWildcardHost, normalizeUrl, parsePlainUrl } from './address';
-import { formatDuration } from './duration';
+import { isLoopbackHost, isWildcardHost, normalizeUrl, parsePlainUrl } from '../text/address';
+import { formatDuration } from '../text/duration';
 import { type InitialMember, parseInitialCluster } from './initial-cluster';
 import type { RuleProblem } from './rule-problem';
 import type { Config } from './schema';

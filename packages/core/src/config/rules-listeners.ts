@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { type Address, isLoopbackHost, isWildcardHost, parseAddress, parsePlainUrl, splitList } from './address';
+import { type Address, isLoopbackHost, isWildcardHost, parseAddress, parsePlainUrl, splitList } from '../text/address';
 import type { RuleProblem } from './rule-problem';
 import type { Config } from './schema';
 

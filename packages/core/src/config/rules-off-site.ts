@@ -1,5 +1,5 @@
 /** Validation rules for the backup settings that contact external services: the object store and the monitoring URL. */
-import { isLoopbackHost, withoutBrackets } from './address';
+import { isLoopbackHost, withoutBrackets } from '../text/address';
 import type { S3Config } from './off-site-schema';
 import type { RuleProblem } from './rule-problem';
 import type { Config } from './schema';

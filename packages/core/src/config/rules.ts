@@ -6,8 +6,8 @@
  */
 import { FINGERPRINT_RULE, isFingerprint } from '../join/fingerprint';
 import { parseJoinToken } from '../join/token';
-import { parsePlainUrl, splitList } from './address';
-import { formatDuration } from './duration';
+import { parsePlainUrl, splitList } from '../text/address';
+import { formatDuration } from '../text/duration';
 import type { RuleProblem } from './rule-problem';
 import { checkAccess } from './rules-access';
 import { checkBackup } from './rules-backup';

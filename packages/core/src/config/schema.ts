@@ -7,7 +7,7 @@ import { z } from 'zod';
 import { ROTATE_EVERY_MS } from '../cluster/certificate-lifetime';
 import { REJOIN_POLICIES } from '../join/rejoin';
 import { BackupConfigSchema } from './backup-schema';
-import { DurationSchema } from './duration';
+import { DurationSchema } from '../text/duration';
 import { EtcdConfigSchema } from './etcd-schema';
 import { FilesConfigSchema } from './files-schema';
 import { NodeNetworkConfigSchema } from './node-network-schema';

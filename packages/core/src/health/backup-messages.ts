@@ -1,6 +1,6 @@
 /** The messages of the health checks about cluster backups and the recovery kit. Part of `message-catalog.ts`. */
 import type { Retention, RetentionTier } from '../backup/retention';
-import { formatDuration } from '../config/duration';
+import { formatDuration } from '../text/duration';
 import type { KitProblem } from '../recovery/kit';
 import { formatList } from './format-list';
 import { formatTimeAgo } from './format-time';

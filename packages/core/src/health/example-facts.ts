@@ -4,7 +4,7 @@
  */
 
 import type { HealthCheckCode } from './codes';
-import type { Disk } from './disk';
+import type { Disk } from '../cluster/disk';
 import type { HealthCheckFacts } from './facts';
 
 const disk: Disk = {

@@ -1,6 +1,6 @@
 // The health checks for the etcd database and the disks of the replicas. `evaluate.ts` runs them.
 
-import { evaluateDisk } from './disk';
+import { evaluateDisk } from '../cluster/disk';
 import type { HealthCheck } from './health-check';
 import { type HealthView, memberLabel } from './health-view';
 import { buildHealthCheck } from './message-catalog';

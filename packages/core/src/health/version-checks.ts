@@ -1,6 +1,6 @@
 // The health checks for upgrades and for the etcd and Quorate versions of the members. `evaluate.ts` runs them.
 import { blocksUpgrade, isRecommendedEtcd } from '../cluster/etcd-change';
-import { compareNatural } from '../cluster/natural-order';
+import { compareNatural } from '../text/natural-order';
 import type { HealthCheck } from './health-check';
 import { type HealthView, memberLabel } from './health-view';
 import { buildHealthCheck } from './message-catalog';

@@ -2,7 +2,7 @@
 
 import { formatList } from './format-list';
 import type { HealthCheck } from './health-check';
-import recommendedEtcd from './recommended-etcd.json';
+import recommendedEtcd from '../cluster/recommended-etcd.json';
 
 export type VersionFacts = {
   /** `version` is the installed etcd version, which differs from the version that is still running. */

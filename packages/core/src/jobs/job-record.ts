@@ -5,7 +5,7 @@
  * have a `JobRecord` of their own. The record of a finished job additionally holds its outcome.
  */
 import { z } from 'zod';
-import { JsonSchema } from '../api/json';
+import { JsonSchema } from '../text/json-value';
 import { copyUnknownFields } from '../versions/unknown-fields';
 import { SlotsSchema } from './slots';
 

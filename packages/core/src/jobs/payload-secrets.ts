@@ -3,7 +3,7 @@
  * marked it, or if its field name suggests a secret. Users see a placeholder instead, and the real values are stored
  * separately for the worker that runs the job.
  */
-import type { Json } from '../api/json';
+import type { Json } from '../text/json-value';
 
 export type Payload = Record<string, Json>;
 /** Replaces a secret value with the placeholder. Empty values and booleans are returned unchanged. */

@@ -1,7 +1,7 @@
 // The retry policy of jobs: exponential backoff with jitter.
 
 import { z } from 'zod';
-import { DurationSchema } from '../config/duration';
+import { DurationSchema } from '../text/duration';
 
 /** By default, a job has 25 attempts, with delays of 1 s, 2 s, 4 s and so on, up to 5 minutes. */
 export const RETRY_DEFAULTS = { attempts: 25, firstMs: 1_000, factor: 2, capMs: 300_000, jitter: 0.2 } as const;

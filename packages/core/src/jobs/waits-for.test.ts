@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { describeBoundWork, describeJobWait } from './waits-for';
+import { describeBoundWork } from './waits-for';
+import { describeJobWait } from '../descriptions/job-wait';
 
 const members = [
   { name: 'n1', phase: 'ready' },

@@ -1,7 +1,7 @@
 // Constructors for the results of the preflight checks of a join.
 
 import type { ErrorCode } from '../errors/codes';
-import type { JoinCheck } from './saga';
+import type { JoinCheck } from '../cluster/join-saga';
 
 type Common = Pick<JoinCheck, 'id' | 'side' | 'detail'>;
 

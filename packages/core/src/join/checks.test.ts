@@ -20,7 +20,7 @@ import {
   evaluateVoters,
   firstFailure,
 } from './checks';
-import { type JoinCheck, JoinCheckSchema } from './saga';
+import { type JoinCheck, JoinCheckSchema } from '../cluster/join-saga';
 
 const standard = { heartbeatMs: 100, electionMs: 1000 };
 const fast = { heartbeatMs: 20, electionMs: 250 };

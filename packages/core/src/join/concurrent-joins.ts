@@ -8,7 +8,7 @@
 import type { Member } from '../cluster/member';
 import { findStandbyVersionBlocker } from '../cluster/standby';
 import type { JoinRecord } from './join-record';
-import { isJoinLive } from './saga';
+import { isJoinLive } from '../cluster/join-saga';
 import type { Joiner } from './wire';
 
 export type ConcurrentJoinView = {

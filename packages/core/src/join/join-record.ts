@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { KnownMemberSchema } from './known-member';
-import { JoinCheckSchema, JoinIdSchema, JoinPhaseSchema } from './saga';
+import { JoinCheckSchema, JoinIdSchema, JoinPhaseSchema } from '../cluster/join-saga';
 import { JoinerSchema } from './wire';
 
 /**

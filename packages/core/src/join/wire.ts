@@ -14,14 +14,16 @@
  * - `POST /v1/replica/hand-over` asks the leader to transfer leadership. Only voters may call it.
  */
 import { z } from 'zod';
-import { DefragmentResultSchema, DefragmentStatusSchema } from '../api/database';
+import { DefragmentStatusSchema } from '../api/database';
+import { DefragmentResultSchema } from '../cluster/defragmentation';
 import { EtcdDataSchema } from '../cluster/etcd-change';
 import { PeerLinkSchema } from '../cluster/links';
 import { MemberIdSchema, MemberNameSchema } from '../cluster/member';
 import { ProgramStatusSchema } from '../cluster/programs';
-import { DiskSchema } from '../health/disk';
+import { DiskSchema } from '../cluster/disk';
 import { KnownMemberSchema } from './known-member';
-import { JoinCheckSchema, JoinIdSchema, JoinPhaseSchema } from './saga';
+import { JoinCheckSchema, JoinIdSchema, JoinPhaseSchema } from '../cluster/join-saga';
+import { TimersSchema } from '../cluster/timers';
 
 const UrlSchema = z
   .string()
@@ -29,13 +31,6 @@ const UrlSchema = z
   .regex(/^https?:\/\/[^\s]+$/);
 const TokenSchema = z.string().min(1).max(256);
 const PemSchema = z.string().min(1).max(16_384);
-
-/** The heartbeat interval and election timeout of etcd. */
-export const TimersSchema = z.object({
-  heartbeatMs: z.number().int().positive(),
-  electionMs: z.number().int().positive(),
-});
-export type Timers = z.infer<typeof TimersSchema>;
 
 export const VersionsSchema = z.object({ quorate: z.string().max(64), etcd: z.string().max(64) });
 export type Versions = z.infer<typeof VersionsSchema>;

@@ -10,7 +10,7 @@ import { type KnownKind, RESOURCE_KINDS } from '../api/resource-kinds';
 import { API_VERSION } from '../api/resources';
 import { PutScheduleInputSchema } from '../api/schedules';
 import { ComputeNameSchema } from '../compute/vm';
-import type { ManifestKind } from './kinds';
+import type { ManifestKind } from '../api/manifest-kinds';
 import { ScheduleManifestSpecSchema } from './schedule-spec';
 
 const defineDocument = <Kind extends ManifestKind, Spec extends z.ZodType>(kind: Kind, name: z.ZodString, spec: Spec) =>

@@ -1,7 +1,7 @@
 /** The spec of a schedule in a manifest. Unlike in a parsed request, its durations stay text. */
 import { z } from 'zod';
 import { PutScheduleInputSchema, ScheduledJobSchema, ScheduleTimingSchema } from '../api/schedules';
-import { formatDuration, parseDurationMs } from '../config/duration';
+import { formatDuration, parseDurationMs } from '../text/duration';
 
 /** Returns the schema of a duration that `schema` accepts. Equal durations, such as 60s and 1m, get equal text. */
 const asText = (schema: z.ZodType) =>

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { resolveImageName, resolveNetworkName } from './references';
+import { resolveNetworkName } from './references';
+import { resolveImageName } from '../catalog/public-images';
 
 describe('resolveNetworkName', () => {
   const types: Record<string, string> = { lan: 'bridge', backend: 'overlay', 'backend.blog': 'overlay' };

@@ -3,15 +3,9 @@
  * resolves in the project of the resource that holds it. The only resources outside that project that it can reach are
  * bridge networks and public images. An error never depends on what exists in another project.
  */
-import { TINY_IMAGE } from '../api/images';
-import { isBuildName } from '../catalog/catalogs';
 import { AppError } from '../errors/app-error';
 import { DEFAULT_PROJECT } from './metadata';
 import { parseFullName, toFullName } from './names';
-
-/** Returns true if all projects can use an image: the built-in image, a catalog image, or an image marked as public. */
-export const isPublicImage = (image: { readonly name: string; readonly isPublic?: boolean | undefined }): boolean =>
-  image.isPublic === true || image.name === TINY_IMAGE || isBuildName(image.name);
 
 /**
  * Returns the full name of a resource in `project`. The resource does not have to exist.
@@ -41,22 +35,4 @@ export const resolveNetworkName = (
 ): string => {
   const shared = toFullName(name, DEFAULT_PROJECT);
   return findType(shared) === 'bridge' ? shared : resolveReference(name, project, 'network');
-};
-
-/**
- * Returns the full name of an image in `project`, or of the public image with that name if the project has no such
- * image. `NAME@default` always selects the public image. Throws like `resolveReference`.
- *
- * @param findImage - Returns the image with a full name, or undefined if the image has no record.
- */
-export const resolveImageName = (
-  name: string,
-  project: string,
-  findImage: (fullName: string) => { readonly isPublic?: boolean | undefined } | undefined,
-): string => {
-  const shared = toFullName(name, DEFAULT_PROJECT, 'image');
-  const own = toFullName(name, project, 'image');
-  const hasOwnImage = own !== shared && findImage(own) !== undefined;
-  const isPublic = isPublicImage({ name: shared, isPublic: findImage(shared)?.isPublic });
-  return isPublic && !hasOwnImage ? shared : resolveReference(name, project, 'image');
 };

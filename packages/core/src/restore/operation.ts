@@ -5,7 +5,7 @@
  * operation in a local file, and asks the other replicas for theirs.
  */
 import { z } from 'zod';
-import { AuditEntrySchema } from '../api/audit';
+import { AuditEntrySchema } from '../audit/entry';
 import { MemberNameSchema } from '../cluster/member';
 import { RestoreCountsSchema } from './counts';
 

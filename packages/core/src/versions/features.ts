@@ -3,7 +3,7 @@
  * disabled. It is enabled automatically when the last replica has been upgraded.
  */
 import type { Member } from '../cluster/member';
-import { compareNatural } from '../cluster/natural-order';
+import { compareNatural } from '../text/natural-order';
 import { AppError } from '../errors/app-error';
 
 export type FeatureGate = {

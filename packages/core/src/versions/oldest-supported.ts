@@ -1,6 +1,6 @@
 /** Rejects the data directories, backups, peers and packages of Quorate versions that are too old. */
 import { z } from 'zod';
-import { compareNatural } from '../cluster/natural-order';
+import { compareNatural } from '../text/natural-order';
 import { AppError } from '../errors/app-error';
 
 /** The oldest release series whose data this release reads, and next to which this release can run. */

@@ -1,5 +1,5 @@
 /** Maps a VM's CPU model to QEMU's `-cpu` option, and finds the models that a host supports. */
-import { compareNatural } from '@quorate/core/cluster/natural-order';
+import { compareNatural } from '@quorate/core/text/natural-order';
 import { CPU_LEVELS, type CpuLevel, getVmSettings, type SomeVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';

@@ -5,7 +5,7 @@
  */
 import { constants } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { formatDuration } from '@quorate/core/config/duration';
+import { formatDuration } from '@quorate/core/text/duration';
 import { AppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from '@quorate/kit/abort';
 import { exec } from '@quorate/kit/exec';

@@ -1,5 +1,5 @@
 import { Readable } from 'node:stream';
-import type { AuditEntry } from '@quorate/core/api/audit';
+import type { AuditEntry } from '@quorate/core/audit/entry';
 import { AppError } from '@quorate/core/errors/app-error';
 import { callTRPCProcedure } from '@trpc/server';
 import type { FastifyInstance, FastifyRequest } from 'fastify';

@@ -2,7 +2,8 @@
  * The routes that download and upload the content of replicated files. Downloads support Range requests, and uploads
  * can resume at an offset. Credentials and tickets work as in `snapshot-files.ts`.
  */
-import { FileNameSchema, type FileUpload, type GetFileOutput, Sha256Schema } from '@quorate/core/api/files';
+import { FileNameSchema, type FileUpload, type GetFileOutput } from '@quorate/core/api/files';
+import { Sha256Schema } from '@quorate/core/text/checksums';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { z } from 'zod';

@@ -1,4 +1,4 @@
-import type { Channel } from '@quorate/core/alerts/channel';
+import type { Channel } from '@quorate/core/api/alert-channels';
 import type { AlertsOutput, Mute } from '@quorate/core/api/alerts';
 import { AppError } from '@quorate/core/errors/app-error';
 import { exampleFacts } from '@quorate/core/health/example-facts';

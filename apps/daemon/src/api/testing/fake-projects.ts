@@ -1,4 +1,5 @@
-import { projectKind, UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/api/projects';
+import { projectKind } from '@quorate/core/api/projects';
+import { UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/compute/project';
 import { NO_USAGE } from '@quorate/core/compute/project-limits';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import type { ApiServices } from '../../platform/rpc/services';

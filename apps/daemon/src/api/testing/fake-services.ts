@@ -1,7 +1,8 @@
 /** A complete set of fake `ApiServices` for API tests. It simulates a cluster of three replicas and records calls. */
 
 import type { AdoptState } from '@quorate/core/api/adopt';
-import type { ClusterStatus, QuorumReport } from '@quorate/core/api/cluster';
+import type { ClusterStatus } from '@quorate/core/api/cluster';
+import type { QuorumReport } from '@quorate/core/cluster/reports';
 import type { DatabaseUsage, DefragmentStatus } from '@quorate/core/api/database';
 import type { JoinToken } from '@quorate/core/api/join-tokens';
 import { previewLeadership } from '@quorate/core/cluster/leadership';

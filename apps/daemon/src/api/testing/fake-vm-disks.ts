@@ -1,7 +1,7 @@
 /** The disk operations of the fake VM service. */
 import type { AddVmDiskInput, EditVmDiskInput, VmDiskInput } from '@quorate/core/api/vm-disks';
 import type { Vm } from '@quorate/core/api/vms';
-import { type ListedDisk, listVmDisks } from '@quorate/core/text/vm-disks';
+import { type ListedDisk, listVmDisks } from '@quorate/core/descriptions/vm-disks';
 import type { VmChanges } from './fake-vm-edit';
 
 type Change<Result> = <Input extends { readonly name: string }>(

@@ -1,5 +1,5 @@
 /** A program that uses each client for external services once, as the daemon would in the same environment. */
-import type { Channel } from '@quorate/core/alerts/channel';
+import type { Channel } from '@quorate/core/api/alert-channels';
 import type { AlertMessage } from '@quorate/core/api/alerts';
 import { errorChain } from '@quorate/core/errors/app-error';
 import { openObjectStore } from '@quorate/host/object-store';

@@ -7,7 +7,7 @@ import {
   ManifestRoundSchema,
 } from '@quorate/core/api/manifests';
 import { API_VERSION } from '@quorate/core/api/resources';
-import type { ManifestKind } from '@quorate/core/manifests/kinds';
+import type { ManifestKind } from '@quorate/core/api/manifest-kinds';
 import { expect, vi } from 'vitest';
 import { z } from 'zod';
 import { POLL_OPTIONS, toCreateInput } from './api-helpers';

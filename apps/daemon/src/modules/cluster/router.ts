@@ -5,26 +5,10 @@
 
 import { canViewAllProjects, type RoleHolder } from '@quorate/core/access/project-access';
 import { AdoptInputSchema, AdoptStateInputSchema, AdoptStateSchema } from '@quorate/core/api/adopt';
-import {
-  type ClusterStatus,
-  ClusterStatusSchema,
-  LeadershipPreviewSchema,
-  MemberListSchema,
-  PromoteMemberInputSchema,
-  PromoteMemberOutputSchema,
-  RebuildMemberInputSchema,
-  RebuildMemberOutputSchema,
-  RemovalPreviewSchema,
-  RemoveMemberInputSchema,
-  RemoveMemberOutputSchema,
-  SimulateInputSchema,
-  SimulateOutputSchema,
-  TakeOverOutputSchema,
-  TransferLeadershipInputSchema,
-  TransferLeadershipOutputSchema,
-} from '@quorate/core/api/cluster';
+import { type ClusterStatus, ClusterStatusSchema, MemberListSchema, PromoteMemberInputSchema, PromoteMemberOutputSchema, RebuildMemberInputSchema, RebuildMemberOutputSchema, RemoveMemberInputSchema, RemoveMemberOutputSchema, TakeOverOutputSchema, TransferLeadershipInputSchema, TransferLeadershipOutputSchema } from '@quorate/core/api/cluster';
+import { LeadershipPreviewSchema, RemovalPreviewSchema, SimulateInputSchema, SimulateOutputSchema } from '@quorate/core/cluster/reports';
 import { DecideRejoinInputSchema, ListRejoinsOutputSchema, RejoinSchema } from '@quorate/core/api/rejoins';
-import { redactClusterStatus } from '@quorate/core/cluster/redact-status';
+import { redactClusterStatus } from '@quorate/core/api/redact-status';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { lazyPerKey } from '@quorate/kit/lazy';
 import { type TrackedEnvelope, tracked } from '@trpc/server';

@@ -1,5 +1,5 @@
 /** The entry point of the compute module, which manages nodes, storage pools, images, networks, VMs and VM backups. */
-import { splitList } from '@quorate/core/config/address';
+import { splitList } from '@quorate/core/text/address';
 import type { ContextOf } from '../../platform/context';
 import type { SnapshotContext } from '../backup/snapshots/context';
 import type { SnapshotService } from '../backup/snapshots/service';

@@ -4,7 +4,8 @@
  */
 import type { EnqueueJob, Job } from '@quorate/core/api/jobs';
 import { AppError } from '@quorate/core/errors/app-error';
-import { describeJobWait, isStranded } from '@quorate/core/jobs/waits-for';
+import { isStranded } from '@quorate/core/jobs/waits-for';
+import { describeJobWait } from '@quorate/core/descriptions/job-wait';
 import type { ServiceContext } from '../../platform/context';
 import type { ExternalWorkers } from './external-workers/external-workers';
 import type { BatchItem } from './queue/accept-batch';

@@ -1,5 +1,5 @@
 /** Creates and connects the features of the jobs module. */
-import { splitList } from '@quorate/core/config/address';
+import { splitList } from '@quorate/core/text/address';
 import type { ContextOf } from '../../platform/context';
 import { startFencing } from './fencing/service';
 import { commandRunKind } from './kinds/command-run';

@@ -3,7 +3,7 @@
  * releases its jobs before etcd stops.
  */
 import type { EnqueueJob, Job } from '@quorate/core/api/jobs';
-import { splitList } from '@quorate/core/config/address';
+import { splitList } from '@quorate/core/text/address';
 import { AppError } from '@quorate/core/errors/app-error';
 import { hasSpaceForJobs } from '@quorate/core/health/database-space';
 import type { EtcdStatus } from '@quorate/etcd/api';

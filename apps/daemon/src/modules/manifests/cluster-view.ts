@@ -2,7 +2,7 @@
 
 import { canViewProject } from '@quorate/core/access/project-access';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { ManifestKind } from '@quorate/core/manifests/kinds';
+import type { ManifestKind } from '@quorate/core/api/manifest-kinds';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import type { Caller } from './caller';
 import { findProject, type ParsedDocument, type ResourceId } from './documents';

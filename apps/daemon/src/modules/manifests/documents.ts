@@ -3,7 +3,7 @@
 import type { FieldPath, ManifestProblem, PlanManifestInput } from '@quorate/core/api/manifests';
 import type { AppError } from '@quorate/core/errors/app-error';
 import { DOCUMENT_SCHEMAS } from '@quorate/core/manifests/documents';
-import { isProjectKind, type ManifestKind, ManifestKindSchema } from '@quorate/core/manifests/kinds';
+import { isProjectKind, type ManifestKind, ManifestKindSchema } from '@quorate/core/api/manifest-kinds';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { parseFullName, toFullName } from '@quorate/core/resources/names';
 import { memoizeByObject } from '@quorate/kit/memoize';

@@ -1,4 +1,4 @@
-import type { ManifestKind } from '@quorate/core/manifests/kinds';
+import type { ManifestKind } from '@quorate/core/api/manifest-kinds';
 import { RESOURCE_DEFINITIONS } from '../compute/definitions/resources';
 import type { KindHandler } from './kind-handler';
 import { alertChannelHandler } from './kinds/alert-channel';

@@ -11,7 +11,7 @@ import {
   QUOTA_LABELS,
 } from '@quorate/core/compute/project-limits';
 import { getDefaultSize } from '@quorate/core/compute/vm-defaults';
-import type { ManifestKind } from '@quorate/core/manifests/kinds';
+import type { ManifestKind } from '@quorate/core/api/manifest-kinds';
 import { toBytes } from '@quorate/core/resources/size';
 import { getCountedUsage, readUsage } from '../compute/admission/usage';
 import { getQuota, getUsedAmounts } from '../compute/admission/vm-quota';

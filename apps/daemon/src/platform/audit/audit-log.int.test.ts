@@ -1,6 +1,6 @@
 // Tests the audit log against a real etcd. Several clients simulate replicas that write concurrently.
 
-import type { AuditEntry } from '@quorate/core/api/audit';
+import type { AuditEntry } from '@quorate/core/audit/entry';
 import { createChainVerifier } from '@quorate/core/audit/chain';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';

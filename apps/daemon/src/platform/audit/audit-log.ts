@@ -2,8 +2,9 @@
  * Appends to, searches, exports and verifies the audit log, which records who requested each change, from where, and
  * with what result. Callers redact secrets first (`redact-input.ts`), and entries are never modified. See DESIGN.md.
  */
-import type { AuditEntry, ListAuditInput, ListAuditOutput, VerifyAuditOutput } from '@quorate/core/api/audit';
-import { createChainVerifier } from '@quorate/core/audit/chain';
+import type { ListAuditInput, ListAuditOutput } from '@quorate/core/api/audit';
+import type { AuditEntry } from '@quorate/core/audit/entry';
+import { createChainVerifier, type VerifyAuditOutput } from '@quorate/core/audit/chain';
 import { isAppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
 import type { Op } from '@quorate/etcd/api';

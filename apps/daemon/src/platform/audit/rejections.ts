@@ -4,7 +4,7 @@
  * Anyone can cause rejections. So only the first few in each time window get their own entries, and the rest are
  * summarized in one entry when the window ends. This keeps an attack from quickly pushing older entries out of the log.
  */
-import type { AuditEntry } from '@quorate/core/api/audit';
+import type { AuditEntry } from '@quorate/core/audit/entry';
 import type { ErrorCode } from '@quorate/core/errors/codes';
 import type { Clock } from '@quorate/kit/clock';
 import type { AuditRecord } from './audit-log';

@@ -1,7 +1,7 @@
 // Stores the idempotency state in etcd: a record for each mutation in progress, and the response for each idempotency
 // key. See DESIGN.md.
 
-import { AuditEntrySchema } from '@quorate/core/api/audit';
+import { AuditEntrySchema } from '@quorate/core/audit/entry';
 import type { EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import type { AppendWith } from '../audit/store';

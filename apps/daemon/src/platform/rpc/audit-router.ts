@@ -1,6 +1,7 @@
 // The API procedures that read and verify the audit log.
 
-import { ListAuditInputSchema, ListAuditOutputSchema, VerifyAuditOutputSchema } from '@quorate/core/api/audit';
+import { ListAuditInputSchema, ListAuditOutputSchema } from '@quorate/core/api/audit';
+import { VerifyAuditOutputSchema } from '@quorate/core/audit/chain';
 import { t } from './init';
 import { operatorProcedure } from './procedures';
 import type { AuditService } from '../audit/service';

@@ -3,7 +3,7 @@
  * and hands the call to the idempotency service, which also writes the audit entry. `procedures.ts` installs it.
  */
 import { randomBytes } from 'node:crypto';
-import type { AuditEntry } from '@quorate/core/api/audit';
+import type { AuditEntry } from '@quorate/core/audit/entry';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';

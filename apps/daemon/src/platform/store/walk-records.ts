@@ -12,7 +12,8 @@ import {
   strideFrom,
   strideRangeEnd,
 } from '@quorate/core/browse/key-order';
-import { getRecordKind, isInternalKind, parseForeignKey, toForeignPath } from '@quorate/core/browse/kinds';
+import { getRecordKind, isInternalKind } from '@quorate/core/browse/kinds';
+import { parseForeignKey, toForeignPath } from '@quorate/core/api/foreign-keys';
 import type { EtcdClient, KeyValue } from '@quorate/etcd/api';
 import { keys } from './keys';
 

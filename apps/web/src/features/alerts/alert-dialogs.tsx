@@ -2,7 +2,7 @@
 
 // The dialogs of the Alerts page, which create, edit and delete an alert channel, and mute an alert.
 
-import type { Channel, ChannelKind } from '@quorate/core/alerts/channel';
+import type { Channel, ChannelKind } from '@quorate/core/api/alert-channels';
 import type { Alert } from '@quorate/core/api/alerts';
 import { MuteInputSchema, PutChannelInputSchema } from '@quorate/core/api/alerts';
 import type { HealthCheckCode } from '@quorate/core/health/codes';

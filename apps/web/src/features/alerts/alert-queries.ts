@@ -1,6 +1,6 @@
 // The queries and labels that the Alerts page and its dialogs share.
 
-import type { ChannelKind } from '@quorate/core/alerts/channel';
+import type { ChannelKind } from '@quorate/core/api/alert-channels';
 import { useQueryClient } from '@tanstack/react-query';
 import { type Trpc, useTRPC } from '../../lib/api-context';
 import { ABORT_ON_UNMOUNT } from '../../lib/query-options';

@@ -1,6 +1,6 @@
 'use client';
 
-import type { Channel } from '@quorate/core/alerts/channel';
+import type { Channel } from '@quorate/core/api/alert-channels';
 import type { AlertsOutput, Mute } from '@quorate/core/api/alerts';
 import type { HealthCheckCode } from '@quorate/core/health/codes';
 import { useQuery } from '@tanstack/react-query';

@@ -1,6 +1,6 @@
 'use client';
 
-import type { AuditEntry } from '@quorate/core/api/audit';
+import type { AuditEntry } from '@quorate/core/audit/entry';
 import type { ReactNode } from 'react';
 import { RelativeTime, TimeText } from '../../components/time-text';
 import { CopyBlock } from '../../ui/copy-block';

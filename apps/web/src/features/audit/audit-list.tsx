@@ -1,4 +1,5 @@
-import type { AuditEntry, ListAuditOutput } from '@quorate/core/api/audit';
+import type { ListAuditOutput } from '@quorate/core/api/audit';
+import type { AuditEntry } from '@quorate/core/audit/entry';
 import type { InfiniteData, UseInfiniteQueryResult } from '@tanstack/react-query';
 import { ClipboardList } from 'lucide-react';
 import { useSearchParams } from 'next/navigation';

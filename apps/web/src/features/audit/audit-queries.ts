@@ -1,6 +1,6 @@
 // Reads the audit log for display and for export.
 
-import type { AuditEntry } from '@quorate/core/api/audit';
+import type { AuditEntry } from '@quorate/core/audit/entry';
 import type { ApiClient, Trpc } from '../../lib/api-context';
 import { PAGINATED } from '../../lib/query-options';
 import type { AuditFilter } from './audit-filter';

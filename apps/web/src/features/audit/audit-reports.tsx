@@ -1,4 +1,4 @@
-import type { VerifyAuditOutput } from '@quorate/core/api/audit';
+import type { VerifyAuditOutput } from '@quorate/core/audit/chain';
 import { FailureNotice } from '../../components/failure-notice';
 import { usePageContext } from '../../components/page-context';
 import type { ApiFailure } from '../../lib/api-failure';

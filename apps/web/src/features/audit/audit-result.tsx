@@ -1,4 +1,4 @@
-import type { AuditEntry } from '@quorate/core/api/audit';
+import type { AuditEntry } from '@quorate/core/audit/entry';
 import { StatusLabel } from '../../ui/status-label';
 import type { Tone } from '../../ui/tone';
 

@@ -1,4 +1,4 @@
-import type { VerifyAuditOutput } from '@quorate/core/api/audit';
+import type { VerifyAuditOutput } from '@quorate/core/audit/chain';
 import { formatCount } from '../../lib/format';
 import type { Tone } from '../../ui/tone';
 

@@ -2,7 +2,7 @@
 
 // The warning banners at the top of the Backups page, with buttons that fix the reported problems.
 
-import type { BackupStatus } from '@quorate/core/api/backups';
+import type { BackupStatus } from '@quorate/core/backup/reports';
 import type { HealthCheck } from '@quorate/core/health/health-check';
 import { HardDriveUpload, LifeBuoy, Power } from 'lucide-react';
 import type { ReactNode } from 'react';

@@ -1,6 +1,6 @@
 'use client';
 
-import type { BackupStatus } from '@quorate/core/api/backups';
+import type { BackupStatus } from '@quorate/core/backup/reports';
 import { CalendarClock, Copy, type LucideIcon, ShieldCheck, Timer } from 'lucide-react';
 import type { ReactNode } from 'react';
 import { useNow } from '../../components/clock';

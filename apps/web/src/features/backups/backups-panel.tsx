@@ -1,6 +1,6 @@
 'use client';
 
-import type { BackupStatus, Snapshot } from '@quorate/core/api/backups';
+import type { BackupStatus, Snapshot } from '@quorate/core/backup/reports';
 import { useQuery } from '@tanstack/react-query';
 import { Suspense, useState } from 'react';
 import { ReadFailure } from '../../components/failure-notice';

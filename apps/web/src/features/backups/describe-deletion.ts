@@ -1,5 +1,5 @@
 /** Builds the content of the confirmation dialog for deleting a backup. */
-import type { Snapshot } from '@quorate/core/api/backups';
+import type { Snapshot } from '@quorate/core/backup/reports';
 import { planDeletion } from '@quorate/core/backup/plan-deletion';
 import { formatList, formatPlural } from '../../lib/format';
 

@@ -1,6 +1,6 @@
 // The side panels of the Backups page that show the status of each replica and of continuous backup.
 
-import type { BackupStatus } from '@quorate/core/api/backups';
+import type { BackupStatus } from '@quorate/core/backup/reports';
 import type { ReactNode } from 'react';
 import { TimeText } from '../../components/time-text';
 import { formatBytes, formatSpan } from '../../lib/format';

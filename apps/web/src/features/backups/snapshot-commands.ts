@@ -1,5 +1,5 @@
 /** Builds the CLI commands that the backup drawer offers for copying. */
-import type { BackupStatus, Snapshot } from '@quorate/core/api/backups';
+import type { BackupStatus, Snapshot } from '@quorate/core/backup/reports';
 
 export type SnapshotCommand = { readonly label: string; readonly hint: string; readonly text: string };
 

@@ -1,4 +1,4 @@
-import type { Snapshot } from '@quorate/core/api/backups';
+import type { Snapshot } from '@quorate/core/backup/reports';
 import { isOffSite } from '@quorate/core/backup/off-site-location';
 import { TimeText } from '../../components/time-text';
 import { StatusLabel } from '../../ui/status-label';

@@ -1,7 +1,7 @@
 'use client';
 
 import { roleAllows } from '@quorate/core/access/role-allows';
-import type { Snapshot } from '@quorate/core/api/backups';
+import type { Snapshot } from '@quorate/core/backup/reports';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { Download, FolderSearch, GitCompare, ShieldCheck, TimerReset, Trash2 } from 'lucide-react';
 import { type ReactNode, useState } from 'react';

@@ -1,4 +1,4 @@
-import type { Snapshot } from '@quorate/core/api/backups';
+import type { Snapshot } from '@quorate/core/backup/reports';
 import { formatEncoding } from '@quorate/core/backup/format-encoding';
 import { capitalize, formatBytes, formatCount } from '../../lib/format';
 import { CopyButton } from '../../ui/copy-button';

@@ -1,4 +1,4 @@
-import type { Snapshot } from '@quorate/core/api/backups';
+import type { Snapshot } from '@quorate/core/backup/reports';
 import { formatBytes, formatCount, formatList } from '../../lib/format';
 import { StatusLabel } from '../../ui/status-label';
 import { formatElapsed } from './format-elapsed';

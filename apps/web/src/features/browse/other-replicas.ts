@@ -1,5 +1,5 @@
 /** Finds another replica on which to browse a backup, if the replica that serves the dashboard has no usable copy. */
-import type { Snapshot } from '@quorate/core/api/backups';
+import type { Snapshot } from '@quorate/core/backup/reports';
 import type { Member } from '@quorate/core/cluster/member';
 
 export type ReplicaLink = { readonly replica: string; readonly publicUrl: string };

@@ -1,6 +1,6 @@
 'use client';
 
-import type { Snapshot } from '@quorate/core/api/backups';
+import type { Snapshot } from '@quorate/core/backup/reports';
 import { parseSnapshotTime } from '@quorate/core/backup/snapshot-name';
 import { useQuery } from '@tanstack/react-query';
 import { ArrowLeft } from 'lucide-react';

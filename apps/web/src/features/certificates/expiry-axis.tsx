@@ -1,7 +1,7 @@
 'use client';
 
 import { renewsAtMs } from '@quorate/core/cluster/certificate-lifetime';
-import { compareNatural } from '@quorate/core/cluster/natural-order';
+import { compareNatural } from '@quorate/core/text/natural-order';
 import { formatDate } from '../../lib/format';
 import { usePreference } from '../../lib/preference';
 import { timeZonePreference } from '../../lib/time-zone';

@@ -1,7 +1,7 @@
 'use client';
 
 import type { StoredFile } from '@quorate/core/api/files';
-import { describeCopies, type FileState } from '@quorate/core/files/describe-copies';
+import { describeCopies, type FileState } from '@quorate/core/descriptions/file-copies';
 import { useQuery } from '@tanstack/react-query';
 import { File, Trash2, Upload } from 'lucide-react';
 import { ConfirmDialog } from '../../components/confirm-dialog';

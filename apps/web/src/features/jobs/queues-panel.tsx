@@ -1,7 +1,7 @@
 'use client';
 
 import type { Queue } from '@quorate/core/api/jobs';
-import { compareNatural } from '@quorate/core/cluster/natural-order';
+import { compareNatural } from '@quorate/core/text/natural-order';
 import { useQuery } from '@tanstack/react-query';
 import { Layers } from 'lucide-react';
 import { useState } from 'react';

@@ -6,7 +6,7 @@
 import type { AdoptState } from '@quorate/core/api/adopt';
 import type { JoinToken } from '@quorate/core/api/join-tokens';
 import type { Member } from '@quorate/core/cluster/member';
-import type { JoinProgress } from '@quorate/core/join/saga';
+import type { JoinProgress } from '@quorate/core/cluster/join-saga';
 import { hasFailedChecks } from '../../components/describe-join';
 
 /**

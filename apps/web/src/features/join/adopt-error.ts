@@ -1,5 +1,5 @@
 import { toClientError } from '@quorate/client/client-error';
-import type { JoinCheck } from '@quorate/core/join/saga';
+import type { JoinCheck } from '@quorate/core/cluster/join-saga';
 
 /** The structured details of a rejected adoption. */
 export type AdoptErrorDetails = {

@@ -1,7 +1,7 @@
 'use client';
 
 import type { AdoptState } from '@quorate/core/api/adopt';
-import type { JoinProgress } from '@quorate/core/join/saga';
+import type { JoinProgress } from '@quorate/core/cluster/join-saga';
 import { useQuery } from '@tanstack/react-query';
 import { CircleCheck, LoaderCircle, RotateCcw } from 'lucide-react';
 import { FailureNotice } from '../../components/failure-notice';

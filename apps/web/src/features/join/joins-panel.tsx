@@ -1,4 +1,4 @@
-import type { JoinProgress } from '@quorate/core/join/saga';
+import type { JoinProgress } from '@quorate/core/cluster/join-saga';
 import { Hourglass } from 'lucide-react';
 import { JoinProgressView } from '../../components/join-progress';
 import { RelativeTime } from '../../components/time-text';

@@ -3,7 +3,7 @@
 // The list of load balancers, and the drawer with the addresses and backends of one load balancer.
 
 import type { LoadBalancer } from '@quorate/core/api/load-balancers';
-import { PROXY_SOURCE } from '@quorate/core/api/security-groups';
+import { PROXY_SOURCE } from '@quorate/core/compute/connection-explanation';
 import { getNetworkDomain } from '@quorate/core/compute/overlay';
 import { Monitor, Split } from 'lucide-react';
 import { ColumnHeads, LINK_CLASSES, VmLink } from '../../components/compute-components';

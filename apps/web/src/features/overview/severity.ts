@@ -1,6 +1,7 @@
 // Rates the cluster's failure tolerance and the severity of health checks for display.
 
-import type { ClusterStatus, QuorumReport } from '@quorate/core/api/cluster';
+import type { ClusterStatus } from '@quorate/core/api/cluster';
+import type { QuorumReport } from '@quorate/core/cluster/reports';
 import { findCutLinks, reportPartitionedQuorum } from '@quorate/core/cluster/partitions';
 import { toQuorumMember } from '@quorate/core/cluster/quorum';
 import type { Severity } from '@quorate/core/health/health-check';

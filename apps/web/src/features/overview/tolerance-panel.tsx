@@ -1,6 +1,7 @@
 'use client';
 
-import type { ClusterStatus, QuorumReport } from '@quorate/core/api/cluster';
+import type { ClusterStatus } from '@quorate/core/api/cluster';
+import type { QuorumReport } from '@quorate/core/cluster/reports';
 import { Unlink } from 'lucide-react';
 import { useEffect, useState } from 'react';
 import { PageLink } from '../../components/page-link';

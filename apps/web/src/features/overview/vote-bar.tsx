@@ -1,4 +1,4 @@
-import type { QuorumReport } from '@quorate/core/api/cluster';
+import type { QuorumReport } from '@quorate/core/cluster/reports';
 import { Fragment } from 'react';
 
 /**

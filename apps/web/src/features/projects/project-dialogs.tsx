@@ -2,7 +2,8 @@
 
 // The dialogs that create, edit and delete a project.
 
-import { ALLOW_ALL, type Project, projectKind } from '@quorate/core/api/projects';
+import { type Project, projectKind } from '@quorate/core/api/projects';
+import { ALLOW_ALL } from '@quorate/core/compute/project';
 import { toBytes, toSize } from '@quorate/core/resources/size';
 import { useQuery } from '@tanstack/react-query';
 import { FolderKanban, Trash2 } from 'lucide-react';

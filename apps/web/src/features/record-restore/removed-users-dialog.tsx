@@ -1,6 +1,6 @@
 'use client';
 
-import type { Snapshot } from '@quorate/core/api/backups';
+import type { Snapshot } from '@quorate/core/backup/reports';
 import { matchQuery, useQuery, useQueryClient } from '@tanstack/react-query';
 import { ArchiveRestore, UserRoundCheck } from 'lucide-react';
 import { useState } from 'react';

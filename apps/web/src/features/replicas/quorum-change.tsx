@@ -1,6 +1,6 @@
 // Components that the replica dialogs use to preview the effect of a change.
 
-import type { QuorumReport } from '@quorate/core/api/cluster';
+import type { QuorumReport } from '@quorate/core/cluster/reports';
 import { ArrowRight } from 'lucide-react';
 import { capitalize } from '../../lib/format';
 

@@ -1,4 +1,4 @@
-import type { RemovalPreview } from '@quorate/core/api/cluster';
+import type { RemovalPreview } from '@quorate/core/cluster/reports';
 import { StatusLabel } from '../../ui/status-label';
 import type { Tone } from '../../ui/tone';
 import { QuorumChange } from './quorum-change';

@@ -1,4 +1,4 @@
-import type { RemovalPreview } from '@quorate/core/api/cluster';
+import type { RemovalPreview } from '@quorate/core/cluster/reports';
 
 type RemovalFormState = {
   /** The daemon's preview of the removal, or undefined while it is loading. */

@@ -2,7 +2,7 @@
 
 /** The dialogs that demote a voter to a standby, and that set whether a standby replaces a failed voter. */
 import { describeReplacementPolicy, previewDemotion } from '@quorate/core/cluster/standby';
-import { formatDuration } from '@quorate/core/config/duration';
+import { formatDuration } from '@quorate/core/text/duration';
 import { ArrowDownFromLine } from 'lucide-react';
 import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';

@@ -2,7 +2,7 @@
 
 import type { Schedule } from '@quorate/core/api/schedules';
 import { PutScheduleInputSchema } from '@quorate/core/api/schedules';
-import { formatDuration, parseDurationMs } from '@quorate/core/config/duration';
+import { formatDuration, parseDurationMs } from '@quorate/core/text/duration';
 import { createTicks, nextTicks, type Timing } from '@quorate/core/schedules/ticks';
 import type { FormRules } from '../../components/form/form-rules';
 import {

@@ -1,6 +1,6 @@
 // Converts a simulation result to the nodes and links of the topology drawing on the simulator page.
 
-import type { ReplicaPrediction } from '@quorate/core/api/cluster';
+import type { ReplicaPrediction } from '@quorate/core/cluster/reports';
 import type { LinkPair } from '@quorate/core/cluster/partitions';
 import type { DrawnLink } from '../../components/topology/topology-link';
 import type { DrawnNode } from '../../components/topology/topology-node';

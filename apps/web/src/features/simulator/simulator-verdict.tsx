@@ -1,4 +1,4 @@
-import type { QuorumReport } from '@quorate/core/api/cluster';
+import type { QuorumReport } from '@quorate/core/cluster/reports';
 import { describeSimulation } from '@quorate/core/cluster/simulate-messages';
 import { ArrowRight } from 'lucide-react';
 import { capitalize } from '../../lib/format';

@@ -5,7 +5,7 @@ import {
   describeDestination,
   describePolicyRetention,
   describePolicyRun,
-} from '@quorate/core/compute/describe-backup-policy';
+} from '@quorate/core/descriptions/vm-backup-policy';
 import { useQuery } from '@tanstack/react-query';
 import { CalendarClock, Plus } from 'lucide-react';
 import {

@@ -2,7 +2,7 @@
 
 import type { VmBackup } from '@quorate/core/api/vm-backups';
 import type { RestoreInPlacePlan } from '@quorate/core/api/vm-restore-in-place';
-import { describeDiskChange } from '@quorate/core/compute/describe-disk-change';
+import { describeDiskChange } from '@quorate/core/descriptions/disk-change';
 import { useQuery } from '@tanstack/react-query';
 import { ArchiveRestore } from 'lucide-react';
 import { useState } from 'react';

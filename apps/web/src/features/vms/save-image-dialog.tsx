@@ -3,7 +3,7 @@
 import { type CreateImageInput, imageKind } from '@quorate/core/api/images';
 import type { Vm } from '@quorate/core/api/vms';
 import { toFullName } from '@quorate/core/resources/names';
-import { listVmDisks } from '@quorate/core/text/vm-disks';
+import { listVmDisks } from '@quorate/core/descriptions/vm-disks';
 import { Disc } from 'lucide-react';
 import { FormSelect, FormText } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';

@@ -12,7 +12,7 @@ import {
 import { ComputeNameSchema } from '@quorate/core/compute/vm';
 import { toFullName } from '@quorate/core/resources/names';
 import { toBytes, toSize } from '@quorate/core/resources/size';
-import { listVmDisks } from '@quorate/core/text/vm-disks';
+import { listVmDisks } from '@quorate/core/descriptions/vm-disks';
 import { ArrowRightLeft, Camera, Copy, HardDrive, Save, Trash2 } from 'lucide-react';
 import { useState } from 'react';
 import { z } from 'zod';

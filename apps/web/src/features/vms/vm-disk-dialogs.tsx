@@ -4,7 +4,7 @@
 
 import { AddVmDiskInputSchema, EditVmDiskInputSchema } from '@quorate/core/api/vm-disks';
 import { StartVmInputSchema, UpdateVmInputSchema, type Vm } from '@quorate/core/api/vms';
-import type { ListedDisk } from '@quorate/core/text/vm-disks';
+import type { ListedDisk } from '@quorate/core/descriptions/vm-disks';
 import { Disc3, Play, Plus, Save, Trash2, Unplug } from 'lucide-react';
 import type { z } from 'zod';
 import { ConfirmDialog } from '../../components/confirm-dialog';

@@ -10,7 +10,7 @@ import {
   type VmMovePlan,
 } from '@quorate/core/api/vm-move';
 import type { Vm } from '@quorate/core/api/vms';
-import { describeVmMove } from '@quorate/core/text/vm-move';
+import { describeVmMove } from '@quorate/core/descriptions/vm-move';
 import { keepPreviousData, skipToken, useQuery } from '@tanstack/react-query';
 import { FolderInput, TextCursorInput } from 'lucide-react';
 import type { Control } from 'react-hook-form';

@@ -1,7 +1,7 @@
 'use client';
 
 import type { Worker } from '@quorate/core/api/workers';
-import { compareNatural } from '@quorate/core/cluster/natural-order';
+import { compareNatural } from '@quorate/core/text/natural-order';
 import { BUILT_IN_FAMILIES } from '@quorate/core/jobs/job-class';
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { Cpu, Plug, Server } from 'lucide-react';

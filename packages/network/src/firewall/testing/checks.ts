@@ -1,7 +1,7 @@
 /** The checks of the firewall with real packets. They do not use Vitest, so that they can also run in a QEMU guest. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
-import { PROXY_SOURCE } from '@quorate/core/api/security-groups';
+import { PROXY_SOURCE } from '@quorate/core/compute/connection-explanation';
 import { explainConnection } from '@quorate/core/compute/explain-connection';
 import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
 import { compileFilter } from '@quorate/core/compute/network-rules';

@@ -3,7 +3,7 @@
  * is in progress.
  */
 
-import type { BackupStatus, Snapshot } from '@quorate/core/api/backups';
+import type { BackupStatus, Snapshot } from '@quorate/core/backup/reports';
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { RecoveryPlanOutput } from '@quorate/core/api/recovery';
 import type { RestorePlan } from '@quorate/core/api/restore';

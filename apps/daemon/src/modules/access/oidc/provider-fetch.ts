@@ -2,7 +2,7 @@
  * The fetch function that openid-client uses to contact the identity provider. It supports a custom CA and a proxy,
  * limits the duration and size of responses, never follows redirects, and allows plain HTTP only to loopback addresses.
  */
-import { isLoopbackHost } from '@quorate/core/config/address';
+import { isLoopbackHost } from '@quorate/core/text/address';
 import { withTimeout } from '@quorate/kit/abort';
 import { describeCertificateFailure } from '@quorate/kit/certificate-failure';
 import { isProxyFailure, sendThroughProxy } from '@quorate/kit/proxy-request';

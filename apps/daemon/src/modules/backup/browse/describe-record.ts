@@ -2,7 +2,7 @@
 
 import type { RecordHead, SnapshotRecord } from '@quorate/core/api/browse';
 import { createTooDeepError, isTooDeep } from '@quorate/core/api/depth';
-import { type Json, JsonSchema } from '@quorate/core/api/json';
+import { type Json, JsonSchema } from '@quorate/core/text/json-value';
 import type { FieldChange } from '@quorate/core/browse/compare-fields';
 import { getRecordKind } from '@quorate/core/browse/kinds';
 import { isHiddenKind, REDACTED, redactRecord } from '@quorate/core/browse/redact';

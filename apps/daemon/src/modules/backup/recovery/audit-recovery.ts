@@ -2,7 +2,7 @@
  * Writes one audit entry and one event for a quorum recovery or its undo, as soon as the resulting cluster accepts
  * writes.
  */
-import type { AuditEntry } from '@quorate/core/api/audit';
+import type { AuditEntry } from '@quorate/core/audit/entry';
 import type { RecordEvent } from '@quorate/core/events/event';
 import type { RecoveryJournal, RecoveryRequest } from './journal';
 

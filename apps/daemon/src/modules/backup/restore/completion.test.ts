@@ -1,4 +1,4 @@
-import { AuditEntrySchema } from '@quorate/core/api/audit';
+import { AuditEntrySchema } from '@quorate/core/audit/entry';
 import type { RestoreRecord } from '@quorate/core/restore/operation';
 import { describe, expect, it } from 'vitest';
 import { buildRestoreCompletion } from './completion';

@@ -2,7 +2,7 @@
  * Pure functions that describe how a restore or an undo ended. The results are written to whichever etcd data is served
  * afterward.
  */
-import type { AuditEntry } from '@quorate/core/api/audit';
+import type { AuditEntry } from '@quorate/core/audit/entry';
 import type { RecordEvent } from '@quorate/core/events/event';
 import type { RestoreCounts } from '@quorate/core/restore/counts';
 import type { RestoreOperation, RestoreRecord, RestoreRequester } from '@quorate/core/restore/operation';

@@ -10,7 +10,7 @@ import { manifestFileName, parseSnapshotTime } from '@quorate/core/backup/snapsh
 import { isVerified, type Verification } from '@quorate/core/backup/verification';
 import type { Member } from '@quorate/core/cluster/member';
 import { toAppError } from '@quorate/core/errors/app-error';
-import { planChanges } from '@quorate/core/restore/changes';
+import { planChanges } from '@quorate/core/browse/restore-changes';
 import type { RestoreSource, RestoreVoter } from '@quorate/core/restore/operation';
 import type { RestoreReadiness } from '@quorate/core/restore/wire';
 import { formatTime } from '@quorate/core/text/format';

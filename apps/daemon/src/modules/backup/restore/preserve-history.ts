@@ -7,7 +7,7 @@
  * are appended with new sequence numbers. Every replica copies what its own etcd had applied: the first replica copies
  * everything that it has, and later replicas add whatever the first one had not received.
  */
-import type { AuditEntry } from '@quorate/core/api/audit';
+import type { AuditEntry } from '@quorate/core/audit/entry';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import type { KeyWrite } from '@quorate/etcd/database-file';

@@ -2,7 +2,7 @@
  * Caches the backup status for health checks and metrics, which must not wait for etcd. Background loops in the
  * snapshot service refresh the cached values.
  */
-import type { BackupStatus } from '@quorate/core/api/backups';
+import type { BackupStatus } from '@quorate/core/backup/reports';
 import type { BackupState } from '@quorate/core/backup/catalog';
 import type { BackupRedundancy } from '@quorate/core/backup/merge-copies';
 import { isVerified } from '@quorate/core/backup/verification';

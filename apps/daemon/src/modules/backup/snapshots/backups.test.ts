@@ -1,4 +1,4 @@
-import type { Snapshot } from '@quorate/core/api/backups';
+import type { Snapshot } from '@quorate/core/backup/reports';
 import type { EnqueueJob } from '@quorate/core/api/jobs';
 import type { BackupState } from '@quorate/core/backup/catalog';
 import { toRulesText } from '@quorate/core/backup/rules-text';

@@ -5,12 +5,8 @@
  *
  * In the catalog, the `replica` field of a copy is its location: the name of a replica or of a bucket location.
  */
-import type {
-  BackupStatus,
-  ListSnapshotsInputSchema,
-  ListSnapshotsOutputSchema,
-  Snapshot,
-} from '@quorate/core/api/backups';
+import type { ListSnapshotsInputSchema, ListSnapshotsOutputSchema } from '@quorate/core/api/backups';
+import type { BackupStatus, Snapshot } from '@quorate/core/backup/reports';
 import type { EnqueueJob, Job } from '@quorate/core/api/jobs';
 import { createSearchIndex, partitionPoint } from '@quorate/core/api/search';
 import type { BackupState } from '@quorate/core/backup/catalog';

@@ -1,5 +1,5 @@
 /** Pure functions that choose the replica on which a snapshot, verification or fetch job runs. */
-import type { Snapshot } from '@quorate/core/api/backups';
+import type { Snapshot } from '@quorate/core/backup/reports';
 import type { BackupState } from '@quorate/core/backup/catalog';
 import { rankUploaders } from '@quorate/core/backup/off-site';
 import { isOffSite } from '@quorate/core/backup/off-site-location';

@@ -3,7 +3,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
-import type { Snapshot } from '@quorate/core/api/backups';
+import type { Snapshot } from '@quorate/core/backup/reports';
 import { segmentName } from '@quorate/core/backup/continuous';
 import { formatSnapshotName } from '@quorate/core/backup/snapshot-name';
 import type { Op } from '@quorate/etcd/api';

@@ -4,7 +4,7 @@
  * history is compacted before it is uploaded, the backup restarts from the current revision with a new base snapshot.
  */
 import { setMaxListeners } from 'node:events';
-import type { Snapshot } from '@quorate/core/api/backups';
+import type { Snapshot } from '@quorate/core/backup/reports';
 import {
   type ContinuousRecord,
   coversRevisions,

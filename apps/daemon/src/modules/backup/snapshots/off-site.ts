@@ -2,7 +2,7 @@
  * Implements one pass of the upload loop, which uploads new snapshots to the object store and deletes old ones. A
  * failed upload is recorded in the replica's backup state and does not fail the backup.
  */
-import type { Snapshot } from '@quorate/core/api/backups';
+import type { Snapshot } from '@quorate/core/backup/reports';
 import type { OffSiteState } from '@quorate/core/backup/follow-up';
 import { INITIAL_FOLLOW_UP_STATE, recordFollowUpFailure, recordFollowUpSuccess } from '@quorate/core/backup/follow-up';
 import {

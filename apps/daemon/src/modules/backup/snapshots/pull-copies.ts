@@ -6,7 +6,7 @@
 
 import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
-import type { Snapshot } from '@quorate/core/api/backups';
+import type { Snapshot } from '@quorate/core/backup/reports';
 import { type CopySource, planCopies } from '@quorate/core/backup/plan-copies';
 import type { Retention } from '@quorate/core/backup/retention';
 import { manifestFileName } from '@quorate/core/backup/snapshot-name';

@@ -1,7 +1,7 @@
 // Tests the REST routes for backups and snapshot files against a real HTTP server with a fake backup service.
 
 import { Readable } from 'node:stream';
-import type { Snapshot } from '@quorate/core/api/backups';
+import type { Snapshot } from '@quorate/core/backup/reports';
 import { AppError } from '@quorate/core/errors/app-error';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { OPERATOR_TOKEN } from '../../../api/testing/fake-access';

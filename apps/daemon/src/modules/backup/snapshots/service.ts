@@ -3,7 +3,7 @@
  * steps, the catalog and status loops, and the operations behind the API.
  */
 import { randomBytes } from 'node:crypto';
-import type { BackupStatus } from '@quorate/core/api/backups';
+import type { BackupStatus } from '@quorate/core/backup/reports';
 import type { Manifest } from '@quorate/core/backup/manifest';
 import { summarizeBackupRedundancy } from '@quorate/core/backup/merge-copies';
 import { toRulesText } from '@quorate/core/backup/rules-text';

@@ -9,7 +9,7 @@ import { type Manifest, ManifestSchema, signedText } from '@quorate/core/backup/
 import { manifestFileName, parseSnapshotTime, verificationFileName } from '@quorate/core/backup/snapshot-name';
 import { isVerified, type Verification, VerificationSchema, withoutKinds } from '@quorate/core/backup/verification';
 import { AppError } from '@quorate/core/errors/app-error';
-import { getLowSpaceThreshold } from '@quorate/core/health/disk';
+import { getLowSpaceThreshold } from '@quorate/core/cluster/disk';
 import { formatBytes } from '@quorate/core/text/format';
 import { tryParseJson } from '@quorate/core/text/json';
 import { freeBytes, inspectDisk, nearestDirectory } from '@quorate/host/disk';

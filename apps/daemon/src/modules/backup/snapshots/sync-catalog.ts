@@ -5,7 +5,7 @@
  */
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import type { Snapshot } from '@quorate/core/api/backups';
+import type { Snapshot } from '@quorate/core/backup/reports';
 import type { CatalogRecord } from '@quorate/core/backup/catalog';
 import type { SnapshotEncoding } from '@quorate/core/backup/encoding';
 import type { Manifest } from '@quorate/core/backup/manifest';

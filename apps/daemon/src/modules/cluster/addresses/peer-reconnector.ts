@@ -1,4 +1,4 @@
-import { formatAddress } from '@quorate/core/config/address';
+import { formatAddress } from '@quorate/core/text/address';
 import type { EtcdStopReason } from '@quorate/core/exit-reasons/exit-reasons';
 import type { EtcdFlags } from '@quorate/etcd/api';
 import { startPeerRelay } from '@quorate/host/peer-relay';

@@ -1,4 +1,4 @@
-import { formatAddress } from '@quorate/core/config/address';
+import { formatAddress } from '@quorate/core/text/address';
 import type { KnownMember } from '@quorate/core/join/known-member';
 import { type Endpoint, parsePeerUrl } from '@quorate/host/addresses';
 import type { AddressBook } from './address-book';

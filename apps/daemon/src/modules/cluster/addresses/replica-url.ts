@@ -1,5 +1,5 @@
 import { isIP } from 'node:net';
-import { formatAddress, withoutBrackets } from '@quorate/core/config/address';
+import { formatAddress, withoutBrackets } from '@quorate/core/text/address';
 import { AppError } from '@quorate/core/errors/app-error';
 import { parseEndpointUrl } from '@quorate/host/addresses';
 

@@ -3,9 +3,10 @@
  * retries, never follows redirects, and never includes the full URL or the secret in an error.
  */
 
-import type { Channel, ChannelTarget } from '@quorate/core/alerts/channel';
+import type { ChannelTarget } from '@quorate/core/alerts/channel';
+import type { Channel } from '@quorate/core/api/alert-channels';
 import type { AlertMessage } from '@quorate/core/api/alerts';
-import { isLoopbackHost } from '@quorate/core/config/address';
+import { isLoopbackHost } from '@quorate/core/text/address';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { formatTime } from '@quorate/core/text/format';
 import { raceAbort } from '@quorate/kit/abort';

@@ -4,7 +4,8 @@
  * cluster is suspended. See DESIGN.md in this directory.
  */
 import { createHash } from 'node:crypto';
-import { type ChannelRecord, ChannelSchema, isMuted, type MuteRecord } from '@quorate/core/alerts/channel';
+import { type ChannelRecord, isMuted, type MuteRecord } from '@quorate/core/alerts/channel';
+import { ChannelSchema } from '@quorate/core/api/alert-channels';
 import { type Incident, toAlertKey } from '@quorate/core/alerts/incident';
 import {
   type Alert,

@@ -4,7 +4,7 @@
  * callers receive the previous result.
  */
 import type { KeyFamily } from '@quorate/core/api/database';
-import { compareNatural } from '@quorate/core/cluster/natural-order';
+import { compareNatural } from '@quorate/core/text/natural-order';
 import type { EtcdClient } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import { keys } from '../../../platform/store/keys';

@@ -2,7 +2,7 @@
  * Defragments the local etcd member on request. Defragmenting can take minutes, which is longer than a connection may
  * stay idle. A request therefore returns null after a while, and the caller repeats it with the same run ID.
  */
-import type { DefragmentResult } from '@quorate/core/api/database';
+import type { DefragmentResult } from '@quorate/core/cluster/defragmentation';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { EtcdClient } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';

@@ -1,6 +1,6 @@
 /** Decides which members to defragment, and in which order. */
 import type { Member } from '@quorate/core/cluster/member';
-import { compareNatural } from '@quorate/core/cluster/natural-order';
+import { compareNatural } from '@quorate/core/text/natural-order';
 
 export type DefragmentationPlan = {
   /** The members in execution order. The leader is last, because its pause affects the whole cluster. */

@@ -18,7 +18,7 @@ import {
 import type { MetricsPoint } from '@quorate/core/api/metrics';
 import type { Member } from '@quorate/core/cluster/member';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
-import type { Disk } from '@quorate/core/health/disk';
+import type { Disk } from '@quorate/core/cluster/disk';
 import type { EtcdProcess } from '@quorate/etcd/api';
 import { createHostStatsMeter, readHostUsage } from '@quorate/host/host-stats';
 import { systemClock } from '@quorate/kit/clock';

@@ -3,7 +3,7 @@
  * Fitness is requested from the replicas at the moment of a decision, and is never cached.
  */
 import type { Member } from '@quorate/core/cluster/member';
-import { type Fitness, FitnessSchema } from '@quorate/core/cluster/safety';
+import { type Fitness, FitnessSchema } from '@quorate/core/health/safety';
 import type { EtcdMetrics } from '@quorate/etcd/parse-metrics';
 import { withTimeout } from '@quorate/kit/abort';
 import type { ServiceContext } from '../../../platform/context';

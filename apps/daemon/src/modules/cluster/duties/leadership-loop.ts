@@ -13,7 +13,7 @@ import {
 import type { Duties } from '@quorate/core/cluster/duties';
 import type { Member } from '@quorate/core/cluster/member';
 import { leadershipRank } from '@quorate/core/cluster/member-actions';
-import { findRestartingOperations } from '@quorate/core/cluster/safety';
+import { findRestartingOperations } from '@quorate/core/health/safety';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';

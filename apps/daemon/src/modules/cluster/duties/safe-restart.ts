@@ -1,12 +1,7 @@
 /** Checks whether a replica can be stopped without losing quorum, and restarts a replica after that check. */
-import {
-  type RestartMemberInput,
-  type RestartRequest,
-  type Safety,
-  SafetySchema,
-} from '@quorate/core/api/member-operations';
+import type { RestartMemberInput, RestartRequest } from '@quorate/core/api/member-operations';
 import type { Member } from '@quorate/core/cluster/member';
-import { evaluateShutdownSafety } from '@quorate/core/cluster/safety';
+import { evaluateShutdownSafety, type Safety, SafetySchema } from '@quorate/core/health/safety';
 import { AppError } from '@quorate/core/errors/app-error';
 import { requireVoter } from '@quorate/etcd/require-voter';
 import { withTimeout } from '@quorate/kit/abort';

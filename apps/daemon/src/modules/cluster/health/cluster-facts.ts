@@ -5,7 +5,7 @@ import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { ClockOffset } from '@quorate/core/cluster/clocks';
 import type { Duties } from '@quorate/core/cluster/duties';
 import type { PeerLink } from '@quorate/core/cluster/links';
-import type { Disk } from '@quorate/core/health/disk';
+import type { Disk } from '@quorate/core/cluster/disk';
 import type { HealthView } from '@quorate/core/health/health-view';
 import type { JoinRecord } from '@quorate/core/join/join-record';
 import type { ReplicaStatus } from '@quorate/core/join/wire';

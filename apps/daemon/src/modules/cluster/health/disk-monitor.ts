@@ -2,7 +2,7 @@
  * Monitors the disks that this replica uses, so that a filling disk is reported before etcd fails. It never frees
  * space.
  */
-import type { Disk } from '@quorate/core/health/disk';
+import type { Disk } from '@quorate/core/cluster/disk';
 import { forecastFull, type SizePoint } from '@quorate/core/health/forecast';
 import { inspectDisk } from '@quorate/host/disk';
 import { type Clock, systemClock } from '@quorate/kit/clock';

@@ -10,7 +10,7 @@ import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { type Duties, NO_DUTIES } from '@quorate/core/cluster/duties';
 import { addSample, type ProgressSample } from '@quorate/core/cluster/progress';
 import { type JoinRecord, type PeerView, PeerViewSchema } from '@quorate/core/join/join-record';
-import { isJoinLive } from '@quorate/core/join/saga';
+import { isJoinLive } from '@quorate/core/cluster/join-saga';
 import type { EtcdClient, EtcdMember, EtcdStatus } from '@quorate/etcd/api';
 import type { ReplicaClient } from '@quorate/host/replica-client';
 import type { ClusterClock } from '@quorate/kit/cluster-clock';

@@ -4,7 +4,7 @@
  */
 import { AppError } from '@quorate/core/errors/app-error';
 import type { JoinRecord } from '@quorate/core/join/join-record';
-import { isJoinLive } from '@quorate/core/join/saga';
+import { isJoinLive } from '@quorate/core/cluster/join-saga';
 import type { Joiner } from '@quorate/core/join/wire';
 import { pluralize } from '@quorate/core/text/format';
 import type { Stored } from '../../../platform/store/records';

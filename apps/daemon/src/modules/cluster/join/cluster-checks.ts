@@ -18,8 +18,9 @@ import {
   evaluateVoters,
 } from '@quorate/core/join/checks';
 import type { JoinRecord } from '@quorate/core/join/join-record';
-import { isJoinLive } from '@quorate/core/join/saga';
-import type { PrepareRequest, Timers, Versions } from '@quorate/core/join/wire';
+import { isJoinLive } from '@quorate/core/cluster/join-saga';
+import type { PrepareRequest, Versions } from '@quorate/core/join/wire';
+import type { Timers } from '@quorate/core/cluster/timers';
 import type { EtcdMember } from '@quorate/etcd/api';
 import { parseEndpointUrl, parsePeerUrl } from '@quorate/host/addresses';
 import { dialBack } from '@quorate/host/dial-back';

@@ -15,7 +15,7 @@ import {
   supportsMultipleLearners,
 } from '@quorate/core/join/concurrent-joins';
 import type { JoinRecord } from '@quorate/core/join/join-record';
-import { type JoinPhase, phasesPassed } from '@quorate/core/join/saga';
+import { type JoinPhase, phasesPassed } from '@quorate/core/cluster/join-saga';
 import type { CommitRequest, Joiner, PrepareRequest, PrepareResponse, ProgressRequest } from '@quorate/core/join/wire';
 import type { EtcdClient, EtcdMember } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';

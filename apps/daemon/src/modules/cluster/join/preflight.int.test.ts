@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { passCheck } from '@quorate/core/join/check-result';
-import type { CheckId, JoinCheck } from '@quorate/core/join/saga';
+import type { CheckId, JoinCheck } from '@quorate/core/cluster/join-saga';
 import { type PrepareRequest, PrepareRequestSchema, type PrepareResponse } from '@quorate/core/join/wire';
 import type { EtcdMember } from '@quorate/etcd/api';
 import { freePorts } from '@quorate/etcd/testing/free-port';

@@ -17,7 +17,7 @@ import {
   evaluateVersions,
   PREPARE_TIMEOUT_MS,
 } from '@quorate/core/join/checks';
-import type { JoinCheck } from '@quorate/core/join/saga';
+import type { JoinCheck } from '@quorate/core/cluster/join-saga';
 import { type Joiner, type PrepareResponse, PrepareResponseSchema } from '@quorate/core/join/wire';
 import { isUnsupportedVersion } from '@quorate/core/versions/oldest-supported';
 import { parseEndpointUrl, parsePeerUrl } from '@quorate/host/addresses';

@@ -12,7 +12,7 @@ import type { JoinToken } from '@quorate/core/api/join-tokens';
 import { nextName } from '@quorate/core/cluster/next-name';
 import { AppError, errorChain, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { JoinRecord } from '@quorate/core/join/join-record';
-import { isJoinLive, type JoinProgress } from '@quorate/core/join/saga';
+import { isJoinLive, type JoinProgress } from '@quorate/core/cluster/join-saga';
 import { withTimeout } from '@quorate/kit/abort';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';

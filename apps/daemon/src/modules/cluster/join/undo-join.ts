@@ -5,7 +5,7 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import type { RecordEvent } from '@quorate/core/events/event';
 import type { JoinRecord } from '@quorate/core/join/join-record';
-import type { JoinPhase } from '@quorate/core/join/saga';
+import type { JoinPhase } from '@quorate/core/cluster/join-saga';
 import type { EtcdClient, EtcdMember } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import type { JoinsStore } from './store';

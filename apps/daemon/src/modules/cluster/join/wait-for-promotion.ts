@@ -4,7 +4,7 @@
  * authenticated with the host's new certificate.
  */
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { type JoinPhase, phasesPassed } from '@quorate/core/join/saga';
+import { type JoinPhase, phasesPassed } from '@quorate/core/cluster/join-saga';
 import {
   type CaKeyResponse,
   CaKeyResponseSchema,

@@ -15,7 +15,7 @@ import {
 import { assertNever } from '@quorate/core/errors/assert-never';
 import type { RecordEvent } from '@quorate/core/events/event';
 import type { JoinRecord } from '@quorate/core/join/join-record';
-import { isJoinLive, type JoinPhase, phasesPassed } from '@quorate/core/join/saga';
+import { isJoinLive, type JoinPhase, phasesPassed } from '@quorate/core/cluster/join-saga';
 import type { EtcdClient } from '@quorate/etcd/api';
 import type { Failpoint } from '@quorate/kit/failpoint';
 import type { Logger } from '@quorate/kit/logger';

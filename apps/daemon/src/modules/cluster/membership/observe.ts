@@ -3,7 +3,7 @@
 import type { MembershipView, PlannedLearner } from '@quorate/core/cluster/membership-plan';
 import { type ConcurrentJoinView, findPromotionDelay } from '@quorate/core/join/concurrent-joins';
 import type { JoinRecord } from '@quorate/core/join/join-record';
-import { isJoinLive } from '@quorate/core/join/saga';
+import { isJoinLive } from '@quorate/core/cluster/join-saga';
 import type { EtcdClient, EtcdMember } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import type { Stored } from '../../../platform/store/records';

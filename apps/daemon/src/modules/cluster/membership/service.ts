@@ -3,12 +3,8 @@
  * membership loop and the handling of rejoin requests.
  */
 import { randomBytes } from 'node:crypto';
-import type {
-  LeadershipPreview,
-  PromoteMemberOutput,
-  RemovalPreview,
-  TransferLeadershipOutput,
-} from '@quorate/core/api/cluster';
+import type { PromoteMemberOutput, TransferLeadershipOutput } from '@quorate/core/api/cluster';
+import type { LeadershipPreview, RemovalPreview } from '@quorate/core/cluster/reports';
 import { previewLeadership } from '@quorate/core/cluster/leadership';
 import type { BoundWork } from '@quorate/core/jobs/waits-for';
 import type { RejoinTicket } from '@quorate/core/join/rejoin';

@@ -4,7 +4,8 @@
  * `core/cluster/standby.ts`, and the list of standbys is stored in the cluster's duties record.
  */
 import type { Duplex } from 'node:stream';
-import type { PromoteMemberOutput, QuorumReport } from '@quorate/core/api/cluster';
+import type { PromoteMemberOutput } from '@quorate/core/api/cluster';
+import type { QuorumReport } from '@quorate/core/cluster/reports';
 import type { DemoteMemberInput, DemoteMemberOutput } from '@quorate/core/api/member-operations';
 import type { Duties } from '@quorate/core/cluster/duties';
 import type { Member } from '@quorate/core/cluster/member';

@@ -1,4 +1,5 @@
-import type { ClusterStatus, MemberList, SimulateInput, SimulateOutput } from '@quorate/core/api/cluster';
+import type { ClusterStatus, MemberList } from '@quorate/core/api/cluster';
+import type { SimulateInput, SimulateOutput } from '@quorate/core/cluster/reports';
 import { findCutLinks } from '@quorate/core/cluster/partitions';
 import { reportQuorum, toQuorumMember } from '@quorate/core/cluster/quorum';
 import { simulateCluster } from '@quorate/core/cluster/simulate-cluster';

@@ -4,7 +4,7 @@
  */
 
 import { networkInterfaces } from 'node:os';
-import { canonicalAddress, isLoopbackHost } from '@quorate/core/config/address';
+import { canonicalAddress, isLoopbackHost } from '@quorate/core/text/address';
 import type { KnownMember } from '@quorate/core/join/known-member';
 import { ReplicaStatusSchema } from '@quorate/core/join/wire';
 import { readHostFingerprint } from '@quorate/host/host-fingerprint';

@@ -14,7 +14,7 @@ import {
   type UpgradeRound,
   type UpgradeView,
 } from '@quorate/core/cluster/upgrade';
-import { planRounds } from '@quorate/core/cluster/upgrade-rounds';
+import { planRounds } from '@quorate/core/versions/upgrade-rounds';
 import type { AppError } from '@quorate/core/errors/app-error';
 import { checkVersion } from '@quorate/core/versions/oldest-supported';
 import type { Clock } from '@quorate/kit/clock';

@@ -5,7 +5,7 @@
 
 import type { Socket } from 'node:net';
 import { isUp } from '@quorate/core/cluster/member';
-import { canonicalAddress } from '@quorate/core/config/address';
+import { canonicalAddress } from '@quorate/core/text/address';
 import { getVirtualIpAddresses } from '@quorate/core/config/virtual-ip';
 import { withTimeout } from '@quorate/kit/abort';
 import { systemClock } from '@quorate/kit/clock';

@@ -1,6 +1,6 @@
 /** Admits a new or changed resource to its project. Every write that needs more from a project calls this file. */
-import { LOCAL_POOL } from '@quorate/core/api/pools';
-import { type ProjectSpec, toQuotaLimits } from '@quorate/core/api/projects';
+import { LOCAL_POOL } from '@quorate/core/compute/pool-types';
+import { type ProjectSpec, toQuotaLimits } from '@quorate/core/compute/project';
 import {
   addUsage,
   type DemandChange,

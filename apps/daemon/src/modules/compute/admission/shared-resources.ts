@@ -5,7 +5,7 @@
 import type { Image } from '@quorate/core/api/images';
 import type { Network } from '@quorate/core/api/networks';
 import type { Pool } from '@quorate/core/api/pools';
-import { ALLOW_ALL } from '@quorate/core/api/projects';
+import { ALLOW_ALL } from '@quorate/core/compute/project';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { toFullName } from '@quorate/core/resources/names';
 import type { ProjectCall, ProjectRule } from '../../../platform/rpc/init';

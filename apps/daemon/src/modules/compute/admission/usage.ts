@@ -1,6 +1,6 @@
 /** Computes what each project counts toward its quota. No total is stored, so the totals cannot drift. */
 
-import { type ProjectUsage, toQuotaLimits } from '@quorate/core/api/projects';
+import { type ProjectUsage, toQuotaLimits } from '@quorate/core/compute/project';
 import {
   addUsage,
   formatQuotaAmount,
@@ -10,7 +10,7 @@ import {
 } from '@quorate/core/compute/project-limits';
 import { hasProcess } from '@quorate/core/compute/vm';
 import { DEFAULT_PROJECT, type Metadata } from '@quorate/core/resources/metadata';
-import { isPublicImage } from '@quorate/core/resources/references';
+import { isPublicImage } from '@quorate/core/catalog/public-images';
 import type { Resources } from '../../../platform/resources/resource-store';
 import { createPoolsStore, type ImageRecord } from '../definitions/pool';
 import { createProjectsStore } from '../definitions/project';

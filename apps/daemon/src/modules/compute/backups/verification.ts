@@ -1,6 +1,6 @@
 /** Verifies a VM backup: chooses a node, has that node restore and boot the backup, and records the result. */
 
-import { LOCAL_POOL } from '@quorate/core/api/pools';
+import { LOCAL_POOL } from '@quorate/core/compute/pool-types';
 import { backupCalls } from '@quorate/core/compute/backup-calls';
 import { findMissingCapabilities } from '@quorate/core/compute/capabilities';
 import { getDeviceCapabilities } from '@quorate/core/compute/devices';

@@ -1,5 +1,6 @@
 /** Stores projects as resources, by name. The project `default` has a record only after it has been changed. */
-import { type ProjectSpec, projectKind, UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/api/projects';
+import { projectKind } from '@quorate/core/api/projects';
+import { type ProjectSpec, UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/compute/project';
 import { AppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import type { Compare } from '@quorate/etcd/api';

@@ -3,7 +3,7 @@ import type { NodeLinks } from '@quorate/agent/client/links';
 import { isPortInRanges } from '@quorate/core/compute/load-balancer';
 import { networkCalls } from '@quorate/core/compute/network-calls';
 import type { NodeInfo } from '@quorate/core/compute/node';
-import { parseAddress } from '@quorate/core/config/address';
+import { parseAddress } from '@quorate/core/text/address';
 import type { Config } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from '@quorate/kit/abort';

@@ -2,7 +2,7 @@
 
 import { randomUUID } from 'node:crypto';
 import type { Member } from '@quorate/core/cluster/member';
-import type { JoinProgress } from '@quorate/core/join/saga';
+import type { JoinProgress } from '@quorate/core/cluster/join-saga';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';

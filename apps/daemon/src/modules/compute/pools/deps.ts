@@ -1,7 +1,8 @@
 /** The dependency types and the pool lookups that the files of the storage pool service share. */
 
 import type { NodeLinks } from '@quorate/agent/client/links';
-import { LOCAL_POOL, poolKind } from '@quorate/core/api/pools';
+import { poolKind } from '@quorate/core/api/pools';
+import { LOCAL_POOL } from '@quorate/core/compute/pool-types';
 import { lazy } from '@quorate/kit/lazy';
 import type { ServiceContext } from '../../../platform/context';
 import type { FilesService } from '../../data/files/service';

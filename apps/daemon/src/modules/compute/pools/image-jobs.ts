@@ -4,8 +4,9 @@
  */
 
 import type { FileContent } from '@quorate/core/api/files';
-import { imageFileName, type SourceFormat } from '@quorate/core/api/images';
-import { LOCAL_POOL } from '@quorate/core/api/pools';
+import { imageFileName } from '@quorate/core/api/images';
+import type { SourceFormat } from '@quorate/core/compute/image';
+import { LOCAL_POOL } from '@quorate/core/compute/pool-types';
 import { IMAGE_HEADER_BYTES, validateImageHeader } from '@quorate/core/compute/image-header';
 import { isInService } from '@quorate/core/compute/node';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';

@@ -1,5 +1,6 @@
 /** Validates the source in a request for a new image, and converts it to the fields of the image's record. */
-import { type ImageDefaults, type ImageSpec, imageFileName } from '@quorate/core/api/images';
+import { imageFileName, type ImageSpec } from '@quorate/core/api/images';
+import type { ImageDefaults } from '@quorate/core/compute/image';
 import { findDisk } from '@quorate/core/compute/vm-disks';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';

@@ -1,6 +1,5 @@
 /** Has a node import an image from its source into a storage pool, and relays the node's progress. */
 import { once } from 'node:events';
-import { LOCAL_POOL } from '@quorate/core/api/pools';
 import {
   type ImportedImage,
   ImportMessageSchema,
@@ -8,7 +7,7 @@ import {
   imageImportStream,
 } from '@quorate/core/compute/image-calls';
 import { isInService, type NodeInfo } from '@quorate/core/compute/node';
-import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
+import { getPoolCapabilities, LOCAL_POOL } from '@quorate/core/compute/pool-types';
 import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';

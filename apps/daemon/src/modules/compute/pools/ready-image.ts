@@ -1,6 +1,7 @@
 /** Describes an image whose import has finished, including the built-in image. */
 import { createHash } from 'node:crypto';
-import { type ImageDefaults, type ImageFormat, imageKind, TINY_IMAGE } from '@quorate/core/api/images';
+import { imageKind, TINY_IMAGE } from '@quorate/core/api/images';
+import type { ImageDefaults, ImageFormat } from '@quorate/core/compute/image';
 import { baseImageName } from '@quorate/core/compute/image-calls';
 import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';

@@ -3,7 +3,7 @@
  * each pool's volumes, but asks the nodes. See DESIGN.md.
  */
 
-import { ImageNameSchema, SourceFormatSchema } from '@quorate/core/api/images';
+import { ImageNameSchema, SourceFormatSchema } from '@quorate/core/compute/image';
 import { ComputeNameSchema } from '@quorate/core/compute/vm';
 import { z } from 'zod';
 import { createPoolsStore } from '../definitions/pool';

@@ -1,5 +1,6 @@
 /** Exports the quotas of projects and their usage in the Prometheus text format. */
-import { type Project, toQuotaLimits } from '@quorate/core/api/projects';
+import type { Project } from '@quorate/core/api/projects';
+import { toQuotaLimits } from '@quorate/core/compute/project';
 import { QUOTA_FIELDS } from '@quorate/core/compute/project-limits';
 import { Gauge, Registry } from 'prom-client';
 import type { ProjectsService } from './service';

@@ -1,7 +1,8 @@
 // The conformance suite of the write path and the routes that all kinds of resources share, against real etcd.
 
 import { createHash, randomUUID } from 'node:crypto';
-import { projectKind, UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/api/projects';
+import { projectKind } from '@quorate/core/api/projects';
+import { UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/compute/project';
 import type { ResourceChanges, ResourceOf } from '@quorate/core/api/resources';
 import { toAppError } from '@quorate/core/errors/app-error';
 import { MAX_LABELS } from '@quorate/core/resources/metadata';

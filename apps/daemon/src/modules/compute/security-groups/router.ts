@@ -1,12 +1,8 @@
 // The tRPC and REST routes for security groups and for explaining connections.
 
 import { isIP } from 'node:net';
-import {
-  ConnectionExplanationSchema,
-  ExplainConnectionInputSchema,
-  PROXY_SOURCE,
-  securityGroupKind,
-} from '@quorate/core/api/security-groups';
+import { securityGroupKind } from '@quorate/core/api/security-groups';
+import { ConnectionExplanationSchema, ExplainConnectionInputSchema, PROXY_SOURCE } from '@quorate/core/compute/connection-explanation';
 import { t } from '../../../platform/rpc/init';
 import { viewerProcedure } from '../../../platform/rpc/procedures';
 import { createResourceRoutes } from '../resources/routes';

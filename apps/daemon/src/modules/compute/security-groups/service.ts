@@ -1,5 +1,5 @@
 /** The API operations on security groups. The networks service resolves the stored groups and sends them to the nodes. */
-import type { ExplainConnectionInput } from '@quorate/core/api/security-groups';
+import type { ExplainConnectionInput } from '@quorate/core/compute/connection-explanation';
 import { explainConnection } from '@quorate/core/compute/explain-connection';
 import { listBackends } from '@quorate/core/compute/load-balancer';
 import type { GuestFilter } from '@quorate/core/compute/network-rules';

@@ -1,13 +1,8 @@
 // The tRPC and REST routes for VMs.
 
 import { CLOUD_INIT_BODY_MAX_BYTES, SetCloudInitInputSchema } from '@quorate/core/api/cloud-init';
-import {
-  ExplainVmOutputSchema,
-  NodeFailureSchema,
-  PlanRebalanceInputSchema,
-  RebalancePlanSchema,
-  SimulateNodeFailureInputSchema,
-} from '@quorate/core/api/placement';
+import { ExplainVmOutputSchema, PlanRebalanceInputSchema, SimulateNodeFailureInputSchema } from '@quorate/core/api/placement';
+import { NodeFailureSchema, RebalancePlanSchema } from '@quorate/core/compute/placement-reports';
 import { VmSummarySchema } from '@quorate/core/api/vm-summary';
 import {
   CloneVmInputSchema,

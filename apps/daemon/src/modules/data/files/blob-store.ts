@@ -10,7 +10,7 @@ import { type FileHandle, mkdir, open, readdir, rename, rm, stat } from 'node:fs
 import { dirname, join } from 'node:path';
 import type { FileContent } from '@quorate/core/api/files';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { getLowSpaceThreshold } from '@quorate/core/health/disk';
+import { getLowSpaceThreshold } from '@quorate/core/cluster/disk';
 import { formatBytes } from '@quorate/core/text/format';
 import { inspectDisk, nearestDirectory } from '@quorate/host/disk';
 import { readFileIfExists, syncDirectory, writeFileAtomic } from '@quorate/kit/atomic-file';

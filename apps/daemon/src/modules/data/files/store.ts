@@ -2,7 +2,8 @@
  * Stores the records of replicated files in etcd, and a tombstone for content that was deleted. Replicas remove
  * complete content only if it has a tombstone, so a restore never loses a file.
  */
-import { type FileContent, FilePhaseSchema, Sha256Schema } from '@quorate/core/api/files';
+import { type FileContent, FilePhaseSchema } from '@quorate/core/api/files';
+import { Sha256Schema } from '@quorate/core/text/checksums';
 import type { Compare, EtcdClient, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';

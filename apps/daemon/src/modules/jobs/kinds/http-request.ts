@@ -3,7 +3,7 @@
  * has a signing secret.
  */
 
-import { JsonSchema } from '@quorate/core/api/json';
+import { JsonSchema } from '@quorate/core/text/json-value';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatElapsed } from '@quorate/core/text/format';
 import type { ExternalGate } from '@quorate/kit/external-gate';

@@ -2,7 +2,7 @@
 
 import type { Job } from '@quorate/core/api/jobs';
 import { getJobProject } from '@quorate/core/jobs/job-access';
-import { getJobError } from '@quorate/core/jobs/job-error';
+import { getJobError } from '@quorate/core/descriptions/job-error';
 import { parseJobId } from '@quorate/core/jobs/job-id';
 import { redactPayload } from '@quorate/core/jobs/payload-secrets';
 import type { Progress } from '../store/progress-store';

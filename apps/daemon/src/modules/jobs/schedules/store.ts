@@ -3,7 +3,7 @@
  * write compares the record's revision.
  */
 
-import { JsonSchema } from '@quorate/core/api/json';
+import { JsonSchema } from '@quorate/core/text/json-value';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import { z } from 'zod';

@@ -1,5 +1,5 @@
 /** The manifest handler for projects. */
-import { UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/api/projects';
+import { UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/compute/project';
 import { DEFAULT_PROJECT, getLabelFields } from '@quorate/core/resources/metadata';
 import { projectResource } from '../../compute/definitions/project';
 import type { KindHandler } from '../kind-handler';

@@ -1,5 +1,5 @@
 /** In-memory stores for events, the audit log and join tokens, for tests that run those services without etcd. */
-import { type AuditEntry, AuditEntrySchema } from '@quorate/core/api/audit';
+import { type AuditEntry, AuditEntrySchema } from '@quorate/core/audit/entry';
 import { GENESIS, GENESIS_HASH, withEntryHash } from '@quorate/core/audit/chain';
 import type { QuorateEvent } from '@quorate/core/events/event';
 import type { Op } from '@quorate/etcd/api';

@@ -1,5 +1,5 @@
 /** Test fixtures for backups and backup statuses. */
-import type { BackupStatus, Snapshot } from '@quorate/core/api/backups';
+import type { BackupStatus, Snapshot } from '@quorate/core/backup/reports';
 
 export type Copy = Snapshot['copies'][number];
 export type ReplicaStatus = BackupStatus['replicas'][number];

@@ -6,7 +6,7 @@
  * replica was a learner before) or from the current membership (a voter without a promotion event has been a voter all
  * along).
  */
-import { compareNatural } from '@quorate/core/cluster/natural-order';
+import { compareNatural } from '@quorate/core/text/natural-order';
 import type { EventType, QuorateEvent } from '@quorate/core/events/event';
 
 export type BandRole = 'learner' | 'voter' | 'leader';

@@ -8,7 +8,7 @@ import type { VmSpec } from '@quorate/core/compute/vm';
 import { getDefaultSize } from '@quorate/core/compute/vm-defaults';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { resolveImageName } from '@quorate/core/resources/references';
+import { resolveImageName } from '@quorate/core/catalog/public-images';
 import { toBytes } from '@quorate/core/resources/size';
 import { findBuild } from '../../catalogs/service';
 import { createPoolsStore } from '../../definitions/pool';

@@ -1,6 +1,6 @@
 /** Validates requests for new disks, both for a new VM and for a disk that is added later. */
 
-import { ALLOW_ALL, type ProjectSpec } from '@quorate/core/api/projects';
+import { ALLOW_ALL, type ProjectSpec } from '@quorate/core/compute/project';
 import type { DiskRequest } from '@quorate/core/api/vm-disks';
 import type { DiskSpec, VmRequestSpec } from '@quorate/core/api/vm-spec';
 import type { DiskLimits, PoolLocation, VmDisk, VmSpec } from '@quorate/core/compute/vm';

@@ -3,7 +3,7 @@
  * administrator can solve is collected instead of thrown, so that the preview lists all of them.
  */
 
-import { toQuotaLimits, UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/api/projects';
+import { toQuotaLimits, UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/compute/project';
 import type { PlanVmMoveInput, VmMovePlan } from '@quorate/core/api/vm-move';
 import { vmKind } from '@quorate/core/api/vms';
 import { ipv4ToNumber, type NetworkPlan } from '@quorate/core/compute/network';
@@ -12,7 +12,8 @@ import { getOwnedVolumes, getSlot, includesVolume, type VmNic, type VmSpec } fro
 import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { getLocalName, toFullName } from '@quorate/core/resources/names';
-import { isPublicImage, resolveNetworkName } from '@quorate/core/resources/references';
+import { resolveNetworkName } from '@quorate/core/resources/references';
+import { isPublicImage } from '@quorate/core/catalog/public-images';
 import { withTimeout } from '@quorate/kit/abort';
 import { readUsage } from '../../admission/usage';
 import { createLoadBalancersStore, type LoadBalancersStore } from '../../definitions/load-balancer';

@@ -1,4 +1,4 @@
-import { UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/api/projects';
+import { UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/compute/project';
 import { RestoreVmBackupInputSchema } from '@quorate/core/api/vm-backups';
 import { createAddressIndex, planNics } from '@quorate/core/compute/network';
 import { VmSpecSchema } from '@quorate/core/compute/vm';

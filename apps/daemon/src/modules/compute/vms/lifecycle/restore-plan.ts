@@ -5,7 +5,7 @@
  * The identity of a VM that has moved belongs to its new project, so its earlier backups are always restored as copies.
  */
 
-import type { ProjectSpec } from '@quorate/core/api/projects';
+import type { ProjectSpec } from '@quorate/core/compute/project';
 import type { RestoreVmBackupInput } from '@quorate/core/api/vm-backups';
 import { getSlot, MAX_NICS, type PoolLocation, type VmNic } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';

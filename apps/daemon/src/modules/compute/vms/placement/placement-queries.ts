@@ -1,12 +1,6 @@
 /** The API methods that ask the scheduler without changing anything: explain, plan a rebalance, simulate a failure. */
-import type {
-  ExplainVmOutput,
-  NodeFailure,
-  NodeVerdict,
-  PlanRebalanceInput,
-  RebalancePlan,
-  SimulateNodeFailureInput,
-} from '@quorate/core/api/placement';
+import type { ExplainVmOutput, NodeVerdict, PlanRebalanceInput, SimulateNodeFailureInput } from '@quorate/core/api/placement';
+import type { NodeFailure, RebalancePlan } from '@quorate/core/compute/placement-reports';
 import type { PlacementVm } from '@quorate/core/compute/cluster-load';
 import { simulateNodeFailure } from '@quorate/core/compute/node-failure';
 import {

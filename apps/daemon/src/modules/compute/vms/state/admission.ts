@@ -3,7 +3,7 @@
  * `changes.ts` call this file for every request and every job, so operations need no checks of their own. See
  * ../projects/DESIGN.md.
  */
-import type { ProjectSpec } from '@quorate/core/api/projects';
+import type { ProjectSpec } from '@quorate/core/compute/project';
 import { unsafeForHaError } from '@quorate/core/compute/pool-file-system';
 import { getVmDemand, getVmUsage, needsMore } from '@quorate/core/compute/project-limits';
 import type { VmSpec } from '@quorate/core/compute/vm';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { canMoveJoin, isJoinLive, JOIN_PHASES, joinTransitions } from './saga';
+import { canMoveJoin, isJoinLive, JOIN_PHASES, joinTransitions } from './join-saga';
 
 const phase = fc.constantFrom(...JOIN_PHASES);
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { planChanges } from './changes';
+import { planChanges } from './restore-changes';
 
 describe('planChanges', () => {
   it('counts lost and returning records per kind, with the largest change first', () => {

@@ -1,9 +1,9 @@
 /** Adds advice to the errors that the queue itself records, which have no handler that could give a hint. */
 
 import { hasTaskTrait } from '../compute/task-kinds';
-import { builtInRule, canRetryKind } from './built-in-kinds';
-import type { JobRecord } from './job-record';
-import type { JobPhase } from './phase';
+import { builtInRule, canRetryKind } from '../jobs/built-in-kinds';
+import type { JobRecord } from '../jobs/job-record';
+import type { JobPhase } from '../jobs/phase';
 
 type JobState = {
   readonly id: string;

@@ -5,11 +5,11 @@
  * etcd is upgraded one minor version at a time. An upgrade from 3.5 must start from a release that stores the member
  * records that 3.6 reads.
  */
-import recommendedEtcd from '../health/recommended-etcd.json';
-import { type FeatureGate, hasFeature, RELEASE } from '../versions/features';
-import { isRecommendedEtcd, toMinorVersion } from './etcd-change';
-import { compareNatural } from './natural-order';
-import type { UpgradeRound } from './upgrade';
+import recommendedEtcd from '../cluster/recommended-etcd.json';
+import { type FeatureGate, hasFeature, RELEASE } from './features';
+import { isRecommendedEtcd, toMinorVersion } from '../cluster/etcd-change';
+import { compareNatural } from '../text/natural-order';
+import type { UpgradeRound } from '../cluster/upgrade';
 
 /** The versions that one replica runs and has installed. */
 export type HostVersions = {

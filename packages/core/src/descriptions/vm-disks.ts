@@ -1,7 +1,7 @@
 /** Lists and describes the disks of a VM for the CLI and the dashboard. */
 import type { VmDiskInfo } from '../api/vm-disks';
 import type { Vm } from '../api/vms';
-import { formatBytes } from './format';
+import { formatBytes } from '../text/format';
 
 export type ListedDisk = VmDiskInfo & { readonly isAttached: boolean };
 

@@ -4,12 +4,23 @@
  */
 
 import { z } from 'zod';
-import type { Safety } from '../api/member-operations';
-import type { HealthCheckCode } from '../health/codes';
-import type { HealthCheck } from '../health/health-check';
+import type { HealthCheckCode } from './codes';
+import type { HealthCheck } from './health-check';
 import { pluralize } from '../text/format';
-import type { Member } from './member';
-import { reportQuorum, toQuorumMember } from './quorum';
+import { type Member, MemberIdSchema } from '../cluster/member';
+import { reportQuorum, toQuorumMember } from '../cluster/quorum';
+import { QuorumReportSchema } from '../cluster/reports';
+
+export const SafetySchema = z.object({
+  isSafe: z.boolean(),
+  /** The member whose shutdown was evaluated. Null if the check was about the leader and there is no leader. */
+  member: z.object({ id: MemberIdSchema, name: z.string() }).nullable(),
+  /** The reasons why the shutdown is unsafe, one sentence each. Empty if it is safe. */
+  reasons: z.array(z.string()),
+  before: QuorumReportSchema,
+  after: QuorumReportSchema,
+});
+export type Safety = z.infer<typeof SafetySchema>;
 
 /** The response of `GET /v1/replica/fitness`: a replica's current readiness and latency. */
 export const FitnessSchema = z.object({

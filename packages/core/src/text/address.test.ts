@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { canonicalAddress, isLoopbackHost, isWildcardHost, normalizeUrl, parseAddress, parsePlainUrl } from './address';
-import { parseInitialCluster } from './initial-cluster';
+import { parseInitialCluster } from '../config/initial-cluster';
 
 describe('parseAddress', () => {
   it.each([

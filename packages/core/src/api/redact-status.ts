@@ -1,4 +1,4 @@
-import type { ClusterStatus } from '../api/cluster';
+import type { ClusterStatus } from './cluster';
 
 /**
  * Returns the cluster status for a caller with the member role. It contains only what clients need for failover and live

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { z } from 'zod';
-import { JsonSchema } from './json';
+import { JsonSchema } from './json-value';
 
 it('accepts the same values as z.json()', () => {
   const anything = fc.anything({

@@ -2,7 +2,7 @@
  * Parses, formats and classifies the "host:port" addresses and "scheme://host:port" URLs in the configuration. These
  * functions never resolve hostnames.
  */
-import { chunkText } from '../text/strings';
+import { chunkText } from './strings';
 
 export type Address = {
   /** The host in lowercase, without the brackets of an IPv6 address. */

@@ -1,6 +1,6 @@
 /** The kinds that a manifest can describe: all resources, and four kinds of settings that are not resources. */
 import { z } from 'zod';
-import { type KnownKind, RESOURCE_KINDS } from '../api/resource-kinds';
+import { type KnownKind, RESOURCE_KINDS } from './resource-kinds';
 
 const listKinds = (scope: KnownKind['scope']) =>
   Object.values(RESOURCE_KINDS).flatMap((kind) => (kind.scope === scope ? [kind.kind] : []));

@@ -1,5 +1,5 @@
 /** Previews how restoring a snapshot would change the cluster's records. */
-import { getKindTraits } from '../browse/kinds';
+import { getKindTraits } from './kinds';
 
 /** The effect of a restore on one kind of record, such as `jobs`, `access` or `events`. */
 export type KindChange = {

@@ -1,0 +1,40 @@
+/** An entry of the audit log, as etcd stores it and the API returns it. */
+
+import { z } from 'zod';
+
+export const AuditEntrySchema = z.object({
+  v: z.literal(1),
+  /** The sequence number. It starts at 1 and has no gaps, regardless of which replica wrote the entry. */
+  seq: z.number().int().positive(),
+  /** The time of the request, in ISO 8601 format (UTC). */
+  at: z.string(),
+  /** The caller: the type of credentials, the name, and the ID of the user, session or token. */
+  actor: z.object({
+    kind: z.enum(['session', 'api-token', 'admin-socket', 'anonymous']),
+    name: z.string(),
+    id: z.string().nullable(),
+    role: z.string().nullable(),
+  }),
+  /** The client's address, or "admin-socket". */
+  from: z.string(),
+  /** The name of the replica that handled the request. */
+  replica: z.string(),
+  /** The name of the API procedure, such as "joinTokens.create". */
+  action: z.string(),
+  /** The ID or name of the affected resource, or an empty string if there is none. */
+  target: z.string(),
+  /** The request's input as JSON text, with secrets replaced by "[redacted]". */
+  input: z.string(),
+  /** The record before and after the change, as JSON text without secrets. Null if the action has no such record. */
+  before: z.string().nullable(),
+  after: z.string().nullable(),
+  result: z.enum(['done', 'refused', 'failed', 'unknown']),
+  /** The error code if the request was rejected or failed, otherwise null. */
+  code: z.string().nullable(),
+  requestId: z.string(),
+  /** The `hash` of the previous entry, or 64 zeros for the first entry. */
+  prevHash: z.string(),
+  /** The hex-encoded SHA-256 of this entry's canonical JSON without the `hash` field. */
+  hash: z.string(),
+});
+export type AuditEntry = z.infer<typeof AuditEntrySchema>;
