@@ -4,7 +4,7 @@ import { dirname } from 'node:path';
 import { findCycles } from './cycles.mjs';
 import { checkFullNameImport } from './full-name-rules.mjs';
 import { parseSource, resolveImport } from './imports.mjs';
-import { hasOrderedFolders, isGenerated, locate } from './layers.mjs';
+import { isGenerated, locate } from './layers.mjs';
 import { checkDriverImport, findPoolTypeComparisons, readPoolTypes } from './pool-type-rules.mjs';
 
 const KEYS_FILE = 'apps/daemon/src/platform/store/keys.ts';
@@ -71,7 +71,7 @@ function findFolderCycles(fileEdges) {
     if (locate(path).isTest || isGenerated(path)) continue;
     for (const target of targets) {
       const [from, to] = findSiblingFolders(path, target) ?? [];
-      if (from === undefined || !hasOrderedFolders(dirname(from))) continue;
+      if (from === undefined) continue;
       edges.set(from, [...new Set([...(edges.get(from) ?? []), to])]);
       examples.set(`${from} ${to}`, `${path} imports ${target}`);
     }

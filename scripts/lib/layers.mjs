@@ -85,19 +85,6 @@ export function locate(path) {
   };
 }
 
-/** The directories whose folders still import each other. Do not add to this list. */
-const UNORDERED_DIRECTORIES = [
-];
-
-/**
- * Returns true if the folders in a directory must not import each other. `WORKSPACES` orders the directories above `src`.
- *
- * @param {string} directory The path, relative to the repository.
- */
-export function hasOrderedFolders(directory) {
-  return /\/src(?:\/|$)/.test(directory) && !UNORDERED_DIRECTORIES.includes(directory);
-}
-
 /** Returns true for generated code, which the import rules do not apply to. */
 export function isGenerated(path) {
   return path.includes('/gen/') || path.endsWith('_pb.ts');
