@@ -3,8 +3,8 @@
  * stream, so it is never held in memory.
  */
 import { createHash } from 'node:crypto';
-import { AuditEntrySchema } from '@quorate/core/audit/entry';
 import { createChainVerifier, type VerifyAuditOutput } from '@quorate/core/audit/chain';
+import { AuditEntrySchema } from '@quorate/core/audit/entry';
 import { AppError } from '@quorate/core/errors/app-error';
 import { tryParseJson } from '@quorate/core/text/json';
 

@@ -10,6 +10,12 @@ import type { ResourceKind } from '@quorate/core/api/resources';
 import { afterAll, describe, expect, it } from 'vitest';
 import { readApiToken } from '../harness/administrator';
 import { createNodeHosts, createVmHelpers } from '../harness/node-host';
+import { canRunOverlay } from '../harness/overlay-requirements';
+import { repoRoot } from '../harness/paths';
+import { describeExit } from '../harness/replica-process';
+import { useCluster } from '../harness/test-cluster';
+import { findNodeProcesses, hasQemu } from '../harness/vm-processes';
+import { dieAt } from './failpoints';
 import {
   GO_TIMEOUT_MS,
   hasOpenTofu,
@@ -18,12 +24,6 @@ import {
   PROVIDER_DIR,
   runBuildScript,
 } from './opentofu-commands';
-import { canRunOverlay } from '../harness/overlay-requirements';
-import { repoRoot } from '../harness/paths';
-import { describeExit } from '../harness/replica-process';
-import { useCluster } from '../harness/test-cluster';
-import { findNodeProcesses, hasQemu } from '../harness/vm-processes';
-import { dieAt } from './failpoints';
 
 const MIB = 2 ** 20;
 const POLL = { timeout: 30_000, interval: 200 };

@@ -18,8 +18,8 @@ import {
 import { join } from 'node:path';
 import { finished } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { formatDuration } from '@quorate/core/text/duration';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatDuration } from '@quorate/core/text/duration';
 import { formatBytes } from '@quorate/core/text/format';
 import { cancelError, toEtcdError } from './errors';
 import { destroySoon } from './grpc-transport';

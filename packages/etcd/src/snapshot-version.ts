@@ -4,8 +4,8 @@
  */
 import { basename } from 'node:path';
 import { toMinorVersion } from '@quorate/core/cluster/etcd-change';
-import { compareNatural } from '@quorate/core/text/natural-order';
 import { AppError } from '@quorate/core/errors/app-error';
+import { compareNatural } from '@quorate/core/text/natural-order';
 import { readBuckets } from './database-file';
 import { databaseFilePath } from './etcd-data';
 import { readEtcdVersion } from './version';

@@ -4,9 +4,9 @@
  */
 
 import { MIN_RECOMMENDED_ETCD } from '@quorate/core/cluster/etcd-change';
-import { formatDuration } from '@quorate/core/text/duration';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
+import { formatDuration } from '@quorate/core/text/duration';
 import type { EtcdExit } from './api';
 
 /** The `data.reason` of a DATA_DIR_CORRUPT error that can be fixed only by replacing the data. */

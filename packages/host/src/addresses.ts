@@ -3,8 +3,8 @@ import { createSocket } from 'node:dgram';
 import { readFile } from 'node:fs/promises';
 import { BlockList, isIP } from 'node:net';
 import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
-import { ipv6FromHex, withoutBrackets } from '@quorate/core/text/address';
 import { AppError } from '@quorate/core/errors/app-error';
+import { ipv6FromHex, withoutBrackets } from '@quorate/core/text/address';
 
 export type Family = 4 | 6;
 

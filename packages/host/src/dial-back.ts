@@ -6,8 +6,8 @@
 
 import { timingSafeEqual } from 'node:crypto';
 import net from 'node:net';
-import { formatAddress } from '@quorate/core/text/address';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatAddress } from '@quorate/core/text/address';
 import type { SocketFailure } from '@quorate/kit/socket-failure';
 import { bindableHost } from './bindable';
 import { probeTcp } from './tcp';

@@ -1,5 +1,5 @@
-import { formatAddress } from '@quorate/core/text/address';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatAddress } from '@quorate/core/text/address';
 import { percentile } from './percentile';
 import { probeTcp } from './tcp';
 

@@ -1,7 +1,7 @@
 // Orderly shutdown. Startup code registers a cleanup step for each resource, and shutdown runs the steps in reverse.
 
-import { formatDuration } from '@quorate/core/text/duration';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatDuration } from '@quorate/core/text/duration';
 import { type Clock, systemClock } from './clock';
 
 const DEFAULT_DEADLINE_MS = 5_000;

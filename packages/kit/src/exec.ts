@@ -1,8 +1,8 @@
 // Runs short-lived external commands with a timeout and bounded output.
 
 import { spawn } from 'node:child_process';
-import { formatDuration } from '@quorate/core/text/duration';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatDuration } from '@quorate/core/text/duration';
 import { withTimeout } from './abort';
 
 const DEFAULT_TIMEOUT_MS = 10_000;

@@ -4,8 +4,8 @@
  * precedence, as in curl. Traffic inside the cluster never uses these settings.
  */
 import { BlockList, isIP, isIPv6 } from 'node:net';
-import { canonicalAddress, isLoopbackHost, parseAddress } from '@quorate/core/text/address';
 import { AppError } from '@quorate/core/errors/app-error';
+import { canonicalAddress, isLoopbackHost, parseAddress } from '@quorate/core/text/address';
 
 type Variables = Readonly<Record<string, string | undefined>>;
 type Variable = { readonly name: string; readonly value: string };

@@ -3,8 +3,8 @@
 import { randomBytes, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { BACKDATE_MS } from '@quorate/core/cluster/certificate-lifetime';
-import { withoutBrackets } from '@quorate/core/text/address';
 import { AppError } from '@quorate/core/errors/app-error';
+import { withoutBrackets } from '@quorate/core/text/address';
 import { encodeEcCertificate } from './ec-certificate';
 import type { CertificateContent, CertificateUse } from './types';
 

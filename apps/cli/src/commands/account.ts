@@ -5,7 +5,6 @@ import { ListPasskeysOutputSchema, type Passkey, PasskeyOutputSchema } from '@qu
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatTime } from '@quorate/core/text/format';
 import { z } from 'zod';
-import { type CredentialOptions, readCredentials, withCredentialOptions } from './credential-options';
 import { signInTo } from '../context/sign-in';
 import { formatRecoveryCodes } from '../view/access';
 import { count } from '../view/format';
@@ -18,6 +17,7 @@ import {
   printResult,
   promptForNewPassword,
 } from './command';
+import { type CredentialOptions, readCredentials, withCredentialOptions } from './credential-options';
 import { showSecret } from './show-secret';
 
 const accountPasswordCommand: CommandFactory = (run) =>

@@ -1,6 +1,6 @@
 // Implements `quorate alert`, which lists and mutes alerts and manages the channels that receive notifications.
 
-import { type Channel, CHANNEL_KINDS, type ChannelKind } from '@quorate/core/api/alert-channels';
+import { CHANNEL_KINDS, type Channel, type ChannelKind } from '@quorate/core/api/alert-channels';
 import {
   type AlertsOutput,
   AlertsOutputSchema,

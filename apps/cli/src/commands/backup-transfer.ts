@@ -5,7 +5,13 @@ import { createReadStream } from 'node:fs';
 import { open, rename, rm, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { mayHaveApplied } from '@quorate/client/unknown-outcome';
-import { ImportedSnapshotSchema, SnapshotDownloadSchema, SnapshotJobOutputSchema, SnapshotOutputSchema, SnapshotUploadSchema } from '@quorate/core/api/backups';
+import {
+  ImportedSnapshotSchema,
+  SnapshotDownloadSchema,
+  SnapshotJobOutputSchema,
+  SnapshotOutputSchema,
+  SnapshotUploadSchema,
+} from '@quorate/core/api/backups';
 import type { Snapshot } from '@quorate/core/backup/reports';
 import { formatSnapshotName, parseSnapshotTime } from '@quorate/core/backup/snapshot-name';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';

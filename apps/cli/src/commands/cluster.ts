@@ -2,8 +2,8 @@
 // imports the others.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { SimulateOutputSchema } from '@quorate/core/cluster/reports';
 import { DatabaseUsageSchema, type DefragmentStatus, DefragmentStatusSchema } from '@quorate/core/api/database';
+import { SimulateOutputSchema } from '@quorate/core/cluster/reports';
 import { NodeFailureSchema } from '@quorate/core/compute/placement-reports';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';

@@ -2,9 +2,9 @@
 
 import { AppError } from '@quorate/core/errors/app-error';
 import { type Command, Option } from 'commander';
-import { promptForSecret, readSecretLines } from './command';
-import type { Session } from '../session';
 import type { UserCredentials } from '../context/sign-in';
+import type { Session } from '../session';
+import { promptForSecret, readSecretLines } from './command';
 
 /** The options that `withCredentialOptions` adds. */
 export type CredentialOptions = { readonly user?: string; readonly passwordStdin?: boolean; readonly code?: string };

@@ -15,8 +15,8 @@ import {
   type StoredFile,
   StoredFileSchema,
 } from '@quorate/core/api/files';
-import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { describeCopies } from '@quorate/core/descriptions/file-copies';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { systemClock } from '@quorate/kit/clock';
 import { hashFile, hashStream } from '@quorate/kit/hash-file';
 import type { QuorateClient } from '../client';

@@ -1,8 +1,13 @@
 // Implements `quorate image`, which imports, lists and deletes the disk and ISO images that VMs are created from.
 
 import { NamedFileSchema } from '@quorate/core/api/files';
-import { CopyImageInputSchema, type Image, imageFileName, imageKind, ImageTaskSchema } from '@quorate/core/api/images';
-import { type ImageDefaults, ImageDefaultsSchema, type SourceFormat, SourceFormatSchema } from '@quorate/core/compute/image';
+import { CopyImageInputSchema, type Image, ImageTaskSchema, imageFileName, imageKind } from '@quorate/core/api/images';
+import {
+  type ImageDefaults,
+  ImageDefaultsSchema,
+  type SourceFormat,
+  SourceFormatSchema,
+} from '@quorate/core/compute/image';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { toFullName } from '@quorate/core/resources/names';
 import { Option } from 'commander';

@@ -2,9 +2,9 @@
 
 import { type JobLog, type JobLogLine, JobLogMessageSchema, JobLogSchema } from '@quorate/core/api/job-log';
 import { type Job, JobSchema, type ListJobsInputSchema, ListJobsOutputSchema } from '@quorate/core/api/jobs';
-import { parseDurationMs } from '@quorate/core/text/duration';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { JOB_PHASES, type JobPhase } from '@quorate/core/jobs/phase';
+import { parseDurationMs } from '@quorate/core/text/duration';
 import { Option } from 'commander';
 import type { z } from 'zod';
 import type { Api, QuorateClient } from '../client';

@@ -9,12 +9,12 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { createClient, type QuorateClient } from '../client';
 import { chooseDestination, type Destination, readTokenOption } from '../context/connection';
 import { type Context, ContextNameSchema, type Contexts, type Credential, withContext } from '../context/contexts';
-import { type CredentialOptions, readCredentials, withCredentialOptions } from './credential-options';
 import { withSignIn } from '../context/sign-in';
 import type { Session } from '../session';
 import { splitEndpoints, toEndpoint } from '../transport/target';
 import { formatTimeUntil } from '../view/format';
 import { type CommandFactory, defineCommand, printResult } from './command';
+import { type CredentialOptions, readCredentials, withCredentialOptions } from './credential-options';
 import { revokeApiToken } from './token';
 
 type LoginOptions = CredentialOptions & { readonly ttl: string };

@@ -1,5 +1,6 @@
 // Implements `quorate export`, `quorate schema`, and `-o yaml` for the kinds of manifests that are not resources.
 
+import { MANIFEST_KINDS, type ManifestKind } from '@quorate/core/api/manifest-kinds';
 import {
   ExportManifestInputSchema,
   ExportManifestOutputSchema,
@@ -8,7 +9,6 @@ import {
 import { type KnownKind, RESOURCE_KINDS } from '@quorate/core/api/resource-kinds';
 import { AppError } from '@quorate/core/errors/app-error';
 import { createManifestJsonSchema } from '@quorate/core/manifests/json-schema';
-import { MANIFEST_KINDS, type ManifestKind } from '@quorate/core/api/manifest-kinds';
 import type { Command } from 'commander';
 import type { z } from 'zod';
 import { getOutputFormat, serialize } from '../output';

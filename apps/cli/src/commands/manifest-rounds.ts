@@ -13,11 +13,11 @@ import {
 } from '@quorate/core/api/manifests';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import type { QuorateClient } from '../client';
-import { isRetryableQueryError } from './command';
-import { createDisconnectReporter } from './watch';
 import type { Session } from '../session';
 import { formatFinishedAction, formatResource } from '../view/manifests';
 import { sanitizeLine } from '../view/table';
+import { isRetryableQueryError } from './command';
+import { createDisconnectReporter } from './watch';
 
 /** The outcome of all rounds. Each resource has the action and the changes of the plan, and its latest state. */
 export type ApplyResult = Omit<ManifestRound, 'submitted'>;

@@ -10,20 +10,20 @@ import {
   PlanManifestInputSchema,
   type PlannedResource,
 } from '@quorate/core/api/manifests';
-import { parseDurationMs } from '@quorate/core/text/duration';
 import { AppError } from '@quorate/core/errors/app-error';
 import { toFullName } from '@quorate/core/resources/names';
+import { parseDurationMs } from '@quorate/core/text/duration';
 import type { Command } from 'commander';
 import { z } from 'zod';
 import { createTooLargeError, readManifestFiles, readSecrets } from '../manifests/files';
 import { type ParsedDocument, parseManifests } from '../manifests/parse';
 import { ManifestError, type Problem } from '../manifests/problems';
-import { type ApplyResult, runRounds, toInitialState } from './manifest-rounds';
 import type { Session } from '../session';
 import { count } from '../view/format';
 import { countActions, formatPlan, formatRestartNotice } from '../view/manifests';
 import { type CommandFactory, confirm, defineCommand, ExitStatus, printResult, validateInput } from './command';
 import { exportDocuments } from './manifest-export';
+import { type ApplyResult, runRounds, toInitialState } from './manifest-rounds';
 import { YES_OPTION } from './vm-task';
 
 type PlanOptions = Partial<Omit<PlanManifestInput, 'documents'>> & {

@@ -5,14 +5,19 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ListEventsOutputSchema } from '@quorate/core/api/events';
-import { DemoteMemberOutputSchema, MemberOutputSchema, SetMemberInputSchema, StartMaintenanceInputSchema } from '@quorate/core/api/member-operations';
-import { type Safety, SafetySchema } from '@quorate/core/health/safety';
+import {
+  DemoteMemberOutputSchema,
+  MemberOutputSchema,
+  SetMemberInputSchema,
+  StartMaintenanceInputSchema,
+} from '@quorate/core/api/member-operations';
 import { describeMaintenance } from '@quorate/core/cluster/duties';
 import { isUp, LEADERSHIPS, type Leadership, type Member } from '@quorate/core/cluster/member';
 import { memberActions } from '@quorate/core/cluster/member-actions';
 import { describeReplacementPolicy, previewDemotion } from '@quorate/core/cluster/standby';
-import { parseDurationMs } from '@quorate/core/text/duration';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { type Safety, SafetySchema } from '@quorate/core/health/safety';
+import { parseDurationMs } from '@quorate/core/text/duration';
 import { formatTime } from '@quorate/core/text/format';
 import { Option } from 'commander';
 import type { QuorateClient } from '../client';

@@ -4,11 +4,16 @@
 import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type AdoptState, AdoptStateSchema, type Failure } from '@quorate/core/api/adopt';
-import { type ClusterStatus, PromoteMemberOutputSchema, RebuildMemberOutputSchema, RemoveMemberOutputSchema } from '@quorate/core/api/cluster';
-import { type RemovalPreview, RemovalPreviewSchema } from '@quorate/core/cluster/reports';
+import {
+  type ClusterStatus,
+  PromoteMemberOutputSchema,
+  RebuildMemberOutputSchema,
+  RemoveMemberOutputSchema,
+} from '@quorate/core/api/cluster';
 import { memberActions } from '@quorate/core/cluster/member-actions';
 import { previewPromotion } from '@quorate/core/cluster/preview-change';
 import { toQuorumMember } from '@quorate/core/cluster/quorum';
+import { type RemovalPreview, RemovalPreviewSchema } from '@quorate/core/cluster/reports';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import { Command } from 'commander';

@@ -1,7 +1,7 @@
 /** `quorate vm explain`, `quorate cluster rebalance`, and the placement options of `vm create` and `vm set`. */
 import { ExplainVmOutputSchema, PlanRebalanceInputSchema } from '@quorate/core/api/placement';
-import { type RebalancePlan, RebalancePlanSchema } from '@quorate/core/compute/placement-reports';
 import { NamedVmSchema, VmTaskSchema } from '@quorate/core/api/vms';
+import { type RebalancePlan, RebalancePlanSchema } from '@quorate/core/compute/placement-reports';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import type { Command } from 'commander';
 import type { Session } from '../session';

@@ -2,8 +2,8 @@
 
 import { ListQueuesOutputSchema, type Queue, QueueSchema } from '@quorate/core/api/jobs';
 import { ChangeQueueInputSchema, type DrainQueueOutput, DrainQueueOutputSchema } from '@quorate/core/api/queues';
-import { parseDurationMs } from '@quorate/core/text/duration';
 import { AppError } from '@quorate/core/errors/app-error';
+import { parseDurationMs } from '@quorate/core/text/duration';
 import type { QuorateClient } from '../client';
 import { count } from '../view/format';
 import { formatQueue, formatQueues } from '../view/queues';

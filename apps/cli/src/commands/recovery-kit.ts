@@ -15,10 +15,10 @@ import { formatTime } from '@quorate/core/text/format';
 import { deliverSecret, secretFile } from '@quorate/kit/terminal/secret-output';
 import type { QuorateClient } from '../client';
 import { chooseDestination } from '../context/connection';
-import { type CredentialOptions, readCredentials, withCredentialOptions } from './credential-options';
 import { signInTo } from '../context/sign-in';
 import type { Session } from '../session';
 import { type CommandFactory, defineCommand, printResult, promptForSecret, readSecretLines } from './command';
+import { type CredentialOptions, readCredentials, withCredentialOptions } from './credential-options';
 import { defineShowCommand } from './declared-commands';
 
 type CreateOptions = CredentialOptions & {

@@ -8,8 +8,8 @@ import {
   ScheduleInputSchema,
   ScheduleOutputSchema,
 } from '@quorate/core/api/schedules';
-import { formatDuration } from '@quorate/core/text/duration';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { formatDuration } from '@quorate/core/text/duration';
 import { Option } from 'commander';
 import type { z } from 'zod';
 import type { QuorateClient } from '../client';

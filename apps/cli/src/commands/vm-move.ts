@@ -6,9 +6,9 @@ import {
   type VmMovePlan,
   VmMovePlanSchema,
 } from '@quorate/core/api/vm-move';
+import { describeVmMove } from '@quorate/core/descriptions/vm-move';
 import { AppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
-import { describeVmMove } from '@quorate/core/descriptions/vm-move';
 import { sanitizeLine } from '../view/table';
 import { type CommandFactory, confirm, printResult, validateInput } from './command';
 import { defineVmChangeCommand, runChange } from './vm-change';

@@ -1,7 +1,7 @@
 /** Commands that change the power state of a VM. */
 import { NamedVmSchema, RebootVmInputSchema, StartVmInputSchema, StopVmInputSchema } from '@quorate/core/api/vms';
-import { parseDurationMs } from '@quorate/core/text/duration';
 import { AppError } from '@quorate/core/errors/app-error';
+import { parseDurationMs } from '@quorate/core/text/duration';
 import type { Session } from '../session';
 import { type CommandFactory, validateInput } from './command';
 import { defineVmChangeCommand, runChange } from './vm-change';

@@ -11,9 +11,9 @@ import {
 import { requireUnprotected } from '@quorate/core/compute/deletion-protection';
 import { describeRelay } from '@quorate/core/compute/migration-report';
 import { type VmState, VmStateSchema } from '@quorate/core/compute/vm';
+import { listVmDisks } from '@quorate/core/descriptions/vm-disks';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatElapsed } from '@quorate/core/text/format';
-import { listVmDisks } from '@quorate/core/descriptions/vm-disks';
 import { Option } from 'commander';
 import { formatBytes } from '../view/format';
 import { formatSelected } from '../view/labels';

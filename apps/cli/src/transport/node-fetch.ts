@@ -7,8 +7,8 @@
 import type http from 'node:http';
 import type https from 'node:https';
 import type { FetchInit } from '@quorate/client/ports';
-import { isLoopbackHost } from '@quorate/core/text/address';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { isLoopbackHost } from '@quorate/core/text/address';
 import { type StreamedBody, sendHttp } from '@quorate/kit/http-send';
 import { classifySocketError } from '@quorate/kit/socket-failure';
 import { SOCKET_SCHEME } from './target';

@@ -4,8 +4,8 @@ import { constants } from 'node:fs';
 import { access } from 'node:fs/promises';
 import path from 'node:path';
 import { normalizeEndpointUrl } from '@quorate/client/endpoints';
-import { isLoopbackHost } from '@quorate/core/text/address';
 import { AppError } from '@quorate/core/errors/app-error';
+import { isLoopbackHost } from '@quorate/core/text/address';
 
 /** An address at which a replica serves the API. */
 export type Target =

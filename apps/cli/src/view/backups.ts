@@ -1,7 +1,8 @@
 /** Formats the text output of `quorate backup`. The API calls a cluster backup a snapshot. */
-import type { BackupStatus, Snapshot } from '@quorate/core/backup/reports';
+
 import { formatEncoding } from '@quorate/core/backup/format-encoding';
 import { isOffSite } from '@quorate/core/backup/off-site-location';
+import type { BackupStatus, Snapshot } from '@quorate/core/backup/reports';
 import { formatDuration } from '@quorate/core/text/duration';
 import { formatBytes, formatSeconds, formatTimeAgo, formatTimestamp, formatTimeUntil } from './format';
 import { type DisplayOptions, formatKeyValues, formatTable, sanitizeLine } from './table';

@@ -1,9 +1,9 @@
 // Formats etcd members, the quorum and join progress for the member and status commands.
 
 import type { MemberList } from '@quorate/core/api/cluster';
-import type { QuorumReport } from '@quorate/core/cluster/reports';
-import type { Member } from '@quorate/core/cluster/member';
 import type { JoinProgress } from '@quorate/core/cluster/join-saga';
+import type { Member } from '@quorate/core/cluster/member';
+import type { QuorumReport } from '@quorate/core/cluster/reports';
 import { formatBytes, formatSeconds, formatTimeAgo } from './format';
 import { type Column, type DisplayOptions, formatTable, sanitizeLine } from './table';
 

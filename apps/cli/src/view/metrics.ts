@@ -2,8 +2,8 @@
 
 import type { TrendsOutput } from '@quorate/core/api/diagnostics';
 import type { MetricsOutput, MetricsPoint } from '@quorate/core/api/metrics';
-import { formatDuration } from '@quorate/core/text/duration';
 import { TREND_METRICS } from '@quorate/core/health/trend-metrics';
+import { formatDuration } from '@quorate/core/text/duration';
 import { formatTime } from '@quorate/core/text/format';
 import { formatBytes, formatSeconds } from './format';
 import { formatTable, sanitizeLine } from './table';

@@ -1,8 +1,8 @@
 // Formats previews of membership changes and simulated failures. Each preview compares the quorum before and after.
 
+import type { Member } from '@quorate/core/cluster/member';
 import type { QuorumReport, RemovalPreview, SimulateOutput } from '@quorate/core/cluster/reports';
 import type { Safety } from '@quorate/core/health/safety';
-import type { Member } from '@quorate/core/cluster/member';
 import { formatTable, sanitizeLine } from './table';
 
 /** Formats the effect of removing a member. */

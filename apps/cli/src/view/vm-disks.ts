@@ -1,6 +1,11 @@
 /** Formats the disks of a VM. */
 import type { Vm } from '@quorate/core/api/vms';
-import { describeDiskLimits, describeDiskState, type ListedDisk, listVmDisks } from '@quorate/core/descriptions/vm-disks';
+import {
+  describeDiskLimits,
+  describeDiskState,
+  type ListedDisk,
+  listVmDisks,
+} from '@quorate/core/descriptions/vm-disks';
 import { formatBytes } from './format';
 import { type DisplayOptions, formatTable } from './table';
 

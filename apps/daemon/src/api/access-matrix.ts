@@ -14,8 +14,8 @@ import { FILE_CONTENT_PATH } from './rest/file-contents';
 import { METRICS_PATH } from './rest/metrics-exposition';
 import { OPENAPI_PATH } from './rest/openapi';
 import { type RestOperation, restOperations } from './rest/operations';
-import { declaredProcedures } from './router';
 import { SNAPSHOT_FILE_PATH, SNAPSHOT_MANIFEST_PATH } from './rest/snapshot-files';
+import { declaredProcedures } from './router';
 
 /** Maps each route that is not a procedure to the procedure that the route calls to check access. */
 const AUTHORIZING_PROCEDURES: Readonly<Record<string, string>> = {

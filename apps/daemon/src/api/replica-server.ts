@@ -13,10 +13,9 @@ import { CA_SUCCESSOR_PATH, CaSuccessorInputSchema, CaSuccessorOutputSchema } fr
 import { LocalCertificatesSchema } from '@quorate/core/api/certificates';
 import { HostStatsSchema, LogQuerySchema, ReadLogOutputSchema, TrendGridSchema } from '@quorate/core/api/diagnostics';
 import { FileInventorySchema } from '@quorate/core/api/files';
-import { Sha256Schema } from '@quorate/core/text/checksums';
 import { RestartRequestSchema } from '@quorate/core/api/member-operations';
+import { JoinIdSchema } from '@quorate/core/cluster/join-saga';
 import { AddressExchangeResponseSchema, ReplicaAddressesSchema } from '@quorate/core/cluster/replica-addresses';
-import { FitnessSchema, SafetySchema } from '@quorate/core/health/safety';
 import {
   NODE_GENERATION_PATH,
   NODE_JOIN_PATH,
@@ -25,8 +24,8 @@ import {
   NodeJoinRequestSchema,
 } from '@quorate/core/compute/node-wire';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { FitnessSchema, SafetySchema } from '@quorate/core/health/safety';
 import { PeerViewSchema } from '@quorate/core/join/join-record';
-import { JoinIdSchema } from '@quorate/core/cluster/join-saga';
 import {
   CaKeyResponseSchema,
   CommitRequestSchema,
@@ -51,6 +50,7 @@ import {
   UndoRequestSchema,
   UndoResponseSchema,
 } from '@quorate/core/join/wire';
+import { Sha256Schema } from '@quorate/core/text/checksums';
 import type { Logger } from '@quorate/kit/logger';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';

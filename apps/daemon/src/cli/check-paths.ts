@@ -5,8 +5,8 @@
  */
 import { constants } from 'node:fs';
 import { access, stat } from 'node:fs/promises';
-import { splitList } from '@quorate/core/text/address';
 import { AppError } from '@quorate/core/errors/app-error';
+import { splitList } from '@quorate/core/text/address';
 import { nearestDirectory } from '@quorate/host/disk';
 import { DAEMON_UNIT } from '@quorate/host/systemd';
 import {

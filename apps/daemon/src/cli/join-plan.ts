@@ -2,11 +2,11 @@
 
 import { setMaxListeners } from 'node:events';
 import { readFile } from 'node:fs/promises';
-import { parseDurationMs } from '@quorate/core/text/duration';
+import type { JoinCheck } from '@quorate/core/cluster/join-saga';
 import type { Config } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { JoinCheck } from '@quorate/core/cluster/join-saga';
 import { parseJoinToken } from '@quorate/core/join/token';
+import { parseDurationMs } from '@quorate/core/text/duration';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { systemClock } from '@quorate/kit/clock';
 import { ensureDataDir } from '@quorate/kit/data-dir';

@@ -2,10 +2,10 @@
 
 import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { parseDurationMs } from '@quorate/core/text/duration';
+import type { JoinCheck } from '@quorate/core/cluster/join-saga';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { parseInvitation } from '@quorate/core/join/invitation';
-import type { JoinCheck } from '@quorate/core/cluster/join-saga';
+import { parseDurationMs } from '@quorate/core/text/duration';
 import { toFilePermissionError } from '@quorate/kit/file-permission-error';
 import { Command } from 'commander';
 import { toPreflightError } from '../modules/cluster/join/request-admission';

@@ -1,5 +1,5 @@
-import { formatDuration } from '@quorate/core/text/duration';
 import type { Config } from '@quorate/core/config/schema';
+import { formatDuration } from '@quorate/core/text/duration';
 import { listConfigKeys } from './config-keys';
 import { getAt, type Tree, withValue } from './tree';
 

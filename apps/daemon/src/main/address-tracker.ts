@@ -4,9 +4,9 @@
 
 import { isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
-import { canonicalAddress, isLoopbackHost } from '@quorate/core/text/address';
 import { parseInitialCluster } from '@quorate/core/config/initial-cluster';
 import type { Config } from '@quorate/core/config/schema';
+import { canonicalAddress, isLoopbackHost } from '@quorate/core/text/address';
 import { type AddressSnapshot, type HostAddress, pickAddress, readHostAddresses } from '@quorate/host/addresses';
 import { bindableHost, isAssignedAddress } from '@quorate/host/bindable';
 import { systemClock } from '@quorate/kit/clock';

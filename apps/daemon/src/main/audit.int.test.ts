@@ -2,8 +2,8 @@
 
 import { join } from 'node:path';
 import { ListAuditOutputSchema } from '@quorate/core/api/audit';
-import { VerifyAuditOutputSchema } from '@quorate/core/audit/chain';
 import { CreateJoinTokenOutputSchema, ListJoinTokensOutputSchema } from '@quorate/core/api/join-tokens';
+import { VerifyAuditOutputSchema } from '@quorate/core/audit/chain';
 import { requestJson } from '@quorate/kit/http-json';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';

@@ -4,8 +4,8 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ClusterStatusSchema, TransferLeadershipOutputSchema } from '@quorate/core/api/cluster';
-import { LeadershipPreviewSchema } from '@quorate/core/cluster/reports';
 import { ListEventsOutputSchema } from '@quorate/core/api/events';
+import { LeadershipPreviewSchema } from '@quorate/core/cluster/reports';
 import { createClusterCa } from '@quorate/pki/ca';
 import { writeClusterCa } from '@quorate/pki/ca-files';
 import { createClusterKey, saveClusterKey } from '@quorate/pki/cluster-key';

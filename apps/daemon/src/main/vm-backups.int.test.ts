@@ -12,13 +12,13 @@ import { promisify } from 'node:util';
 import { attachConsole, killQemusUnder, signal } from '@quorate/agent/testing/test-node';
 import { EnqueuedSchema, JobSchema } from '@quorate/core/api/jobs';
 import { KeyRotationOutputSchema } from '@quorate/core/api/key-rotation';
-import { UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/compute/project';
 import {
   BackupRepositoryPasswordSchema,
   ListBackupRepositoriesOutputSchema,
   ListVmBackupsOutputSchema,
   VmBackupSchema,
 } from '@quorate/core/api/vm-backups';
+import { UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/compute/project';
 import { ORIGINAL_CLUSTER } from '@quorate/core/suspension/lineage';
 import { type ObjectStore, openObjectStore } from '@quorate/host/object-store';
 import { startTestStore, type TestStore } from '@quorate/host/testing/test-store';

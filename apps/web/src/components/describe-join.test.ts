@@ -1,5 +1,5 @@
-import { failCheck } from '@quorate/core/join/check-result';
 import type { JoinProgress } from '@quorate/core/cluster/join-saga';
+import { failCheck } from '@quorate/core/join/check-result';
 import { describe, expect, it } from 'vitest';
 import { describeJoin } from './describe-join';
 

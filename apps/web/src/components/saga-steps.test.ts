@@ -1,5 +1,5 @@
-import { failCheck } from '@quorate/core/join/check-result';
 import type { JoinPhase } from '@quorate/core/cluster/join-saga';
+import { failCheck } from '@quorate/core/join/check-result';
 import { describe, expect, it } from 'vitest';
 import { sagaSteps } from './saga-steps';
 

@@ -2,13 +2,13 @@
 // cluster of three replicas: n0, n1 and n2.
 
 import { describe, expect, it } from 'vitest';
+import type { Channel } from '../api/alert-channels';
 import { type Member, MemberSchema } from '../cluster/member';
 import { reportQuorum, toQuorumMember } from '../cluster/quorum';
 import { exampleFacts } from '../health/example-facts';
 import type { HealthCheck } from '../health/health-check';
 import { buildHealthCheck } from '../health/message-catalog';
 import { getPendingNotification, isQuiet } from './channel';
-import type { Channel } from '../api/alert-channels';
 import {
   applyStep,
   filterStepsAfterPartition,

@@ -3,8 +3,8 @@
  */
 
 import { z } from 'zod';
-import { type AlertState, type Incident, isSeverityAtLeast } from './incident';
 import { type Channel, ChannelSchema, type QuietHours } from '../api/alert-channels';
+import { type AlertState, type Incident, isSeverityAtLeast } from './incident';
 
 /** The stored record of a channel. `ciphertext` is its `ChannelTarget` as encrypted JSON. */
 export const ChannelRecordSchema = ChannelSchema.extend({

@@ -9,9 +9,9 @@
 import { z } from 'zod';
 import type { ClusterStatus } from '../api/cluster';
 import { isUp, type Member } from '../cluster/member';
-import { findRestartingOperations } from '../health/safety';
 import type { EventType } from '../events/event';
 import { type HealthCheck, HealthCheckSchema, type Severity } from '../health/health-check';
+import { findRestartingOperations } from '../health/safety';
 
 export const AlertStateSchema = z.enum(['raised', 'resolved']);
 export type AlertState = z.infer<typeof AlertStateSchema>;

@@ -2,8 +2,8 @@
 import { z } from 'zod';
 import { ProjectRoleSchema, ProjectRolesSchema, RoleSchema, ScopeSchema } from '../access/role';
 import { DisplayNameSchema, UserNameSchema } from '../access/user-name';
-import { DurationSchema } from '../text/duration';
 import { ProjectNameSchema } from '../resources/names';
+import { DurationSchema } from '../text/duration';
 import { SearchSchema, TotalSchema } from './search';
 
 /** The pagination and search parameters that list endpoints share. */

@@ -7,8 +7,8 @@
  */
 
 import { z } from 'zod';
-import { MemberNameSchema } from '../cluster/member';
 import { JoinCheckSchema, JoinProgressSchema } from '../cluster/join-saga';
+import { MemberNameSchema } from '../cluster/member';
 
 const UrlInput = z
   .string()

@@ -1,10 +1,10 @@
 /** API schemas for alerts, alert channels and mutes (`/v1/alerts`). */
 import { z } from 'zod';
 import { DisplayNameSchema } from '../access/user-name';
-import { ChannelKindSchema, ChannelSchema, QuietHoursSchema } from './alert-channels';
-import { DurationSchema } from '../text/duration';
 import { HealthCheckCodeSchema } from '../health/codes';
 import { HealthCheckSchema, SeveritySchema } from '../health/health-check';
+import { DurationSchema } from '../text/duration';
+import { ChannelKindSchema, ChannelSchema, QuietHoursSchema } from './alert-channels';
 
 export const CHANNELS_MAX = 32;
 export const MUTES_MAX = 200;

@@ -4,10 +4,10 @@
  */
 
 import { z } from 'zod';
+import { BackupStatusSchema, SnapshotSchema } from '../backup/reports';
 import { parseSnapshotTime } from '../backup/snapshot-name';
 import { JobIdSchema } from './jobs';
 import { SearchSchema, TotalSchema } from './search';
-import { BackupStatusSchema, SnapshotSchema } from '../backup/reports';
 
 export const SnapshotNameSchema = z
   .string()

@@ -4,9 +4,9 @@
  */
 import { z } from 'zod';
 import { parseSnapshotTime } from '../backup/snapshot-name';
-import { toForeignPath } from './foreign-keys';
-import { SnapshotNameSchema } from './backups';
 import { JsonSchema } from '../text/json-value';
+import { SnapshotNameSchema } from './backups';
+import { toForeignPath } from './foreign-keys';
 
 const RevisionSchema = z.string().regex(/^[0-9]{1,20}$/);
 const CountSchema = z.number().int().nonnegative();

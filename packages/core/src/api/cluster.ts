@@ -3,12 +3,12 @@
 
 import { z } from 'zod';
 import { RoleSchema } from '../access/role';
+import { JoinProgressSchema } from '../cluster/join-saga';
 import { LinkSchema } from '../cluster/links';
 import { MemberIdSchema, MemberRoleSchema, MemberSchema } from '../cluster/member';
-import { HealthCheckSchema } from '../health/health-check';
-import { JoinProgressSchema } from '../cluster/join-saga';
-import { SessionReplicaSchema } from './session';
 import { QuorumReportSchema } from '../cluster/reports';
+import { HealthCheckSchema } from '../health/health-check';
+import { SessionReplicaSchema } from './session';
 
 export const ClusterStatusSchema = z.object({
   clusterId: z.string(),

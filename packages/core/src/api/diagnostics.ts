@@ -3,10 +3,10 @@
  * bundle.
  */
 import { z } from 'zod';
-import { MemberNameSchema } from '../cluster/member';
-import { DurationSchema } from '../text/duration';
 import { DiskSchema } from '../cluster/disk';
+import { MemberNameSchema } from '../cluster/member';
 import { TREND_DAYS } from '../health/trend-metrics';
+import { DurationSchema } from '../text/duration';
 
 /** The resource usage of a process. `cpuPercent` is relative to one CPU. */
 const ProcessSchema = z.object({ cpuPercent: z.number(), residentBytes: z.number() });

@@ -1,13 +1,19 @@
 /** API schemas for images, which are disk templates or ISO files for VMs. */
 
 import { z } from 'zod';
+import {
+  type ImageDefaults,
+  ImageDefaultsSchema,
+  ImageFormatSchema,
+  ImageNameSchema,
+  SourceFormatSchema,
+} from '../compute/image';
 import { ComputeNameSchema, FullNameSchema } from '../compute/vm';
 import { sizeSchema, toBytes, toSize } from '../resources/size';
-import { FileNameSchema } from './files';
 import { Sha256Schema, Sha512Schema } from '../text/checksums';
+import { FileNameSchema } from './files';
 import { JobIdSchema } from './jobs';
 import { defineKind, type ResourceOf } from './resources';
-import { type ImageDefaults, ImageDefaultsSchema, ImageFormatSchema, ImageNameSchema, SourceFormatSchema } from '../compute/image';
 
 /** The name of the built-in test image, whose guest consists of a single boot sector. */
 export const TINY_IMAGE = 'tiny';

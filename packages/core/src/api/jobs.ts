@@ -2,11 +2,11 @@
 
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
-import { DurationSchema } from '../text/duration';
 import { JobPhaseSchema } from '../jobs/phase';
 import { RetryPolicySchema } from '../jobs/retry';
-import { ConsistencySchema, MaxAgeSchema } from './consistency';
+import { DurationSchema } from '../text/duration';
 import { JsonSchema } from '../text/json-value';
+import { ConsistencySchema, MaxAgeSchema } from './consistency';
 import { SearchSchema } from './search';
 
 /** The maximum size of a payload, as JSON text. */

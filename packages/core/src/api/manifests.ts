@@ -2,8 +2,8 @@
 
 import { z } from 'zod';
 import { ComputeNameSchema } from '../compute/vm';
-import { MANIFEST_KINDS, ManifestKindSchema } from './manifest-kinds';
 import { JobIdSchema } from './jobs';
+import { MANIFEST_KINDS, ManifestKindSchema } from './manifest-kinds';
 import { API_VERSION, SelectorSchema } from './resources';
 import { WarningsSchema } from './warnings';
 

@@ -5,9 +5,9 @@
 import { z } from 'zod';
 import { DisplayNameSchema } from '../access/user-name';
 import { LeadershipSchema, MemberIdSchema, MemberSchema } from '../cluster/member';
+import { QuorumReportSchema } from '../cluster/reports';
 import { REPLACES_AFTER_MS } from '../cluster/standby';
 import { DurationSchema } from '../text/duration';
-import { QuorumReportSchema } from '../cluster/reports';
 
 const MAINTENANCE_MS = { min: 1_000, max: 30 * 86_400_000 } as const;
 /** The maximum time that one safety check waits. A client that wants to wait longer repeats the request. */

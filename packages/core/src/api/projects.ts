@@ -1,8 +1,8 @@
 /** API schemas for projects, shared by the daemon, the CLI and the dashboard. */
 import { z } from 'zod';
+import { ProjectQuotaSchema, ProjectSpecSchema, ProjectUsageSchema } from '../compute/project';
 import { ProjectNameSchema } from '../resources/names';
 import { defineKind, type ResourceOf } from './resources';
-import { ProjectQuotaSchema, ProjectSpecSchema, ProjectUsageSchema } from '../compute/project';
 
 export const projectKind = defineKind({
   kind: 'Project',

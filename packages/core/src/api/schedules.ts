@@ -5,8 +5,8 @@
 
 import { z } from 'zod';
 import { DurationSchema } from '../text/duration';
-import { EnqueueJobSchema, JobIdSchema } from './jobs';
 import { JsonSchema } from '../text/json-value';
+import { EnqueueJobSchema, JobIdSchema } from './jobs';
 import { SearchSchema, TotalSchema } from './search';
 
 /** The limit allows for the schedule of a VM backup policy, whose name contains the policy's full name. */

@@ -1,8 +1,8 @@
 /** API schemas for renaming a VM and for moving a VM to another project. The VM keeps its ID in both cases. */
 import { z } from 'zod';
+import { ProjectUsageSchema } from '../compute/project';
 import { ComputeNameSchema, ForwardSchema, FullNameSchema, MAX_NICS } from '../compute/vm';
 import { ProjectNameSchema } from '../resources/names';
-import { ProjectUsageSchema } from '../compute/project';
 import { vmKind } from './vms';
 
 const { resourceVersion } = vmKind.deleteSchema.shape;

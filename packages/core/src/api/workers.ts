@@ -4,8 +4,8 @@
  * as it sends heartbeats to any of them.
  */
 import { z } from 'zod';
-import { ItemErrorSchema, JobIdSchema, JobKindSchema, JobSchema, QueueNameSchema } from './jobs';
 import { JsonSchema } from '../text/json-value';
+import { ItemErrorSchema, JobIdSchema, JobKindSchema, JobSchema, QueueNameSchema } from './jobs';
 import { SearchSchema, TotalSchema } from './search';
 
 export const WorkerIdSchema = z

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
-import type { AuditEntry } from './entry';
 import { canonicalJson } from './canonical-json';
 import { createChainVerifier, GENESIS, GENESIS_HASH, withEntryHash } from './chain';
+import type { AuditEntry } from './entry';
 
 const sha256 = (text: string) => createHash('sha256').update(text).digest('hex');
 

@@ -3,9 +3,10 @@
  * inserting an entry changes all later hashes. The caller supplies the hash function, because this code runs in the
  * daemon, in the client and in the browser.
  */
-import type { AuditEntry } from './entry';
-import { canonicalJson } from './canonical-json';
+
 import { z } from 'zod';
+import { canonicalJson } from './canonical-json';
+import type { AuditEntry } from './entry';
 
 /** `POST /v1/audit/verify`: the result of verifying the hash chain from the oldest retained entry to the newest. */
 export const VerifyAuditOutputSchema = z.object({

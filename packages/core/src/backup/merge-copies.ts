@@ -2,11 +2,12 @@
  * Merges the catalog records of all replicas into the snapshots that the API lists, with one entry for each file. Also
  * derives the cluster's backup status and redundancy from those snapshots.
  */
-import type { BackupStatus, Snapshot } from './reports';
+
 import { AppError } from '../errors/app-error';
 import type { BackupState, CatalogRecord } from './catalog';
 import { isOffSite } from './off-site-location';
 import { isFromEarlierGeneration, type Lineage } from './protected-snapshots';
+import type { BackupStatus, Snapshot } from './reports';
 import { isFromFuture } from './snapshot-name';
 import { isVerified, type Verification } from './verification';
 

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import type { Snapshot } from './reports';
 import { BackupRulesSchema } from '../config/backup-schema';
 import type { BackupState } from './catalog';
 import { planOffSitePrune, planUploads, rankUploaders, sharedRetention } from './off-site';
 import { formatBucketLocation, getLineageFolder, isOffSite, isSameBucket } from './off-site-location';
+import type { Snapshot } from './reports';
 import { toRulesText } from './rules-text';
 import { formatSnapshotName } from './snapshot-name';
 

@@ -2,10 +2,11 @@
  * Plans which replica uploads a snapshot to the object store, and which uploaded snapshots are deleted. Replicas can
  * share a bucket without coordination, because they run these pure functions on the same records.
  */
-import type { Snapshot } from './reports';
+
 import type { BackupState } from './catalog';
 import { findNewestVerified } from './newest-verified';
 import { isSameBucket } from './off-site-location';
+import type { Snapshot } from './reports';
 import { planPrune, type Retention, type RetentionTier } from './retention';
 
 /** The reachable replicas that are configured for a bucket, in order of preference. */

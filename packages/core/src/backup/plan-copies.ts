@@ -1,6 +1,7 @@
 /** Plans which snapshots a replica copies from other replicas, so that losing one host does not lose a backup. */
-import type { Snapshot } from './reports';
+
 import { isOffSite } from './off-site-location';
+import type { Snapshot } from './reports';
 import { planPrune, type Retention } from './retention';
 
 /** A snapshot file to copy, and the location (`from`) to read it from. */

@@ -1,6 +1,7 @@
 /** Checks a user's request to delete a snapshot, and lists the affected copies. */
-import type { Snapshot } from './reports';
+
 import { findNewestVerified } from './newest-verified';
+import type { Snapshot } from './reports';
 
 export type DeletionPlan = {
   /** The locations whose copy is deleted. */

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { Snapshot } from './reports';
 import { planCopies } from './plan-copies';
 import { planDeletion } from './plan-deletion';
+import type { Snapshot } from './reports';
 import { formatSnapshotName } from './snapshot-name';
 
 type CopyOverrides = { readonly state?: Snapshot['state']; readonly isReachable?: boolean };

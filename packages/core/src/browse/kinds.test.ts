@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { getRecordFamily, getRecordKind, isInternalKind } from './kinds';
 import { parseForeignKey, toForeignPath } from '../api/foreign-keys';
+import { getRecordFamily, getRecordKind, isInternalKind } from './kinds';
 
 describe('record kinds', () => {
   it.each([

@@ -9,8 +9,8 @@
  * keys, which belong to other applications, have the path "other:<key>".
  */
 
-import { type KnownKind, RESOURCE_KINDS } from '../api/resource-kinds';
 import { FOREIGN_KIND, parseForeignKey } from '../api/foreign-keys';
+import { type KnownKind, RESOURCE_KINDS } from '../api/resource-kinds';
 
 type KindTraits = {
   /**

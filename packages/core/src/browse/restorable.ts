@@ -2,8 +2,9 @@
  * Decides which records can be restored individually from a backup, based on the table in `kinds.ts`. Kinds that are
  * not in the table cannot be restored.
  */
-import { filterKinds, getKindTraits, type RestorableKind } from './kinds';
+
 import { parseForeignKey } from '../api/foreign-keys';
+import { filterKinds, getKindTraits, type RestorableKind } from './kinds';
 
 /** Returns true if records of this kind can be restored individually. */
 export const isRestorableKind = (kind: string): kind is RestorableKind => getKindTraits(kind).rejection === null;

@@ -1,10 +1,10 @@
 /** Decides which images all projects can use, and resolves the image names that a project refers to. */
 
 import { TINY_IMAGE } from '../api/images';
-import { isBuildName } from './catalogs';
 import { DEFAULT_PROJECT } from '../resources/metadata';
 import { toFullName } from '../resources/names';
 import { resolveReference } from '../resources/references';
+import { isBuildName } from './catalogs';
 
 /** Returns true if all projects can use an image: the built-in image, a catalog image, or an image marked as public. */
 export const isPublicImage = (image: { readonly name: string; readonly isPublic?: boolean | undefined }): boolean =>

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { exampleFacts } from '../health/example-facts';
 import { buildHealthCheck } from '../health/message-catalog';
+import { evaluateShutdownSafety, type Fitness, type SafetyView } from '../health/safety';
 import {
   COOL_DOWN_MS,
   type LeaderView,
@@ -10,7 +11,6 @@ import {
 } from './auto-leadership-transfer';
 import { getMemberDuties, NO_DUTIES, withLeadership, withMaintenance } from './duties';
 import { type Leadership, type Member, MemberSchema } from './member';
-import { evaluateShutdownSafety, type Fitness, type SafetyView } from '../health/safety';
 
 const NOW = 1_000_000_000;
 const UNKNOWN = {

@@ -3,9 +3,9 @@
  * etcd's database, and checks them before it starts or upgrades etcd.
  */
 import { z } from 'zod';
-import recommendedEtcd from './recommended-etcd.json';
-import { MemberIdSchema } from './member';
 import { compareNatural } from '../text/natural-order';
+import { MemberIdSchema } from './member';
+import recommendedEtcd from './recommended-etcd.json';
 
 /** The first etcd release without known membership bugs. It records promotions and removals in its database. */
 export const MIN_RECOMMENDED_ETCD: string = recommendedEtcd.version;

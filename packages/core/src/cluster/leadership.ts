@@ -1,9 +1,9 @@
-import type { LeadershipPreview } from './reports';
 import { AppError } from '../errors/app-error';
 import { pluralize } from '../text/format';
 import type { Member } from './member';
 import { chooseSuccessor, compareByLag, leadershipRank, memberActions } from './member-actions';
 import { reportQuorum, toQuorumMember } from './quorum';
+import type { LeadershipPreview } from './reports';
 
 /**
  * Previews a leadership transfer: the current leader, the candidates and the consequences.

@@ -4,8 +4,9 @@
  * The decision is based on the cluster status, which may be stale. The replica that performs an action checks again,
  * including etcd's own checks and the lag limit for promotions.
  */
-import { isUp, type Member } from './member';
+
 import { compareNatural } from '../text/natural-order';
+import { isUp, type Member } from './member';
 import { previewRemoval } from './preview-change';
 import { reportDependableQuorum, reportQuorum, toQuorumMember } from './quorum';
 import { findStandbyBlocker } from './standby';

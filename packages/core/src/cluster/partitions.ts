@@ -2,10 +2,11 @@
  * Quorum arithmetic for a cluster in which some Raft links are cut (broken). A leader needs a majority of voters that
  * it can reach directly. The failure simulation uses these functions.
  */
-import type { QuorumReport } from './reports';
+
 import type { Link } from './links';
 import { outageSummary } from './outage-summary';
 import { describeQuorum, type QuorumMember, votesNeeded } from './quorum';
+import type { QuorumReport } from './reports';
 
 /** The IDs of two members whose link is cut, in any order. */
 export type LinkPair = readonly [string, string];

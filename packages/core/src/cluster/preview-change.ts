@@ -1,8 +1,9 @@
 /** Previews how removing or promoting a member would change quorum and failure tolerance, and whether that is safe. */
-import type { QuorumReport, RemovalPreview } from './reports';
+
 import { AppError } from '../errors/app-error';
 import { outageCause } from './outage-summary';
 import { type QuorumMember, reportQuorum, withSlowAsDown } from './quorum';
+import type { QuorumReport, RemovalPreview } from './reports';
 
 export type RemovalVerdict = Pick<RemovalPreview, 'before' | 'after' | 'verdict' | 'consequences'> & {
   /** The reasons for the verdict. `consequences` starts with the same messages. */

@@ -2,9 +2,10 @@
  * Quorum arithmetic: whether a cluster has quorum and how many failures it tolerates. The daemon, the CLI and the
  * dashboard all show these results. Membership changes are decided in `membership-plan.ts`.
  */
-import type { QuorumReport } from './reports';
+
 import { isUp, type Member, type MemberRole } from './member';
 import { outageSummary } from './outage-summary';
+import type { QuorumReport } from './reports';
 
 export type QuorumMember = {
   readonly id: string;

@@ -1,7 +1,7 @@
-import type { SimulateInput, SimulateOutput } from './reports';
 import { AppError } from '../errors/app-error';
 import { type LinkPair, reportPartitionedQuorum } from './partitions';
 import { type QuorumMember, reportQuorum } from './quorum';
+import type { SimulateInput, SimulateOutput } from './reports';
 import { simulateLinks } from './simulate-links';
 import { describeSimulation } from './simulate-messages';
 

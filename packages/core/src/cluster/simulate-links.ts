@@ -10,7 +10,7 @@
  * Which of several candidates wins also depends on their logs and cannot be predicted. A replica whose availability
  * depends on the winner is reported as `undecided`.
  */
-import type { QuorumReport, ReplicaPrediction, SimulatedGroup } from './reports';
+
 import {
   findLeaderCandidates,
   type PartitionedCluster,
@@ -19,6 +19,7 @@ import {
   toTopology,
 } from './partitions';
 import type { QuorumMember } from './quorum';
+import type { QuorumReport, ReplicaPrediction, SimulatedGroup } from './reports';
 import { describeAbility, describeClient } from './simulate-messages';
 
 export type LinkSimulation = {

@@ -1,6 +1,7 @@
 /** Turns the results of `simulate-links.ts` into messages for users. */
-import type { QuorumReport, ReplicaPrediction, SimulatedGroup } from './reports';
+
 import type { QuorumMember } from './quorum';
+import type { QuorumReport, ReplicaPrediction, SimulatedGroup } from './reports';
 
 /** One replica's simulated outcome. `PREDICTED_STATES` explains the values of `prediction`. */
 type ReplicaFacts = {

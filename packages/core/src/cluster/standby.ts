@@ -5,9 +5,9 @@
  * etcd cannot turn a voter into a learner, so a demoted voter is removed and then rejoins.
  */
 import { formatDuration } from '../text/duration';
+import { compareNatural } from '../text/natural-order';
 import type { Duties, Standby } from './duties';
 import { isUp, type Member } from './member';
-import { compareNatural } from '../text/natural-order';
 import { previewRemoval, type RemovalVerdict } from './preview-change';
 import { toQuorumMember } from './quorum';
 

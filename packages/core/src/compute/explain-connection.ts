@@ -2,8 +2,14 @@
  * Predicts whether a new connection is allowed, and by which rule. It evaluates the same resolved rules that nodes load
  * into nftables, and sends no packets.
  */
-import { type ConnectionExplanation, type ExplainConnectionInput, type ExplainStep, PROXY_SOURCE } from './connection-explanation';
+
 import { AppError } from '../errors/app-error';
+import {
+  type ConnectionExplanation,
+  type ExplainConnectionInput,
+  type ExplainStep,
+  PROXY_SOURCE,
+} from './connection-explanation';
 import { cidrContains, isIpv6, toHostCidr } from './ip-ranges';
 import type { LoadBalancerSpec } from './load-balancer';
 import { getNatAddresses } from './network';

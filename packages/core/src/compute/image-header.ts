@@ -3,9 +3,9 @@
  * image, because opening an image can make QEMU open other files that its header names.
  */
 
-import type { ImageFormat, SourceFormat } from './image';
 import { AppError } from '../errors/app-error';
 import { formatBytes } from '../text/format';
+import type { ImageFormat, SourceFormat } from './image';
 
 /** The number of bytes at the start of a file that is enough to distinguish all supported formats. */
 export const IMAGE_HEADER_BYTES = 0x8006;

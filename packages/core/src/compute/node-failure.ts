@@ -1,7 +1,8 @@
 /** Predicts what happens to the VMs if nodes fail. */
-import type { VmFailureOutcome } from './placement-reports';
+
 import { createClusterLoad } from './cluster-load';
 import { evaluateNodes, findBestNode, type PlacementCluster, toPlacementError } from './placement';
+import type { VmFailureOutcome } from './placement-reports';
 
 type RunningVm = { readonly name: string; readonly node: string; readonly ha: boolean; readonly startOrder: number };
 

@@ -2,10 +2,11 @@
  * The VM scheduler: pure functions that filter the nodes that can run a VM and rank them. The work is proportional to
  * the number of nodes. The VMs of a node are visited only for anti-affinity rules and port forwards.
  */
-import { compareNatural } from '../text/natural-order';
+
 import { AppError } from '../errors/app-error';
 import type { ErrorCode } from '../errors/codes';
 import type { Labels } from '../resources/metadata';
+import { compareNatural } from '../text/natural-order';
 import { type CapableNode, findMissingCapabilities, hasCapability } from './capabilities';
 import type { ClusterLoad, NodeLoad, PlacementVm } from './cluster-load';
 import { findDeviceReason } from './devices';

@@ -1,7 +1,8 @@
 /** Checks changes against the quota of a project and against the pools, bridges, VLANs and ports that it may use. Pure. */
-import { ALLOW_ALL, type ProjectSpec, type ProjectUsage, toQuotaLimits } from './project';
+
 import { formatBytes } from '../text/format';
 import { isPortInRanges } from './load-balancer';
+import { ALLOW_ALL, type ProjectSpec, type ProjectUsage, toQuotaLimits } from './project';
 import type { VmSpec } from './vm';
 import { getAllDisks } from './vm-disks';
 

@@ -1,9 +1,9 @@
 /** The spec of a project, which limits what the project may use, and the usage that counts toward its quota. */
 
 import { z } from 'zod';
-import { ComputeNameSchema } from './vm';
 import { sizeSchema, toBytes } from '../resources/size';
 import { LOCAL_POOL } from './pool-types';
+import { ComputeNameSchema } from './vm';
 
 /** The entry in a list of pools or bridge networks that allows all of them. */
 export const ALLOW_ALL = '*';

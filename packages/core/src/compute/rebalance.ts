@@ -2,7 +2,7 @@
  * Plans migrations that fix violations of placement rules and even out the allocated memory of the nodes. The planner
  * is greedy: it repeatedly takes the fullest node and migrates the VM that narrows the gap to the VM's best node most.
  */
-import type { RebalancePlan } from './placement-reports';
+
 import { createClusterLoad, type PlacementVm } from './cluster-load';
 import { isInService } from './node';
 import {
@@ -14,6 +14,7 @@ import {
   type PlacementCluster,
   type PlacementNode,
 } from './placement';
+import type { RebalancePlan } from './placement-reports';
 
 type RebalanceOptions = {
   readonly maxMigrations: number;

@@ -2,8 +2,9 @@
  * Validation rules for `workers.backup`. Invalid settings are rejected rather than ignored, because an operator must
  * never wrongly believe that backups are running.
  */
-import type { BackupRules } from './backup-schema';
+
 import { formatDuration } from '../text/duration';
+import type { BackupRules } from './backup-schema';
 import type { RuleProblem } from './rule-problem';
 import type { Config } from './schema';
 

@@ -6,8 +6,8 @@
 import { z } from 'zod';
 import { ROTATE_EVERY_MS } from '../cluster/certificate-lifetime';
 import { REJOIN_POLICIES } from '../join/rejoin';
-import { BackupConfigSchema } from './backup-schema';
 import { DurationSchema } from '../text/duration';
+import { BackupConfigSchema } from './backup-schema';
 import { EtcdConfigSchema } from './etcd-schema';
 import { FilesConfigSchema } from './files-schema';
 import { NodeNetworkConfigSchema } from './node-network-schema';

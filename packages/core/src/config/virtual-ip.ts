@@ -1,6 +1,13 @@
 /** The schema and validation rules of `virtual_ip`, the address that fails over between replicas. */
 import { z } from 'zod';
-import { canonicalAddress, isLoopbackHost, isWildcardHost, parseAddress, parsePlainUrl, splitList } from '../text/address';
+import {
+  canonicalAddress,
+  isLoopbackHost,
+  isWildcardHost,
+  parseAddress,
+  parsePlainUrl,
+  splitList,
+} from '../text/address';
 import type { RuleProblem } from './rule-problem';
 
 export const VirtualIpConfigSchema = z.strictObject({

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { endAttempt, MAX_LOST_WORKERS } from '../jobs/end-attempt';
-import { getJobError } from './job-error';
 import type { JobRecord } from '../jobs/job-record';
+import { getJobError } from './job-error';
 
 const attempt = { number: 1, replica: 'n1', worker: 'w1', startedAtMs: 1 };
 const createRecord = (kind: string): JobRecord => ({

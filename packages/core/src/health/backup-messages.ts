@@ -1,7 +1,7 @@
 /** The messages of the health checks about cluster backups and the recovery kit. Part of `message-catalog.ts`. */
 import type { Retention, RetentionTier } from '../backup/retention';
-import { formatDuration } from '../text/duration';
 import type { KitProblem } from '../recovery/kit';
+import { formatDuration } from '../text/duration';
 import { formatList } from './format-list';
 import { formatTimeAgo } from './format-time';
 import type { HealthCheck } from './health-check';

@@ -1,6 +1,7 @@
 /** The messages of the health checks about disks and file permissions. Part of `message-catalog.ts`. */
-import { formatBytes, pluralize } from '../text/format';
+
 import { type Disk, evaluateDisk } from '../cluster/disk';
+import { formatBytes, pluralize } from '../text/format';
 import type { HealthCheck } from './health-check';
 
 export type DiskFacts = {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import type { JoinProgress } from '../cluster/join-saga';
 import type { Member } from '../cluster/member';
 import { reportQuorum } from '../cluster/quorum';
-import type { JoinProgress } from '../cluster/join-saga';
 import { NO_BACKUPS } from './backup-health';
 import { HEALTH_CHECK_CODES } from './codes';
 import { evaluateHealthChecks } from './evaluate';

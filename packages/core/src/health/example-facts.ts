@@ -3,8 +3,8 @@
  * messages in `message-catalog.ts`.
  */
 
-import type { HealthCheckCode } from './codes';
 import type { Disk } from '../cluster/disk';
+import type { HealthCheckCode } from './codes';
 import type { HealthCheckFacts } from './facts';
 
 const disk: Disk = {

@@ -1,11 +1,12 @@
 // The input of the health checks. The daemon collects a `HealthView` and passes it to `evaluateHealthChecks`.
-import type { QuorumReport } from '../cluster/reports';
+
 import type { ClockOffset } from '../cluster/clocks';
+import type { Disk } from '../cluster/disk';
 import type { EtcdData } from '../cluster/etcd-change';
 import type { Member } from '../cluster/member';
+import type { QuorumReport } from '../cluster/reports';
 import type { BackupHealth } from './backup-health';
 import type { ComputeFacts } from './compute-messages';
-import type { Disk } from '../cluster/disk';
 import type { HealthCheckFacts } from './facts';
 import type { SuspensionHealth } from './suspension-messages';
 

@@ -4,12 +4,12 @@
  */
 
 import { z } from 'zod';
-import type { HealthCheckCode } from './codes';
-import type { HealthCheck } from './health-check';
-import { pluralize } from '../text/format';
 import { type Member, MemberIdSchema } from '../cluster/member';
 import { reportQuorum, toQuorumMember } from '../cluster/quorum';
 import { QuorumReportSchema } from '../cluster/reports';
+import { pluralize } from '../text/format';
+import type { HealthCheckCode } from './codes';
+import type { HealthCheck } from './health-check';
 
 export const SafetySchema = z.object({
   isSafe: z.boolean(),

@@ -1,8 +1,8 @@
 /** The messages of the health checks about the versions of etcd, Quorate and Node.js. Part of `message-catalog.ts`. */
 
+import recommendedEtcd from '../cluster/recommended-etcd.json';
 import { formatList } from './format-list';
 import type { HealthCheck } from './health-check';
-import recommendedEtcd from '../cluster/recommended-etcd.json';
 
 export type VersionFacts = {
   /** `version` is the installed etcd version, which differs from the version that is still running. */

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { describeBoundWork } from './waits-for';
 import { describeJobWait } from '../descriptions/job-wait';
+import { describeBoundWork } from './waits-for';
 
 const members = [
   { name: 'n1', phase: 'ready' },

@@ -1,7 +1,7 @@
 // Constructors for the results of the preflight checks of a join.
 
-import type { ErrorCode } from '../errors/codes';
 import type { JoinCheck } from '../cluster/join-saga';
+import type { ErrorCode } from '../errors/codes';
 
 type Common = Pick<JoinCheck, 'id' | 'side' | 'detail'>;
 

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { type JoinCheck, JoinCheckSchema } from '../cluster/join-saga';
 import { isErrorCode } from '../errors/codes';
 import { failCheck, passCheck, warnCheck } from './check-result';
 import {
@@ -20,7 +21,6 @@ import {
   evaluateVoters,
   firstFailure,
 } from './checks';
-import { type JoinCheck, JoinCheckSchema } from '../cluster/join-saga';
 
 const standard = { heartbeatMs: 100, electionMs: 1000 };
 const fast = { heartbeatMs: 20, electionMs: 250 };

@@ -3,12 +3,12 @@
  * and this file holds the thresholds and messages. The checks do not use up the join token.
  */
 
+import { CHECK_IDS, type CheckId, type JoinCheck } from '../cluster/join-saga';
 import type { MemberRole } from '../cluster/member';
 import { ELECTION_PER_ROUND_TRIP, FSYNC_PER_HEARTBEAT, TIMER_PROFILES, type Timers } from '../cluster/timers';
 import { normalizeUrl } from '../text/address';
 import { isUnsupportedVersion } from '../versions/oldest-supported';
 import { failCheck, passCheck, warnCheck } from './check-result';
-import { CHECK_IDS, type CheckId, type JoinCheck } from '../cluster/join-saga';
 import type { Versions } from './wire';
 
 type Side = JoinCheck['side'];

@@ -5,10 +5,11 @@
  * promotion of a running learner is delayed until the next host has also been added as a learner. See
  * apps/daemon/src/modules/cluster/join/DESIGN.md.
  */
+
+import { isJoinLive } from '../cluster/join-saga';
 import type { Member } from '../cluster/member';
 import { findStandbyVersionBlocker } from '../cluster/standby';
 import type { JoinRecord } from './join-record';
-import { isJoinLive } from '../cluster/join-saga';
 import type { Joiner } from './wire';
 
 export type ConcurrentJoinView = {

@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { KnownMemberSchema } from './known-member';
 import { JoinCheckSchema, JoinIdSchema, JoinPhaseSchema } from '../cluster/join-saga';
+import { KnownMemberSchema } from './known-member';
 import { JoinerSchema } from './wire';
 
 /**

@@ -16,14 +16,14 @@
 import { z } from 'zod';
 import { DefragmentStatusSchema } from '../api/database';
 import { DefragmentResultSchema } from '../cluster/defragmentation';
+import { DiskSchema } from '../cluster/disk';
 import { EtcdDataSchema } from '../cluster/etcd-change';
+import { JoinCheckSchema, JoinIdSchema, JoinPhaseSchema } from '../cluster/join-saga';
 import { PeerLinkSchema } from '../cluster/links';
 import { MemberIdSchema, MemberNameSchema } from '../cluster/member';
 import { ProgramStatusSchema } from '../cluster/programs';
-import { DiskSchema } from '../cluster/disk';
-import { KnownMemberSchema } from './known-member';
-import { JoinCheckSchema, JoinIdSchema, JoinPhaseSchema } from '../cluster/join-saga';
 import { TimersSchema } from '../cluster/timers';
+import { KnownMemberSchema } from './known-member';
 
 const UrlSchema = z
   .string()

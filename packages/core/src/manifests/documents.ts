@@ -6,11 +6,11 @@ import { z } from 'zod';
 import { PutChannelInputSchema } from '../api/alerts';
 import { CreateSshKeyInputSchema } from '../api/cloud-init';
 import { SetCatalogInputSchema } from '../api/image-catalogs';
+import type { ManifestKind } from '../api/manifest-kinds';
 import { type KnownKind, RESOURCE_KINDS } from '../api/resource-kinds';
 import { API_VERSION } from '../api/resources';
 import { PutScheduleInputSchema } from '../api/schedules';
 import { ComputeNameSchema } from '../compute/vm';
-import type { ManifestKind } from '../api/manifest-kinds';
 import { ScheduleManifestSpecSchema } from './schedule-spec';
 
 const defineDocument = <Kind extends ManifestKind, Spec extends z.ZodType>(kind: Kind, name: z.ZodString, spec: Spec) =>

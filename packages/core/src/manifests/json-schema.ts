@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { DOCUMENT_SCHEMAS } from './documents';
 import { MANIFEST_KINDS } from '../api/manifest-kinds';
+import { DOCUMENT_SCHEMAS } from './documents';
 
 /**
  * Generates the JSON Schema of one manifest document, in draft 7, which editors support best. The schema cannot express

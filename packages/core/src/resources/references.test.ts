@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { resolveNetworkName } from './references';
 import { resolveImageName } from '../catalog/public-images';
+import { resolveNetworkName } from './references';
 
 describe('resolveNetworkName', () => {
   const types: Record<string, string> = { lan: 'bridge', backend: 'overlay', 'backend.blog': 'overlay' };

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { canonicalAddress, isLoopbackHost, isWildcardHost, normalizeUrl, parseAddress, parsePlainUrl } from './address';
 import { parseInitialCluster } from '../config/initial-cluster';
+import { canonicalAddress, isLoopbackHost, isWildcardHost, normalizeUrl, parseAddress, parsePlainUrl } from './address';
 
 describe('parseAddress', () => {
   it.each([

@@ -3,8 +3,8 @@
  * disabled. It is enabled automatically when the last replica has been upgraded.
  */
 import type { Member } from '../cluster/member';
-import { compareNatural } from '../text/natural-order';
 import { AppError } from '../errors/app-error';
+import { compareNatural } from '../text/natural-order';
 
 export type FeatureGate = {
   /** The feature's name for messages, such as "VM renaming". */

@@ -1,7 +1,7 @@
 /** Rejects the data directories, backups, peers and packages of Quorate versions that are too old. */
 import { z } from 'zod';
-import { compareNatural } from '../text/natural-order';
 import { AppError } from '../errors/app-error';
+import { compareNatural } from '../text/natural-order';
 
 /** The oldest release series whose data this release reads, and next to which this release can run. */
 export const OLDEST_SUPPORTED_SERIES = '0.5';

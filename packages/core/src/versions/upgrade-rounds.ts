@@ -5,11 +5,12 @@
  * etcd is upgraded one minor version at a time. An upgrade from 3.5 must start from a release that stores the member
  * records that 3.6 reads.
  */
-import recommendedEtcd from '../cluster/recommended-etcd.json';
-import { type FeatureGate, hasFeature, RELEASE } from './features';
+
 import { isRecommendedEtcd, toMinorVersion } from '../cluster/etcd-change';
-import { compareNatural } from '../text/natural-order';
+import recommendedEtcd from '../cluster/recommended-etcd.json';
 import type { UpgradeRound } from '../cluster/upgrade';
+import { compareNatural } from '../text/natural-order';
+import { type FeatureGate, hasFeature, RELEASE } from './features';
 
 /** The versions that one replica runs and has installed. */
 export type HostVersions = {

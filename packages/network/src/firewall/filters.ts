@@ -1,4 +1,6 @@
 /** Keeps the filter tables of a node's namespaces equal to the desired state. */
+
+import { isIPv4 } from 'node:net';
 import { compileFilter } from '@quorate/core/compute/network-rules';
 import type { LocalPort, Overlay, ResolvedGroup } from '@quorate/core/compute/network-state';
 import { toAppError } from '@quorate/core/errors/app-error';
@@ -16,7 +18,6 @@ import {
   renderTransitTables,
 } from './tables';
 import { detectTracking, type Tracking } from './tracking';
-import { isIPv4 } from 'node:net';
 
 const MAX_DELETE_ATTEMPTS = 10;
 const NO_TRACKING = 'security groups require the kernel module nf_conntrack_bridge or br_netfilter';
@@ -137,10 +138,7 @@ export const createFilters = (host: Host) => {
  * Returns the protected endpoints together with the published ports that have allowed sources. NAT gives a guest's
  * traffic the address of its node, which may be an allowed source, so guests must not reach these ports on any node.
  */
-const withRestrictedPorts = ({
-  cluster,
-  protectedEndpoints,
-}: DesiredState): DesiredState['protectedEndpoints'] => {
+const withRestrictedPorts = ({ cluster, protectedEndpoints }: DesiredState): DesiredState['protectedEndpoints'] => {
   const restricted = (cluster?.overlays ?? [])
     .flatMap(({ balancers }) => balancers.flatMap(({ published }) => published ?? []))
     .filter(({ allowedSources }) => allowedSources.length > 0);

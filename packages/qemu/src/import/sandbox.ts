@@ -5,8 +5,8 @@
  */
 import { constants } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { formatDuration } from '@quorate/core/text/duration';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatDuration } from '@quorate/core/text/duration';
 import { withTimeout } from '@quorate/kit/abort';
 import { exec } from '@quorate/kit/exec';
 import { type ExecFiles, type ExecFilesResult, execWithFiles } from '@quorate/kit/exec-files';

@@ -1,7 +1,7 @@
 // Wraps an `App` as a TCP listener. The public listener and the replica listener both use it.
 
-import { formatAddress } from '@quorate/core/text/address';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatAddress } from '@quorate/core/text/address';
 import { bindableHost } from '@quorate/host/bindable';
 import type { FastifyInstance } from 'fastify';
 import type { ReplicaRule } from '../replica-access';

@@ -3,8 +3,8 @@
  * can resume at an offset. Credentials and tickets work as in `snapshot-files.ts`.
  */
 import { FileNameSchema, type FileUpload, type GetFileOutput } from '@quorate/core/api/files';
-import { Sha256Schema } from '@quorate/core/text/checksums';
 import { AppError } from '@quorate/core/errors/app-error';
+import { Sha256Schema } from '@quorate/core/text/checksums';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { requestSignal } from '../http/request-signal';

@@ -1,7 +1,7 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { type Duties, getMemberDuties, NO_DUTIES, withLeadership, withMaintenance } from '@quorate/core/cluster/duties';
-import { evaluateShutdownSafety } from '@quorate/core/health/safety';
 import { withStandby } from '@quorate/core/cluster/standby';
+import { evaluateShutdownSafety } from '@quorate/core/health/safety';
 import { findMember } from '../../modules/cluster/duties/safe-restart';
 import type { ApiServices } from '../../platform/rpc/services';
 

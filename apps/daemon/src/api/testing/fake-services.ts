@@ -2,11 +2,11 @@
 
 import type { AdoptState } from '@quorate/core/api/adopt';
 import type { ClusterStatus } from '@quorate/core/api/cluster';
-import type { QuorumReport } from '@quorate/core/cluster/reports';
 import type { DatabaseUsage, DefragmentStatus } from '@quorate/core/api/database';
 import type { JoinToken } from '@quorate/core/api/join-tokens';
 import { previewLeadership } from '@quorate/core/cluster/leadership';
 import type { Member } from '@quorate/core/cluster/member';
+import type { QuorumReport } from '@quorate/core/cluster/reports';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Readiness } from '../../modules/cluster/health/readiness';
 import type { ApiServices } from '../../platform/rpc/services';

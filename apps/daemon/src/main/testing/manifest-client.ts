@@ -1,5 +1,6 @@
 /** Applies manifests through the REST API of a replica, for integration tests. */
 
+import type { ManifestKind } from '@quorate/core/api/manifest-kinds';
 import {
   ExportManifestOutputSchema,
   ManifestPlanSchema,
@@ -7,7 +8,6 @@ import {
   ManifestRoundSchema,
 } from '@quorate/core/api/manifests';
 import { API_VERSION } from '@quorate/core/api/resources';
-import type { ManifestKind } from '@quorate/core/api/manifest-kinds';
 import { expect, vi } from 'vitest';
 import { z } from 'zod';
 import { POLL_OPTIONS, toCreateInput } from './api-helpers';

@@ -21,14 +21,14 @@ import { createAccessCache } from './authentication/access-cache';
 import { type AccessView, createAccessView } from './authentication/access-view';
 import { createAuthenticator, isDigestOf, sha256 } from './authentication/authenticate';
 import { createLastUsedTracker } from './authentication/last-used';
-import { createRoleCheck } from './project-members/role-check';
-import { createProjectMembersService } from './project-members/service';
 import type { AccessKeyGetter } from './authentication/signed-secrets';
-import type { AccessStores } from './stores';
-import type { PasswordHasher } from './users/password-hash';
 import type { SetupStore } from './definitions/setup';
 import type { UsersStore } from './definitions/user';
+import { createRoleCheck } from './project-members/role-check';
+import { createProjectMembersService } from './project-members/service';
+import type { AccessStores } from './stores';
 import { createUserServices } from './user-services';
+import type { PasswordHasher } from './users/password-hash';
 
 export type AccessDeps = {
   readonly stores: AccessStores;

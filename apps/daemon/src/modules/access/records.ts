@@ -2,8 +2,8 @@ import { createDecoder, type RecordDecoders } from '../../platform/store/record-
 import { apiTokenCodec } from './definitions/api-token';
 import { groupCodec } from './definitions/group';
 import { sessionCodec } from './definitions/session';
-import { accountLockoutCodec } from './definitions/throttle';
 import { SetupRecordSchema } from './definitions/setup';
+import { accountLockoutCodec } from './definitions/throttle';
 import { adminsCodec, credentialsCodec, idCodec, userCodec } from './definitions/user';
 
 /** The decoders of the records that the access module stores, by record kind. */

@@ -1,6 +1,6 @@
+import { accountRouter } from './account-router';
 import { accessRouter } from './router';
 import { sessionRouter } from './sign-in/router';
-import { accountRouter } from './account-router';
 
 /** The tRPC routers of the access module, by the name under which the API serves them. */
 export const accessRoutes = {

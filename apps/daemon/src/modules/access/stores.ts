@@ -1,10 +1,10 @@
 import type { EtcdClient } from '@quorate/etcd/api';
-import { createApiTokensStore } from './definitions/api-token';
 import { createAccessRecords } from './authentication/access-records';
+import { createApiTokensStore } from './definitions/api-token';
 import { createProjectMembersStore } from './definitions/group';
 import { createSessionsStore } from './definitions/session';
-import { createThrottleStore } from './definitions/throttle';
 import { createSetupStore } from './definitions/setup';
+import { createThrottleStore } from './definitions/throttle';
 import { createUsersStore } from './definitions/user';
 
 export const createAccessStores = (etcd: EtcdClient) => ({

@@ -12,22 +12,22 @@ import type { AccessView } from './authentication/access-view';
 import { isSessionActive, SESSION_IDLE_TIMEOUT_MS } from './authentication/authenticate';
 import type { LastUsedTracker } from './authentication/last-used';
 import { newestFirst } from './authentication/ordered-table';
+import type { AccessKeyGetter } from './authentication/signed-secrets';
+import type { SessionRecord, SessionsStore } from './definitions/session';
+import type { UsersStore } from './definitions/user';
 import { createSingleSignOn, type OidcOptions } from './oidc/single-sign-on';
 import { createAccountPasskeys } from './passkeys/account-passkeys';
 import type { CheckRoles } from './project-members/role-check';
 import { createContinueSession } from './sessions/continue-session';
 import { revokeAllSessions } from './sessions/revoke-sessions';
 import { createSessionIssuer, type SignInResult } from './sessions/session-issuer';
-import { createSignIn, hasSessionFrom } from './sign-in/sign-in';
-import type { AccessKeyGetter } from './authentication/signed-secrets';
-import type { SessionRecord, SessionsStore } from './definitions/session';
 import { createThrottle } from './sessions/throttle';
+import { createSignIn, hasSessionFrom } from './sign-in/sign-in';
 import type { AccessStores } from './stores';
 import { createAccount } from './users/account';
 import { createListing, describeSession, type PageInfo, type PageRequest, paginate } from './users/describe';
 import { createPasswordHasher, type PasswordHasher } from './users/password-hash';
 import { createSetup } from './users/setup';
-import type { UsersStore } from './definitions/user';
 import { createUsersService } from './users/users';
 
 type UserServicesDeps = {

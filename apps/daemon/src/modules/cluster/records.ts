@@ -13,8 +13,8 @@ import { ClusterKeyRecordSchema } from './certificates/cluster-key-store';
 import { RecoveryKitRecordSchema } from './certificates/recovery-kit-store';
 import { RevocationSchema } from './certificates/revocations-store';
 import { CorruptMemberRecordSchema } from './corruption/store';
-import { JoinTokenRecordSchema } from './join/tokens-store';
 import { ReplicaRecordSchema } from './definitions/replica';
+import { JoinTokenRecordSchema } from './join/tokens-store';
 
 /** The decoders of the records that the cluster module stores, by record kind. */
 export const clusterRecords = {

@@ -5,10 +5,28 @@
 
 import { canViewAllProjects, type RoleHolder } from '@quorate/core/access/project-access';
 import { AdoptInputSchema, AdoptStateInputSchema, AdoptStateSchema } from '@quorate/core/api/adopt';
-import { type ClusterStatus, ClusterStatusSchema, MemberListSchema, PromoteMemberInputSchema, PromoteMemberOutputSchema, RebuildMemberInputSchema, RebuildMemberOutputSchema, RemoveMemberInputSchema, RemoveMemberOutputSchema, TakeOverOutputSchema, TransferLeadershipInputSchema, TransferLeadershipOutputSchema } from '@quorate/core/api/cluster';
-import { LeadershipPreviewSchema, RemovalPreviewSchema, SimulateInputSchema, SimulateOutputSchema } from '@quorate/core/cluster/reports';
-import { DecideRejoinInputSchema, ListRejoinsOutputSchema, RejoinSchema } from '@quorate/core/api/rejoins';
+import {
+  type ClusterStatus,
+  ClusterStatusSchema,
+  MemberListSchema,
+  PromoteMemberInputSchema,
+  PromoteMemberOutputSchema,
+  RebuildMemberInputSchema,
+  RebuildMemberOutputSchema,
+  RemoveMemberInputSchema,
+  RemoveMemberOutputSchema,
+  TakeOverOutputSchema,
+  TransferLeadershipInputSchema,
+  TransferLeadershipOutputSchema,
+} from '@quorate/core/api/cluster';
 import { redactClusterStatus } from '@quorate/core/api/redact-status';
+import { DecideRejoinInputSchema, ListRejoinsOutputSchema, RejoinSchema } from '@quorate/core/api/rejoins';
+import {
+  LeadershipPreviewSchema,
+  RemovalPreviewSchema,
+  SimulateInputSchema,
+  SimulateOutputSchema,
+} from '@quorate/core/cluster/reports';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { lazyPerKey } from '@quorate/kit/lazy';
 import { type TrackedEnvelope, tracked } from '@trpc/server';
@@ -26,10 +44,10 @@ import { streamUntil } from '../../platform/rpc/stream';
 import type { CorruptionService } from './corruption/service';
 import { dutiesProcedures } from './duties/router';
 import type { RemoteJoins } from './join/remote-join';
-import type { SuspensionService } from './suspension/suspension';
 import type { Rejoins } from './membership/rejoins';
 import type { MembershipService } from './membership/service';
 import type { ClusterView } from './membership/view';
+import type { SuspensionService } from './suspension/suspension';
 
 /** The cluster operations that the API procedures call. */
 export type ClusterApi = ClusterView &

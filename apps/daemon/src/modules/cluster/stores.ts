@@ -6,11 +6,11 @@ import { createRecoveryKitStore } from './certificates/recovery-kit-store';
 import { createRevocationsStore } from './certificates/revocations-store';
 import { createMaintenanceStore } from './database/store';
 import { createDutiesStore } from './definitions/duties';
+import { createReplicasStore } from './definitions/replica';
 import { createJoinsStore } from './join/store';
 import { createJoinTokensStore } from './join/tokens-store';
 import { createRejoinsStore } from './membership/rejoins-store';
 import { createRemovalsStore } from './membership/removals-store';
-import { createReplicasStore } from './definitions/replica';
 import { createSuspensionStore } from './suspension/store';
 
 /** Creates the stores that several features share. A feature creates a store that only it uses. */

@@ -3,9 +3,9 @@
  * binds jobs to their resources, and explains in each queued job what the job is waiting for.
  */
 import type { EnqueueJob, Job } from '@quorate/core/api/jobs';
+import { describeJobWait } from '@quorate/core/descriptions/job-wait';
 import { AppError } from '@quorate/core/errors/app-error';
 import { isStranded } from '@quorate/core/jobs/waits-for';
-import { describeJobWait } from '@quorate/core/descriptions/job-wait';
 import type { ServiceContext } from '../../platform/context';
 import type { ExternalWorkers } from './external-workers/external-workers';
 import type { BatchItem } from './queue/accept-batch';

@@ -4,8 +4,8 @@ import type { ContextOf } from '../../platform/context';
 import { startFencing } from './fencing/service';
 import { commandRunKind } from './kinds/command-run';
 import { httpRequestKind } from './kinds/http-request';
-import { startJobQueue } from './service';
 import { startSchedulesService } from './schedules/service';
+import { startJobQueue } from './service';
 
 type JobsContext = Omit<ContextOf<typeof startJobQueue>, 'fencing'> &
   ContextOf<typeof startFencing | typeof startSchedulesService>;

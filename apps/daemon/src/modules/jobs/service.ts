@@ -3,23 +3,23 @@
  * releases its jobs before etcd stops.
  */
 import type { EnqueueJob, Job } from '@quorate/core/api/jobs';
-import { splitList } from '@quorate/core/text/address';
 import { AppError } from '@quorate/core/errors/app-error';
 import { hasSpaceForJobs } from '@quorate/core/health/database-space';
+import { splitList } from '@quorate/core/text/address';
 import type { EtcdStatus } from '@quorate/etcd/api';
 import { createLatch } from '@quorate/kit/abort';
 import type { ServiceContext } from '../../platform/context';
 import { createExternalWorkers } from './external-workers/external-workers';
 import type { Fencing } from './fencing/service';
 import type { DeclaredJobKind } from './job-kind';
-import { createJobsIndex } from './store/search-index';
+import { createJobsApi, createRequireCommand, createRequireReplica, type WaitReasonSources } from './jobs-api';
 import type { JobMetricsSink } from './lifecycle/job-metrics';
 import { createJobsEngine } from './queue/engine';
 import { createJobFactory } from './queue/job-factory';
-import { createJobsApi, createRequireCommand, createRequireReplica, type WaitReasonSources } from './jobs-api';
 import { createJobsService, type JobsService } from './queue/jobs-service';
-import { createPayloadVault } from './store/payload-vault';
 import { createQueueSettings } from './queue/queue-settings';
+import { createPayloadVault } from './store/payload-vault';
+import { createJobsIndex } from './store/search-index';
 
 const LEASE_MIN_SECONDS = 2;
 /** The shutdown deadline. Handlers get five seconds to stop, and then their jobs are released. */

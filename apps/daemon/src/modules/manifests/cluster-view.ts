@@ -1,8 +1,8 @@
 /** Reads the resources that a plan or an export needs, and decides which of them the caller may see. */
 
 import { canViewProject } from '@quorate/core/access/project-access';
-import { AppError } from '@quorate/core/errors/app-error';
 import type { ManifestKind } from '@quorate/core/api/manifest-kinds';
+import { AppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import type { Caller } from './caller';
 import { findProject, type ParsedDocument, type ResourceId } from './documents';

@@ -1,9 +1,9 @@
 /** Parses the documents of a manifest, and identifies their resources. */
 
+import { isProjectKind, type ManifestKind, ManifestKindSchema } from '@quorate/core/api/manifest-kinds';
 import type { FieldPath, ManifestProblem, PlanManifestInput } from '@quorate/core/api/manifests';
 import type { AppError } from '@quorate/core/errors/app-error';
 import { DOCUMENT_SCHEMAS } from '@quorate/core/manifests/documents';
-import { isProjectKind, type ManifestKind, ManifestKindSchema } from '@quorate/core/api/manifest-kinds';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { parseFullName, toFullName } from '@quorate/core/resources/names';
 import { memoizeByObject } from '@quorate/kit/memoize';

@@ -1,9 +1,9 @@
 /** Converts existing resources to the documents of a manifest. */
 
+import { isProjectKind, MANIFEST_KINDS, type ManifestKind } from '@quorate/core/api/manifest-kinds';
 import type { ExportManifestInput, ManifestDocument } from '@quorate/core/api/manifests';
 import { API_VERSION } from '@quorate/core/api/resources';
 import { AppError } from '@quorate/core/errors/app-error';
-import { isProjectKind, MANIFEST_KINDS, type ManifestKind } from '@quorate/core/api/manifest-kinds';
 import { compileSelector } from '@quorate/core/resources/label-selector';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { getLocalName, toFullName } from '@quorate/core/resources/names';

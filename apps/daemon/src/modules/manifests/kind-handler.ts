@@ -1,9 +1,9 @@
 /** The interface between the manifest planner and one kind of resource. The handlers are in `kinds/`. */
 import type { Job } from '@quorate/core/api/jobs';
+import type { ManifestKind } from '@quorate/core/api/manifest-kinds';
 import type { FieldChange, FieldPath } from '@quorate/core/api/manifests';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ManifestSpec } from '@quorate/core/manifests/documents';
-import type { ManifestKind } from '@quorate/core/api/manifest-kinds';
 import { DEFAULT_PROJECT, type Labels } from '@quorate/core/resources/metadata';
 import type { ServiceContext } from '../../platform/context';
 import type { Resource, ResourceRecord } from '../../platform/resources/resource-store';

@@ -1,7 +1,8 @@
 /** Plans the change of one resource with the handler of its kind. */
+
+import type { ManifestKind } from '@quorate/core/api/manifest-kinds';
 import type { FieldChange, PlannedResource } from '@quorate/core/api/manifests';
 import { compareValues } from '@quorate/core/manifests/compare';
-import type { ManifestKind } from '@quorate/core/api/manifest-kinds';
 import { findProject, type ParsedDocument } from './documents';
 import { getHandler } from './handlers';
 import { type Described, type Existing, fieldError, type PlanContext, type Step } from './kind-handler';

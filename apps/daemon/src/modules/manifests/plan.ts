@@ -1,8 +1,9 @@
 /** Plans and validates a whole manifest. Nothing in this file changes the cluster. See DESIGN.md. */
+
+import { isProjectKind, MANIFEST_KINDS, type ManifestKind } from '@quorate/core/api/manifest-kinds';
 import type { FieldPath, ManifestProblem, PlanManifestInput } from '@quorate/core/api/manifests';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
-import { isProjectKind, MANIFEST_KINDS, type ManifestKind } from '@quorate/core/api/manifest-kinds';
 import { toFullName } from '@quorate/core/resources/names';
 import type { ProjectScope } from '../../platform/rpc/project-scope';
 import { findReadDenial, type RequestContext, readPlanContext } from './cluster-view';

@@ -1,4 +1,6 @@
 /** Checks the sum of a plan's changes against the quotas, and against the pools, bridges and ports of each project. */
+
+import type { ManifestKind } from '@quorate/core/api/manifest-kinds';
 import type { FieldPath, ManifestProblem } from '@quorate/core/api/manifests';
 import {
   addUsage,
@@ -11,7 +13,6 @@ import {
   QUOTA_LABELS,
 } from '@quorate/core/compute/project-limits';
 import { getDefaultSize } from '@quorate/core/compute/vm-defaults';
-import type { ManifestKind } from '@quorate/core/api/manifest-kinds';
 import { toBytes } from '@quorate/core/resources/size';
 import { getCountedUsage, readUsage } from '../compute/admission/usage';
 import { getQuota, getUsedAmounts } from '../compute/admission/vm-quota';

@@ -1,8 +1,8 @@
 /** Checks that every reference has a target once a plan is applied. */
 import { canViewProject } from '@quorate/core/access/project-access';
+import { MANIFEST_KINDS, type ManifestKind } from '@quorate/core/api/manifest-kinds';
 import type { ManifestProblem } from '@quorate/core/api/manifests';
 import { AppError } from '@quorate/core/errors/app-error';
-import { MANIFEST_KINDS, type ManifestKind } from '@quorate/core/api/manifest-kinds';
 import { findProject, toKey, toProblem } from './documents';
 import { getHandler } from './handlers';
 import type { Described, PlanContext, Reference } from './kind-handler';

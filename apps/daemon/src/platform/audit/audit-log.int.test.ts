@@ -1,7 +1,7 @@
 // Tests the audit log against a real etcd. Several clients simulate replicas that write concurrently.
 
-import type { AuditEntry } from '@quorate/core/audit/entry';
 import { createChainVerifier } from '@quorate/core/audit/chain';
+import type { AuditEntry } from '@quorate/core/audit/entry';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { createFakeClock } from '@quorate/kit/testing/fake-clock';

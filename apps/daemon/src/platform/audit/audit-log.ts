@@ -3,8 +3,8 @@
  * with what result. Callers redact secrets first (`redact-input.ts`), and entries are never modified. See DESIGN.md.
  */
 import type { ListAuditInput, ListAuditOutput } from '@quorate/core/api/audit';
-import type { AuditEntry } from '@quorate/core/audit/entry';
 import { createChainVerifier, type VerifyAuditOutput } from '@quorate/core/audit/chain';
+import type { AuditEntry } from '@quorate/core/audit/entry';
 import { isAppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
 import type { Op } from '@quorate/etcd/api';

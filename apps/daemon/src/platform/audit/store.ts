@@ -3,8 +3,8 @@
 // the chain later. See DESIGN.md.
 
 import { hash as hashOf } from 'node:crypto';
-import { type AuditEntry, AuditEntrySchema } from '@quorate/core/audit/entry';
 import { type ChainStart, GENESIS, GENESIS_HASH, withEntryHash } from '@quorate/core/audit/chain';
+import { type AuditEntry, AuditEntrySchema } from '@quorate/core/audit/entry';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Compare, KeyValue, Op } from '@quorate/etcd/api';
 import { randomHex } from '@quorate/kit/ids';

@@ -2,9 +2,9 @@
 
 import { ListAuditInputSchema, ListAuditOutputSchema } from '@quorate/core/api/audit';
 import { VerifyAuditOutputSchema } from '@quorate/core/audit/chain';
+import type { AuditService } from '../audit/service';
 import { t } from './init';
 import { operatorProcedure } from './procedures';
-import type { AuditService } from '../audit/service';
 
 declare module './services' {
   interface ApiServices {

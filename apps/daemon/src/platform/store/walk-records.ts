@@ -3,6 +3,7 @@
  * adapts to the size of the records, so memory use stays small.
  */
 
+import { parseForeignKey, toForeignPath } from '@quorate/core/api/foreign-keys';
 import {
   compareKeys,
   FIRST_STRIDE,
@@ -13,7 +14,6 @@ import {
   strideRangeEnd,
 } from '@quorate/core/browse/key-order';
 import { getRecordKind, isInternalKind } from '@quorate/core/browse/kinds';
-import { parseForeignKey, toForeignPath } from '@quorate/core/api/foreign-keys';
 import type { EtcdClient, KeyValue } from '@quorate/etcd/api';
 import { keys } from './keys';
 

@@ -5,9 +5,9 @@
 
 import type { Certificate, ListCertificatesOutput } from '@quorate/core/api/certificates';
 import { renewsAtMs } from '@quorate/core/cluster/certificate-lifetime';
-import { compareNatural } from '@quorate/core/text/natural-order';
 import { CERTIFICATE_WARN_MS, CUSTOM_CERTIFICATE_WARN_MS } from '@quorate/core/health/local-replica-checks';
 import { CERTIFICATE_CRITICAL_MS } from '@quorate/core/health/time-messages';
+import { compareNatural } from '@quorate/core/text/natural-order';
 import { formatPlural } from '../../lib/format';
 import type { Tone } from '../../ui/tone';
 

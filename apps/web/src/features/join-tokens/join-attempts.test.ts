@@ -1,6 +1,6 @@
 import type { AdoptState } from '@quorate/core/api/adopt';
-import { failCheck } from '@quorate/core/join/check-result';
 import type { JoinProgress } from '@quorate/core/cluster/join-saga';
+import { failCheck } from '@quorate/core/join/check-result';
 import { describe, expect, it } from 'vitest';
 import { listJoinAttempts, rememberJoins } from './join-attempts';
 

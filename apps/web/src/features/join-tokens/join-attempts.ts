@@ -5,8 +5,8 @@
 
 import type { AdoptState } from '@quorate/core/api/adopt';
 import type { JoinToken } from '@quorate/core/api/join-tokens';
-import type { Member } from '@quorate/core/cluster/member';
 import type { JoinProgress } from '@quorate/core/cluster/join-saga';
+import type { Member } from '@quorate/core/cluster/member';
 import { hasFailedChecks } from '../../components/describe-join';
 
 /**

@@ -1,6 +1,11 @@
 'use client';
 
-import { type ExplainConnectionInput, ExplainConnectionInputSchema, type ExplainStep, PROXY_SOURCE } from '@quorate/core/compute/connection-explanation';
+import {
+  type ExplainConnectionInput,
+  ExplainConnectionInputSchema,
+  type ExplainStep,
+  PROXY_SOURCE,
+} from '@quorate/core/compute/connection-explanation';
 import { useQuery } from '@tanstack/react-query';
 import { Route } from 'lucide-react';
 import { useId } from 'react';

@@ -1,9 +1,9 @@
 // Rates the cluster's failure tolerance and the severity of health checks for display.
 
 import type { ClusterStatus } from '@quorate/core/api/cluster';
-import type { QuorumReport } from '@quorate/core/cluster/reports';
 import { findCutLinks, reportPartitionedQuorum } from '@quorate/core/cluster/partitions';
 import { toQuorumMember } from '@quorate/core/cluster/quorum';
+import type { QuorumReport } from '@quorate/core/cluster/reports';
 import type { Severity } from '@quorate/core/health/health-check';
 import type { Tone } from '../../ui/tone';
 

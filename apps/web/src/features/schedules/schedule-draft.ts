@@ -2,8 +2,8 @@
 
 import type { Schedule } from '@quorate/core/api/schedules';
 import { PutScheduleInputSchema } from '@quorate/core/api/schedules';
-import { formatDuration, parseDurationMs } from '@quorate/core/text/duration';
 import { createTicks, nextTicks, type Timing } from '@quorate/core/schedules/ticks';
+import { formatDuration, parseDurationMs } from '@quorate/core/text/duration';
 import type { FormRules } from '../../components/form/form-rules';
 import {
   formatJson,

@@ -1,7 +1,7 @@
 // Converts a simulation result to the nodes and links of the topology drawing on the simulator page.
 
-import type { ReplicaPrediction } from '@quorate/core/cluster/reports';
 import type { LinkPair } from '@quorate/core/cluster/partitions';
+import type { ReplicaPrediction } from '@quorate/core/cluster/reports';
 import type { DrawnLink } from '../../components/topology/topology-link';
 import type { DrawnNode } from '../../components/topology/topology-node';
 import type { Tone } from '../../ui/tone';

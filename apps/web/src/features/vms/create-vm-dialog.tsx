@@ -3,8 +3,8 @@
 import type { CloudInit } from '@quorate/core/api/cloud-init';
 import type { Catalog } from '@quorate/core/api/image-catalogs';
 import type { Image } from '@quorate/core/api/images';
-import { toQuotaLimits } from '@quorate/core/compute/project';
 import { type Vm, vmKind } from '@quorate/core/api/vms';
+import { toQuotaLimits } from '@quorate/core/compute/project';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { Plus } from 'lucide-react';
 import { useFormContext } from 'react-hook-form';

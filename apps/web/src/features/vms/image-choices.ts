@@ -1,8 +1,8 @@
 /** The images that the Create VM dialog offers: the cluster's own images, and then the images of the catalogs. */
 import type { Catalog } from '@quorate/core/api/image-catalogs';
 import type { Image } from '@quorate/core/api/images';
-import type { ImageDefaults } from '@quorate/core/compute/image';
 import { isBuildName } from '@quorate/core/catalog/catalogs';
+import type { ImageDefaults } from '@quorate/core/compute/image';
 
 /** An image that a VM can be created from. A catalog image has no size. */
 export type ImageChoice = Pick<Image['status'], 'format'> & {

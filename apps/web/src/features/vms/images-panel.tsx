@@ -5,8 +5,8 @@
 import { canViewProject } from '@quorate/core/access/project-access';
 import { roleAllows } from '@quorate/core/access/role-allows';
 import { type CreateImageInput, type Image, type ImageTask, imageKind } from '@quorate/core/api/images';
-import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { isPublicImage } from '@quorate/core/catalog/public-images';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { Disc, Plus, Trash2 } from 'lucide-react';
 import { useEffect, useRef, useState } from 'react';
 import { ColumnHeads, ComputeFailure, JobNotice, RowButton, VmLinks } from '../../components/compute-components';

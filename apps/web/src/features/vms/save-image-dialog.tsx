@@ -2,8 +2,8 @@
 
 import { type CreateImageInput, imageKind } from '@quorate/core/api/images';
 import type { Vm } from '@quorate/core/api/vms';
-import { toFullName } from '@quorate/core/resources/names';
 import { listVmDisks } from '@quorate/core/descriptions/vm-disks';
+import { toFullName } from '@quorate/core/resources/names';
 import { Disc } from 'lucide-react';
 import { FormSelect, FormText } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';

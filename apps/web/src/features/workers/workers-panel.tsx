@@ -1,8 +1,8 @@
 'use client';
 
 import type { Worker } from '@quorate/core/api/workers';
-import { compareNatural } from '@quorate/core/text/natural-order';
 import { BUILT_IN_FAMILIES } from '@quorate/core/jobs/job-class';
+import { compareNatural } from '@quorate/core/text/natural-order';
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { Cpu, Plug, Server } from 'lucide-react';
 import { formatListCount, ListSearch, NothingFound, searchInput, useSearch } from '../../components/list-search';

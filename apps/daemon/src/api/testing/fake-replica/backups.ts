@@ -3,11 +3,11 @@
  * is in progress.
  */
 
-import type { BackupStatus, Snapshot } from '@quorate/core/backup/reports';
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { RecoveryPlanOutput } from '@quorate/core/api/recovery';
 import type { RestorePlan } from '@quorate/core/api/restore';
 import { filterBySearch } from '@quorate/core/api/search';
+import type { BackupStatus, Snapshot } from '@quorate/core/backup/reports';
 import { toRulesText } from '@quorate/core/backup/rules-text';
 import { formatSnapshotName } from '@quorate/core/backup/snapshot-name';
 import { BackupConfigSchema } from '@quorate/core/config/backup-schema';

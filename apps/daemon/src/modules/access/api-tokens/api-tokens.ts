@@ -13,12 +13,12 @@ import type { Clock } from '@quorate/kit/clock';
 import type { Actor, ActorMutationContext } from '../../../platform/rpc/actor';
 import type { AccessView } from '../authentication/access-view';
 import { getAncestorTokens, getApiTokenState, MAX_TOKEN_ANCESTORS, sha256 } from '../authentication/authenticate';
+import { getUserRoles } from '../authentication/effective-roles';
 import type { LastUsedTracker } from '../authentication/last-used';
 import { newestFirst } from '../authentication/ordered-table';
-import { getUserRoles } from '../authentication/effective-roles';
+import type { ApiTokenRecord, ApiTokensStore } from '../definitions/api-token';
 import type { CheckRoles } from '../project-members/role-check';
 import { createListing, describeApiToken, type PageInfo, type PageRequest, paginate } from '../users/describe';
-import type { ApiTokenRecord, ApiTokensStore } from '../definitions/api-token';
 
 type ApiTokensDeps = {
   readonly view: AccessView;

@@ -3,8 +3,8 @@ import { systemClock } from '@quorate/kit/clock';
 import { createFeed } from '@quorate/kit/feed';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterEach, describe, expect, it } from 'vitest';
-import { waitUntil } from '../testing/test-replicas';
 import type { UserRecord } from '../definitions/user';
+import { waitUntil } from '../testing/test-replicas';
 import type { AccessChanges, AccessRecord } from './access-records';
 import { createAccessView } from './access-view';
 

@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import { clusterKeyFromBytes } from '@quorate/pki/secret-cipher';
 import { describe, expect, it } from 'vitest';
-import { signSecret } from './signed-secrets';
 import type { SessionRecord } from '../definitions/session';
 import { createAuthenticator } from './authenticate';
+import { signSecret } from './signed-secrets';
 
 const NOW = 1_750_000_000_000;
 const TOKEN_LIFETIME_MS = 600_000;

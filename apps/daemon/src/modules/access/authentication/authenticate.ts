@@ -10,12 +10,12 @@ import type { Clock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
 import { type Actor, LOCAL_ADMINISTRATOR, type Origin } from '../../../platform/rpc/actor';
 import type { ApiTokenRecord } from '../definitions/api-token';
-import { getTokenRoles, getUserRoles } from './effective-roles';
-import { type AccessKeyGetter, verifySecret } from './signed-secrets';
 import type { SessionRecord, SessionsStore } from '../definitions/session';
-import { signTicket, TICKET_MS, type Ticket, ticketId, verifyTicket } from './tickets';
 import type { AccessView } from './access-view';
+import { getTokenRoles, getUserRoles } from './effective-roles';
 import type { LastUsedTracker } from './last-used';
+import { type AccessKeyGetter, verifySecret } from './signed-secrets';
+import { signTicket, TICKET_MS, type Ticket, ticketId, verifyTicket } from './tickets';
 
 /** A session expires when it has not been used for this long. */
 export const SESSION_IDLE_TIMEOUT_MS = 12 * 3_600_000;

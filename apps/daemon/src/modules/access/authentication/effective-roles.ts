@@ -3,9 +3,9 @@
 import { intersectRoles, mergeProjectRoles } from '@quorate/core/access/project-access';
 import { type Actor, LOCAL_ADMINISTRATOR } from '../../../platform/rpc/actor';
 import type { ApiTokenRecord } from '../definitions/api-token';
-import type { AccessView } from './access-view';
-import type { UserRecord } from '../definitions/user';
 import { getGroupId } from '../definitions/group';
+import type { UserRecord } from '../definitions/user';
+import type { AccessView } from './access-view';
 
 type Roles = Pick<Actor, 'role' | 'projectRoles'>;
 type RolesView = Pick<AccessView, 'users' | 'groups'>;

@@ -9,10 +9,10 @@ import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import type { ActorMutationContext } from '../../../platform/rpc/actor';
 import type { AccessView } from '../authentication/access-view';
-import { saveWithNewEpoch } from '../sessions/revoke-sessions';
 import type { SessionsStore } from '../definitions/session';
-import { loadCallerAccount, type PasswordCheckDeps, verifyPassword } from '../users/account';
 import { type StoredUser, type UserRecord, type UsersStore, withoutIdentityLink } from '../definitions/user';
+import { saveWithNewEpoch } from '../sessions/revoke-sessions';
+import { loadCallerAccount, type PasswordCheckDeps, verifyPassword } from '../users/account';
 import { logRejection } from './diagnosis';
 import type { CallbackInput, OidcExchange } from './exchange';
 

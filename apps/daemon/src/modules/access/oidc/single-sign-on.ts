@@ -7,8 +7,8 @@ import { withTimeout } from '@quorate/kit/abort';
 import type { Actor } from '../../../platform/rpc/actor';
 import type { AccessView } from '../authentication/access-view';
 import type { AccessKeyGetter } from '../authentication/signed-secrets';
-import { createOidcExchange, type OidcExchange } from './exchange';
 import { decryptIdToken } from '../sessions/id-token';
+import { createOidcExchange, type OidcExchange } from './exchange';
 import { createIdentityLink } from './link-identity';
 import { createOidcSignIn } from './oidc-sign-in';
 

@@ -7,8 +7,8 @@ import type { AddPasskeyInput, Passkey, StartPasskeyRegistrationOutput } from '@
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ActorMutationContext } from '../../../platform/rpc/actor';
 import type { AccessView } from '../authentication/access-view';
-import { loadCallerAccount, type PasswordCheckDeps, updateCallerCredentials, verifyPassword } from '../users/account';
 import type { CredentialsRecord, PasskeyRecord, UsersStore } from '../definitions/user';
+import { loadCallerAccount, type PasswordCheckDeps, updateCallerCredentials, verifyPassword } from '../users/account';
 import { type ChallengeDeps, createChallenge, decryptChallenge, markChallengeUsed } from './challenges';
 
 type AccountPasskeysDeps = ChallengeDeps &

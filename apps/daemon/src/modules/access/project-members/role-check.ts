@@ -1,11 +1,11 @@
 // Validates the roles of a user, an OIDC group or an API token before they are stored.
 
 import { getGrantedRole, includesRoles, type RoleHolder } from '@quorate/core/access/project-access';
+import { roleAllows } from '@quorate/core/access/role-allows';
 import { MAX_PROJECT_ROLES } from '@quorate/core/api/access';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { ProjectMembersStore } from '../definitions/group';
-import { roleAllows } from '@quorate/core/access/role-allows';
 import type { Actor } from '../../../platform/rpc/actor';
+import type { ProjectMembersStore } from '../definitions/group';
 
 /**
  * Checks a change of roles. `before` is absent for a new record.

@@ -9,10 +9,10 @@ import type { CommitResult } from '../../../platform/store/txn';
 import type { AccessRecord } from '../authentication/access-records';
 import type { AccessView } from '../authentication/access-view';
 import { getAncestorTokens, getApiTokenState } from '../authentication/authenticate';
-import type { AccessStores } from '../stores';
 import { getTokenRoles } from '../authentication/effective-roles';
-import { type CheckRoles, requireProject, requireUnscoped } from './role-check';
 import { getGroupId } from '../definitions/group';
+import type { AccessStores } from '../stores';
+import { type CheckRoles, requireProject, requireUnscoped } from './role-check';
 
 type Deps = {
   readonly view: AccessView;

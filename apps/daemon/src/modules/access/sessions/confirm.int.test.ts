@@ -3,6 +3,7 @@
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { Actor } from '../../../platform/rpc/actor';
+import { createUsersStore } from '../definitions/user';
 import {
   authenticateOn,
   createTestReplicas,
@@ -14,7 +15,6 @@ import {
   type TestReplica,
   type TestReplicas,
 } from '../testing/test-replicas';
-import { createUsersStore } from '../definitions/user';
 
 let server: TestEtcd;
 let replicas: TestReplicas;

@@ -8,9 +8,9 @@ import type { Actor, Origin } from '../../../platform/rpc/actor';
 import type { AccessView } from '../authentication/access-view';
 import { ACCESS_TOKEN_MS, isSessionActive, sha256 } from '../authentication/authenticate';
 import type { LastUsedTracker } from '../authentication/last-used';
-import { describeSessionUser, sessionEndedError, type SessionIssuer, type SignInResult } from './session-issuer';
 import { type AccessKeyGetter, verifySecret } from '../authentication/signed-secrets';
 import type { SessionsStore } from '../definitions/session';
+import { describeSessionUser, type SessionIssuer, type SignInResult, sessionEndedError } from './session-issuer';
 
 type ContinueDeps = {
   readonly view: AccessView;

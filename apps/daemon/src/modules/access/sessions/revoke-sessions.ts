@@ -3,8 +3,8 @@
 
 import { AppError } from '@quorate/core/errors/app-error';
 import type { AccessView } from '../authentication/access-view';
-import type { CredentialsRecord, UserChange, UsersStore } from '../definitions/user';
 import type { SessionsStore } from '../definitions/session';
+import type { CredentialsRecord, UserChange, UsersStore } from '../definitions/user';
 
 type RevokeDeps = {
   readonly view: AccessView;

@@ -13,11 +13,11 @@ import type { Clock } from '@quorate/kit/clock';
 import type { Origin } from '../../../platform/rpc/actor';
 import type { AccessView, CredentialSummary } from '../authentication/access-view';
 import { ACCESS_TOKEN_MS, sha256 } from '../authentication/authenticate';
-import { encryptIdToken } from './id-token';
-import type { CredentialsRecord, StoredUser, UserRecord, UsersStore } from '../definitions/user';
+import { getUserRoles } from '../authentication/effective-roles';
 import { type AccessKeyGetter, requireKey, signSecret } from '../authentication/signed-secrets';
 import type { SessionRecord, SessionsStore } from '../definitions/session';
-import { getUserRoles } from '../authentication/effective-roles';
+import type { CredentialsRecord, StoredUser, UserRecord, UsersStore } from '../definitions/user';
+import { encryptIdToken } from './id-token';
 
 /** The maximum lifetime of a session. */
 export const SESSION_LIFETIME_MS = 7 * 86_400_000;

@@ -4,8 +4,8 @@
  */
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { Secret, TOTP } from 'otpauth';
-import type { CredentialsRecord } from '../definitions/user';
 import type { AccessKey } from '../authentication/signed-secrets';
+import type { CredentialsRecord } from '../definitions/user';
 
 export type SecondFactor = NonNullable<CredentialsRecord['twoFactor']>;
 

@@ -10,14 +10,14 @@ import type { Origin } from '../../../platform/rpc/actor';
 import type { AccessView } from '../authentication/access-view';
 import { isSessionActive } from '../authentication/authenticate';
 import type { LastUsedTracker } from '../authentication/last-used';
+import { type AccessKeyGetter, requireKey } from '../authentication/signed-secrets';
+import type { CredentialsRecord, StoredUser, UsersStore } from '../definitions/user';
 import { createChallenge } from '../passkeys/challenges';
 import { type PasskeyDeps, SIGN_IN_PURPOSE, verifyPasskey } from '../passkeys/verify-passkey';
-import type { PasswordHasher } from '../users/password-hash';
-import type { CredentialsRecord, StoredUser, UsersStore } from '../definitions/user';
 import type { SessionIssuer, SignInResult } from '../sessions/session-issuer';
-import { type AccessKeyGetter, requireKey } from '../authentication/signed-secrets';
 import type { Attempt, Throttle } from '../sessions/throttle';
 import { consumeCode } from '../sessions/two-factor-codes';
+import type { PasswordHasher } from '../users/password-hash';
 
 type SignInDeps = PasskeyDeps & {
   readonly view: AccessView;

@@ -7,8 +7,8 @@ import type { Stored } from '../../../platform/store/records';
 import type { CommitResult } from '../../../platform/store/txn';
 import type { AccessRecord, AccessRecords } from '../authentication/access-records';
 import type { AddressCountRecord } from '../definitions/throttle';
-import type { AccessStores } from '../stores';
 import type { AdminsChange, UserRecord, UsersStore } from '../definitions/user';
+import type { AccessStores } from '../stores';
 
 type Kind = AccessRecord['kind'];
 type RecordOfKind<K extends Kind> = NonNullable<Extract<AccessRecord, { kind: K }>['stored']>['value'];

@@ -1,8 +1,8 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import { expect, it, vi } from 'vitest';
 import type { ActorMutationContext } from '../../../platform/rpc/actor';
-import { type PasswordCheckDeps, verifyPassword } from './account';
 import type { StoredUser } from '../definitions/user';
+import { type PasswordCheckDeps, verifyPassword } from './account';
 
 const overloaded = () => Promise.reject(new AppError('RATE_LIMITED', { message: 'too many password checks' }));
 

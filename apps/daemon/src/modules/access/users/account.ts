@@ -11,14 +11,14 @@ import type { Clock } from '@quorate/kit/clock';
 import { Secret, TOTP } from 'otpauth';
 import type { ActorMutationContext } from '../../../platform/rpc/actor';
 import type { AccessView } from '../authentication/access-view';
-import { saveWithNewEpoch } from '../sessions/revoke-sessions';
 import { type AccessKeyGetter, requireKey } from '../authentication/signed-secrets';
 import type { SessionsStore } from '../definitions/session';
+import type { CredentialsRecord, StoredUser, UsersStore } from '../definitions/user';
+import { saveWithNewEpoch } from '../sessions/revoke-sessions';
 import type { Throttle } from '../sessions/throttle';
 import { checkTotp, hashRecoveryCode, totpEncryptionContext } from '../sessions/two-factor-codes';
 import { requireStrongPassword } from './new-user';
 import type { PasswordHasher } from './password-hash';
-import type { CredentialsRecord, StoredUser, UsersStore } from '../definitions/user';
 
 type AccountDeps = {
   readonly view: AccessView;

@@ -6,14 +6,14 @@ import type { ApiToken, Session, User } from '@quorate/core/api/access';
 import { createSearchIndex, partitionPoint } from '@quorate/core/api/search';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
-import type { ApiTokenRecord } from '../definitions/api-token';
 import type { AccessView, CredentialSummary } from '../authentication/access-view';
 import { getApiTokenState, SESSION_IDLE_TIMEOUT_MS } from '../authentication/authenticate';
 import type { LastUsedTracker } from '../authentication/last-used';
 import type { PageOrder } from '../authentication/ordered-table';
+import type { ApiTokenRecord } from '../definitions/api-token';
 import type { SessionRecord } from '../definitions/session';
-import { getLockoutId } from '../sessions/throttle';
 import type { UserRecord } from '../definitions/user';
+import { getLockoutId } from '../sessions/throttle';
 
 type DescribeContext = {
   readonly view: Pick<AccessView, 'lockouts' | 'users' | 'credentialSummary' | 'apiTokens'>;

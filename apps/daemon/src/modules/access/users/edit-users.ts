@@ -8,15 +8,15 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import type { ActorMutationContext } from '../../../platform/rpc/actor';
 import type { Stored } from '../../../platform/store/records';
-import type { ApiTokensStore } from '../definitions/api-token';
 import type { AccessView } from '../authentication/access-view';
+import type { ApiTokensStore } from '../definitions/api-token';
+import type { SessionsStore } from '../definitions/session';
+import type { AdminsChange, UserRecord, UsersStore } from '../definitions/user';
 import { type CheckRoles, requireUnscoped } from '../project-members/role-check';
 import { revokeAllSessions, tryCleanup } from '../sessions/revoke-sessions';
-import type { SessionsStore } from '../definitions/session';
 import { describeUser } from './describe';
 import { deriveTemporaryPassword, newCredentials, newUserId, requireStrongPassword } from './new-user';
 import type { PasswordHasher } from './password-hash';
-import type { AdminsChange, UserRecord, UsersStore } from '../definitions/user';
 
 export type EditDeps = {
   readonly view: AccessView;

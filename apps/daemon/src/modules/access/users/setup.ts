@@ -11,13 +11,13 @@ import type { Clock } from '@quorate/kit/clock';
 import type { Origin } from '../../../platform/rpc/actor';
 import type { AccessView } from '../authentication/access-view';
 import { isDigestOf } from '../authentication/authenticate';
-import type { SessionIssuer, SignInResult } from '../sessions/session-issuer';
 import { type AccessKeyGetter, requireKey } from '../authentication/signed-secrets';
+import type { SetupStore } from '../definitions/setup';
+import type { UserRecord, UsersStore } from '../definitions/user';
+import type { SessionIssuer, SignInResult } from '../sessions/session-issuer';
 import type { Throttle } from '../sessions/throttle';
 import { newCredentials, newUserId, requireStrongPassword } from './new-user';
 import type { PasswordHasher } from './password-hash';
-import type { SetupStore } from '../definitions/setup';
-import type { UserRecord, UsersStore } from '../definitions/user';
 
 type SetupDeps = {
   readonly view: Pick<AccessView, 'waitForRevision'>;

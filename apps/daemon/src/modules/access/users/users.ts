@@ -7,14 +7,14 @@ import { formatProjectRoles } from '@quorate/core/access/project-access';
 import type { CreateUserInput, InitInput, UpdateUserInput, User } from '@quorate/core/api/access';
 import type { ActorMutationContext } from '../../../platform/rpc/actor';
 import type { AccessView } from '../authentication/access-view';
+import { getUserRoles } from '../authentication/effective-roles';
 import { byUserName } from '../authentication/ordered-table';
 import { withoutIdentityLink } from '../definitions/user';
-import { getUserRoles } from '../authentication/effective-roles';
+import { requireUnscoped } from '../project-members/role-check';
 import { saveWithNewEpoch } from '../sessions/revoke-sessions';
 import { getLockoutId, isLockoutIdOf, type Throttle } from '../sessions/throttle';
 import { createListing, describeUser, type PageInfo, type PageRequest, paginate } from './describe';
 import { createUser, type EditDeps, getUser, removeUser, updateUser, userNotFoundError } from './edit-users';
-import { requireUnscoped } from '../project-members/role-check';
 import { deriveTemporaryPassword } from './new-user';
 import type { createSetup } from './setup';
 

@@ -2,10 +2,10 @@
 
 import type { RecordHead, SnapshotRecord } from '@quorate/core/api/browse';
 import { createTooDeepError, isTooDeep } from '@quorate/core/api/depth';
-import { type Json, JsonSchema } from '@quorate/core/text/json-value';
 import type { FieldChange } from '@quorate/core/browse/compare-fields';
 import { getRecordKind } from '@quorate/core/browse/kinds';
 import { isHiddenKind, REDACTED, redactRecord } from '@quorate/core/browse/redact';
+import { type Json, JsonSchema } from '@quorate/core/text/json-value';
 import type { KeyValue } from '@quorate/etcd/api';
 import type { RecordCheck } from '../../../platform/store/record-decoders';
 import { keyToPath } from '../../../platform/store/walk-records';

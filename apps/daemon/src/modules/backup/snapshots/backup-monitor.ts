@@ -2,9 +2,10 @@
  * Caches the backup status for health checks and metrics, which must not wait for etcd. Background loops in the
  * snapshot service refresh the cached values.
  */
-import type { BackupStatus } from '@quorate/core/backup/reports';
+
 import type { BackupState } from '@quorate/core/backup/catalog';
 import type { BackupRedundancy } from '@quorate/core/backup/merge-copies';
+import type { BackupStatus } from '@quorate/core/backup/reports';
 import { isVerified } from '@quorate/core/backup/verification';
 import { type BackupHealth, NO_BACKUPS } from '@quorate/core/health/backup-health';
 import type { KitProblem } from '@quorate/core/recovery/kit';

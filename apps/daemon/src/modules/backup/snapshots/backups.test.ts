@@ -1,6 +1,6 @@
-import type { Snapshot } from '@quorate/core/backup/reports';
 import type { EnqueueJob } from '@quorate/core/api/jobs';
 import type { BackupState } from '@quorate/core/backup/catalog';
+import type { Snapshot } from '@quorate/core/backup/reports';
 import { toRulesText } from '@quorate/core/backup/rules-text';
 import { formatSnapshotName } from '@quorate/core/backup/snapshot-name';
 import { BackupRulesSchema } from '@quorate/core/config/backup-schema';

@@ -6,7 +6,6 @@
  * In the catalog, the `replica` field of a copy is its location: the name of a replica or of a bucket location.
  */
 import type { ListSnapshotsInputSchema, ListSnapshotsOutputSchema } from '@quorate/core/api/backups';
-import type { BackupStatus, Snapshot } from '@quorate/core/backup/reports';
 import type { EnqueueJob, Job } from '@quorate/core/api/jobs';
 import { createSearchIndex, partitionPoint } from '@quorate/core/api/search';
 import type { BackupState } from '@quorate/core/backup/catalog';
@@ -18,6 +17,7 @@ import {
 } from '@quorate/core/backup/merge-copies';
 import { isOffSite, isSameBucket } from '@quorate/core/backup/off-site-location';
 import { planDeletion } from '@quorate/core/backup/plan-deletion';
+import type { BackupStatus, Snapshot } from '@quorate/core/backup/reports';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import { memoizeLast } from '@quorate/kit/memoize';

@@ -1,8 +1,9 @@
 /** Pure functions that choose the replica on which a snapshot, verification or fetch job runs. */
-import type { Snapshot } from '@quorate/core/backup/reports';
+
 import type { BackupState } from '@quorate/core/backup/catalog';
 import { rankUploaders } from '@quorate/core/backup/off-site';
 import { isOffSite } from '@quorate/core/backup/off-site-location';
+import type { Snapshot } from '@quorate/core/backup/reports';
 import { AppError } from '@quorate/core/errors/app-error';
 
 /** A replica's current reachability and role. */

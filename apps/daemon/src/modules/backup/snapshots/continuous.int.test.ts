@@ -3,8 +3,8 @@
 
 import { randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
-import type { Snapshot } from '@quorate/core/backup/reports';
 import { segmentName } from '@quorate/core/backup/continuous';
+import type { Snapshot } from '@quorate/core/backup/reports';
 import { formatSnapshotName } from '@quorate/core/backup/snapshot-name';
 import type { Op } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';

@@ -4,7 +4,6 @@
  * history is compacted before it is uploaded, the backup restarts from the current revision with a new base snapshot.
  */
 import { setMaxListeners } from 'node:events';
-import type { Snapshot } from '@quorate/core/backup/reports';
 import {
   type ContinuousRecord,
   coversRevisions,
@@ -12,6 +11,7 @@ import {
   PROGRESS_REPORT_INTERVAL_MS,
   segmentName,
 } from '@quorate/core/backup/continuous';
+import type { Snapshot } from '@quorate/core/backup/reports';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
 import { isEtcdFailure } from '@quorate/etcd/errors';
 import type { ObjectStore } from '@quorate/host/object-store';

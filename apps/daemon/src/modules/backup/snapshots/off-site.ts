@@ -2,7 +2,7 @@
  * Implements one pass of the upload loop, which uploads new snapshots to the object store and deletes old ones. A
  * failed upload is recorded in the replica's backup state and does not fail the backup.
  */
-import type { Snapshot } from '@quorate/core/backup/reports';
+
 import type { OffSiteState } from '@quorate/core/backup/follow-up';
 import { INITIAL_FOLLOW_UP_STATE, recordFollowUpFailure, recordFollowUpSuccess } from '@quorate/core/backup/follow-up';
 import {
@@ -12,6 +12,7 @@ import {
   sharedRetention,
   type Upload,
 } from '@quorate/core/backup/off-site';
+import type { Snapshot } from '@quorate/core/backup/reports';
 import { errorChain, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { ObjectStore } from '@quorate/host/object-store';
 import type { ExternalPass } from '@quorate/kit/external-gate';

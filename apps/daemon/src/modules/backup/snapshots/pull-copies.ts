@@ -6,8 +6,8 @@
 
 import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
-import type { Snapshot } from '@quorate/core/backup/reports';
 import { type CopySource, planCopies } from '@quorate/core/backup/plan-copies';
+import type { Snapshot } from '@quorate/core/backup/reports';
 import type { Retention } from '@quorate/core/backup/retention';
 import { manifestFileName } from '@quorate/core/backup/snapshot-name';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';

@@ -3,9 +3,9 @@
  * steps, the catalog and status loops, and the operations behind the API.
  */
 import { randomBytes } from 'node:crypto';
-import type { BackupStatus } from '@quorate/core/backup/reports';
 import type { Manifest } from '@quorate/core/backup/manifest';
 import { summarizeBackupRedundancy } from '@quorate/core/backup/merge-copies';
+import type { BackupStatus } from '@quorate/core/backup/reports';
 import { toRulesText } from '@quorate/core/backup/rules-text';
 import type { Verification } from '@quorate/core/backup/verification';
 import { checkSnapshotDir } from '@quorate/core/config/rules-backup';

@@ -5,10 +5,10 @@
  */
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import type { Snapshot } from '@quorate/core/backup/reports';
 import type { CatalogRecord } from '@quorate/core/backup/catalog';
 import type { SnapshotEncoding } from '@quorate/core/backup/encoding';
 import type { Manifest } from '@quorate/core/backup/manifest';
+import type { Snapshot } from '@quorate/core/backup/reports';
 import { parseSnapshotTime } from '@quorate/core/backup/snapshot-name';
 import type { Verification } from '@quorate/core/backup/verification';
 import type { Clock } from '@quorate/kit/clock';

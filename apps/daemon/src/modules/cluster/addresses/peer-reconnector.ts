@@ -1,5 +1,5 @@
-import { formatAddress } from '@quorate/core/text/address';
 import type { EtcdStopReason } from '@quorate/core/exit-reasons/exit-reasons';
+import { formatAddress } from '@quorate/core/text/address';
 import type { EtcdFlags } from '@quorate/etcd/api';
 import { startPeerRelay } from '@quorate/host/peer-relay';
 import type { ServiceContext } from '../../../platform/context';

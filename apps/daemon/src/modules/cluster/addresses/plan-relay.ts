@@ -1,5 +1,5 @@
-import { formatAddress } from '@quorate/core/text/address';
 import type { KnownMember } from '@quorate/core/join/known-member';
+import { formatAddress } from '@quorate/core/text/address';
 import { type Endpoint, parsePeerUrl } from '@quorate/host/addresses';
 import type { AddressBook } from './address-book';
 

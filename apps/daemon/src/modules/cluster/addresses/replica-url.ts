@@ -1,6 +1,6 @@
 import { isIP } from 'node:net';
-import { formatAddress, withoutBrackets } from '@quorate/core/text/address';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatAddress, withoutBrackets } from '@quorate/core/text/address';
 import { parseEndpointUrl } from '@quorate/host/addresses';
 
 const DEFAULT_PORT = 8443;

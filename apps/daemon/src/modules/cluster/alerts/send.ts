@@ -6,8 +6,8 @@
 import type { ChannelTarget } from '@quorate/core/alerts/channel';
 import type { Channel } from '@quorate/core/api/alert-channels';
 import type { AlertMessage } from '@quorate/core/api/alerts';
-import { isLoopbackHost } from '@quorate/core/text/address';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { isLoopbackHost } from '@quorate/core/text/address';
 import { formatTime } from '@quorate/core/text/format';
 import { raceAbort } from '@quorate/kit/abort';
 import { describeCertificateFailure } from '@quorate/kit/certificate-failure';

@@ -5,8 +5,8 @@
  */
 import { createHash } from 'node:crypto';
 import { type ChannelRecord, isMuted, type MuteRecord } from '@quorate/core/alerts/channel';
-import { ChannelSchema } from '@quorate/core/api/alert-channels';
 import { type Incident, toAlertKey } from '@quorate/core/alerts/incident';
+import { ChannelSchema } from '@quorate/core/api/alert-channels';
 import {
   type Alert,
   type AlertMessage,

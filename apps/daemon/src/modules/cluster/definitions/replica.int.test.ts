@@ -2,12 +2,7 @@ import { bytes } from '@quorate/etcd/testing/bytes';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
-import {
-  createReplicasStore,
-  FORMER_URL_RETENTION_MS,
-  listFormerPublicUrls,
-  type ReplicaRecord,
-} from './replica';
+import { createReplicasStore, FORMER_URL_RETENTION_MS, listFormerPublicUrls, type ReplicaRecord } from './replica';
 
 let server: TestEtcd;
 beforeAll(async () => {

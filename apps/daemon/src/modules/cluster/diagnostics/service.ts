@@ -16,9 +16,9 @@ import {
   TrendValuesSchema,
 } from '@quorate/core/api/diagnostics';
 import type { MetricsPoint } from '@quorate/core/api/metrics';
+import type { Disk } from '@quorate/core/cluster/disk';
 import type { Member } from '@quorate/core/cluster/member';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
-import type { Disk } from '@quorate/core/cluster/disk';
 import type { EtcdProcess } from '@quorate/etcd/api';
 import { createHostStatsMeter, readHostUsage } from '@quorate/host/host-stats';
 import { systemClock } from '@quorate/kit/clock';

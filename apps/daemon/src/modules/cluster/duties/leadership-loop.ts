@@ -13,8 +13,8 @@ import {
 import type { Duties } from '@quorate/core/cluster/duties';
 import type { Member } from '@quorate/core/cluster/member';
 import { leadershipRank } from '@quorate/core/cluster/member-actions';
-import { findRestartingOperations } from '@quorate/core/health/safety';
 import { isAppError } from '@quorate/core/errors/app-error';
+import { findRestartingOperations } from '@quorate/core/health/safety';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
 import type { MembershipService } from '../membership/service';

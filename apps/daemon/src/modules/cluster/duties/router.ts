@@ -2,7 +2,17 @@
  * The API procedures for leadership preferences, maintenance mode, safety checks and replica restarts. They are served
  * as part of the `cluster` router.
  */
-import { DemoteMemberInputSchema, DemoteMemberOutputSchema, FailoverSafeInputSchema, MemberOutputSchema, NamedMemberInputSchema, RebootSafeInputSchema, RestartMemberInputSchema, SetMemberInputSchema, StartMaintenanceInputSchema } from '@quorate/core/api/member-operations';
+import {
+  DemoteMemberInputSchema,
+  DemoteMemberOutputSchema,
+  FailoverSafeInputSchema,
+  MemberOutputSchema,
+  NamedMemberInputSchema,
+  RebootSafeInputSchema,
+  RestartMemberInputSchema,
+  SetMemberInputSchema,
+  StartMaintenanceInputSchema,
+} from '@quorate/core/api/member-operations';
 import { SafetySchema } from '@quorate/core/health/safety';
 import { operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
 import type { DutiesService } from './service';

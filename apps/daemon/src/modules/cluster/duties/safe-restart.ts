@@ -1,8 +1,8 @@
 /** Checks whether a replica can be stopped without losing quorum, and restarts a replica after that check. */
 import type { RestartMemberInput, RestartRequest } from '@quorate/core/api/member-operations';
 import type { Member } from '@quorate/core/cluster/member';
-import { evaluateShutdownSafety, type Safety, SafetySchema } from '@quorate/core/health/safety';
 import { AppError } from '@quorate/core/errors/app-error';
+import { evaluateShutdownSafety, type Safety, SafetySchema } from '@quorate/core/health/safety';
 import { requireVoter } from '@quorate/etcd/require-voter';
 import { withTimeout } from '@quorate/kit/abort';
 import type { ServiceContext } from '../../../platform/context';

@@ -3,9 +3,9 @@
 import type { Role } from '@quorate/core/access/role';
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { ClockOffset } from '@quorate/core/cluster/clocks';
+import type { Disk } from '@quorate/core/cluster/disk';
 import type { Duties } from '@quorate/core/cluster/duties';
 import type { PeerLink } from '@quorate/core/cluster/links';
-import type { Disk } from '@quorate/core/cluster/disk';
 import type { HealthView } from '@quorate/core/health/health-view';
 import type { JoinRecord } from '@quorate/core/join/join-record';
 import type { ReplicaStatus } from '@quorate/core/join/wire';

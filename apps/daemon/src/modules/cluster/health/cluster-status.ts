@@ -2,15 +2,15 @@
 
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { getMemberDuties } from '@quorate/core/cluster/duties';
+import { isJoinLive, type JoinProgress } from '@quorate/core/cluster/join-saga';
 import { buildLinks } from '@quorate/core/cluster/links';
 import type { Member, MemberPhase } from '@quorate/core/cluster/member';
-import { compareNatural } from '@quorate/core/text/natural-order';
 import { describeStall, estimateEtaSeconds, percentApplied } from '@quorate/core/cluster/progress';
 import { reportLiveQuorum } from '@quorate/core/cluster/quorum';
 import { evaluateHealthChecks } from '@quorate/core/health/evaluate';
 import type { HealthView } from '@quorate/core/health/health-view';
 import type { JoinRecord } from '@quorate/core/join/join-record';
-import { isJoinLive, type JoinProgress } from '@quorate/core/cluster/join-saga';
+import { compareNatural } from '@quorate/core/text/natural-order';
 import type { ClusterFacts, PeerReport } from './cluster-facts';
 import type { CachedMember } from './member-cache';
 

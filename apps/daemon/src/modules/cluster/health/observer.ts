@@ -8,16 +8,16 @@
  */
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { type Duties, NO_DUTIES } from '@quorate/core/cluster/duties';
+import { isJoinLive } from '@quorate/core/cluster/join-saga';
 import { addSample, type ProgressSample } from '@quorate/core/cluster/progress';
 import { type JoinRecord, type PeerView, PeerViewSchema } from '@quorate/core/join/join-record';
-import { isJoinLive } from '@quorate/core/cluster/join-saga';
 import type { EtcdClient, EtcdMember, EtcdStatus } from '@quorate/etcd/api';
 import type { ReplicaClient } from '@quorate/host/replica-client';
 import type { ClusterClock } from '@quorate/kit/cluster-clock';
 import { createFeed, type Feed } from '@quorate/kit/feed';
 import type { DutiesStore } from '../definitions/duties';
-import type { JoinsStore } from '../join/store';
 import { listFormerPublicUrls, type ReplicaRecord, type ReplicasStore } from '../definitions/replica';
+import type { JoinsStore } from '../join/store';
 import type { ClusterFacts, PeerReport } from './cluster-facts';
 import { buildClusterStatus, UNREACHABLE_MS } from './cluster-status';
 import { type CachedMember, createMemberSaver } from './member-cache';

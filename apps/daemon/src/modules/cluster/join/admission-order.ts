@@ -2,9 +2,10 @@
  * Decides the order of hosts that compete for the uses of a join token or wait for admission. The host with the oldest
  * join record goes first.
  */
+
+import { isJoinLive } from '@quorate/core/cluster/join-saga';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { JoinRecord } from '@quorate/core/join/join-record';
-import { isJoinLive } from '@quorate/core/cluster/join-saga';
 import type { Joiner } from '@quorate/core/join/wire';
 import { pluralize } from '@quorate/core/text/format';
 import type { Stored } from '../../../platform/store/records';

@@ -3,6 +3,8 @@
  * the host's settings with the cluster's and connect back to the host's ports. They change nothing.
  */
 
+import { isJoinLive } from '@quorate/core/cluster/join-saga';
+import type { Timers } from '@quorate/core/cluster/timers';
 import { passCheck } from '@quorate/core/join/check-result';
 import {
   type Dial,
@@ -18,9 +20,7 @@ import {
   evaluateVoters,
 } from '@quorate/core/join/checks';
 import type { JoinRecord } from '@quorate/core/join/join-record';
-import { isJoinLive } from '@quorate/core/cluster/join-saga';
 import type { PrepareRequest, Versions } from '@quorate/core/join/wire';
-import type { Timers } from '@quorate/core/cluster/timers';
 import type { EtcdMember } from '@quorate/etcd/api';
 import { parseEndpointUrl, parsePeerUrl } from '@quorate/host/addresses';
 import { dialBack } from '@quorate/host/dial-back';

@@ -5,6 +5,8 @@
  * A token is never consumed before all checks have passed, a learner is never added without a join record, and the
  * cluster never sees the joining host's private key. Every step can be retried with the same join ID on any replica.
  */
+
+import { type JoinPhase, phasesPassed } from '@quorate/core/cluster/join-saga';
 import type { Member } from '@quorate/core/cluster/member';
 import { findStandbyBlocker, findStandbyVersionBlocker } from '@quorate/core/cluster/standby';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
@@ -15,7 +17,6 @@ import {
   supportsMultipleLearners,
 } from '@quorate/core/join/concurrent-joins';
 import type { JoinRecord } from '@quorate/core/join/join-record';
-import { type JoinPhase, phasesPassed } from '@quorate/core/cluster/join-saga';
 import type { CommitRequest, Joiner, PrepareRequest, PrepareResponse, ProgressRequest } from '@quorate/core/join/wire';
 import type { EtcdClient, EtcdMember } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';

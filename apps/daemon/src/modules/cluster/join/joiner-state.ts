@@ -4,9 +4,9 @@
  */
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { JoinIdSchema } from '@quorate/core/cluster/join-saga';
 import { MemberNameSchema } from '@quorate/core/cluster/member';
 import { AppError } from '@quorate/core/errors/app-error';
-import { JoinIdSchema } from '@quorate/core/cluster/join-saga';
 import { CommitResponseSchema } from '@quorate/core/join/wire';
 import { readFileIfExists, syncDirectory, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { randomHex } from '@quorate/kit/ids';

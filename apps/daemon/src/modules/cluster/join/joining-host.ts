@@ -1,5 +1,5 @@
-import type { Versions } from '@quorate/core/join/wire';
 import type { Timers } from '@quorate/core/cluster/timers';
+import type { Versions } from '@quorate/core/join/wire';
 import type { InstallPaths } from './install';
 
 /** The local settings of a host that joins a cluster: its paths, member name, addresses, versions and etcd timers. */

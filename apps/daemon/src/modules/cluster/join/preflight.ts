@@ -5,6 +5,7 @@
 
 import { mkdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { JoinCheck } from '@quorate/core/cluster/join-saga';
 import { failCheck, passCheck } from '@quorate/core/join/check-result';
 import {
   type Dial,
@@ -17,7 +18,6 @@ import {
   evaluateVersions,
   PREPARE_TIMEOUT_MS,
 } from '@quorate/core/join/checks';
-import type { JoinCheck } from '@quorate/core/cluster/join-saga';
 import { type Joiner, type PrepareResponse, PrepareResponseSchema } from '@quorate/core/join/wire';
 import { isUnsupportedVersion } from '@quorate/core/versions/oldest-supported';
 import { parseEndpointUrl, parsePeerUrl } from '@quorate/host/addresses';

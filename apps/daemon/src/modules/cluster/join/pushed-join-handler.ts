@@ -5,8 +5,8 @@
  */
 import { join as joinPath } from 'node:path';
 import type { HostJoinInput, HostJoinOutput, HostJoinState } from '@quorate/core/api/adopt';
-import { AppError } from '@quorate/core/errors/app-error';
 import type { JoinCheck } from '@quorate/core/cluster/join-saga';
+import { AppError } from '@quorate/core/errors/app-error';
 import { parseJoinToken } from '@quorate/core/join/token';
 import { withTimeout } from '@quorate/kit/abort';
 import { writeFileAtomic } from '@quorate/kit/atomic-file';

@@ -11,10 +11,10 @@ import {
   type HostJoinState,
   HostJoinStateSchema,
 } from '@quorate/core/api/adopt';
-import { isLoopbackHost } from '@quorate/core/text/address';
+import { JoinCheckSchema } from '@quorate/core/cluster/join-saga';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { ProblemSchema } from '@quorate/core/errors/problem';
-import { JoinCheckSchema } from '@quorate/core/cluster/join-saga';
+import { isLoopbackHost } from '@quorate/core/text/address';
 import { type JsonResponse, requestJson, type TlsOptions } from '@quorate/kit/http-json';
 import { fetchPinnedCa, pinnedTlsOptions } from '@quorate/pki/pinned-tls';
 import { z } from 'zod';

@@ -9,10 +9,10 @@
 import { randomBytes } from 'node:crypto';
 import type { AdoptInput, AdoptState, Failure, HostJoinOutput, HostJoinState } from '@quorate/core/api/adopt';
 import type { JoinToken } from '@quorate/core/api/join-tokens';
+import { isJoinLive, type JoinProgress } from '@quorate/core/cluster/join-saga';
 import { nextName } from '@quorate/core/cluster/next-name';
 import { AppError, errorChain, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { JoinRecord } from '@quorate/core/join/join-record';
-import { isJoinLive, type JoinProgress } from '@quorate/core/cluster/join-saga';
 import { withTimeout } from '@quorate/kit/abort';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';

@@ -6,14 +6,24 @@
 import { X509Certificate } from 'node:crypto';
 import type { Certificate } from '@quorate/core/api/certificates';
 import type { DefragmentStatus } from '@quorate/core/api/database';
+import type { Disk } from '@quorate/core/cluster/disk';
+import type { JoinPhase } from '@quorate/core/cluster/join-saga';
 import type { PeerLink } from '@quorate/core/cluster/links';
 import { addSample, estimateEtaSeconds, type ProgressSample, percentApplied } from '@quorate/core/cluster/progress';
-import { AppError } from '@quorate/core/errors/app-error';
-import type { Disk } from '@quorate/core/cluster/disk';
-import type { JoinRecord, PeerView } from '@quorate/core/join/join-record';
-import type { JoinPhase } from '@quorate/core/cluster/join-saga';
-import type { CaKeyResponse, CommitRequest, CommitResponse, PrepareRequest, PrepareResponse, ProgressRequest, ProgressResponse, ReplicaStatus, Versions } from '@quorate/core/join/wire';
 import type { Timers } from '@quorate/core/cluster/timers';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { JoinRecord, PeerView } from '@quorate/core/join/join-record';
+import type {
+  CaKeyResponse,
+  CommitRequest,
+  CommitResponse,
+  PrepareRequest,
+  PrepareResponse,
+  ProgressRequest,
+  ProgressResponse,
+  ReplicaStatus,
+  Versions,
+} from '@quorate/core/join/wire';
 import type { EtcdClient, EtcdMember } from '@quorate/etcd/api';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import type { ClusterClock } from '@quorate/kit/cluster-clock';

@@ -3,11 +3,11 @@
  * between replicas as needed. The token is not consumed until all checks of both sides have passed.
  */
 
+import type { JoinCheck } from '@quorate/core/cluster/join-saga';
 import { waitingStep } from '@quorate/core/cluster/startup-steps';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import { firstFailure } from '@quorate/core/join/checks';
-import type { JoinCheck } from '@quorate/core/cluster/join-saga';
 import { type CommitResponse, CommitResponseSchema, type Joiner, type PrepareResponse } from '@quorate/core/join/wire';
 import { createReplicaClient, type ReplicaClient } from '@quorate/host/replica-client';
 import type { Clock } from '@quorate/kit/clock';

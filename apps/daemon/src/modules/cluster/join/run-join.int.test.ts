@@ -4,9 +4,9 @@
 import { setMaxListeners } from 'node:events';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { JoinCheck } from '@quorate/core/cluster/join-saga';
 import { AppError } from '@quorate/core/errors/app-error';
 import { failCheck, passCheck } from '@quorate/core/join/check-result';
-import type { JoinCheck } from '@quorate/core/cluster/join-saga';
 import type { CommitRequest, CommitResponse, PrepareResponse } from '@quorate/core/join/wire';
 import { freePorts } from '@quorate/etcd/testing/free-port';
 import { publicKeySha256 } from '@quorate/pki/chain';

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
+import type { JoinPhase } from '@quorate/core/cluster/join-saga';
 import { findStandbyBlocker } from '@quorate/core/cluster/standby';
 import type { RejoinTicket } from '@quorate/core/join/rejoin';
-import type { JoinPhase } from '@quorate/core/cluster/join-saga';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import type { ServiceContext } from '../../../platform/context';
 import type { WithClusterStores } from '../stores';

@@ -1,5 +1,5 @@
-import { type JoinRecord, JoinRecordSchema } from '@quorate/core/join/join-record';
 import { isJoinLive } from '@quorate/core/cluster/join-saga';
+import { type JoinRecord, JoinRecordSchema } from '@quorate/core/join/join-record';
 import type { Compare, EtcdClient, Op } from '@quorate/etcd/api';
 import { keys } from '../../../platform/store/keys';
 import { createRecords, type ReadOptions, type RecordsEtcd, type Stored } from '../../../platform/store/records';

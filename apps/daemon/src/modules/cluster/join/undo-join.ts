@@ -2,10 +2,11 @@
  * Rolls back a join on the cluster. This happens when the joining host aborts, when the membership loop evicts a
  * learner or finds an abandoned join, and when an operator removes a learner.
  */
+
+import type { JoinPhase } from '@quorate/core/cluster/join-saga';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { RecordEvent } from '@quorate/core/events/event';
 import type { JoinRecord } from '@quorate/core/join/join-record';
-import type { JoinPhase } from '@quorate/core/cluster/join-saga';
 import type { EtcdClient, EtcdMember } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import type { JoinsStore } from './store';

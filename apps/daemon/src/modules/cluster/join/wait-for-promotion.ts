@@ -3,8 +3,9 @@
  * learner, and then fetches the CA key and the cluster key. Requests go to any replica that responds, and are
  * authenticated with the host's new certificate.
  */
-import { AppError, isAppError } from '@quorate/core/errors/app-error';
+
 import { type JoinPhase, phasesPassed } from '@quorate/core/cluster/join-saga';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import {
   type CaKeyResponse,
   CaKeyResponseSchema,

@@ -1,8 +1,8 @@
 import type { EtcdClient } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { withMemberNames } from './member-names';
 import { createReplicasStore } from '../definitions/replica';
+import { withMemberNames } from './member-names';
 
 let etcd: TestEtcd;
 beforeAll(async () => {

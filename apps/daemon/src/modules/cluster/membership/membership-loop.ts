@@ -5,6 +5,8 @@
  *
  * Members are added only by the join service, and quorum decisions are made only in `core/cluster/quorum`.
  */
+
+import { isJoinLive, type JoinPhase, phasesPassed } from '@quorate/core/cluster/join-saga';
 import {
   type Change,
   type MembershipPolicy,
@@ -15,7 +17,6 @@ import {
 import { assertNever } from '@quorate/core/errors/assert-never';
 import type { RecordEvent } from '@quorate/core/events/event';
 import type { JoinRecord } from '@quorate/core/join/join-record';
-import { isJoinLive, type JoinPhase, phasesPassed } from '@quorate/core/cluster/join-saga';
 import type { EtcdClient } from '@quorate/etcd/api';
 import type { Failpoint } from '@quorate/kit/failpoint';
 import type { Logger } from '@quorate/kit/logger';

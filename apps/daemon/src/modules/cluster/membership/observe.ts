@@ -1,9 +1,9 @@
 // Reads the state that the membership planner needs: etcd's members, the join records and each learner's progress.
 
+import { isJoinLive } from '@quorate/core/cluster/join-saga';
 import type { MembershipView, PlannedLearner } from '@quorate/core/cluster/membership-plan';
 import { type ConcurrentJoinView, findPromotionDelay } from '@quorate/core/join/concurrent-joins';
 import type { JoinRecord } from '@quorate/core/join/join-record';
-import { isJoinLive } from '@quorate/core/cluster/join-saga';
 import type { EtcdClient, EtcdMember } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import type { Stored } from '../../../platform/store/records';

@@ -10,12 +10,12 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createEventsStore } from '../../../platform/events/store';
 import { keys } from '../../../platform/store/keys';
 import { createRevocationsStore } from '../certificates/revocations-store';
+import { createReplicasStore } from '../definitions/replica';
 import { makeJoin } from '../join/testing/join-fixtures';
 import { type FinalizeDeps, finalizeRemovals } from './finalize-removals';
 import { transferLeadership } from './leadership';
 import { previewMemberRemoval, type RemovalDeps, removeMember } from './removal';
 import { createRemovalsStore } from './removals-store';
-import { createReplicasStore } from '../definitions/replica';
 import { type GrowingCluster, NEVER_ABORTED, startGrowingCluster } from './testing/growing-cluster';
 
 /** Builds a member as the health observer would report it. */

@@ -1,13 +1,13 @@
 // Previews and performs the removal of a member. Each removal is recorded in etcd before it happens, so that another
 // voter can finalize it if this replica crashes or removes itself.
 
-import type { QuorumReport, RemovalPreview } from '@quorate/core/cluster/reports';
+import { isJoinLive, type JoinPhase } from '@quorate/core/cluster/join-saga';
 import type { Member } from '@quorate/core/cluster/member';
 import { previewRemoval } from '@quorate/core/cluster/preview-change';
 import { toQuorumMember } from '@quorate/core/cluster/quorum';
+import type { QuorumReport, RemovalPreview } from '@quorate/core/cluster/reports';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { type BoundWork, describeBoundWork } from '@quorate/core/jobs/waits-for';
-import { isJoinLive, type JoinPhase } from '@quorate/core/cluster/join-saga';
 import type { EtcdClient } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';

@@ -4,8 +4,8 @@
  */
 import { randomBytes } from 'node:crypto';
 import type { PromoteMemberOutput, TransferLeadershipOutput } from '@quorate/core/api/cluster';
-import type { LeadershipPreview, RemovalPreview } from '@quorate/core/cluster/reports';
 import { previewLeadership } from '@quorate/core/cluster/leadership';
+import type { LeadershipPreview, RemovalPreview } from '@quorate/core/cluster/reports';
 import type { BoundWork } from '@quorate/core/jobs/waits-for';
 import type { RejoinTicket } from '@quorate/core/join/rejoin';
 import { type HandOverRequest, type HandOverResponse, HandOverResponseSchema } from '@quorate/core/join/wire';

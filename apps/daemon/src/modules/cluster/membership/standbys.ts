@@ -5,12 +5,12 @@
  */
 import type { Duplex } from 'node:stream';
 import type { PromoteMemberOutput } from '@quorate/core/api/cluster';
-import type { QuorumReport } from '@quorate/core/cluster/reports';
 import type { DemoteMemberInput, DemoteMemberOutput } from '@quorate/core/api/member-operations';
 import type { Duties } from '@quorate/core/cluster/duties';
 import type { Member } from '@quorate/core/cluster/member';
 import { previewPromotion } from '@quorate/core/cluster/preview-change';
 import { toQuorumMember } from '@quorate/core/cluster/quorum';
+import type { QuorumReport } from '@quorate/core/cluster/reports';
 import {
   findPromotionBlocker,
   findStandbyBlocker,

@@ -1,7 +1,7 @@
 import type { ClusterStatus, MemberList } from '@quorate/core/api/cluster';
-import type { SimulateInput, SimulateOutput } from '@quorate/core/cluster/reports';
 import { findCutLinks } from '@quorate/core/cluster/partitions';
 import { reportQuorum, toQuorumMember } from '@quorate/core/cluster/quorum';
+import type { SimulateInput, SimulateOutput } from '@quorate/core/cluster/reports';
 import { simulateCluster } from '@quorate/core/cluster/simulate-cluster';
 import type { Observer } from '../health/observer';
 

@@ -4,9 +4,9 @@
  */
 
 import { networkInterfaces } from 'node:os';
-import { canonicalAddress, isLoopbackHost } from '@quorate/core/text/address';
 import type { KnownMember } from '@quorate/core/join/known-member';
 import { ReplicaStatusSchema } from '@quorate/core/join/wire';
+import { canonicalAddress, isLoopbackHost } from '@quorate/core/text/address';
 import { readHostFingerprint } from '@quorate/host/host-fingerprint';
 import { systemClock } from '@quorate/kit/clock';
 import { runLoop } from '@quorate/kit/loop';

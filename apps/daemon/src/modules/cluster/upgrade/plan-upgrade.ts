@@ -14,9 +14,9 @@ import {
   type UpgradeRound,
   type UpgradeView,
 } from '@quorate/core/cluster/upgrade';
-import { planRounds } from '@quorate/core/versions/upgrade-rounds';
 import type { AppError } from '@quorate/core/errors/app-error';
 import { checkVersion } from '@quorate/core/versions/oldest-supported';
+import { planRounds } from '@quorate/core/versions/upgrade-rounds';
 import type { Clock } from '@quorate/kit/clock';
 
 const STABLE_TIMEOUT_MS = 5_000;

@@ -5,8 +5,8 @@
 
 import type { Socket } from 'node:net';
 import { isUp } from '@quorate/core/cluster/member';
-import { canonicalAddress } from '@quorate/core/text/address';
 import { getVirtualIpAddresses } from '@quorate/core/config/virtual-ip';
+import { canonicalAddress } from '@quorate/core/text/address';
 import { withTimeout } from '@quorate/kit/abort';
 import { systemClock } from '@quorate/kit/clock';
 import { runLoop } from '@quorate/kit/loop';

@@ -1,5 +1,6 @@
 /** Computes what each project counts toward its quota. No total is stored, so the totals cannot drift. */
 
+import { isPublicImage } from '@quorate/core/catalog/public-images';
 import { type ProjectUsage, toQuotaLimits } from '@quorate/core/compute/project';
 import {
   addUsage,
@@ -10,7 +11,6 @@ import {
 } from '@quorate/core/compute/project-limits';
 import { hasProcess } from '@quorate/core/compute/vm';
 import { DEFAULT_PROJECT, type Metadata } from '@quorate/core/resources/metadata';
-import { isPublicImage } from '@quorate/core/catalog/public-images';
 import type { Resources } from '../../../platform/resources/resource-store';
 import { createPoolsStore, type ImageRecord } from '../definitions/pool';
 import { createProjectsStore } from '../definitions/project';

@@ -1,10 +1,10 @@
 /** Verifies a VM backup: chooses a node, has that node restore and boot the backup, and records the result. */
 
-import { LOCAL_POOL } from '@quorate/core/compute/pool-types';
 import { backupCalls } from '@quorate/core/compute/backup-calls';
 import { findMissingCapabilities } from '@quorate/core/compute/capabilities';
 import { getDeviceCapabilities } from '@quorate/core/compute/devices';
 import { isInService } from '@quorate/core/compute/node';
+import { LOCAL_POOL } from '@quorate/core/compute/pool-types';
 import { getSlot } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { JobRun } from '../../jobs/job-kind';

@@ -2,12 +2,13 @@
  * Stores the records of storage pools, their last scans, and images. The built-in pool and the built-in image have no
  * record.
  */
-import { Sha256Schema } from '@quorate/core/text/checksums';
-import { imageKind, type ImageSpec, toSpecDefaults } from '@quorate/core/api/images';
-import { ImageDefaultsSchema, ImageFormatSchema, SourceFormatSchema } from '@quorate/core/compute/image';
+
+import { type ImageSpec, imageKind, toSpecDefaults } from '@quorate/core/api/images';
 import { type Pool, poolKind } from '@quorate/core/api/pools';
+import { ImageDefaultsSchema, ImageFormatSchema, SourceFormatSchema } from '@quorate/core/compute/image';
 import { CephDaemonsSchema } from '@quorate/core/compute/rbd';
 import { PoolLocationSchema, VolumeSchema } from '@quorate/core/compute/vm';
+import { Sha256Schema } from '@quorate/core/text/checksums';
 import type { Compare, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import {

@@ -5,11 +5,11 @@
 import { type Endpoints, listPorts, type Protection } from '@quorate/core/compute/network-rules';
 import type { Peer } from '@quorate/core/compute/network-state';
 import type { NodeInfo } from '@quorate/core/compute/node';
-import { parseAddress } from '@quorate/core/text/address';
 import type { S3Config } from '@quorate/core/config/off-site-schema';
 import type { Config } from '@quorate/core/config/schema';
 import { getVirtualIpAddresses } from '@quorate/core/config/virtual-ip';
 import type { KnownMember } from '@quorate/core/join/known-member';
+import { parseAddress } from '@quorate/core/text/address';
 import type { PoolRecord } from '../definitions/pool';
 import { POOL_CONTROLLERS } from '../pools/controllers';
 

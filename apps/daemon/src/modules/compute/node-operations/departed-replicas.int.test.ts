@@ -1,8 +1,8 @@
 // Tests the removal of a departed replica's node against real etcd.
 
 import { randomUUID } from 'node:crypto';
-import type { Member } from '@quorate/core/cluster/member';
 import type { JoinProgress } from '@quorate/core/cluster/join-saga';
+import type { Member } from '@quorate/core/cluster/member';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';

@@ -6,10 +6,10 @@
 import type { FileContent } from '@quorate/core/api/files';
 import { imageFileName } from '@quorate/core/api/images';
 import type { SourceFormat } from '@quorate/core/compute/image';
-import { LOCAL_POOL } from '@quorate/core/compute/pool-types';
 import { IMAGE_HEADER_BYTES, validateImageHeader } from '@quorate/core/compute/image-header';
 import { isInService } from '@quorate/core/compute/node';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
+import { LOCAL_POOL } from '@quorate/core/compute/pool-types';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { withTimeout } from '@quorate/kit/abort';

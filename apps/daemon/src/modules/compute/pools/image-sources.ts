@@ -1,5 +1,5 @@
 /** Validates the source in a request for a new image, and converts it to the fields of the image's record. */
-import { imageFileName, type ImageSpec } from '@quorate/core/api/images';
+import { type ImageSpec, imageFileName } from '@quorate/core/api/images';
 import type { ImageDefaults } from '@quorate/core/compute/image';
 import { findDisk } from '@quorate/core/compute/vm-disks';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';

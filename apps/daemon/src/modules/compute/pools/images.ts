@@ -13,12 +13,12 @@ import {
   toImageDefaults,
   type UpdateImageInput,
 } from '@quorate/core/api/images';
+import { isPublicImage } from '@quorate/core/catalog/public-images';
 import { LOCAL_POOL } from '@quorate/core/compute/pool-types';
 import { getAllDisks, getInsertedIsos } from '@quorate/core/compute/vm-disks';
 import { AppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { getLocalName } from '@quorate/core/resources/names';
-import { isPublicImage } from '@quorate/core/catalog/public-images';
 import type { Resource, ResourceWrite } from '../../../platform/resources/resource-store';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';

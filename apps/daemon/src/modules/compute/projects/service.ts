@@ -1,7 +1,7 @@
 /** The API operations on projects. `admission.ts` enforces their limits, which may be lower than the current usage. */
 import { projectKind } from '@quorate/core/api/projects';
-import { UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/compute/project';
 import { getDefaultNetwork } from '@quorate/core/compute/network';
+import { UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/compute/project';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import type { ServiceContext } from '../../../platform/context';
 import { keysForResource } from '../../../platform/store/keys';

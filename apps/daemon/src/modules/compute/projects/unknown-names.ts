@@ -1,7 +1,8 @@
 /** Finds names in a project's lists of pools and bridge networks that may be misspelled. */
+
+import type { Warning } from '@quorate/core/api/warnings';
 import { LOCAL_POOL } from '@quorate/core/compute/pool-types';
 import { ALLOW_ALL, type ProjectSpec } from '@quorate/core/compute/project';
-import type { Warning } from '@quorate/core/api/warnings';
 import type { Resources } from '../../../platform/resources/resource-store';
 import { createNetworksStore } from '../definitions/network';
 import { createPoolsStore } from '../definitions/pool';

@@ -2,8 +2,8 @@
 
 import { createHash, randomUUID } from 'node:crypto';
 import { projectKind } from '@quorate/core/api/projects';
-import { UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/compute/project';
 import type { ResourceChanges, ResourceOf } from '@quorate/core/api/resources';
+import { UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/compute/project';
 import { toAppError } from '@quorate/core/errors/app-error';
 import { MAX_LABELS } from '@quorate/core/resources/metadata';
 import { toFullName } from '@quorate/core/resources/names';

@@ -2,7 +2,11 @@
 
 import { isIP } from 'node:net';
 import { securityGroupKind } from '@quorate/core/api/security-groups';
-import { ConnectionExplanationSchema, ExplainConnectionInputSchema, PROXY_SOURCE } from '@quorate/core/compute/connection-explanation';
+import {
+  ConnectionExplanationSchema,
+  ExplainConnectionInputSchema,
+  PROXY_SOURCE,
+} from '@quorate/core/compute/connection-explanation';
 import { t } from '../../../platform/rpc/init';
 import { viewerProcedure } from '../../../platform/rpc/procedures';
 import { createResourceRoutes } from '../resources/routes';

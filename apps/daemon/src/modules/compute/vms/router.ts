@@ -1,8 +1,11 @@
 // The tRPC and REST routes for VMs.
 
 import { CLOUD_INIT_BODY_MAX_BYTES, SetCloudInitInputSchema } from '@quorate/core/api/cloud-init';
-import { ExplainVmOutputSchema, PlanRebalanceInputSchema, SimulateNodeFailureInputSchema } from '@quorate/core/api/placement';
-import { NodeFailureSchema, RebalancePlanSchema } from '@quorate/core/compute/placement-reports';
+import {
+  ExplainVmOutputSchema,
+  PlanRebalanceInputSchema,
+  SimulateNodeFailureInputSchema,
+} from '@quorate/core/api/placement';
 import { VmSummarySchema } from '@quorate/core/api/vm-summary';
 import {
   CloneVmInputSchema,
@@ -26,6 +29,7 @@ import {
   WaitForVmInputSchema,
   WatchVmsInputSchema,
 } from '@quorate/core/api/vms';
+import { NodeFailureSchema, RebalancePlanSchema } from '@quorate/core/compute/placement-reports';
 import { type ProcedureMeta, type RestMeta, t } from '../../../platform/rpc/init';
 import { operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
 import { NEW_NAME } from '../../../platform/rpc/project-access';

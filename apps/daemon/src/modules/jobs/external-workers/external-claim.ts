@@ -10,16 +10,16 @@ import type { JobRecord } from '@quorate/core/jobs/job-record';
 import { raceAbort } from '@quorate/kit/abort';
 import { createAlarm } from '@quorate/kit/alarm';
 import { keys } from '../../../platform/store/keys';
-import type { JobsEngine } from '../queue/engine';
-import type { Lane } from '../store/lane';
-import { unchanged } from '../store/records';
-import { type FoundClaim, getFencingToken, type JobsEtcd, readClaims, readJobValues } from '../store/worker-store';
 import type { Claimant } from '../lifecycle/claim';
 import { createClaim, type LoadedClaim, loadClaim } from '../lifecycle/claim';
 import { readySinceMs } from '../lifecycle/job-metrics';
-import { createLaneMutex } from '../store/lane-mutex';
-import { acceptNewJobs, type ExternalPickDeps, pickForRequest } from './external-pick';
+import type { JobsEngine } from '../queue/engine';
 import { type ExternalRegistry, type ExternalWorker, unknownWorkerError } from '../store/external-registry';
+import type { Lane } from '../store/lane';
+import { createLaneMutex } from '../store/lane-mutex';
+import { unchanged } from '../store/records';
+import { type FoundClaim, getFencingToken, type JobsEtcd, readClaims, readJobValues } from '../store/worker-store';
+import { acceptNewJobs, type ExternalPickDeps, pickForRequest } from './external-pick';
 
 /** The minimum wait, even for `wait: 0`, because the queued jobs may have to be read from etcd first. */
 const SHORTEST_WAIT_MS = 250;

@@ -1,9 +1,9 @@
 /** Decides which jobs a claim request of an external worker gets: queued jobs, or jobs that are being enqueued. */
 import { type ClaimJobsInput, SYNC_LIMITS } from '@quorate/core/api/workers';
 import type { Clock } from '@quorate/kit/clock';
-import type { JobsEngine } from '../queue/engine';
 import { type Claimant, type LoadedClaim, newClaim } from '../lifecycle/claim';
 import { type PickOptions, type PickResult, pickJobs } from '../lifecycle/pick-jobs';
+import type { JobsEngine } from '../queue/engine';
 
 export type ExternalPickDeps = {
   readonly clock: Clock;

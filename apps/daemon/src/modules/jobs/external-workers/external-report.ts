@@ -6,6 +6,7 @@ import type { ReportProgressInput } from '@quorate/core/api/workers';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import type { Buckets } from '../store/expiry-buckets';
+import type { ExternalWorker } from '../store/external-registry';
 import { LANE_BYTES_MAX, LANE_OPS_MAX, type Lane, type LaneWrite } from '../store/lane';
 import { EMPTY_LOG, planAppend } from '../store/log-plan';
 import { readLogTail } from '../store/log-store';
@@ -13,7 +14,6 @@ import { type Progress, putProgress, readProgress } from '../store/progress-stor
 import { joinWrites, unchanged } from '../store/records';
 import { type FoundClaim, type JobsEtcd, mapJobsToClaims, readClaims, registered } from '../store/worker-store';
 import { createPendingLines, PENDING_MAX_BYTES } from '../worker/log-buffer';
-import type { ExternalWorker } from '../store/external-registry';
 
 /** The maximum number of conflicts. A write conflicts if another request changes the worker's claim or a job's log. */
 const MAX_CONFLICTS = 20;

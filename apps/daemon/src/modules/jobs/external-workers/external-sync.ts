@@ -2,14 +2,14 @@
 import type { AssignedJob, JobReport, SyncWorkerInput, SyncWorkerOutput } from '@quorate/core/api/workers';
 import { type AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { AttemptEnd } from '@quorate/core/jobs/end-attempt';
+import type { ExternalOutcomeWriter } from '../lifecycle/external-outcome-writer';
 import type { JobsEngine } from '../queue/engine';
 import { toItemError } from '../queue/item-results';
 import { readCancelRequests } from '../store/changes-store';
+import type { ExternalRegistry, ExternalWorker } from '../store/external-registry';
 import { type JobsEtcd, readClaims } from '../store/worker-store';
 import type { ClaimedAttempt, createExternalClaim } from './external-claim';
 import { checkResultSize, rejectBuiltInKinds } from './external-input';
-import type { ExternalOutcomeWriter } from '../lifecycle/external-outcome-writer';
-import type { ExternalRegistry, ExternalWorker } from '../store/external-registry';
 import { type createExternalReport, hasProgress } from './external-report';
 
 type SyncDeps = {

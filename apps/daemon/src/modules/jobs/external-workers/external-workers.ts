@@ -14,18 +14,18 @@ import type {
 } from '@quorate/core/api/workers';
 import type { AttemptEnd } from '@quorate/core/jobs/end-attempt';
 import type { Clock } from '@quorate/kit/clock';
+import { createExternalOutcomeWriter } from '../lifecycle/external-outcome-writer';
 import type { JobsEngine } from '../queue/engine';
 import { getJob } from '../queue/get-job';
 import { toJob } from '../queue/job-view';
 import { readCancelRequests } from '../store/changes-store';
 import { createBuckets } from '../store/expiry-buckets';
+import { createExternalRegistry, type ExternalRegistry, newWorkerView } from '../store/external-registry';
 import { createLane, type Lane } from '../store/lane';
-import { getFencingToken, type JobsEtcd, readClaims, unregisterWorker } from '../store/worker-store';
 import { createLanePool } from '../store/lane-mutex';
+import { getFencingToken, type JobsEtcd, readClaims, unregisterWorker } from '../store/worker-store';
 import { type ClaimedAttempt, createExternalClaim } from './external-claim';
 import { checkResultSize, rejectBuiltInKinds } from './external-input';
-import { createExternalOutcomeWriter } from '../lifecycle/external-outcome-writer';
-import { createExternalRegistry, type ExternalRegistry, newWorkerView } from '../store/external-registry';
 import { createExternalReport } from './external-report';
 import { type RequestSignals, readCancelledJobs, syncWorker } from './external-sync';
 

@@ -1,9 +1,9 @@
 /** Tests `POST /v1/workers/{id}/sync` and immediate claims for external workers against a real etcd. */
 import { JOB_RESULT_MAX_BYTES } from '@quorate/core/api/jobs';
-import type { Json } from '@quorate/core/text/json-value';
 import type { AssignedJob, SyncWorkerInputSchema } from '@quorate/core/api/workers';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getPageName } from '@quorate/core/jobs/job-id';
+import type { Json } from '@quorate/core/text/json-value';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { createAcceleratedClock } from '@quorate/kit/testing/accelerated-clock';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';

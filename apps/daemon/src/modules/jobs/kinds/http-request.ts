@@ -3,9 +3,9 @@
  * has a signing secret.
  */
 
-import { JsonSchema } from '@quorate/core/text/json-value';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatElapsed } from '@quorate/core/text/format';
+import { JsonSchema } from '@quorate/core/text/json-value';
 import type { ExternalGate } from '@quorate/kit/external-gate';
 import {
   describeDestination,

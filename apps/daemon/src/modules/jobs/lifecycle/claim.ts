@@ -8,12 +8,12 @@ import { isRetryableEtcdWrite } from '@quorate/etcd/errors';
 import { createBackoff } from '@quorate/kit/backoff';
 import type { Clock } from '@quorate/kit/clock';
 import { keys } from '../../../platform/store/keys';
-import type { Admission } from './limits';
 import type { Lane } from '../store/lane';
 import { getEntryJobs, takeFromEntries } from '../store/open-store';
 import { createLoader, getStorageKey, type LoadedJob } from '../store/pages';
 import { joinWrites } from '../store/records';
 import { absent, type FoundClaim, type JobRef, type JobsEtcd, putClaim, readJobValues } from '../store/worker-store';
+import type { Admission } from './limits';
 import type { Picked } from './pick-jobs';
 import type { QueueCache } from './queue-cache';
 

@@ -12,12 +12,12 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { defineJobKind, type JobRun } from '../job-kind';
+import { createJobsEngine } from '../queue/engine';
+import { createJobsService, type JobsService } from '../queue/jobs-service';
 import { createBuckets } from '../store/expiry-buckets';
 import { createLane } from '../store/lane';
 import { findJob } from '../store/read-store';
 import { joinWrites, putFinished } from '../store/records';
-import { createJobsEngine } from '../queue/engine';
-import { createJobsService, type JobsService } from '../queue/jobs-service';
 
 const NEVER = new AbortController().signal;
 const poll = { timeout: 15_000, interval: 20 };

@@ -9,12 +9,12 @@ import type { JobRecord } from '@quorate/core/jobs/job-record';
 import { MAX_JOBS_PER_PAGE } from '@quorate/core/jobs/slots';
 import type { Compare, Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
+import { createBatcher } from '../store/batcher';
 import { LANE_OPS_MAX, type Lane, type LaneWrite } from '../store/lane';
 import { createBudget, type TxnBudget } from '../store/outcome-store';
 import { encodePage, fitsPage, getStorageKey, isSameHead, PAGE_CHARS, textInPage } from '../store/pages';
 import { encodeJson, joinWrites, putOpen, putReady, putWaiting } from '../store/records';
 import type { JobRef } from '../store/worker-store';
-import { createBatcher } from '../store/batcher';
 import type { JobMetricsSink } from './job-metrics';
 import type { OutcomeBatch } from './outcome-writer';
 

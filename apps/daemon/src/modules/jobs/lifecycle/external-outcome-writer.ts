@@ -7,7 +7,9 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { AttemptEnd } from '@quorate/core/jobs/end-attempt';
 import { parseJobId } from '@quorate/core/jobs/job-id';
 import type { Clock } from '@quorate/kit/clock';
+import { createBatcher } from '../store/batcher';
 import type { Buckets } from '../store/expiry-buckets';
+import type { ExternalWorker } from '../store/external-registry';
 import { LANE_OPS_MAX, type Lane } from '../store/lane';
 import { readFreedStep } from '../store/limits-store';
 import { createBudget, fitOutcomes, planOutcomes } from '../store/outcome-store';
@@ -22,10 +24,8 @@ import {
   readJobValues,
   registered,
 } from '../store/worker-store';
-import { createBatcher } from '../store/batcher';
 import { loadClaim } from './claim';
 import type { JobMetricsSink } from './job-metrics';
-import type { ExternalWorker } from '../store/external-registry';
 
 export type ExternalOutcome = {
   readonly worker: ExternalWorker;

@@ -11,12 +11,12 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { defineJobKind, type JobRun } from '../job-kind';
-import { changeQueue, ensureQueue, findQueue, type QueueRules } from '../store/queues-store';
-import { readQueues } from '../store/read-store';
-import { waitForWorkers } from '../testing/wait-for-workers';
 import { createJobsEngine } from '../queue/engine';
 import { createJobsService } from '../queue/jobs-service';
 import { createQueueSettings } from '../queue/queue-settings';
+import { changeQueue, ensureQueue, findQueue, type QueueRules } from '../store/queues-store';
+import { readQueues } from '../store/read-store';
+import { waitForWorkers } from '../testing/wait-for-workers';
 
 const NEVER = new AbortController().signal;
 const poll = { timeout: 30_000, interval: 20 };

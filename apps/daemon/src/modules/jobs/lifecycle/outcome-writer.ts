@@ -5,8 +5,8 @@
 import { isRetryableEtcdWrite } from '@quorate/etcd/errors';
 import type { Clock } from '@quorate/kit/clock';
 import { keys } from '../../../platform/store/keys';
-import type { Limits } from './limits';
 import type { Lane, LaneWrite } from '../store/lane';
+import { createLaneMutex } from '../store/lane-mutex';
 import {
   type AttemptOutcome,
   fitOutcomes,
@@ -18,7 +18,7 @@ import {
 import { joinWrites } from '../store/records';
 import { type FoundClaim, type JobsEtcd, type Registration, registered } from '../store/worker-store';
 import type { JobMetricsSink } from './job-metrics';
-import { createLaneMutex } from '../store/lane-mutex';
+import type { Limits } from './limits';
 
 /** A batch of outcomes that the writer has taken. The writer then calls either `onWritten` or `writeSeparately`. */
 export type OutcomeBatch = {

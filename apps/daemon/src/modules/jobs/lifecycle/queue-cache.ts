@@ -7,12 +7,12 @@ import type { Clock } from '@quorate/kit/clock';
 import { isLearnerRejection } from '@quorate/kit/failure-log';
 import type { Logger } from '@quorate/kit/logger';
 import type { FenceOffset } from '../fencing/store';
-import { createLimits } from './limits';
 import { watchCancelRequests } from '../store/changes-store';
 import { watchFreed } from '../store/limits-store';
 import { watchClaimable } from '../store/open-store';
 import { type KnownQueue, watchQueues } from '../store/queues-store';
 import { type JobsEtcd, type WorkerRoster, watchRoster } from '../store/worker-store';
+import { createLimits } from './limits';
 import { createOpenOffers } from './offers';
 
 const RETRY_DELAY_MS = 200;

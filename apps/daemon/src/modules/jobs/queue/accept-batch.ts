@@ -5,6 +5,7 @@
 import { createHash } from 'node:crypto';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { keys } from '../../../platform/store/keys';
+import { createOpsEstimator, ENQUEUE_OPS_MAX, type Guard, type NewJob } from '../lifecycle/enqueue';
 import { findIdempotencyRecords, putIdempotencyRecord } from '../store/changes-store';
 import { textInPage } from '../store/pages';
 import { type FoundJob, findJobs } from '../store/read-store';
@@ -22,7 +23,6 @@ import {
   toNewJobView,
   writeJobs,
 } from './accept-jobs';
-import { createOpsEstimator, ENQUEUE_OPS_MAX, type Guard, type NewJob } from '../lifecycle/enqueue';
 import { type ItemResult, mapAccepted, toItemRejection } from './item-results';
 import { toJob } from './job-view';
 import { buildNewJob, type JobRequest } from './new-job';

@@ -10,6 +10,7 @@ import type { JobRecord } from '@quorate/core/jobs/job-record';
 import { withRedactedPayload } from '@quorate/core/jobs/payload-secrets';
 import type { Clock } from '@quorate/kit/clock';
 import { keys } from '../../../platform/store/keys';
+import { createOpsEstimator, ENQUEUE_OPS_MAX, type Guard, type NewJob } from '../lifecycle/enqueue';
 import { encodeUnique, findIdempotencyRecord, findUnique, putIdempotencyRecord } from '../store/changes-store';
 import type { Buckets } from '../store/expiry-buckets';
 import { findJobs } from '../store/read-store';
@@ -17,7 +18,6 @@ import { getUniqueKey } from '../store/records';
 import { absent, type JobsEtcd } from '../store/worker-store';
 import { resolveDependencies } from './check-dependencies';
 import type { JobsEngine } from './engine';
-import { createOpsEstimator, ENQUEUE_OPS_MAX, type Guard, type NewJob } from '../lifecycle/enqueue';
 import { toJob } from './job-view';
 import { buildNewJob, type JobRequest } from './new-job';
 

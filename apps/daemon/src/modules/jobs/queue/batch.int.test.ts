@@ -1,7 +1,7 @@
 /** Tests `POST /v1/jobs/batch` against a real etcd. No worker runs, so jobs stay queued. */
 import { type EnqueueBatchOutput, JOB_PAYLOAD_MAX_BYTES } from '@quorate/core/api/jobs';
-import type { Json } from '@quorate/core/text/json-value';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { Json } from '@quorate/core/text/json-value';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';

@@ -13,11 +13,11 @@ import type { Clock } from '@quorate/kit/clock';
 import { cancelInactiveJob, deleteInactiveJob, putCancelRequest, retryInactiveJob } from '../store/changes-store';
 import type { Buckets } from '../store/expiry-buckets';
 import { createLane, LANE_OPS_MAX, type LaneWrite } from '../store/lane';
+import { createLaneMutex } from '../store/lane-mutex';
 import { planLogDeletion } from '../store/log-store';
 import { type FoundJob, findJob } from '../store/read-store';
 import { joinWrites, unchanged } from '../store/records';
 import type { JobsEtcd } from '../store/worker-store';
-import { createLaneMutex } from '../store/lane-mutex';
 import type { JobsEngine } from './engine';
 import { toJob } from './job-view';
 

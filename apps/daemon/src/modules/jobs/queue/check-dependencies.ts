@@ -1,9 +1,9 @@
 /** Checks the dependencies (`after`) of new jobs before the jobs are written. */
 import { AppError } from '@quorate/core/errors/app-error';
-import { readStates } from '../store/dependents-store';
-import type { JobsEtcd } from '../store/worker-store';
 import { formatDependencyError } from '../lifecycle/dependents';
 import type { NewJob } from '../lifecycle/enqueue';
+import { readStates } from '../store/dependents-store';
+import type { JobsEtcd } from '../store/worker-store';
 
 export type DependencyCheck = {
   readonly jobs: readonly NewJob[];

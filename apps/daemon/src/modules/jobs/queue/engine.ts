@@ -9,18 +9,18 @@ import { randomHex } from '@quorate/kit/ids';
 import type { Logger } from '@quorate/kit/logger';
 import { type FenceOffset, NO_FENCE_OFFSET } from '../fencing/store';
 import type { AnyJobKind } from '../job-kind';
-import { createBuckets } from '../store/expiry-buckets';
-import { createLane } from '../store/lane';
-import { ensureQueue } from '../store/queues-store';
-import type { JobsEtcd } from '../store/worker-store';
-import { type JobMetricsSink, NOOP_METRICS } from '../lifecycle/job-metrics';
-import { createLaneMutex } from '../store/lane-mutex';
-import { createQueueCache, type QueueCache } from '../lifecycle/queue-cache';
-import { runWorkerSession, type WorkPass } from '../worker/worker';
-import type { WorkerDeps } from '../worker/worker-deps';
 import { createDependents, type Dependents } from '../lifecycle/dependents';
 import { createWriter, type Enqueuer } from '../lifecycle/enqueue';
+import { type JobMetricsSink, NOOP_METRICS } from '../lifecycle/job-metrics';
+import { createQueueCache, type QueueCache } from '../lifecycle/queue-cache';
+import { createBuckets } from '../store/expiry-buckets';
+import { createLane } from '../store/lane';
+import { createLaneMutex } from '../store/lane-mutex';
 import { type PayloadVault, plaintextVault } from '../store/payload-vault';
+import { ensureQueue } from '../store/queues-store';
+import type { JobsEtcd } from '../store/worker-store';
+import { runWorkerSession, type WorkPass } from '../worker/worker';
+import type { WorkerDeps } from '../worker/worker-deps';
 
 export type EngineOptions = {
   readonly replica: string;

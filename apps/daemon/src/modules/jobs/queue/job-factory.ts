@@ -7,13 +7,13 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import type { Compare, Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
+import type { Guard as BatchGuard } from '../lifecycle/enqueue';
+import type { StoredPayload } from '../store/payload-vault';
 import { findJob } from '../store/read-store';
 import type { JobsEtcd } from '../store/worker-store';
 import type { JobsEngine } from './engine';
-import type { Guard as BatchGuard } from '../lifecycle/enqueue';
 import type { JobsService } from './jobs-service';
 import { buildNewJob, type JobRequest } from './new-job';
-import type { StoredPayload } from '../store/payload-vault';
 
 type JobFactoryDeps = {
   readonly engine: Pick<JobsEngine, 'enqueuer' | 'kinds' | 'queueId' | 'vault'>;

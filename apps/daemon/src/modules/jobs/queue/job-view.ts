@@ -1,8 +1,8 @@
 /** Converts stored jobs to their API representation. */
 
 import type { Job } from '@quorate/core/api/jobs';
-import { getJobProject } from '@quorate/core/jobs/job-access';
 import { getJobError } from '@quorate/core/descriptions/job-error';
+import { getJobProject } from '@quorate/core/jobs/job-access';
 import { parseJobId } from '@quorate/core/jobs/job-id';
 import { redactPayload } from '@quorate/core/jobs/payload-secrets';
 import type { Progress } from '../store/progress-store';

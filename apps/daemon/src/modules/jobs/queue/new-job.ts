@@ -7,9 +7,9 @@ import { isBuiltInKind } from '@quorate/core/jobs/job-class';
 import { RETRY_DEFAULTS } from '@quorate/core/jobs/retry';
 import { formatBytes } from '@quorate/core/text/format';
 import type { Clock } from '@quorate/kit/clock';
-import type { JobsEngine } from './engine';
 import type { NewJob } from '../lifecycle/enqueue';
 import type { StoredPayload } from '../store/payload-vault';
+import type { JobsEngine } from './engine';
 
 /** An enqueue request. A job from a schedule can include secrets that are already encrypted (`ciphertext`). */
 export type JobRequest = EnqueueJob & Pick<StoredPayload, 'ciphertext'>;

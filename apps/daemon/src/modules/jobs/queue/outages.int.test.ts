@@ -10,8 +10,8 @@ import { silentLogger } from '@quorate/kit/logger';
 import { createTestPass } from '@quorate/kit/testing/test-pass';
 import { afterEach, describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { createExternalRegistry } from '../store/external-registry';
 import { defineJobKind } from '../job-kind';
+import { createExternalRegistry } from '../store/external-registry';
 import { findJob } from '../store/read-store';
 import { createJobsEngine } from './engine';
 

@@ -16,9 +16,9 @@ import { z } from 'zod';
 import { validateRecord } from '../../../main/records';
 import { keys } from '../../../platform/store/keys';
 import { defineJobKind, type JobResult, type JobRun } from '../job-kind';
+import { OFFERS_MAX } from '../lifecycle/offers';
 import { createLane } from '../store/lane';
 import { sweepPages } from '../store/maintenance-store';
-import { OFFERS_MAX } from '../lifecycle/offers';
 import { createJobsEngine } from './engine';
 import { createJobsService } from './jobs-service';
 

@@ -5,9 +5,9 @@
  */
 import { setMaxListeners } from 'node:events';
 import type { WaitForJobsInput, WaitForJobsOutput } from '@quorate/core/api/jobs';
+import { getJobError } from '@quorate/core/descriptions/job-error';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getJobProject, type JobOwnership, jobNotFoundError } from '@quorate/core/jobs/job-access';
-import { getJobError } from '@quorate/core/descriptions/job-error';
 import { parseJobId } from '@quorate/core/jobs/job-id';
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import type { Clock } from '@quorate/kit/clock';

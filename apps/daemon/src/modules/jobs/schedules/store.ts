@@ -3,8 +3,8 @@
  * write compares the record's revision.
  */
 
-import { JsonSchema } from '@quorate/core/text/json-value';
 import { AppError } from '@quorate/core/errors/app-error';
+import { JsonSchema } from '@quorate/core/text/json-value';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';

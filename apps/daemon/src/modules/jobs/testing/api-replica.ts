@@ -12,12 +12,12 @@ import { actor } from '../../../api/testing/fake-access';
 import { fakeServices } from '../../../api/testing/fake-services';
 import type { ApiContext } from '../../../platform/rpc/init';
 import { createExternalWorkers } from '../external-workers/external-workers';
-import { createJobsEngine } from '../queue/engine';
 import type { Enqueuer } from '../lifecycle/enqueue';
-import { createJobsService } from '../queue/jobs-service';
-import { createPayloadVault } from '../store/payload-vault';
-import { createQueueSettings } from '../queue/queue-settings';
 import { type JobMetricsSink, NOOP_METRICS } from '../lifecycle/job-metrics';
+import { createJobsEngine } from '../queue/engine';
+import { createJobsService } from '../queue/jobs-service';
+import { createQueueSettings } from '../queue/queue-settings';
+import { createPayloadVault } from '../store/payload-vault';
 
 const clusterKey = createClusterKey().key;
 const vault = createPayloadVault({ key: () => clusterKey });

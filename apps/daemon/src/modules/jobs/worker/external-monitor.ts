@@ -11,11 +11,16 @@ import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { type Loop, runLoop } from '@quorate/kit/loop';
 import { keys } from '../../../platform/store/keys';
+import { createExternalOutcomeWriter, type ExternalOutcomeWriter } from '../lifecycle/external-outcome-writer';
+import {
+  createExternalRegistry,
+  type ExternalRegistry,
+  type ExternalWorker,
+  isExternalId,
+} from '../store/external-registry';
 import { createLane } from '../store/lane';
 import { type FoundClaim, getFencingToken, type JobsEtcd, readClaims } from '../store/worker-store';
 import type { WorkerDeps, WorkerSession } from './worker-deps';
-import { createExternalOutcomeWriter, type ExternalOutcomeWriter } from '../lifecycle/external-outcome-writer';
-import { createExternalRegistry, type ExternalRegistry, type ExternalWorker, isExternalId } from '../store/external-registry';
 
 /** How long an external worker has to end an overdue attempt itself before the cluster ends it. */
 const GRACE_MS = 5_000;

@@ -4,15 +4,15 @@
  */
 import { isAppError } from '@quorate/core/errors/app-error';
 import { isLocalClass } from '@quorate/core/jobs/job-class';
+import { createClaim, type LoadedClaim, newClaim } from '../lifecycle/claim';
+import type { LocalWorker } from '../lifecycle/enqueue';
+import { HEAD_START_MS, type Picked, type PickOptions, pickJobs } from '../lifecycle/pick-jobs';
+import { createBatcher } from '../store/batcher';
 import { createLane, type Lane } from '../store/lane';
 import { toJobClass } from '../store/queues-store';
 import { registered } from '../store/worker-store';
-import { createBatcher } from '../store/batcher';
 import type { WorkerCapacity } from './capacity';
-import { createClaim, type LoadedClaim, newClaim } from '../lifecycle/claim';
-import { HEAD_START_MS, type Picked, type PickOptions, pickJobs } from '../lifecycle/pick-jobs';
 import type { WorkerDeps, WorkerSession } from './worker-deps';
-import type { LocalWorker } from '../lifecycle/enqueue';
 
 /** The delay between tries while the etcd database is full. */
 const NO_SPACE_DELAY_MS = 1_000;

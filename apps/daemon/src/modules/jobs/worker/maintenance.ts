@@ -8,14 +8,14 @@ import { chooseByWeight } from '@quorate/core/jobs/rendezvous';
 import { type Loop, runLoop } from '@quorate/kit/loop';
 import { withBoundedRanges } from '../../../platform/store/bounded-ranges';
 import { keys } from '../../../platform/store/keys';
-import { isExternalId } from '../store/external-registry';
 import { cancelInactiveJob } from '../store/changes-store';
+import { isExternalId } from '../store/external-registry';
 import { createLane, type Lane, type LaneWrite } from '../store/lane';
+import { createLaneMutex } from '../store/lane-mutex';
 import { readLostClaims, recoverClaim, releaseDue, sweepPages, watchDueTimes } from '../store/maintenance-store';
 import { findJob } from '../store/read-store';
 import { deleteOp, joinWrites, unchanged } from '../store/records';
 import { readClaims } from '../store/worker-store';
-import { createLaneMutex } from '../store/lane-mutex';
 import type { WorkerDeps, WorkerSession } from './worker-deps';
 
 /** `withLane` runs a function with exclusive use of the maintenance lane. */

@@ -9,6 +9,7 @@
 import type { JobLogLine } from '@quorate/core/api/job-log';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
+import { createBatcher } from '../store/batcher';
 import type { Buckets } from '../store/expiry-buckets';
 import { LANE_BYTES_MAX, LANE_OPS_MAX, type Lane, type LaneResult } from '../store/lane';
 import {
@@ -25,7 +26,6 @@ import {
 import { readLogTail } from '../store/log-store';
 import { dropProgress, type Progress, putProgress } from '../store/progress-store';
 import { type JobsEtcd, type Registration, registered } from '../store/worker-store';
-import { createBatcher } from '../store/batcher';
 import { createPendingLines, createTokenBucket, PENDING_MAX_BYTES, type PendingLines } from './log-buffer';
 
 /** How long lines are buffered, unless they fill a chunk first. */

@@ -4,11 +4,11 @@ import type { Logger } from '@quorate/kit/logger';
 import type { AnyJobKind } from '../job-kind';
 import type { Dependents } from '../lifecycle/dependents';
 import type { Writer } from '../lifecycle/enqueue';
-import type { PayloadVault } from '../store/payload-vault';
-import type { Buckets } from '../store/expiry-buckets';
-import type { JobsEtcd, Registration } from '../store/worker-store';
 import type { JobMetricsSink } from '../lifecycle/job-metrics';
 import type { QueueCache } from '../lifecycle/queue-cache';
+import type { Buckets } from '../store/expiry-buckets';
+import type { PayloadVault } from '../store/payload-vault';
+import type { JobsEtcd, Registration } from '../store/worker-store';
 
 export type WorkerDeps = {
   readonly etcd: JobsEtcd;

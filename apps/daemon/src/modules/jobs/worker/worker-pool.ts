@@ -4,17 +4,17 @@
  */
 
 import { getPageName } from '@quorate/core/jobs/job-id';
-import { startExternalMonitor } from './external-monitor';
+import type { LoadedClaim } from '../lifecycle/claim';
 import type { LocalWorker } from '../lifecycle/enqueue';
-import { createIntake } from './intake';
+import { readySinceMs } from '../lifecycle/job-metrics';
+import { type ActiveClaim, createOutcomeWriter } from '../lifecycle/outcome-writer';
 import { createLane, type Lane } from '../store/lane';
 import type { AttemptOutcome } from '../store/outcome-store';
 import { getFencingToken } from '../store/worker-store';
 import { createCapacity } from './capacity';
-import type { LoadedClaim } from '../lifecycle/claim';
-import { readySinceMs } from '../lifecycle/job-metrics';
+import { startExternalMonitor } from './external-monitor';
+import { createIntake } from './intake';
 import { startMaintenance } from './maintenance';
-import { type ActiveClaim, createOutcomeWriter } from '../lifecycle/outcome-writer';
 import { createReporter } from './report';
 import { runAttempt, STOP } from './run-attempt';
 import { createStopper, type Stopper } from './stopper';

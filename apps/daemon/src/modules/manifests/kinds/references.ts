@@ -1,13 +1,13 @@
 /** Converts between the names in documents and full names. Resources in the manifest count as existing. */
 import { isCatalogImageName } from '@quorate/core/api/image-catalogs';
+import type { ManifestKind } from '@quorate/core/api/manifest-kinds';
 import type { FieldPath } from '@quorate/core/api/manifests';
+import { resolveImageName } from '@quorate/core/catalog/public-images';
 import { LOCAL_POOL } from '@quorate/core/compute/pool-types';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import type { ManifestKind } from '@quorate/core/api/manifest-kinds';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { getLocalName } from '@quorate/core/resources/names';
 import { resolveNetworkName } from '@quorate/core/resources/references';
-import { resolveImageName } from '@quorate/core/catalog/public-images';
 import { isDefaultNetwork } from '../../compute/definitions/network';
 import type { PlanContext, Reference } from '../kind-handler';
 

@@ -1,11 +1,11 @@
 import { PutScheduleInputSchema } from '@quorate/core/api/schedules';
 import { VM_BACKUP_KIND, VmBackupRetentionSchema } from '@quorate/core/api/vm-backups';
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
-import { formatDuration } from '@quorate/core/text/duration';
 import { builtInRule } from '@quorate/core/jobs/built-in-kinds';
 import { canReadKind, requireChangeSchedule } from '@quorate/core/jobs/job-access';
 import { redactPayload, SECRET_PLACEHOLDER } from '@quorate/core/jobs/payload-secrets';
 import type { ManifestSpec } from '@quorate/core/manifests/documents';
+import { formatDuration } from '@quorate/core/text/duration';
 import type { ScheduleRecord } from '../../jobs/schedules/store';
 import type { Described, KindHandler, PlanContext } from '../kind-handler';
 

@@ -1,6 +1,7 @@
 /** In-memory stores for events, the audit log and join tokens, for tests that run those services without etcd. */
-import { type AuditEntry, AuditEntrySchema } from '@quorate/core/audit/entry';
+
 import { GENESIS, GENESIS_HASH, withEntryHash } from '@quorate/core/audit/chain';
+import { type AuditEntry, AuditEntrySchema } from '@quorate/core/audit/entry';
 import type { QuorateEvent } from '@quorate/core/events/event';
 import type { Op } from '@quorate/etcd/api';
 import { createFeed } from '@quorate/kit/feed';

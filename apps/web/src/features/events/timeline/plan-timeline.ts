@@ -6,8 +6,9 @@
  * replica was a learner before) or from the current membership (a voter without a promotion event has been a voter all
  * along).
  */
-import { compareNatural } from '@quorate/core/text/natural-order';
+
 import type { EventType, QuorateEvent } from '@quorate/core/events/event';
+import { compareNatural } from '@quorate/core/text/natural-order';
 
 export type BandRole = 'learner' | 'voter' | 'leader';
 /** A period in which a replica had one role. Times are in Unix milliseconds. */

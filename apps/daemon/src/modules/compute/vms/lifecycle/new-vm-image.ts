@@ -4,11 +4,11 @@
  */
 import { isCatalogImageName } from '@quorate/core/api/image-catalogs';
 import type { VmRequestSpec } from '@quorate/core/api/vm-spec';
+import { resolveImageName } from '@quorate/core/catalog/public-images';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { getDefaultSize } from '@quorate/core/compute/vm-defaults';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { resolveImageName } from '@quorate/core/catalog/public-images';
 import { toBytes } from '@quorate/core/resources/size';
 import { findBuild } from '../../catalogs/service';
 import { createPoolsStore } from '../../definitions/pool';

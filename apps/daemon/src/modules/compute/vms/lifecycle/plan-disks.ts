@@ -1,8 +1,8 @@
 /** Validates requests for new disks, both for a new VM and for a disk that is added later. */
 
-import { ALLOW_ALL, type ProjectSpec } from '@quorate/core/compute/project';
 import type { DiskRequest } from '@quorate/core/api/vm-disks';
 import type { DiskSpec, VmRequestSpec } from '@quorate/core/api/vm-spec';
+import { ALLOW_ALL, type ProjectSpec } from '@quorate/core/compute/project';
 import type { DiskLimits, PoolLocation, VmDisk, VmSpec } from '@quorate/core/compute/vm';
 import { getVmSettings, type SomeVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';

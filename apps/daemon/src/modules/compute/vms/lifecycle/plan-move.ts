@@ -3,17 +3,17 @@
  * administrator can solve is collected instead of thrown, so that the preview lists all of them.
  */
 
-import { toQuotaLimits, UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/compute/project';
 import type { PlanVmMoveInput, VmMovePlan } from '@quorate/core/api/vm-move';
 import { vmKind } from '@quorate/core/api/vms';
+import { isPublicImage } from '@quorate/core/catalog/public-images';
 import { ipv4ToNumber, type NetworkPlan } from '@quorate/core/compute/network';
+import { toQuotaLimits, UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/compute/project';
 import { addUsage, findProjectViolations, getVmDemand, getVmUsage } from '@quorate/core/compute/project-limits';
 import { getOwnedVolumes, getSlot, includesVolume, type VmNic, type VmSpec } from '@quorate/core/compute/vm';
 import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { getLocalName, toFullName } from '@quorate/core/resources/names';
 import { resolveNetworkName } from '@quorate/core/resources/references';
-import { isPublicImage } from '@quorate/core/catalog/public-images';
 import { withTimeout } from '@quorate/kit/abort';
 import { readUsage } from '../../admission/usage';
 import { createLoadBalancersStore, type LoadBalancersStore } from '../../definitions/load-balancer';

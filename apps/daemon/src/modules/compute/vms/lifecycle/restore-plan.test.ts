@@ -1,6 +1,6 @@
-import { UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/compute/project';
 import { RestoreVmBackupInputSchema } from '@quorate/core/api/vm-backups';
 import { createAddressIndex, planNics } from '@quorate/core/compute/network';
+import { UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/compute/project';
 import { VmSpecSchema } from '@quorate/core/compute/vm';
 import { describe, expect, it } from 'vitest';
 import { createBackupRecord } from '../../backups/testing/backup-record';

@@ -5,8 +5,8 @@
  * The identity of a VM that has moved belongs to its new project, so its earlier backups are always restored as copies.
  */
 
-import type { ProjectSpec } from '@quorate/core/compute/project';
 import type { RestoreVmBackupInput } from '@quorate/core/api/vm-backups';
+import type { ProjectSpec } from '@quorate/core/compute/project';
 import { getSlot, MAX_NICS, type PoolLocation, type VmNic } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';

@@ -1,6 +1,10 @@
 /** The API methods that ask the scheduler without changing anything: explain, plan a rebalance, simulate a failure. */
-import type { ExplainVmOutput, NodeVerdict, PlanRebalanceInput, SimulateNodeFailureInput } from '@quorate/core/api/placement';
-import type { NodeFailure, RebalancePlan } from '@quorate/core/compute/placement-reports';
+import type {
+  ExplainVmOutput,
+  NodeVerdict,
+  PlanRebalanceInput,
+  SimulateNodeFailureInput,
+} from '@quorate/core/api/placement';
 import type { PlacementVm } from '@quorate/core/compute/cluster-load';
 import { simulateNodeFailure } from '@quorate/core/compute/node-failure';
 import {
@@ -11,6 +15,7 @@ import {
   type NodeEvaluation,
   type PlacementCluster,
 } from '@quorate/core/compute/placement';
+import type { NodeFailure, RebalancePlan } from '@quorate/core/compute/placement-reports';
 import { planRebalance } from '@quorate/core/compute/rebalance';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { VmsDeps } from '../state/deps';

@@ -3,8 +3,9 @@
  * `changes.ts` call this file for every request and every job, so operations need no checks of their own. See
  * ../projects/DESIGN.md.
  */
-import type { ProjectSpec } from '@quorate/core/compute/project';
+
 import { unsafeForHaError } from '@quorate/core/compute/pool-file-system';
+import type { ProjectSpec } from '@quorate/core/compute/project';
 import { getVmDemand, getVmUsage, needsMore } from '@quorate/core/compute/project-limits';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { getAllDisks } from '@quorate/core/compute/vm-disks';

@@ -1,7 +1,7 @@
 /** Gives a new VM a port forward to its SSH server, and finds the address at which users reach that port. */
 
-import type { ProjectSpec } from '@quorate/core/compute/project';
 import { networkCalls } from '@quorate/core/compute/network-calls';
+import type { ProjectSpec } from '@quorate/core/compute/project';
 import { isAllowed } from '@quorate/core/compute/project-limits';
 import { getSshAccess, listCandidatePorts, SSH_PORT, type SshAccess } from '@quorate/core/compute/ssh-access';
 import type { VmNic } from '@quorate/core/compute/vm';
