@@ -107,7 +107,7 @@ describe('suggestions', () => {
   });
 
   it.each([
-    'vm rename a b',
+    'pool rename a b',
     'user rename a b',
     'backup policy reboot',
     'node reboot n1',

@@ -25,7 +25,7 @@ const VERBS: Readonly<Record<Impact, string>> = {
     inventory plan reboot-safe report schema show simulate ssh-config status topology verify version volumes wait watch whoami`,
   changes: `add approve attach clone console copy cordon create enable enqueue fetch grant import label login logout mute password port-forward promote
     prune put recovery-codes rename resize resume retry run scan set set-rules ssh start test transfer uncordon unlock unmute upload use`,
-  interrupts: `abort cancel defrag demote deny detach disable drain migrate pause rebalance reboot
+  interrupts: `abort cancel defrag demote deny detach disable drain migrate move pause rebalance reboot
     reset-password restart rotate shutdown stop take-over unlink`,
   forces: `poweroff reset`,
   destroys: `apply delete rebuild remove restore restore-records revert revoke undo undo-records`,
