@@ -298,7 +298,7 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
       .poll(async () => (await filter()).networks[0]?.rules.at(-1))
       .toMatchObject({ first: ipv4ToNumber('192.0.2.0'), isAllowed: false });
     await outputOf('network set-rules default --clear');
-    await expect.poll(async () => (await filter()).networks[0]?.rules).toEqual([]);
+    await expect.poll(async () => (await filter()).networks).toEqual([]);
   });
 
   it('removes a new VM if its disk cannot be created or its creation is canceled', async () => {

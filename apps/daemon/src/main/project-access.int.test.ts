@@ -516,7 +516,11 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
     );
     const isDeletion = ({ procedure }: Route) => Number(procedure.endsWith('.delete'));
     for (const route of routes.toSorted((a, b) => isDeletion(a) - isDeletion(b))) {
-      const { code, text } = await check(asDeveloper(route.procedure, toInput(route)));
+      const input = toInput(route);
+      const { code, text } = await check(asDeveloper(route.procedure, input));
+      // The remaining routes need the VM under its old name.
+      if (route.procedure === 'vms.rename')
+        await call(asDeveloper(route.procedure, { name: input.newName, newName: input.name }));
       const isMissingPart = code === 'NOT_FOUND' && text.includes('VM mine.shop has no');
       if (!isMissingPart) expect.soft([...DENIED, 'INTERNAL'], `${route.procedure}: ${text}`).not.toContain(code);
     }

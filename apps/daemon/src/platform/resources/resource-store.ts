@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto';
 import type { ResourceKind } from '@quorate/core/api/resources';
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { Metadata } from '@quorate/core/resources/metadata';
 import { getLocalName, isFullNameIn, parseFullName } from '@quorate/core/resources/names';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
@@ -103,6 +103,8 @@ export type PlanWrite<R> = (
   state: { readonly isUnreadable: boolean },
 ) => ResourceWrite<R> | null | Promise<ResourceWrite<R> | null>;
 
+/** The result of reading one key. `current` is null if the record is missing or unreadable. */
+type ReadRecord<R> = { readonly name: string; readonly kv: KeyValue | null; readonly current: Resource<R> | null };
 type ResourcesEtcd = Pick<EtcdClient, 'txn' | 'status' | 'range' | 'get' | 'watch'>;
 type StoreDeps = { readonly etcd: ResourcesEtcd; readonly clock: Pick<Clock, 'now'>; readonly watch: SharedWatch };
 
@@ -174,15 +176,7 @@ const createRecordAccess = <R extends ResourceRecord, Report, Index extends stri
     if (newName === name) return { compares: [], then: [put(record)] };
     return { compares: [unchanged(newName, 0n)], then: [put(record), ...remove(name)] };
   };
-  const prepareWrite = async (
-    {
-      name,
-      kv,
-      current,
-    }: { readonly name: string; readonly kv: KeyValue | null; readonly current: Resource<R> | null },
-    write: ResourceWrite<R>,
-    signal: AbortSignal,
-  ) => {
+  const prepareWrite = async ({ name, kv, current }: ReadRecord<R>, write: ResourceWrite<R>, signal: AbortSignal) => {
     const { record } = write;
     const { name: newName, project } = record === null ? { name, project: undefined } : definition.getIdentity(record);
     if (newName !== name && (await readKey(newName, signal)) !== null)
@@ -194,6 +188,16 @@ const createRecordAccess = <R extends ResourceRecord, Report, Index extends stri
     const buildTxn = (fields?: Partial<R>): Txn =>
       joinTxns([guard, toTxn(name, record && { ...record, ...fields }), status, write]);
     return { newName, buildTxn };
+  };
+  /** A plan can fail because of a concurrent write of the same record, such as another attempt of the same request. */
+  const planUnlessOutdated = async ({ name, kv, current }: ReadRecord<R>, plan: PlanWrite<R>, signal: AbortSignal) => {
+    try {
+      return await plan(current, { isUnreadable: kv !== null && current === null });
+    } catch (error) {
+      if (!isAppError(error, 'QUOTA_EXCEEDED') && !isAppError(error, 'IN_USE')) throw error;
+      if ((await readKey(name, signal))?.modRevision === kv?.modRevision) throw error;
+      return 'outdated';
+    }
   };
   const decode = (kv: KeyValue, acceptsUnreadable = false): Resource<R> | null => {
     const record = acceptsUnreadable ? tryDecode(codec, kv) : codec.decode(kv).value;
@@ -223,7 +227,8 @@ const createRecordAccess = <R extends ResourceRecord, Report, Index extends stri
       for (;;) {
         const kv = await readKey(name, signal);
         const current = kv && decode(kv, acceptsUnreadable);
-        const write = await plan(current, { isUnreadable: kv !== null && current === null });
+        const write = await planUnlessOutdated({ name, kv, current }, plan, signal);
+        if (write === 'outdated') continue;
         if (write === null) return current;
         const { newName, buildTxn } = await prepareWrite({ name, kv, current }, write, signal);
         if (write.commit !== undefined) {
