@@ -370,7 +370,12 @@ test.describe('the VM and node pages', () => {
       await page.getByRole('button', { name: /^Restore backup of gone/ }).click();
       await vmsPage.press('Restore');
       await expect(page.getByRole('heading', { level: 1, name: 'gone-restored' })).toBeVisible();
-      expect(recordedInputs.at(-1)).toEqual({ id: 'backup000000', as: 'gone-restored', start: false });
+      expect(recordedInputs.at(-1)).toEqual({
+        id: 'backup000000',
+        as: 'gone-restored',
+        project: 'default',
+        start: false,
+      });
     });
 
     test("backs up a VM to the chosen destination, and warns if that is on the VM's own node", async ({

@@ -2,7 +2,8 @@
 // imports the others.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DatabaseUsageSchema, type DefragmentStatus, DefragmentStatusSchema } from '@quorate/core/api/database';
+import { DatabaseUsageSchema } from '@quorate/core/api/database';
+import { type DefragmentStatus, DefragmentStatusSchema } from '@quorate/core/cluster/defragmentation';
 import { SimulateOutputSchema } from '@quorate/core/cluster/reports';
 import { NodeFailureSchema } from '@quorate/core/compute/placement-reports';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';

@@ -1,4 +1,5 @@
-import type { DatabaseUsage, DefragmentStep } from '@quorate/core/api/database';
+import type { DatabaseUsage } from '@quorate/core/api/database';
+import type { DefragmentStep } from '@quorate/core/cluster/defragmentation';
 import { describe, expect, it } from 'vitest';
 import { formatDatabaseUsage, formatDefragmentStep, formatDefragmentSummary } from './database';
 

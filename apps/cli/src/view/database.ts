@@ -1,6 +1,7 @@
 // Formats the text output of `quorate cluster database` and `quorate cluster defrag`.
 
-import type { DatabaseUsage, DefragmentStatus, DefragmentStep } from '@quorate/core/api/database';
+import type { DatabaseUsage } from '@quorate/core/api/database';
+import type { DefragmentStatus, DefragmentStep } from '@quorate/core/cluster/defragmentation';
 import { count, formatBytes, formatSeconds } from './format';
 import { formatTable, sanitizeLine } from './table';
 

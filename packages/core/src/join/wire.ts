@@ -14,8 +14,7 @@
  * - `POST /v1/replica/hand-over` asks the leader to transfer leadership. Only voters may call it.
  */
 import { z } from 'zod';
-import { DefragmentStatusSchema } from '../api/database';
-import { DefragmentResultSchema } from '../cluster/defragmentation';
+import { DefragmentResultSchema, DefragmentStatusSchema } from '../cluster/defragmentation';
 import { DiskSchema } from '../cluster/disk';
 import { EtcdDataSchema } from '../cluster/etcd-change';
 import { JoinCheckSchema, JoinIdSchema, JoinPhaseSchema } from '../cluster/join-saga';

@@ -2,8 +2,9 @@
 
 import type { AdoptState } from '@quorate/core/api/adopt';
 import type { ClusterStatus } from '@quorate/core/api/cluster';
-import type { DatabaseUsage, DefragmentStatus } from '@quorate/core/api/database';
+import type { DatabaseUsage } from '@quorate/core/api/database';
 import type { JoinToken } from '@quorate/core/api/join-tokens';
+import type { DefragmentStatus } from '@quorate/core/cluster/defragmentation';
 import { previewLeadership } from '@quorate/core/cluster/leadership';
 import type { Member } from '@quorate/core/cluster/member';
 import type { QuorumReport } from '@quorate/core/cluster/reports';

@@ -5,8 +5,7 @@
  * A full database rejects writes, so the progress is kept in memory, and other replicas read it from this replica's
  * status.
  */
-import type { DefragmentStatus, DefragmentStep } from '@quorate/core/api/database';
-import type { DefragmentResult } from '@quorate/core/cluster/defragmentation';
+import type { DefragmentResult, DefragmentStatus, DefragmentStep } from '@quorate/core/cluster/defragmentation';
 import type { Member } from '@quorate/core/cluster/member';
 import { reportDependableQuorum } from '@quorate/core/cluster/quorum';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';

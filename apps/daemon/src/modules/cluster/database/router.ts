@@ -1,5 +1,6 @@
 /** The API procedures that show the usage of the etcd database and defragment it. */
-import { DatabaseUsageSchema, DefragmentStatusSchema } from '@quorate/core/api/database';
+import { DatabaseUsageSchema } from '@quorate/core/api/database';
+import { DefragmentStatusSchema } from '@quorate/core/cluster/defragmentation';
 import { t } from '../../../platform/rpc/init';
 import { operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
 import type { MaintenanceService } from './service';

@@ -3,8 +3,8 @@
  * is nearly full, and when it is full.
  */
 
-import type { DatabaseUsage, DefragmentStatus } from '@quorate/core/api/database';
-import type { DefragmentResult } from '@quorate/core/cluster/defragmentation';
+import type { DatabaseUsage } from '@quorate/core/api/database';
+import type { DefragmentResult, DefragmentStatus } from '@quorate/core/cluster/defragmentation';
 import type { Member } from '@quorate/core/cluster/member';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { type ErrorCode, isErrorCode } from '@quorate/core/errors/codes';

@@ -5,7 +5,7 @@
 
 import { X509Certificate } from 'node:crypto';
 import type { Certificate } from '@quorate/core/api/certificates';
-import type { DefragmentStatus } from '@quorate/core/api/database';
+import type { DefragmentStatus } from '@quorate/core/cluster/defragmentation';
 import type { Disk } from '@quorate/core/cluster/disk';
 import type { JoinPhase } from '@quorate/core/cluster/join-saga';
 import type { PeerLink } from '@quorate/core/cluster/links';
