@@ -94,6 +94,12 @@ describe('the derived commands', () => {
     expect([metadata.labels, metadata.description]).toEqual([{ team: 'web', tier: 'gold' }, 'Shop']);
   });
 
+  it('remove an optional field with --unset', async () => {
+    const { jsonOf } = await connect();
+    expect((await jsonOf(`${CREATE} --target-port 8080`)).spec.targetPort).toBe(8080);
+    expect((await jsonOf('load-balancer set shop --unset target-port')).spec).not.toHaveProperty('targetPort');
+  });
+
   it('set a boolean with --NAME and --no-NAME', async () => {
     const { jsonOf } = await connect();
     const created = await jsonOf('policy create new --selector a=b --schedule {"cron":"@daily"} --no-verify');

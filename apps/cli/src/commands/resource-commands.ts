@@ -9,7 +9,7 @@ import {
   type ResourceOf,
 } from '@quorate/core/api/resources';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { getRouter } from '../client';
 import type { Session } from '../session';
 import { ALL_PROJECTS_OPTION, acceptYesEverywhere } from '../usage/conventions';
@@ -50,7 +50,11 @@ type ResourceCommandDeclaration<Item> = {
   readonly subcommands?: (derived: DerivedCommands) => readonly CommandFactory[];
 };
 type AnyDeclaration = ResourceCommandDeclaration<AnyResource>;
-type WriteOptions = Record<string, unknown> & { readonly label?: readonly string[]; readonly description?: string };
+type WriteOptions = Record<string, unknown> & {
+  readonly label?: readonly string[];
+  readonly unset?: readonly string[];
+  readonly description?: string;
+};
 
 /** Defines the command group of a kind, by default with `list`, `show`, `create`, `set`, `label` and `delete`. */
 export const defineResourceCommand = <Kind extends ResourceKind>(
@@ -116,7 +120,8 @@ const deriveListCommand = (kind: ResourceKind, declaration: AnyDeclaration): Com
 type FormatDetails = NonNullable<AnyDeclaration['formatDetails']>;
 
 const withWriteOptions = (command: Command, { noun }: ResourceKind, fields: readonly SpecField[]): Command => {
-  for (const option of fields.flatMap(createSpecOptions)) command.addOption(option);
+  for (const option of fields.flatMap((field) => createSpecOptions(field, command.name() === 'create')))
+    command.addOption(option);
   return command.option(...LABEL_CHANGE_OPTION).option('--description <text>', `description of the ${noun}`);
 };
 
@@ -146,11 +151,18 @@ const deriveSetCommand =
     const fields = listSpecFields(kind.updateSchema);
     const [change = '--label env=prod'] = formatSpecOptions(fields, kind.example.spec);
     const example = `quorate ${kind.command} set ${kind.example.name} ${change}`;
+    const optional = fields.filter(({ isRequired }) => !isRequired);
+    const unset = new Option('--unset <option...>', 'remove a setting, or reset it to its default');
     return withWriteOptions(defineCommand('set', description, [example]), kind, fields)
+      .addOption(unset.choices(optional.map(({ flag }) => flag)))
       .argument(`<${getKindWord(kind)}>`, `name of the ${kind.noun}`)
       .action(
         run(async (session, options: WriteOptions, [name = '']) => {
-          const changes = parseSpecOptions(fields, options);
+          const removed = optional.filter(({ flag }) => options.unset?.includes(flag));
+          const changes = {
+            ...Object.fromEntries(removed.map((field) => [field.name, undefined])),
+            ...parseSpecOptions(fields, options),
+          };
           if (Object.keys(changes).length === 0 && (options.label ?? options.description) === undefined)
             throw new AppError('INVALID_INPUT', {
               message: 'no change was specified',

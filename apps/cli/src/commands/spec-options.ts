@@ -13,12 +13,13 @@ export type SpecField = {
   /** `json` stands for every type that is not a scalar. */
   readonly type: 'string' | 'number' | 'boolean' | 'json';
   readonly isNullable: boolean;
+  readonly isRequired: boolean;
   readonly schema: JsonSchema;
 };
 
 /** The global options and those of every `create` and `set`. A field with such a name gets `--spec-NAME`. */
 const RESERVED_OPTIONS =
-  /^(output|json|endpoint|token|token-file|socket|ca-file|ca-fingerprint|project|context|version|help|yes|label|description)$/;
+  /^(output|json|endpoint|token|token-file|socket|ca-file|ca-fingerprint|project|context|version|help|yes|label|description|unset)$/;
 const TYPES: Readonly<Record<string, SpecField['type']>> = {
   string: 'string',
   number: 'number',
@@ -39,14 +40,16 @@ export const listSpecFields = (requestSchema: z.ZodType): SpecField[] => {
       flag: RESERVED_OPTIONS.test(word) ? `spec-${word}` : word,
       type: (others.length === 0 && TYPES[type]) || 'json',
       isNullable: types.includes('null'),
+      isRequired: spec.required?.includes(name) ?? false,
       schema: { ...variants[0], ...field },
     };
   });
 };
 
 /** Returns the option of a field. A boolean gets `--NAME` and `--no-NAME`. */
-export const createSpecOptions = ({ name, flag, type, isNullable, schema }: SpecField): Option[] => {
-  const description = schema.description ?? `value of spec.${name}`;
+export const createSpecOptions = (field: SpecField, isNew = false): Option[] => {
+  const { name, flag, type, isNullable, schema } = field;
+  const description = `${schema.description ?? `value of spec.${name}`}${isNew ? describeOmission(field) : ''}`;
   if (type === 'boolean')
     return [new Option(`--${flag}`, description), new Option(`--no-${flag}`, `the opposite of --${flag}`)];
   const none = isNullable ? ['none'] : [];
@@ -55,6 +58,11 @@ export const createSpecOptions = ({ name, flag, type, isNullable, schema }: Spec
     isNullable ? `${description} ("none" sets null)` : description,
   );
   return [schema.enum === undefined ? option : option.choices([...schema.enum.map(String), ...none])];
+};
+
+const describeOmission = ({ isRequired, schema }: SpecField): string => {
+  if (isRequired) return ' (required)';
+  return schema.default === undefined ? '' : ` (default: ${JSON.stringify(schema.default)})`;
 };
 
 /** Returns the fields that the parsed options set. Invalid text is passed on, so that the spec's schema rejects it. */

@@ -134,7 +134,9 @@ const describeType = (schema: Schema): string => {
     case 'boolean':
       return '`true` or `false`';
     case 'string':
-      return schema.pattern === undefined ? 'string' : `string matching \`${schema.pattern}\``;
+      if (schema.format === 'ipv4') return 'IPv4 address';
+      // A vertical bar would end the table's cell.
+      return schema.pattern === undefined ? 'string' : `string matching \`${schema.pattern.replaceAll('|', '\\|')}\``;
     case undefined:
       return 'any JSON';
     default:
