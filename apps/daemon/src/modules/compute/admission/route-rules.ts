@@ -64,7 +64,7 @@ export const NEW_IMAGE: ProjectRule = {
   },
 };
 
-/** An unreadable network has no type, so that it can be deleted. */
+/** An unreadable network has no type, so that an administrator can delete it. */
 const findNetworkType = async (name: unknown, { services, signal }: ProjectCall) =>
   (await services.networks.list(signal, ({ fullName }) => fullName === name)).items[0]?.spec.type;
 
@@ -76,8 +76,12 @@ export const BY_NETWORK: ProjectRule = {
     call.projects.current !== DEFAULT_PROJECT &&
     (await findNetworkType(name, call)) === 'bridge' &&
     (await findNetworkType(toFullName(name, call.projects.current), call)) === undefined,
-  findRestricted: async (call) =>
-    (await findNetworkType(call.input.name, call)) === 'bridge' ? 'managing a bridge network' : null,
+  findRestricted: async ({ input: { name }, services, signal }) => {
+    const { items, unreadable } = await services.networks.list(signal, ({ fullName }) => fullName === name);
+    // An unreadable record can be that of a bridge network, or contain the outbound rules of an administrator.
+    if (unreadable.some((fullName) => fullName === name)) return 'managing a network whose record is unreadable';
+    return items[0]?.spec.type === 'bridge' ? 'managing a bridge network' : null;
+  },
 };
 
 /** The rule of `networks.create`. Nodes forward the guests' DNS queries to the servers in `dns`. */
