@@ -133,7 +133,7 @@ type MutationDeps = Pick<Service, 'get'> & {
 };
 
 /** Creates the API operations that change networks. Each plan reads the allocation guard before the other networks. */
-const createNetworkMutations = (
+export const createNetworkMutations = (
   { events, resources }: NetworksContext,
   { writer, get, listNodes, updateFilters }: MutationDeps,
 ): Pick<Service, 'create' | 'update' | 'delete'> => {
@@ -162,6 +162,7 @@ const createNetworkMutations = (
     },
     update: async (input, mutation) => {
       const { actor, signal } = mutation;
+      if ((await store.read(signal)).unreadable().includes(input.name)) throw unreadableError(input.name);
       await writer.update(input, mutation, async ({ name, value, metadata }) => {
         requireOverlay(value);
         if (isDefaultNetwork(name) && !isDeepStrictEqual(getLabelFields(value.metadata), getLabelFields(metadata)))
@@ -174,11 +175,16 @@ const createNetworkMutations = (
       updateFilters();
       return get(input.name, signal);
     },
-    delete: (input, mutation) =>
-      writer.delete(input, mutation, async (current) => {
-        const { name } = input;
-        const { actor, signal } = mutation;
+    delete: async (input, mutation) => {
+      const { name } = input;
+      const { actor, signal } = mutation;
+      await writer.delete(input, mutation, async (current) => {
         const inventory = await vms.inventory(signal);
+        // A default network exists without its record, so its VMs and load balancers are not affected.
+        if (isDefaultNetwork(name)) {
+          const reset = toEvent('network.rules-changed', { name }, `Reset by ${actor.name}`);
+          return withEvent(inventory.allocationGuard, reset, signal);
+        }
         requireNoBalancers(name, await createLoadBalancersStore(resources).read(signal));
         const unreadable = vms.cache
           .unreadableWithProjects()
@@ -186,9 +192,21 @@ const createNetworkMutations = (
         requireNoVms(name, { vms: inventory.vms, unreadable });
         const event = toEvent('network.deleted', current?.value ?? { name }, `Deleted by ${actor.name}`);
         return withEvent(inventory.allocationGuard, event, signal);
-      }),
+      });
+      if (isDefaultNetwork(name)) updateFilters();
+      return { name };
+    },
   };
 };
+
+const unreadableError = (name: string): AppError =>
+  new AppError('RECORD_UNREADABLE', {
+    message: `the record of network ${name} cannot be read`,
+    hint: isDefaultNetwork(name)
+      ? `Reset the network with "quorate network delete ${name}", and then set its rules again. Its VMs stay attached, and have no deny rules in between.`
+      : `Remove its NICs and load balancers, run "quorate network delete ${name}", and create the network again.`,
+    data: { name },
+  });
 
 /** The events of a bridge network, or of a network whose record is unreadable, belong to the cluster. */
 const toEvent = (

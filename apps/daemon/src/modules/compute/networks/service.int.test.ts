@@ -1,0 +1,70 @@
+// Tests the recovery from an unreadable network record, against real etcd.
+
+import { randomUUID } from 'node:crypto';
+import { networkKind } from '@quorate/core/api/networks';
+import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
+import { NO_RULES } from '@quorate/core/compute/network-rules';
+import type { VmSpec } from '@quorate/core/compute/vm';
+import type { Op } from '@quorate/etcd/api';
+import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
+import { createResources } from '../../../platform/resources/resource-store';
+import { keysForResource } from '../../../platform/store/keys';
+import { networkResource } from '../definitions/network';
+import { createVmsStore } from '../definitions/vm';
+import { createResourceWriter, getBuiltInFields, toJobMutation } from '../resources/writer';
+import { SHARED_POOL } from '../vms/testing/fake-nodes';
+import { createNetworkMutations } from './service';
+
+type Parameter = Parameters<typeof createNetworkMutations>;
+const mutation = toJobMutation('ada', new AbortController().signal);
+
+let server: TestEtcd;
+beforeAll(async () => {
+  server = await startTestEtcd({ address: '127.0.52.219' });
+});
+afterAll(() => server?.stop());
+beforeEach(() => server.clear());
+
+const putText = (key: string): Op => ({ kind: 'put', key, value: Buffer.from('{') });
+
+/** Stores an unreadable record for a network that has a VM. */
+const open = async (name: string) => {
+  const resources = createResources({ etcd: server.client });
+  const nic = { network: { ...DEFAULT_NETWORK, name }, mac: '52:54:00:00:00:01', address: null, forwards: [] };
+  const spec: VmSpec = {
+    ...{ id: randomUUID(), name: 'web', project: 'default', cpus: 1, memoryBytes: 2 ** 28, iso: null, seed: null },
+    disks: [{ volume: { pool: SHARED_POOL, name: 'disk.qcow2', format: 'qcow2' }, sizeBytes: 2 ** 20, image: null }],
+    ...{ nics: [nic], ha: false, startOrder: 100, snapshots: [], createdAt: '', createdBy: 'ada' },
+  };
+  const vm = createVmsStore(resources).put({ v: 1, spec, node: 'n1', desired: 'stopped', task: null, generation: 1 });
+  await server.client.txn({ compares: [], then: [vm, putText(keysForResource('networks').getKey(name))] });
+  const events = { toPut: async () => putText('/event') };
+  const context = { resources, events, clock: { now: () => 0 } } as unknown as Parameter[0];
+  const writer = createResourceWriter(context, networkResource, {
+    canUpdateBuiltIn: true,
+    listBuiltIn: () => [{ ...DEFAULT_NETWORK, ...getBuiltInFields(networkKind, 'default') }],
+  });
+  const updateFilters = vi.fn();
+  const service = createNetworkMutations(context, { writer, updateFilters, get: vi.fn(), listNodes: () => [] });
+  const setRules = () => service.update({ name, spec: { rules: NO_RULES } }, mutation);
+  return { setRules, updateFilters, remove: () => service.delete({ name }, mutation) };
+};
+
+describe('an unreadable network record', () => {
+  it('is reset by a deletion if it belongs to a default network, although a VM is attached', async () => {
+    const { setRules, remove, updateFilters } = await open('default');
+    const hint = expect.stringContaining('Reset the network with "quorate network delete default"');
+    await expect(setRules()).rejects.toMatchObject({ code: 'RECORD_UNREADABLE', hint });
+    await remove();
+    expect(updateFilters).toHaveBeenCalledOnce();
+    await setRules();
+    await expect(remove()).rejects.toThrow('network default is built in and cannot be deleted');
+  });
+
+  it('of another network is not deleted while a VM is attached', async () => {
+    const { setRules, remove } = await open('back');
+    await expect(setRules()).rejects.toMatchObject({ hint: expect.stringContaining('Remove its NICs') });
+    await expect(remove()).rejects.toMatchObject({ code: 'IN_USE', message: expect.stringMatching(/VMs: web$/) });
+  });
+});
