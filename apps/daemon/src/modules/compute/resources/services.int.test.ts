@@ -2,10 +2,10 @@
 
 import { randomBytes, randomUUID } from 'node:crypto';
 import { vmKind } from '@quorate/core/api/vms';
-import type { Op } from '@quorate/etcd/api';
+import type { Compare, Op } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { tinyGuestImage } from '@quorate/qemu/tiny-guest';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
 import type { JobRun } from '../../jobs/job-kind';
 import { buildNodeRecord, createNodesStore, type NodeRecord } from '../definitions/node';
@@ -127,6 +127,26 @@ describe('a node', () => {
     expect(node.status.conditions).toMatchObject([{ type: 'Ready', status: 'false', reason: 'HeartbeatMissed' }]);
     expect(JSON.stringify(node)).not.toContain('PUBLIC KEY');
     expect((await nodes.list(signal)).map(toNodeInfo)).toMatchObject([{ labels: { zone: 'a' } }]);
+  });
+});
+
+describe('the deletion of an image', () => {
+  it('returns the same job to a retry, although the first attempt has changed the version', async () => {
+    const { context, store, write } = open();
+    await write(store.images.put({ ...IMPORTING, name: 'disk', project: 'default', phase: 'ready' }));
+    const enqueue = vi.fn(async ({ compares, ops }: { compares: Compare[]; ops: (jobId: string) => Op[] }) => {
+      await server.client.txn({ compares, then: ops('deletion') });
+      return 'deletion';
+    });
+    const jobFactory = { isFinished: async () => false, prepare: async () => ({ enqueue }) };
+    const images = createImages({ ...context, queue: { jobFactory } } as unknown as PoolsDeps);
+    const { resourceVersion } = (await images.get('disk', signal)).metadata;
+    const input = { name: 'disk', confirm: 'disk', resourceVersion };
+    const attempt = (isRetry: boolean) =>
+      images.delete(input, { ...mutation, idempotency: { seed: () => Buffer.alloc(32), isRetry } });
+    const task = { name: 'disk', jobId: 'deletion' };
+    expect([await attempt(false), await attempt(true), enqueue.mock.calls.length]).toEqual([task, task, 1]);
+    await expect(images.delete(input, mutation)).rejects.toMatchObject({ code: 'CONFLICT' });
   });
 });
 

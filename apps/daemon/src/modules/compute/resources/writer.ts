@@ -216,16 +216,19 @@ export const createResourceWriter = <R extends ResourceRecord, Report, Index ext
       plan: (current: Resource<R> | null) => MaybePromise<Partial<ResourceWrite<R>>> = () => ({}),
     ): Promise<{ name: string }> => {
       audit.change({ target: name });
+      const requestId = idempotency.seed(`delete ${kind.noun} ${name}`).toString('hex', 0, 8);
       let mayBeApplied = idempotency.isRetry;
       const planDeletion = async (current: Resource<R> | null, { isUnreadable }: { isUnreadable: boolean }) => {
         if (!isUnreadable && (await findBuiltIn(name, signal)))
           throw new AppError('INVALID_INPUT', { message: `${kind.noun} ${name} is built in and cannot be deleted` });
         if (current === null && !isUnreadable) return mayBeApplied ? null : Promise.reject(notFoundError(kind, name));
-        if (current !== null) requireUnchanged(kind, current, preconditions);
+        // An earlier attempt of this request may have kept the resource and changed its version.
+        if (current !== null && current.value.metadata?.requestId !== requestId)
+          requireUnchanged(kind, current, preconditions);
         const write = await plan(current);
         audit.change({ before: current && toAudited(current.value), after: null });
         mayBeApplied = true;
-        return { record: null, ...write };
+        return { ...write, record: write.record ? withRequestId(write.record, requestId) : null };
       };
       // The preconditions cannot be checked against an unreadable record.
       const acceptsUnreadable = (preconditions.resourceVersion ?? preconditions.id) === undefined;
@@ -286,12 +289,17 @@ const createSteps = <R extends ResourceRecord, Report, Index extends string>(
         requireUnchanged(kind, current, preconditions);
         const write = await plan(current);
         audit.change({ before: toAudited(current.value), after: toAudited(write?.record ?? current.value) });
-        return write && { ...write, record: { ...write.record, metadata: { ...write.record.metadata, requestId } } };
+        return write && { ...write, record: withRequestId(write.record, requestId) };
       };
       return (await store.modify(name, planChange, { signal })) ?? requireBuiltIn(name, signal);
     },
   };
 };
+
+const withRequestId = <R extends ResourceRecord>(record: R, requestId: string): R => ({
+  ...record,
+  metadata: { ...record.metadata, requestId },
+});
 
 /** Every retry of a request gets the same ID. */
 const buildNewRecord = (
