@@ -308,6 +308,19 @@ describe.skipIf(installedQemu === null)('manifests', () => {
     ]);
   });
 
+  it('connects schedules and spread rules to a replaced VM in the same apply', EXTENDED, async () => {
+    const image = toDocument('Image', 'first', { url: `${getServerUrl()}disk.raw`, sha256 });
+    const job = { kind: 'vm.backup', payload: { vm: 'renewed' } };
+    const schedule = toDocument('Schedule', 'renewed', { timing: { cron: '0 3 1 1 *' }, job });
+    const others = [image, vm('apart', { spread: ['renewed'] }), schedule];
+    await admin.apply([image, vm('renewed', { image: 'first' })]);
+    await admin.apply(others);
+    const documents = [...others, vm('renewed')];
+    expect(await admin.apply(documents, { allowDataLoss: true })).toEqual(['replace VM renewed']);
+    expect(await admin.apply(documents)).toEqual([]);
+    await admin.apply(documents, DELETE);
+  });
+
   it('deletes no VM while another VM that must be replaced is busy', EXTENDED, async () => {
     const image = toDocument('Image', 'blank', { url: `${getServerUrl()}disk.raw`, sha256 });
     await admin.apply([image, vm('idle', { image: 'blank' }), vm('busy', { image: 'blank', powerState: 'running' })]);

@@ -142,7 +142,8 @@ const submitReady = async (context: ApplyContext, plan: Plan, entries: readonly 
     if (entry.progress.state === 'failed') return;
     if (entry.progress.state === 'done') continue;
     // Only a deletion can depend on the result of a VM's change. Other resources just need the VM's record.
-    if (item.kind !== 'VM' || item.action === 'delete') unfinishedStage = getStage(item);
+    const awaitsRecord = item.action === 'create' && !submitted.steps.includes('vms.create');
+    if (item.kind !== 'VM' || item.action === 'delete' || awaitsRecord) unfinishedStage = getStage(item);
     else if (item.steps.length + submitted.steps.length > 0) hasUnfinishedVm = true;
   }
 };

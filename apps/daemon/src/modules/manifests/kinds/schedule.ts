@@ -6,6 +6,7 @@ import { canReadKind, requireChangeSchedule } from '@quorate/core/jobs/job-acces
 import { redactPayload, SECRET_PLACEHOLDER } from '@quorate/core/jobs/payload-secrets';
 import type { ManifestSpec } from '@quorate/core/manifests/documents';
 import { formatDuration } from '@quorate/core/text/duration';
+import { vmResource } from '../../compute/definitions/vm';
 import type { ScheduleRecord } from '../../jobs/schedules/store';
 import type { Described, KindHandler, PlanContext } from '../kind-handler';
 
@@ -29,9 +30,12 @@ const mayShortenRetention = (current: Spec['job'], desired: Spec['job']): boolea
 export const scheduleHandler: KindHandler<'Schedule'> = {
   readProcedure: 'schedules.get',
   secretFields: ['job.payload'],
-  list: async ({ services, actor, signal }) =>
-    (await services.schedules.listRecords(signal))
-      // The schedule of a VM backup policy is managed through that policy.
+  list: async ({ services, resources, actor, signal }) => {
+    // A payload is compared with the cached VM, which an earlier round may have replaced.
+    await resources.of(vmResource).read(signal);
+    const records = await services.schedules.listRecords(signal);
+    // The schedule of a VM backup policy is managed through that policy.
+    return records
       .filter(({ job }) => canReadKind(actor, job.kind) && builtInRule(job.kind)?.scheduleCommand === undefined)
       .map((record) => ({
         name: record.name,
@@ -39,7 +43,8 @@ export const scheduleHandler: KindHandler<'Schedule'> = {
         description: '',
         createdBySet: record.createdBySet,
         spec: toSpec(record),
-      })),
+      }));
+  },
   resolve: async (target, context) => {
     const { spec, current } = target;
     const { job } = spec;

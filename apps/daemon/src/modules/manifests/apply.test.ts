@@ -1,0 +1,47 @@
+// Tests the rounds that follow the deletion of a replaced VM, with a fixed plan.
+
+import { expect, it, vi } from 'vitest';
+import { applyRound } from './apply';
+import type { ReadContext, Step } from './kind-handler';
+import { scheduleHandler } from './kinds/schedule';
+
+vi.mock('./plan', async (importOriginal) => {
+  const toItem = (kind: string, action: string, procedure: string) => {
+    const steps = [{ procedure, input: {} }];
+    return { kind, name: 'web', project: 'default', document: 0, action, changes: [], desired: {}, steps };
+  };
+  const items = [toItem('VM', 'create', 'vms.create'), toItem('Schedule', 'update', 'schedules.put')];
+  const planManifest = async () => ({ items, problems: [], getSetName: () => undefined });
+  return { ...(await importOriginal<object>()), planManifest };
+});
+
+/** Returns the procedures that a round calls once the old VM's record is gone. */
+const runRound = async (deletionPhase: string): Promise<string[]> => {
+  const procedures: string[] = [];
+  const run = async ({ procedure }: Step) => {
+    procedures.push(procedure);
+    return procedure === 'vms.create' ? { jobId: 'creation' } : {};
+  };
+  const findJob = async (id: string) => ({ id, kind: 'vm.delete', phase: deletionPhase, payload: { name: 'web' } });
+  const context = { caller: { run }, clock: { monotonic: () => 0 }, failpoint: () => undefined, findJob };
+  const submitted = [{ resource: 'VM web', steps: ['vms.delete'], jobId: 'deletion' }];
+  await applyRound(...([context, { submitted }, {}] as unknown as Parameters<typeof applyRound>));
+  return procedures;
+};
+
+it('saves the schedule of a replaced VM only once the new VM has a record', async () => {
+  expect(await runRound('running')).toEqual([]);
+  expect(await runRound('succeeded')).toEqual(['vms.create', 'schedules.put']);
+});
+
+it('lists schedules only once the cache of the VMs is current', async () => {
+  const calls: string[] = [];
+  const read = () => Promise.resolve().then(() => calls.push('vms'));
+  const listRecords = async () => {
+    calls.push('schedules');
+    return [];
+  };
+  const context = { resources: { of: () => ({ read }) }, services: { schedules: { listRecords } } };
+  await scheduleHandler.list(context as unknown as ReadContext);
+  expect(calls).toEqual(['vms', 'schedules']);
+});
