@@ -19,7 +19,7 @@ const serve = async () => {
   const consoles = fakeConsoles();
   const served = await servePublic({ fake: fakeServices({ consoles, vms: fakeVms(true) }) });
   onTestFinished(served.close);
-  return { ...served, guests: consoles.opened };
+  return { ...served, consoles, guests: consoles.opened };
 };
 
 /** Starts `quorate vm console` in a fake raw terminal, which the test can type into and read from. */
@@ -55,6 +55,17 @@ describe('quorate vm console', () => {
     await waitForOutput(/login: ada.*login: $/s);
     terminal.type(ESCAPE);
     expect(await result).toMatchObject({ status: 0, err: expect.stringContaining('Reconnecting to the console') });
+    expect(terminal.isRaw).toBe(false);
+  });
+
+  it('does not reconnect to another VM that has taken the name', async () => {
+    const { url, consoles, guests } = await serve();
+    const { terminal, waitForOutput, result } = startConsole(['web1', '--endpoint', url]);
+    await waitForOutput(/login: $/);
+    vi.spyOn(consoles, 'find').mockResolvedValue({ id: 'other', name: 'web1', node: 'n1' });
+    guests[0]?.push(null);
+    expect((await result).err).toContain('another VM has its name now');
+    expect(guests).toHaveLength(1);
     expect(terminal.isRaw).toBe(false);
   });
 

@@ -3,7 +3,7 @@
 
 import { StringDecoder } from 'node:string_decoder';
 import { REPLAY_MS, stripTerminalResponses } from '@quorate/client/console-socket';
-import { VmConsoleSchema } from '@quorate/core/api/vm-console';
+import { createSameVmCheck, VmConsoleSchema } from '@quorate/core/api/vm-console';
 import { NamedVmSchema, VmConsoleLogSchema } from '@quorate/core/api/vms';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { systemClock } from '@quorate/kit/clock';
@@ -93,10 +93,11 @@ const stayConnected = async (
       return onBytes(bytes);
     },
   };
+  const requireSameVm = createSameVmCheck(name);
   for (;;) {
     const error = await client
       .request(VmConsoleSchema, (api) => api.vms.console.mutate({ name }, { signal }))
-      .then((ticket) => client.attachConsole(ticket, handlers))
+      .then((ticket) => client.attachConsole(requireSameVm(ticket), handlers))
       .then(() => null, toAppError);
     signal.throwIfAborted();
     if (error !== null && !(state.hasBeenOpen && (isRetryableQueryError(error) || error.code === 'NODE_UNREACHABLE')))

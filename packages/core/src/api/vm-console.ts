@@ -3,6 +3,7 @@
  * the client opens a WebSocket on any replica.
  */
 import { z } from 'zod';
+import { AppError } from '../errors/app-error';
 import { NamedVmSchema } from './vms';
 
 export const VmConsoleInputSchema = NamedVmSchema.extend({
@@ -29,5 +30,23 @@ export const VmConsoleSchema = z.object({
   protocols: z.array(z.string()),
   /** The deadline for opening the WebSocket. It then stays open as long as the requesting session or token is valid. */
   expiresAt: z.string(),
+  /** The ID of the VM that has the name now. A client that reconnects can compare it with that of its first ticket. */
+  vmId: z.string(),
 });
 export type VmConsole = z.infer<typeof VmConsoleSchema>;
+
+/**
+ * Returns a function that checks each ticket of a console that reconnects. The function throws `NOT_FOUND` if another VM
+ * has taken the name since the first ticket.
+ */
+export const createSameVmCheck = (name: string) => {
+  let firstVmId: string | undefined;
+  return (ticket: VmConsole): VmConsole => {
+    firstVmId ??= ticket.vmId;
+    if (ticket.vmId === firstVmId) return ticket;
+    throw new AppError('NOT_FOUND', {
+      message: `VM ${name} was renamed, moved or deleted, and another VM has its name now`,
+      hint: 'Open the console again with the current name of the VM.',
+    });
+  };
+};

@@ -2,7 +2,7 @@
 
 import { parseCloseError } from '@quorate/client/console-socket';
 import { platformPorts } from '@quorate/client/ports';
-import type { VmConsoleInput } from '@quorate/core/api/vm-console';
+import { createSameVmCheck, type VmConsoleInput } from '@quorate/core/api/vm-console';
 import type { Vm } from '@quorate/core/api/vms';
 import { useEffect, useEffectEvent, useState } from 'react';
 import { useApi, useServing } from '../../lib/api-context';
@@ -49,6 +49,7 @@ export const useConsole = (
   const api = useApi();
   const { url } = useServing();
   const [isConnected, setIsConnected] = useState(false);
+  const [requireSameVm] = useState(() => createSameVmCheck(name));
   const notify = useEffectEvent(onConnectionChange);
   const attachSocket = useEffectEvent(attach);
   const shouldConnect = canConnect || isConnected;
@@ -59,7 +60,7 @@ export const useConsole = (
     const { signal } = controller;
     let openedMs = 0;
     const runConnection = async (): Promise<ApiFailure | null> => {
-      const { path, protocols } = await api.vms.console.mutate({ name, kind }, { signal });
+      const { path, protocols } = requireSameVm(await api.vms.console.mutate({ name, kind }, { signal }));
       signal.throwIfAborted();
       const socket = new WebSocket(url.replace(/^http/, 'ws') + path, protocols);
       socket.binaryType = 'arraybuffer';
@@ -89,7 +90,7 @@ export const useConsole = (
       controller.abort();
       reportState({ isOpen: false, failures: 0, failure: null });
     };
-  }, [api, url, name, node, kind, shouldConnect]);
+  }, [api, url, name, node, kind, shouldConnect, requireSameVm]);
 };
 
 type WaitOptions = { readonly signal: AbortSignal; readonly release: () => void; readonly onOpen: () => void };

@@ -65,6 +65,8 @@ export const VmView = ({ name, createdVm, charts }: VmViewProps) => {
   // A VM whose creation failed leaves no record, so remember the last job, which is the only source of the error.
   const [lastTask, setLastTask] = useState(createdVm && { jobId: createdVm.jobId, kind: 'vm.create' });
   if (vm?.status.task && vm.status.task.jobId !== lastTask?.jobId) setLastTask(vm.status.task);
+  const [consoleVmId, setConsoleVmId] = useState<string>();
+  if (vm && consoleVmId === undefined) setConsoleVmId(vm.metadata.id);
   return (
     <>
       <div className="flex flex-wrap items-end gap-x-4 gap-y-2">
@@ -91,12 +93,14 @@ export const VmView = ({ name, createdVm, charts }: VmViewProps) => {
           />
           {tab === 'summary' && <VmSummary vm={vm} signIn={createdVm?.signIn} />}
           {(tab === 'console' || tab === 'screen') && (
-            <ConsolePanel
-              key={`${vm.metadata.id} ${tab}`}
-              vm={vm}
-              kind={tab === 'screen' ? 'vnc' : 'serial'}
-              signIn={createdVm?.signIn}
-            />
+            <ConsoleGuard vm={vm} acceptedId={consoleVmId} onAccept={setConsoleVmId}>
+              <ConsolePanel
+                key={`${vm.metadata.id} ${tab}`}
+                vm={vm}
+                kind={tab === 'screen' ? 'vnc' : 'serial'}
+                signIn={createdVm?.signIn}
+              />
+            </ConsoleGuard>
           )}
           {tab === 'metrics' && charts(vm)}
           {tab === 'hardware' && <HardwarePanels vm={vm} />}
@@ -108,6 +112,23 @@ export const VmView = ({ name, createdVm, charts }: VmViewProps) => {
         </>
       )}
     </>
+  );
+};
+
+type ConsoleGuardProps = {
+  readonly vm: Vm;
+  readonly acceptedId: string | undefined;
+  readonly onAccept: (id: string) => void;
+  readonly children: ReactNode;
+};
+
+/** Another VM can take the name while the page is open. Its console opens only on request. */
+const ConsoleGuard = ({ vm: { metadata }, acceptedId, onAccept, children }: ConsoleGuardProps) => {
+  if (metadata.id === acceptedId) return children;
+  return (
+    <Empty icon={Monitor} title={`Another VM has the name ${metadata.fullName} now`}>
+      <Button onClick={() => onAccept(metadata.id)}>Open its console</Button>
+    </Empty>
   );
 };
 

@@ -43,12 +43,13 @@ export const openConsole = operatorProcedure
   .output(VmConsoleSchema)
   .mutation(async ({ ctx: { services, actor, closing }, input, signal }) => {
     // Browsers do not expose why a WebSocket was rejected, so predictable errors are reported here.
-    await services.consoles.find(input.name, 'console', signal ?? closing);
+    const vm = await services.consoles.find(input.name, 'console', signal ?? closing);
     const { ticket, expiresAt } = services.authenticate.issueTicket(actor, consolePurpose(input));
     return {
       path: `${CONSOLE_SOCKET_PATH.replace('{name}', input.name)}?kind=${input.kind}`,
       protocols: [CONSOLE_PROTOCOL, ticket],
       expiresAt,
+      vmId: vm.id,
     };
   });
 
@@ -74,11 +75,12 @@ export const openTunnel = operatorProcedure
   .input(VmTunnelInputSchema.strict())
   .output(VmConsoleSchema)
   .mutation(async ({ ctx: { services, actor, closing }, input, signal }) => {
-    await services.consoles.find(input.name, 'tunnel', signal ?? closing);
+    const vm = await services.consoles.find(input.name, 'tunnel', signal ?? closing);
     const { ticket, expiresAt } = services.authenticate.issueTicket(actor, tunnelPurpose(input));
     return {
       path: `${TUNNEL_SOCKET_PATH.replace('{name}', input.name)}?port=${input.port}`,
       protocols: [CONSOLE_PROTOCOL, ticket],
       expiresAt,
+      vmId: vm.id,
     };
   });
