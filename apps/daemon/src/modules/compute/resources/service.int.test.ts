@@ -137,6 +137,14 @@ describe('creating a resource', () => {
     expect(others).toEqual([first, first]);
   });
 
+  it('audits the new resource for a retry that finds it', async () => {
+    const { create, request } = open();
+    const [first, retry] = [request('key'), request('key', true)];
+    await create('a', 'default', first);
+    await create('a', 'default', retry);
+    expect(retry.audited).toEqual(first.audited);
+  });
+
   it('accepts only one of the concurrent requests for a name', async () => {
     const outcomes = await Promise.all([open(), open(), open()].map(({ create }) => toOutcome(create('a'))));
     expect(outcomes.sort()).toEqual(['CONFLICT', 'CONFLICT', 'applied']);
@@ -318,6 +326,15 @@ describe.each(Object.entries(WRITES))('the operation %s', (operation, write) => 
     const second = open();
     expect(await write(second, input, second.request('key', true))).toEqual(result);
     expect(await toOutcome(write(second, input))).toBe(operation === 'delete' ? 'NOT_FOUND' : 'CONFLICT');
+  });
+
+  it('audits the result for a retry that finds its write applied', async () => {
+    const input = await createCurrent();
+    const replica = open();
+    const [first, retry] = [replica.request('key'), replica.request('key', true)];
+    await write(replica, input, first);
+    await write(replica, input, retry);
+    expect(retry.audited).toEqual({ ...first.audited, before: undefined });
   });
 
   it('does not restore a resource that is deleted concurrently', async () => {

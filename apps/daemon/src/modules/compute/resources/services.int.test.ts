@@ -88,6 +88,24 @@ describe('a VM', () => {
     expect(readiness).toMatchObject([{ status: 'true' }, { status: 'unknown', reason: 'NodeNotReady' }]);
   });
 
+  it('is in the audit entry of a retry that finds its creation, update or rename applied', async () => {
+    const { vms } = startReplica(server.client, { nodes: [fakeNode('n1')] });
+    const auditRetry = async (send: (context: typeof mutation) => Promise<unknown>) => {
+      const [seed, change] = [randomBytes(32), vi.fn()];
+      await send({ ...mutation, idempotency: { seed: () => seed, isRetry: false } });
+      await send({ ...mutation, idempotency: { seed: () => seed, isRetry: true }, audit: { change } });
+      return Object.assign({}, ...change.mock.calls.flat()).after;
+    };
+    const input = vmKind.createSchema.parse({ metadata: { name: 'web' }, spec: { cpus: 1, ha: true, nics: [] } });
+    expect(await auditRetry((context) => vms.create(input, context))).toMatchObject({ spec: { cpus: 1 } });
+    const store = open().vms;
+    await expect.poll(async () => (await store.get('web', signal))?.value.task?.isDone, { timeout: 45_000 }).toBe(true);
+    const update = { name: 'web', spec: { startOrder: 7 } };
+    expect(await auditRetry((context) => vms.update(update, context))).toMatchObject({ spec: update.spec });
+    const rename = { name: 'web', newName: 'api' };
+    expect(await auditRetry((context) => vms.rename(rename, context))).toMatchObject({ metadata: { name: 'api' } });
+  });
+
   it('is removed from a watch when it no longer matches the selector', async () => {
     const service = await createVm();
     for await (const { isReset, deleted } of service.watch(signal, { selector: 'app=web' })) {

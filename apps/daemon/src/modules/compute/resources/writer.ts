@@ -159,7 +159,10 @@ export const createResourceWriter = <R extends ResourceRecord, Report, Index ext
       const fields = buildNewRecord(context, kind, { metadata, mutation });
       const { name, project = DEFAULT_PROJECT } = fields;
       const planCreation = async (current: Resource<R> | null) => {
-        if (current?.metadata.id === fields.id) return null;
+        if (current?.metadata.id === fields.id) {
+          audit.change({ before: null, after: toAudited(current.value) });
+          return null;
+        }
         const admission = await admit(kind.scope === 'project' ? project : undefined, signal);
         const isTaken = current !== null && !options.canCreateAgain;
         if (isTaken || (await findBuiltIn(name, signal))) throw alreadyExistsError(kind, name);
@@ -221,7 +224,11 @@ export const createResourceWriter = <R extends ResourceRecord, Report, Index ext
       const planDeletion = async (current: Resource<R> | null, { isUnreadable }: { isUnreadable: boolean }) => {
         if (!isUnreadable && (await findBuiltIn(name, signal)))
           throw new AppError('INVALID_INPUT', { message: `${kind.noun} ${name} is built in and cannot be deleted` });
-        if (current === null && !isUnreadable) return mayBeApplied ? null : Promise.reject(notFoundError(kind, name));
+        if (current === null && !isUnreadable) {
+          if (!mayBeApplied) throw notFoundError(kind, name);
+          audit.change({ after: null });
+          return null;
+        }
         // An earlier attempt of this request may have kept the resource and changed its version.
         if (current !== null && current.value.metadata?.requestId !== requestId)
           requireUnchanged(kind, current, preconditions);
@@ -284,7 +291,10 @@ const createSteps = <R extends ResourceRecord, Report, Index extends string>(
       audit.change({ target: name });
       const requestId = idempotency.seed(`update ${kind.noun} ${name}`).toString('hex', 0, 8);
       const planChange = async (stored: Resource<R> | null) => {
-        if (stored?.value.metadata?.requestId === requestId) return null;
+        if (stored?.value.metadata?.requestId === requestId) {
+          audit.change({ after: toAudited(stored.value) });
+          return null;
+        }
         const current = stored ?? (await requireBuiltIn(name, signal));
         requireUnchanged(kind, current, preconditions);
         const write = await plan(current);

@@ -12,6 +12,7 @@ import { admitVm } from '../state/admission';
 import { getOpenChange } from '../state/change-state';
 import { confirmRecord, isConfirmed } from '../state/confirm-restored-records';
 import type { VmsDeps } from '../state/deps';
+import { toAuditedVm } from '../state/describe';
 import { createOperationFactory, type Named, type Plan, requireAvailable } from '../state/operation';
 import { findVm, getRequestId, type RequestContext, takeTurn } from '../state/tasks';
 
@@ -66,8 +67,10 @@ const writeChange = async <Input extends Named>(
   const { signal } = context;
   const found = await findVm(deps, name, signal);
   const { value: current, metadata, modRevision } = found;
-  if (current.change?.id === id)
+  if (current.change?.id === id) {
+    if (kind === 'vm.edit') context.audit?.change({ after: toAuditedVm(current) });
     return { name, node: current.node, generation: current.change.generation, jobId: null };
+  }
   if (current.task?.requestId === id) return null;
   if (!isConfirmed(deps, current)) {
     await confirmRecord(deps, found, signal);

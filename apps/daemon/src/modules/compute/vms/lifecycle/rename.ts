@@ -116,6 +116,7 @@ const writeNewName = async (
     // For a retry, the old name is free or belongs to another VM by now.
     const applied = (await store.get(newName, signal))?.value;
     if (applied?.change?.id === id) {
+      context.audit?.change({ after: toAuditedIdentity(applied) });
       response = { name: newName, node: applied.node, generation: applied.change.generation, jobId: null };
       return null;
     }

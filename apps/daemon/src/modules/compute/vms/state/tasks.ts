@@ -23,6 +23,7 @@ import { admitVm } from './admission';
 import { getOpenChange, withoutOpenChange } from './change-state';
 import { confirmRecord, isConfirmed } from './confirm-restored-records';
 import type { VmsDeps } from './deps';
+import { toAuditedVm } from './describe';
 
 /** The tasks whose plans use the allocation guard. They take turns, because only one concurrent plan could commit. */
 const GUARDED_KINDS: readonly TaskKindName[] = [
@@ -168,8 +169,11 @@ const writeTask = async (
   const { generation, store } = deps;
   const requestId = getRequestId(name, context);
   const found = await store.get(name, signal);
-  if (requestId !== '' && found?.value.task?.requestId === requestId)
+  if (requestId !== '' && found?.value.task?.requestId === requestId) {
+    if (kind === 'vm.create' || kind === 'vm.edit') context.audit?.change({ after: toAuditedVm(found.value) });
+    if (kind === 'vm.delete') context.audit?.change({ after: null });
     return { name, node: found.value.node, jobId: found.value.task.jobId };
+  }
   if (found !== null && !isConfirmed(deps, found.value)) {
     await confirmRecord(deps, found, signal);
     return 'retry';
