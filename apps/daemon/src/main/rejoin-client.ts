@@ -19,7 +19,7 @@ import { readClusterCa } from '@quorate/pki/ca-files';
 import { readTrust } from '@quorate/pki/ca-trust';
 import { openReplicaClient } from '../modules/cluster/certificates/keyring';
 import { readMemberCache } from '../modules/cluster/health/member-cache';
-import { readJoinerState } from '../modules/cluster/join/joiner-state';
+import { readJoinerState, removeJoinerState } from '../modules/cluster/join/joiner-state';
 import { saveRejoinTicket } from '../modules/cluster/join/rejoin-ticket';
 import { type Identity, readIdentity } from '../modules/cluster/supervisor/identity';
 import { toInstallPaths } from './host';
@@ -112,14 +112,31 @@ export const openFormerPeers = async (
 export const tryReadIdentity = (dataDir: string): Promise<Identity | null> => readIdentity(dataDir).catch(() => null);
 
 /**
+ * Returns true if the next start can continue a join. An interrupted join that has installed its member cannot continue
+ * if that member belongs to an old generation.
+ *
+ * @throws AppError `DATA_DIR_CORRUPT` if the state of the join is unreadable.
+ */
+export const hasResumableJoin = async (dataDir: string, reason: RejoinReason | undefined): Promise<boolean> => {
+  const state = await readJoinerState(dataDir);
+  if (state === null || reason !== 'fenced') return state !== null;
+  return state.joinId !== (await tryReadIdentity(dataDir))?.joinId;
+};
+
+/**
  * Saves a rejoin ticket, so that every later start of this host continues the join. Does nothing if an administrator
  * has started a join manually in the meantime.
  */
-export const scheduleRejoin = async ({ config, paths }: RejoinOptions, ticket: RejoinTicket): Promise<void> => {
+export const scheduleRejoin = async (
+  { config, paths }: RejoinOptions,
+  ticket: RejoinTicket,
+  reason: RejoinReason,
+): Promise<void> => {
   const { dataDir } = paths;
   const lock = await acquireLock(join(dataDir, 'quorated.lock'));
   try {
-    if ((await readJoinerState(dataDir)) !== null) return;
+    if (await hasResumableJoin(dataDir, reason)) return;
+    await removeJoinerState(dataDir);
     const identity = await tryReadIdentity(dataDir);
     // An unreadable identity file would prevent the next start from joining.
     if (identity === null)

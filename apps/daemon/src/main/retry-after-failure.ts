@@ -10,9 +10,8 @@ import type { RejoinReason } from '@quorate/core/join/rejoin';
 import { createBackoff } from '@quorate/kit/backoff';
 import { systemClock } from '@quorate/kit/clock';
 import { createAdminSocket } from '../api/admin-socket';
-import { readJoinerState } from '../modules/cluster/join/joiner-state';
 import { readEtcdDataStamp } from './etcd-data-stamp';
-import { createRejoinClient, type RejoinOptions, scheduleRejoin, tryReadIdentity } from './rejoin-client';
+import { createRejoinClient, hasResumableJoin, type RejoinOptions, scheduleRejoin, tryReadIdentity } from './rejoin-client';
 import type { RunOptions } from './run-options';
 
 /**
@@ -114,15 +113,15 @@ const waitForRetry = async (
   const readStamp = () => readEtcdDataStamp(paths.etcdDataDir);
   const stampBefore = await readStamp();
   const startedAtMs = systemClock.monotonic();
+  const reason = REJOIN_REASONS[exitReason];
   // Corrupt data is retried only after it has changed. Otherwise etcd might accept the data on the next attempt and
   // lose writes that it had acknowledged. Data that was rolled back to an older state is evaluated again, because a
   // cluster that has lost quorum in the meantime may need it.
   const isDue = async (): Promise<boolean> =>
-    (await readJoinerState(paths.dataDir).catch(() => null)) !== null ||
+    (await hasResumableJoin(paths.dataDir, reason).catch(() => false)) ||
     (exitReason === 'data-corrupt' && failedRun.failure.data.hasStaleData !== true
       ? (await readStamp()) !== stampBefore
       : exitReason !== 'removed' && systemClock.monotonic() - startedAtMs >= delayMs);
-  const reason = REJOIN_REASONS[exitReason];
   const rejoinClient =
     reason === undefined ? null : await createRejoinClient(failedRun, failedRun.failure).catch(() => null);
   let nextRequestAtMs = exitReason === 'data-missing' ? sinceMs + MISSING_DATA_GRACE_MS : startedAtMs;
@@ -133,7 +132,7 @@ const waitForRetry = async (
         const response = await rejoinClient.requestRejoin(reason, signal);
         nextRequestAtMs = systemClock.monotonic() + REJOIN_INTERVAL_MS;
         if (response?.verdict === 'admitted') {
-          await scheduleRejoin(failedRun, response.ticket);
+          await scheduleRejoin(failedRun, response.ticket, reason);
           return 'again';
         }
         if (response?.verdict === 'refused' && exitReason === 'removed') {

@@ -2,6 +2,8 @@
  * Failure scenarios for administrative operations: repeated disaster recovery, a paused CA rotation, and the removal of
  * a replica that serves a dashboard or is assigned to a schedule.
  */
+import { mkdir, readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { ADMINISTRATOR, readPassword } from '../../harness/administrator';
 import type { Replica } from '../../harness/replica';
 import { expectSuccess } from '../../harness/run-command';
@@ -22,11 +24,20 @@ const runCliJson = async (replica: Replica, args: readonly string[]) =>
 const removeMember = (via: Replica, name: string) =>
   runCli(via, ['cluster', 'member', 'remove', name, '--force', '--yes']);
 
+/** Gives a stopped replica that has joined the files that it has if it is killed just before its join is complete. */
+const markJoinAsUnfinished = async ({ dataDir, name }: Replica): Promise<void> => {
+  const { joinId } = JSON.parse(await readFile(join(dataDir, 'identity.json'), 'utf8'));
+  const state = { v: 1, joinId, phase: 'started', name, replaceLocalData: true, setAside: null, response: null };
+  await mkdir(join(dataDir, 'join'), { recursive: true });
+  await writeFile(join(dataDir, 'join', 'state.json'), JSON.stringify(state));
+};
+
 /** Kills two of three replicas, recovers the cluster from the survivor, and lets the other two replicas rejoin. */
 const loseAndRecover = async ({ cluster }: ScenarioContext, generation: number): Promise<void> => {
   const [survivor, ...lost] = cluster.replicas;
   if (survivor === undefined) throw new Error('there is no replica');
   await Promise.all(lost.map((replica) => replica.killAll()));
+  if (generation > 2 && lost[0] !== undefined) await markJoinAsUnfinished(lost[0]);
   const canRecover = async () => (await runCliJson(survivor, ['recover', 'status'])).rejection === null;
   await waitFor(canRecover, { ...WAIT, description: `${survivor.name} to allow a recovery` });
   await runCli(survivor, ['recover', 'apply', '--confirm', `${survivor.name}-g${generation}`, '--accept-loss']);
