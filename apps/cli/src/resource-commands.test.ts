@@ -141,7 +141,7 @@ describe('the derived commands', () => {
 
   it('offer the choices of an enum, and rename an option that a global option would shadow', () => {
     const spec = z.object({ mode: z.enum(['a', 'b']).nullable(), endpoint: z.url() });
-    expect(listSpecFields(z.object({ spec })).flatMap(createSpecOptions)).toMatchObject([
+    expect(listSpecFields(z.object({ spec })).flatMap((field) => createSpecOptions(field))).toMatchObject([
       { long: '--mode', argChoices: ['a', 'b', 'none'] },
       { long: '--spec-endpoint' },
     ]);

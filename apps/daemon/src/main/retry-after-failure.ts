@@ -11,7 +11,13 @@ import { createBackoff } from '@quorate/kit/backoff';
 import { systemClock } from '@quorate/kit/clock';
 import { createAdminSocket } from '../api/admin-socket';
 import { readEtcdDataStamp } from './etcd-data-stamp';
-import { createRejoinClient, hasResumableJoin, type RejoinOptions, scheduleRejoin, tryReadIdentity } from './rejoin-client';
+import {
+  createRejoinClient,
+  hasResumableJoin,
+  type RejoinOptions,
+  scheduleRejoin,
+  tryReadIdentity,
+} from './rejoin-client';
 import type { RunOptions } from './run-options';
 
 /**

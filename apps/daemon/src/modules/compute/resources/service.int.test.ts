@@ -139,7 +139,8 @@ describe('creating a resource', () => {
 
   it('audits the new resource for a retry that finds it', async () => {
     const { create, request } = open();
-    const [first, retry] = [request('key'), request('key', true)];
+    const first = request('key');
+    const retry = request('key', true);
     await create('a', 'default', first);
     await create('a', 'default', retry);
     expect(retry.audited).toEqual(first.audited);
@@ -331,7 +332,8 @@ describe.each(Object.entries(WRITES))('the operation %s', (operation, write) => 
   it('audits the result for a retry that finds its write applied', async () => {
     const input = await createCurrent();
     const replica = open();
-    const [first, retry] = [replica.request('key'), replica.request('key', true)];
+    const first = replica.request('key');
+    const retry = replica.request('key', true);
     await write(replica, input, first);
     await write(replica, input, retry);
     expect(retry.audited).toEqual({ ...first.audited, before: undefined });

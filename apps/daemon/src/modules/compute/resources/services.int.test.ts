@@ -91,7 +91,8 @@ describe('a VM', () => {
   it('is in the audit entry of a retry that finds its creation, update or rename applied', async () => {
     const { vms } = startReplica(server.client, { nodes: [fakeNode('n1')] });
     const auditRetry = async (send: (context: typeof mutation) => Promise<unknown>) => {
-      const [seed, change] = [randomBytes(32), vi.fn()];
+      const seed = randomBytes(32);
+      const change = vi.fn();
       await send({ ...mutation, idempotency: { seed: () => seed, isRetry: false } });
       await send({ ...mutation, idempotency: { seed: () => seed, isRetry: true }, audit: { change } });
       return Object.assign({}, ...change.mock.calls.flat()).after;
