@@ -314,10 +314,12 @@ describe.each(Object.entries(WRITES))('the operation %s', (operation, write) => 
     expect(await service.get('a', signal)).toMatchObject({ metadata: { description: 'first' }, spec: { size: 1 } });
   });
 
-  it.skipIf(operation === 'delete')('accepts only one of the concurrent requests for a version', async () => {
+  it('accepts only one of the concurrent requests for a version', async () => {
     const input = await createCurrent();
     const outcomes = await Promise.all([open(), open(), open()].map((replica) => toOutcome(write(replica, input))));
-    expect(outcomes.sort()).toEqual(['CONFLICT', 'CONFLICT', 'applied']);
+    // A deletion also succeeds if another request has deleted the resource since it was read.
+    const deletions = [expect.stringMatching(/^(NOT_FOUND|applied)$/), expect.stringMatching(/^(NOT_FOUND|applied)$/)];
+    expect(outcomes.sort()).toEqual([...(operation === 'delete' ? deletions : ['CONFLICT', 'CONFLICT']), 'applied']);
   });
 
   it('gives a retry on another replica the same result, although the version has changed', async () => {
