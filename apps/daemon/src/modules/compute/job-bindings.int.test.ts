@@ -156,6 +156,9 @@ describe('a backup schedule', () => {
     await schedules.put(toSchedule({ vm: 'web' }), request());
     await changeVm('web', change);
     const next = await putVm('web');
+    const withProblem = { problem: { code: 'NOT_FOUND' } };
+    expect(await schedules.get('nightly', signal)).toMatchObject(withProblem);
+    expect((await schedules.list({ limit: 10 }, signal)).schedules).toMatchObject([withProblem]);
     expect(await fire()).toBe(0);
     await expect(schedules.run('nightly', request())).rejects.toMatchObject({ code: 'NOT_FOUND' });
     const { job, problem } = await schedules.get('nightly', signal);

@@ -57,7 +57,7 @@ export const RenameDialog = ({ vm: { metadata }, onClose }: Props) => {
     <FormDialog
       form={form}
       title={`Rename ${metadata.fullName}`}
-      description="The VM keeps running, and keeps its addresses and backups. Its DNS name changes, but the host name in the guest does not."
+      description="The VM is not restarted, and keeps its addresses and backups. Its DNS name changes, but the host name in the guest does not."
       verb="Rename"
       icon={TextCursorInput}
       incompleteReason={values.newName === metadata.name ? 'Enter a new name.' : null}

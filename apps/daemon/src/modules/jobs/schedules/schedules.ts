@@ -74,7 +74,7 @@ export const createSchedules = (deps: SchedulesDeps) => ({
     return all.flatMap((found) => (found?.stored ? [toUnbound(deps, found.stored.value)] : []));
   },
   get: async (name: string, signal: AbortSignal): Promise<Schedule> =>
-    describe(deps, (await requireSchedule(deps, name, signal)).value),
+    describe(deps, await withBindingProblem(deps, (await requireSchedule(deps, name, signal)).value, signal)),
   list: createList(deps),
   pause: (input: ChangeSchedule, mutation: MutationContext<JobCaller>) =>
     editSchedule(deps, input, { change: mutation, update: (record) => ({ ...record, isPaused: true }) }),
@@ -286,10 +286,11 @@ const createList = (deps: SchedulesDeps) => {
     const page = (await Promise.all(pageEntries.map((cached) => load(cached, signal)))).filter(
       (found) => found !== null,
     );
+    const records = await Promise.all(
+      page.flatMap(({ stored }) => (stored === null ? [] : [withBindingProblem(deps, stored.value, signal)])),
+    );
     return {
-      schedules: page.flatMap(({ stored }) =>
-        stored === null ? [] : [getView(toUnbound(deps, stored.value))(clock.now())],
-      ),
+      schedules: records.map((record) => getView(toUnbound(deps, record))(clock.now())),
       unreadable: page.filter(({ stored }) => stored === null).map(({ name }) => name),
       nextCursor: startIndex + limit < all.length ? getName(pageEntries.at(-1) ?? '') : null,
       total: all.length,
@@ -322,6 +323,16 @@ const toUnbound = ({ jobs }: SchedulesDeps, record: ScheduleRecord): ScheduleRec
   const job = jobs.unbind(record.job);
   return job === record.job ? record : { ...record, job };
 };
+
+/** Reports that the VM of a schedule was deleted or moved. Otherwise, only the next tick would store that problem. */
+const withBindingProblem = (deps: SchedulesDeps, record: ScheduleRecord, signal: AbortSignal) =>
+  deps.jobs.refresh(record.job, signal).then(
+    () => record,
+    (error: unknown): ScheduleRecord =>
+      record.problem === null && isAppError(error, 'NOT_FOUND')
+        ? { ...record, problem: { code: error.code, message: error.message, atMs: Math.round(deps.clock.now()) } }
+        : record,
+  );
 
 const describe = (deps: SchedulesDeps, record: ScheduleRecord): Schedule =>
   toSchedule(toUnbound(deps, record), deps.clock.now());

@@ -12,6 +12,7 @@ import { addUsage, findProjectViolations, getVmDemand, getVmUsage } from '@quora
 import { getOwnedVolumes, getSlot, includesVolume, type VmNic, type VmSpec } from '@quorate/core/compute/vm';
 import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { getLocalName, toFullName } from '@quorate/core/resources/names';
 import { resolveNetworkName } from '@quorate/core/resources/references';
 import { withTimeout } from '@quorate/kit/abort';
@@ -171,7 +172,7 @@ const requireMovable = async (deps: VmsDeps, record: VmRecord, signal: AbortSign
 const privateImageError = ({ name, project }: VmSpec, slot: number, image: string): AppError =>
   new AppError('IN_USE', {
     message: `disk ${slot} of VM ${name} depends on image ${image}, which is private to project ${project}`,
-    hint: 'Back up the VM and restore that backup in place, which gives the attached disks their own data. You can also delete the disk, or make an image of the project default public.',
+    hint: `${project === DEFAULT_PROJECT ? `Run "quorate image set ${image} --public", or back` : 'Back'} up the VM and restore that backup in place, which gives the attached disks their own data.`,
   });
 
 const unfinishedImageError = ({ name }: VmSpec, image: string): AppError =>
