@@ -371,6 +371,7 @@ describe('an unreadable record', () => {
     const { service, signal, write } = open({ canUpdateBuiltIn: true });
     await write(putRaw('stock', '{'));
     expect(await toOutcome(service.get('stock', signal))).toBe('RECORD_UNREADABLE');
+    expect(await service.list(signal)).toEqual({ items: [], unreadable: ['stock'] });
   });
 });
 

@@ -100,8 +100,11 @@ export const createBasicResourceService = <
   const readAll = async (signal: AbortSignal): Promise<readonly Resource<R>[]> => {
     const [cache, records = []] = await Promise.all([store.read(signal), options.listBuiltIn?.(signal)]);
     if (records.length === 0) return cache.all();
-    const builtIn = records.map((record) => {
+    const unreadable = cache.unreadable();
+    const builtIn = records.flatMap((record) => {
       const unstored = toResource(definition, record, UNSTORED);
+      // The record may restrict what the defaults allow.
+      if (unreadable.includes(unstored.name)) return [];
       const resource = cache.get(unstored.name) ?? unstored;
       return { ...resource, metadata: { ...resource.metadata, isBuiltIn: true as const } };
     });
@@ -122,9 +125,8 @@ export const createBasicResourceService = <
   };
   const get = async (name: string, signal: AbortSignal): Promise<ResourceOf<Kind>> => {
     const cached = (await readAll(signal)).find((resource) => resource.name === name);
-    // The direct read reports an unreadable record. The defaults of a built-in resource must not hide that record.
-    const isCached = cached !== undefined && !store.cache.unreadable().includes(name);
-    const found = isCached ? cached : await store.get(name, signal);
+    // The direct read reports an unreadable record.
+    const found = cached ?? (await store.get(name, signal));
     if (found === null) throw notFoundError(kind, name);
     return (await describeAll([found], signal, 'get'))[0] as ResourceOf<Kind>;
   };

@@ -1,13 +1,17 @@
 // Tests the statuses of resources, and how label updates interact with other operations, against real etcd.
 
 import { randomBytes, randomUUID } from 'node:crypto';
+import type { Pool } from '@quorate/core/api/pools';
 import { vmKind } from '@quorate/core/api/vms';
 import type { Compare, Op } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { tinyGuestImage } from '@quorate/qemu/tiny-guest';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
+import { keysForResource } from '../../../platform/store/keys';
 import type { JobRun } from '../../jobs/job-kind';
+import { admitToProject } from '../admission/admission';
+import { prepareRedactPool } from '../admission/shared-resources';
 import { buildNodeRecord, createNodesStore, type NodeRecord } from '../definitions/node';
 import { createPoolsStore } from '../definitions/pool';
 import { createVmsStore } from '../definitions/vm';
@@ -17,6 +21,7 @@ import type { PoolsDeps } from '../pools/deps';
 import { importImage } from '../pools/image-jobs';
 import { createImages } from '../pools/images';
 import { createPools } from '../pools/pools';
+import { createProjectsService } from '../projects/service';
 import { getLastFenceBefore } from '../vms/state/confirm-restored-records';
 import { fakeNode, startReplica } from '../vms/testing/fake-nodes';
 
@@ -127,6 +132,24 @@ describe('a VM', () => {
     expect(await readImage()).toBe('base');
     await write(store.images.put({ ...IMPORTING, name: 'base@shop', project: 'shop' }));
     expect(await readImage()).toBe('base@default');
+  });
+});
+
+describe('the project default with an unreadable record', () => {
+  it('admits nothing, and shows its members no storage pool', async () => {
+    const { context, write } = open();
+    const projects = createProjectsService(context as unknown as Parameters<typeof createProjectsService>[0]);
+    const caller = {
+      services: { projects, vms: { readProjects: async () => () => undefined } },
+      projects: { isRestricted: true, includes: (name: string) => name === 'default' },
+    } as unknown as Parameters<typeof prepareRedactPool>[0];
+    const pool = { metadata: { name: 'local' }, spec: {}, status: { nodes: [], vms: [] } } as unknown as Pool;
+    expect((await prepareRedactPool(caller, signal))(pool)).toBeDefined();
+    await write({ kind: 'put', key: keysForResource('projects').getKey('default'), value: Buffer.from('{') });
+    expect((await prepareRedactPool(caller, signal))(pool)).toBeUndefined();
+    await expect(admitToProject(context.resources, { project: 'default' }, signal)).rejects.toMatchObject({
+      code: 'RECORD_UNREADABLE',
+    });
   });
 });
 

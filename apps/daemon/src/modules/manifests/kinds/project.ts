@@ -1,7 +1,7 @@
 /** The manifest handler for projects. */
 import { UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/compute/project';
 import { DEFAULT_PROJECT, getLabelFields } from '@quorate/core/resources/metadata';
-import { projectResource } from '../../compute/definitions/project';
+import { createProjectsStore, projectResource } from '../../compute/definitions/project';
 import type { KindHandler } from '../kind-handler';
 import { createStandardHandler } from './standard';
 
@@ -14,7 +14,8 @@ export const projectHandler: KindHandler<'Project'> = {
       ...project,
       isBuiltIn: project.name === DEFAULT_PROJECT,
     }));
-    if (stored.some(({ isBuiltIn }) => isBuiltIn)) return stored;
+    const isUnreadable = createProjectsStore(context.resources).cache.unreadable().includes(DEFAULT_PROJECT);
+    if (isUnreadable || stored.some(({ isBuiltIn }) => isBuiltIn)) return stored;
     const spec = UNRESTRICTED_PROJECT_SPEC;
     return [{ name: DEFAULT_PROJECT, ...getLabelFields(), spec, isBuiltIn: true, isImplicit: true }, ...stored];
   },
