@@ -55,7 +55,7 @@ it('groups the VMs of all pages by project, state and label, without tokens or t
 it('prints the variables of one host, whose tunnel names the project', async () => {
   expect(JSON.parse((await inventory('--all-projects', '--host', 'web.quorate')).out)).toMatchObject({
     ansible_user: 'debian',
-    ansible_ssh_common_args: expect.stringContaining('port-forward --stdio web.default %p'),
+    ansible_ssh_common_args: expect.stringContaining('port-forward --stdio web.default %p --vm-id '),
   });
 });
 

@@ -47,16 +47,19 @@ export const buildProxyCommand = async (session: Session, program: readonly stri
  * Returns the options of one VM. OpenSSH stores the host key under the VM's ID, so a new VM with the name of a deleted
  * VM causes no warning. Values that could inject another option are omitted, because a node can report a VM's spec.
  */
-export const getVmSshOptions = ({ metadata, spec }: Vm): [string, string][] =>
+export const getVmSshOptions = ({ metadata, spec }: Pick<Vm, 'metadata' | 'spec'>): [string, string][] =>
   Object.entries({ HostKeyAlias: `quorate-${metadata.id}`, User: spec.cloudInit?.user ?? '' }).filter(([, value]) =>
     /^\w[\w.-]*$/.test(value),
   );
 
 /** Returns all options for a connection to one VM. `proxyCommand` is the result of `buildProxyCommand`. */
-export const getTunnelOptions = (vm: Vm, proxyCommand: string): [string, string][] => [
-  ...getVmSshOptions(vm),
+export const getTunnelOptions = ({ metadata, spec }: Vm, proxyCommand: string): [string, string][] => [
+  ...getVmSshOptions({ metadata, spec }),
   // ControlMaster shares connections by host name, and another cluster can have a VM with the same name.
-  ['HostName', `${vm.metadata.fullName}.${SSH_DOMAIN}-${vm.metadata.id.slice(-8)}`],
+  ['HostName', `${metadata.fullName}.${SSH_DOMAIN}-${metadata.id.slice(-8)}`],
   // The name includes even the project `default`, so that the selected project cannot change its meaning.
-  ['ProxyCommand', `${proxyCommand} ${shellQuote(`${vm.metadata.name}.${vm.metadata.project}`)} %p`],
+  [
+    'ProxyCommand',
+    `${proxyCommand} ${shellQuote(`${metadata.name}.${metadata.project}`)} %p --vm-id ${shellQuote(metadata.id)}`,
+  ],
 ];

@@ -9,14 +9,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { buffer, text } from 'node:stream/consumers';
 import { OPERATOR_TOKEN, VIEWER_TOKEN } from '@quorate/daemon/api/testing/fake-access';
+import { fakeConsoles } from '@quorate/daemon/api/testing/fake-consoles';
 import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import { fakeVms } from '@quorate/daemon/api/testing/fake-vms';
 import { servePublic } from '@quorate/daemon/api/testing/serve-public';
-import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { getVmSshOptions } from './ssh-options';
 import { type CommandOptions, runCommand } from './testing/run-command';
 
-const served = await servePublic({ fake: fakeServices({ vms: fakeVms(true) }) });
+const consoles = fakeConsoles();
+const served = await servePublic({ fake: fakeServices({ vms: fakeVms(true), consoles }) });
 afterAll(served.close);
 
 const quorate = (args: readonly string[], options: CommandOptions = {}) =>
@@ -78,7 +80,16 @@ describe('quorate port-forward', () => {
     expect((await forward.stop()).err).toContain('does not listen on port 1');
   });
 
+  it('does not connect to another VM that has taken the name', async () => {
+    const forward = await startForward(await startGuestServer((socket) => socket.end('hello')));
+    const find = vi.spyOn(consoles, 'find').mockResolvedValue({ id: 'other', name: 'web1', node: 'n1' });
+    onTestFinished(() => find.mockRestore());
+    await expect(text(forward.connect())).rejects.toThrow('ECONNRESET');
+    expect((await forward.stop()).err).toContain('another VM has its name now');
+  });
+
   it.each([
+    [['--stdio', 'web1', '22', '--vm-id', 'other'], 'another VM has its name now'],
     [['web1', '80:70000'], 'not a valid port mapping'],
     [['nobody', ':80'], 'does not exist'],
     [['web1', `${new URL(served.url).port}:80`, '--address', new URL(served.url).hostname], 'cannot listen on port'],
@@ -97,7 +108,7 @@ describe('SSH', () => {
     expect(result).toMatchObject({ status: 7, err: '' });
     const [token, args] = (await readFile(join(dir, 'ssh.log'), 'utf8')).trim().split('|');
     expect(token).toBe(OPERATOR_TOKEN);
-    expect(args).toMatch(/^-l root .* port-forward --stdio web1.default %p web1.quorate df -h$/);
+    expect(args).toMatch(/^-l root .* port-forward --stdio web1.default %p --vm-id [\da-f-]{36} web1.quorate df -h$/);
     expect(args).toMatch(/HostName=web1.quorate-\w+/);
     expect(args).not.toContain(OPERATOR_TOKEN);
   });

@@ -4,10 +4,11 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer, isIP, isIPv6, type Server, type Socket } from 'node:net';
 import type { Readable, Writable } from 'node:stream';
-import { VmConsoleSchema, type VmTunnelInput } from '@quorate/core/api/vm-console';
+import { createSameVmCheck, type VmConsole, VmConsoleSchema } from '@quorate/core/api/vm-console';
 import { NamedVmSchema } from '@quorate/core/api/vms';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { parseFullName } from '@quorate/core/resources/names';
+import { Option } from 'commander';
 import type { QuorateClient } from '../client';
 import { formatErrorJson, formatErrorText } from '../print-error';
 import type { Session } from '../session';
@@ -15,7 +16,8 @@ import { type CommandFactory, defineCommand, printResult, validateInput } from '
 import { VM_ARGUMENT } from './vm-task';
 
 type Mapping = { readonly localPort: number; readonly port: number };
-type Options = { readonly address: string; readonly stdio?: boolean; readonly domain?: string };
+type Options = { readonly address: string; readonly stdio?: boolean; readonly domain?: string; readonly vmId?: string };
+type Target = { readonly name: string; readonly vmId: string | undefined };
 type Streams = { readonly input: Readable; readonly output: Writable; readonly signal: AbortSignal };
 
 export const portForwardCommand: CommandFactory = (run) =>
@@ -28,21 +30,23 @@ export const portForwardCommand: CommandFactory = (run) =>
     .option('--address <ip>', 'local address to listen on; its clients need no Quorate account', '127.0.0.1')
     .option('--stdio', 'connect standard input and output to one port of the VM, instead of listening')
     .option('--domain <domain>', 'treat <vm> as a host name of "quorate ssh-config" with this suffix')
+    // The ProxyCommand of `quorate ssh` and `quorate inventory` passes the ID of the VM that they have resolved.
+    .addOption(new Option('--vm-id <id>').hideHelp())
     .action(
-      run(async (session, { address, stdio, domain }: Options, [host = '', ...ports]) => {
+      run(async (session, { address, stdio, domain, vmId }: Options, [host = '', ...ports]) => {
         const { name } = validateInput(
           NamedVmSchema,
           { name: domain === undefined ? host : parseHostName(host, domain) },
           'port-forward',
         );
         const mappings = ports.map(parseMapping);
-        if (!stdio) return forwardPorts(session, { name, address, mappings });
+        if (!stdio) return forwardPorts(session, { name, vmId, address, mappings });
         if (ports.length > 1 || ports[0]?.includes(':'))
           throw new AppError('INVALID_INPUT', { message: '--stdio requires exactly one port number, such as 22' });
         const streams = { input: process.stdin, output: process.stdout, signal: session.signal };
-        await runTunnel(await session.connect(), { name, port: Number(ports[0]) }, streams).finally(() =>
-          process.stdin.destroy(),
-        );
+        const client = await session.connect();
+        const ticket = await createTicketSource(client, { name, vmId })(Number(ports[0]), session.signal);
+        await runTunnel(client, ticket, streams).finally(() => process.stdin.destroy());
       }),
     );
 
@@ -64,11 +68,15 @@ const parseMapping = (text: string): Mapping => {
   });
 };
 
-const requestTicket = (client: QuorateClient, target: VmTunnelInput, signal: AbortSignal) =>
-  client.request(VmConsoleSchema, (api) => api.vms.tunnel.mutate(target, { signal }));
+/** Returns a function that requests a ticket for a port, and throws if another VM has taken the name. */
+const createTicketSource = (client: QuorateClient, { name, vmId }: Target) => {
+  const requireSameVm = createSameVmCheck(name, vmId);
+  return async (port: number, signal: AbortSignal): Promise<VmConsole> =>
+    requireSameVm(await client.request(VmConsoleSchema, (api) => api.vms.tunnel.mutate({ name, port }, { signal })));
+};
 
 /** Carries one TCP connection, and resolves when the connection has closed normally. */
-const runTunnel = async (client: QuorateClient, target: VmTunnelInput, { input, output, signal }: Streams) => {
+const runTunnel = async (client: QuorateClient, ticket: VmConsole, { input, output, signal }: Streams) => {
   const guestClosed = new AbortController();
   const onBytes = async (bytes: Buffer): Promise<void> => {
     if (bytes.length > 0) return new Promise((resolve) => output.write(bytes, () => resolve()));
@@ -76,7 +84,6 @@ const runTunnel = async (client: QuorateClient, target: VmTunnelInput, { input, 
     if (output === process.stdout) guestClosed.abort();
     else output.end();
   };
-  const ticket = await requestTicket(client, target, signal);
   try {
     await client.attachConsole(ticket, { input, onBytes, signal: AbortSignal.any([signal, guestClosed.signal]) });
   } catch (error) {
@@ -87,18 +94,19 @@ const runTunnel = async (client: QuorateClient, target: VmTunnelInput, { input, 
 /** Listens on all ports or on none. A failed connection is reported, and does not stop the command. */
 const forwardPorts = async (
   session: Session,
-  { name, address, mappings }: { readonly name: string; readonly address: string; readonly mappings: Mapping[] },
+  { name, vmId, address, mappings }: Target & { readonly address: string; readonly mappings: Mapping[] },
 ): Promise<void> => {
   if (isIP(address) === 0) throw new AppError('INVALID_INPUT', { message: '--address must be an IP address' });
   const client = await session.connect();
-  // Report a wrong name or a missing permission now, instead of at the first connection.
-  for (const { port } of mappings.slice(0, 1)) await requestTicket(client, { name, port }, session.signal);
+  const requestTicket = createTicketSource(client, { name, vmId });
+  // Bind the name to its VM now, and report a wrong name or a missing permission before the first connection.
+  for (const { port } of mappings.slice(0, 1)) await requestTicket(port, session.signal);
   const accept = async (socket: Socket, port: number): Promise<void> => {
     const failed = new AbortController();
     socket.on('error', () => failed.abort());
     const signal = AbortSignal.any([session.signal, failed.signal]);
     try {
-      await runTunnel(client, { name, port }, { input: socket, output: socket, signal });
+      await runTunnel(client, await requestTicket(port, signal), { input: socket, output: socket, signal });
       socket.destroySoon();
     } catch (error) {
       if (!signal.aborted)

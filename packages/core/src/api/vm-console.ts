@@ -36,17 +36,19 @@ export const VmConsoleSchema = z.object({
 export type VmConsole = z.infer<typeof VmConsoleSchema>;
 
 /**
- * Returns a function that checks each ticket of a console that reconnects. The function throws `NOT_FOUND` if another VM
- * has taken the name since the first ticket.
+ * Returns a function that checks each ticket of a client that connects to a VM by name. The function throws `NOT_FOUND`
+ * if another VM has taken the name.
+ *
+ * @param vmId - The ID of the intended VM. Defaults to that of the first ticket.
  */
-export const createSameVmCheck = (name: string) => {
-  let firstVmId: string | undefined;
-  return (ticket: VmConsole): VmConsole => {
-    firstVmId ??= ticket.vmId;
-    if (ticket.vmId === firstVmId) return ticket;
+export const createSameVmCheck = (name: string, vmId?: string) => {
+  let expectedVmId = vmId;
+  return <Ticket extends Pick<VmConsole, 'vmId'>>(ticket: Ticket): Ticket => {
+    expectedVmId ??= ticket.vmId;
+    if (ticket.vmId === expectedVmId) return ticket;
     throw new AppError('NOT_FOUND', {
       message: `VM ${name} was renamed, moved or deleted, and another VM has its name now`,
-      hint: 'Open the console again with the current name of the VM.',
+      hint: 'Connect again with the current name of the VM.',
     });
   };
 };

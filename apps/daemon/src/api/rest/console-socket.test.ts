@@ -8,6 +8,7 @@ import { VmConsoleSchema } from '@quorate/core/api/vm-console';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { WebSocket } from 'ws';
 import { MAX_VIEWERS_PER_VM } from '../../modules/compute/consoles/service';
+import { LOCAL_ADMINISTRATOR } from '../../platform/rpc/actor';
 import { ACCESS_TOKEN, OPERATOR_TOKEN, SCOPED_TOKEN, VIEWER_TOKEN } from '../testing/fake-access';
 import { fakeConsoles } from '../testing/fake-consoles';
 import { fakeServices } from '../testing/fake-services';
@@ -34,6 +35,7 @@ const serve = async () => {
   };
   return {
     ...served,
+    consoles,
     guests: consoles.opened,
     requestTicket,
     ticket: async (token?: string) => VmConsoleSchema.parse(await (await requestTicket('web', token)).json()).protocols,
@@ -87,6 +89,33 @@ describe('VM console socket', () => {
     expect(await getRejectionCode(path, await ticket())).toBe('FORBIDDEN');
     for (const other of [path.replace('22', '23'), path.replace('web', 'db'), PATH])
       expect(await getRejectionCode(other, protocols)).toBe('FORBIDDEN');
+  });
+
+  it.each([
+    ['console', '{}'],
+    ['tunnel', '{"port":22}'],
+  ])('does not open a %s of another VM that has taken the name since the ticket was issued', async (type, body) => {
+    const { getRejectionCode, url, consoles } = await serve();
+    const headers = { ...asAdmin, 'content-type': 'application/json' };
+    const response = await fetch(`${url}/v1/vms/web/${type}`, { method: 'POST', headers, body });
+    const { path, protocols, vmId } = VmConsoleSchema.parse(await response.json());
+    const vm = { id: vmId, name: 'web', node: 'n1' };
+    const find = vi.spyOn(consoles, 'find').mockResolvedValue({ ...vm, id: 'other' });
+    expect(await getRejectionCode(path, protocols)).toBe('NOT_FOUND');
+    const forged = protocols.map((protocol) => protocol.replace(vmId, 'other'));
+    expect(await getRejectionCode(path, forged)).toBe('FORBIDDEN');
+    find.mockResolvedValueOnce(vm);
+    expect(await getRejectionCode(path, [], asAdmin)).toBe('NOT_FOUND');
+  });
+
+  it("checks the role in the VM's current project before contacting the node", async () => {
+    const { getRejectionCode, open, ticket, services, consoles, guests } = await serve();
+    const developer = { ...LOCAL_ADMINISTRATOR, role: 'member', projectRoles: { default: 'developer' } } as const;
+    vi.spyOn(services.authenticate, 'byTicket').mockReturnValue(() => developer);
+    await open(await ticket());
+    vi.spyOn(consoles, 'find').mockResolvedValue({ id: 'web', name: 'web', node: 'n1', findProject: () => 'shop' });
+    expect(await getRejectionCode(PATH, await ticket())).toBe('FORBIDDEN');
+    expect(guests).toHaveLength(1);
   });
 
   it('reports why a console is unavailable', async () => {

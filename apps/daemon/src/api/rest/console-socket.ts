@@ -12,7 +12,12 @@ import {
   CONSOLE_PING_MS,
   CONSOLE_PROTOCOL,
 } from '@quorate/client/console-socket';
-import { type VmConsole, VmConsoleInputSchema, VmTunnelInputSchema } from '@quorate/core/api/vm-console';
+import {
+  createSameVmCheck,
+  type VmConsole,
+  VmConsoleInputSchema,
+  VmTunnelInputSchema,
+} from '@quorate/core/api/vm-console';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { parseFullName } from '@quorate/core/resources/names';
 import { systemClock } from '@quorate/kit/clock';
@@ -116,15 +121,15 @@ const authorize = async (deps: ConsoleDeps, reply: FastifyReply, type: StreamTyp
     findTicket(offered) === undefined
       ? ((await callTicketProcedure({ ctx, path: `vms.${type}`, input }, reply)) as VmConsole)
       : null;
-  const ticket = findTicket(issued?.protocols ?? offered);
-  // A ticket is bound to the VM's full name, which the procedure has resolved and returned in the path.
+  const [vmId = '', ticket = ''] = findTicket(issued?.protocols ?? offered)?.split('~') ?? [];
+  // A ticket is bound to the VM's ID and to its full name, which the procedure has resolved and returned in the path.
   const resolved = issued === null ? input : { ...input, name: issued.path.split('/')[3] };
   const { services } = ctx;
   if (services === null) throw new AppError('STARTING', { message: 'this replica is still starting' });
   const target = (type === 'tunnel' ? VmTunnelInputSchema : VmConsoleInputSchema).parse(resolved);
-  const purpose = 'port' in target ? tunnelPurpose(target) : consolePurpose(target);
+  const purpose = 'port' in target ? tunnelPurpose(target, vmId) : consolePurpose(target, vmId);
   // Verify the ticket before reading from etcd, because unauthenticated clients can reach this point.
-  const getHolder = services.authenticate.byTicket(ticket ?? '', purpose, getRequestOrigin(request));
+  const getHolder = services.authenticate.byTicket(ticket, purpose, getRequestOrigin(request));
   if (getHolder === null)
     throw new AppError('FORBIDDEN', {
       message: `the ticket is not valid for this ${type}`,
@@ -134,12 +139,16 @@ const authorize = async (deps: ConsoleDeps, reply: FastifyReply, type: StreamTyp
   const accessError = checkConsoleAccess(getHolder(), project);
   if (accessError !== null) throw accessError;
   const vm = await services.consoles.find(target.name, type, ctx.closing);
-  if (!(await services.authenticate.markTicketUsed(ticket ?? '', ctx.closing)))
+  createSameVmCheck(target.name, vmId)({ vmId: vm.id });
+  if (!(await services.authenticate.markTicketUsed(ticket, ctx.closing)))
     throw new AppError('FORBIDDEN', {
       message: `this ${type} ticket was already used`,
       hint: `Request a new ticket with POST /v1/vms/${target.name}/${type}.`,
     });
   const recheck = (): AppError | null => checkConsoleAccess(getHolder(), vm.findProject?.() ?? project);
+  // The VM may have moved to another project while this function waited for etcd.
+  const recheckError = recheck();
+  if (recheckError !== null) throw recheckError;
   return { services, vm, target, recheck };
 };
 

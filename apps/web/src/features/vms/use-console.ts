@@ -49,7 +49,7 @@ export const useConsole = (
   const api = useApi();
   const { url } = useServing();
   const [isConnected, setIsConnected] = useState(false);
-  const [requireSameVm] = useState(() => createSameVmCheck(name));
+  const [requireSameVm] = useState(() => createSameVmCheck(name, vm.metadata.id));
   const notify = useEffectEvent(onConnectionChange);
   const attachSocket = useEffectEvent(attach);
   const shouldConnect = canConnect || isConnected;

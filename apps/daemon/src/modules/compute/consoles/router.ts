@@ -19,11 +19,15 @@ declare module '../../../platform/rpc/services' {
   }
 }
 
+/** The VM's ID precedes the ticket, so that a replica can verify the ticket's purpose without reading from etcd. */
+const toProtocols = (vmId: string, ticket: string): string[] => [CONSOLE_PROTOCOL, `${vmId}~${ticket}`];
+
 /** The path template of the console WebSocket. */
 export const CONSOLE_SOCKET_PATH = '/v1/vms/{name}/console/socket';
 
 /** Returns the purpose string that limits a ticket to one console of one VM. */
-export const consolePurpose = ({ name, kind }: VmConsoleInput): string => `console ${name} ${kind}`;
+export const consolePurpose = ({ name, kind }: VmConsoleInput, vmId: string): string =>
+  `console ${name} ${kind} ${vmId}`;
 
 /** The route `vms.console`. It requires the operator role, because a console gives keyboard access to the guest. */
 export const openConsole = operatorProcedure
@@ -44,10 +48,10 @@ export const openConsole = operatorProcedure
   .mutation(async ({ ctx: { services, actor, closing }, input, signal }) => {
     // Browsers do not expose why a WebSocket was rejected, so predictable errors are reported here.
     const vm = await services.consoles.find(input.name, 'console', signal ?? closing);
-    const { ticket, expiresAt } = services.authenticate.issueTicket(actor, consolePurpose(input));
+    const { ticket, expiresAt } = services.authenticate.issueTicket(actor, consolePurpose(input, vm.id));
     return {
       path: `${CONSOLE_SOCKET_PATH.replace('{name}', input.name)}?kind=${input.kind}`,
-      protocols: [CONSOLE_PROTOCOL, ticket],
+      protocols: toProtocols(vm.id, ticket),
       expiresAt,
       vmId: vm.id,
     };
@@ -57,7 +61,7 @@ export const openConsole = operatorProcedure
 export const TUNNEL_SOCKET_PATH = '/v1/vms/{name}/tunnel/socket';
 
 /** Returns the purpose string that limits a ticket to one port of one VM. */
-export const tunnelPurpose = ({ name, port }: VmTunnelInput): string => `tunnel ${name} ${port}`;
+export const tunnelPurpose = ({ name, port }: VmTunnelInput, vmId: string): string => `tunnel ${name} ${port} ${vmId}`;
 
 /** The route `vms.tunnel`. It requires the same permission as the console. */
 export const openTunnel = operatorProcedure
@@ -76,10 +80,10 @@ export const openTunnel = operatorProcedure
   .output(VmConsoleSchema)
   .mutation(async ({ ctx: { services, actor, closing }, input, signal }) => {
     const vm = await services.consoles.find(input.name, 'tunnel', signal ?? closing);
-    const { ticket, expiresAt } = services.authenticate.issueTicket(actor, tunnelPurpose(input));
+    const { ticket, expiresAt } = services.authenticate.issueTicket(actor, tunnelPurpose(input, vm.id));
     return {
       path: `${TUNNEL_SOCKET_PATH.replace('{name}', input.name)}?port=${input.port}`,
-      protocols: [CONSOLE_PROTOCOL, ticket],
+      protocols: toProtocols(vm.id, ticket),
       expiresAt,
       vmId: vm.id,
     };
