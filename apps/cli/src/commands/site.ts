@@ -49,6 +49,7 @@ const formatStatus = ({ location, unreachableNodes, items }: SiteStatus, { termi
     `\nObject store: ${sanitizeLine(location)}\n`,
     withoutBackup === 0 ? '' : `Without a backup in the object store: ${withoutBackup} of ${items.length}\n`,
     unreachableNodes.length === 0 ? '' : `Unreachable nodes: ${unreachableNodes.join(', ')}\n`,
+    ...items.map(({ warning }) => (warning === undefined ? '' : `Warning: ${sanitizeLine(warning)}\n`)),
   ].join('');
 };
 

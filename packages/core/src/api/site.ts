@@ -14,6 +14,7 @@ const SiteItemSchema = z.object({
     .enum(['available', 'missing', 'deleted'])
     .describe('`missing`: no reachable host has the data. `deleted`: the VM was deleted, and only its backups exist.'),
   backedUpAt: z.string().nullable().describe('Time of the backup in the object store, or null if there is none.'),
+  warning: z.string().optional().describe('Why a later backup of the VM is not used, and what to do.'),
 });
 export type SiteItem = z.infer<typeof SiteItemSchema>;
 

@@ -131,7 +131,7 @@ export const SiteRecoveryPanel = () => {
 
 const hasProblem = ({ state, backedUpAt }: SiteItem): boolean => state === 'missing' || backedUpAt === null;
 
-const ItemRow = ({ kind, name, state, backedUpAt }: SiteItem) => (
+const ItemRow = ({ kind, name, state, backedUpAt, warning }: SiteItem) => (
   <tr>
     <RowHead>
       {name}
@@ -142,6 +142,7 @@ const ItemRow = ({ kind, name, state, backedUpAt }: SiteItem) => (
     </Cell>
     <Cell>
       {backedUpAt === null ? <StatusLabel tone="warning">none</StatusLabel> : <RelativeTime at={backedUpAt} />}
+      {warning && <span className="block whitespace-normal text-xs text-soft">{warning}</span>}
     </Cell>
   </tr>
 );

@@ -21,6 +21,7 @@ import type { SiteDeps } from '../site/deps';
 import { readVmInventory } from '../site/inventory';
 import { createRestoreInPlaceOperations } from '../vms/restore/restore-in-place';
 import type { VmsDeps } from '../vms/state/deps';
+import { startReplica } from '../vms/testing/fake-nodes';
 import { createVmBackups } from './api';
 import { runBackupJob } from './backup-jobs';
 import type { BackupsDeps } from './deps';
@@ -180,12 +181,43 @@ describe('the backup that a site restore chooses', () => {
     return (await readVmInventory(siteDeps as unknown as SiteDeps, signal)).vms;
   };
 
-  it('can be from before a rename and a move', async () => {
+  it('can be from before a rename', async () => {
     const original = await createVm('web');
     const { id } = await backUp(original, 1);
-    await relocate(original, 'api', 'shop');
+    await relocate(original, 'api');
     await restoreCluster();
-    expect(await readVms()).toMatchObject([{ name: 'api.shop', state: 'missing', backup: { name: id } }]);
+    expect(await readVms()).toMatchObject([{ name: 'api', state: 'missing', backup: { name: id } }]);
+  });
+
+  it('is not from a project that the VM has left', async () => {
+    const original = await createVm('web');
+    const old = await backUp(original, 1);
+    const moved = await relocate(original, 'api', 'shop');
+    await restoreCluster();
+    const warning = expect.stringContaining(`"quorate vm backup restore ${old.id} --name NAME --project default"`);
+    expect(await readVms()).toMatchObject([{ name: 'api.shop', state: 'missing', backup: null, warning }]);
+    const { id } = await backUp(moved, 2);
+    const [vm] = await readVms();
+    expect([vm?.backup?.name, vm?.warning]).toEqual([id, undefined]);
+  });
+
+  it('is rejected if the VM has moved since the choice', async () => {
+    const original = await createVm('web');
+    const { id } = await backUp(original, 1);
+    const { name } = await relocate(original, 'web', 'shop');
+    const { lostVms } = startReplica(server.client, { nodes: [], backups: createRestoreOperations(deps) });
+    await lostVms.markLost((await deps.vms.get(name, signal))?.value ?? expect.unreachable(), signal);
+    const request = { name, backup: id, lostNodes: ['n1'], start: true, scan: true, includeDeleted: false };
+    await expect(lostVms.recover(request, { actor: { name: 'ada' }, signal })).rejects.toThrow('replaced or moved');
+  });
+
+  it('is not from a project from which the VM has returned', async () => {
+    const original = await createVm('web');
+    const { id } = await backUp(original, 1);
+    await backUp({ id: original.id, name: 'web.shop', project: 'shop' }, 2);
+    await restoreCluster();
+    const warning = expect.stringContaining('belongs to project shop');
+    expect(await readVms()).toMatchObject([{ name: 'web', backup: { name: id }, warning }]);
   });
 
   it('is not from a project to which the VM was moved after the cluster backup', async () => {
@@ -193,7 +225,8 @@ describe('the backup that a site restore chooses', () => {
     const { id } = await backUp(original, 1);
     await restoreCluster();
     await backUp({ id: original.id, name: 'web.shop', project: 'shop' }, 2);
-    expect(await readVms()).toMatchObject([{ name: 'web', backup: { name: id }, movedTo: 'shop' }]);
+    const warning = expect.stringContaining('belongs to project shop');
+    expect(await readVms()).toMatchObject([{ name: 'web', backup: { name: id }, warning }]);
   });
 
   it('has the last name and project of a VM that is newer than the cluster backup', async () => {

@@ -11,11 +11,9 @@ import type { SiteDeps } from './deps';
 
 type Backup = Awaited<ReturnType<VmBackupIndex['list']>>[number];
 /** `record` is null for a VM of which only backups exist. `backup` is the backup to restore. */
-export type SiteVm = Pick<SiteItem, 'name' | 'state'> & {
+export type SiteVm = Pick<SiteItem, 'name' | 'state' | 'warning'> & {
   readonly record: VmRecord | null;
   readonly backup: Backup | null;
-  /** The project to which the VM was moved after the cluster backup, if its backups show such a move. */
-  readonly movedTo?: string | undefined;
 };
 
 const NODE_TIMEOUT_MS = 5_000;
@@ -40,10 +38,12 @@ export const readVmInventory = async (deps: SiteDeps, signal: AbortSignal) => {
     const isNew = task?.isDone === false && task.generation === deps.generation && hasTaskTrait(task.kind, 'createsVm');
     const state = isNew || presentIds.has(spec.id) ? 'available' : 'missing';
     const backups = backupsByVm.get(spec.id) ?? [];
-    // A VM gets the data that it took along from an earlier project, but never the data of a later project.
-    const isFromLaterProject = (backup: Backup) => backup.project !== spec.project && wasUnknown(backup);
-    const backup = chooseBackup(backups.filter((candidate) => !isFromLaterProject(candidate)));
-    return { name: spec.name, state, record, backup, movedTo: backups.find(isFromLaterProject)?.project };
+    const backup = chooseBackup(backups.filter(({ project }) => project === spec.project));
+    const skipped = backups.find(
+      ({ project, takenAtMs }) => project !== spec.project && (backup === null || takenAtMs > backup.takenAtMs),
+    );
+    const vm = { name: spec.name, state, record, backup } as const;
+    return skipped === undefined ? vm : { ...vm, warning: describeSkippedBackup(vm, skipped) };
   });
   for (const id of [...presentIds, ...records.map(({ spec }) => spec.id)]) backupsByVm.delete(id);
   const unrecorded = [...backupsByVm.values()].flatMap((backups): SiteVm[] => {
@@ -76,7 +76,7 @@ export const readSiteStatus = (deps: SiteDeps, signal: AbortSignal): Promise<Sit
       }),
     );
     const vmItems = vms.map(
-      ({ name, state, backup }): SiteItem => ({ kind: 'vm', name, state, backedUpAt: toTime(backup?.takenAtMs) }),
+      ({ record: _, backup, ...vm }): SiteItem => ({ kind: 'vm', ...vm, backedUpAt: toTime(backup?.takenAtMs) }),
     );
     const items = [...(await Promise.all(contentItems)), ...vmItems];
     return { location: bucket.settings.current.place, unreachableNodes, items };
@@ -90,6 +90,14 @@ const readOffSiteBackups = async ({ resources }: SiteDeps, signal: AbortSignal):
   const byVm = new Map<string, Backup[]>();
   for (const backup of backups) byVm.set(backup.vmId, [...(byVm.get(backup.vmId) ?? []), backup]);
   return byVm;
+};
+
+const describeSkippedBackup = ({ name, state }: SiteVm, { name: id, project }: Backup): string => {
+  const remedy =
+    state === 'available'
+      ? 'Back up the VM again.'
+      : `To restore it as a copy in that project, run "quorate vm backup restore ${id} --name NAME --project ${project}".`;
+  return `VM ${name} was moved between projects. A site restore does not use its backup ${id}, which belongs to project ${project}. ${remedy}`;
 };
 
 const chooseBackup = (backups: readonly Backup[]): Backup | null =>

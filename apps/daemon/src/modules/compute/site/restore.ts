@@ -148,10 +148,7 @@ const restoreVm = async (deps: SiteDeps, { options, run, report }: Restore, vm: 
     await waitForJob(deps, task.jobId, run.signal);
     return report.warn(`VM ${name} was not started, because the cluster backup does not contain this VM.`);
   }
-  if (vm.movedTo !== undefined)
-    report.warn(
-      `VM ${name} was moved after the cluster backup. Its backups in project ${vm.movedTo} are not used, but you can restore them as copies.`,
-    );
+  if (vm.warning !== undefined) report.warn(vm.warning);
   const { jobId, changes } = await deps.vms.recover({ ...options, name, backup: backup?.name ?? null }, context);
   await waitForJob(deps, jobId, run.signal);
   for (const change of changes) report.warn(change);

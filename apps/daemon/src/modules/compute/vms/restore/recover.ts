@@ -134,10 +134,13 @@ const findSurvivingVolumes = async ({ links }: VmsDeps, spec: VmSpec, { request,
 const planFromBackup = async (deps: VmsDeps, current: VmSpec, planning: Planning) => {
   const { request, cluster, signal } = planning;
   const { backup, name } = request;
-  if (backup === null) throw new AppError('NOT_FOUND', { message: 'the object store has no backup of the VM' });
+  if (backup === null)
+    throw new AppError('NOT_FOUND', {
+      message: `the object store has no backup of the VM in project ${current.project}`,
+    });
   const template = await deps.backups.getVmTemplate(backup, signal);
-  if (template.id !== current.id)
-    throw new AppError('VM_BUSY', { message: 'another VM has taken its name during the site restore' });
+  if (template.id !== current.id || template.project !== current.project)
+    throw new AppError('VM_BUSY', { message: 'the VM was replaced or moved during the site restore' });
   // A repeated recovery from the same backup gets the same names, and keeps the volumes that are already complete.
   const suffix = `g${deps.generation}-${backup.slice(-6)}`;
   const restored = planRestoredSpec(current, template, suffix);

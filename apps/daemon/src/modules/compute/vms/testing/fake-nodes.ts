@@ -20,6 +20,7 @@ import { systemClock } from '@quorate/kit/clock';
 import { createExternalGate } from '@quorate/kit/external-gate';
 import { createEventId } from '@quorate/kit/ids';
 import { silentLogger } from '@quorate/kit/logger';
+import { clusterKeyFromBytes } from '@quorate/pki/secret-cipher';
 import { onTestFinished } from 'vitest';
 import { createEventsStore } from '../../../../platform/events/store';
 import { createResources } from '../../../../platform/resources/resource-store';
@@ -29,6 +30,8 @@ import { createJobsService } from '../../../jobs/queue/jobs-service';
 import { createProjectsService } from '../../projects/service';
 import { startVmsService } from '../service';
 import type { VmsContext, VmsServiceDeps } from '../state/deps';
+
+export const FAKE_CLUSTER_KEY = clusterKeyFromBytes(Buffer.alloc(32, 1));
 
 export const SHARED_POOL = { name: 'nas', type: 'dir', path: '/srv/nas' } as const;
 /** The lease TTL. It is longer than any test, so a lease ends only when the test revokes it. */
@@ -111,7 +114,7 @@ export const startReplica = (etcd: EtcdClient, { nodes, ...options }: ReplicaOpt
     events: { toPut, record: () => undefined },
     failpoint: () => undefined,
     logger: silentLogger,
-    clusterKey: () => null,
+    clusterKey: () => FAKE_CLUSTER_KEY,
     untilServing: async () => undefined,
   };
 
@@ -157,6 +160,7 @@ export const startReplica = (etcd: EtcdClient, { nodes, ...options }: ReplicaOpt
   };
   return {
     vms: service.vms,
+    lostVms: service.lostVms,
     jobs,
     projects: createProjectsService(context as unknown as VmsContext),
     drain: service.drain,
