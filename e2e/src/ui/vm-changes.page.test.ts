@@ -152,7 +152,8 @@ test.describe('changing VMs in the dashboard', () => {
     await vmsPage.confirm('delete', 'Delete 2 VMs');
     await vmsPage.press('Done');
     expect(calls).toHaveLength(2);
-    for (const name of ['logs', 'old']) expect(calls).toContainEqual(['delete', { name, confirm: name }]);
+    for (const name of ['logs', 'old'])
+      expect(calls).toContainEqual(['delete', { name, confirm: name, expectedId: expect.any(String) }]);
     await expect(row(page, 'logs').or(row(page, 'old'))).toHaveCount(0);
     await expect(row(page, 'db1')).toBeVisible();
   });

@@ -96,7 +96,9 @@ test.describe("a VM's hardware in the dashboard", { tag: '@extended' }, () => {
     expect(await submit(page, 'Attach')).toEqual([['attachDisk', { name: 'db1', disk: 1 }]]);
     await selectAction(page, 'disk 1', 'Delete…');
     await dialog(page).getByRole('textbox').fill('db1');
-    expect(await submit(page, 'Delete disk')).toEqual([['deleteDisk', { name: 'db1', disk: 1, confirm: 'db1' }]]);
+    expect(await submit(page, 'Delete disk')).toEqual([
+      ['deleteDisk', { name: 'db1', disk: 1, confirm: 'db1', expectedId: expect.any(String) }],
+    ]);
   });
 
   test('inserts a CD into the second drive, and starts a VM from an ISO image', async ({ page }) => {

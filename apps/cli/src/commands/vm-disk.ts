@@ -157,13 +157,15 @@ const deleteCommand: CommandFactory = (run) =>
       run(async (session, { wait, yes }: TaskOptions & { readonly yes?: boolean }, [name = '', slot = '']) => {
         const disk = parseWholeNumber('disk', slot);
         const input = validateInput(DeleteVmDiskInputSchema, { name, disk, confirm: name }, 'vm disk delete');
-        if (!yes)
+        if (!yes) {
+          input.expectedId = (await getResource(session, vmKind, name)).metadata.id;
           await confirm(session, {
             expected: name,
             operation: `deleting disk ${disk} of VM ${name}`,
             action: `destroy all data on disk ${disk} of this VM`,
             pastParticiple: 'deleted',
           });
+        }
         await runTask(session, {
           wait,
           request: (api, callOptions) => api.vms.deleteDisk.mutate(input, callOptions),

@@ -55,13 +55,15 @@ const revertCommand: CommandFactory = (run) =>
       run(async (session, { wait, yes }: ConfirmOptions, [name = '', snapshot = '']) => {
         const input = validateInput(VmSnapshotInputSchema, { name, snapshot }, 'vm snapshot revert');
         const action = `revert VM ${name} and discard all changes since this snapshot`;
-        if (!yes)
+        if (!yes) {
+          input.expectedId = (await getResource(session, vmKind, name)).metadata.id;
           await confirm(session, {
             expected: snapshot,
             operation: `reverting VM ${name}`,
             action,
             pastParticiple: 'changed',
           });
+        }
         await runTask(session, {
           wait,
           request: (api, callOptions) => api.vms.revert.mutate(input, callOptions),
@@ -77,13 +79,15 @@ const deleteCommand: CommandFactory = (run) =>
     .action(
       run(async (session, { wait, yes }: ConfirmOptions, [name = '', snapshot = '']) => {
         const input = validateInput(VmSnapshotInputSchema, { name, snapshot }, 'vm snapshot delete');
-        if (!yes)
+        if (!yes) {
+          input.expectedId = (await getResource(session, vmKind, name)).metadata.id;
           await confirm(session, {
             expected: snapshot,
             operation: `deleting snapshot ${snapshot}`,
             action: `delete this snapshot of VM ${name}`,
             pastParticiple: 'deleted',
           });
+        }
         const formatSuccess = () => `Deleted snapshot ${snapshot} of VM ${name}.`;
         await runTask(session, {
           wait,

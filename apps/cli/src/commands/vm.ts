@@ -199,7 +199,8 @@ const deleteCommand: CommandFactory = (run) =>
             });
           await runTask(session, {
             wait,
-            request: (api, callOptions) => api.vms.delete.mutate({ name, confirm: name }, callOptions),
+            request: (api, callOptions) =>
+              api.vms.delete.mutate({ name, confirm: name, expectedId: metadata.id }, callOptions),
             formatSuccess: () => `Deleted VM ${name}.`,
           });
         },

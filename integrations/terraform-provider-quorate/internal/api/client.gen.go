@@ -1028,6 +1028,7 @@ type VmsCreateParams struct {
 type VmsDeleteParams struct {
 	ResourceVersion *string `form:"resourceVersion,omitempty" json:"resourceVersion,omitempty"`
 	Confirm         *string `form:"confirm,omitempty" json:"confirm,omitempty"`
+	ExpectedId      *string `form:"expectedId,omitempty" json:"expectedId,omitempty"`
 	IdempotencyKey  *string `json:"Idempotency-Key,omitempty"`
 	QuorateProject  *string `json:"Quorate-Project,omitempty"`
 }
@@ -4032,6 +4033,18 @@ func NewVmsDeleteRequest(server string, name string, params *VmsDeleteParams) (*
 		if params.Confirm != nil {
 
 			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "confirm", *params.Confirm, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "string", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
+
+		if params.ExpectedId != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "expectedId", *params.ExpectedId, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "string", Format: ""}); err != nil {
 				return nil, err
 			} else {
 				for _, qp := range strings.Split(queryFrag, "&") {

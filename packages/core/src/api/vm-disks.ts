@@ -1,6 +1,13 @@
 /** API schemas for the disks of a VM. A disk is identified by its slot, which never changes. */
 import { z } from 'zod';
-import { ComputeNameSchema, DiskBusSchema, DiskLimitsSchema, FullNameSchema, MAX_DISKS } from '../compute/vm';
+import {
+  ComputeNameSchema,
+  DiskBusSchema,
+  DiskLimitsSchema,
+  FullNameSchema,
+  MAX_DISKS,
+  VmIdSchema,
+} from '../compute/vm';
 
 const MIB = 2 ** 20;
 
@@ -75,7 +82,12 @@ export const EditVmDiskInputSchema = VmDiskInputSchema.extend({
 });
 export type EditVmDiskInput = z.output<typeof EditVmDiskInputSchema>;
 
+/** A precondition for requests that destroy data, because another VM can take the name while a user confirms. */
+export const ExpectedVmIdSchema = VmIdSchema.optional().describe(
+  'The ID of the intended VM. The request fails if another VM has the name.',
+);
 export const DeleteVmDiskInputSchema = VmDiskInputSchema.extend({
   confirm: z.string().max(64).optional().describe("The VM name, as confirmation. The disk's data is destroyed."),
+  expectedId: ExpectedVmIdSchema,
 });
 export type DeleteVmDiskInput = z.output<typeof DeleteVmDiskInputSchema>;

@@ -21,7 +21,7 @@ import { VM_SETTING_FIELDS } from '../compute/vm-settings';
 import { DurationSchema } from '../text/duration';
 import { JobErrorSchema, JobIdSchema } from './jobs';
 import { defineKind, ListResourcesInputSchema, type ResourceOf, WatchResourcesInputSchema } from './resources';
-import { DiskBytesSchema, VmDiskInfoSchema } from './vm-disks';
+import { DiskBytesSchema, ExpectedVmIdSchema, VmDiskInfoSchema } from './vm-disks';
 import { NicRequestSchema, VmRequestSpecSchema, VmResponseSpecSchema } from './vm-spec';
 import { WarningsSchema } from './warnings';
 
@@ -256,7 +256,10 @@ export const ResizeVmInputSchema = NamedVmSchema.extend({
   sizeBytes: DiskBytesSchema,
 });
 export type ResizeVmInput = z.output<typeof ResizeVmInputSchema>;
-export const VmSnapshotInputSchema = NamedVmSchema.extend({ snapshot: ComputeNameSchema });
+export const VmSnapshotInputSchema = NamedVmSchema.extend({
+  snapshot: ComputeNameSchema,
+  expectedId: ExpectedVmIdSchema,
+});
 export type VmSnapshotInput = z.output<typeof VmSnapshotInputSchema>;
 export const CloneVmInputSchema = NamedVmSchema.extend({
   as: FullNameSchema.describe('Name of the new VM.'),
@@ -280,6 +283,7 @@ export const DeleteVmInputSchema = vmKind.deleteSchema.extend({
     .max(64)
     .optional()
     .describe("The VM name, as confirmation. The VM's disks and snapshots are also deleted."),
+  expectedId: ExpectedVmIdSchema,
 });
 export type DeleteVmInput = z.output<typeof DeleteVmInputSchema>;
 

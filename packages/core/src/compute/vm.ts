@@ -205,6 +205,10 @@ export const VmSpecSchema = z.object({
   id: VmIdSchema,
   name: FullNameSchema,
   project: ProjectNameSchema,
+  /** The cluster's signature of the last move to another project. Absent if the VM has never been moved. */
+  lastMove: z
+    .object({ fence: z.string().regex(/^\d{1,20}$/), signature: z.string().regex(/^[0-9a-f]{64}$/) })
+    .optional(),
   cpus: z.number().int().positive(),
   memoryBytes: z.number().int().positive(),
   disks: z.array(VmDiskSchema).max(MAX_DISKS),

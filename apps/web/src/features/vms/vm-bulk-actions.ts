@@ -67,8 +67,8 @@ export const listVmBulkActions = (
         'Each selected VM is powered off and permanently deleted, together with its disks and snapshots. Its backups are kept.',
       word: 'delete',
       appliesTo: (vm) => isSelected(vm) && allows('delete')(vm),
-      run: ({ metadata: { fullName: name } }, idempotency) =>
-        api.vms.delete.mutate({ name, confirm: name }, idempotency),
+      run: ({ metadata: { fullName: name, id } }, idempotency) =>
+        api.vms.delete.mutate({ name, confirm: name, expectedId: id }, idempotency),
     },
   ];
 };

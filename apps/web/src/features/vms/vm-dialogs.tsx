@@ -226,8 +226,9 @@ export const DeleteDialog = ({ vm, onClose }: Props) => {
   const api = useApi();
   const name = vm.metadata.fullName;
   const { disks, snapshots } = vm.status;
+  const [expectedId] = useState(vm.metadata.id);
   const remove = useComputeMutation({
-    run: (_input: undefined, idempotency) => api.vms.delete.mutate({ name, confirm: name }, idempotency),
+    run: (_input: undefined, idempotency) => api.vms.delete.mutate({ name, confirm: name, expectedId }, idempotency),
     onSuccess: () => {
       onClose();
       if (new URLSearchParams(location.search).has('name')) navigate('/vms');

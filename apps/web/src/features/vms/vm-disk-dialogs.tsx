@@ -6,6 +6,7 @@ import { AddVmDiskInputSchema, EditVmDiskInputSchema } from '@quorate/core/api/v
 import { StartVmInputSchema, UpdateVmInputSchema, type Vm } from '@quorate/core/api/vms';
 import type { ListedDisk } from '@quorate/core/descriptions/vm-disks';
 import { Disc3, Play, Plus, Save, Trash2, Unplug } from 'lucide-react';
+import { useState } from 'react';
 import type { z } from 'zod';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FormSelect, FormText } from '../../components/form/fields';
@@ -148,9 +149,10 @@ export const DiskAttachmentDialog = ({ vm, disk: { slot, isAttached, bus }, onCl
 export const DeleteDiskDialog = ({ vm, disk: { slot, sizeBytes }, onClose }: DiskProps) => {
   const name = vm.metadata.fullName;
   const api = useApi();
+  const [expectedId] = useState(vm.metadata.id);
   const remove = useComputeMutation({
     run: (_input: undefined, idempotency) =>
-      api.vms.deleteDisk.mutate({ name, disk: slot, confirm: name }, idempotency),
+      api.vms.deleteDisk.mutate({ name, disk: slot, confirm: name, expectedId }, idempotency),
     onSuccess: onClose,
   });
   return (

@@ -152,21 +152,24 @@ export const SnapshotsPanel = ({ vm }: { readonly vm: Vm }) => {
       {openDialog === 'create' ? (
         <SnapshotDialog vm={vm} onClose={onClose} />
       ) : (
-        openDialog && <SnapshotActionDialog name={vm.metadata.fullName} {...openDialog} onClose={onClose} />
+        openDialog && <SnapshotActionDialog vm={vm} {...openDialog} onClose={onClose} />
       )}
     </Panel>
   );
 };
 
 const SnapshotActionDialog = ({
-  name,
+  vm,
   action,
   snapshot,
   onClose,
-}: SnapshotAction & { readonly name: string; readonly onClose: () => void }) => {
+}: SnapshotAction & { readonly vm: Vm; readonly onClose: () => void }) => {
   const api = useApi();
+  const name = vm.metadata.fullName;
+  const [expectedId] = useState(vm.metadata.id);
   const mutation = useComputeMutation({
-    run: (_input: undefined, idempotency) => api.vms[action].mutate({ name, snapshot: snapshot.name }, idempotency),
+    run: (_input: undefined, idempotency) =>
+      api.vms[action].mutate({ name, snapshot: snapshot.name, expectedId }, idempotency),
     onSuccess: onClose,
   });
   const isRevert = action === 'revert';

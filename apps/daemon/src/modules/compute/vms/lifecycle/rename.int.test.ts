@@ -12,12 +12,14 @@ import { createResources } from '../../../../platform/resources/resource-store';
 import { createProjectsStore } from '../../definitions/project';
 import { createVmsStore, type VmRecord } from '../../definitions/vm';
 import { createClaimsStore } from '../leases/claims-store';
-import { type FakeNode, fakeNode, SHARED_POOL, startReplica } from '../testing/fake-nodes';
+import { signMove, wasMovedAfter } from '../state/move-signature';
+import { FAKE_CLUSTER_KEY, type FakeNode, fakeNode, SHARED_POOL, startReplica } from '../testing/fake-nodes';
 
 const { signal } = new AbortController();
 const POLL_OPTIONS = { timeout: 45_000, interval: 20 };
 const TO_API = { name: 'web', newName: 'api' };
 const TO_SHOP = { name: 'web', toProject: 'shop' };
+const KEY_DEPS = { clusterKey: () => FAKE_CLUSTER_KEY };
 type Replica = ReturnType<typeof startReplica>;
 
 let server: TestEtcd;
@@ -65,6 +67,18 @@ const recordShop = (limits: object = {}) => {
 };
 
 describe('a rename', () => {
+  it('does not redirect a confirmed deletion to the VM that takes the name', async () => {
+    const intended = await recordVm('stopped', { name: 'api' });
+    const other = await recordVm('stopped');
+    const { vms } = start();
+    const input = { name: 'web', confirm: 'web' };
+    await expect(vms.delete({ ...input, expectedId: intended.id }, request())).rejects.toThrow(
+      'another VM has its name',
+    );
+    expect((await listRecords()).map(({ task }) => task)).toEqual([null, null]);
+    expect(await vms.delete({ ...input, expectedId: other.id }, request())).toMatchObject({ name: 'web' });
+  });
+
   it('keeps the status while the node is offline, and takes effect once', async () => {
     const { id } = await recordVm('running', {}, { metadata: { createdBySet: 'site', labels: { app: 'web' } } });
     const replica = start();
@@ -175,6 +189,9 @@ describe('a move', () => {
     const input = { ...TO_SHOP, newName: 'front' };
     const notes = (await vms.planMove(input, signal)).notes.join('\n');
     expect(notes).toMatch(/no longer kept apart from VM db\.\nISO image installer is ejected/);
+    const readRevision = async (name: string) =>
+      (await createVmsStore(resources()).get(name, signal))?.modRevision ?? 0n;
+    const revisionBefore = await readRevision('web');
     const change = await vms.move(input, request('once'));
     expect(await vms.move(input, request('once'))).toEqual(change);
     await expectApplied(replica, change);
@@ -187,6 +204,9 @@ describe('a move', () => {
       undefined,
     ]);
     expect(n1.vms.get(id)?.spec).toMatchObject({ name: 'front.shop', project: 'shop' });
+    const onNode = n1.vms.get(id)?.spec ?? buildSpec();
+    expect(wasMovedAfter(KEY_DEPS, onNode, revisionBefore)).toBe(true);
+    expect(wasMovedAfter(KEY_DEPS, onNode, await readRevision('front.shop'))).toBe(false);
     const details = Object.fromEntries((await readEvents()).map(({ project, detail }) => [project, detail]));
     expect(details).toEqual({
       default: 'VM web was moved to another project by ada',
@@ -207,6 +227,8 @@ describe('a restored record', () => {
     expect(await listNames()).toHaveLength(Object.keys(expected).length);
     expect([...n1.vms.values()].map(({ state }) => state)).toEqual(Object.keys(expected).map(() => 'running'));
   };
+  const moveToShop = (spec: VmSpec, fence: bigint) =>
+    signMove(KEY_DEPS, { ...spec, name: `${spec.name}.shop`, project: 'shop' }, fence);
   const setOnNode = (spec: VmSpec, fence: string) => n1.vms.set(spec.id, { spec, fence, state: 'running' });
 
   it('follows a later rename, next to a VM that was created later', async () => {
@@ -228,8 +250,20 @@ describe('a restored record', () => {
   it('follows a later move, even if the name is taken in that project', async () => {
     const web = await recordVm('running');
     const other = await recordVm('running', { name: 'web.shop', project: 'shop' });
-    setOnNode({ ...web, name: 'web.shop', project: 'shop' }, NEWER);
+    setOnNode(moveToShop(web, BigInt(NEWER)), NEWER);
     await restore({ [`web-${web.id.slice(0, 8)}.shop`]: web.id, 'web.shop': other.id });
+  });
+
+  it('keeps its project unless the cluster has signed a later move of that VM to that project', async () => {
+    const unsigned = await recordVm('running', { name: 'unsigned' });
+    const earlier = await recordVm('running', { name: 'earlier' });
+    const borrowed = await recordVm('running', { name: 'borrowed' });
+    const redirected = await recordVm('running', { name: 'redirected' });
+    setOnNode({ ...unsigned, name: 'unsigned.shop', project: 'shop' }, NEWER);
+    setOnNode(moveToShop(earlier, 1n), NEWER);
+    setOnNode({ ...moveToShop({ ...borrowed, id: unsigned.id }, BigInt(NEWER)), id: borrowed.id }, NEWER);
+    setOnNode({ ...moveToShop(redirected, BigInt(NEWER)), name: 'redirected.blog', project: 'blog' }, NEWER);
+    await restore({ unsigned: unsigned.id, earlier: earlier.id, borrowed: borrowed.id, redirected: redirected.id });
   });
 
   it('keeps a name and a project that the node has not received', async () => {

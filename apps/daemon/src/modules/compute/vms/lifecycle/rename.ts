@@ -16,6 +16,7 @@ import { getOpenChange } from '../state/change-state';
 import { confirmRecord, isConfirmed, withLastFence } from '../state/confirm-restored-records';
 import type { VmsDeps } from '../state/deps';
 import { toAuditedVm } from '../state/describe';
+import { signMove } from '../state/move-signature';
 import { requireNotLost } from '../state/operation';
 import { findVm, getRequestId, type RequestContext, requireNoActiveJob, throwVmNotFound } from '../state/tasks';
 import type { ChangeHooks } from './changes';
@@ -99,7 +100,9 @@ const requireMove = async (
     ...toVmSubject(spec),
     detail: `VM ${spec.name} was moved ${direction} another project by ${actor.name}`,
   });
-  return { record, guard, events: [toEvent(request.vm.value.spec, 'to'), toEvent(record.spec, 'here from')] };
+  const spec = signMove(deps, record.spec, request.vm.modRevision + 1n + (await deps.fencing.raiseAbove(0n)));
+  const events = [toEvent(request.vm.value.spec, 'to'), toEvent(spec, 'here from')];
+  return { record: { ...record, spec }, guard, events };
 };
 
 /** Writes the record under its new name, with a change that sends the new spec to the node. */

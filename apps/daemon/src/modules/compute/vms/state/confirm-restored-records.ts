@@ -17,6 +17,7 @@ import type { StoredVm, VmRecord } from '../../definitions/vm';
 import { failRestoredChange } from './change-state';
 import type { VmsDeps } from './deps';
 import { LOCATE_TIMEOUT_MS } from './locator';
+import { wasMovedAfter } from './move-signature';
 
 /** Returns the desired state that matches a VM's actual status. */
 export const toDesiredState = ({ state }: VmStatus): VmRecord['desired'] => (hasProcess(state) ? 'running' : 'stopped');
@@ -74,16 +75,18 @@ export const getFallbackName = ({ id, name, project }: VmSpec): string =>
 /**
  * Returns the spec for a restored record. It follows a rename or a move that is newer than the record, because a moved
  * VM may hold data that the members of its old project must not get. An older copy has missed the rename or the move.
+ * A move also needs the cluster's signature.
  */
 const mergeSpecs = async (
-  { store }: VmsDeps,
-  { recorded, reported, isNewer }: { readonly recorded: VmSpec; readonly reported: VmSpec; readonly isNewer: boolean },
+  deps: VmsDeps,
+  { recorded, reported, fence, lastFence }: { recorded: VmSpec; reported: VmSpec; fence: bigint; lastFence: bigint },
   signal: AbortSignal,
 ): Promise<VmSpec> => {
   const { createdAt, createdBy } = recorded;
   const isMoved = reported.project !== recorded.project;
+  const isNewer = isMoved ? wasMovedAfter(deps, reported, lastFence) : fence > lastFence;
   if (isNewer && reported.name !== recorded.name && isFullNameIn(reported.name, reported.project)) {
-    const cache = await store.read(signal);
+    const cache = await deps.store.read(signal);
     const name = [reported.name, ...(isMoved ? [getFallbackName(reported)] : [])].find(
       (candidate) => cache.get(candidate) === undefined && !cache.unreadable().includes(candidate),
     );
@@ -146,7 +149,7 @@ export const confirmRecord = async (
     node: newest.node,
     spec: await mergeSpecs(
       deps,
-      { recorded: record.spec, reported: newest.spec, isNewer: BigInt(newest.fence) > lastFence },
+      { recorded: record.spec, reported: newest.spec, fence: BigInt(newest.fence), lastFence },
       signal,
     ),
     desired: isStoppedHaVm ? record.desired : toDesiredState(newest.status),

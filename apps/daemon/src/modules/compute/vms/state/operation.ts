@@ -27,6 +27,7 @@ export type Named = {
   readonly name: string;
   readonly metadata?: UpdateMetadata | undefined;
   readonly resourceVersion?: string | undefined;
+  readonly expectedId?: string | undefined;
 };
 /** The task that an operation records. If `record` is absent, the task is added to the current record. */
 export type Plan = Omit<TaskPlan, 'records'> & { readonly record?: VmRecord };
@@ -36,7 +37,8 @@ export type Plan = Omit<TaskPlan, 'records'> & { readonly record?: VmRecord };
  * the request does not wait for a pending start, stop or edit. The caller must first rule out a retry of an applied
  * request, because that request has changed the VM's version.
  *
- * @throws AppError `CONFLICT` for an outdated version, `INVALID_INPUT` for another name in `metadata`, or `VM_BUSY`.
+ * @throws AppError `NOT_FOUND` for another ID than `expectedId`, `CONFLICT` for an outdated version, `INVALID_INPUT`
+ *   for another name in `metadata`, or `VM_BUSY`.
  */
 export const requireAvailable = async (
   deps: VmsDeps,
@@ -44,6 +46,11 @@ export const requireAvailable = async (
   signal: AbortSignal,
 ): Promise<void> => {
   const record = vm.value;
+  if (input.expectedId !== undefined && input.expectedId !== record.spec.id)
+    throw new AppError('NOT_FOUND', {
+      message: `VM ${vm.name} was renamed, moved or deleted, and another VM has its name now`,
+      hint: 'Nothing was changed. Find the intended VM with "quorate vm list".',
+    });
   requireUnchanged(vmKind, vm, input.metadata ?? { resourceVersion: input.resourceVersion });
   requireSameIdentity(vm, input.metadata);
   const isForced = 'force' in input && input.force === true;
