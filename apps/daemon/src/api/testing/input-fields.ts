@@ -15,6 +15,8 @@ export const REFERENCE_FIELDS = ['bootIso', 'file', 'image', 'iso', 'network', '
 const NEUTRAL_FIELDS = [
   // Free text, versions and positions.
   ...['confirm', 'cursor', 'description', 'lastEventId', 'resourceVersion', 'search', 'sha256', 'sha512', 'wait'],
+  // The ID is only compared with that of the named VM.
+  'expectedId',
   ...['schedule.cron', 'schedule.zone', 'labels.*'],
   // Sizes.
   ...['memory', 'diskSize', 'size', 'bytesPerSecond'],
