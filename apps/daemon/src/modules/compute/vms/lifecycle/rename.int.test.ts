@@ -71,6 +71,7 @@ describe('a rename', () => {
     const intended = await recordVm('stopped', { name: 'api' });
     const other = await recordVm('stopped');
     const { vms } = start();
+    await expect.poll(async () => (await vms.get('web', signal)).status.state, POLL_OPTIONS).toBe('stopped');
     const input = { name: 'web', confirm: 'web' };
     await expect(vms.delete({ ...input, expectedId: intended.id }, request())).rejects.toThrow(
       'another VM has its name',
