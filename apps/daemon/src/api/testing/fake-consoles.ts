@@ -13,11 +13,18 @@ export type FakeConsoles = Consoles & {
 /**
  * Creates the real consoles service on fake VMs. Every name is a VM on node n1, with three exceptions: `nobody` does
  * not exist, `far` is on an unreachable node, and `firmware` has no VNC console. A tunnel leads to a loopback port.
+ *
+ * @param findId - Returns the ID of a VM that another fake has. Any other VM has its name as its ID.
  */
-export const fakeConsoles = (): FakeConsoles => {
+export const fakeConsoles = (findId?: (name: string) => Promise<string | undefined>): FakeConsoles => {
   const opened: Duplex[] = [];
+  const namesById = new Map<string, string>();
   const consoles = createConsoles({
-    findVm: async (name) => (name === 'nobody' ? null : { id: name, name, node: name === 'far' ? 'n9' : 'n1' }),
+    findVm: async (name) => {
+      const id = (await findId?.(name)) ?? name;
+      namesById.set(id, name);
+      return name === 'nobody' ? null : { id, name, node: name === 'far' ? 'n9' : 'n1' };
+    },
     links: {
       connectedNodes: () => ['n1'],
       open: async ({ stream }, input, signal) => {
@@ -29,9 +36,10 @@ export const fakeConsoles = (): FakeConsoles => {
           });
           return socket;
         }
-        if (stream.name === 'vm.screen' && id === 'firmware')
+        const name = namesById.get(id) ?? id;
+        if (stream.name === 'vm.screen' && name === 'firmware')
           throw new AppError('VM_STATE', { message: 'the VM is not running' });
-        const guest = stream.name === 'vm.serial' ? createSerialStream(id) : createVncStream();
+        const guest = stream.name === 'vm.serial' ? createSerialStream(name) : createVncStream();
         signal.addEventListener('abort', () => guest.destroy(), { once: true });
         opened.push(guest);
         return guest;

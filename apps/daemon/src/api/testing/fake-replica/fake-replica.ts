@@ -11,6 +11,7 @@ import { type LogFields, type Logger, silentLogger } from '@quorate/kit/logger';
 import type { ApiServices } from '../../../platform/rpc/services';
 import { createPublicServer } from '../../http-server';
 import { fakeAlerts } from '../fake-alerts';
+import { fakeConsoles } from '../fake-consoles';
 import { fakeDuties } from '../fake-duties';
 import { fakeFiles } from '../fake-files';
 import { fakeDiagnostics, fakeKv } from '../fake-kv-diagnostics';
@@ -111,6 +112,9 @@ export const startFakeReplica = async (options: FakeReplicaOptions): Promise<Fak
   });
   const base = fakeServices();
   const networks = fakeNetworks(hasSampleData);
+  const vms = fakeVms(hasSampleData, networks);
+  const findVmId = async (name: string) =>
+    (await vms.get(name, new AbortController().signal).catch(() => undefined))?.metadata.id;
   const defaults: ApiServices = {
     ...base,
     cluster: { ...base.cluster, ...cluster.port },
@@ -124,7 +128,8 @@ export const startFakeReplica = async (options: FakeReplicaOptions): Promise<Fak
     pools: fakePools(hasSampleData),
     vmBackupRepositories: fakeBackupRepositories(hasSampleData),
     vmBackups: fakeVmBackups(hasSampleData),
-    vms: fakeVms(hasSampleData, networks),
+    vms,
+    consoles: fakeConsoles(findVmId),
     nodes: fakeNodes(hasSampleData),
     vmBackupPolicies: fakeVmBackupPolicies(hasSampleData),
     duties: fakeDuties(status, (duties) => cluster.setFacts({ duties })),
