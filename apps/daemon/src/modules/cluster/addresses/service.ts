@@ -72,16 +72,7 @@ export type AddressesService = {
 export const startAddressesService = (context: AddressesContext): AddressesService => {
   const { observer, addressTracker, addressBook } = context;
   const logger = context.logger.child({ component: 'addresses' });
-  const self = (): ReplicaAddresses => {
-    const { memberId: id, name, replicaUrl, publicUrl } = context.self();
-    return {
-      id,
-      name,
-      peerUrl: addressTracker.hasAddress() ? addressTracker.urls().peer : null,
-      replicaUrl,
-      publicUrl,
-    };
-  };
+  const self = () => getOwnAddresses(context);
   const exchange: ExchangeDeps = {
     client: context.client,
     self,
@@ -122,6 +113,8 @@ export const startAddressesService = (context: AddressesContext): AddressesServi
     }
     const rejection = isListed ? null : await writePeerUrl(context.self().memberId, addressTracker.urls().peer, signal);
     if (isRecordStale) await context.writeReplicaRecord(signal);
+    // The member that is listed with this URL may have moved too. Only that member can say so.
+    if (rejection !== null) await announceAddresses(exchange, signal);
     isRecordStale = false;
     return rejection;
   };
@@ -176,6 +169,11 @@ export const startAddressesService = (context: AddressesContext): AddressesServi
         }),
       ),
   };
+};
+
+const getOwnAddresses = ({ addressTracker, self }: AddressesContext): ReplicaAddresses => {
+  const { memberId: id, name, replicaUrl, publicUrl } = self();
+  return { id, name, peerUrl: addressTracker.hasAddress() ? addressTracker.urls().peer : null, replicaUrl, publicUrl };
 };
 
 /** Returns a function that writes a peer URL to the member list, and resolves to null or to the failure reason. */
