@@ -6,6 +6,7 @@
 import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
+import { programOptions } from './apps/daemon/bundle-options.mjs';
 import { smallProgramsForVite } from './apps/daemon/small-programs.mjs';
 
 const alwaysExcluded = [
@@ -17,7 +18,7 @@ const alwaysExcluded = [
   'e2e/src/ui/**',
 ];
 const alias = { '@/': `${fileURLToPath(new URL('./apps/web/src', import.meta.url))}/` };
-const plugins = [smallProgramsForVite];
+const plugins = [smallProgramsForVite(programOptions)];
 const minuteMs = 60_000;
 /** The timeout of `expect.poll`. The default of one second is too short on a busy host. */
 const expectOptions = { poll: { timeout: 15_000 } };
@@ -54,6 +55,7 @@ const LONGEST = [
   /\/model\.int\.test\.ts$/,
   /\/story\//,
   /\/drills\/(?:ceph|lab|lost-pool|manifests|opentofu|standbys|storage|vm-backup-crash-\w+|vm-migration)\.e2e\.ts$/,
+  /\/drills\/random-operations\.e2e\.ts$/,
   /\/failure-scenarios\//,
   /\/(?:debian-kernel|rbd|vlans)\.drill\.test\.ts$/,
 ];

@@ -76,11 +76,10 @@ if (__major < 20 || (__major === 20 && __minor < 19)) {
 }
 const require = __createRequire(import.meta.url);`;
 
-/** The esbuild options that both executables share. The caller adds the entry points and the output path. */
-export const bundleOptions = {
+/** The esbuild options for the programs that the daemon embeds. See `small-programs.mjs`. */
+export const programOptions = {
   ...baseOptions,
   plugins: [
-    smallProgramsForEsbuild,
     lazyPackagesPlugin([
       // Used for VM consoles.
       { ws: ['WebSocket', 'WebSocketServer'] },
@@ -104,5 +103,11 @@ export const bundleOptions = {
       },
     ]),
   ],
+};
+
+/** The esbuild options that both executables share. The caller adds the entry points and the output path. */
+export const bundleOptions = {
+  ...baseOptions,
+  plugins: [smallProgramsForEsbuild(programOptions), ...programOptions.plugins],
   banner: { js: banner },
 };

@@ -122,6 +122,10 @@ export const createClaimService = (
       // If this run has no claim file, it never held the claim, and its guest has not run.
       if (stored?.run === process.name) void supervise(trackClaim(spec, process, stored));
     },
+    hasExpired: (id, run) => {
+      const stored = files.read(id);
+      return stored?.run === run && stored.deadlineMs <= sinceBootMs();
+    },
     release: ({ id }) => {
       const claim = claims.get(id);
       const run = claim?.process.name ?? files.read(id)?.run;

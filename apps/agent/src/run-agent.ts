@@ -1,8 +1,6 @@
-/** Starts an agent: first its lock, then its services, and then its links to the replicas and its heartbeat. */
+/** Starts an agent: first its services, and then its links to the replicas and its heartbeat. */
 
-import { mkdir } from 'node:fs/promises';
 import { availableParallelism, freemem, totalmem } from 'node:os';
-import { join } from 'node:path';
 import { MAX_NODE_ADDRESSES, type NodeFacts } from '@quorate/core/compute/node';
 import { nodeCalls, nodeRequests } from '@quorate/core/compute/node-wire';
 import type { Config } from '@quorate/core/config/schema';
@@ -10,7 +8,6 @@ import { toAppError } from '@quorate/core/errors/app-error';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { freeBytes } from '@quorate/host/disk';
 import { localIpv4Networks } from '@quorate/host/local-addresses';
-import { acquireLock } from '@quorate/kit/file-lock';
 import { runLoop } from '@quorate/kit/loop';
 import { DIRECT, type ProxySettings } from '@quorate/kit/proxy-settings';
 import type { AgentStatus } from './agent-status';
@@ -22,19 +19,6 @@ import { getForwardingFacts } from './networks/forward-ports';
 import { startServices } from './services';
 
 type BaseContext = Omit<AgentContext, 'callReplica' | 'channels' | 'getHost' | 'handle' | 'isRemoved' | 'serve'>;
-
-export const getAgentDir = (dataDir: string): string => join(dataDir, 'node');
-
-/**
- * Creates the agent's directory and locks it against other agents.
- *
- * @throws AppError `DATA_DIR_LOCKED` if another agent holds the lock.
- */
-export const lockAgentDir = async ({ dir, closer }: Pick<AgentContext, 'closer' | 'dir'>): Promise<void> => {
-  await mkdir(dir, { recursive: true, mode: 0o700 });
-  const lock = await acquireLock(join(dir, 'agent.lock'));
-  closer.push('agent lock', () => lock.release());
-};
 
 /** Returns the facts about this host that are known before QEMU is probed. */
 export const getHostFacts = (): NodeFacts => ({

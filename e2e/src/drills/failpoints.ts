@@ -78,3 +78,6 @@ export const expectKilled = async (replica: Replica, timeoutMs = 30_000): Promis
   const exit = describeExit(replica.exit());
   assert.equal(exit, 'SIGKILL', `expected SIGKILL, but got ${exit}\n${replica.logTail(10)}`);
 };
+
+/** Makes the daemon block its event loop once at a failpoint. Its agent and its etcd keep running. */
+export const blockAt = (point: string, seconds: number): ReturnType<typeof dieAt> => dieAt(`block:${seconds}:${point}`);

@@ -52,10 +52,14 @@ export const repackWithVersion = async (
   );
   for (const name of ['quorated-program.js', 'quorate.mjs']) {
     const file = path.join(dir, 'quorate', name);
-    const text = readFileSync(file, 'latin1').replaceAll(`"${QUORATE_VERSION}"`, `"${version}"`);
+    const text = replaceVersion(readFileSync(file, 'latin1'), version);
     // The extra code goes after the first line, which is the shebang.
     writeFileSync(file, name === 'quorate.mjs' ? text : text.replace('\n', `\n${prelude}\n`), 'latin1');
   }
   await run('tar', '--use-compress-program=gzip -1', '-cf', to, '-C', dir, 'quorate');
   rmSync(dir, { recursive: true });
 };
+
+/** Changes the version in a bundle. Its quotes can be escaped in the program of the agent, which is a string there. */
+export const replaceVersion = (bundle: string, version: string): string =>
+  bundle.replaceAll(`"${QUORATE_VERSION}"`, `"${version}"`).replaceAll(`\\"${QUORATE_VERSION}\\"`, `\\"${version}\\"`);

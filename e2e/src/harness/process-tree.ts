@@ -1,7 +1,7 @@
 // Inspects processes through /proc, and falls back to `ps` and `pgrep` on systems without /proc.
 
 import { execFileSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 
 /** Returns the PIDs of the direct children whose command is `name`, except for those that only run `--version`. */
 export const findChildrenByName = (parent: number, name: string): readonly number[] =>
@@ -16,19 +16,30 @@ const isVersionCheck = (pid: number): boolean => {
   }
 };
 
-/** Returns the PIDs of the direct children of a process. */
+/** Returns the PIDs of the direct children of a process, including those that the thread of its agent has started. */
 export const listChildPids = (parent: number): readonly number[] => {
   try {
-    return readFileSync(`/proc/${parent}/task/${parent}/children`, 'utf8')
-      .trim()
-      .split(/\s+/)
-      .filter(Boolean)
-      .map(Number);
+    const others = readdirSync(`/proc/${parent}/task`).filter((thread) => Number(thread) !== parent);
+    return [
+      ...readThreadChildren(parent, String(parent)),
+      ...others.flatMap((thread) => readIfRunning(parent, thread)),
+    ];
   } catch {
     return run('pgrep', ['-P', String(parent)])
       .split('\n')
       .filter(Boolean)
       .map(Number);
+  }
+};
+
+const readThreadChildren = (pid: number, thread: string): number[] =>
+  (readFileSync(`/proc/${pid}/task/${thread}/children`, 'utf8').match(/\d+/g) ?? []).map(Number);
+
+const readIfRunning = (pid: number, thread: string): number[] => {
+  try {
+    return readThreadChildren(pid, thread);
+  } catch {
+    return [];
   }
 };
 

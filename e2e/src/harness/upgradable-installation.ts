@@ -1,11 +1,11 @@
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { UpgradeOutputSchema, type UpgradeStatus } from '@quorate/core/api/upgrade';
-import { QUORATE_VERSION } from '@quorate/core/version';
 import type { FeatureGate } from '@quorate/core/versions/features';
 import { afterAll, beforeAll } from 'vitest';
 import type { Binaries } from './binaries';
 import type { Cluster } from './cluster';
+import { replaceVersion } from './packages';
 import { childEnv, executable, testDir } from './paths';
 import type { Replica } from './replica';
 import { waitFor } from './wait-for';
@@ -38,7 +38,7 @@ export const useUpgradableInstallation = (name: string) => {
   };
   const installVersion = (version: string, gate?: FeatureGate): void => {
     const file = path.join(dir, 'dist/quorated-program.js');
-    const program = readFileSync(file, 'latin1').replaceAll(`"${QUORATE_VERSION}"`, `"${version}"`);
+    const program = replaceVersion(readFileSync(file, 'latin1'), version);
     writeFileSync(file, gate === undefined ? program : addFeatureGate(program, gate), 'latin1');
   };
   return { binaries, installVersion };

@@ -14,6 +14,7 @@ import { FILES } from './arguments';
 /** The line that the HA watchdog writes to the log after it has killed QEMU. */
 export const WATCHDOG_KILL_MARKER = 'quorate-watchdog-kill';
 
+const LEASE_EXPIRED = 'QEMU was killed because the HA lease of the VM was not renewed in time.';
 const RECORD_PREFIX = 'quorate-exit';
 const TAIL_BYTES = 4_096;
 const SHOWN_LINES = { errors: 6, warnings: 3 };
@@ -23,6 +24,12 @@ const RECORD_POLL_MS = 20;
 
 /** The values of systemd's `$SERVICE_RESULT`, `$EXIT_CODE` and `$EXIT_STATUS`. Source: systemd.exec(5). */
 type Exit = { readonly result: string; readonly code: string; readonly status: string };
+
+type EndedRun = {
+  readonly run: string;
+  readonly aliveAtBytes: number | null;
+  readonly hasLeaseExpired?: boolean | undefined;
+};
 
 /** Converts the arguments of a child process's `exit` event. */
 export const toExit = (status: number | null, signal: string | null): Exit =>
@@ -59,16 +66,21 @@ export const addQemuOutput = async (error: unknown, dir: string, fromByte: numbe
  * @param run - The name of the run that ended.
  * @param aliveAtBytes - The size of the log when QEMU last responded. Earlier lines are ignored. Null if the agent was
  *   not running.
+ * @param hasLeaseExpired - True if the run's HA deadline has passed. The agent and the feeder of the watchdog device
+ *   then also kill QEMU and write no marker, and the watchdog may not have written its marker yet.
  */
 export const describeExit = async (
   dir: string,
-  { run, aliveAtBytes }: { readonly run: string; readonly aliveAtBytes: number | null },
+  { run, aliveAtBytes, hasLeaseExpired = false }: EndedRun,
 ): Promise<string> => {
   const exit = await waitForExit(dir, run);
   const tail = await readLines(dir, 0);
-  if (tail.includes(WATCHDOG_KILL_MARKER))
-    return 'QEMU was killed because the HA lease of the VM was not renewed in time.';
+  if (tail.includes(WATCHDOG_KILL_MARKER)) return LEASE_EXPIRED;
   if (exit?.result === 'oom-kill') return "QEMU was killed by the kernel's out-of-memory killer.";
+  if (hasLeaseExpired && aliveAtBytes !== null && (exit === null || exit.status === 'KILL')) return LEASE_EXPIRED;
+  // The process may have been killed long before its deadline, because the agent was not running.
+  if (hasLeaseExpired && exit?.status === 'KILL')
+    return 'QEMU was killed by SIGKILL, probably because the HA lease of the VM was not renewed in time.';
   // SIGKILL gives QEMU no chance to write anything.
   if (exit?.status === 'KILL')
     return 'QEMU was killed by SIGKILL. If it was not killed manually, check the kernel log of the node for the out-of-memory killer.';

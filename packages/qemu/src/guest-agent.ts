@@ -13,6 +13,8 @@ import { connectSocket } from './sockets';
 
 /** The limit for all responses of one session. A host with 1,000 containers lists about 500 KiB of interfaces. */
 const MAX_SESSION_BYTES = 2 ** 20;
+/** Earlier sessions leave a few responses behind. Each one costs a parse, which is slow if it fails. */
+const MAX_STALE_RESPONSES = 1_000;
 const RESPONSE_TIMEOUT_MS = 10_000;
 const MAX_ERROR_LENGTH = 200;
 /** This byte is invalid in JSON. It resets the agent's parser, and it precedes the response to a synchronization. */
@@ -75,12 +77,13 @@ export const withGuestAgent = async <T>(
 
     const id = randomInt(2 ** 31);
     const synchronize = async (): Promise<void> => {
-      for (;;) {
+      for (let count = 0; count < MAX_STALE_RESPONSES; count += 1) {
         await readUntil(DELIMITER);
         const line = (await readUntil('\n')).split(DELIMITER).at(-1) ?? '';
         const response = parseResponse(line);
         if (response !== undefined && 'return' in response && response.return === id) return;
       }
+      throw guestAgentError('sent too much data');
     };
     socket.write(DELIMITER, 'latin1');
     send('guest-sync-delimited', { id });
@@ -93,9 +96,10 @@ export const withGuestAgent = async <T>(
         throw new AppError('UNSUPPORTED', {
           message: `the guest agent rejected the command "${command}": ${toPrintable(response.error.desc)}`,
         });
-      const parsed = response && result.safeParse(response.return);
-      if (!parsed?.success) throw guestAgentError(`sent an invalid response to the command "${command}"`);
-      return parsed.data;
+      // Unlike `parse`, `validate` stops at the first of what can be a million invalid values.
+      if (response === undefined || !z.validate(result, response.return))
+        throw guestAgentError(`sent an invalid response to the command "${command}"`);
+      return result.parse(response.return);
     });
   } finally {
     socket.destroy();

@@ -3,11 +3,12 @@
  * sends calls over them, and answers the agents' requests.
  */
 import { Duplex } from 'node:stream';
+import { countValues } from '@quorate/core/api/depth';
 import { claimRequests } from '@quorate/core/compute/claims';
 import type { AgentRequest, NodeCall, NodeStream, Progress } from '@quorate/core/compute/link';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { openWire, parseMessage, type Wire } from '@quorate/kit/wire';
-import type { z } from 'zod';
+import { z } from 'zod';
 
 /**
  * The interface through which a replica reaches the connected agents. Calls and streams throw `NODE_UNREACHABLE` if the
@@ -62,11 +63,20 @@ type CallOptions = {
  */
 const MAX_LINKS_PER_NODE = 4;
 
+/** A response with more values is rejected without the details of its errors. */
+const MAX_EXPLAINED_VALUES = 10_000;
+
+/**
+ * A link carries 1,024 exchanges. Streams, such as consoles and tunnels, stay open for long, so they must leave some
+ * for the calls that start and stop VMs.
+ */
+const MAX_STREAMS_PER_LINK = 768;
+
 const STATUS_TIMEOUT_MS = { alive: 5_000, silent: 1_000 };
 
 /**
- * The limit on one node's requests in progress, including requests that the node no longer waits for. The renewal of
- * the node's HA lease is counted separately, so that other requests cannot crowd it out.
+ * The limit on one node's requests in progress, including requests that the node no longer waits for. The requests for
+ * HA leases are counted separately, so that other requests cannot crowd out a renewal or a failover.
  */
 const MAX_CONCURRENT_REQUESTS = 256;
 /**
@@ -96,6 +106,7 @@ export const createLinks = (
   isAlive: (node: string) => boolean = () => true,
 ) => {
   const wires = new Map<string, readonly Wire[]>();
+  const streamCounts = new WeakMap<Wire, number>();
   const handlers = new Map<string, RequestHandler>();
   const withRateLimit = createRateLimiter();
   const listeners: ((node: string) => void)[] = [];
@@ -111,18 +122,24 @@ export const createLinks = (
       const isLeaving = () =>
         context.signal.aborted || isAppError(signal.reason, 'STOPPING') || isAppError(signal.reason, 'JOB_LEASE_LOST');
       const request = { name: call.name, input, ...(operation === undefined ? {} : { operation }) };
-      return parseMessage(
-        call.output,
-        await requireWire(node).request(request, { signal, onProgress, isLeaving }),
-        `the response from node ${node} to ${call.name}`,
-      );
+      const response = await requireWire(node).request(request, { signal, onProgress, isLeaving });
+      return parseResponse(call.output, response, `the response from node ${node} to ${call.name}`);
     },
     open: async ({ node, stream }, input, signal) => {
-      const opened = await requireWire(node).request({ name: stream.name, input }, { signal });
-      if (opened instanceof Duplex) return opened;
-      throw new AppError('NODE_UNSCHEDULABLE', {
-        message: `node ${node} did not return a stream for the ${stream.name} request`,
-      });
+      const wire = requireWire(node);
+      const count = (delta: number) => streamCounts.set(wire, (streamCounts.get(wire) ?? 0) + delta);
+      if ((streamCounts.get(wire) ?? 0) >= MAX_STREAMS_PER_LINK)
+        throw new AppError('RATE_LIMITED', { message: `this replica has too many streams open to node ${node}` });
+      count(1);
+      const opened = await wire.request({ name: stream.name, input }, { signal }).finally(() => count(-1));
+      if (!(opened instanceof Duplex))
+        throw new AppError('NODE_UNSCHEDULABLE', {
+          message: `node ${node} did not return a stream for the ${stream.name} request`,
+        });
+      count(1);
+      if (opened.closed) count(-1);
+      else opened.once('close', () => count(-1));
+      return opened;
     },
     handle: ({ name, input, output }, handler) =>
       void handlers.set(name, async (rawInput, caller) =>
@@ -176,7 +193,7 @@ const createRateLimiter = () => {
     { node, name }: { readonly node: string; readonly name: string },
     work: () => Promise<unknown>,
   ): Promise<unknown> => {
-    const key = name === claimRequests.renew.name ? `${node}/${name}` : node;
+    const key = name === claimRequests.renew.name || name === claimRequests.hold.name ? `${node}/${name}` : node;
     const usage = nodes.get(key) ?? { inProgress: 0, buckets: new Map() };
     nodes.set(key, usage);
     const { burst, perSecond } = RATE_LIMITS[name] ?? DEFAULT_RATE_LIMIT;
@@ -193,6 +210,13 @@ const createRateLimiter = () => {
       usage.inProgress -= 1;
     }
   };
+};
+
+/** Describing millions of invalid values would block the replica, so a large response must first pass a quick check. */
+const parseResponse = <S extends z.ZodType>(schema: S, response: unknown, description: string): z.output<S> => {
+  if (countValues(response, MAX_EXPLAINED_VALUES) > MAX_EXPLAINED_VALUES && !z.validate(schema, response))
+    throw new AppError('INVALID_INPUT', { message: `${description} is invalid`, data: { isFinal: true } });
+  return parseMessage(schema, response, description);
 };
 
 const nodeUnreachableError = (node: string, problem: string, cause?: unknown): AppError =>

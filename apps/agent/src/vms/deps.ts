@@ -27,8 +27,20 @@ export type Claims = {
   readonly verify: (spec: VmSpec, signal: AbortSignal) => Promise<void>;
   /** Resumes renewing the claim of a process that a restarted agent found running. */
   readonly resume: (spec: VmSpec, process: ClaimedProcess) => void;
+  /** Returns true if the deadline of this run's claim has passed. Call this before `release`. */
+  readonly hasExpired?: (id: string, run: string) => boolean;
   /** Called after the process has exited, whether or not it ever held a claim. Must not wait for a replica. */
   readonly release: (spec: VmSpec) => Promise<void> | void;
+};
+
+/** Protects the space that etcd needs, and the last space of the pool `local` from a single project. */
+export type SpaceGuard = {
+  /** Returns true if guests must not write to the volume now. */
+  readonly isLow: (volume: Volume) => Promise<boolean>;
+  /** Returns true if the VM must stay paused, because its project would take the last space of other projects. */
+  readonly isCrowding: (spec: VmSpec) => boolean;
+  /** Runs a write of up to `bytes` that cannot be interrupted. Throws `POOL_FULL` beforehand if it does not fit. */
+  readonly withSpace: <T>(volume: Volume, bytes: number, work: () => Promise<T>) => Promise<T>;
 };
 
 export type VmDeps = {
@@ -64,6 +76,7 @@ export type VmContext = VmDeps &
   Pick<AgentContext, 'logger' | 'clock' | 'signal' | 'callReplica'> & {
     readonly records: RecordStore;
     readonly firmware: FirmwareService;
+    readonly spaceGuard: SpaceGuard;
     readonly boot: string;
     /** Called whenever the status of a VM may have changed. */
     readonly onStatusChange: () => void;

@@ -304,7 +304,8 @@ export class ManagedVm {
     const observed = status === 'io-error' ? await describeDiskError(qmp, activeRun) : QEMU_STATES[status];
     if (activeRun === null || this.activeRun !== activeRun || activeRun.exitHandled !== null) return status;
     if (this.transientState === 'unresponsive') this.setTransientState(null);
-    if (status === 'paused' && this.record.run?.isPausedForSnapshot) return status;
+    const isPausedByAgent = this.record.run?.isPausedForSnapshot || this.record.state === 'out-of-space';
+    if (status === 'paused' && isPausedByAgent) return status;
     if (status === 'shutdown')
       await this.terminate(activeRun.requestedExit ?? { state: 'powered-off', needsReport: true });
     else if (observed !== undefined && observed.state !== this.record.state) await this.setState(observed);
@@ -378,7 +379,9 @@ export class ManagedVm {
 
   /** Returns the `crashed` state, with the reason, for a process that exited unexpectedly. */
   async describeCrash(run: string, aliveAtBytes: number | null): Promise<ObservedState> {
-    return { state: 'crashed', detail: await describeExit(this.dir, { run, aliveAtBytes }), needsReport: true };
+    const hasLeaseExpired = this.context.claims?.hasExpired?.(this.record.spec.id, run);
+    const detail = await describeExit(this.dir, { run, aliveAtBytes, hasLeaseExpired });
+    return { state: 'crashed', detail, needsReport: true };
   }
 
   /**

@@ -31,11 +31,13 @@ export const reattach = async (vm: ManagedVm): Promise<boolean> => {
   const isSameBoot = run.boot === context.boot;
   const qemuProcess = isSameBoot ? await findQemu(dir) : null;
   if (qemuProcess === null) {
+    // The reason can depend on the claim, so it is determined before the claim is released.
+    const crash = isSameBoot ? await vm.describeCrash(run.name, null) : null;
     await releaseRunResources(vm, run.spec);
     const needsRestart = !isSameBoot && !run.spec.ha && record.migration === null;
     // The record stays unchanged, in case the power fails again before the restart.
     if (needsRestart) vm.setTransientState('starting');
-    else if (isSameBoot) await vm.recordExit(await vm.describeCrash(run.name, null));
+    else if (crash !== null) await vm.recordExit(crash);
     else await vm.setState({ state: 'stopped', detail: 'the VM stopped because its node went down' }, { run: null });
     return needsRestart;
   }

@@ -6,9 +6,9 @@ import { existsSync } from 'node:fs';
 import { access, chown, constants, mkdir, realpath, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { getAgentDir } from '@quorate/agent/agent-dir';
 import { clearAgentStatus, readAgentStatus, waitForAgentConnection } from '@quorate/agent/agent-status';
 import { readNodeIdentity } from '@quorate/agent/node-membership';
-import { getAgentDir } from '@quorate/agent/run-agent';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
 import { type Node, nodeKind } from '@quorate/core/api/nodes';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
@@ -167,7 +167,7 @@ const restartWhenSafe = async (callApi: LocalApi): Promise<void> => {
     const { isSafe, before } = await callApi({
       kind: 'query',
       procedure: 'cluster.rebootSafe',
-      input: { id },
+      input: { id, daemonOnly: true },
       schema: SafetySchema,
     });
     // A cluster of one or two voters needs every voter, so waiting would never make the restart safe.

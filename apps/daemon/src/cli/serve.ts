@@ -17,6 +17,7 @@ import { createLogger } from '@quorate/kit/logger';
 import { type ProxySettings, parseProxySettings } from '@quorate/kit/proxy-settings';
 import { resolvePaths } from '../config/paths';
 import { redactConfig } from '../config/redact-config';
+import { type AgentThread, createAgentThread } from '../main/agent-thread';
 import { createRetryHandler } from '../main/retry-after-failure';
 import type { RunOptions, SetupNotice } from '../main/run-options';
 import { runReplica } from '../main/run-replica';
@@ -31,15 +32,16 @@ import { describeError } from './print-error';
  */
 export const serve = async (options: ConfigOptions): Promise<void> => {
   const stop = new AbortController();
-  listenForSignals(stop);
-  const decideRestart = createRetryHandler();
   const env = readEnvironment();
-  const processOptions = await describeProcess(env);
-  const unit = createSystemdNotifier(env.NOTIFY_SOCKET, stop.signal);
-  stop.signal.addEventListener('abort', unit.stopping, { once: true });
   const forJournal = Boolean(env.JOURNAL_STREAM) && process.stdout.isTTY !== true;
   // The log buffer is shared across restarts, because users need to see why the previous run ended.
   const logTail = createLogTail();
+  const agentThread = createAgentThread({ proxyVariables: env, logOutput: forJournal ? 'journal' : 'stdout' }, logTail);
+  listenForSignals(stop, agentThread);
+  const decideRestart = createRetryHandler();
+  const processOptions = await describeProcess(env);
+  const unit = createSystemdNotifier(env.NOTIFY_SOCKET, stop.signal);
+  stop.signal.addEventListener('abort', unit.stopping, { once: true });
   for (let loaded = await loadConfigFromOptions(options), isFirstRun = true; ; isFirstRun = false) {
     const { config, file } = loaded;
     const paths = resolvePaths(config);
@@ -62,6 +64,7 @@ export const serve = async (options: ConfigOptions): Promise<void> => {
         configSources: loaded.sources,
         logger,
         logTail,
+        runAgent: agentThread.runAgent,
         onJoinFailed,
         onStep: unit.progress,
         stop: stop.signal,
@@ -118,12 +121,13 @@ const reportFatalError = (failure: AppError, logger: ReturnType<typeof createLog
 /** A second signal within this time counts as a duplicate of the first. */
 const DUPLICATE_SIGNAL_MS = 500;
 
-const listenForSignals = (stop: AbortController): void => {
+const listenForSignals = (stop: AbortController, agentThread: AgentThread): void => {
   let stoppedAtMs = 0;
   const onSignal = () => {
     if (!stop.signal.aborted) {
       stoppedAtMs = performance.now();
       shortenHangTimeouts();
+      agentThread.shortenHangTimeouts();
       stop.abort();
       return;
     }

@@ -15,8 +15,9 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { getAgentDir } from '@quorate/agent/agent-dir';
 import { createNodeMembership, joinAsNode, type NodeIdentity } from '@quorate/agent/node-membership';
-import { getAgentDir, startAgent } from '@quorate/agent/run-agent';
+import { startAgent } from '@quorate/agent/run-agent';
 import { findQemusUnder, killQemusUnder } from '@quorate/agent/testing/test-node';
 import { ListEventsOutputSchema } from '@quorate/core/api/events';
 import { JobSchema } from '@quorate/core/api/jobs';
@@ -264,7 +265,8 @@ describe.skipIf(installedQemu === null)('VM migration', { timeout: 90_000 }, () 
   it('restarts the VM if a live copy would lose its snapshots, and reports the reason', {
     tags: ['extended'],
   }, async () => {
-    await expectTaskSucceeds('migrate', { pool: 'local', node: 'r0' });
+    await expect(runVmTask('migrate', { pool: 'local', node: 'r0' })).rejects.toThrow('requires a restart');
+    await expectTaskSucceeds('migrate', { pool: 'local', node: 'r0', allowDowntime: true });
     expect(await getLastMigrationDetail()).toMatch(
       /from h1 to r0 and now uses storage pool local \(offline migration with a restart: .*snapshots/,
     );
@@ -279,7 +281,8 @@ describe.skipIf(installedQemu === null)('VM migration', { timeout: 90_000 }, () 
     tags: ['extended'],
   }, async () => {
     const drain = async (name: string) => {
-      const { tasks } = DrainNodeOutputSchema.parse(await replica.call('mutation', 'nodes.drain', { name }));
+      const input = { name, allowDowntime: true };
+      const { tasks } = DrainNodeOutputSchema.parse(await replica.call('mutation', 'nodes.drain', input));
       expect(await Promise.all(tasks.map(({ jobId }) => waitForJob(jobId)))).toEqual(['succeeded']);
     };
     await expectChangeApplied('vms.stop', { name: 'web', force: true });
@@ -293,6 +296,7 @@ describe.skipIf(installedQemu === null)('VM migration', { timeout: 90_000 }, () 
     await expectChangeApplied('vms.start', { name: 'web' });
     await waitForBoot(3);
     await typeAndExpect('D', 'disk 4');
+    await expect(replica.call('mutation', 'nodes.drain', { name: 'h1' })).rejects.toThrow('requires a stop');
     await drain('h1');
     expect(await getStatus()).toMatchObject({ node: 'h1', state: 'stopped' });
   });
@@ -429,7 +433,7 @@ describe.skipIf(installedQemu === null)('a migrated VM', { tags: ['extended'], t
   };
 
   /** Migrates the VM in several rounds of copying. Resolves to the number of memory pages that differ on the target. */
-  const migrateInRounds = async (): Promise<number> => {
+  const migrateInRounds = async (options: object = {}): Promise<number> => {
     const qmp = openQmp(await connectSocket(join(getVmDir((await getStatus()).node), 'qmp-spare.sock')));
     // With this limit, QEMU keeps copying for as long as it detects new writes.
     await qmp.run('migrate-set-parameters', { 'downtime-limit': 1 });
@@ -452,7 +456,7 @@ describe.skipIf(installedQemu === null)('a migrated VM', { tags: ['extended'], t
       await waitForRound(5);
       await qmp.run('migrate-set-parameters', { 'downtime-limit': 60_000 });
     };
-    await Promise.all([expectTaskSucceeds('migrate'), allowSwitchover().finally(qmp.close)]);
+    await Promise.all([expectTaskSucceeds('migrate', options), allowSwitchover().finally(qmp.close)]);
     return differentPages;
   };
   const bootMemoryWriter = async (node: string): Promise<void> => {
@@ -490,12 +494,14 @@ describe.skipIf(installedQemu === null)('a migrated VM', { tags: ['extended'], t
     async () => {
       await recreate({ node: 'h1' });
       await withoutPaddingOnH1(() => bootMemoryWriter('h1'));
+      const consent = { allowDowntime: true };
+      await expect(runVmTask('migrate')).rejects.toThrow('requires a pause');
       failAt('migration.transferred');
-      expect([await runVmTask('migrate'), (await getStatus()).state]).toEqual(['failed: a trap', 'running']);
+      expect([await runVmTask('migrate', consent), (await getStatus()).state]).toEqual(['failed: a trap', 'running']);
       await expectTaskSucceeds('snapshot', { snapshot: 'old' });
       await expectTaskSucceeds('revert', { snapshot: 'old' });
       for (const node of ['r0', 'h1']) {
-        expect(await migrateInRounds()).toBe(0);
+        expect(await migrateInRounds(consent)).toBe(0);
         expect([await getStatus(), await processMemoryBytes()]).toMatchObject([
           { node, state: 'running' },
           WRITER_BYTES,

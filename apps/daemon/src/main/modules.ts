@@ -13,12 +13,15 @@ import type { AddressesService } from '../modules/cluster/addresses/service';
 import { createClusterReplicaApi, openClusterModule, startClusterModule } from '../modules/cluster/module';
 import type { EtcdSupervisor } from '../modules/cluster/supervisor/etcd-supervisor';
 import type { RunLog } from '../modules/cluster/supervisor/run-log';
+import { readBudgetedProject } from '../modules/compute/admission/record-budgets';
 import { imagesUsingFile } from '../modules/compute/definitions/pool';
+import { createProjectsStore } from '../modules/compute/definitions/project';
 import { startComputeModule } from '../modules/compute/module';
 import { openDataModule, startDataModule } from '../modules/data/module';
 import { startJobsModule } from '../modules/jobs/module';
 import { startManifestsModule } from '../modules/manifests/module';
 import { startPlatform } from '../platform/module';
+import { createParsing, type Parsing } from '../platform/parsing/service';
 import type { ApiServices } from '../platform/rpc/services';
 import { type Host, toJoinHost } from './host';
 import type { ListenerHandlers } from './listeners';
@@ -75,6 +78,7 @@ export const openModules = (context: ReplicaContext, deps: OpenDeps) => {
   const data = openDataModule(context, {
     isRestoring: backup.restore.isInProgress,
     findImagesUsing: (file, callSignal) => imagesUsingFile(context.resources, file, callSignal),
+    readProject: (name, callSignal) => readBudgetedProject(context.resources, name, callSignal),
   });
   return { cluster, backup, data };
 };
@@ -92,6 +96,25 @@ export const createReplicaApi = (
   ...backup.replicaApi,
 });
 
+const startParsing = ({ clock, resources, signal }: ReplicaContext): Parsing => {
+  const projects = createProjectsStore(resources);
+  let needsRead = true;
+  return createParsing({
+    clock,
+    signal,
+    loadProgram: async () => (await import('./parser-program.ts?program')).program,
+    getProject: (name) => {
+      // The default budgets apply until the cache is filled.
+      if (needsRead)
+        projects.read(signal).catch(() => {
+          needsRead = true;
+        });
+      needsRead = false;
+      return { name, spec: projects.cache.get(name)?.value.spec ?? { budgets: {} } };
+    },
+  });
+};
+
 type StartDeps = Pick<OpenDeps, 'host' | 'isStopping'> & { readonly handlers: Pick<ListenerHandlers, 'nodes'> };
 
 /** Starts the background work of all modules and returns the services of the API. */
@@ -103,7 +126,9 @@ export const startModules = (
   const jobs = startJobsModule(context);
   const { queue } = jobs;
   const backup = startBackupModule(context, modules.backup, { queue, validateRecord });
+  const parsing = startParsing(context);
   const compute = startComputeModule(context, {
+    parsing,
     jobs,
     cluster: modules.cluster,
     data: modules.data,
@@ -115,6 +140,7 @@ export const startModules = (
     queue,
     upgradeSnapshots: backup.upgradeSnapshots,
     moduleMetrics: compute.metricsText,
+    listHostedVms: compute.listHostedVms,
   });
   const platform = startPlatform(context, {
     isFinalizingRestore: modules.backup.restore.isFinalizing,
@@ -131,6 +157,7 @@ export const startModules = (
     ...data.services,
     ...backup.services,
     ...compute.services,
-    ...startManifestsModule(context, { queue }).services,
+    ...startManifestsModule(context, { queue, parsing }).services,
+    parsing,
   };
 };

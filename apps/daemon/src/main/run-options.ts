@@ -14,6 +14,7 @@ import type { ReplicaPaths } from '../config/paths';
 import type { PasswordHasher } from '../modules/access/users/password-hash';
 import type { RunLog, Stage } from '../modules/cluster/supervisor/run-log';
 import type { ServiceContext } from '../platform/context';
+import type { RunAgent } from './local-agent';
 
 /**
  * The setup secret and the file that contains it. `publicUrl` is this replica's dashboard URL, or null if it is
@@ -41,6 +42,8 @@ export type RunOptions = {
   /** The directory of the running release. Other hosts download their installation from it. */
   readonly programDir: string;
   readonly failpoint: Failpoint;
+  /** Runs this host's node agent, if `node.enabled` is set. See `agent-thread.ts`. */
+  readonly runAgent: RunAgent;
   /** The release that this process runs. */
   readonly program: RunningRelease;
   /** Called when a join has failed and this host continues with its previous data. */

@@ -11,6 +11,8 @@
 
 import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
+import { getAgentDir } from '@quorate/agent/agent-dir';
+import { releaseEtcdReserve } from '@quorate/agent/etcd-reserve';
 import { AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
 import { exitReasons } from '@quorate/core/exit-reasons/exit-reasons';
 import type { EtcdFlags } from '@quorate/etcd/api';
@@ -48,7 +50,7 @@ import { requireDataVolumeMounted } from './data-volume';
 import { isUnchangedSinceCleanShutdown, recordCleanShutdown } from './etcd-data-stamp';
 import { type Host, resolveHost, toInstallPaths, toJoinRequest } from './host';
 import { arePortsFree, type ListenerHandlers, openAdminSocket, openListeners } from './listeners';
-import type { startLocalAgent } from './local-agent';
+import { startLocalAgent } from './local-agent';
 import { createLocalPort } from './local-endpoints';
 import { prepareBoot } from './prepare-boot';
 import { applyPushedJoin } from './pushed-join-options';
@@ -147,6 +149,7 @@ const startAndServe = async (baseOptions: RunOptions, run: RunContext): Promise<
   const { closer, signal } = run;
   await requireDataVolumeMounted(baseOptions);
   await requireSupportedData(paths.dataDir);
+  releaseEtcdReserve({ dir: getAgentDir(paths.dataDir), etcdDir: paths.etcdDataDir });
   const permissionProblems = await watchFilePermissions(baseOptions, signal);
   await ensureDataDir(paths.dataDir);
   const lock = await acquireLock(join(paths.dataDir, 'quorated.lock'));
@@ -164,9 +167,7 @@ const startAndServe = async (baseOptions: RunOptions, run: RunContext): Promise<
     { options: baseOptions, handlers, closer },
     { ...createLocalPort(baseOptions, run), addresses: () => handlers.addresses },
   );
-  const notifyAgent = baseOptions.config.node.enabled
-    ? (await import('./local-agent')).startLocalAgent(baseOptions, run)
-    : null;
+  const notifyAgent = baseOptions.config.node.enabled ? startLocalAgent(baseOptions, run) : null;
   // An etcd process left by a killed run still holds the ports and the data, so stop it before anything uses them.
   const orphan = await reapOrphan(paths.etcdDataDir);
   if (orphan.kind === 'ended') baseOptions.logger.warn({ etcdPid: orphan.pid }, 'stopped a leftover etcd process');
@@ -274,7 +275,8 @@ const joinAndServe = async (options: RunOptions, run: RunContext, runState: RunS
   // no etcd data, so that a join can be rolled back and the name and addresses can still be changed.
   const isEtcdFirst = isFirstStart && (await arePortsFree(options.config));
   if (!isEtcdFirst) await listen();
-  runState.notifyAgent?.({ ...prepared, replicas: [{ replicaUrl: host.urls.replica }, ...cachedMembers] });
+  const replicaUrls = [host.urls.replica, ...cachedMembers.flatMap(({ replicaUrl }) => replicaUrl ?? [])];
+  runState.notifyAgent?.({ pkiDir: prepared.pkiDir, generation: prepared.identity.generation, replicaUrls });
   // Both checks contact the other replicas. They run concurrently, so that a replica that is down costs only one
   // timeout.
   let staleDataCheck: Promise<void> | null = staleData.check(signal);

@@ -9,8 +9,9 @@ import { existsSync, mkdirSync, readdirSync, readlinkSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
+import { getAgentDir } from '@quorate/agent/agent-dir';
 import { createNodeMembership, joinAsNode } from '@quorate/agent/node-membership';
-import { getAgentDir, startAgent } from '@quorate/agent/run-agent';
+import { startAgent } from '@quorate/agent/run-agent';
 import { killQemusUnder } from '@quorate/agent/testing/test-node';
 import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
 import { ConfigSchema } from '@quorate/core/config/schema';
@@ -127,7 +128,7 @@ describe.skipIf(installedQemu === null)('VMs with several disks', { timeout: 120
     await expectJobSucceeds('vms.update', { ...WEB, spec: { secondIso: 'drivers' } });
     await expectJobSucceeds('vms.addDisk', { ...WEB, sizeBytes: 2 * MIB, limits: { iops: 500 } });
     await writePattern(3);
-    await expectJobSucceeds('vms.migrate', { ...WEB, liveOnly: true });
+    await expectJobSucceeds('vms.migrate', { ...WEB });
     expect(await getStatus()).toMatchObject({ node: 'h1', state: 'running', isRestartNeeded: false });
     await expectNode('disk3', { iops: 500 });
     await expectNode('iso1');
@@ -166,7 +167,7 @@ describe.skipIf(installedQemu === null)('VMs with several disks', { timeout: 120
     await importIso('rescue');
     await expectJobSucceeds('vms.start', { ...WEB, bootIso: 'rescue' });
     await expect(mutate('images.delete', { name: 'rescue', confirm: 'rescue' })).rejects.toThrow('in use');
-    await expectJobSucceeds('vms.migrate', { ...WEB, liveOnly: true });
+    await expectJobSucceeds('vms.migrate', { ...WEB });
     expect(await getStatus()).toMatchObject({ node: 'r0', bootIso: 'rescue', isRestartNeeded: false });
     expect((await getVm('web')).spec.iso).toBeUndefined();
     await expectNode('iso0');

@@ -21,6 +21,27 @@ const exceedsDepth = (value: unknown, levels: number): boolean => {
   return false;
 };
 
+/**
+ * Counts the items and fields of a JSON value at all levels. It is safe for any input.
+ *
+ * @param limit - Counting stops soon after this number is exceeded.
+ * @param opaqueFields - The names of the fields whose content is not counted.
+ */
+export const countValues = (root: unknown, limit: number, opaqueFields: readonly string[] = []): number => {
+  const pending = [root];
+  let count = 0;
+  while (pending.length > 0) {
+    const value = pending.pop();
+    if (typeof value !== 'object' || value === null) continue;
+    const keys = Array.isArray(value) ? null : Object.keys(value);
+    count += (keys ?? (value as unknown[])).length;
+    if (count > limit) break;
+    if (keys === null) for (const item of value as unknown[]) pending.push(item);
+    else for (const key of keys) if (!opaqueFields.includes(key)) pending.push(Reflect.get(value, key));
+  }
+  return count;
+};
+
 /** Creates the `INPUT_TOO_DEEP` error with which callers reject such input. */
 export const createTooDeepError = (): AppError =>
   new AppError('INPUT_TOO_DEEP', {

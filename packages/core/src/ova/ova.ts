@@ -47,9 +47,14 @@ export const listFileNameCandidates = (reference: string): string[] => [referenc
  * Reads the descriptor and the manifest, and locates the disks. It does not read the disks or verify a checksum.
  *
  * @param configuration - The ID of a deployment option.
+ * @param parseDescriptor - Replaces `parseOvf`, so that a replica can parse the descriptor in another process.
  * @throws AppError `OVA_INVALID`, and the errors of `file.read`.
  */
-export const readOva = async (file: RandomAccessFile, configuration?: string): Promise<Ova> => {
+export const readOva = async (
+  file: RandomAccessFile,
+  configuration?: string,
+  parseDescriptor: (text: string, configuration?: string) => OvfVm | Promise<OvfVm> = parseOvf,
+): Promise<Ova> => {
   const files = await listTarFiles(file);
   const readText = async ([name, range]: readonly [string, ByteRange], maxBytes: number): Promise<string> => {
     if (range.length > maxBytes) throw invalidOvaError(`${toSafeText(name)} is larger than ${maxBytes / 1024} KiB`);
@@ -63,7 +68,7 @@ export const readOva = async (file: RandomAccessFile, configuration?: string): P
   if (otherDescriptors.length > 0)
     throw invalidOvaError('the archive contains several OVF descriptors', 'Export each VM to its own OVA file.');
   const text = await readText(descriptor, MAX_DESCRIPTOR_BYTES);
-  const vm = parseOvf(text, configuration);
+  const vm = await parseDescriptor(text, configuration);
   const [manifest] = findBySuffix('.mf');
   const checksums = parseManifest(manifest === undefined ? '' : await readText(manifest, MAX_MANIFEST_BYTES));
   const directory = descriptor[0].slice(0, descriptor[0].lastIndexOf('/') + 1);

@@ -8,6 +8,7 @@ import type { ApiContext } from '../../platform/rpc/init';
 import { fromTrpcError } from '../../platform/rpc/trpc-error';
 import { type AppRouter, appRouter, declaredProcedures, pulseRouter } from '../router';
 import { BODY_LIMIT_BYTES } from './app';
+import { chargeLargeBodies } from './charge-large-bodies';
 import { restrictLargeBodies } from './large-bodies';
 import { getErrorHeaders, logFailure } from './problem-reply';
 
@@ -47,12 +48,13 @@ export const registerTrpc = async (fastify: FastifyInstance, deps: TrpcDeps): Pr
         logFailure(deps.logger, fromTrpcError(error), { requestId: req.id, procedure: path ?? null }),
     },
   };
-  await fastify.register(withHooks(options, restrictLargeBodies(deps.context)));
+  const bodyHooks = [restrictLargeBodies(deps.context), chargeLargeBodies({ ...deps, parsesLazily: true })];
+  await fastify.register(withHooks(options, bodyHooks));
 };
 
 /** Wraps the tRPC plugin with body size limits per procedure and the `cluster.watch?pulse` route. */
 const withHooks =
-  (options: FastifyTRPCPluginOptions<AppRouter>, limitBody: preParsingAsyncHookHandler): FastifyPluginAsync =>
+  (options: FastifyTRPCPluginOptions<AppRouter>, bodyHooks: preParsingAsyncHookHandler[]): FastifyPluginAsync =>
   async (scope) => {
     scope.addHook('onRoute', (route) => {
       route.bodyLimit = LARGEST_BODY_BYTES;
@@ -61,7 +63,7 @@ const withHooks =
     scope.addHook('onRequest', async (request) =>
       checkBodySize(request, Number(request.headers['content-length'] ?? 0)),
     );
-    scope.addHook('preParsing', limitBody);
+    for (const hook of bodyHooks) scope.addHook('preParsing', hook);
     scope.addHook('preValidation', async (request) =>
       checkBodySize(request, typeof request.body === 'string' ? Buffer.byteLength(request.body) : 0),
     );

@@ -7,6 +7,7 @@ import { lazy } from '@quorate/kit/lazy';
 import type { FastifyInstance, FastifyPluginAsync, FastifyRequest } from 'fastify';
 import type { ApiContext } from '../../platform/rpc/init';
 import { callProcedure } from '../call-procedure';
+import { chargeLargeBodies } from '../http/charge-large-bodies';
 import { restrictLargeBodies } from '../http/large-bodies';
 import { registerAuditExport } from './audit-export';
 import { createDecoders, type Decoders, decodeParams, mergeInputs } from './decode';
@@ -38,7 +39,10 @@ const addRoute = (fastify: FastifyInstance, operation: RestOperation, deps: Rest
     ...(rest.endsWithPath ? { url: url.replace(/:\w+$/, '*'), config: { declaredAs: url } } : { url }),
     ...(rest.bodyLimitBytes === undefined
       ? {}
-      : { bodyLimit: rest.bodyLimitBytes, preParsing: restrictLargeBodies(deps.context) }),
+      : {
+          bodyLimit: rest.bodyLimitBytes,
+          preParsing: [restrictLargeBodies(deps.context), chargeLargeBodies({ ...deps, parsesLazily: false })],
+        }),
     handler: async (request, reply) => {
       const ctx = await deps.context(request);
       const getRawInput = lazy(async () =>

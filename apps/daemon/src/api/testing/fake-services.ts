@@ -24,7 +24,7 @@ import { fakeLoadBalancers } from './fake-load-balancers';
 import { fakeManifests } from './fake-manifests';
 import { fakeNetworks } from './fake-networks';
 import { fakeNodes } from './fake-nodes';
-import { fakeProjects } from './fake-projects';
+import { fakeBudgets, fakeProjects } from './fake-projects';
 import { fakeRecovery } from './fake-recovery';
 import { fakeRecoveryKit } from './fake-recovery-kit';
 import { fakeRejoins } from './fake-rejoins';
@@ -340,7 +340,9 @@ export const fakeServices = (overrides: Partial<ApiServices> = {}): FakeServices
         yield { id: '41', message: { kind: lastEventId === null ? 'reset' : 'events', events: [] } };
       },
     },
+    parsing: { admit: () => undefined, charge: () => undefined, check: () => undefined },
     writes: { enter: () => ({ leave: () => undefined }) },
+    budgets: fakeBudgets(),
     ...fakeFeatureServices(record),
     health: {
       check: async () => {

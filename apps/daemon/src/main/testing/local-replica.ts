@@ -16,6 +16,7 @@ import { silentLogger } from '@quorate/kit/logger';
 import { DIRECT } from '@quorate/kit/proxy-settings';
 import { resolvePaths } from '../../config/paths';
 import { createPasswordHasher } from '../../modules/access/users/password-hash';
+import { type AgentThread, createAgentThread } from '../agent-thread';
 import type { RunOptions } from '../run-options';
 import { type RunResult, runReplica } from '../run-replica';
 
@@ -56,7 +57,9 @@ export type Run = {
   readonly joinFailures: readonly AppError[];
 };
 
-type StartOptions = Partial<Pick<RunOptions, 'failpoint' | 'accessTokenMs' | 'proxySettings' | 'quorumLostMs'>>;
+type StartOptions = Partial<
+  Pick<RunOptions, 'failpoint' | 'accessTokenMs' | 'proxySettings' | 'quorumLostMs' | 'runAgent'>
+>;
 
 /** A replica that a test can start, stop and call. */
 export type LocalReplica = {
@@ -64,6 +67,7 @@ export type LocalReplica = {
   readonly dataDir: string;
   /** An empty directory for storage pools, which cannot be inside the data directory. */
   readonly poolsDir: string;
+  readonly agentThread: AgentThread;
   readonly config: (overrides?: ConfigOverrides) => Config;
   readonly start: (overrides?: ConfigOverrides, options?: StartOptions) => Run;
   /** Starts a run and waits until the replica is serving. */
@@ -83,6 +87,23 @@ const createDirectories = async () => {
   return { dataDir, poolsDir: await mkdtemp(`${dataDir}-pools-`) };
 };
 
+const createConfig = (
+  { address, name, dataDir }: Record<'address' | 'name' | 'dataDir', string>,
+  { etcd, replica, workers, ...overrides }: ConfigOverrides = {},
+): Config =>
+  ConfigSchema.parse({
+    data_dir: dataDir,
+    ...overrides,
+    // Backups are disabled unless a test enables them.
+    workers: { ...workers, backup: { enabled: false, ...workers?.backup } },
+    etcd: { name, peer_url: `https://${address}:2380`, client_url: `https://${address}:2379`, ...etcd },
+    listeners: {
+      public: { address: `${address}:8080`, tls: 'off' },
+      replica: { address: `${address}:8443`, ...replica },
+      admin_socket: { path: join(dataDir, 's') },
+    },
+  });
+
 /**
  * Creates an in-process replica with a temporary data directory, without starting it. The replica uses the default
  * ports, so `address` must be a loopback address that no other test uses.
@@ -90,20 +111,9 @@ const createDirectories = async () => {
 export const createLocalReplica = async (address: string, name: string): Promise<LocalReplica> => {
   const { dataDir, poolsDir } = await createDirectories();
   const runs = new Set<Run>();
+  const agentThread = createAgentThread({ proxyVariables: {}, logOutput: 'none' });
 
-  const config = ({ etcd, replica, workers, ...overrides }: ConfigOverrides = {}): Config =>
-    ConfigSchema.parse({
-      data_dir: dataDir,
-      ...overrides,
-      // Backups are disabled unless a test enables them.
-      workers: { ...workers, backup: { enabled: false, ...workers?.backup } },
-      etcd: { name, peer_url: `https://${address}:2380`, client_url: `https://${address}:2379`, ...etcd },
-      listeners: {
-        public: { address: `${address}:8080`, tls: 'off' },
-        replica: { address: `${address}:8443`, ...replica },
-        admin_socket: { path: join(dataDir, 's') },
-      },
-    });
+  const config: LocalReplica['config'] = (overrides) => createConfig({ address, name, dataDir }, overrides);
 
   const start: LocalReplica['start'] = (overrides = {}, options = {}) => {
     const stopping = new AbortController();
@@ -119,6 +129,7 @@ export const createLocalReplica = async (address: string, name: string): Promise
       dashboardDir: null,
       programDir: '/nowhere',
       failpoint: () => undefined,
+      runAgent: agentThread.runAgent,
       program: unchangedRelease,
       hasher: createPasswordHasher({ cost: { ln: 4, r: 8, p: 1 } }),
       onJoinFailed: async (error) => void joinFailures.push(error),
@@ -158,6 +169,7 @@ export const createLocalReplica = async (address: string, name: string): Promise
     address,
     dataDir,
     poolsDir,
+    agentThread,
     config,
     start,
     state,
@@ -190,6 +202,7 @@ export const createLocalReplica = async (address: string, name: string): Promise
     },
     remove: async () => {
       for (const run of [...runs]) await run.stop();
+      await agentThread.terminate();
       for (const dir of [dataDir, poolsDir]) await rm(dir, { recursive: true, force: true });
     },
   };

@@ -1,15 +1,19 @@
 /** The entry point of the compute module, which manages nodes, storage pools, images, networks, VMs and VM backups. */
 import { splitList } from '@quorate/core/text/address';
+import { lazy } from '@quorate/kit/lazy';
 import type { ContextOf } from '../../platform/context';
+import type { Parsing } from '../../platform/parsing/service';
 import type { SnapshotContext } from '../backup/snapshots/context';
 import type { SnapshotService } from '../backup/snapshots/service';
 import type { ClusterModule } from '../cluster/module';
 import type { DataModule } from '../data/module';
 import type { JobsModule } from '../jobs/module';
+import { createPoolShareReader } from './admission/pool-shares';
 import { startVmBackupPoliciesService } from './backup-policies/service';
 import { createVmBackupsService } from './backups/service';
 import { createCatalogsService } from './catalogs/service';
 import { createConsolesService } from './consoles/service';
+import { createProjectsStore } from './definitions/project';
 import { startReadinessChecks } from './health/readiness';
 import { startComputeHealth } from './health/service';
 import { withVmBindings } from './job-bindings';
@@ -20,8 +24,12 @@ import { watchDepartures } from './node-operations/departed-replicas';
 import { type NodesService, startNodesService } from './nodes/service';
 import { storagePoolScanKind, withDirectoryScans } from './pools/jobs/storage-pool-scan';
 import { createPoolsService } from './pools/service';
+import { startHistoryTrimming } from './projects/history';
 import { renderProjectMetrics } from './projects/metrics';
+import { createRequestBudgets } from './projects/request-budgets';
 import { createProjectsService } from './projects/service';
+import { startUndoGuard } from './recovery/undo-guard';
+import { hasUnsettledUndo } from './recovery/undone-recovery-effects';
 import { createSecurityGroupsService } from './security-groups/service';
 import { startSiteService } from './site/service';
 import { createSshKeysService } from './ssh-keys/service';
@@ -38,6 +46,8 @@ type ComputeContext = ContextOf<
   | typeof startSiteService
   | typeof startVmBackupPoliciesService
   | typeof startComputeHealth
+  | typeof startHistoryTrimming
+  | typeof startUndoGuard
 > &
   Pick<SnapshotContext, 'backupPolicy' | 'paths'>;
 
@@ -46,22 +56,28 @@ type ComputeDeps = {
   readonly cluster: ClusterModule;
   readonly data: DataModule;
   readonly snapshots: SnapshotService;
+  readonly parsing: Parsing;
 };
 
-/** Creates and connects the compute services, and starts their background loops. */
-export const startComputeModule = (
+/** Starts the VM service and the services that it depends on. */
+const startVmServices = (
   context: ComputeContext,
-  { jobs: { fencing, queue }, cluster, data, snapshots }: ComputeDeps,
+  { jobs: { fencing, queue }, cluster, data, snapshots, parsing }: ComputeDeps,
 ) => {
   const nodes = startNodesService(context, {
     verifyToken: cluster.join.verifyNodeToken,
     trusted: cluster.certs.ca.trusted,
   });
-  const { links, store } = nodes;
+  const { links } = nodes;
   const pools = createPoolsService(context, { links, nodes: nodes.all, files: data.files.internalApi, queue });
-  const catalogs = createCatalogsService(context, { nodes: nodes.all, pools, queue });
+  const catalogs = createCatalogsService(context, { parsing, nodes: nodes.all, pools, queue });
   const listNodes = async (signal: AbortSignal) => nodes.last() ?? nodes.all(signal);
-  const health = startComputeHealth(context, { links, listNodes, listPools: pools.known });
+  const health = startComputeHealth(context, {
+    links,
+    listNodes,
+    listPools: pools.known,
+    findUnavailableImages: pools.findUnavailableImages,
+  });
   const networks = startNetworksService(context, {
     publishProblems: health.publish,
     links,
@@ -77,6 +93,7 @@ export const startComputeModule = (
   });
   const sshKeys = createSshKeysService(context);
   const vms = startVmsService(context, {
+    parsing,
     sshKeys,
     links,
     nodes: nodes.all,
@@ -86,30 +103,30 @@ export const startComputeModule = (
     networks,
     files: data.files.internalApi,
     backups: backups.forVms,
+    mayGrantClaims: guardUndoneRecoveries(context, links),
+    reportUnmanaged: (facts) => health.publish({ VM_UNMANAGED: facts }),
     queue,
   });
+  return { nodes, pools, catalogs, health, networks, backups, sshKeys, vms };
+};
 
-  const policies = startVmBackupPoliciesService(context, { queue, checkDestination: backups.checkDestination });
+/** Creates and connects the compute services, and starts their background loops. */
+export const startComputeModule = (context: ComputeContext, deps: ComputeDeps) => {
+  const { cluster, data, snapshots } = deps;
+  const { queue } = deps.jobs;
+  const { nodes, pools, catalogs, health, networks, backups, sshKeys, vms } = startVmServices(context, deps);
+  const { links } = nodes;
+  const { budgets, projects } = startProjects(context, queue, links);
+  const { checkDestination } = backups;
+  const policies = startVmBackupPoliciesService(context, { queue, checkDestination, budgets });
 
-  // Listing, draining and deleting nodes depend on all the services above.
-  const { backupsOn } = backups;
-  const nodesApi = createNodesApi({
-    ...context,
-    store,
-    links,
-    backupsOn,
-    drain: vms.drain,
-    imagesOnlyOn: pools.imagesOnlyOn,
-    getPoolsByNode: pools.getPoolsByNode,
-    getNetworksByNode: networks.getNetworksByNode,
-    describeNodeNetwork: networks.describeNodeNetwork,
-  });
-  watchDepartures(context, { store, backupsOn, imagesOnlyOn: pools.imagesOnlyOn });
+  const nodesApi = startNodeOperations(context, { nodes, pools, networks, backups, vms });
   startReadinessChecks(context, { links, nodes: () => nodes.last() ?? [] });
   const loadBalancers = startLoadBalancersService(context, {
     links,
     nodes: () => nodes.last() ?? [],
     listNetworks: networks.places,
+    enforcement: networks.enforcement,
     publishProblems: health.publish,
     preferVirtualIpHolders: cluster.active.preferHolders,
   });
@@ -125,14 +142,16 @@ export const startComputeModule = (
     reportMissing: (missing) => health.publish({ SITE_BACKUP_INCOMPLETE: missing }),
   });
 
-  const projects = createProjectsService(context);
   const projectMetrics = { metricsText: () => renderProjectMetrics(projects) };
   const kinds = [pools, catalogs, backups, vms, site].flatMap((service) => service.kinds);
   return {
     nodeApi: nodes.endpoints,
+    listHostedVms: (host: string, signal: AbortSignal) =>
+      nodes.last()?.length === 0 ? Promise.resolve([]) : vms.drains.listHostedVms(host, signal),
     metricsText: () => renderMetrics(nodes, [vms, backups, networks, loadBalancers, projectMetrics]),
     jobKinds: withVmBindings(context, withDirectoryScans([createDirectoryScanKind(context), policies.kind, ...kinds])),
     services: {
+      budgets,
       consoles: createConsolesService(context, links),
       imageCatalogs: catalogs.api,
       images: pools.images,
@@ -141,7 +160,7 @@ export const startComputeModule = (
       nodes: nodesApi,
       pools: pools.pools,
       projects,
-      securityGroups: createSecurityGroupsService(context, { nodes: nodes.all, readFilter: networks.readFilter }),
+      securityGroups: createSecurityGroupsService(context, { ...networks, nodes: nodes.all }),
       site: site.api,
       vmBackupPolicies: policies.api,
       sshKeys,
@@ -150,6 +169,53 @@ export const startComputeModule = (
       vms: vms.vms,
     },
   };
+};
+
+type NodeOperationsDeps = {
+  readonly nodes: NodesService;
+  readonly pools: ReturnType<typeof createPoolsService>;
+  readonly networks: ReturnType<typeof startNetworksService>;
+  readonly backups: ReturnType<typeof createVmBackupsService>;
+  readonly vms: ReturnType<typeof startVmsService>;
+};
+
+/** Listing, draining and deleting nodes depend on most other compute services. */
+const startNodeOperations = (context: ComputeContext, { nodes, pools, networks, backups, vms }: NodeOperationsDeps) => {
+  const { links, store } = nodes;
+  const contents = { store, backupsOn: backups.backupsOn, imagesOnlyOn: pools.imagesOnlyOn };
+  watchDepartures(context, contents);
+  return createNodesApi({
+    ...context,
+    ...contents,
+    links,
+    ...vms.drains,
+    countUnmanagedVms: vms.countUnmanagedVms,
+    getPoolsByNode: pools.getPoolsByNode,
+    getNetworksByNode: networks.getNetworksByNode,
+    describeNodeNetwork: networks.describeNodeNetwork,
+  });
+};
+
+/** The guard starts when a node connects, so that a cluster without nodes does not follow its own status. */
+const guardUndoneRecoveries = (context: ComputeContext, links: NodesService['links']) => {
+  const options = { leaseMs: context.config.node.lease, hasUnsettledUndo: () => hasUnsettledUndo(context) };
+  const getGuard = lazy(() => startUndoGuard(context, options));
+  links.onConnected(() => void getGuard());
+  return (signal: AbortSignal): Promise<boolean> => getGuard()(signal);
+};
+
+const startProjects = (context: ComputeContext, queue: JobsModule['queue'], links: NodesService['links']) => {
+  const budgets = createRequestBudgets(context);
+  startHistoryTrimming(context, queue.jobs);
+  const { cache, subscribe } = createProjectsStore(context.resources);
+  const findProject = (name: string) => ({ name, spec: cache.get(name)?.value.spec ?? { budgets: {} } });
+  queue.setProjects(findProject);
+  subscribe(() => queue.setProjects(findProject));
+  const projects = createProjectsService(context, [
+    (_, signal) => budgets.readUsage(signal),
+    createPoolShareReader(links),
+  ]);
+  return { budgets, projects };
 };
 
 /** A cluster that is known to have no nodes has no VMs, and does not need to load the VM cache. */

@@ -1,5 +1,6 @@
 /** Parses the documents of a manifest, and identifies their resources. */
 
+import { countValues } from '@quorate/core/api/depth';
 import { isProjectKind, type ManifestKind, ManifestKindSchema } from '@quorate/core/api/manifest-kinds';
 import type { FieldPath, ManifestProblem, PlanManifestInput } from '@quorate/core/api/manifests';
 import type { AppError } from '@quorate/core/errors/app-error';
@@ -24,6 +25,8 @@ const ignoreSpec = memoizeByObject(
   (schema: z.ZodObject): z.ZodObject => schema.extend({ spec: z.unknown().optional() }),
 );
 const MAX_PROBLEMS_PER_DOCUMENT = 20;
+/** The validation of one document cannot be interrupted. The payload of a schedule is not validated. */
+const MAX_VALUES_PER_DOCUMENT = 20_000;
 
 /** Returns a text such as "VM web.shop", which identifies a resource in maps and in messages. */
 export const toKey = ({ kind, name }: Pick<ResourceId, 'kind' | 'name'>): string => `${kind} ${name}`;
@@ -45,13 +48,20 @@ export const toProblem = (error: AppError, document: number | null, path: FieldP
  * Validates each document against the schema of its kind, and rejects duplicates.
  *
  * @param defaultProject - The project of documents without `metadata.project`.
+ * @param pause - Is called before each document.
  * @returns `declared` also has the keys of invalid documents, so that a reference to one is not a second problem.
  */
-export const parseDocuments = (input: PlanManifestInput, defaultProject: string) => {
+export const parseDocuments = async (input: PlanManifestInput, defaultProject: string, pause: () => Promise<void>) => {
   const documents: ParsedDocument[] = [];
   const problems: ManifestProblem[] = [];
   const declared = new Set<string>();
   for (const [document, value] of input.documents.entries()) {
+    await pause();
+    if (countValues(value, MAX_VALUES_PER_DOCUMENT, ['payload']) > MAX_VALUES_PER_DOCUMENT) {
+      const message = `the document has more than ${MAX_VALUES_PER_DOCUMENT} values`;
+      problems.push({ document, path: [], code: 'PAYLOAD_TOO_LARGE', message });
+      continue;
+    }
     const header = HeaderSchema.safeParse(value);
     if (!header.success) {
       problems.push(...toSchemaProblems(header.error, document));

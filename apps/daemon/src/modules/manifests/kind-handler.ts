@@ -6,6 +6,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { ManifestSpec } from '@quorate/core/manifests/documents';
 import { DEFAULT_PROJECT, type Labels } from '@quorate/core/resources/metadata';
 import type { ServiceContext } from '../../platform/context';
+import type { ParsingSession } from '../../platform/parsing/service';
 import type { Resource, ResourceRecord } from '../../platform/resources/resource-store';
 import type { Actor } from '../../platform/rpc/actor';
 import type { ApiServices } from '../../platform/rpc/services';
@@ -55,6 +56,7 @@ export type ReadContext = Pick<ServiceContext, 'clock' | 'clusterKey' | 'config'
   readonly actor: Actor;
   readonly services: ApiServices;
   readonly signal: AbortSignal;
+  readonly parsing: ParsingSession;
   readonly findJob: (id: string) => Promise<Job | null>;
 };
 
@@ -99,6 +101,8 @@ export type KindHandler<Kind extends ManifestKind> = {
   references?(resource: Described<Kind>, context: PlanContext): readonly Reference[];
   /** Returns the changes with their `needsRestart` and `destroysData` flags. Default: a comparison of all fields. */
   compare?(target: Omit<Update<Kind>, 'changes'>): FieldChange[];
+  /** Turns the steps of a creation into those of a replacement. Default: the steps of `remove`, and then `steps`. */
+  replace?(current: Existing<Kind>, steps: readonly Step[], context: PlanContext): readonly Step[];
   /** Returns true if the resource must be deleted and created again. */
   needsReplacement?(update: Update<Kind>): boolean;
   /** Returns the stored secrets that are lost in a replacement, because the new resource does not specify them. */

@@ -36,7 +36,8 @@ export const getStage = ({ kind, desired }: PlanItem): number => {
 /**
  * Returns the plan for a manifest, with all problems that can be found without changing anything.
  *
- * @throws AppError `INVALID_INPUT` for contradictory options, and the errors of a read.
+ * @throws AppError `INVALID_INPUT` for contradictory options, `QUOTA_EXCEEDED` or `RATE_LIMITED` if a parsing budget
+ *   is used up, and the errors of a read.
  */
 export const planManifest = async (
   request: RequestContext,
@@ -44,12 +45,14 @@ export const planManifest = async (
   projects: ProjectScope,
 ): Promise<Plan> => {
   const { mode, set, prune } = input;
+  const { pause } = request.parsing;
   if (prune && set === undefined)
     throw new AppError('INVALID_INPUT', { message: 'pruning requires the name of a set', hint: 'Specify --set NAME.' });
-  const { documents: parsed, problems, declared } = parseDocuments(input, projects.current);
+  const { documents: parsed, problems, declared } = await parseDocuments(input, projects.current, pause);
   // A denied document must not affect the others. For example, it could declare another project's image to be public.
   const documents: typeof parsed = [];
   for (const document of parsed) {
+    await pause();
     const denial = await findReadDenial(request, document);
     if (denial === null) documents.push(document);
     else problems.push(toProblem(denial, document.document, ['metadata']));
@@ -62,11 +65,13 @@ export const planManifest = async (
   const setNames = prune && set && problems.length === 0 ? setProjects.map((project) => toFullName(set, project)) : [];
   const report = (error: unknown, document: number | null, path?: FieldPath): void => {
     if (!isAppError(error) || getErrorDefinition(error.code).http >= 500) throw error;
+    if (String(error.data.budget).startsWith('parsing')) throw error;
     problems.push(toProblem(error, document, path));
   };
 
   const items: PlanItem[] = [];
   for (const target of [...documents, ...(await listPruned(context, setNames, declared))]) {
+    await pause();
     try {
       if (mode === 'delete' || target.document === null) items.push(planDeletion(target, context));
       else items.push(await planDocument(target, context));
@@ -75,12 +80,18 @@ export const planManifest = async (
     }
   }
   for (const item of items)
-    for (const step of item.steps)
+    for (const step of item.steps) {
+      await pause();
       await context.caller.validate(step, findProject(item)).catch((error) => report(error, item.document, step.path));
+    }
 
+  const referenceProblems = findReferenceProblems(items, context, declared);
+  await pause();
+  const conflicts = findConflicts(items, context);
+  await pause();
   const allProblems = problems.concat(
-    findReferenceProblems(items, context, declared),
-    findConflicts(items, context),
+    referenceProblems,
+    conflicts,
     await findLimitProblems(items, context),
     input.allowDataLoss ? [] : items.flatMap(findDataLoss),
     input.confirmed === undefined ? [] : findUnconfirmed(items, new Set(input.confirmed)),

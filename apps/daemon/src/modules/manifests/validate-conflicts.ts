@@ -47,8 +47,11 @@ export const findConflicts = (items: readonly PlanItem[], context: PlanContext):
   const holders = new Map<string, (Claim & { readonly resource: object })[]>();
   const add = (resource: object, claims: readonly Claim[]): void => {
     for (const claim of claims) {
-      if (!holders.has(claim.value)) holders.set(claim.value, []);
-      holders.get(claim.value)?.push({ ...claim, resource });
+      const known = holders.get(claim.value) ?? [];
+      // Two resources with each type of claim reveal every conflict. Keeping more would make the search quadratic.
+      const alike = known.filter(({ isForward }) => isForward === claim.isForward);
+      if (alike.length < 2 && alike[0]?.resource !== resource)
+        holders.set(claim.value, [...known, { ...claim, resource }]);
     }
   };
   for (const vm of listResulting('VM', items, context)) add(vm, listVmClaims(vm));

@@ -10,10 +10,13 @@ import { createTooDeepError, isTooDeep } from '@quorate/core/api/depth';
 import { AppError } from '@quorate/core/errors/app-error';
 import { RELEASE, requireFeature } from '@quorate/core/versions/features';
 import { TRPCError } from '@trpc/server';
+import type { Admission, Slot } from '../budgets/request-limiter';
 import type { AuditNotes, Idempotency } from '../store/txn';
 import type { Actor } from './actor';
+import { enterProject, getResponseCost, leaveAfterStream } from './call-budgets';
 import { createStreamGuard } from './guard-stream';
 import { type ApiContext, type ProcedureMeta, restTags, t } from './init';
+import { limitInputCost } from './input-cost';
 import { auditAccessDenied, type MiddlewareOptions, mutationMiddleware, requireServices } from './mutation-middleware';
 import { getRequiredProjectRole, listProjectsWithRole, type ProjectRequest, resolveProjects } from './project-access';
 import type { ApiServices } from './services';
@@ -85,35 +88,62 @@ const authorize = async (options: MiddlewareOptions, actor: Actor) => {
   return resolveProjects(request, meta, await options.getRawInput());
 };
 
-/** Requires an authenticated caller who meets the procedure's access rule. Denied mutations are audited. */
+/** Counts a call for its user. This precedes the access checks, because those can read from etcd. */
+const admit = ({ ctx }: MiddlewareOptions, actor: Actor, slot: Slot): Admission | null => {
+  if (actor.budgetOwner === undefined) return null;
+  try {
+    return requireServices(ctx).budgets.enter(actor, ctx.isInnerCall === true ? null : slot);
+  } catch (error) {
+    throw withStatus(error);
+  }
+};
+
+/**
+ * Requires an authenticated caller who meets the procedure's access rule and is within the request budgets. Denied
+ * mutations are audited.
+ */
 const authenticatedProcedure = t.procedure
   .use(async (options) => {
     const { ctx, meta, path, type, getRawInput } = options;
     const services = requireAvailable(options);
     const actor = ctx.actor ?? (meta?.acceptsCookie === true ? ctx.cookie.actor() : null);
     if (actor === null) throw toTrpcError(unauthenticatedError(ctx, services));
-    const { input, projects } = await authorize(options, actor).catch(async (error: unknown) => {
-      if (type === 'mutation' && error instanceof AppError && DENIAL_CODES.includes(error.code))
-        await auditAccessDenied(ctx, { path, rawInput: getRawInput, error });
+    const admission = admit(options, actor, type === 'subscription' ? 'watches' : 'concurrentRequests');
+    let isStreaming = false;
+    try {
+      const { input, projects } = await authorize(options, actor).catch(async (error: unknown) => {
+        if (type === 'mutation' && error instanceof AppError && DENIAL_CODES.includes(error.code))
+          await auditAccessDenied(ctx, { path, rawInput: getRawInput, error });
+        throw error;
+      });
+      if (admission !== null) enterProject(admission, { actor, projects }, meta);
+      const guard = type === 'subscription' ? createStreamGuard({ ...ctx, ...services.authenticate }) : null;
+      const result = await options.next({
+        ctx: {
+          services,
+          actor,
+          projects,
+          resolvedInput: input,
+          sentInput: await getRawInput(),
+          closing: guard?.closing ?? ctx.closing,
+        },
+      });
+      if (!result.ok) throw result.error;
+      admission?.addCost(getResponseCost(result.data));
+      if (guard === null) return result;
+      const stream = guard.watch(result.data);
+      isStreaming = true;
+      return { ...result, data: admission === null ? stream : leaveAfterStream(admission, stream, options.signal) };
+    } catch (error) {
       throw withStatus(error);
-    });
-    const guard = type === 'subscription' ? createStreamGuard({ ...ctx, ...services.authenticate }) : null;
-    const result = await options.next({
-      ctx: {
-        services,
-        actor,
-        projects,
-        resolvedInput: input,
-        sentInput: await getRawInput(),
-        closing: guard?.closing ?? ctx.closing,
-      },
-    });
-    if (!result.ok) throw withStatus(result.error);
-    return guard === null ? result : { ...result, data: guard.watch(result.data) };
+    } finally {
+      if (!isStreaming) admission?.leave();
+    }
   })
   // The input schemas and the audit entry get the input with full names.
   .use(({ ctx, next }) => next({ getRawInput: async () => ctx.resolvedInput }))
-  .use(mutationMiddleware);
+  .use(mutationMiddleware)
+  .use(({ ctx, next }) => limitInputCost(ctx, () => next()));
 
 /** The base for procedures that need no authentication, such as sign-in and setup. */
 export const publicProcedure = t.procedure

@@ -6,7 +6,9 @@ import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { AppError } from '@quorate/core/errors/app-error';
 import type { AuditService } from '../audit/service';
 import type { WriteWindow } from '../backpressure/write-window';
+import type { BudgetsService } from '../budgets/service';
 import type { IdempotencyService } from '../idempotency/service';
+import type { Parsing } from '../parsing/service';
 import type { Fence } from '../store/lock';
 
 /**
@@ -21,9 +23,12 @@ import type { Fence } from '../store/lock';
  * ```
  */
 export interface ApiServices extends MiddlewareHooks {
+  readonly budgets: Pick<BudgetsService, 'admitChange' | 'admitHttpRequest' | 'enter' | 'findLargest'>;
   /** Returns the maximum staleness of a local read, in milliseconds, or null if it is unknown. */
   readonly maxAgeMs: () => number | null;
   readonly mutations: MutationService;
+  /** Limits the time that a caller's large inputs may take. */
+  readonly parsing: Pick<Parsing, 'admit' | 'charge' | 'check'>;
   /** Limits the number of pending writes on this replica. */
   readonly writes: Pick<WriteWindow, 'enter'>;
 }

@@ -80,15 +80,17 @@ const find = (name: string, arch: CatalogArch) => {
   const catalog = mergeCatalogs([], []).find((entry) => name.startsWith(`${entry.name}/`));
   const source = catalog?.images.find((image) => image.name === name)?.sources[arch];
   if (catalog === undefined || source === undefined) throw new Error(`${name} is not built in`);
-  return findLatestBuild(catalog.url, source, (url) =>
-    downloadText({
-      url: url.replace('https://', `http://127.0.0.1:${(server.address() as AddressInfo).port}/`),
-      maxBytes: 10_000,
-      allowLocal: true,
-      proxySettings: DIRECT,
-      signal: new AbortController().signal as ExternalPass,
-    }),
-  );
+  return findLatestBuild(catalog.url, source, {
+    parse: async (parser, input) => parser.parse(input),
+    readText: (url) =>
+      downloadText({
+        url: url.replace('https://', `http://127.0.0.1:${(server.address() as AddressInfo).port}/`),
+        maxBytes: 10_000,
+        allowLocal: true,
+        proxySettings: DIRECT,
+        signal: new AbortController().signal as ExternalPass,
+      }),
+  });
 };
 
 describe('findLatestBuild', () => {

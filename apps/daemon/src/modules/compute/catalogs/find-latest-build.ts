@@ -1,7 +1,8 @@
 /** Asks a publisher's server, or a mirror of it, for the latest build of a catalog image and its checksum. */
 import type { CatalogSource } from '@quorate/core/api/image-catalogs';
-import { findLatestFile, parseChecksums, parseDirectoryListing } from '@quorate/core/catalog/publisher-files';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { Parse } from '../../../platform/parsing/parser';
+import { checksumsParser, listingParser } from './parsers';
 
 /** A file at the publisher. `digest` is its SHA-256 or SHA-512 checksum, in hexadecimal. */
 export type PublishedBuild = { readonly url: string; readonly digest: string };
@@ -19,25 +20,24 @@ const FILE_PLACEHOLDER = '{file}';
 export const findLatestBuild = async (
   baseUrl: string,
   { directory, files, checksums }: CatalogSource,
-  readText: (url: string) => Promise<string>,
+  { readText, parse }: { readonly readText: (url: string) => Promise<string>; readonly parse: Parse },
 ): Promise<PublishedBuild> => {
   const directoryUrl = baseUrl + directory;
-  const requireMatch = (names: readonly string[], url: string): string => {
-    const file = findLatestFile(files, names);
+  const requireMatch = (file: string | null, url: string): string => {
     if (file === null) throw new AppError('NOT_FOUND', { message: `${url} lists no file named ${files.join(' or ')}` });
     return file;
   };
   const findInListing = async (): Promise<string> => {
     const fixedName = files.length === 1 ? files.find((name) => !name.includes('*')) : undefined;
-    return fixedName ?? requireMatch(parseDirectoryListing(await readText(directoryUrl)), directoryUrl);
+    if (fixedName !== undefined) return fixedName;
+    const text = await readText(directoryUrl);
+    return requireMatch(await parse(listingParser, { text, patterns: files }), directoryUrl);
   };
   const listedFile = checksums.includes(FILE_PLACEHOLDER) ? await findInListing() : null;
   const checksumsUrl = directoryUrl + checksums.replace(FILE_PLACEHOLDER, listedFile ?? '');
-  const lines = parseChecksums(await readText(checksumsUrl));
-  const checkedFiles = lines.flatMap((line) => line.file ?? []);
-  const file = listedFile ?? requireMatch(checkedFiles, checksumsUrl);
-  const line = lines.find((entry) => (entry.file ?? listedFile) === file);
-  if (line === undefined)
+  const found = await parse(checksumsParser, { text: await readText(checksumsUrl), patterns: files, listedFile });
+  const file = requireMatch(found.file, checksumsUrl);
+  if (found.digest === null)
     throw new AppError('NOT_FOUND', { message: `${checksumsUrl} has no SHA-256 or SHA-512 checksum for ${file}` });
-  return { url: directoryUrl + file, digest: line.digest };
+  return { url: directoryUrl + file, digest: found.digest };
 };

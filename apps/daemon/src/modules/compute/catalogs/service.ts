@@ -19,6 +19,7 @@ import { findClosestMatch } from '@quorate/kit/closest-match';
 import { downloadText } from '@quorate/kit/download-text';
 import { z } from 'zod';
 import type { ServiceContext } from '../../../platform/context';
+import type { Parsing } from '../../../platform/parsing/service';
 import { type AuditedMutationContext, commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
 import type { JobQueue } from '../../jobs/service';
@@ -26,13 +27,14 @@ import { createCatalogsStore } from '../definitions/catalog';
 import { createPoolsStore } from '../definitions/pool';
 import type { NodesService } from '../nodes/service';
 import type { PoolsService } from '../pools/service';
-import { buildVmJob, defineVmJobKind, isRetryableVmJobError } from '../vm-job';
+import { buildVmJob, defineVmJobKind, failOnFinalError, isRetryableVmJobError } from '../vm-job';
 import { findLatestBuild } from './find-latest-build';
 
 type CatalogsContext = Pick<ServiceContext, 'config' | 'etcd' | 'gate' | 'proxySettings' | 'resources'>;
 type CatalogsServiceDeps = {
+  readonly parsing: Pick<Parsing, 'open'>;
   readonly nodes: NodesService['all'];
-  readonly pools: Pick<PoolsService, 'ensureImage'>;
+  readonly pools: Pick<PoolsService, 'discardImports' | 'ensureImage'>;
   readonly queue: Pick<JobQueue, 'jobFactory'>;
 };
 type CatalogsDeps = CatalogsContext & CatalogsServiceDeps & { readonly store: ReturnType<typeof createCatalogsStore> };
@@ -45,6 +47,8 @@ type DownloadRequest = {
   readonly by: string;
   readonly node?: string;
   readonly pool?: string;
+  /** Runs before a downloaded build becomes usable. */
+  readonly beforeReady?: () => Promise<unknown>;
 };
 
 const MAX_CATALOGS = 50;
@@ -78,7 +82,9 @@ export const createCatalogsService = (context: CatalogsContext, services: Catalo
       defineVmJobKind({
         kind: 'image.fetch',
         schema: z.object({ image: z.string(), arch: CatalogArchSchema, by: z.string() }),
-        run: (request, run) => downloadLatestBuild(deps, request, run),
+        run: (request, run) =>
+          failOnFinalError(run, downloadLatestBuild(deps, { ...request, beforeReady: run.commit }, run)),
+        undo: (_, run) => deps.pools.discardImports(run),
       }),
     ],
   };
@@ -156,7 +162,9 @@ const downloadLatestBuild = async (
       proxySettings: deps.proxySettings,
       signal: deps.gate.pass(withTimeout(run.signal, LOOKUP_TIMEOUT_MS)),
     });
-  const { url, digest } = await findLatestBuild(image.url, source, readText).catch((error: unknown) => {
+  // The publisher controls these files, so they do not count toward the budget of a project.
+  const { parse } = deps.parsing.open({ name: 'image catalogs' }, run.signal);
+  const { url, digest } = await findLatestBuild(image.url, source, { readText, parse }).catch((error: unknown) => {
     run.signal.throwIfAborted();
     throw toLookupError(toAppError(error), { name, attempt: run.attempt });
   });

@@ -2,19 +2,19 @@ import { gzipSync } from 'node:zlib';
 import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
 import { type SeedSettings, SeedSettingsSchema } from '@quorate/core/compute/seed-calls';
 import { describe, expect, it } from 'vitest';
-import { checkSeedSettings, toSeedSettings } from './settings';
+import { seedParser, toSeedSettings } from './settings';
 
 const MAC = '52:54:00:00:00:01';
 const KEY = `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${'A'.repeat(43)}`;
 const nics = [{ network: DEFAULT_NETWORK, mac: MAC, address: '10.92.0.3', forwards: [] }];
 
 const getWarnings = (settings: Partial<SeedSettings>, allowInvalid = false): string[] =>
-  checkSeedSettings(SeedSettingsSchema.parse({ user: 'ada', sshKeys: [KEY], ...settings }), {
-    name: 'web',
-    nics,
-    needsLogin: true,
-    allowInvalid,
-  }).map(({ code }) => code);
+  seedParser
+    .parse({
+      settings: SeedSettingsSchema.parse({ user: 'ada', sshKeys: [KEY], ...settings }),
+      options: { name: 'web', nics, needsLogin: true, allowInvalid },
+    })
+    .map(({ code }) => code);
 const withUserData = (data: string | Buffer) => ({ userDataBase64: Buffer.from(data).toString('base64') });
 const mime = (type: string, content: string | Buffer) =>
   `Content-Type: multipart/mixed;\r\n boundary="=b="\r\nMIME-Version: 1.0\r\n\r\n--=b=\r\nContent-Type: ${type}\r\n` +

@@ -5,6 +5,8 @@ import { splitKeyLines } from '@quorate/core/compute/authorized-keys';
 import type { SeedSettings } from '@quorate/core/compute/seed-calls';
 import type { VmNic } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { Parser } from '../../../platform/parsing/parser';
+import type { ParsingSession } from '../../../platform/parsing/service';
 import { checkAccount, checkHasLogin, checkOverrides } from './login-checks';
 import { checkNetworkConfig } from './network-config';
 import type { Problem } from './problems';
@@ -48,11 +50,30 @@ type CheckOptions = {
 };
 
 /**
- * Checks the settings for a VM, and returns the warnings.
+ * Checks the settings for a VM, and returns the warnings. Documents are parsed in a parser process.
  *
- * @throws AppError `INVALID_INPUT` if cloud-init would ignore or reject a setting, unless `allowInvalid` is set.
+ * @param getSession - Is called only if there is a document.
+ * @throws AppError `INVALID_INPUT` if cloud-init would ignore or reject a setting, unless `allowInvalid` is set, and the
+ *   errors of the session.
  */
-export const checkSeedSettings = (settings: SeedSettings, options: CheckOptions): Warning[] => {
+export const checkSeedSettings = async (
+  settings: SeedSettings,
+  { name, nics, needsLogin, allowInvalid }: CheckOptions,
+  getSession: () => Pick<ParsingSession, 'parse'>,
+): Promise<Warning[]> => {
+  // Unused values are omitted, so that the VMs of a manifest that have the same documents share one parse.
+  const options = { name: needsLogin ? name : '', nics: settings.networkConfig === null ? [] : nics, needsLogin };
+  const input = { settings, options: { ...options, allowInvalid } };
+  if (settings.userDataBase64 === null && settings.networkConfig === null) return seedParser.parse(input);
+  return [...(await getSession().parse(seedParser, input))];
+};
+
+export const seedParser: Parser<{ readonly settings: SeedSettings; readonly options: CheckOptions }, Warning[]> = {
+  subject: 'the user data or the network configuration',
+  parse: ({ settings, options }) => findSeedWarnings(settings, options),
+};
+
+const findSeedWarnings = (settings: SeedSettings, options: CheckOptions): Warning[] => {
   const { userDataBase64, networkConfig } = settings;
   const userData = userDataBase64 === null ? null : inspectUserData(Buffer.from(userDataBase64, 'base64'));
   const problems: Problem[] = [

@@ -16,10 +16,15 @@ export const atField = <T>(fieldPath: FieldPath, check: () => T): T => {
   try {
     return check();
   } catch (error) {
-    if (!isAppError(error)) throw error;
-    throw new AppError(error.code, { message: error.message, hint: error.hint, data: { fieldPath }, cause: error });
+    throw toFieldError(fieldPath, error);
   }
 };
+
+/** Attributes an AppError to a field. Other errors, and the error of a budget, concern the whole request. */
+export const toFieldError = (fieldPath: FieldPath, error: unknown): unknown =>
+  isAppError(error) && error.data.budget === undefined
+    ? new AppError(error.code, { message: error.message, hint: error.hint, data: { fieldPath }, cause: error })
+    : error;
 
 /** Returns the spec of a resource in the manifest, or else in the cluster. */
 export const findSpec = <Kind extends ManifestKind>({ desired, existing }: PlanContext, kind: Kind, name: string) =>

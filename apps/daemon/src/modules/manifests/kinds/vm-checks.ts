@@ -17,8 +17,8 @@ import { requireSupportedByImage } from '../../compute/vms/lifecycle/cloud-init'
 import { type NewVmImage, requireDiskFits } from '../../compute/vms/lifecycle/new-vm-image';
 import { validateDisks } from '../../compute/vms/lifecycle/plan-disks';
 import { type Described, fieldError, type PlanContext, type Step, type Target, type Update } from '../kind-handler';
-import { atField, findSpec } from './references';
-import { getDiskPath } from './vm-disks';
+import { atField, findSpec, toFieldError } from './references';
+import { findDestroyedSlot, getDiskPath } from './vm-disks';
 
 /** Returns what is known about an image, or null if it does not exist. Its sizes are null before the import. */
 export const findImage = (name: string | undefined, context: PlanContext): NewVmImage | null => {
@@ -66,7 +66,9 @@ export const validateVm = async (target: Target<'VM'>, context: PlanContext): Pr
   // Only the MAC addresses can cause an error. No configuration can match a MAC address that is generated later.
   const nics = (spec.nics ?? []).map(({ mac = '' }) => ({ mac, address: null, network: DEFAULT_NETWORK }));
   const options = { name, nics, needsLogin: false, allowInvalid: spec.cloudInit.allowInvalid };
-  atField(['spec', 'cloudInit'], () => checkSeedSettings(seed, options));
+  await checkSeedSettings(seed, options, () => context.parsing).catch((error: unknown) =>
+    Promise.reject(toFieldError(['spec', 'cloudInit'], error)),
+  );
   atField(['spec', 'cloudInit'], () => requireSupportedByImage(disks[0]?.image, seed));
 };
 
@@ -112,20 +114,21 @@ export const validateVmUpdate = (update: Update<'VM'>, steps: readonly Step[], {
   if (spec.ha !== current.spec.ha) requireStopped('ha');
   if (Number(spec.hardwareVersion) < Number(current.spec.hardwareVersion))
     throw fieldError(['spec', 'hardwareVersion'], 'must not be lowered');
-  for (const { procedure, input } of steps) {
-    if (procedure === 'vms.setCloudInit' && stored?.seed === null) requireStopped('cloudInit');
-    if (procedure !== 'vms.deleteDisk') continue;
+  for (const step of steps) {
+    if (step.procedure === 'vms.setCloudInit' && stored?.seed === null) requireStopped('cloudInit');
+    const destroyed = findDestroyedSlot(step);
+    if (destroyed === undefined) continue;
     requireUnprotected(current);
     requireUnprotected(update);
-    const snapshot = stored?.snapshots.find((entry) => getSnapshotSlots(entry).includes(Number(input.disk)));
+    const snapshot = stored?.snapshots.find((entry) => getSnapshotSlots(entry).includes(destroyed));
     if (snapshot !== undefined)
       throw fieldError(
         ['spec', 'disks'],
-        `disk ${input.disk} is part of snapshot ${snapshot.name}`,
+        `disk ${destroyed} is part of snapshot ${snapshot.name}`,
         'Delete the snapshot first.',
       );
     // A guest may never release a disk, and the deletion would then fail after the other changes.
-    if (!current.spec.disks?.some(({ slot, detached }) => slot === input.disk && detached))
+    if (!current.spec.disks?.some(({ slot, detached }) => slot === destroyed && detached))
       requireStopped('disks', ', or apply "detached: true" for the disk first');
   }
 };

@@ -5,6 +5,7 @@ import { TINY_IMAGE } from '@quorate/core/api/images';
 import type { VmRequestSpec } from '@quorate/core/api/vm-spec';
 import type { VmTask } from '@quorate/core/api/vms';
 import type { Warning } from '@quorate/core/api/warnings';
+import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import { SeedChangeSchema, type SeedSettings, seedCalls } from '@quorate/core/compute/seed-calls';
 import { getVolumePrefix, type VmNic, type VmSpec } from '@quorate/core/compute/vm';
 import { FALLBACK_USER } from '@quorate/core/compute/vm-defaults';
@@ -15,9 +16,19 @@ import type { VmRecord } from '../../definitions/vm';
 import type { VmsDeps } from '../state/deps';
 import { createOperationFactory, type Plan } from '../state/operation';
 import { requireStopped } from '../state/queries';
-import { defineTaskHandler, type RequestContext, type TaskContext, type TaskHandler } from '../state/tasks';
+import {
+  changeNode,
+  commitIfReachable,
+  defineTaskHandler,
+  failIfRejected,
+  hasChangedNode,
+  type TaskHandler,
+} from '../state/task-handler';
+import type { RequestContext, TaskContext } from '../state/tasks';
 
-/** This test image reads the user, the password, the SSH keys and a shell script from its seed, but has no cloud-init. */
+/**
+ * This test image reads the user, the password, the SSH keys and a shell script from its seed, but has no cloud-init.
+ */
 const TINY_LINUX_IMAGE = 'tiny-linux';
 /** The values of the secret settings that the request for a new VM omits. */
 const NO_SECRETS = { sshKeys: [], userData: null, networkConfig: null };
@@ -51,7 +62,8 @@ export const planNewSeed = async (deps: VmsDeps, request: NewSeedRequest, contex
   const settings = { ...requested, user: requested.user ?? defaultUser };
   requireSupportedByImage(image?.name, settings);
 
-  const warnings = checkSeedSettings(settings, { ...cloudInit, name, nics, needsLogin: hasCloudInit });
+  const options = { ...cloudInit, name, nics, needsLogin: hasCloudInit };
+  const warnings = await checkSeedSettings(settings, options, () => deps.parsing.open(context.actor, context.signal));
   const isRequested = Object.values(requested).some((value) => (Array.isArray(value) ? value.length > 0 : value));
   if (isRequested && !isCloudImage) warnings.push(noCloudImageWarning(name));
   const summary: VmSpec['cloudInit'] = {
@@ -143,7 +155,8 @@ const planChange = async (
   if (spec.seed === null) await requireStopped(deps, { record, to: 'give it a cloud-init seed' }, signal);
   const image = spec.disks[0]?.image;
   requireSupportedByImage(image, settings);
-  const warnings = checkSeedSettings(settings, { ...input, nics: spec.nics, needsLogin: false });
+  const options = { ...input, nics: spec.nics, needsLogin: false };
+  const warnings = await checkSeedSettings(settings, options, () => deps.parsing.open(actor, signal));
   if (spec.seed === null || image === TINY_IMAGE) warnings.push(noCloudImageWarning(spec.name));
   if (change.sshKeys?.length === 0)
     warnings.push({ code: 'NO_LOGIN', message: 'The guest will have no SSH key from Quorate after its next start.' });
@@ -166,19 +179,24 @@ const findFirstUser = async ({ pools }: VmsDeps, spec: VmSpec, signal: AbortSign
   return (await pools.image(image, signal)).defaults.user ?? null;
 };
 
+const nameNewSeed = (spec: VmSpec): VmSpec['seed'] => {
+  const pool = spec.disks[0]?.volume.pool;
+  return pool ? { pool, name: `${getVolumePrefix(spec)}-seed.raw`, format: 'raw' } : null;
+};
+
 /** Creates the job handler that writes changed cloud-init settings to a VM's seed. */
 export const createCloudInitHandler = (deps: VmsDeps): TaskHandler =>
   defineTaskHandler(deps, {
     kind: 'vm.cloud-init',
     shape: { change: SeedChangeSchema, digests: SeedDigestsSchema },
-    work: async ({ change, digests }, { record, fenced, call }) => {
-      const { disks, seed, cloudInit: before } = record.spec;
-      const pool = disks[0]?.volume.pool;
+    work: async ({ change, digests }, task) => {
+      const { record, fenced, call } = task;
+      const { seed, cloudInit: before } = record.spec;
       const isSet = (value: string | null | undefined, wasSet = false) =>
         value === undefined ? wasSet : value !== null;
       const spec: VmSpec = {
         ...record.spec,
-        seed: seed ?? (pool ? { pool, name: `${getVolumePrefix(record.spec)}-seed.raw`, format: 'raw' } : null),
+        seed: seed ?? nameNewSeed(record.spec),
         loginUser: change.user ?? record.spec.loginUser,
         cloudInit: {
           hasUserData: isSet(change.userDataBase64, before?.hasUserData),
@@ -186,8 +204,14 @@ export const createCloudInitHandler = (deps: VmsDeps): TaskHandler =>
           changeId: change.id,
         },
       };
-      if (seed === null) await call(seedCalls.create, { vm: spec, settings: {} });
-      await call(seedCalls.change, { ...fenced, spec, change });
+      if (seed === null) await changeNode(task, () => call(seedCalls.create, { vm: spec, settings: {} }));
+      await commitIfReachable(task);
+      await failIfRejected(task, { then: 'undo' }, call(seedCalls.change, { ...fenced, spec, change }));
       return (current) => ({ ...current, spec, seedDigests: { ...current.seedDigests, ...digests } });
+    },
+    undo: async (_, task) => {
+      const volume = task.record.spec.seed === null ? nameNewSeed(task.record.spec) : null;
+      if (volume !== null && (await hasChangedNode(task))) await task.call(volumeCalls.remove, { volume });
+      return undefined;
     },
   });

@@ -17,34 +17,21 @@ import { getRequiredCapabilities } from '@quorate/core/compute/capabilities';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import type { VmDisk, VmSpec } from '@quorate/core/compute/vm';
 import { pickVmSettings } from '@quorate/core/compute/vm-settings';
-import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { AppError } from '@quorate/core/errors/app-error';
 import { planImportedHardware } from '@quorate/core/ova/import-plan';
 import { CHECKSUM_ALGORITHMS, type OvaMember, readOva } from '@quorate/core/ova/ova';
 import type { ByteRange } from '@quorate/core/ova/tar';
 import { z } from 'zod';
 import { getDefaultPool } from '../../admission/admission';
-import { isRetryableVmJobError } from '../../vm-job';
 import { readPlacementState } from '../placement/placement-state';
 import { admitVm, readProjectLimits } from '../state/admission';
 import type { VmsDeps } from '../state/deps';
-import {
-  type RequestContext,
-  type TaskContext,
-  type TaskHandler,
-  type TaskPlan,
-  updateTaskRecord,
-} from '../state/tasks';
-import { isDefinedOnNode } from './delete';
+import type { TaskHandler } from '../state/task-handler';
+import { type RequestContext, type TaskContext, type TaskPlan, updateTaskRecord } from '../state/tasks';
 import { planNewSettings } from './hardware';
-import {
-  createNewVmSubmitter,
-  defineAndStart,
-  defineProvisioningHandler,
-  newStoredVm,
-  newVmIdentity,
-  requireNameFree,
-  withMetadata,
-} from './provision';
+import { ovfParser } from './ovf-parser';
+import { createNewVmSubmitter, newStoredVm, newVmIdentity, requireNameFree, withMetadata } from './provision';
+import { defineProvisioningHandler } from './provision-tasks';
 
 const MIB = 2 ** 20;
 const MemberSchema = z.object({
@@ -88,7 +75,11 @@ const collect = async (content: AsyncIterable<Uint8Array>): Promise<Buffer> => {
 };
 
 /** Reads an uploaded OVA file, and verifies the checksum of its descriptor. */
-const openOva = async (deps: VmsDeps, input: Pick<ImportVmInput, 'configuration' | 'file'>, signal: AbortSignal) => {
+const openOva = async (
+  deps: VmsDeps,
+  input: Pick<ImportVmInput, 'configuration' | 'file'>,
+  { actor, signal }: RequestContext,
+) => {
   const found = await deps.files.find(input.file, signal);
   if (!found?.isComplete)
     throw new AppError('NOT_FOUND', {
@@ -97,7 +88,11 @@ const openOva = async (deps: VmsDeps, input: Pick<ImportVmInput, 'configuration'
     });
   const file = UploadFileInputSchema.parse(found);
   const open = ({ offset, length }: ByteRange) => readRange(deps, { ...file, offset, length }, signal);
-  const ova = await readOva({ ...file, read: (range) => collect(open(range)) }, input.configuration);
+  const ova = await readOva(
+    { ...file, read: (range) => collect(open(range)) },
+    input.configuration,
+    (text, configuration) => deps.parsing.open(actor, signal).parse(ovfParser, { text, configuration }),
+  );
   await collect(verify(open(ova.descriptor), ova.descriptor));
   return { ...ova, file };
 };
@@ -156,17 +151,25 @@ const planVm = async (
     memoryBytes,
     disks: hardware.disks.map(({ capacityBytes }) => ({ sizeBytes: capacityBytes })),
     nics: imported.nics,
-    notes: imported.notes,
+    notes: [...imported.notes, ...listBridgeNotes(spec)],
   };
   return { spec, plan, allocationGuard: cluster.inventory.allocationGuard };
 };
+
+/** An export has no labels, so only a bridge can give the VM the traffic of an original that still runs. */
+const listBridgeNotes = ({ nics, isolated }: VmSpec): string[] =>
+  isolated || nics.every(({ network }) => network.type !== 'bridge')
+    ? []
+    : [
+        'The VM joins a bridge network. If the original VM still runs, turn on the setting "isolated" before the start.',
+      ];
 
 const planFromFile = async (
   deps: VmsDeps,
   input: ImportVmOptions & InProject & { file: string },
   context: RequestContext,
 ) => {
-  const ova = await openOva(deps, input, context.signal);
+  const ova = await openOva(deps, input, context);
   const contentBytes = ova.diskFiles.reduce((sum, member) => sum + (member?.length ?? 0), 0);
   const { plan, ...rest } = await planVm(
     deps,
@@ -227,7 +230,8 @@ const importDisks = async (deps: VmsDeps, { file, diskFiles }: z.infer<typeof Pa
     }
     const content = verify(readRange(deps, { ...file, ...member }, run.signal), member);
     const source = { name: `disk${index}`, sizeBytes: member.length, content };
-    disks.push({ ...disk, sizeBytes: await deps.pools.importDisk({ node: record.node, volume, source }, run) });
+    const target = { node: record.node, project: record.spec.project, volume, reservedBytes: disk.sizeBytes };
+    disks.push({ ...disk, sizeBytes: await deps.pools.importDisk({ ...target, source }, run) });
   }
   const spec = { ...record.spec, disks };
   // A descriptor can understate the size of a disk, so this write can exceed a quota.
@@ -239,20 +243,14 @@ export const createImportHandler = (deps: VmsDeps, watch: (task: VmTask) => void
   defineProvisioningHandler(deps, {
     kind: 'vm.import',
     shape: PayloadSchema.shape,
-    work: async (payload, task) => {
+    prepare: async (payload, task) => {
       const { record, run } = task;
       watch({ name: record.spec.name, node: record.node, jobId: run.id });
       for (const note of payload.notes) run.log(note, 'note');
-      const deleteFile = () => (payload.deleteFile ? deps.files.drop(payload.file, run.signal) : undefined);
-      try {
-        // If the node knows the VM, an earlier attempt has imported the disks and may have deleted the file.
-        const spec = (await isDefinedOnNode(task)) ? record.spec : await importDisks(deps, payload, task);
-        await defineAndStart(deps, task, spec);
-      } catch (error) {
-        if (!run.signal.aborted && !isRetryableVmJobError(toAppError(error)))
-          await deleteFile()?.catch(() => undefined);
-        throw error;
-      }
-      await deleteFile();
+      return importDisks(deps, payload, task);
+    },
+    releaseSource: async (payload, { run }) => {
+      const { file, deleteFile } = PayloadSchema.parse(payload);
+      if (deleteFile) await deps.files.drop(file, run.signal);
     },
   });

@@ -2,6 +2,7 @@
 
 import type { NodeLinks } from '@quorate/agent/client/links';
 import type { ServiceContext } from '../../../../platform/context';
+import type { Parsing } from '../../../../platform/parsing/service';
 import type { FilesService } from '../../../data/files/service';
 import type { Fencing } from '../../../jobs/fencing/service';
 import type { JobQueue } from '../../../jobs/service';
@@ -17,6 +18,7 @@ import type { Claims } from '../leases/claims';
 import type { Allocations } from './allocations';
 import type { VmLocator } from './locator';
 import type { VmStatuses } from './status';
+import type { createUnmanagedVms, UnmanagedVms } from './unmanaged-vms';
 import type { UsageCache } from './usage';
 
 export type VmsContext = Pick<
@@ -30,6 +32,7 @@ export type VmsContext = Pick<
   | 'failpoint'
   | 'gate'
   | 'generation'
+  | 'generationSinceMs'
   | 'logger'
   | 'signal'
   | 'untilServing'
@@ -39,11 +42,20 @@ export type UsableImage = Awaited<ReturnType<PoolsService['image']>>;
 
 export type VmsServiceDeps = {
   readonly links: NodeLinks;
+  readonly parsing: Pick<Parsing, 'open'>;
   readonly nodes: NodesService['all'];
   readonly fencing: Pick<Fencing, 'raiseAbove'>;
   readonly pools: Pick<
     PoolsService,
-    'transferVolume' | 'importDisk' | 'image' | 'pools' | 'provideImage' | 'known' | 'getFreeBytes' | 'findHaProblem'
+    | 'discardImports'
+    | 'transferVolume'
+    | 'importDisk'
+    | 'image'
+    | 'pools'
+    | 'provideImage'
+    | 'known'
+    | 'getFreeBytes'
+    | 'findHaProblem'
   >;
   readonly catalogs: Pick<CatalogsService, 'find' | 'provideBuild' | 'suggest'>;
   readonly networks: Pick<
@@ -53,6 +65,9 @@ export type VmsServiceDeps = {
   readonly sshKeys: Pick<SshKeysService, 'getKeyLines'>;
   readonly files: Pick<FilesService['internalApi'], 'drop' | 'find' | 'read'>;
   readonly backups: VmBackupsService['forVms'];
+  /** Returns false while the claims of an undone recovery may be in use without this cluster knowing it. */
+  readonly mayGrantClaims: (signal: AbortSignal) => Promise<boolean>;
+  readonly reportUnmanaged: Parameters<typeof createUnmanagedVms>[1];
   readonly queue: Pick<JobQueue, 'jobs' | 'jobFactory'>;
 };
 
@@ -64,5 +79,6 @@ export type VmsDeps = VmsContext &
     readonly statuses: VmStatuses;
     readonly usage: UsageCache;
     readonly locateVm: VmLocator;
+    readonly unmanaged: UnmanagedVms;
     readonly nodeRecords: Pick<NodesStore, 'cache' | 'read' | 'subscribe'>;
   };

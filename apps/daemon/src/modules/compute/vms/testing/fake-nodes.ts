@@ -10,8 +10,9 @@ import { createStatusReporter } from '@quorate/agent/vms/status-reporter';
 import { toChangeError } from '@quorate/core/compute/change-result';
 import { claimRequests, type ProcessRef } from '@quorate/core/compute/claims';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
+import { chooseSignedVm, type SignedVm } from '@quorate/core/compute/signed-vm';
 import { X86_CAPABILITIES } from '@quorate/core/compute/testing/placement-cluster';
-import type { ChangeResult, ProcessState, VmSpec } from '@quorate/core/compute/vm';
+import type { ChangeResult, ProcessState, VmSpec, VmStatus } from '@quorate/core/compute/vm';
 import { type DesiredVm, vmCalls, vmRequests } from '@quorate/core/compute/vm-calls';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -23,6 +24,7 @@ import { silentLogger } from '@quorate/kit/logger';
 import { clusterKeyFromBytes } from '@quorate/pki/secret-cipher';
 import { onTestFinished } from 'vitest';
 import { createEventsStore } from '../../../../platform/events/store';
+import type { Parser } from '../../../../platform/parsing/parser';
 import { createResources } from '../../../../platform/resources/resource-store';
 import { createJobsEngine } from '../../../jobs/queue/engine';
 import { createJobFactory } from '../../../jobs/queue/job-factory';
@@ -30,6 +32,7 @@ import { createJobsService } from '../../../jobs/queue/jobs-service';
 import { createProjectsService } from '../../projects/service';
 import { startVmsService } from '../service';
 import type { VmsContext, VmsServiceDeps } from '../state/deps';
+import { signVm } from '../state/vm-signature';
 
 export const FAKE_CLUSTER_KEY = clusterKeyFromBytes(Buffer.alloc(32, 1));
 
@@ -41,7 +44,13 @@ const SAMPLE = {
   ...{ diskReadBytes: 0, diskWrittenBytes: 0, networkReceivedBytes: 0, networkSentBytes: 0 },
 };
 
-type FakeVm = { readonly spec: VmSpec; readonly fence: string; state: ProcessState; change?: ChangeResult };
+type FakeVm = {
+  readonly spec: VmSpec;
+  readonly fence: string;
+  state: ProcessState;
+  change?: ChangeResult;
+  signed?: SignedVm | undefined;
+};
 export type FakeNode = {
   readonly name: string;
   isAlive: boolean;
@@ -65,59 +74,95 @@ export type FakeNode = {
   beforeResize?: (fence: string) => unknown;
   /** Runs after the node has read its statuses, and before it responds with them. */
   afterList?: (() => Promise<void>) | undefined;
+  /** Runs after the node has applied any call, and before it responds. */
+  afterCall?: (call: unknown) => Promise<void>;
   /** Adds or replaces handlers when the node connects. */
-  registerHandlers?: (agent: ReturnType<typeof linkInMemory>['context']) => void;
+  registerHandlers?: (agent: AgentContext) => void;
 };
 
 /** Creates a live fake node with 4 GiB of memory and no VMs. */
 export const fakeNode = (name: string): FakeNode => ({ name, isAlive: true, memoryBytes: 2 ** 32, vms: new Map() });
 
+type SignOptions = { readonly order?: bigint; readonly labels?: Record<string, string>; readonly projectId?: string };
+
+/** Gives a node a running VM that the first generation has signed. By default, the copy is newer than any record. */
+export const runSignedVm = (
+  node: FakeNode,
+  spec: VmSpec,
+  { order = 1_000_000n, labels, projectId }: SignOptions = {},
+) => {
+  const record = { v: 1, spec, metadata: { labels }, node: node.name, desired: 'running', task: null } as const;
+  const signed = signVm(FAKE_CLUSTER_KEY, record, { order, projectId: projectId ?? null, generation: 1 });
+  const vm: FakeVm = { spec, fence: String(order), state: 'running', signed };
+  node.vms.set(spec.id, vm);
+  return vm;
+};
+
 type ReplicaOptions = {
+  /** Is added to the revisions in fencing tokens and signed copies. Default: 0. */
+  readonly fenceOffset?: bigint;
   readonly nodes: readonly FakeNode[];
   /** Above 1, the cluster has been restored or recovered. */
   readonly generation?: number;
   /** Runs after a task has been planned and before its transaction. */
   readonly beforeCommit?: () => Promise<unknown>;
   readonly backups?: object;
+  /** The failpoint at which the replica stops without releasing its jobs or its leases. */
+  readonly diesAt?: string | undefined;
 };
 
-/** Starts a replica that stops with the test. */
-export const startReplica = (etcd: EtcdClient, { nodes, ...options }: ReplicaOptions) => {
-  const { generation = 1, beforeCommit, backups } = options;
-  const stopping = new AbortController();
-  const { signal } = stopping;
-  setMaxListeners(0, signal);
-  let skippedMs = 0;
-  const clock = {
-    ...systemClock,
-    now: () => systemClock.now() + skippedMs,
-    monotonic: () => systemClock.monotonic() + skippedMs,
-  };
-  const gate = createExternalGate();
-  gate.set(true);
+const createFailpoint = (diesAt: string | undefined, stopping: AbortController) => (point: string) => {
+  if (point !== diesAt) return;
+  stopping.abort(new AppError('STOPPING', { message: `the replica has died at ${point}` }));
+  stopping.signal.throwIfAborted();
+};
+
+const createEventPut = (etcd: EtcdClient, replica: string, now: () => number): VmsContext['events']['toPut'] => {
   const events = createEventsStore(etcd);
-  const name = `replica-${randomUUID().slice(0, 8)}`;
-  const toPut: VmsContext['events']['toPut'] = (event) =>
+  return (event) =>
     events.toPut({
       v: 1,
-      id: createEventId(clock.now()),
-      event_src_id: name,
+      id: createEventId(now()),
+      event_src_id: replica,
       subjectId: null,
       project: null,
-      at: new Date(clock.now()).toISOString(),
+      at: new Date(now()).toISOString(),
       ...event,
     });
+};
+
+/** Builds the service context of one replica. `skipTime` advances its clock. */
+const createFakeContext = (etcd: EtcdClient, { generation = 1, diesAt }: ReplicaOptions, stopping: AbortController) => {
+  const { signal } = stopping;
+  let skippedMs = 0;
+  const skip = (read: () => number) => () => read() + skippedMs;
+  const clock = { ...systemClock, now: skip(systemClock.now), monotonic: skip(systemClock.monotonic) };
+  const gate = createExternalGate();
+  gate.set(true);
+  const name = `replica-${randomUUID().slice(0, 8)}`;
   const context = {
     ...{ etcd, clock, gate, generation, signal },
     resources: createResources({ etcd, clock, background: { signal, logger: silentLogger } }),
     config: ConfigSchema.parse({ node: { lease: `${LEASE_SECONDS}s` } }),
-    events: { toPut, record: () => undefined },
-    failpoint: () => undefined,
+    events: { toPut: createEventPut(etcd, name, clock.now), record: () => undefined },
+    failpoint: createFailpoint(diesAt, stopping),
     logger: silentLogger,
     clusterKey: () => FAKE_CLUSTER_KEY,
     untilServing: async () => undefined,
   };
+  const skipTime = (ms: number): void => {
+    skippedMs += ms;
+  };
+  return { context, name, skipTime };
+};
 
+/** Starts a replica that stops with the test. */
+export const startReplica = (etcd: EtcdClient, options: ReplicaOptions) => {
+  const { nodes, beforeCommit, backups } = options;
+  const stopping = new AbortController();
+  const { signal } = stopping;
+  setMaxListeners(0, signal);
+  const { context, name, skipTime } = createFakeContext(etcd, options, stopping);
   const replica = createLinks({ signal });
   let commitAttempts = 0;
   const observeCommit = async <G, R, P>(preparing: Promise<P & { enqueue: (guard: G) => Promise<R> }>) => {
@@ -129,12 +174,12 @@ export const startReplica = (etcd: EtcdClient, { nodes, ...options }: ReplicaOpt
   const prepareAll: typeof jobFactory.prepareAll = (all, by) => observeCommit(jobFactory.prepareAll(all, by));
   const engine = createJobsEngine(
     { etcd, clock: systemClock, logger: silentLogger, random: Math.random, signal },
-    { replica: name, concurrency: 4, ttlSeconds: 60, kinds: [] },
+    { replica: name, concurrency: 8, ttlSeconds: 60, kinds: [] },
   );
   const jobs = createJobsService({ etcd, clock: systemClock, engine, replica: name });
   const jobFactory = createJobFactory({ engine, service: jobs, etcd, clock: systemClock });
   const services = {
-    fencing: { raiseAbove: async () => 0n },
+    fencing: { raiseAbove: async () => options.fenceOffset ?? 0n },
     ...createFakeServices(nodes),
     links: replica.links,
     backups,
@@ -143,7 +188,7 @@ export const startReplica = (etcd: EtcdClient, { nodes, ...options }: ReplicaOpt
   const service = startVmsService(context as unknown as VmsContext, services as unknown as VmsServiceDeps);
   engine.registerKinds(service.kinds);
   const stopWork = new AbortController();
-  const working = engine.work(gate.pass(stopWork.signal));
+  const working = engine.work(context.gate.pass(stopWork.signal));
   const agents = new Map(nodes.map((node) => [node.name, linkNode(node, replica)]));
   const reconnected: ReturnType<typeof linkNode>[] = [];
 
@@ -162,19 +207,22 @@ export const startReplica = (etcd: EtcdClient, { nodes, ...options }: ReplicaOpt
     vms: service.vms,
     lostVms: service.lostVms,
     jobs,
+    /** Resolves when the replica has died. */
+    stopped: working,
     projects: createProjectsService(context as unknown as VmsContext),
-    drain: service.drain,
+    ...service.drains,
     /** Connects a node again, as after an outage. */
     reconnect: (node: FakeNode) => void reconnected.push(linkNode(node, replica)),
     metricsText: service.metricsText,
+    /** Reports a state change that the guest or the watchdog has caused. */
+    reportState: (node: string, status: VmStatus) =>
+      getAgent(node).callReplica(vmRequests.statusChanged, { status }, signal),
     checkStatuses: (node: string) => agents.get(node)?.reporter.check(),
     announce: (node: string, ids: string[]) => getAgent(node).callReplica(vmRequests.changed, { ids }, signal),
     /** How many transactions that create a task this replica has tried, whether or not they were applied. */
     commitAttempts: () => commitAttempts,
     /** Advances this replica's clock. etcd's leases are not affected. */
-    skipTime: (ms: number): void => {
-      skippedMs += ms;
-    },
+    skipTime,
     /** Takes or renews a lease on behalf of a node. */
     hold: (node: string, input: { readonly id: string; readonly run: string; readonly isHeld: boolean }) =>
       getAgent(node).callReplica(claimRequests.hold, input, signal),
@@ -187,6 +235,9 @@ export const startReplica = (etcd: EtcdClient, { nodes, ...options }: ReplicaOpt
 
 /** Fakes the node, pool and network services. Every node has the shared pool. */
 const createFakeServices = (nodes: readonly FakeNode[]) => ({
+  parsing: { open: () => ({ parse: async <I, O>(parser: Parser<I, O>, input: I) => parser.parse(input) }) },
+  mayGrantClaims: async () => true,
+  reportUnmanaged: () => undefined,
   nodes: async () =>
     nodes.map(({ name, isAlive, since, memoryBytes, haProblem, labels = {} }) => ({
       haUnsafePools: haProblem === undefined ? [] : [SHARED_POOL.name],
@@ -198,7 +249,7 @@ const createFakeServices = (nodes: readonly FakeNode[]) => ({
       memoryBytes,
       state: isAlive ? 'ready' : 'not-ready',
       qemuVersion: '7.2.0',
-      capabilities: X86_CAPABILITIES,
+      capabilities: [...X86_CAPABILITIES, 'tpm'],
     })),
   pools: {
     known: async () => [
@@ -214,6 +265,7 @@ const createFakeServices = (nodes: readonly FakeNode[]) => ({
     getFreeBytes: async (_pool: unknown, node: string) =>
       nodes.find(({ name }) => name === node)?.getFreeBytes?.() ?? null,
     pools: { list: async () => ({ items: [] }) },
+    discardImports: async () => undefined,
   },
   networks: {
     planNics: async () => [],
@@ -224,9 +276,15 @@ const createFakeServices = (nodes: readonly FakeNode[]) => ({
   },
 });
 
+type AgentContext = ReturnType<typeof linkInMemory>['context'];
+const observeCalls = (node: FakeNode, context: AgentContext): AgentContext => ({
+  ...context,
+  handle: (call, handler) => context.handle(call, (...args) => handler(...args).finally(() => node.afterCall?.(call))),
+});
+
 const linkNode = (node: FakeNode, replica: ReturnType<typeof createLinks>) => {
   const agent = linkInMemory({ node: node.name, replica });
-  const { handle, callReplica } = agent.context;
+  const { handle, callReplica } = observeCalls(node, agent.context);
   const requireAlive = (): void => {
     if (!node.isAlive) throw new AppError('NODE_UNREACHABLE', { message: `${node.name} is down` });
   };
@@ -250,7 +308,15 @@ const linkNode = (node: FakeNode, replica: ReturnType<typeof createLinks>) => {
   handle(vmCalls.counters, async () => ({ vms: [...node.vms.keys()].map((id) => ({ ...SAMPLE, id })) }));
   handle(vmCalls.specs, async () => {
     requireAlive();
-    return { vms: [...node.vms.values()].map((vm) => ({ spec: vm.spec, status: toStatus(vm), fence: vm.fence })) };
+    return { vms: [...node.vms.values()].map((vm) => ({ ...vm, status: toStatus(vm) })) };
+  });
+  handle(vmCalls.storeSigned, async ({ vms }) => {
+    requireAlive();
+    for (const { id, signed } of vms) {
+      const vm = node.vms.get(id);
+      if (vm !== undefined) vm.signed = chooseSignedVm(vm.signed, signed);
+    }
+    return { skippedIds: vms.flatMap(({ id }) => (node.vms.has(id) ? [] : [id])) };
   });
   handle(volumeCalls.create, async () => ({}));
   handle(volumeCalls.checkUse, async ({ volume }) => ({ use: node.checkUse?.(volume.name) ?? 'closed' }));
@@ -259,8 +325,8 @@ const linkNode = (node: FakeNode, replica: ReturnType<typeof createLinks>) => {
     return {};
   });
   for (const call of [vmCalls.define, vmCalls.apply])
-    handle(call, async ({ id, spec, fence }) => {
-      const vm: FakeVm = { spec, fence, state: node.vms.get(id)?.state ?? 'stopped' };
+    handle(call, async ({ id, spec, fence, signed }) => {
+      const vm: FakeVm = { spec, fence, signed, state: node.vms.get(id)?.state ?? 'stopped' };
       node.vms.set(id, vm);
       return toStatus(vm);
     });
@@ -271,14 +337,15 @@ const linkNode = (node: FakeNode, replica: ReturnType<typeof createLinks>) => {
   handle(vmCalls.revert, async () => {
     throw new AppError('NODE_UNREACHABLE', { message: `${node.name} did not finish the revert` });
   });
+  handle(vmCalls.stop, async ({ id }) => toStatus(Object.assign(node.vms.get(id) as FakeVm, { state: 'stopped' })));
   handle(vmCalls.undefine, async ({ id }) => {
     node.vms.delete(id);
     return {};
   });
-  handle(vmCalls.start, async ({ id, spec, fence }, { signal }) => {
+  handle(vmCalls.start, async ({ id, spec, fence, signed }, { signal }) => {
     requireAlive();
     await callReplica(claimRequests.hold, { id, run: `run-${fence}`, isHeld: false }, signal);
-    const vm: FakeVm = { spec, fence, state: 'running' };
+    const vm: FakeVm = { spec, fence, signed, state: 'running' };
     node.vms.set(id, vm);
     return toStatus(vm);
   });
@@ -288,22 +355,28 @@ const linkNode = (node: FakeNode, replica: ReturnType<typeof createLinks>) => {
     for (const desired of vms) await converge(node, desired, hold);
     return { staleIds: [] };
   });
-  node.registerHandlers?.(agent.context);
+  node.registerHandlers?.({ ...agent.context, handle });
   return { ...agent, reporter };
 };
 
 /** Applies a desired state as an agent does. The claim of a stopped HA VM is left for the test to release. */
 const converge = async (node: FakeNode, desired: DesiredVm, hold: (process: ProcessRef) => Promise<unknown>) => {
-  const { id, spec, fence, changeId, power } = desired;
+  const { id, spec, fence, signed, changeId, power } = desired;
   const { state = 'stopped', change } = node.vms.get(id) ?? {};
   if (change?.id === changeId && change.state !== 'retrying') return;
   try {
     await node.beforeApply?.(desired);
     if (spec.ha && power?.state === 'running' && state !== 'running') await hold({ id, run: `run-${fence}` });
     const applied = { id: changeId, state: 'applied', error: null } as const;
-    node.vms.set(id, { spec, fence, state: power?.state ?? state, change: applied });
+    node.vms.set(id, { spec, fence, signed, state: power?.state ?? state, change: applied });
   } catch (error) {
     const result = spec.ha || power?.state === 'stopped' ? 'failed' : 'retrying';
-    node.vms.set(id, { spec, fence, state, change: { id: changeId, state: result, error: toChangeError(error) } });
+    node.vms.set(id, {
+      spec,
+      fence,
+      signed,
+      state,
+      change: { id: changeId, state: result, error: toChangeError(error) },
+    });
   }
 };

@@ -1,0 +1,95 @@
+/**
+ * Controls the thread in which a replica's node agent runs. `agent-program.ts` is the thread's side.
+ *
+ * The agent is a thread instead of a process, so that it is killed, frozen and sandboxed together with the daemon. The
+ * thread outlives a restart of the replica within the process. Without systemd, it is the parent of the QEMU
+ * processes, and only it can collect their exit statuses.
+ */
+import { SHARE_ENV, Worker } from 'node:worker_threads';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { Environment } from '@quorate/kit/environment';
+import type { LogTail } from '@quorate/kit/log-tail';
+import { fromPlainError, type PlainError } from '@quorate/kit/plain-error';
+import type { AgentSettings, ReplicaInfo, RunAgent } from './local-agent';
+
+/** The settings that stay the same for the lifetime of the process. */
+export type AgentThreadData = {
+  /** The variables from which the agent reads its proxy settings. */
+  readonly proxyVariables: Environment;
+  /** Where the agent's log goes. `journal` is standard output with priorities. */
+  readonly logOutput: 'stdout' | 'journal' | 'none';
+};
+
+export type AgentCommand =
+  | { readonly kind: 'start'; readonly settings: AgentSettings }
+  | { readonly kind: 'connect'; readonly replica: ReplicaInfo }
+  | { readonly kind: 'stop' }
+  | { readonly kind: 'shorten-hang-timeouts' };
+
+export type AgentReport =
+  | { readonly kind: 'log'; readonly line: string; readonly isSevere: boolean }
+  | { readonly kind: 'stopped'; readonly error: PlainError | null };
+
+export type AgentThread = {
+  /** Starts the thread if necessary. Rejects if the thread exits. Calls must not overlap. */
+  readonly runAgent: RunAgent;
+  /** Calls `shortenHangTimeouts` in the thread, which has its own registry of directories. */
+  readonly shortenHangTimeouts: () => void;
+  /** Terminates the thread without any cleanup. An idle thread does not keep the process alive. */
+  readonly terminate: () => Promise<void>;
+};
+
+/** Creates the handle. A replica that is not a node never starts the thread. `logTail` receives the agent's log. */
+export const createAgentThread = (workerData: AgentThreadData, logTail?: Pick<LogTail, 'add'>): AgentThread => {
+  let worker: Worker | null = null;
+  let finishRun: (error: AppError | null) => void = () => undefined;
+  const send = (command: AgentCommand): void => worker?.postMessage(command);
+
+  const startWorker = (program: string): Worker => {
+    // With tracking, a thread that exits would close descriptors that it has given away, and whose numbers were reused.
+    const started = new Worker(program, { eval: true, workerData, env: SHARE_ENV, trackUnmanagedFds: false });
+    let cause: unknown;
+    started.on('message', (report: AgentReport) => {
+      if (report.kind === 'log') logTail?.add(report.line, report.isSevere);
+      else finishRun(report.error && fromPlainError(report.error));
+    });
+    started.on('error', (error) => {
+      cause = error;
+    });
+    started.on('exit', () => {
+      worker = null;
+      finishRun(new AppError('INTERNAL', { message: 'the thread of the node agent exited unexpectedly', cause }));
+    });
+    return started;
+  };
+
+  const runAgent: RunAgent = async ({ settings, waitForReplica, signal }) => {
+    // The program is embedded, so a thread that is restarted after an upgrade still runs this version.
+    const { program } = await import('./agent-program.ts?program');
+    signal.throwIfAborted();
+    worker ??= startWorker(program);
+    worker.ref();
+    const finished = new AbortController();
+    const result = new Promise<AppError | null>((resolve) => {
+      finishRun = resolve;
+    });
+    const stop = (): void => send({ kind: 'stop' });
+    send({ kind: 'start', settings });
+    signal.addEventListener('abort', stop, { once: true });
+    waitForReplica(finished.signal).then(
+      (replica) => send({ kind: 'connect', replica }),
+      () => undefined,
+    );
+    const error = await result;
+    finished.abort();
+    signal.removeEventListener('abort', stop);
+    worker?.unref();
+    if (error !== null) throw error;
+  };
+
+  return {
+    runAgent,
+    shortenHangTimeouts: () => send({ kind: 'shorten-hang-timeouts' }),
+    terminate: async () => void (await worker?.terminate()),
+  };
+};

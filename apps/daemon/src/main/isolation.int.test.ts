@@ -1,0 +1,84 @@
+/** Tests on a real replica that its agent and its parsers are separate from the event loop of its API. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
+import { getAgentDir } from '@quorate/agent/agent-dir';
+import { createFailpoint } from '@quorate/kit/failpoint';
+import { installedQemu } from '@quorate/qemu/testing/installed';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { createApiHelpers, POLL_OPTIONS, toCreateInput } from './testing/api-helpers';
+import { createLocalReplica, type LocalReplica } from './testing/local-replica';
+import { createManifestClient, toDocument } from './testing/manifest-client';
+
+let replica: LocalReplica;
+const { expectJobSucceeds, getVm, mutate, waitForReadyNodes } = createApiHelpers(() => replica);
+
+/** Returns a VM whose user data has 3 KB, and 470 KB after decompression. */
+const toCostlyVm = (index: number) => {
+  const userData = `#cloud-config\nhostname: vm-${index}\npackages:\n${'- nginx-full\n'.repeat(36_000)}`;
+  const cloudInit = { userDataBase64: gzipSync(userData).toString('base64') };
+  return toDocument('VM', { name: `vm-${index}`, project: 'shop' }, { image: 'tiny', cloudInit });
+};
+
+beforeAll(async () => {
+  replica = await createLocalReplica('127.0.241.162', 'r0');
+  await replica.serve({ node: { enabled: true, accel: 'tcg', allow_shared_user: true } });
+  await waitForReadyNodes(1);
+}, 120_000);
+afterAll(() => replica?.remove());
+
+describe("a project's documents", () => {
+  const createDeveloper = (name: string) =>
+    createManifestClient(replica, { name, role: 'member', projectRoles: { shop: 'developer' } });
+  beforeAll(() => mutate('projects.create', toCreateInput('shop', { budgets: { parsingSecondsPerRequest: 1 } })));
+
+  it('are checked in a parser process until the budget of the request is used up', async () => {
+    const client = await createDeveloper('ci');
+    const toVm = (userData: string) =>
+      toDocument('VM', { name: 'web', project: 'shop' }, { image: 'tiny', cloudInit: { userData } });
+    expect(await client.listProblems([toVm('#cloud-config\na: [')])).toEqual(['0 spec.cloudInit INVALID_INPUT']);
+    expect((await client.plan([toVm('#cloud-config\na: []')])).problems).toEqual([]);
+    await expect(client.plan(Array.from({ length: 200 }, (_, index) => toCostlyVm(index)))).rejects.toThrow(
+      /budget for seconds of parsing per request.*quorate project set shop --budget/,
+    );
+  });
+
+  it('are rejected before their validation if they have too many values', async () => {
+    const client = await createDeveloper('bulk');
+    const labels = Object.fromEntries(Array.from({ length: 30_000 }, (_, index) => [index, 0]));
+    expect(await client.listProblems([toDocument('VM', { name: 'web.shop', labels })])).toEqual([
+      '0  PAYLOAD_TOO_LARGE',
+    ]);
+    const submitted = Array.from({ length: 1_000 }, () => ({ steps: new Array(256).fill(0) }));
+    await expect(client.runRound([{}], { submitted })).rejects.toThrow('PAYLOAD_TOO_LARGE');
+  });
+
+  it('are not parsed if their body is large and their sender is not authenticated', async () => {
+    const response = await fetch(`http://${replica.address}:8080/v1/manifests/plan`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: '['.repeat(100_000),
+    });
+    expect(await response.json()).toMatchObject({ code: 'UNAUTHENTICATED' });
+  });
+});
+
+describe.skipIf(installedQemu === null)("the agent's thread", () => {
+  it("supervises a VM while the API's event loop is blocked, and is restarted after a crash", async () => {
+    for (const name of ['kept', 'killed'])
+      await expectJobSucceeds('vms.create', toCreateInput(name, { image: 'tiny', memory: '16MiB', nics: [] }));
+    const { status: kept } = await getVm('kept');
+    const { metadata, status } = await getVm('killed');
+    const record = join(getAgentDir(replica.dataDir), 'vms', metadata.id, 'record.json');
+
+    // Nothing is awaited here, so only another thread can record the exit.
+    process.kill(status.pid ?? Number.NaN, 'SIGKILL');
+    for (let seconds = 0; seconds < 30 && !readFileSync(record, 'utf8').includes('crashed'); seconds += 1)
+      createFailpoint('block:1:here')('here');
+    expect(readFileSync(record, 'utf8')).toContain('crashed');
+
+    await replica.agentThread.terminate();
+    process.kill(kept.pid ?? Number.NaN, 'SIGTERM');
+    await expect.poll(async () => (await getVm('kept')).status.state, POLL_OPTIONS).not.toMatch(/running|unknown/);
+  });
+});

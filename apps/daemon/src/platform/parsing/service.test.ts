@@ -1,0 +1,88 @@
+import type { BudgetOverrides } from '@quorate/core/compute/budgets';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { createParsing } from './service';
+import { testParser } from './testing/test-parser';
+
+const member = (name: string, project: string) => ({ name, role: 'member', projectRoles: { [project]: 'developer' } });
+const ADA = member('ada', 'shop');
+const BOB = member('bob', 'blog');
+
+const start = (budgets: BudgetOverrides = {}, timeoutMs = 60_000) => {
+  const stop = new AbortController();
+  onTestFinished(() => stop.abort());
+  const time = { ms: 0 };
+  const parsing = createParsing({
+    clock: { monotonic: () => time.ms },
+    signal: stop.signal,
+    loadProgram: async () => (await import('./testing/test-program.ts?program')).program,
+    getProject: (name) => ({ name, spec: { budgets } }),
+    limits: { processes: 1, timeoutMs, heapMiB: 64 },
+  });
+  return { parsing, time, open: (caller = ADA) => parsing.open(caller, stop.signal) };
+};
+
+describe('a parser process', () => {
+  it("returns the parser's output or error, and parses identical documents of a request once", async () => {
+    const { parse } = start().open();
+    const first = await parse(testParser, 'a');
+    expect(first.pid).not.toBe(process.pid);
+    expect([await parse(testParser, 'a'), await parse(testParser, 'b')]).toEqual([first, { ...first, count: 2 }]);
+    await expect(parse(testParser, 'invalid')).rejects.toMatchObject({ code: 'OVA_INVALID', hint: 'Fix it.' });
+  });
+
+  it.each([
+    ['backtrack', 500],
+    ['allocate', 60_000],
+    ['recurse', 60_000],
+  ])('is replaced after a document makes it %s without end', async (document, timeoutMs) => {
+    const { parse } = start({}, timeoutMs).open();
+    await expect(parse(testParser, document)).rejects.toMatchObject({ data: { reason: 'DOCUMENT_TOO_COMPLEX' } });
+    expect(await parse(testParser, 'a')).toMatchObject({ count: 1 });
+  });
+
+  it("serves another project before the rest of one project's documents", async () => {
+    const { open } = start();
+    const flood = ['a', 'b', 'c', 'd'].map((name) => open(member(name, 'shop')).parse(testParser, name));
+    expect(await open(BOB).parse(testParser, 'e')).toMatchObject({ count: 2 });
+    await Promise.all(flood);
+  });
+});
+
+describe('the parsing budgets', () => {
+  it('end a request that has used its time in a parser', async () => {
+    const { parse } = start({ parsingSecondsPerRequest: 0 }).open();
+    await parse(testParser, 'slow');
+    await expect(parse(testParser, 'a')).rejects.toMatchObject({
+      code: 'QUOTA_EXCEEDED',
+      data: { budget: 'parsingSecondsPerRequest', project: 'shop' },
+    });
+  });
+
+  it('let other work run during a computation, and count its time', async () => {
+    const { open, time } = start({ parsingSecondsPerRequest: 0 });
+    const { pause } = open();
+    let hasOtherWorkRun = false;
+    setImmediate(() => {
+      hasOtherWorkRun = true;
+    });
+    await pause();
+    expect(hasOtherWorkRun).toBe(false);
+    testParser.parse('slow');
+    time.ms += 20;
+    await expect(pause()).rejects.toMatchObject({ code: 'QUOTA_EXCEEDED' });
+    expect(hasOtherWorkRun).toBe(true);
+  });
+
+  it("admit no new request of a project's members until its time has drained, but let a request finish", () => {
+    const { parsing, time } = start({ parsingSecondsPerMinute: 6, parsingSecondsPerRequest: 5 });
+    const limited = expect.objectContaining({ code: 'RATE_LIMITED' });
+    parsing.charge(ADA, 10_000);
+    expect(() => parsing.admit(member('token', 'shop'))).toThrow(limited);
+    parsing.check(ADA);
+    parsing.admit(BOB);
+    parsing.charge(ADA, 2_000);
+    expect(() => parsing.check(ADA)).toThrow(limited);
+    time.ms += 60_000;
+    parsing.admit(ADA);
+  });
+});

@@ -1,0 +1,4 @@
+import { serveParsers } from '../serve-parsers';
+import { testParser } from './test-parser';
+
+serveParsers([testParser]);

@@ -1,0 +1,215 @@
+/**
+ * The budgets of a project, which bound its share of everything that projects have in common. Unlike a quota, a budget
+ * has a default. The project's spec and status, the CLI, the dashboard and the metrics derive from this table, and
+ * `docs/guides/budgets.md` must list every entry.
+ */
+import { z } from 'zod';
+import { AppError } from '../errors/app-error';
+import { DEFAULT_PROJECT } from '../resources/metadata';
+import { sizeSchema, toBytes } from '../resources/size';
+import { formatBytes, formatElapsed } from '../text/format';
+
+type BudgetDefinition = {
+  /** What is counted, as a plural noun that completes "its budget for …". */
+  readonly label: string;
+  readonly unit: 'count' | 'bytes';
+  /** The limit of a project that does not override the budget. Null means unlimited. */
+  readonly default: number | null;
+  /** The same for the project `default`, which contains everything in a cluster without other projects. */
+  readonly inDefaultProject: number | null;
+};
+
+export const BUDGETS = {
+  // Records
+  vms: { label: 'VMs', unit: 'count', default: 250, inDefaultProject: null },
+  images: { label: 'images', unit: 'count', default: 25, inDefaultProject: null },
+  networks: { label: 'networks', unit: 'count', default: 10, inDefaultProject: null },
+  securityGroups: { label: 'security groups', unit: 'count', default: 50, inDefaultProject: null },
+  loadBalancers: { label: 'load balancers', unit: 'count', default: 20, inDefaultProject: null },
+  backupPolicies: { label: 'backup policies', unit: 'count', default: 10, inDefaultProject: null },
+  vmBackups: { label: 'VM backups', unit: 'count', default: 2_500, inDefaultProject: null },
+  recordBytes: { label: 'stored records', unit: 'bytes', default: 8 * 2 ** 20, inDefaultProject: null },
+  uploads: { label: 'uploaded files', unit: 'count', default: 25, inDefaultProject: null },
+  uploadBytes: { label: 'uploaded data', unit: 'bytes', default: 8 * 2 ** 30, inDefaultProject: null },
+  deletedUploads: { label: 'files deleted in 90 days', unit: 'count', default: 500, inDefaultProject: null },
+  apiTokens: { label: 'API tokens per user', unit: 'count', default: 100, inDefaultProject: 100 },
+  events: { label: 'retained events', unit: 'count', default: 5_000, inDefaultProject: null },
+  finishedJobs: { label: 'retained finished jobs', unit: 'count', default: 1_000, inDefaultProject: null },
+
+  // Requests
+  requestsPerMinute: { label: 'requests per minute', unit: 'count', default: 2_400, inDefaultProject: 2_400 },
+  concurrentRequests: { label: 'concurrent requests', unit: 'count', default: 64, inDefaultProject: 64 },
+  watches: { label: 'open watches', unit: 'count', default: 64, inDefaultProject: 64 },
+  consoles: { label: 'open consoles', unit: 'count', default: 32, inDefaultProject: 32 },
+  tunnels: { label: 'open tunnels', unit: 'count', default: 128, inDefaultProject: 128 },
+  transfers: { label: 'concurrent file transfers', unit: 'count', default: 8, inDefaultProject: 8 },
+  writeBytesPerHour: { label: 'writes per hour', unit: 'bytes', default: 12 * 2 ** 20, inDefaultProject: 12 * 2 ** 20 },
+  historyBytesPerDay: {
+    label: 'audit entries and stored responses per day',
+    unit: 'bytes',
+    default: 12 * 2 ** 20,
+    inDefaultProject: 12 * 2 ** 20,
+  },
+
+  // Network state
+  nics: { label: 'NICs', unit: 'count', default: 1_000, inDefaultProject: null },
+  portForwards: { label: 'port forwards', unit: 'count', default: 500, inDefaultProject: null },
+  securityRules: { label: 'security group rules', unit: 'count', default: 2_500, inDefaultProject: null },
+  selectors: { label: 'distinct selectors', unit: 'count', default: 200, inDefaultProject: null },
+  selectorMatches: { label: 'selector matches', unit: 'count', default: 20_000, inDefaultProject: null },
+
+  // Jobs
+  waitingJobs: { label: 'waiting jobs', unit: 'count', default: 2_000, inDefaultProject: null },
+  runningJobs: { label: 'running jobs on each replica', unit: 'count', default: 25, inDefaultProject: null },
+  runningLongJobs: { label: 'running long jobs on each replica', unit: 'count', default: 16, inDefaultProject: null },
+
+  // Parsing
+  parsingSecondsPerRequest: {
+    label: 'seconds of parsing per request',
+    unit: 'count',
+    default: 15,
+    inDefaultProject: 60,
+  },
+  parsingSecondsPerMinute: { label: 'seconds of parsing per minute', unit: 'count', default: 20, inDefaultProject: 40 },
+
+  // Storage pools
+  diskBytes: { label: 'disks, snapshots and images', unit: 'bytes', default: 8 * 2 ** 40, inDefaultProject: null },
+  poolPercent: { label: 'percent of a storage pool', unit: 'count', default: 50, inDefaultProject: null },
+  // The pool `local` can be overcommitted, because a node pauses only the project that is about to fill it.
+  localPoolPercent: { label: 'percent of the pool local', unit: 'count', default: 2_000, inDefaultProject: null },
+} as const satisfies Record<string, BudgetDefinition>;
+
+export type BudgetName = keyof typeof BUDGETS;
+export const BUDGET_NAMES = Object.keys(BUDGETS) as BudgetName[];
+
+/** The budgets that an administrator has set for a project. A number of bytes is a size, such as `64MiB`. */
+export type BudgetOverrides = {
+  [Name in BudgetName]?: ((typeof BUDGETS)[Name]['unit'] extends 'bytes' ? string : number) | undefined;
+};
+
+/** What a budget check needs to know about a project. */
+export type BudgetedProject = {
+  readonly name: string;
+  readonly spec: {
+    readonly budgets: BudgetOverrides;
+    readonly quota?: { readonly vms: number | null; readonly disk?: string | null };
+  };
+};
+
+/** The budget that counts the resources of each kind. VMs are missing, because they are checked with the quota. */
+const COUNT_BUDGETS: Readonly<Record<string, BudgetName>> = {
+  Image: 'images',
+  Network: 'networks',
+  SecurityGroup: 'securityGroups',
+  LoadBalancer: 'loadBalancers',
+  BackupPolicy: 'backupPolicies',
+};
+
+/** Returns the budget on the number of a project's resources of a kind, such as `SecurityGroup`, if there is one. */
+export const findCountBudget = (kind: string): BudgetName | undefined => COUNT_BUDGETS[kind];
+
+const toOverrideSchema = ({ label, unit, default: limit }: BudgetDefinition) => {
+  const amount = z.number().int().min(0);
+  const text = limit === null ? 'unlimited' : unit === 'bytes' ? formatBytes(limit) : limit;
+  return (unit === 'bytes' ? sizeSchema(amount) : amount).optional().describe(`Budget for ${label}. Default: ${text}.`);
+};
+
+export const BudgetOverridesSchema = z.strictObject(
+  Object.fromEntries(BUDGET_NAMES.map((name) => [name, toOverrideSchema(BUDGETS[name])])) as unknown as {
+    [Name in BudgetName]: z.ZodOptional<
+      z.ZodType<NonNullable<BudgetOverrides[Name]>, NonNullable<BudgetOverrides[Name]>>
+    >;
+  },
+);
+
+/** Returns the limit that applies to a project, as a count or in bytes. It is infinite if the budget is unlimited. */
+export const getBudget = ({ name, spec }: BudgetedProject, budget: BudgetName): number => {
+  const override: string | number | undefined = spec.budgets[budget];
+  if (override !== undefined) return typeof override === 'string' ? toBytes(override) : override;
+  const definition: BudgetDefinition = BUDGETS[budget];
+  const limit =
+    (name === DEFAULT_PROJECT ? definition.inDefaultProject : definition.default) ?? Number.POSITIVE_INFINITY;
+  // An administrator who grants more with the quota does not have to raise the budget too.
+  if (budget === 'diskBytes') return Math.max(limit, toBytes(spec.quota?.disk ?? null) ?? 0);
+  return budget === 'vms' ? Math.max(limit, spec.quota?.vms ?? 0) : limit;
+};
+
+export const BudgetStatusSchema = z
+  .record(
+    z.string(),
+    z.object({
+      used: z.number().nullable().describe('The current use, as a count or in bytes. Null if it is not measured.'),
+      limit: z.number().nullable().describe('The limit that applies. Null means unlimited.'),
+    }),
+  )
+  .describe('The use and the limit of each budget.');
+
+/** Builds the field `budgets` of a project's status. */
+export const toBudgetStatus = (
+  project: BudgetedProject,
+  used: Partial<Record<BudgetName, number>>,
+): z.infer<typeof BudgetStatusSchema> =>
+  Object.fromEntries(
+    BUDGET_NAMES.map((budget) => {
+      const limit = getBudget(project, budget);
+      return [budget, { used: used[budget] ?? null, limit: Number.isFinite(limit) ? limit : null }];
+    }),
+  );
+
+/** Formats an amount of a budget as a count or as a size. */
+export const formatBudgetAmount = (budget: BudgetName, amount: number): string => {
+  const definition: BudgetDefinition = BUDGETS[budget];
+  return definition.unit === 'bytes' ? formatBytes(amount) : String(amount);
+};
+
+/** Formats an entry of a project's status, such as "3 of 50", "3 (no limit)" or "at most 50". */
+export const describeBudgetUse = (
+  budget: BudgetName,
+  { used = null, limit = null }: Partial<z.infer<typeof BudgetStatusSchema>[string]> = {},
+): string => {
+  const format = (amount: number): string => formatBudgetAmount(budget, amount);
+  if (limit === null) return used === null ? 'no limit' : `${format(used)} (no limit)`;
+  return used === null ? `at most ${format(limit)}` : `${format(used)} of ${format(limit)}`;
+};
+
+type Excess = {
+  /** The project's total if the request were accepted. */
+  readonly required?: number;
+  /** What the member can do, as a sentence. The default is to delete something, or to wait if `retryAfterMs` is set. */
+  readonly remedy?: string;
+  /** Set this if the budget becomes available again without any action. Clients then wait and retry. */
+  readonly retryAfterMs?: number;
+  /** Set if one user has exceeded their share of the budget. `limit` is that share. */
+  readonly user?: { readonly name: string; readonly limit: number } | undefined;
+};
+
+/**
+ * Builds the error for a request that exceeds a budget. It names the budget and the command that raises it.
+ *
+ * @returns `RATE_LIMITED` if `retryAfterMs` is set, or else `QUOTA_EXCEEDED`. `data.budget` is the budget's name.
+ */
+export const createBudgetError = (project: BudgetedProject, budget: BudgetName, excess: Excess = {}): AppError => {
+  const { required, retryAfterMs, user } = excess;
+  const isTemporary = retryAfterMs !== undefined;
+  const limit = user?.limit ?? getBudget(project, budget);
+  const subject =
+    user === undefined
+      ? `project ${project.name} would exceed its budget`
+      : `${user.name} would exceed one user's share of the budget of project ${project.name}`;
+  const total = required === undefined ? '' : `${formatBudgetAmount(budget, required)} required in total, `;
+  const remedy =
+    excess.remedy ??
+    (isTemporary
+      ? `Retry in ${formatElapsed(Math.max(1_000, retryAfterMs))}.`
+      : 'Delete what the project no longer needs.');
+  return new AppError(isTemporary ? 'RATE_LIMITED' : 'QUOTA_EXCEEDED', {
+    message: `${subject} for ${BUDGETS[budget].label} (${budget}): ${total}${formatBudgetAmount(budget, limit)} allowed`,
+    hint: `${remedy} An administrator can raise the budget with "quorate project set ${project.name} --budget ${budget}=LIMIT".`,
+    data: {
+      project: project.name,
+      budget,
+      limit,
+      ...(isTemporary ? { retryAfterSeconds: Math.ceil(retryAfterMs / 1_000) } : {}),
+    },
+  });
+};

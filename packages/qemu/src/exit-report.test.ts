@@ -1,0 +1,18 @@
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { FILES } from './arguments';
+import { describeExit, formatExitRecord } from './exit-report';
+
+it.each([
+  { result: 'signal', hasLeaseExpired: true, aliveAtBytes: 0, reason: /killed because the HA lease/ },
+  { result: 'signal', hasLeaseExpired: true, aliveAtBytes: null, reason: /probably because the HA lease/ },
+  { result: 'signal', hasLeaseExpired: false, aliveAtBytes: 0, reason: /check the kernel log/ },
+  { result: 'oom-kill', hasLeaseExpired: true, aliveAtBytes: 0, reason: /killed by the kernel's out-of-memory/ },
+])("explains a SIGKILL without the watchdog's marker as $reason", async ({ result, reason, ...run }) => {
+  const dir = await mkdtemp(join(tmpdir(), 'quorate-exit-'));
+  onTestFinished(() => rm(dir, { recursive: true }));
+  await writeFile(join(dir, FILES.log), `${formatExitRecord('run', { result, code: 'killed', status: 'KILL' })}\n`);
+  expect(await describeExit(dir, { run: 'run', ...run })).toMatch(reason);
+});
