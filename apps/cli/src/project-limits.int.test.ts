@@ -143,6 +143,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('a project',
     const metrics = await (await fetch(`http://${ADDRESS}:8080/metrics`, { headers })).text();
     expect.soft(metrics).toContain(`quorate_project_quota_used{project="shop",resource="disk_bytes"} ${2 * MIB}`);
     expect.soft(metrics).toContain(`quorate_project_quota_limit{project="shop",resource="disk_bytes"} ${3 * MIB}`);
+    expect.soft(metrics).toContain('quorate_project_budget_limit{project="shop",budget="images"} 25');
 
     await run('project set shop --disk 16M');
     await run(`vm backup restore ${backupId} --in-place --yes`);
@@ -215,12 +216,15 @@ describe.skipIf(installedQemu === null || installedRestic === null)('a project',
   });
 
   it("cannot use up the cluster's limit on security groups", async () => {
-    await run('project create greedy');
+    await run('project create greedy --budget securityGroups=2');
     const spec = { selector: '', inbound: [], outbound: null };
     const create = (name: string) => mutate('securityGroups.create', { metadata: { name }, spec });
-    for (let index = 0; index < 64; index += 1) await create(`group${index}.greedy`);
-    await expect(create('last.greedy')).rejects.toThrow('its limit of 64 security groups');
+    for (let index = 0; index < 2; index += 1) await create(`group${index}.greedy`);
+    await expect(create('last.greedy')).rejects.toThrow('budget for security groups');
     await create('last');
+    expect(await run('project show greedy')).toMatch(/securityGroups +2 of 2 \(changed\)/);
+    expect(await run('project set greedy --budget securityGroups=default')).toMatch(/securityGroups +2 of 50\n/);
+    await create('last.greedy');
   });
 
   it('is deleted only without resources and backups', async () => {

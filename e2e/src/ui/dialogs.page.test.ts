@@ -63,6 +63,7 @@ const DIALOGS: readonly DialogSpec[] = [
   { name: 'alert-channel', path: '/alerts', button: 'Edit pager…', expectedText: 'Quiet hours' },
   { name: 'key', path: '/keys', button: 'Edit app/settings…', expectedText: 'Do not store secrets here' },
   { name: 'file-upload', path: '/files', button: 'Upload file', expectedText: 'Do not upload secrets' },
+  { name: 'project-budgets', path: '/projects', menu: ['default', 'Budgets…'], expectedText: 'Requests per minute' },
   { name: 'network-add', path: '/networks', button: 'Create network', expectedText: 'Search domains' },
   {
     name: 'network-rules',

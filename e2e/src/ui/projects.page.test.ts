@@ -36,6 +36,15 @@ test.describe('projects', { tag: '@extended' }, () => {
     await expect(page.getByRole('row', { name: /^shop/ })).toContainText(/0 of 8.*Ports: 443, 8000-8099/);
   });
 
+  test('changes a budget, and keeps the quota', async ({ page }) => {
+    await selectAction(page, 'shop', 'Budgets…');
+    await field(page, 'Stored records').fill('32MiB');
+    const saved = page.waitForRequest((request) => request.url().includes('projects.update'));
+    await press(page, 'Save');
+    expect((await saved).postDataJSON().spec).toMatchObject({ budgets: { recordBytes: '32MiB' }, quota: { cpus: 8 } });
+    await expect(page.getByRole('dialog')).toBeHidden();
+  });
+
   test('switches with the keyboard, and follows a link to a VM in another project', async ({ page }) => {
     await resetAndGoTo(page, '/vms');
     const listed = page.waitForRequest(

@@ -9,7 +9,7 @@ import { onAbort } from './on-abort';
 import { readReplicas } from './parse-response';
 import type { ClientPorts } from './ports';
 import type { ReplicaSelector } from './replica-selector';
-import { blamesEndpoint, decideRetry, getOverloadDelayMs } from './retry';
+import { blamesEndpoint, decideRetry, getBudgetDelayMs, getOverloadDelayMs, MAX_BUDGET_WAIT_MS } from './retry';
 import { markIfUnknown, mayHaveApplied } from './unknown-outcome';
 import type { Watchdog } from './watchdog';
 
@@ -67,6 +67,7 @@ export const call = async (
     canSeekQuorum: true,
     mayBeApplied: isResend,
     overloadWaitLeftMs: overloadWaitMs,
+    budgetWaitLeftMs: MAX_BUDGET_WAIT_MS,
   };
   for (;;) {
     const { url } = deps.selector.current();
@@ -92,6 +93,7 @@ type RetryState = {
   canSeekQuorum: boolean;
   mayBeApplied: boolean;
   overloadWaitLeftMs: number;
+  budgetWaitLeftMs: number;
 };
 type Failure = Attempt & { readonly retryState: RetryState; readonly error: AppError };
 
@@ -112,8 +114,12 @@ const prepareRetry = async (
   const overloadDelayMs = getOverloadDelayMs(error);
   if (overloadDelayMs !== null && overloadDelayMs <= retryState.overloadWaitLeftMs) {
     retryState.overloadWaitLeftMs -= overloadDelayMs;
-    // The jitter keeps the rejected clients from returning all at once.
-    return ports.sleep(overloadDelayMs * (1 + Math.random() / 2), signal);
+    return ports.sleep(withJitter(overloadDelayMs), signal);
+  }
+  const budgetDelayMs = getBudgetDelayMs(error);
+  if (budgetDelayMs !== null && budgetDelayMs <= retryState.budgetWaitLeftMs) {
+    retryState.budgetWaitLeftMs -= budgetDelayMs;
+    return ports.sleep(withJitter(budgetDelayMs), signal);
   }
   const verdict = decideRetry({ kind: request.kind, hasKey: request.key !== null, code: error.code });
   if (verdict.next === 'give-up') throw error;
@@ -131,6 +137,9 @@ const prepareRetry = async (
   if (!hasFailedOver || verdict.afterMs > 0)
     await ports.sleep(Math.max(verdict.afterMs, backoffMs(retryState.failures)), signal);
 };
+
+/** Lengthens a delay randomly by up to half, so that rejected clients do not all return together. */
+export const withJitter = (delayMs: number): number => delayMs * (1 + Math.random() / 2);
 
 /** Returns the delay in milliseconds after this many consecutive failures: 100, 200, 400 and so on, up to 1,000. */
 export const backoffMs = (failures: number): number =>

@@ -3,11 +3,11 @@
  * last event. The subscription ends only when its signal aborts or an error is permanent.
  */
 import { type AppError, toAppError } from '@quorate/core/errors/app-error';
-import { backoffMs, type CallDeps, ensureFreshToken, getFailureReason } from './call';
+import { backoffMs, type CallDeps, ensureFreshToken, getFailureReason, withJitter } from './call';
 import { openStream, type ServerEvent, unreachableError } from './exchange';
 import { readReplicas } from './parse-response';
 import { SILENT } from './replica-selector';
-import { blamesEndpoint, decideRetry } from './retry';
+import { blamesEndpoint, decideRetry, getBudgetDelayMs } from './retry';
 
 /** The daemon sends a ping every 10 s. This timeout detects a dead stream that a proxy keeps open. */
 const SILENCE_TIMEOUT_MS = 25_000;
@@ -70,6 +70,11 @@ const prepareReconnect = async (
   stream: Stream,
   { url, error, failures }: { url: string; error: AppError; failures: number },
 ): Promise<void> => {
+  const budgetDelayMs = getBudgetDelayMs(error);
+  if (budgetDelayMs !== null) {
+    stream.onLost(error);
+    return deps.ports.sleep(withJitter(budgetDelayMs), stream.signal);
+  }
   if (decideRetry({ kind: 'subscription', hasKey: false, code: error.code }).next === 'give-up') throw error;
   stream.onLost(error);
   if (blamesEndpoint(error.code)) await deps.selector.suspect(url, getFailureReason(error));

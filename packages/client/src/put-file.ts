@@ -4,7 +4,7 @@
  */
 import type { FileUpload, StoredFile } from '@quorate/core/api/files';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { decideRetry } from './retry';
+import { decideRetry, getBudgetDelayMs } from './retry';
 
 export type PutFilePorts = {
   /** Calls `files.upload`. */
@@ -49,7 +49,7 @@ export const putFile = async (ports: PutFilePorts): Promise<StoredFile> => {
     const file = failure === null ? await waitForReplication(ports) : null;
     if (file?.isSafe) return file;
     if (file !== null && attempts >= MAX_ATTEMPTS) throw noMajorityError(file);
-    await ports.sleep(DELAY_MS * attempts);
+    await ports.sleep((failure && getBudgetDelayMs(failure)) ?? DELAY_MS * attempts);
     // This throws if the file was deleted, which may be why the upload failed. The upload is not restarted in that
     // case.
     await ports.getStatus();
@@ -60,10 +60,11 @@ export const putFile = async (ports: PutFilePorts): Promise<StoredFile> => {
  * Returns true if another attempt may succeed. The cluster's partial copy may have been corrupt, or may have been lost
  * with its replica.
  */
-const isRetryable = ({ code }: AppError, offset: number): boolean =>
-  code === 'FILE_CORRUPT' || code === 'FILE_UNAVAILABLE'
-    ? offset > 0
-    : decideRetry({ kind: 'query', hasKey: false, code }).next !== 'give-up';
+const isRetryable = (error: AppError, offset: number): boolean => {
+  const { code } = error;
+  if (code === 'FILE_CORRUPT' || code === 'FILE_UNAVAILABLE') return offset > 0;
+  return getBudgetDelayMs(error) !== null || decideRetry({ kind: 'query', hasKey: false, code }).next !== 'give-up';
+};
 
 /** Polls until a majority has the file, or until no replica has a complete copy any more. */
 const waitForReplication = async ({ getStatus, sleep }: PutFilePorts): Promise<StoredFile> => {

@@ -73,4 +73,13 @@ export const getOverloadDelayMs = ({ code, data }: AppError): number | null => {
   return 1_000 * Math.max(1, Number(data.retryAfterSeconds ?? data.retryAfter) || 1);
 };
 
+/** The longest wait for a project's budget, in milliseconds. A longer delay is reported to the user instead. */
+export const MAX_BUDGET_WAIT_MS = 30_000;
+
+/** Returns the delay in milliseconds if the error is a budget that will be available again soon, and otherwise null. */
+export const getBudgetDelayMs = (error: AppError): number | null => {
+  const delayMs = error.data.budget === undefined ? null : getOverloadDelayMs(error);
+  return delayMs !== null && delayMs <= MAX_BUDGET_WAIT_MS ? delayMs : null;
+};
+
 const hasRetryRule = (code: string): code is keyof typeof RETRY_RULES => Object.hasOwn(RETRY_RULES, code);

@@ -1,11 +1,12 @@
 // Implements `quorate project`.
 
 import { projectKind } from '@quorate/core/api/projects';
+import { BUDGET_NAMES, BUDGETS, type BudgetOverrides } from '@quorate/core/compute/budgets';
 import { ALLOW_ALL, type ProjectSpec, UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/compute/project';
 import { AppError } from '@quorate/core/errors/app-error';
 import { toSize } from '@quorate/core/resources/size';
 import type { Command } from 'commander';
-import { formatProject, formatProjects } from '../view/projects';
+import { formatProject, formatProjectDetails, formatProjects } from '../view/projects';
 import { type CommandFactory, defineCommand, parseWholeNumber, printResult } from './command';
 import { applyLabelChanges, LABEL_CHANGE_OPTION } from './labels';
 import { projectGrantCommand, projectMembersCommand, projectRevokeCommand, projectUseCommand } from './project-access';
@@ -25,7 +26,10 @@ const TEXT_OPTIONS = [
   'backupRetentionDays',
   'description',
 ] as const;
-type ProjectOptions = Partial<Record<(typeof TEXT_OPTIONS)[number], string>> & { readonly label?: readonly string[] };
+type ProjectOptions = Partial<Record<(typeof TEXT_OPTIONS)[number], string>> & {
+  readonly label?: readonly string[];
+  readonly budget?: readonly string[];
+};
 
 const defineNamedCommand = (verb: string, description: string, examples: readonly string[]): Command =>
   defineCommand(
@@ -39,12 +43,17 @@ const withProjectOptions = (command: Command): Command =>
     .option('--vms <n>', 'maximum number of VMs, or "unlimited"')
     .option('--cpus <n>', 'maximum number of vCPUs of all VMs, or "unlimited"')
     .option('--memory <size>', 'maximum memory of all VMs, such as 64G, or "unlimited"')
-    .option('--disk <size>', 'maximum size of all disks and private images, such as 500G, or "unlimited"')
+    .option('--disk <size>', 'maximum size of all disks, snapshots and private images, such as 500G, or "unlimited"')
     .option('--pools <names>', 'allowed storage pools, such as local,nas, or "all" or "none"')
     .option('--bridges <names>', 'allowed bridge networks, such as office,dmz, or "all" or "none"')
     .option('--vlans <ranges>', 'VLAN tags that a NIC may set, such as 10,100-199, or "all" or "none"')
     .option('--ports <ranges>', 'node ports that may be published, such as 443,22000-22099, or "all" or "none"')
     .option('--backup-retention-days <n>', 'days for which only an administrator can delete a new VM backup')
+    .option(
+      '--budget <name=limit>',
+      'budget to change, such as securityGroups=100, recordBytes=32M or images=default; can be repeated',
+      (value: string, before: readonly string[] = []) => [...before, value],
+    )
     .option(...LABEL_CHANGE_OPTION)
     .option('--description <text>', 'description of the project');
 
@@ -54,6 +63,24 @@ const parseList = (text: string | undefined, all: string): string[] | undefined 
 };
 
 const parseSizeLimit = (option: string, text: string): string => toSize(text === '0' ? 0 : parseSize(option, text));
+
+/** Applies changes of the form `NAME=LIMIT` or `NAME=default`. */
+const applyBudgetChanges = (budgets: BudgetOverrides, changes: readonly string[] = []): BudgetOverrides => {
+  const merged = new Map<string, unknown>(Object.entries(budgets));
+  for (const change of changes) {
+    const budget = BUDGET_NAMES.find((name) => change.startsWith(`${name}=`));
+    if (budget === undefined)
+      throw new AppError('INVALID_INPUT', {
+        message: `invalid --budget ${JSON.stringify(change)}`,
+        hint: `Use NAME=LIMIT or NAME=default. The names are ${BUDGET_NAMES.join(', ')}.`,
+      });
+    const text = change.slice(budget.length + 1);
+    const parse = BUDGETS[budget].unit === 'bytes' ? parseSizeLimit : parseWholeNumber;
+    if (text === 'default') merged.delete(budget);
+    else merged.set(budget, parse(`--budget ${budget}`, text));
+  }
+  return Object.fromEntries(merged);
+};
 
 /** What the options do not mention keeps its current value. */
 const applyOptions = (spec: ProjectSpec, options: ProjectOptions): ProjectSpec => {
@@ -73,6 +100,7 @@ const applyOptions = (spec: ProjectSpec, options: ProjectOptions): ProjectSpec =
       memory: parseLimit('memory', parseSizeLimit),
       disk: parseLimit('disk', parseSizeLimit),
     },
+    budgets: applyBudgetChanges(spec.budgets, options.budget),
     pools: parseList(options.pools, ALLOW_ALL) ?? spec.pools,
     bridges: parseList(options.bridges, ALLOW_ALL) ?? spec.bridges,
     vlans: parseList(options.vlans, UNRESTRICTED_PROJECT_SPEC.vlans)?.join() ?? spec.vlans,
@@ -103,11 +131,14 @@ const setCommand: CommandFactory = (run) =>
     defineNamedCommand(
       'set',
       'Change a project. A list replaces the current list. Existing resources keep what they use. Requires the admin role.',
-      ['shop --memory 128G --vms unlimited', 'shop --pools local,nas --bridges office'],
+      ['shop --memory 128G --vms unlimited', 'shop --pools local,nas --bridges office', 'shop --budget images=50'],
     ),
   ).action(
     run(async (session, options: ProjectOptions, [name = '']) => {
-      if (options.label === undefined && TEXT_OPTIONS.every((option) => options[option] === undefined))
+      if (
+        (options.label ?? options.budget) === undefined &&
+        TEXT_OPTIONS.every((option) => options[option] === undefined)
+      )
         throw new AppError('INVALID_INPUT', {
           message: 'no change was specified',
           hint: 'Run "quorate project set --help" to list the settings that you can change.',
@@ -116,7 +147,7 @@ const setCommand: CommandFactory = (run) =>
         metadata: { labels: applyLabelChanges(metadata.labels, options.label), description: options.description },
         spec: applyOptions(spec, options),
       }));
-      printResult(session, project, () => formatProject(project));
+      printResult(session, project, () => (options.budget ? formatProjectDetails : formatProject)(project));
     }),
   );
 
@@ -124,9 +155,9 @@ export const projectCommand = defineResourceCommand(projectKind, {
   description: 'Manage projects, their quotas and their members.',
   requiresAdmin: true,
   formatList: (projects, { terminal }) => formatProjects(projects, terminal),
-  formatDetails: formatProject,
+  formatDetails: formatProjectDetails,
   list: { description: 'List projects with their quota usage.' },
-  show: { description: 'Show the limits and the quota usage of a project.' },
+  show: { description: 'Show the quota, the budgets and the usage of a project.' },
   delete: { description: 'Delete an empty project, and revoke all roles in it. Requires the admin role.' },
   subcommands: (derived) => [
     ...Object.values({ ...derived, create: createCommand, set: setCommand }),

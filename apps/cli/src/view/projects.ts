@@ -1,5 +1,6 @@
 /** Formats projects for `quorate project`. */
 import type { Project } from '@quorate/core/api/projects';
+import { BUDGET_NAMES, describeBudgetUse } from '@quorate/core/compute/budgets';
 import { ALLOW_ALL, type ProjectUsage, toQuotaLimits } from '@quorate/core/compute/project';
 import { formatQuotaAmount } from '@quorate/core/compute/project-limits';
 import { pluralize } from '@quorate/core/text/format';
@@ -52,4 +53,13 @@ export const formatProject = (project: Project): string => {
     ['Published ports', formatAllowed(spec.publishedPorts)],
     ['Backup retention', pluralize(spec.backupRetentionDays, 'day')],
   ]);
+};
+
+/** Formats a project together with its budgets, under the names that `--budget` accepts. */
+export const formatProjectDetails = (project: Project): string => {
+  const budgets = BUDGET_NAMES.map((name) => {
+    const note = project.spec.budgets[name] === undefined ? '' : ' (changed)';
+    return [`  ${name}`, `${describeBudgetUse(name, project.status.budgets[name])}${note}`] as const;
+  });
+  return `${formatProject(project)}\nBudgets\n${formatKeyValues(budgets)}`;
 };

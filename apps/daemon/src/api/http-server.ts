@@ -19,7 +19,7 @@ import type { ApiContext } from '../platform/rpc/init';
 import type { ApiServices } from '../platform/rpc/services';
 import { registerHealthRoutes } from './health-routes';
 import { type App, createApp, type ServerCertificate } from './http/app';
-import { authenticate, type Caller, getRequestOrigin, hasCredentials, lookUpCaller } from './http/authenticate';
+import { admitByCredentials, authenticate, type Caller, getRequestOrigin, lookUpCaller } from './http/authenticate';
 import { type Dashboard, registerDashboard } from './http/dashboard';
 import { classifySite, getBaseUrl, registerOrigins, type Site } from './http/origins';
 import { prioritizeHealthChecks } from './http/prioritize-health-checks';
@@ -33,7 +33,7 @@ import { restRoutes } from './rest/routes';
 
 /**
  * Each address can send 200 unauthenticated requests per second, which is enough for any page load or probe.
- * Authenticated requests are not limited.
+ * The requests of project members count toward budgets instead (`platform/budgets`).
  */
 const DEFAULT_LIMITS: RateLimits = { requestsPerMinute: 12_000, failuresPerMinute: 20 };
 /**
@@ -91,7 +91,7 @@ export const createPublicServer = async (deps: PublicServerDeps): Promise<TcpSer
   registerOrigins(app.fastify, publicUrls);
   await registerSessionCookie(app.fastify);
   const failures = await registerRateLimits(app.fastify, { ...DEFAULT_LIMITS, ...deps.limits }, (request) =>
-    hasCredentials(request, deps.services()),
+    admitByCredentials(request, deps.services()),
   );
   const context = async (request: FastifyRequest): Promise<ApiContext> => {
     // Callers cannot be authenticated until users, sessions and tokens are loaded, so calls fail with STARTING.

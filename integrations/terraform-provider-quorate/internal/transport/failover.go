@@ -28,6 +28,8 @@ const (
 	connectTimeout   = 5 * time.Second
 	attemptTimeout   = 30 * time.Second
 	maxResponseBytes = 64 << 20
+	// A budget that is used up for longer than this is reported instead of awaited.
+	maxRetryAfter = 5 * time.Minute
 )
 
 // After these errors, another replica or a later attempt may succeed. See packages/client/src/retry.ts.
@@ -126,6 +128,9 @@ func (f *Failover) Do(request *http.Request) (*http.Response, error) {
 		}
 		delay := backoff
 		if busy, ok := errors.AsType[*Error](err); ok && HasCode(busy, busyCodes...) {
+			if busy.retryAfter > maxRetryAfter {
+				return nil, err
+			}
 			lastServed = time.Now()
 			delay = max(delay, busy.retryAfter)
 		} else if time.Since(lastServed) >= f.options.RetryTimeout {

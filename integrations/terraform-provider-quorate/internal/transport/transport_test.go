@@ -84,6 +84,16 @@ func TestFinalErrorIsNotRetried(t *testing.T) {
 	}
 }
 
+func TestBudgetThatIsUsedUpForLongIsReported(t *testing.T) {
+	client, attempts := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Retry-After", "3600")
+		failWith("RATE_LIMITED")(w, r)
+	})
+	if err := post(t.Context(), client); !HasCode(err, "RATE_LIMITED") || len(attempts) != 1 {
+		t.Errorf("got %v after %d attempts", err, len(attempts))
+	}
+}
+
 func TestStatus404OfAProxyIsNotAMissingResource(t *testing.T) {
 	client, _ := serve(t, http.NotFound)
 	if err := post(t.Context(), client); !errors.Is(err, errNotQuorate) || HasCode(err, "NOT_FOUND") {

@@ -33,7 +33,7 @@ export type FakeCluster = {
 export const okResponse = (data: unknown): Response => Response.json({ result: { data } });
 
 /** Creates an error response in the daemon's format. */
-export const errorResponse = (code: string, status: number): Response => {
+export const errorResponse = (code: string, status: number, data: object = {}): Response => {
   const problem = {
     type: `urn:quorate:error:${code}`,
     title: code,
@@ -42,7 +42,7 @@ export const errorResponse = (code: string, status: number): Response => {
     detail: `said ${code}`,
     hint: 'do this',
     requestId: 'req-1',
-    data: {},
+    data,
   };
   return Response.json({ error: { message: 'x', code: -32000, data: { problem } } }, { status });
 };

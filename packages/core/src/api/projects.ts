@@ -1,5 +1,6 @@
 /** API schemas for projects, shared by the daemon, the CLI and the dashboard. */
 import { z } from 'zod';
+import { BudgetOverridesSchema, BudgetStatusSchema } from '../compute/budgets';
 import { ProjectQuotaSchema, ProjectSpecSchema, ProjectUsageSchema } from '../compute/project';
 import { ProjectNameSchema } from '../resources/names';
 import { defineKind, type ResourceOf } from './resources';
@@ -17,10 +18,15 @@ export const projectKind = defineKind({
   spec: ProjectSpecSchema.prefault({}),
   // An update must have a spec, because the defaults of a new project would remove the pools and the quota.
   updateSpec: ProjectSpecSchema,
-  responseSpec: z.object({ ...ProjectSpecSchema.shape, quota: z.object(ProjectQuotaSchema.shape) }),
+  responseSpec: z.object({
+    ...ProjectSpecSchema.shape,
+    quota: z.object(ProjectQuotaSchema.shape),
+    budgets: z.object(BudgetOverridesSchema.shape).default({}),
+  }),
   status: {
     /** What counts toward `spec.quota`. */
     used: ProjectUsageSchema,
+    budgets: BudgetStatusSchema,
   },
 });
 export type Project = ResourceOf<typeof projectKind>;

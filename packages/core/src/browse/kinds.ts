@@ -67,6 +67,11 @@ const KINDS = {
   upgrade: { restored: 'deleted' },
   'upgrade-package': { restored: 'deleted' },
   restored: { rejection: CLUSTER_STATE_REASON },
+  'restore-review/state': { rejection: CLUSTER_STATE_REASON },
+  'restore-review/changes': { category: 'internal' },
+  'restore-review/filters': { category: 'internal' },
+  'restore-review/withheld': { category: 'internal' },
+  'restore-review/gap': { category: 'internal' },
   'suspension/state': { category: 'status' },
   'suspension/moved': { category: 'internal', restored: 'always-deleted' },
   'suspension/destination-marker': { category: 'internal', restored: 'always-deleted' },
@@ -116,6 +121,7 @@ const KINDS = {
   'audit-anchor': { rejection: HISTORY_REASON, category: 'internal', restored: 'continues' },
   responses: { category: 'internal', secrets: ['ciphertext'] },
   'running-mutations': { category: 'internal' },
+  'budget-charges': { category: 'internal' },
 
   'backups/policy': {
     rejection: 'is the backup policy, and restoring it could delete backups; use "quorate backup policy set" instead',
@@ -162,6 +168,8 @@ const KINDS = {
   },
   'compute/operations': { category: 'internal' },
   'compute/deleted': { category: 'internal' },
+  'compute/deleted-up-to': { category: 'internal' },
+  'compute/backup-scans': { category: 'internal' },
   'compute/allocation-guard': { category: 'internal' },
   'compute/status': { category: 'internal', restored: 'deleted' },
   'compute/claims': { category: 'internal', restored: 'deleted' },
@@ -182,8 +190,10 @@ const KINDS = {
   'jobs/cancels': { category: 'internal' },
   'jobs/claimed': { category: 'internal' },
   'jobs/counts': { category: 'internal' },
+  'jobs/decisions': { category: 'internal' },
   'jobs/dependents': { category: 'internal' },
   'jobs/due': { category: 'internal' },
+  'jobs/failures': { category: 'internal' },
   'jobs/fence-offset': { category: 'internal' },
   'jobs/freed': { category: 'internal' },
   'jobs/lanes': { category: 'internal' },
@@ -193,6 +203,7 @@ const KINDS = {
   'jobs/open': { category: 'internal' },
   'jobs/progress': { category: 'internal' },
   'jobs/unique': { category: 'internal' },
+  'jobs/unreported': { category: 'internal' },
   // Once these records expire, other workers immediately take over the work.
   'jobs/workers': { category: 'internal', restored: 'expires' },
 } as const satisfies Readonly<Record<string, KindTraits>>;

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { projectKind } from '../api/projects';
-import { type DemandChange, findProjectViolations, NO_USAGE } from './project-limits';
+import { type DemandChange, findProjectViolations, getVmUsage, NO_USAGE } from './project-limits';
+import type { VmSpec } from './vm';
 
 const spec = projectKind.spec.parse({
   quota: { cpus: 4, vms: 0, memory: '1KiB' },
@@ -30,6 +31,39 @@ it.each<[string, DemandChange[], string[]]>([
   ],
 ])('the check of project limits %s', (_, changes, expected) => {
   expect(findProjectViolations(project, changes).map(({ index, field }) => `${index} ${field}`)).toEqual(expected);
+});
+
+it('limits VMs by their budget, unless the quota grants more', () => {
+  const check = (input: object) =>
+    findProjectViolations({ name: 'shop', spec: projectKind.spec.parse(input), used: { ...NO_USAGE, vms: 250 } }, [
+      { after: { vms: 1 } },
+    ]);
+  expect(check({})).toMatchObject([{ code: 'QUOTA_EXCEEDED', hint: expect.stringContaining('--budget vms=LIMIT') }]);
+  expect(check({ quota: { vms: 251 } })).toEqual([]);
+  expect(check({ budgets: { vms: 251 } })).toEqual([]);
+});
+
+it('limits disk space by its budget, unless the quota grants more', () => {
+  const check = (input: object) =>
+    findProjectViolations({ name: 'shop', spec: projectKind.spec.parse(input), used: NO_USAGE }, [
+      { after: { diskBytes: 9 * 2 ** 40 } },
+    ]);
+  expect(check({})).toMatchObject([{ hint: expect.stringContaining('--budget diskBytes=LIMIT') }]);
+  expect(check({ quota: { disk: '9TiB' } })).toEqual([]);
+});
+
+it('counts each snapshot with the full size of its disks and with its memory', () => {
+  const MIB = 2 ** 20;
+  const vm = {
+    memoryBytes: 16 * MIB,
+    disks: [{ sizeBytes: 64 * MIB }],
+    unusedDisks: [{ slot: 1, sizeBytes: MIB }],
+    snapshots: [
+      { hasMemory: false, disks: [{ slot: 0 }, { slot: 1 }] },
+      { hasMemory: true, memory: { sizeBytes: 32 * MIB + 8_192 }, disks: [{ slot: 0 }] },
+    ],
+  } as unknown as VmSpec;
+  expect(getVmUsage(vm).diskBytes).toBe((3 * 64 + 2 + 32) * MIB);
 });
 
 it.each(['0', '9-8', '65536', '80,', '1-2-3', 'http'])('rejects the port list "%s"', (publishedPorts) => {

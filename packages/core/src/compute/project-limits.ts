@@ -1,10 +1,12 @@
 /** Checks changes against the quota of a project and against the pools, bridges, VLANs and ports that it may use. Pure. */
 
 import { formatBytes } from '../text/format';
+import { createBudgetError, getBudget } from './budgets';
+import { withoutPadding } from './guest-memory';
 import { isPortInRanges } from './load-balancer';
 import { ALLOW_ALL, type ProjectSpec, type ProjectUsage, toQuotaLimits } from './project';
-import type { VmSpec } from './vm';
-import { getAllDisks } from './vm-disks';
+import type { VmSnapshot, VmSpec } from './vm';
+import { FIRST_DISK_SLOT, getAllDisks, getSnapshotSlots, type SlottedDisk } from './vm-disks';
 
 /** What one resource needs from its project. An absent field means none. */
 export type ProjectDemand = Partial<ProjectUsage> & {
@@ -59,12 +61,24 @@ export const isAllowed = (allowed: readonly string[] | string, value: string | n
     ? isPortInRanges(Number(value), allowed)
     : allowed.includes(ALLOW_ALL) || allowed.includes(String(value));
 
-/** Returns what a VM counts toward a quota. Disks count with their full size, also while they are detached. */
-export const getVmUsage = ({ cpus, memoryBytes, disks, unusedDisks = [] }: VmSpec): ProjectUsage => ({
+/**
+ * Returns the most bytes that the snapshots of a disk can hold. The guest can overwrite the whole disk after each
+ * snapshot, and the first disk also stores the saved memory.
+ */
+export const getSnapshotBytes = (spec: VmSpec, { slot, sizeBytes }: SlottedDisk): number => {
+  const getMemoryBytes = ({ hasMemory, memory }: VmSnapshot): number =>
+    hasMemory && slot === FIRST_DISK_SLOT ? withoutPadding(memory?.sizeBytes ?? spec.memoryBytes) : 0;
+  return spec.snapshots
+    .filter((snapshot) => getSnapshotSlots(snapshot).includes(slot))
+    .reduce((sum, snapshot) => sum + sizeBytes + getMemoryBytes(snapshot), 0);
+};
+
+/** Returns what a VM counts toward a quota. Disks and snapshots count with their full size, also while detached. */
+export const getVmUsage = (spec: VmSpec): ProjectUsage => ({
   vms: 1,
-  cpus,
-  memoryBytes,
-  diskBytes: [...disks, ...unusedDisks].reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
+  cpus: spec.cpus,
+  memoryBytes: spec.memoryBytes,
+  diskBytes: getAllDisks(spec).reduce((sum, disk) => sum + disk.sizeBytes + getSnapshotBytes(spec, disk), 0),
 });
 
 /** Returns what a VM needs from its project. */
@@ -79,6 +93,15 @@ export const getVmDemand = (spec: VmSpec): Required<ProjectDemand> => ({
 /** Returns by how much a change increases an amount. The result is negative for a decrease. */
 export const getGrowth = ({ before, after }: DemandChange, field: keyof ProjectUsage): number =>
   (after?.[field] ?? 0) - (before?.[field] ?? 0);
+
+const isBudgeted = (field: keyof ProjectUsage): field is 'vms' | 'diskBytes' =>
+  field === 'vms' || field === 'diskBytes';
+
+/** Returns the most that a project may use under its quota and its budget, or infinity. */
+export const getGrowthLimit = (project: Pick<LimitedProject, 'name' | 'spec'>, field: keyof ProjectUsage): number => {
+  const quota = toQuotaLimits(project.spec.quota)[field] ?? Number.POSITIVE_INFINITY;
+  return isBudgeted(field) ? Math.min(quota, getBudget(project, field)) : quota;
+};
 
 /** Lists the values that occur more often after the change, such as the pool of an added disk. */
 const listAdded = ({ before, after }: DemandChange, field: (typeof ALLOW_LISTS)[number]['field']) => {
@@ -125,8 +148,9 @@ const findExceededQuota = (
   changes: readonly DemandChange[],
   field: keyof ProjectUsage,
 ): ProjectViolation | null => {
-  const limit = toQuotaLimits(spec.quota)[field];
-  if (limit === null) return null;
+  const quota = toQuotaLimits(spec.quota)[field];
+  const limit = getGrowthLimit({ name, spec }, field);
+  if (!Number.isFinite(limit)) return null;
   const growths = changes.map((change) => getGrowth(change, field));
   const required = growths.reduce((sum, growth) => sum + growth, used[field]);
   let total = growths.reduce((sum, growth) => sum + Math.min(growth, 0), used[field]);
@@ -134,6 +158,10 @@ const findExceededQuota = (
     if (growth <= 0) continue;
     total += growth;
     if (total <= limit) continue;
+    if (limit !== quota && isBudgeted(field)) {
+      const { message, hint } = createBudgetError({ name, spec }, field, { required });
+      return { index, field, code: 'QUOTA_EXCEEDED', message, hint };
+    }
     return {
       index,
       field,

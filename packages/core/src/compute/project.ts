@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import { sizeSchema, toBytes } from '../resources/size';
+import { BudgetOverridesSchema } from './budgets';
 import { LOCAL_POOL } from './pool-types';
 import { ComputeNameSchema } from './vm';
 
@@ -45,7 +46,7 @@ export const ProjectQuotaSchema = z.strictObject({
   vms: limit('Maximum number of VMs.'),
   cpus: limit('Maximum number of vCPUs of all VMs, including stopped VMs.'),
   memory: sizeLimit('Maximum memory of all VMs, including stopped VMs, such as `64GiB`.'),
-  disk: sizeLimit('Maximum size of all VM disks and private images, such as `1TiB`.'),
+  disk: sizeLimit('Maximum size of all VM disks, snapshots and private images, such as `1TiB`.'),
 });
 
 /** Converts a quota to the fields of `ProjectUsage`. Null means unlimited. */
@@ -59,6 +60,7 @@ export type QuotaLimits = ReturnType<typeof toQuotaLimits>;
 /** What a project may use. The defaults are those of a new project. */
 export const ProjectSpecSchema = z.strictObject({
   quota: ProjectQuotaSchema.prefault({}),
+  budgets: BudgetOverridesSchema.default({}).describe('Budgets that differ from their defaults.'),
   pools: AllowedNamesSchema.default([LOCAL_POOL]).describe(
     'Storage pools for disks, images and backups. `*` allows all pools.',
   ),
@@ -80,6 +82,7 @@ export type ProjectSpec = z.output<typeof ProjectSpecSchema>;
 /** The spec of the project `default` until an administrator changes it. */
 export const UNRESTRICTED_PROJECT_SPEC: ProjectSpec = {
   quota: { vms: null, cpus: null, memory: null, disk: null },
+  budgets: {},
   pools: [ALLOW_ALL],
   bridges: [ALLOW_ALL],
   vlans: '1-4094',

@@ -20,7 +20,7 @@ export type Caller = { readonly actor: Actor | null; readonly error: AppError | 
 export type CountFailure = (request: FastifyRequest) => Promise<number | null>;
 
 const UNAUTHENTICATED: Caller = { actor: null, error: null };
-/** Caches the result of `hasCredentials`, so that `authenticate` does not verify the token again. */
+/** Caches the result of `admitByCredentials`, so that `authenticate` does not verify the token again. */
 const callerByRequest = new WeakMap<FastifyRequest, Caller>();
 
 /** Returns the IP address and user agent of a request. */
@@ -54,10 +54,15 @@ const toRefreshableError = (error: AppError): AppError =>
       })
     : error;
 
-/** Returns true if the request has a valid bearer token. */
-export const hasCredentials = (request: FastifyRequest, services: ApiServices | null): boolean => {
+/**
+ * Returns true if the request has a valid bearer token, and counts the request for a project member.
+ *
+ * @throws AppError `RATE_LIMITED` if that member sends too many requests.
+ */
+export const admitByCredentials = (request: FastifyRequest, services: ApiServices | null): boolean => {
   const caller = lookUpCaller(request, services);
   callerByRequest.set(request, caller);
+  if (caller.actor !== null) services?.budgets.admitHttpRequest(caller.actor);
   return caller.actor !== null;
 };
 

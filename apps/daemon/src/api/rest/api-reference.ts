@@ -49,7 +49,7 @@ contains the response schemas.
   \`problem\`.
 - **Startup and shutdown.** A replica returns 503 \`STARTING\` while it starts and 503 \`STOPPING\` while it stops. Retry the request on
   another replica.
-- **Rate limits.** Each IP address can send 12,000 unauthenticated requests per minute. A response with status 429 has a \`Retry-After\` header.
+- **Rate limits.** Each IP address can send 12,000 unauthenticated requests per minute. The requests of project members are limited by [budgets](../guides/budgets.md). A response with status 429 has a \`Retry-After\` header.
 `;
 
 const renderEndpointTable = (): string => {
@@ -169,6 +169,7 @@ const describeDefault = (schema: Schema): string =>
 const SNAPSHOT = 'quorate-20260606T031500Z.db';
 const MANIFEST_BODY =
   '{"documents":[{"apiVersion":"quorate/v1","kind":"Network","metadata":{"name":"backend"},"spec":{}}]}';
+const VM_ID = '0b5e7c1a-3d2f-4a6b-8c9d-1e2f3a4b5c6d';
 const HEX_ID = '8e9e05c52164694d';
 
 /** Example request bodies by procedure, except those that `buildResourceBody` derives. */
@@ -232,6 +233,7 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'vms.rename': '{"newName":"web2"}',
   'vms.planMove': '{"toProject":"shop"}',
   'vms.move': '{"toProject":"shop"}',
+  'vms.adoptUnmanaged': '{"toProject":"shop","labels":{"tier":"db"}}',
   'vms.stop': '{"wait":"30s","force":true}',
   'vms.addDisk': '{"sizeBytes":10737418240}',
   'vms.editDisk': '{"iops":5000}',
@@ -262,6 +264,7 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
 
 /** Example query strings, by the last two segments of the path. */
 const EXAMPLE_QUERIES: Readonly<Record<string, string>> = {
+  [`unmanaged-vms/${VM_ID}`]: `confirm=${VM_ID}`,
   'v1/network-explain': 'from=web1&to=db1&port=5432',
   'ca/successor': 'of=sha256:…',
   'records/value': 'path=schedules/nightly',
@@ -291,6 +294,7 @@ const EXAMPLE_NAMES: Readonly<Record<string, string>> = {
   schedules: 'nightly',
   sessions: 'd5a7bcek3v',
   snapshots: 'before-upgrade',
+  'unmanaged-vms': VM_ID,
   users: 'uk3v7x2m4qd5a7bce',
   'project-members': 'shop',
   'vm-backup-repositories': HEX_ID.slice(0, 12),

@@ -69,7 +69,7 @@ export const registerConsoleSocket = (app: App, deps: ConsoleDeps): void => {
     fastify.routing(request, response);
   });
   const createHandler = (type: StreamType) => async (request: FastifyRequest, reply: FastifyReply) => {
-    const { services, vm, target, recheck } = await authorize(deps, reply, type);
+    const { services, vm, target, recheck, holder, project } = await authorize(deps, reply, type);
     const head = heads.get(request.raw);
     if (head === undefined)
       throw new AppError('INVALID_INPUT', {
@@ -81,6 +81,9 @@ export const registerConsoleSocket = (app: App, deps: ConsoleDeps): void => {
     const closed = new AbortController();
     socket.once('close', () => closed.abort(new AppError('CANCELLED', { message: 'the console client disconnected' })));
     if (socket.destroyed) throw new AppError('CANCELLED', { message: 'the console client disconnected' });
+    const admission = holder && services.budgets.enter(holder, `${type}s`);
+    socket.once('close', () => admission?.leave());
+    admission?.enterProject(project);
     const { WebSocketServer } = await import('ws');
     const guest = await ('port' in target
       ? services.consoles.openTunnel(vm, target.port, closed.signal)
@@ -149,7 +152,7 @@ const authorize = async (deps: ConsoleDeps, reply: FastifyReply, type: StreamTyp
   // The VM may have moved to another project while this function waited for etcd.
   const recheckError = recheck();
   if (recheckError !== null) throw recheckError;
-  return { services, vm, target, recheck };
+  return { services, vm, target, recheck, holder: getHolder(), project };
 };
 
 /** Finds the ticket among the offered WebSocket subprotocols. Only a ticket contains a dot. */

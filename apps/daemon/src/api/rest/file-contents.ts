@@ -5,9 +5,10 @@
 import { FileNameSchema, type FileUpload, type GetFileOutput } from '@quorate/core/api/files';
 import { AppError } from '@quorate/core/errors/app-error';
 import { Sha256Schema } from '@quorate/core/text/checksums';
-import type { FastifyInstance, FastifyRequest } from 'fastify';
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { requestSignal } from '../http/request-signal';
+import type { ApiContext } from '../../platform/rpc/init';
+import { onResponseClosed, requestSignal } from '../http/request-signal';
 import {
   callTicketProcedure,
   type FileRouteDeps,
@@ -19,6 +20,25 @@ import {
 } from './file-transfer';
 
 export const FILE_CONTENT_PATH = '/v1/files/{name}/content';
+
+/** An upload counts as this many more requests, because it writes to etcd and makes every replica check its files. */
+const UPLOAD_COST = 20;
+
+/**
+ * Counts a transfer toward the budgets until its response ends. The holder of a ticket may be a member who has left out
+ * the credentials, so that transfer counts for the file's project.
+ *
+ * @throws AppError `RATE_LIMITED`.
+ */
+const admitTransfer = ({ actor, services }: ApiContext, reply: FastifyReply, project: string | undefined) => {
+  const admission = services?.budgets.enter(actor, 'transfers');
+  try {
+    if (project !== undefined) admission?.enterProject(project);
+  } finally {
+    onResponseClosed(reply, () => admission?.leave());
+  }
+  return admission;
+};
 
 /**
  * Registers the routes. `scope` must have a parser that passes `application/octet-stream` bodies through as streams.
@@ -37,6 +57,7 @@ export const addFileContentRoutes = (scope: FastifyInstance, deps: FileRouteDeps
       sha256: issued?.file.sha256 ?? sha256,
       ticket: ticket ?? parseTicket(issued?.content ?? ''),
     };
+    admitTransfer(ctx, reply, undefined);
     return sendDownload(reply, name, (range) => files.open(download, range, requestSignal(reply)));
   });
   // The files service enforces the size limit.
@@ -57,7 +78,8 @@ export const addFileContentRoutes = (scope: FastifyInstance, deps: FileRouteDeps
       return async (body) => {
         // Keep the connection open if the service stops reading early, so that the client receives the error.
         const content = body.iterator({ destroyOnReturn: false });
-        const file = await files.receive(access, { offset, content }, requestSignal(reply));
+        const admit = (project: string | undefined) => admitTransfer(ctx, reply, project)?.addCost(UPLOAD_COST);
+        const file = await files.receive(access, { offset, content, admit }, requestSignal(reply));
         return reply.code(file.isSafe ? 201 : 202).send(file);
       };
     }),

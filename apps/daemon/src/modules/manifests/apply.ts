@@ -1,6 +1,6 @@
 /** Runs one round of an apply: it plans, and then requests every change whose dependencies are ready. See DESIGN.md. */
 
-import { isRetryableCode } from '@quorate/client/retry';
+import { getBudgetDelayMs, isRetryableCode } from '@quorate/client/retry';
 import type { Job } from '@quorate/core/api/jobs';
 import type {
   AppliedResource,
@@ -29,7 +29,13 @@ type Progress = Pick<AppliedResource, 'state' | 'jobId' | 'message' | 'warnings'
   /** True if the next step can be requested now. */
   readonly isReady?: boolean;
 };
-type Entry = { readonly item: PlanItem; readonly submitted: Submitted; progress: Progress };
+/** `replacesVm` holds until the replacement's job has ended, although the plan shows the new VM before that. */
+type Entry = {
+  readonly item: PlanItem;
+  readonly submitted: Submitted;
+  readonly replacesVm: boolean;
+  progress: Progress;
+};
 
 /** A round stops requesting changes after this time, so that the client gets a response and can show progress. */
 const ROUND_MS = 3_000;
@@ -57,7 +63,8 @@ export const applyRound = async (
     const isOwnJob = found?.payload.name === item.name && found.kind.startsWith(`${item.kind.toLowerCase()}.`);
     const job = isOwnJob ? found : undefined;
     const submitted = { resource, steps: earlier.get(resource) ?? [], jobId: job?.id ?? null };
-    return { item, submitted, progress: getProgress(item, submitted.steps, job) };
+    const replacesVm = item.kind === 'VM' && (item.action === 'replace' || job?.kind === 'vm.replace');
+    return { item, submitted, replacesVm, progress: getProgress(item, submitted.steps, job) };
   });
   const hasState = (state: Progress['state']) => entries.some(({ progress }) => progress.state === state);
   if (!hasState('failed')) await submitReady(context, plan, entries);
@@ -119,17 +126,14 @@ const getProgress = (item: PlanItem, submittedSteps: readonly string[], job: Job
 
 /** A VM that is being replaced still holds quota, addresses and ports that the plan gives to other resources. */
 const omitBlockedByReplacement = (entries: readonly Entry[]): readonly Entry[] => {
-  const replacesVm = ({ item }: Entry) => item.kind === 'VM' && item.action === 'replace';
-  const first = entries.find(replacesVm);
+  const first = entries.find(({ replacesVm }) => replacesVm);
   if (first === undefined) return entries;
-  // No VM is created again until all are deleted, so a busy VM would prolong the downtime of the others.
-  const isAnyBusy = entries
-    .filter(replacesVm)
-    .some(({ progress, submitted }) => !progress.isReady && submitted.steps.length === 0);
-  return entries.filter((entry) => (replacesVm(entry) && !isAnyBusy) || getStage(entry.item) < getStage(first.item));
+  return entries.filter(({ item, replacesVm }) => replacesVm || getStage(item) < getStage(first.item));
 };
 
-/** Requests changes in order, until a stage must wait for an earlier one, a request fails, or the round's time is up. */
+/**
+ * Requests changes in order, until a stage must wait for an earlier one, a request fails, or the round's time is up.
+ */
 const submitReady = async (context: ApplyContext, plan: Plan, entries: readonly Entry[]): Promise<void> => {
   const deadlineMs = context.clock.monotonic() + ROUND_MS;
   let unfinishedStage = Number.POSITIVE_INFINITY;
@@ -172,6 +176,7 @@ const submitSteps = async (
       const error = toAppError(thrown);
       const { code, message } = error;
       if (code === 'VM_BUSY' || code === 'TOO_MANY_UPDATES') return { state: 'waiting', message, warnings };
+      if (getBudgetDelayMs(error) !== null) return { state: 'waiting', message, warnings };
       if (isReplicaFailure(code)) throw error;
       return { state: 'failed', message, warnings, problem: toProblem(error, item.document, step.path) };
     }

@@ -66,7 +66,7 @@ export const createCaller = (request: ManifestRequest) => {
         router: getRouter(),
         path: step.procedure,
         type: 'mutation',
-        ctx: { ...request, project, actor: { ...request.actor, manifestSet }, idempotencyKey: null },
+        ctx: { ...request, project, actor: { ...request.actor, manifestSet }, idempotencyKey: null, isInnerCall: true },
         // Procedures expect JSON, which has no undefined fields.
         getRawInput: async () => JSON.parse(JSON.stringify(step.input)),
         signal: request.signal,

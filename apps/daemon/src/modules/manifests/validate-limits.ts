@@ -2,18 +2,24 @@
 
 import type { ManifestKind } from '@quorate/core/api/manifest-kinds';
 import type { FieldPath, ManifestProblem } from '@quorate/core/api/manifests';
+import { RESOURCE_KINDS } from '@quorate/core/api/resource-kinds';
+import { createBudgetError, findCountBudget, getBudget } from '@quorate/core/compute/budgets';
 import {
   addUsage,
   findProjectViolations,
   formatQuotaAmount,
   getGrowth,
+  getSnapshotBytes,
   NO_USAGE,
   type ProjectDemand,
   QUOTA_FIELDS,
   QUOTA_LABELS,
 } from '@quorate/core/compute/project-limits';
+import type { VmSpec } from '@quorate/core/compute/vm';
 import { getDefaultSize } from '@quorate/core/compute/vm-defaults';
+import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import { toBytes } from '@quorate/core/resources/size';
+import { getRecordTotals } from '../compute/admission/record-budgets';
 import { getCountedUsage, readUsage } from '../compute/admission/usage';
 import { getQuota, getUsedAmounts } from '../compute/admission/vm-quota';
 import { createVmsStore } from '../compute/definitions/vm';
@@ -22,7 +28,7 @@ import { findProject } from './documents';
 import type { Described, PlanContext } from './kind-handler';
 import { findSpec } from './kinds/references';
 import { findImage } from './kinds/vm-checks';
-import { listDiskPools } from './kinds/vm-disks';
+import { findDestroyedSlot, listDiskPools } from './kinds/vm-disks';
 import { listChanged, type PlanItem } from './plan-resource';
 
 type Paths = Partial<Record<keyof ProjectDemand, FieldPath>>;
@@ -70,28 +76,37 @@ const listChanges = <Kind extends ManifestKind>(
     after: item.desired && getDemand(item.desired),
   }));
 
+/** A manifest does not describe snapshots. They remain after an update, and count with the new sizes of their disks. */
+const getKeptSnapshotBytes = (spec: VmSpec, item: PlanItem<'VM'> | undefined): number => {
+  if (item?.action !== 'update') return 0;
+  return getAllDisks(spec).reduce((sum, disk) => {
+    const size = item.desired?.spec.disks?.find(({ slot = 0 }) => slot === disk.slot)?.size;
+    return sum + getSnapshotBytes(spec, { ...disk, sizeBytes: toBytes(size) ?? disk.sizeBytes });
+  }, 0);
+};
+
 /** A VM's counted usage includes the disk space that a job of an earlier round has reserved. */
 const listVmChanges = (items: readonly PlanItem[], context: PlanContext): Change[] => {
   const { cache } = createVmsStore(context.resources);
-  const running = listChanged(items, 'VM').filter(
-    ({ action, current }) => action === 'update' && current?.spec.powerState === 'running',
-  );
-  const runningNames = new Set(running.map(({ name }) => name));
+  const itemsByName = new Map(listChanged(items, 'VM').map((item) => [item.name, item]));
   return listChanges(items, 'VM', (vm) => getVmDemand(vm, context)).map((change) => {
     const record = cache.get(change.name)?.value;
     if (record === undefined) return change;
     const before = { ...change.before, ...getCountedUsage(record, cache) };
-    if (!runningNames.has(change.name)) return { ...change, before };
+    const item = itemsByName.get(change.name);
+    const diskBytes = (change.after?.diskBytes ?? 0) + getKeptSnapshotBytes(record.spec, item);
+    const after = change.after && { ...change.after, diskBytes };
+    if (item?.action !== 'update' || item.current?.spec.powerState !== 'running') return { ...change, before, after };
     // A running VM releases CPUs and memory only at its next restart.
     const cpus = Math.max(before.cpus, change.after?.cpus ?? 0);
     const memoryBytes = Math.max(before.memoryBytes, change.after?.memoryBytes ?? 0);
-    return { ...change, before, after: { ...change.after, cpus, memoryBytes } };
+    return { ...change, before, after: { ...after, cpus, memoryBytes } };
   });
 };
 
 /**
- * Separates the deletion of a VM or of its disks from the rest of its change. An existing VM may exceed limits that were
- * lowered, but a new VM or disk may not, and that must be reported before the deletion.
+ * Separates the deletion of a VM or of its disks from the rest of its change. An existing VM may exceed limits that
+ * were lowered, but a new VM or disk may not, and that must be reported before the deletion.
  */
 const splitAtDeletion = (change: Change, item: PlanItem<'VM'> | undefined): Change[] => {
   const split = (remaining: Change['after']) => [
@@ -100,9 +115,7 @@ const splitAtDeletion = (change: Change, item: PlanItem<'VM'> | undefined): Chan
   ];
   if (item?.action === 'replace') return split(undefined);
   const disks = item?.current?.spec.disks ?? [];
-  const deleted = disks.filter(({ slot }) =>
-    item?.steps.some(({ procedure, input }) => procedure === 'vms.deleteDisk' && input.disk === slot),
-  );
+  const deleted = disks.filter(({ slot }) => item?.steps.some((step) => findDestroyedSlot(step) === (slot ?? 0)));
   if (deleted.length === 0) return [change];
   return split({
     ...change.before,
@@ -139,7 +152,36 @@ export const findLimitProblems = async (
       path: own[index]?.paths?.[field] ?? ['spec'],
     }));
   });
-  return [...problems, ...findClusterQuotaProblems(changes, context)];
+  return [...problems, ...(await findCountProblems(items, context)), ...findClusterQuotaProblems(changes, context)];
+};
+
+/**
+ * These kinds are deleted before anything is created. The other kinds are deleted too late to free a budget.
+ */
+const DELETED_FIRST: readonly string[] = ['BackupPolicy', 'LoadBalancer'];
+
+/** Reports, for each project and kind, the first new resource that exceeds the budget on their number. */
+const findCountProblems = async (items: readonly PlanItem[], context: PlanContext): Promise<ManifestProblem[]> => {
+  const created = items.filter(({ action, kind }) => action === 'create' && findCountBudget(kind) !== undefined);
+  if (created.length === 0) return [];
+  const totals = getRecordTotals(context.resources);
+  await totals.sync(context.signal);
+  const projects = [...new Set(created.flatMap((item) => findProject(item) ?? []))];
+  return projects.flatMap((name) =>
+    Object.values(RESOURCE_KINDS).flatMap(({ kind, plural }) => {
+      const budget = findCountBudget(kind);
+      const spec = findSpec(context, 'Project', name);
+      if (budget === undefined || spec === undefined) return [];
+      const isOwn = (item: PlanItem) => item.kind === kind && findProject(item) === name;
+      const added = created.filter(isOwn);
+      const freed = DELETED_FIRST.includes(kind) ? items.filter((item) => item.action === 'delete' && isOwn(item)) : [];
+      const remaining = totals.count(name, plural) - freed.length;
+      const excess = added[Math.max(0, getBudget({ name, spec }, budget) - remaining)];
+      if (excess === undefined) return [];
+      const { code, message, hint } = createBudgetError({ name, spec }, budget, { required: remaining + added.length });
+      return { document: excess.document, path: ['metadata', 'name'], code, message, hint };
+    }),
+  );
 };
 
 const findClusterQuotaProblems = (

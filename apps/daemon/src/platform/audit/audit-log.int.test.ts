@@ -254,6 +254,14 @@ describe('trimming the audit log', () => {
     expect(seqs(await log.list({ limit: 200 }, NEVER)).at(-1)).toBe(221);
   });
 
+  it('deletes the oldest entries of a log that is too large', async () => {
+    const { store, clock } = await fill(40);
+    const maxBytes = JSON.stringify((await store.range(21, 20)).entries).length;
+    const retention = { maxEntries: 1_000, maxAgeMs: 365 * 86_400_000, maxBytes };
+    const deletedCount = await trimAudit({ store, clock, replica: 'n1', retention }, NEVER);
+    expect(Math.abs(deletedCount - 20)).toBeLessThanOrEqual(1);
+  });
+
   it('deletes entries by age, but keeps the newest entry', async () => {
     const { log, store, clock } = await fill(10);
     const retention = { maxEntries: 1_000, maxAgeMs: 5 * 60_000 };

@@ -65,9 +65,10 @@ export const createRejectionRecorder = (deps: RecorderDeps) => {
 
   return {
     flush,
-    note: async (rejection: Rejection): Promise<void> => {
+    /** The callers with the same `budgetOwner`, such as the tokens of one member, share a window. */
+    note: async (rejection: Rejection, budgetOwner?: string): Promise<void> => {
       const { kind, id, name } = rejection.actor;
-      const key = kind === 'anonymous' ? 'unknownVolumes' : JSON.stringify([kind, id ?? name]);
+      const key = kind === 'anonymous' ? 'unknownVolumes' : (budgetOwner ?? JSON.stringify([kind, id ?? name]));
       const existing = windows.get(key);
       const nowMs = deps.clock.monotonic();
       if (existing !== undefined && existing.endsAtMs <= nowMs) await close(key, existing);

@@ -13,6 +13,8 @@ import type { CommitOptions } from '../store/txn';
 
 /** Events are kept for 30 days. The events of one hour share a lease, so expiry does not depend on a wall clock. */
 const EVENT_TTL_SECONDS = 30 * 24 * 3600;
+/** etcd allows 128 operations in a transaction. */
+const DELETES_PER_TXN = 100;
 
 export const createEventsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant' | 'watch'>) => {
   const records = createRecords(etcd, {
@@ -36,6 +38,15 @@ export const createEventsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
         sharedLease.invalidate();
         throw error;
       });
+    },
+    /** Deletes events before they expire. An unknown ID is ignored. */
+    remove: async (ids: readonly string[], signal: AbortSignal): Promise<void> => {
+      for (let offset = 0; offset < ids.length; offset += DELETES_PER_TXN) {
+        const then = ids
+          .slice(offset, offset + DELETES_PER_TXN)
+          .map((id): Op => ({ kind: 'delete', key: keys.event(newestFirst(id)) }));
+        await etcd.txn({ compares: [], then }, { signal });
+      }
     },
     /** Returns the put of an event, for the caller to include in a larger transaction. */
     toPut: async (event: QuorateEvent, write: CommitOptions = {}): Promise<Op> => {

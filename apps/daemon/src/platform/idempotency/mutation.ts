@@ -4,6 +4,7 @@
  */
 
 import { createHmac } from 'node:crypto';
+import { gunzipSync, gzipSync } from 'node:zlib';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type ErrorCode, getErrorDefinition, isErrorCode } from '@quorate/core/errors/codes';
 import type { Op } from '@quorate/etcd/api';
@@ -31,6 +32,10 @@ export type Mutation = {
   readonly signal: AbortSignal;
   /** True if the mutation passes all its changes to `idempotency.deferTxn`, when that is provided. */
   readonly isOneWrite: boolean;
+  /** The account that is charged for what the mutation writes, if the caller has budgets. */
+  readonly budgetAccount?: string | undefined;
+  /** Set if a budget is used up. It is thrown unless an earlier attempt with the same key was admitted. */
+  readonly budgetError?: AppError;
   /**
    * Set if the request arrived at the virtual IP. The first transaction checks that this replica still holds the
    * virtual IP. If not, the request fails with `NOT_ACTIVE` and nothing is written.
@@ -119,7 +124,7 @@ export const toStoredResponse = (
 ): StoredResponse | null => {
   const key = deps.clusterKey();
   if (digest === null || key === null || classifyOutcome(outcome) !== 'final') return null;
-  const ciphertext = key.cipher.encrypt(serializeOutcome(outcome), toEncryptionContext(id));
+  const ciphertext = key.cipher.encrypt(compress(serializeOutcome(outcome)), toEncryptionContext(id));
   return {
     v: 1,
     digest,
@@ -130,6 +135,17 @@ export const toStoredResponse = (
     ciphertext,
   };
 };
+
+/** A shorter response is stored as it is, because compression would save little. */
+const COMPRESS_FROM_CHARS = 2_048;
+/** The first byte of gzip data, with which JSON cannot start. */
+const GZIP_MARKER = 0x1f;
+
+const compress = (text: string): string | Buffer => (text.length < COMPRESS_FROM_CHARS ? text : gzipSync(text));
+
+/** Returns the serialized outcome in a decrypted response. */
+export const decompress = (plaintext: Buffer): string =>
+  (plaintext[0] === GZIP_MARKER ? gunzipSync(plaintext) : plaintext).toString('utf8');
 
 /** Combines the planned audit entry with the result of the mutation. */
 export const toAuditRecord = (mutation: Mutation, { outcome, target, before, after }: MutationResult): AuditRecord => ({

@@ -10,12 +10,14 @@ import { createHash, createHmac } from 'node:crypto';
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { randomHex } from '@quorate/kit/ids';
+import { measureChange, putCharge } from '../budgets/charges';
 import type { ServiceContext } from '../context';
 import type { Stored } from '../store/records';
 import type { Txn } from '../store/txn';
 import {
   classifyOutcome,
   createSeed,
+  decompress,
   type IdempotencyDeps,
   type IdentifiedMutation,
   isServerFailure,
@@ -81,6 +83,8 @@ export const createMutationRunner = (deps: IdempotencyDeps) => {
   const inFlight = new Map<string, Promise<unknown>>();
 
   const execute = async (request: IdentifiedMutation, run: MutationHandler): Promise<Outcome> => {
+    const { budgetError } = request.mutation;
+    if (budgetError !== undefined && !(await isRunningOrFinished(deps, request))) throw budgetError;
     const fastOutcome = request.mutation.isOneWrite ? await runOneWrite(deps, request, run) : null;
     if (fastOutcome !== null) return fastOutcome;
     const owned = await acquire(deps, request);
@@ -130,6 +134,12 @@ export const createMutationRunner = (deps: IdempotencyDeps) => {
       }
     },
   };
+};
+
+/** An attempt that has failed temporarily does not count, because a caller could repeat it without a limit. */
+const isRunningOrFinished = async ({ store }: IdempotencyDeps, { id, mutation }: IdentifiedMutation) => {
+  const found = await store.find(id, { signal: mutation.signal });
+  return found !== null && (found.kind === 'completed' || found.record.value.phase === 'running');
 };
 
 /** Marks an error that occurred after the change had started, so the change may have been applied. */
@@ -233,7 +243,7 @@ const decryptOutcome = (
       message:
         'this replica cannot read the stored response for this idempotency key yet, because it does not have the cluster key',
     });
-  return parseOutcome(key.cipher.decrypt(record.ciphertext, toEncryptionContext(id)).toString('utf8'));
+  return parseOutcome(decompress(key.cipher.decrypt(record.ciphertext, toEncryptionContext(id))));
 };
 
 type FinishedAttempt = { readonly mutation: Mutation; readonly owned: OwnedMutation; readonly ran: MutationResult };
@@ -245,7 +255,8 @@ const settle = async (deps: IdempotencyDeps, finished: FinishedAttempt): Promise
   const finality = classifyOutcome(outcome);
   if (finality === 'nothing' && !owned.isRetry) {
     // A leftover record is cleaned up later, so the caller does not have to wait for an unresponsive etcd.
-    await deps.store.discard(owned.id, owned.record, { totalMs: RECORD_SHORT_TIMEOUT_MS }).catch(() => undefined);
+    const write = { totalMs: RECORD_SHORT_TIMEOUT_MS, charge: toCharge(deps, finished, 0) };
+    await deps.store.discard(owned.id, owned.record, write).catch(() => undefined);
     return outcome;
   }
   try {
@@ -262,22 +273,28 @@ const settle = async (deps: IdempotencyDeps, finished: FinishedAttempt): Promise
   }
 };
 
-const writeOutcome = async (
-  deps: IdempotencyDeps,
-  { mutation, owned, ran: result }: FinishedAttempt,
-): Promise<Outcome> => {
+/** Returns the write that charges the caller's budgets for an attempt, or nothing if the caller has no budgets. */
+const toCharge = (deps: IdempotencyDeps, { mutation, owned, ran }: FinishedAttempt, responseBytes: number) => {
+  const { budgetAccount: account } = mutation;
+  if (account === undefined) return [];
+  const amounts = measureChange(Buffer.byteLength(JSON.stringify(toAuditRecord(mutation, ran))), responseBytes);
+  return [putCharge({ account, atMs: deps.clock.now(), ...amounts }, owned.record.lease)];
+};
+
+const writeOutcome = async (deps: IdempotencyDeps, finished: FinishedAttempt): Promise<Outcome> => {
+  const { mutation, owned, ran: result } = finished;
   const { outcome } = result;
   const isUnlikelyToSucceed = result.removesSelf || (!outcome.ok && isStoreUnavailable(outcome.error));
   const totalMs = isUnlikelyToSucceed ? RECORD_SHORT_TIMEOUT_MS : RECORD_TIMEOUT_MS;
   const entry = toAuditRecord(mutation, result);
   for (let { record } = owned; ; ) {
+    const settlement = toSettlement(deps, { ...owned, record }, outcome);
+    const settled = deps.store.settle(owned.id, record, settlement);
+    const responseBytes = settled.then.reduce((sum, op) => sum + (op.kind === 'put' ? op.value.length : 0), 0);
     const appended = await deps.appendAudit(
       entry,
-      deps.store.settle(owned.id, record, toSettlement(deps, { ...owned, record }, outcome)),
-      {
-        totalMs,
-        signal: AbortSignal.timeout(2 * totalMs),
-      },
+      { ...settled, then: [...settled.then, ...toCharge(deps, finished, responseBytes)] },
+      { totalMs, signal: AbortSignal.timeout(2 * totalMs) },
     );
     if (appended.ok) return outcome;
     // Another attempt assumed that this one was dead and took over, or the sweep recorded the outcome as unknown.

@@ -194,14 +194,10 @@ export const createIdempotencyStore = (
       const result = await commitStart({ compares, then: [put(id, next, record.lease)], reads: [] }, next, write);
       return result.ok ? { ...record, value: next, modRevision: result.revision } : null;
     },
-    /** Deletes the record of a mutation whose request was invalid. */
-    discard: async (id: string, record: Stored<MutationRecord>, write: CommitOptions = {}): Promise<void> => {
-      const key = keys.runningMutation(id);
-      await commit(
-        { etcd },
-        { compares: [{ kind: 'mod-revision', key, equals: record.modRevision }], then: [{ kind: 'delete', key }] },
-        write,
-      );
+    /** Deletes the record of a mutation whose request was invalid. `charge` is written in the same transaction. */
+    discard: async (id: string, record: Stored<MutationRecord>, write: CommitOptions & { charge: readonly Op[] }) => {
+      const { compares, then } = settle(id, record, { kind: 'deleted' });
+      await commit({ etcd }, { compares, then: [...then, ...write.charge] }, write);
     },
     settle,
     /**

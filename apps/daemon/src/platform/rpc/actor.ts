@@ -20,6 +20,11 @@ export type Actor = {
   readonly sessionId: string | null;
   /** If true, the caller can access only their own account until they change the password. */
   readonly mustChangePassword: boolean;
+  /**
+   * Identifies the user for whom the request budgets count this caller. It is the same for all sessions and tokens of a
+   * project member, and absent for a caller to whom no request budget applies.
+   */
+  readonly budgetOwner?: string | undefined;
   /** The manifest set that the caller is applying. A new resource stores the value as `createdBySet`. */
   readonly manifestSet?: string | undefined;
 };

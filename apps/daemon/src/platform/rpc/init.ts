@@ -7,6 +7,7 @@ import type { AccessRule, ProjectRole, Scope } from '@quorate/core/access/role';
 import type { AppError } from '@quorate/core/errors/app-error';
 import { initTRPC } from '@trpc/server';
 import type { z } from 'zod';
+import type { ChangeKind } from '../budgets/service';
 import type { Actor } from './actor';
 import type { ProjectScope } from './project-scope';
 import type { ApiServices } from './services';
@@ -34,6 +35,8 @@ export type ApiContext = {
   readonly cookie: SessionCookie;
   /** True if the request arrived on the admin socket. */
   readonly isLocal: boolean;
+  /** True for a call that another procedure makes, such as a step of a manifest. */
+  readonly isInnerCall?: boolean;
   /** True if the request arrived at the cluster's virtual IP. */
   readonly isAtClusterAddress?: boolean;
   /**
@@ -169,6 +172,8 @@ export type ProcedureMeta = {
    * - `never`: it is not recorded, because it changes nothing that affects other users.
    */
   readonly record?: 'idempotent' | 'audit-only' | 'never';
+  /** How the budgets of a project member apply to a mutation. Default: `release` for DELETE, and else `change`. */
+  readonly countsAs?: ChangeKind;
   /**
    * Set if the mutation makes all its changes in one transaction, whose first write is a value that no other writer
    * produces. The mutation passes that transaction to `idempotency.deferTxn`, if present. The audit entry and the

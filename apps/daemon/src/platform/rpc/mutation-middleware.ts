@@ -4,15 +4,17 @@
  */
 import { randomBytes } from 'node:crypto';
 import type { AuditEntry } from '@quorate/core/audit/entry';
-import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { isEtcdFailure } from '@quorate/etcd/errors';
 import type { TRPCMiddlewareFunction } from '@trpc/server';
 import { toAuditString } from '../audit/redact-input';
+import type { Reservation } from '../budgets/write-budgets';
 import type { Mutation, MutationResult, Outcome } from '../idempotency/mutation';
 import type { AuditNotes, Idempotency } from '../store/txn';
 import type { Actor } from './actor';
+import { findOwnProject, getChangeKind } from './call-budgets';
 import { type ApiContext, type ProcedureMeta, t } from './init';
 import type { ProjectScope } from './project-scope';
 import type { ApiServices, MutationService } from './services';
@@ -128,7 +130,7 @@ const runAudited = async (
   const audit = createAuditNotes(details);
   // Public procedures return sessions, so their responses are never stored, even for an authenticated caller.
   const record = meta?.record ?? (meta?.access === 'open' ? 'audit-only' : 'idempotent');
-  const { mutations } = requireServices(ctx);
+  const { budgets, mutations } = requireServices(ctx);
   const rejection = mutations.getRejection?.() ?? null;
   if (rejection !== null) throw toTrpcError(rejection);
   const project = typeof meta?.project === 'object' ? ctx.projects?.current : null;
@@ -143,13 +145,24 @@ const runAudited = async (
       : { ok: false, error: fromTrpcError(result.error) };
     return toMutationResult(call, details, outcome);
   };
-  const run = {
-    key: record === 'idempotent' ? ctx.idempotencyKey : null,
-    execute,
-    signal: signal ?? ctx.closing,
-    isOneWrite: meta?.isOneWrite === true,
+  const runWithinBudgets = async (actor: Actor): Promise<Outcome> => {
+    const payer = ctx.projects === undefined ? null : findOwnProject(actor, meta, ctx.projects);
+    const run = { key: record === 'idempotent' ? ctx.idempotencyKey : null, execute, signal: signal ?? ctx.closing };
+    let reservation: Reservation | null;
+    try {
+      reservation = await budgets.admitChange(actor, { project: payer, kind: getChangeKind(meta) }, run.signal);
+    } catch (error) {
+      if (run.key === null || !isAppError(error, 'RATE_LIMITED')) throw error;
+      return runAuthenticated(call, { ...run, isOneWrite: false, budgetError: error });
+    }
+    return runAuthenticated(call, {
+      ...run,
+      // Only the general path writes a charge.
+      isOneWrite: meta?.isOneWrite === true && reservation === null,
+      budgetAccount: reservation?.account,
+    }).finally(reservation?.release);
   };
-  const outcome = await (ctx.actor === null ? runAnonymous(call, execute) : runAuthenticated(call, run)).catch(
+  const outcome = await (ctx.actor === null ? runAnonymous(call, execute) : runWithinBudgets(ctx.actor)).catch(
     (error: unknown) => {
       throw toTrpcError(toAppError(error));
     },
@@ -200,10 +213,11 @@ export const auditAccessDenied = async (
     path: denied.path,
     rawInput: withProject(await denied.rawInput().catch(() => null), ctx.project),
   };
-  await services.mutations.recordRejection({ ...toPlannedEntry(call), code: denied.error.code }).catch(() => undefined);
+  const rejection = { ...toPlannedEntry(call), code: denied.error.code };
+  await services.mutations.recordRejection(rejection, actor.budgetOwner).catch(() => undefined);
 };
 
-type RunOptions = Pick<Mutation, 'key' | 'signal' | 'isOneWrite'> & {
+type RunOptions = Pick<Mutation, 'key' | 'signal' | 'isOneWrite' | 'budgetAccount' | 'budgetError'> & {
   readonly execute: (idempotency: Idempotency) => Promise<MutationResult>;
 };
 

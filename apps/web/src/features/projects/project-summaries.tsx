@@ -9,6 +9,7 @@ import { useProject, useProjects, useRoles } from '../../lib/project-context';
 import { Fact } from '../../ui/fact';
 import { Panel } from '../../ui/panel';
 import { Skeleton } from '../../ui/skeleton';
+import { BudgetUse } from './budgets-dialog';
 
 const formatAllowed = (names: readonly string[]): string =>
   names.includes(ALLOW_ALL) ? 'all' : names.join(', ') || 'none';
@@ -47,6 +48,7 @@ export const ProjectSummaries = () => {
               </Fact>
             ))}
           </dl>
+          <BudgetUse project={project} />
         </Panel>
       ))}
     </>

@@ -14,13 +14,14 @@ import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { Panel } from '../../ui/panel';
 import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
+import { BudgetsDialog } from './budgets-dialog';
 import { MembersDialog } from './members-dialog';
 import { DeleteProjectDialog, ProjectDialog } from './project-dialogs';
 import { listAllowances } from './project-summaries';
 
 type OpenDialog =
   | { readonly action: 'create' }
-  | { readonly action: 'edit' | 'members' | 'delete'; readonly project: Project };
+  | { readonly action: 'edit' | 'budgets' | 'members' | 'delete'; readonly project: Project };
 
 const COLUMNS = ['Name', ...QUOTAS.map(({ label }) => label), 'May use'];
 
@@ -57,6 +58,7 @@ export const ProjectsPanel = () => {
       )}
       {dialog?.action === 'create' && <ProjectDialog project={null} onClose={onClose} />}
       {dialog?.action === 'edit' && <ProjectDialog project={dialog.project} onClose={onClose} />}
+      {dialog?.action === 'budgets' && <BudgetsDialog project={dialog.project} onClose={onClose} />}
       {dialog?.action === 'members' && <MembersDialog project={dialog.project.metadata.name} onClose={onClose} />}
       {dialog?.action === 'delete' && <DeleteProjectDialog name={dialog.project.metadata.name} onClose={onClose} />}
     </Panel>
@@ -104,6 +106,7 @@ const ProjectRow = ({
           name={name}
           actions={[
             { label: 'Edit…', disabledReason, onSelect: () => onOpen({ action: 'edit', project }) },
+            { label: 'Budgets…', disabledReason: null, onSelect: () => onOpen({ action: 'budgets', project }) },
             { label: 'Manage members…', disabledReason, onSelect: () => onOpen({ action: 'members', project }) },
             yaml.getAction(name),
             {

@@ -12,7 +12,7 @@ import { type Actor, LOCAL_ADMINISTRATOR, type Origin } from '../../../platform/
 import type { ApiTokenRecord } from '../definitions/api-token';
 import type { SessionRecord, SessionsStore } from '../definitions/session';
 import type { AccessView } from './access-view';
-import { getTokenRoles, getUserRoles } from './effective-roles';
+import { findBudgetOwner, getTokenRoles, getUserRoles, isProjectMember } from './effective-roles';
 import type { LastUsedTracker } from './last-used';
 import { type AccessKeyGetter, verifySecret } from './signed-secrets';
 import { signTicket, TICKET_MS, type Ticket, ticketId, verifyTicket } from './tickets';
@@ -84,11 +84,13 @@ export const createAuthenticator = (deps: AuthenticatorDeps) => {
   const toTokenActor = (record: ApiTokenRecord, origin: Origin): Actor | null => {
     if (getApiTokenState(view, record, clock.now()) !== 'active') return null;
     lastUsed.touchToken(record.id, origin.from);
+    const ancestors = getAncestorTokens(view, record) ?? [];
     return {
       kind: 'api-token',
       name: record.name,
       from: origin.from,
-      ...getTokenRoles(view, record, getAncestorTokens(view, record) ?? []),
+      ...getTokenRoles(view, record, ancestors),
+      budgetOwner: findBudgetOwner(view, record, ancestors),
       scopes: record.scopes,
       id: record.id,
       sessionId: null,
@@ -176,11 +178,13 @@ const toSessionActor = (
   const user = view.users().get(session.userId)?.value;
   if (!user || user.isDisabled) return null;
   const mustChangePassword = view.credentialSummary(user.id)?.mustChangePassword ?? false;
+  const roles = getUserRoles(view, user);
   return {
     kind: 'session',
     name: user.userName,
     from: origin.from,
-    ...getUserRoles(view, user),
+    ...roles,
+    budgetOwner: isProjectMember(roles) ? user.id : undefined,
     scopes: null,
     id: user.id,
     sessionId: session.id,
@@ -188,9 +192,12 @@ const toSessionActor = (
   };
 };
 
-/** Returns true if the token's owner is deleted or disabled. */
-const hasLostOwner = (view: Pick<AccessView, 'users'>, { ownerId }: ApiTokenRecord): boolean =>
-  ownerId !== null && (view.users().get(ownerId)?.value.isDisabled ?? true);
+/** Returns true if the token's owner is deleted or disabled, or was deleted and then restored from a backup. */
+const hasLostOwner = (view: Pick<AccessView, 'users'>, { ownerId, createdAtMs }: ApiTokenRecord): boolean => {
+  if (ownerId === null) return false;
+  const owner = view.users().get(ownerId)?.value;
+  return owner === undefined || owner.isDisabled || createdAtMs < (owner.restoredAtMs ?? 0);
+};
 
 /**
  * Returns the state of an API token, taking all of its ancestor tokens into account. A token whose owner is deleted or

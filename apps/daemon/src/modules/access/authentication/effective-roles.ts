@@ -30,6 +30,27 @@ export const getTokenRoles = (view: RolesView, record: ApiTokenRecord, ancestors
   return roles;
 };
 
+/** Returns true for the roles to which the request budgets apply. Operators and administrators are trusted. */
+export const isProjectMember = ({ role, projectRoles }: Roles): boolean =>
+  role === 'member' || (role === 'viewer' && Object.keys(projectRoles).length > 0);
+
+/**
+ * Returns the value of `Actor.budgetOwner` for a token: its user if that user is a project member, or else the first
+ * token in its chain that is. New tokens therefore never add to a member's budgets, and the tokens that an
+ * administrator creates for different teams do not share theirs.
+ *
+ * @param ancestors - The result of `getAncestorTokens`, with the parent first.
+ */
+export const findBudgetOwner = (
+  view: RolesView,
+  record: ApiTokenRecord,
+  ancestors: readonly ApiTokenRecord[],
+): string | undefined => {
+  if (isProjectMember(getOwnerRoles(view, record))) return record.ownerId ?? undefined;
+  const chain = [record, ...ancestors];
+  return chain.findLast((token, index) => isProjectMember(getTokenRoles(view, token, chain.slice(index + 1))))?.id;
+};
+
 const getOwnerRoles = (view: RolesView, { ownerId }: ApiTokenRecord): Roles => {
   if (ownerId === null) return LOCAL_ADMINISTRATOR;
   const owner = view.users().get(ownerId)?.value;

@@ -51,6 +51,22 @@ it('limits a token to the current project roles of its parent', async () => {
   expect(child.actor().projectRoles).toEqual({});
 });
 
+it('counts the tokens that a member creates toward the budgets of that member', async () => {
+  const team = await createToken(ada);
+  const otherTeam = await createToken(ada);
+  const child = await createToken(team.actor());
+  const owners = [team, child, otherTeam].map(({ actor }) => actor().budgetOwner);
+  expect(owners).toEqual([team.id, team.id, otherTeam.id]);
+  expect((await createToken(ada, { role: 'operator' })).actor().budgetOwner).toBeUndefined();
+  const project = { name: 'default', spec: { budgets: { apiTokens: 2 } } };
+  const create = ({ actor }: typeof team) =>
+    replica.service.apiTokens.create({ name: 'more', ...DEVELOPER }, requestBy(actor()), project);
+  expect(await errorCodeOf(() => create(child))).toBe('QUOTA_EXCEEDED');
+  await create(otherTeam);
+  await replica.service.apiTokens.revoke(child.id, requestBy(ada));
+  await create(team);
+});
+
 it("hides an administrator's other tokens from a token for one project", async () => {
   const own = await createToken(ada);
   const other = await createToken(ada, { role: 'admin' });

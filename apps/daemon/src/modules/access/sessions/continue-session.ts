@@ -52,6 +52,8 @@ export const createContinueSession = (deps: ContinueDeps) => ({
     const payload = verifySecret(deps.key, 'handover', code);
     if (payload === null || payload.expiresAtMs <= deps.clock.now()) throw sessionEndedError();
     const signedIn = await resume(deps, payload.sessionId, signal);
+    const user = deps.view.users().get(signedIn.response.user.id)?.value;
+    if (user !== undefined) deps.sessionIssuer.countSignIn(user);
     const requestId = sha256(key ?? signedIn.response.accessToken).toString('hex');
     if (
       !(await deps.sessions.markUsed({ id: payload.nonce, by: requestId, ttlSeconds: USED_CODE_SECONDS }, { signal }))

@@ -18,6 +18,8 @@ import { type AccessKeyGetter, requireKey, signSecret } from '../authentication/
 import type { SessionRecord, SessionsStore } from '../definitions/session';
 import type { CredentialsRecord, StoredUser, UserRecord, UsersStore } from '../definitions/user';
 import { encryptIdToken } from './id-token';
+import { tryCleanup } from './revoke-sessions';
+import { createSessionBudgets } from './session-budgets';
 
 /** The maximum lifetime of a session. */
 export const SESSION_LIFETIME_MS = 7 * 86_400_000;
@@ -30,9 +32,9 @@ export type SignInResult = {
 };
 
 type SessionIssuerDeps = {
-  readonly view: Pick<AccessView, 'waitForRevision' | 'groups'>;
+  readonly view: Pick<AccessView, 'waitForRevision' | 'groups' | 'sessions'>;
   readonly users: Pick<UsersStore, 'saveCredentials'>;
-  readonly sessions: Pick<SessionsStore, 'grantLease'>;
+  readonly sessions: Pick<SessionsStore, 'grantLease' | 'remove'>;
   readonly key: AccessKeyGetter;
   readonly clock: Pick<Clock, 'now'>;
   readonly replicas: () => SessionResponse['replicas'];
@@ -42,6 +44,7 @@ type SessionIssuerDeps = {
 
 /** Creates the session issuer that all sign-in methods share. */
 export const createSessionIssuer = (deps: SessionIssuerDeps) => {
+  const { countSignIn, listExcessSessions } = createSessionBudgets(deps);
   const deriveCookie = (id: string): string =>
     formatStoredSecret('session', {
       id,
@@ -78,11 +81,12 @@ export const createSessionIssuer = (deps: SessionIssuerDeps) => {
   return {
     issueCredentials,
     deriveCookie,
+    countSignIn,
     /**
      * Creates a session in the same transaction that saves the user's credentials (last sign-in time, used codes).
      * Returns null if the credentials were modified concurrently. The caller must then read and verify them again.
      *
-     * @throws AppError `LEARNER_READ_ONLY`, and the errors of an etcd write.
+     * @throws AppError `LEARNER_READ_ONLY`, `RATE_LIMITED`, and the errors of an etcd write.
      */
     startSession: async (
       stored: StoredUser,
@@ -94,6 +98,7 @@ export const createSessionIssuer = (deps: SessionIssuerDeps) => {
       },
       signal: AbortSignal,
     ): Promise<SignInResult | null> => {
+      countSignIn(stored.user.value);
       const nowMs = deps.clock.now();
       const id = formatTokenId(randomBytes(TOKEN_ID_BYTES));
       const credentials: CredentialsRecord = { ...options.credentials, lastSignInAtMs: nowMs };
@@ -119,6 +124,7 @@ export const createSessionIssuer = (deps: SessionIssuerDeps) => {
       );
       if (!result.ok) return null;
       await deps.view.waitForRevision(result.revision, signal);
+      await tryCleanup(() => deps.sessions.remove(listExcessSessions(stored.user.value), { signal }));
       const credentialSummary = {
         epoch: credentials.epoch,
         hasPassword: credentials.password !== null,

@@ -1,17 +1,17 @@
 /** Admits a new or changed resource to its project. Every write that needs more from a project calls this file. */
 import { LOCAL_POOL } from '@quorate/core/compute/pool-types';
-import { type ProjectSpec, toQuotaLimits } from '@quorate/core/compute/project';
+import type { ProjectSpec } from '@quorate/core/compute/project';
 import {
   addUsage,
   type DemandChange,
   findProjectViolations,
   getGrowth,
+  getGrowthLimit,
   isAllowed,
   NO_USAGE,
   QUOTA_FIELDS,
 } from '@quorate/core/compute/project-limits';
 import { AppError } from '@quorate/core/errors/app-error';
-import { DEFAULT_PROJECT, type Metadata } from '@quorate/core/resources/metadata';
 import type { Resources } from '../../../platform/resources/resource-store';
 import type { Txn } from '../../../platform/store/txn';
 import { requireProject } from '../definitions/project';
@@ -41,8 +41,9 @@ export const admitToProject = async (
   const { spec, unchanged } = await requireProject(resources, name, signal);
   let guard = allocationGuard;
   let used = NO_USAGE;
-  const limits = toQuotaLimits(spec.quota);
-  if (QUOTA_FIELDS.some((field) => limits[field] !== null && getGrowth(change, field) > 0)) {
+  if (
+    QUOTA_FIELDS.some((field) => getGrowth(change, field) > 0 && Number.isFinite(getGrowthLimit({ name, spec }, field)))
+  ) {
     // The guard is read before the usage, so any growth that the usage does not include fails the guard.
     guard ??= (await createVmsStore(resources).inventory(signal)).allocationGuard;
     used = (await readUsage(resources, signal, vm))(name);
@@ -71,24 +72,4 @@ export const requireAllowedPool = async (
   const chosen = pool ?? getDefaultPool((await requireProject(resources, project, signal)).spec);
   await admitToProject(resources, { project, after: { pools: [chosen] } }, signal);
   return chosen;
-};
-
-/**
- * Limits a project other than `default` to a quarter of the cluster's limit for a kind of resource, so that one project
- * cannot use up that limit. Concurrent requests can exceed the share slightly.
- *
- * @param existing - All resources of the kind.
- * @throws AppError `QUOTA_EXCEEDED` if the project cannot have another resource.
- */
-export const requireFreeShare = (
-  existing: readonly { readonly metadata: Pick<Metadata, 'project'> }[],
-  { project, clusterLimit, nouns }: { readonly project: string; readonly clusterLimit: number; readonly nouns: string },
-): void => {
-  const limit = Math.floor(clusterLimit / 4);
-  if (project === DEFAULT_PROJECT || existing.filter(({ metadata }) => metadata.project === project).length < limit)
-    return;
-  throw new AppError('QUOTA_EXCEEDED', {
-    message: `project ${project} has reached its limit of ${limit} ${nouns}`,
-    hint: `Delete ${nouns} that the project no longer needs.`,
-  });
 };

@@ -1,4 +1,5 @@
 /** The dependency types that the files of the VM backup policy service share. */
+import type { BudgetsService } from '../../../platform/budgets/service';
 import type { ServiceContext } from '../../../platform/context';
 import type { JobQueue } from '../../jobs/service';
 import type { WithJobsStores } from '../../jobs/stores';
@@ -11,6 +12,7 @@ export type PoliciesContext = Pick<ServiceContext, 'clock' | 'etcd' | 'logger' |
 
 export type PoliciesServiceDeps = {
   readonly queue: Pick<JobQueue, 'jobs' | 'jobFactory'>;
+  readonly budgets: Pick<BudgetsService, 'chargeJobs'>;
   readonly checkDestination: VmBackupsService['checkDestination'];
 };
 

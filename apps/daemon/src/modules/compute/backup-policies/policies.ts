@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { type VmBackupPolicySpec, vmBackupPolicyKind } from '@quorate/core/api/vm-backup-policies';
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { createTicks } from '@quorate/core/schedules/ticks';
 import { withTimeout } from '@quorate/kit/abort';
 import { keys } from '../../../platform/store/keys';
@@ -21,7 +22,9 @@ import type { PoliciesDeps } from './deps';
 import { POLICY_RUN_KIND, selectPolicyVms } from './runs';
 
 /** The health checks evaluate every policy against every VM. */
-const MAX_POLICIES = 100;
+const MAX_POLICIES = 500;
+/** Matches a cron expression whose first field, the seconds, is not a single number. */
+const SEVERAL_RUNS_PER_MINUTE = /^(?!\d+\s)\S+(\s+\S+){5}$/;
 const MAX_LISTED_VMS = 50;
 /** Clients wait a minute for the response. */
 const CHECK_TIMEOUT_MS = 25_000;
@@ -99,6 +102,12 @@ const planSave = async (
     throw new AppError('INVALID_INPUT', {
       message: 'this policy would never run, because no date matches its cron expression',
       hint: 'Check the day and month fields of the cron expression.',
+    });
+  // Every run leaves a job in etcd, even if the project's budget rejects the backups.
+  if (fields.project !== DEFAULT_PROJECT && SEVERAL_RUNS_PER_MINUTE.test(spec.schedule.cron))
+    throw new AppError('INVALID_INPUT', {
+      message: `a policy in project ${fields.project} can run at most once per minute`,
+      hint: 'Use a cron expression with five fields. This limit cannot be raised.',
     });
   // A user must be able to pause a policy whose destination is unavailable.
   const onlyPauses = old !== undefined && canonicalJson({ ...old.spec, isPaused: true }) === canonicalJson(spec);

@@ -6,10 +6,11 @@ import { FullNameSchema } from '@quorate/core/compute/vm';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import { compileSelector } from '@quorate/core/resources/label-selector';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { z } from 'zod';
 import { startReconciler } from '../../../platform/resources/reconciler';
 import type { StatusUpdate } from '../../../platform/resources/resource-status';
-import type { JobRun } from '../../jobs/job-kind';
+import type { CommittingRun } from '../../jobs/job-kind';
 import type { VmResource } from '../definitions/vm';
 import { toSeries } from '../definitions/vm-backup-index';
 import type { PolicyRecord, PolicyResource, RunReport } from '../definitions/vm-backup-policy';
@@ -37,9 +38,9 @@ export const selectPolicyVms = (vms: readonly VmResource[], { project, spec }: P
 
 /** Runs the job `vm.backup-policy`. A repeated attempt enqueues no backup twice. */
 export const runPolicy = async (
-  { clock, queue, store, vms }: PoliciesDeps,
+  { budgets, clock, queue, store, vms }: PoliciesDeps,
   { policy: name, isManual }: z.output<typeof PolicyRunPayloadSchema>,
-  { id, log, signal }: JobRun,
+  { id, log, signal, commit }: CommittingRun,
 ) => {
   const policy = await store.get(name, signal);
   if (policy === null || (policy.value.spec.isPaused && !isManual)) return { enqueued: 0 };
@@ -61,6 +62,13 @@ export const runPolicy = async (
     return [job.id];
   };
   const selected = selectPolicyVms((await vms.read(signal)).all(), policy.value);
+  const { project } = policy.value;
+  // Without this charge, frequent policies could create jobs at any rate.
+  if (project !== DEFAULT_PROJECT && selected.length > 0) {
+    const activity = isManual ? 'manual-backups' : 'scheduled-backups';
+    await budgets.chargeJobs({ project, activity, count: selected.length }, signal);
+  }
+  await commit();
   const pendingJobIds = (await mapInBatches(selected, enqueueBackup)).flat();
   const report = { jobId: id, startedAt, succeeded: 0, failed: 0, failures: [], pendingJobIds };
   const observedGeneration = policy.metadata.generation;

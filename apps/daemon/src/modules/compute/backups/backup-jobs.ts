@@ -3,15 +3,17 @@
 import type { CopyVmBackupInput, VmBackupPayload } from '@quorate/core/api/vm-backups';
 import type { Retention } from '@quorate/core/backup/retention';
 import { backupCalls } from '@quorate/core/compute/backup-calls';
+import { createBudgetError, getBudget } from '@quorate/core/compute/budgets';
 import { listFirmwareKinds } from '@quorate/core/compute/firmware';
 import { repositoryCalls } from '@quorate/core/compute/repository-calls';
 import { getSlot } from '@quorate/core/compute/vm';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
-import { AppError, toAppError } from '@quorate/core/errors/app-error';
-import { DEFAULT_PROJECT, getLabelFields } from '@quorate/core/resources/metadata';
+import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
+import { getLabelFields } from '@quorate/core/resources/metadata';
 import { createTicks, type Ticks } from '@quorate/core/schedules/ticks';
 import { commit } from '../../../platform/store/txn';
-import type { JobRun } from '../../jobs/job-kind';
+import type { CommittingRun } from '../../jobs/job-kind';
+import { measureBytes, readBudgetedProject, requireRecordBytes } from '../admission/record-budgets';
 import { requireProject } from '../definitions/project';
 import type { VmRecord } from '../definitions/vm';
 import { BACKUP_FORMAT_VERSION, type Manifest, type VmBackupRecord } from '../definitions/vm-backup';
@@ -28,14 +30,13 @@ import {
   cleanUpBackups,
   completeBackup,
   findCompleteBackup,
-  findOwner,
   recoverBackup,
   rollBackBackup,
   supersededError,
   updateBackupRecord,
   withBackupInUse,
 } from './maintenance';
-import { reportBackupOutcome, reportFinalFailure, reportVerificationOutcome } from './report-outcome';
+import { countLeftoverData, requireBackupShare, sumSizes } from './pool-share';
 import {
   locateRepository,
   type OpenRepository,
@@ -49,10 +50,9 @@ import { planRetentionLock, willExpireAnother } from './retention';
 import { verifyBackup } from './verification';
 
 /**
- * The limit on the number of VM backups grows with the number of VMs, so that a typical retention always fits. Each
- * project has its own limit, so that one project cannot prevent the backups of another.
+ * The limit in a project without the budget `vmBackups` grows with its VMs, so that a typical retention always fits.
  */
-const BACKUP_LIMIT = { inDefaultProject: 5_000, inOtherProjects: 500, perVm: 50 };
+const BACKUP_LIMIT = { atLeast: 5_000, perVm: 50 };
 
 type BackupSubject = Pick<VmBackupPayload, 'vm' | 'vmId' | 'project'>;
 
@@ -94,26 +94,36 @@ const requireQuota = async (
   { record, retention }: Pick<NewBackup, 'retention'> & { readonly record: VmBackupRecord },
   signal: AbortSignal,
 ): Promise<void> => {
-  const { project } = record.vm;
-  const vmCount = (await deps.vms.read(signal)).all().filter(({ metadata }) => metadata.project === project).length;
-  const atLeast = project === DEFAULT_PROJECT ? BACKUP_LIMIT.inDefaultProject : BACKUP_LIMIT.inOtherProjects;
-  const limit = Math.max(atLeast, BACKUP_LIMIT.perVm * vmCount);
-  if ((await deps.index.countInProject(project, signal)) < limit) return;
-  const backups = await deps.index.readSeries(toSeries(record.vm), signal);
-  if (retention !== null && willExpireAnother(record, { backups, retention })) return;
-  throw new AppError('QUOTA_EXCEEDED', {
-    message: `the limit of ${limit} VM backups has been reached in project ${project}`,
-    hint: 'Lower the retention, or delete old backups with "quorate vm backup delete".',
-  });
+  const { project: name } = record.vm;
+  const project = await readBudgetedProject(deps.resources, name, signal);
+  const vmCount = (await deps.vms.read(signal)).all().filter(({ metadata }) => metadata.project === name).length;
+  const budget = getBudget(project, 'vmBackups');
+  const limit = Number.isFinite(budget) ? budget : Math.max(BACKUP_LIMIT.atLeast, BACKUP_LIMIT.perVm * vmCount);
+  const required = (await deps.index.countInProject(name, signal)) + 1;
+  try {
+    const remedy = 'Lower the retention, or delete old backups with "quorate vm backup delete".';
+    if (required > limit)
+      throw createBudgetError({ name, spec: { budgets: { vmBackups: limit } } }, 'vmBackups', { required, remedy });
+    await requireRecordBytes(deps.resources, { project: name, growthBytes: measureBytes(record) }, signal);
+  } catch (error) {
+    if (retention === null || !isAppError(error, 'QUOTA_EXCEEDED')) throw error;
+    const backups = await deps.index.readSeries(toSeries(record.vm), signal);
+    if (!willExpireAnother(record, { backups, retention })) throw error;
+  }
 };
 
-/** Writes the first record of a backup. The allocation guard prevents a concurrent deletion of the destination pool. */
+/**
+ * Writes the first record of a backup. The allocation guard prevents a concurrent deletion of the destination pool, and
+ * concurrent growth of the project in that pool.
+ */
 const insertRecord = async (deps: BackupsDeps, record: VmBackupRecord, signal: AbortSignal): Promise<void> => {
   const { store } = deps;
   for (;;) {
     const { allocationGuard } = await deps.vms.inventory(signal);
     if (!(await locationExists(deps, record.place, signal))) throw noAccessError(record.place);
     const project = await requireProject(deps.resources, record.vm.project, signal);
+    const { place, reservedBytes: bytes = 0 } = record;
+    await requireBackupShare(deps, { project: record.vm.project, place, bytes }, signal);
     const compares = [store.unchanged(record.id, 0n), project.unchanged, ...allocationGuard.compares];
     const then = [store.put(record.id, record), ...allocationGuard.then];
     if ((await commit(deps, { compares, then }, { signal })).ok) return;
@@ -124,6 +134,7 @@ const insertRecord = async (deps: BackupsDeps, record: VmBackupRecord, signal: A
 type NewBackup = {
   readonly description: Pick<Manifest, 'copyOf' | 'lock' | 'policy' | 'takenAtMs' | 'takenBy' | 'vm'>;
   readonly repository: OpenRepository;
+  readonly reservedBytes: number;
   /** Null for a copy, which never expires. */
   readonly retention: Retention | null;
   readonly writeSnapshot: (options: {
@@ -134,8 +145,8 @@ type NewBackup = {
 /** Runs the steps that DESIGN.md lists, and rolls the backup back if a step fails. */
 const storeBackup = async (
   deps: BackupsDeps,
-  { description, repository, retention, writeSnapshot }: NewBackup,
-  run: JobRun,
+  { description, repository, reservedBytes, retention, writeSnapshot }: NewBackup,
+  run: CommittingRun,
 ) => {
   const { id, fence, signal } = run;
   const record: VmBackupRecord = {
@@ -146,12 +157,14 @@ const storeBackup = async (
     phase: 'creating',
     place: repository.place,
     repository: repository.id,
+    reservedBytes,
     wasRunning: false,
     content: null,
     verification: null,
     work: { jobId: id },
   };
   await requireQuota(deps, { record, retention }, signal);
+  await countLeftoverData(deps, repository, signal);
   await insertRecord(deps, record, signal);
   deps.failpoint('vm-backup.recorded');
   try {
@@ -160,6 +173,7 @@ const storeBackup = async (
     const change = (current: VmBackupRecord) => (current.phase === 'creating' ? stored : undefined);
     if ((await updateBackupRecord(deps, { record, change }, signal)) === undefined) throw supersededError();
     deps.failpoint('vm-backup.snapshot-recorded');
+    await run.commit();
     return await completeBackup(deps, { record: stored, repository }, signal);
   } catch (error) {
     await rollBackBackup(deps, record, AbortSignal.timeout(CLEANUP_TIMEOUT_MS)).catch(() => undefined);
@@ -168,12 +182,13 @@ const storeBackup = async (
 };
 
 /** Returns the backup that an earlier attempt of the job stored, or null after removing what that attempt left. */
-const resumeEarlierAttempt = async (deps: BackupsDeps, { id, fence, signal }: JobRun) => {
+const resumeEarlierAttempt = async (deps: BackupsDeps, { id, fence, signal, commit: commitJob }: CommittingRun) => {
   const record = (await deps.store.get(id, signal))?.value;
   if (record === undefined) return null;
   if (record.phase === 'kept') return record;
   if (BigInt(record.fence) > BigInt(fence)) throw supersededError();
   if (record.work?.jobId !== id) throw backupNotFoundError(id);
+  if (record.phase === 'creating' && record.content !== null) await commitJob();
   return recoverBackup(deps, record, signal);
 };
 
@@ -203,7 +218,7 @@ const createBackup = async (
     readonly retention: Retention;
     readonly requestedAtMs: number;
   },
-  run: JobRun,
+  run: CommittingRun,
 ) => {
   const { signal, progress: onProgress } = run;
   const vm = await getVm(deps, request, signal);
@@ -213,10 +228,11 @@ const createBackup = async (
   const repository = await prepareRepository(deps, { project, place, preferredNode: node }, signal);
   const { policy, retention, takenBy, requestedAtMs } = request;
   const takenAtMs = Math.round(deps.clock.now());
-  const minDays = (await requireProject(deps.resources, project, signal)).spec.backupRetentionDays;
+  const { id: projectId, spec: limits } = await requireProject(deps.resources, project, signal);
+  const minDays = limits.backupRetentionDays;
   const timing = await findTiming(deps, request, signal);
   const lock = planRetentionLock({ takenAtMs, requestedAtMs, minDays, retention, ...timing });
-  const description = { vm: describeVm(vm), takenAtMs, takenBy, policy, lock };
+  const description = { vm: { ...describeVm(vm), projectId }, takenAtMs, takenBy, policy, lock };
   const input = {
     id: spec.id,
     slots: spec.disks.map(getSlot),
@@ -242,7 +258,8 @@ const createBackup = async (
     const files = sortBackupFiles(description.vm, content.files);
     return { vm: { ...description.vm, name: current.name }, wasRunning, content: { ...content, files } };
   };
-  return storeBackup(deps, { description, repository, retention, writeSnapshot }, run).catch(
+  const reservedBytes = sumSizes(spec.disks);
+  return storeBackup(deps, { description, repository, reservedBytes, retention, writeSnapshot }, run).catch(
     async (thrown: unknown) => {
       const { code, message, hint } = toAppError(thrown);
       // The VM was being created, changed or migrated. The next attempt reads its record again.
@@ -264,41 +281,29 @@ const requireRetentionOwner = ({ policy, retention }: VmBackupPayload, createdBy
 };
 
 /** Runs the job `vm.backup`. A backup that fails verification is kept. */
-export const runBackupJob = async (deps: BackupsDeps, request: VmBackupPayload, run: JobRun) => {
+export const runBackupJob = async (deps: BackupsDeps, request: VmBackupPayload, run: CommittingRun) => {
   const { id, signal } = run;
+  // A backup that is not complete can still be rolled back after the commit.
+  run.allowFailure('undo');
   const { createdBy: takenBy, createdAt } = await deps.queue.jobs.show(id, signal);
   requireRetentionOwner(request, takenBy);
-  const { vmId, project } = request;
-  const current = (await findVm(deps, vmId, signal))?.spec;
-  const vm = current?.project === project ? current : { id: vmId, name: request.vm, project };
-  return reportBackupOutcome(deps, { vm, run }, async () => {
-    const retention = request.retention ?? (await deps.policy.rules(signal)).retention;
-    const createInTurn = async () => {
-      const { node } = await getVm(deps, request, signal);
-      const fullRequest = { ...request, retention, takenBy, requestedAtMs: Date.parse(createdAt) };
-      return deps.backupQueue(node, run, () => createBackup(deps, fullRequest, run));
-    };
-    const latest = (await resumeEarlierAttempt(deps, run)) ?? (await createInTurn());
-    const cleanUp = async (): Promise<void> => {
-      await cleanUpBackups(deps, run);
-      await applyRetention(deps, { latest, retention }, run);
-    };
-    try {
-      return { id, verification: request.verify ? await verifyBackup(deps, id, run) : null };
-    } finally {
-      if (!signal.aborted) await cleanUp();
-    }
-  });
-};
-
-/** Runs the job `vm.backup-verify`. Throws the errors of `verifyBackup`. */
-export const runVerifyJob = async (deps: BackupsDeps, id: string, run: JobRun) => {
-  const record = await findCompleteBackup(deps, id, run.signal);
-  const backups = await deps.index.listSeries(toSeries(record.vm), run.signal);
-  const isLatest = backups.every((other) => other.takenAtMs <= record.takenAtMs);
-  const report = isLatest ? reportVerificationOutcome : reportFinalFailure;
-  const vm = { ...record.vm, name: (await findOwner(deps, record, run.signal)).name };
-  return report(deps, { vm, run }, async () => ({ id, verification: await verifyBackup(deps, id, run) }));
+  const retention = request.retention ?? (await deps.policy.rules(signal)).retention;
+  const createInTurn = async () => {
+    const { node } = await getVm(deps, request, signal);
+    const fullRequest = { ...request, retention, takenBy, requestedAtMs: Date.parse(createdAt) };
+    return deps.backupQueue({ node, project: request.project }, run, () => createBackup(deps, fullRequest, run));
+  };
+  const latest = (await resumeEarlierAttempt(deps, run)) ?? (await createInTurn());
+  run.allowFailure('keep');
+  const cleanUp = async (): Promise<void> => {
+    await cleanUpBackups(deps, run);
+    await applyRetention(deps, { latest, retention }, run);
+  };
+  try {
+    return { id, verification: request.verify ? await verifyBackup(deps, id, run) : null };
+  } finally {
+    if (!signal.aborted) await cleanUp();
+  }
 };
 
 /**
@@ -325,8 +330,9 @@ export const planCopy = async (deps: BackupsDeps, { id, ...destination }: CopyVm
 };
 
 /** Runs the job `vm.backup-copy`. The copy is a backup with the ID of the job. */
-export const runCopyJob = async (deps: BackupsDeps, request: CopyVmBackupInput, run: JobRun) => {
+export const runCopyJob = async (deps: BackupsDeps, request: CopyVmBackupInput, run: CommittingRun) => {
   const { id, signal, progress: onProgress } = run;
+  run.allowFailure('undo');
   if ((await resumeEarlierAttempt(deps, run)) !== null) return { id };
   const { record, target, copyOf } = await planCopy(deps, request, signal);
   const { vm, takenAtMs, takenBy, wasRunning, content } = record;
@@ -348,8 +354,9 @@ export const runCopyJob = async (deps: BackupsDeps, request: CopyVmBackupInput, 
     });
   };
   const description = { vm, takenAtMs, takenBy, copyOf, lock: record.lock };
+  const reservedBytes = sumSizes(content.files);
   await withBackupInUse(deps, { record, run }, () =>
-    storeBackup(deps, { description, repository, retention: null, writeSnapshot }, run),
+    storeBackup(deps, { description, repository, reservedBytes, retention: null, writeSnapshot }, run),
   );
   return { id };
 };

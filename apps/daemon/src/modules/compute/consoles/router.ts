@@ -9,7 +9,10 @@ import {
   type VmTunnelInput,
   VmTunnelInputSchema,
 } from '@quorate/core/api/vm-console';
+import type { Actor } from '../../../platform/rpc/actor';
 import { operatorProcedure } from '../../../platform/rpc/procedures';
+import type { ProjectScope } from '../../../platform/rpc/project-scope';
+import type { ApiServices } from '../../../platform/rpc/services';
 import { BY_NAME } from '../admission/route-rules';
 import type { Consoles } from './service';
 
@@ -21,6 +24,18 @@ declare module '../../../platform/rpc/services' {
 
 /** The VM's ID precedes the ticket, so that a replica can verify the ticket's purpose without reading from etcd. */
 const toProtocols = (vmId: string, ticket: string): string[] => [CONSOLE_PROTOCOL, `${vmId}~${ticket}`];
+
+type Requester = { readonly services: ApiServices; readonly actor: Actor; readonly projects: ProjectScope };
+
+/** Throws `RATE_LIMITED` if the budgets would reject the WebSocket now. */
+const requireFreeSlot = ({ services, actor, projects }: Requester, slot: 'consoles' | 'tunnels'): void => {
+  const admission = services.budgets.enter(actor, slot);
+  try {
+    admission?.enterProject(projects.current);
+  } finally {
+    admission?.leave();
+  }
+};
 
 /** The path template of the console WebSocket. */
 export const CONSOLE_SOCKET_PATH = '/v1/vms/{name}/console/socket';
@@ -42,11 +57,13 @@ export const openConsole = operatorProcedure
     },
     // The response contains a ticket, so it must not be stored.
     record: 'audit-only',
+    countsAs: 'connection',
   })
   .input(VmConsoleInputSchema.strict())
   .output(VmConsoleSchema)
-  .mutation(async ({ ctx: { services, actor, closing }, input, signal }) => {
+  .mutation(async ({ ctx: { services, actor, projects, closing }, input, signal }) => {
     // Browsers do not expose why a WebSocket was rejected, so predictable errors are reported here.
+    requireFreeSlot({ services, actor, projects }, 'consoles');
     const vm = await services.consoles.find(input.name, 'console', signal ?? closing);
     const { ticket, expiresAt } = services.authenticate.issueTicket(actor, consolePurpose(input, vm.id));
     return {
@@ -75,10 +92,12 @@ export const openTunnel = operatorProcedure
       summary: 'Create a single-use ticket for a TCP connection to a VM',
     },
     record: 'audit-only',
+    countsAs: 'connection',
   })
   .input(VmTunnelInputSchema.strict())
   .output(VmConsoleSchema)
-  .mutation(async ({ ctx: { services, actor, closing }, input, signal }) => {
+  .mutation(async ({ ctx: { services, actor, projects, closing }, input, signal }) => {
+    requireFreeSlot({ services, actor, projects }, 'tunnels');
     const vm = await services.consoles.find(input.name, 'tunnel', signal ?? closing);
     const { ticket, expiresAt } = services.authenticate.issueTicket(actor, tunnelPurpose(input, vm.id));
     return {

@@ -6,7 +6,7 @@
 import type { VmSpec } from '@quorate/core/compute/vm';
 import type { KeyValue } from '@quorate/etcd/api';
 import { memoizeByObject } from '@quorate/kit/memoize';
-import { createIndexedCopy } from '../../../platform/resources/indexed-copy';
+import { type Change, createIndexedCopy } from '../../../platform/resources/indexed-copy';
 import type { Resources } from '../../../platform/resources/resource-store';
 import { keysForKind } from '../../../platform/store/keys';
 import { tryDecode } from '../../../platform/store/records';
@@ -23,6 +23,7 @@ const toEntry = (kv: KeyValue, name: string) => {
     name,
     modRevision: kv.modRevision,
     createRevision: kv.createRevision,
+    bytes: kv.value.length,
     vmId: record.vm.id,
     vmName: record.vm.name,
     project: record.vm.project,
@@ -31,6 +32,7 @@ const toEntry = (kv: KeyValue, name: string) => {
     policy: record.policy ?? null,
     repository: record.repository,
     snapshotId: record.content?.snapshotId ?? null,
+    reservedBytes: record.phase === 'creating' ? (record.reservedBytes ?? 0) : 0,
     isOffSite: record.place.kind === 'object-store',
     hasFailedVerification: record.verification?.outcome === 'failed',
     isInUse: record.work !== null,
@@ -61,6 +63,7 @@ const findLatest = (entries: readonly Entry[]): Entry | undefined =>
 /** Returns the index of a replica. The index is loaded by the first read. */
 export const getVmBackupIndex = memoizeByObject((resources: Resources) => {
   const store = createVmBackupsStore(resources.etcd);
+  const listeners = new Set<(change: Change<Entry>) => void>();
   const copy = createIndexedCopy<Entry, IndexName>({
     prefix: keysForKind('compute/vm-backups').prefix,
     decode: toEntry,
@@ -70,7 +73,9 @@ export const getVmBackupIndex = memoizeByObject((resources: Resources) => {
       flag: ({ isInUse }) => (isInUse ? ['in-use'] : []),
       project: ({ project }) => [project],
     },
-    onChange: () => undefined,
+    onChange: (change) => {
+      for (const listener of listeners) listener(change);
+    },
   });
   const sync = (signal: AbortSignal): Promise<void> => resources.sync([copy.source], signal);
   const findSeries = (series: BackupSeries) =>
@@ -88,6 +93,12 @@ export const getVmBackupIndex = memoizeByObject((resources: Resources) => {
 
   // Each result includes every acknowledged write and omits unreadable records. All methods throw the errors of etcd.
   return {
+    sync,
+    /** Calls `listener` after each later change, and returns the entries that the index has now. */
+    subscribe: (listener: (change: Change<Entry>) => void): readonly Entry[] => {
+      listeners.add(listener);
+      return copy.all();
+    },
     /** Returns the indexed fields of all backups. `name` is the backup's ID. */
     list: (signal: AbortSignal): Promise<readonly Entry[]> => sync(signal).then(copy.all),
     listInRepository: (id: string, signal: AbortSignal) => sync(signal).then(() => copy.find('repository', id)),

@@ -8,12 +8,15 @@ import type { NodeInfo } from '@quorate/core/compute/node';
 import { getVirtualIpAddresses } from '@quorate/core/config/virtual-ip';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ComputeFacts } from '@quorate/core/health/compute-messages';
+import type { Condition, Metadata } from '@quorate/core/resources/metadata';
 import { resolveNetworkName } from '@quorate/core/resources/references';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
 import type { Resource } from '../../../platform/resources/resource-store';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import { admitToProject } from '../admission/admission';
+import { admitNetworkState } from '../admission/network-budgets';
+import { createHoldStore } from '../definitions/hold';
 import {
   createLoadBalancersStore,
   type LoadBalancerRecord,
@@ -23,7 +26,7 @@ import {
 import { createVmsStore } from '../definitions/vm';
 import { createResourceService, type SpecChange } from '../resources/service';
 import { notFoundError } from '../resources/writer';
-import { planAddress, requireFreeNameAndPort } from './conflicts';
+import { planAddress, requireFreeNameAndPort, withHeldBalancers } from './conflicts';
 import { type ClusterView, describeLoadBalancer, renderLoadBalancerMetrics } from './describe';
 import { createMonitor, type MonitorContext } from './monitor';
 import { chooseOwner } from './owner';
@@ -35,12 +38,21 @@ type Deps = {
   /** Returns the nodes from the watch cache. */
   readonly nodes: () => readonly NodeInfo[];
   readonly listNetworks: (signal: AbortSignal) => Promise<readonly NetworkPlan[]>;
+  /** Says whether the nodes enforce a load balancer's settings. See `../networks/enforcement.ts`. */
+  readonly enforcement: {
+    readonly prepareStatus: (
+      kind: 'balancer',
+      awaited: readonly Metadata[],
+      signal: AbortSignal,
+    ) => Promise<(target: Metadata) => { condition: Condition; observedGeneration: number }>;
+    readonly subscribe: (kind: 'balancer', listener: (change: { readonly name: string }) => void) => () => void;
+  };
   readonly publishProblems: (problems: Partial<ComputeFacts>) => void;
   /** Names the replicas that should hold the virtual IP. An empty list means any replica. */
   readonly preferVirtualIpHolders: (replicas: readonly string[]) => void;
 };
 
-const MAX_LOAD_BALANCERS = 200;
+const MAX_LOAD_BALANCERS = 1_000;
 const MONITOR_INTERVAL_MS = 2_000;
 
 /** Creates the service and starts its loop, which runs until the replica stops. */
@@ -78,10 +90,19 @@ export const startLoadBalancersService = (context: Context, deps: Deps) => {
       maxCount: MAX_LOAD_BALANCERS,
       getAuditedSpec: ({ spec, address }) => ({ ...spec, address }),
       planSave: createSavePlanner(context, deps),
-      prepareDescribe: async (_balancers, signal) => {
-        await vms.read(signal);
-        return (balancer) => ({ status: describe(balancer) });
+      prepareDescribe: async (balancers, signal, operation) => {
+        const awaited = operation === 'get' ? balancers.map(({ metadata }) => metadata) : [];
+        const [getEnforcement] = await Promise.all([
+          deps.enforcement.prepareStatus('balancer', awaited, signal),
+          vms.read(signal),
+        ]);
+        return (balancer) => {
+          const { condition, observedGeneration } = getEnforcement(balancer.metadata);
+          const conditions = [condition, ...store.cache.status(balancer.name).conditions];
+          return { status: { ...describe(balancer), conditions, observedGeneration } };
+        };
       },
+      subscribe: (listener) => deps.enforcement.subscribe('balancer', listener),
     }),
     metricsText: () =>
       renderLoadBalancerMetrics(store.cache.all().map((balancer) => ({ name: balancer.name, ...describe(balancer) }))),
@@ -113,12 +134,18 @@ const createSavePlanner = ({ clock, config, resources }: Context, deps: Deps) =>
     const { name, project } = fields;
     const { signal } = mutation;
     const { allocationGuard, vms: records } = await vms.inventory(signal);
-    const [balancers, networks] = await Promise.all([store.read(signal), deps.listNetworks(signal)]);
+    const [balancers, networks, hold] = await Promise.all([
+      store.read(signal),
+      deps.listNetworks(signal),
+      createHoldStore(resources).read(signal),
+    ]);
     const change = { before: current ? toDemand(current.value.spec) : undefined, after: toDemand(fields.spec) };
     const guard = await admitToProject(resources, { project, ...change, allocationGuard }, signal);
     const network = requireOverlay(networks, fields.spec.network, project);
     const spec = { ...fields.spec, network: network.name };
-    const cluster = { network, balancers, vms: records.map(({ value }) => value.spec) };
+    await admitNetworkState(resources, { project, balancer: { name, spec }, allocationGuard }, signal);
+    const reserved = withHeldBalancers(balancers, hold, name);
+    const cluster = { network, balancers: reserved, vms: records.map(({ value }) => value.spec) };
     requireFreeNameAndPort({ name, project, spec }, cluster);
     const address = planAddress({ name, project, spec }, cluster);
     const port = spec.published?.port;

@@ -17,6 +17,7 @@ import { resolveNetworkName } from '@quorate/core/resources/references';
 import { withTimeout } from '@quorate/kit/abort';
 import type { ServiceContext } from '../../../platform/context';
 import type { Txn } from '../../../platform/store/txn';
+import { createHoldStore } from '../definitions/hold';
 import { createLoadBalancersStore } from '../definitions/load-balancer';
 import {
   createNetworksStore,
@@ -27,7 +28,12 @@ import {
 } from '../definitions/network';
 import { createProjectsStore } from '../definitions/project';
 import { createVmsStore, type VmInventory } from '../definitions/vm';
-import { requireNoBalancerConflict, requireNoBalancers, withBalancerAddresses } from '../load-balancers/conflicts';
+import {
+  requireNoBalancerConflict,
+  requireNoBalancers,
+  withBalancerAddresses,
+  withHeldBalancers,
+} from '../load-balancers/conflicts';
 import { createNodeQueryCache } from '../nodes/query-cache';
 import { createBasicResourceService, type ResourceService } from '../resources/service';
 import { builtInError, getBuiltInFields, notFoundError, type ResourceWriter } from '../resources/writer';
@@ -38,7 +44,7 @@ import { listHostRoutes, planNetwork } from './plan-network';
 import type { StateUpdatesContext } from './state-updates';
 import type { ReportingNode } from './topology';
 
-const MAX_NETWORKS = 200;
+const MAX_NETWORKS = 500;
 const BRIDGES_MAX_AGE_MS = 10_000;
 
 type NetworksContext = FilterUpdatesContext &
@@ -51,8 +57,9 @@ type NicsRequest = Omit<Parameters<typeof planNics>[0], 'newMac' | 'requests'> &
 /** Creates the network service, and starts sending the filters and the network state to the nodes. */
 export const startNetworksService = (context: NetworksContext, sources: FilterSources & OverlayDeps) => {
   const { getBridges, fetchAllBridges } = createBridgeQueries(context, sources);
-  const { listNodes, getTopology, ...nodeQueries } = startOverlayControl(context, sources);
-  const { updateFilters, readFilter } = startFilterUpdates(context, { ...sources, listNodes });
+  const { readProtectedEndpoints, getFilterError } = startFilterUpdates(context, sources);
+  const { listNodes, getTopology, ...nodeQueries } = startOverlayControl(context, { ...sources, getFilterError });
+  const { enforcement } = nodeQueries;
   const store = createNetworksStore(context.resources);
   const { service, writer } = createBasicResourceService(context, networkResource, {
     maxCount: MAX_NETWORKS,
@@ -63,31 +70,30 @@ export const startNetworksService = (context: NetworksContext, sources: FilterSo
         .map((network) => ({ ...network, ...getBuiltInFields(networkKind, network.name) })),
     prepareSetMetadata: ({ name, value }) =>
       isDefaultNetwork(name) ? Promise.reject(builtInError(networkKind, name)) : value,
-    prepareDescribe: async (networks, signal) => {
+    prepareDescribe: async (networks, signal, operation) => {
       const records = networks.map(({ value }) => value);
-      const [vms, nodeBridges] = await Promise.all([
+      const awaited = operation === 'get' ? networks.map(({ metadata }) => metadata) : [];
+      const [vms, nodeBridges, getEnforcement] = await Promise.all([
         createVmsStore(context.resources).read(signal),
         fetchAllBridges(records, 0),
+        enforcement.prepareStatus('network', awaited, signal),
       ]);
-      return (network) => describeNetwork(network, { vms: vms.all(), nodeBridges });
+      return (network) => describeNetwork(network, { vms: vms.all(), nodeBridges, getEnforcement });
     },
-    // A project has a default network, and decides which bridge networks its members see.
-    subscribe: (listener) =>
-      createProjectsStore(context.resources).subscribe(({ name, before, after }) => {
-        if (before === undefined || after === undefined) listener(getDefaultNetwork(name));
-        if (isDeepStrictEqual(before?.value.spec.bridges ?? [], after?.value.spec.bridges ?? [])) return;
-        for (const network of store.cache.all()) if (network.value.type === 'bridge') listener(network);
-      }),
+    subscribe: (listener) => {
+      const subscriptions = [enforcement.subscribe('network', listener), subscribeToProjects(context, listener)];
+      return () => subscriptions.forEach((unsubscribe) => void unsubscribe());
+    },
   });
 
   return {
     ...service,
-    ...createNetworkMutations(context, { writer, get: service.get, updateFilters, listNodes }),
+    ...createNetworkMutations(context, { writer, get: service.get, listNodes }),
     /** Returns a network with its nodes and load balancers. Throws `NOT_FOUND`. */
     topology: async (name: string, signal: AbortSignal): Promise<NetworkTopology> =>
       getTopology(await service.get(name, signal), signal),
     ...nodeQueries,
-    readFilter,
+    readProtectedEndpoints,
 
     /**
      * Returns a function that lists a node's networks. A bridge network counts only if the node has recently reported the
@@ -106,10 +112,12 @@ export const startNetworksService = (context: NetworksContext, sources: FilterSo
      * allocation guard. Throws `NOT_FOUND`, `INVALID_INPUT`, `IN_USE` or `QUOTA_EXCEEDED`.
      */
     planNics: async ({ requests, ...vm }: NicsRequest, signal: AbortSignal) => {
-      const [all, balancers] = await Promise.all([
+      const [all, recorded, hold] = await Promise.all([
         store.all(signal),
         createLoadBalancersStore(context.resources).read(signal),
+        createHoldStore(context.resources).read(signal),
       ]);
+      const balancers = withHeldBalancers(recorded, hold);
       const { project } = vm;
       const networks = [getDefaultNetwork(project), ...all];
       const findType = (name: string) => store.cache.get(name)?.value.type;
@@ -125,17 +133,25 @@ export const startNetworksService = (context: NetworksContext, sources: FilterSo
 };
 export type NetworksService = ReturnType<typeof startNetworksService>;
 
+/** A project has a default network, and decides which bridge networks its members see. */
+const subscribeToProjects = ({ resources }: NetworksContext, listener: (change: { readonly name: string }) => void) =>
+  createProjectsStore(resources).subscribe(({ name, before, after }) => {
+    if (before === undefined || after === undefined) listener(getDefaultNetwork(name));
+    if (isDeepStrictEqual(before?.value.spec.bridges ?? [], after?.value.spec.bridges ?? [])) return;
+    for (const network of createNetworksStore(resources).cache.all())
+      if (network.value.type === 'bridge') listener(network);
+  });
+
 type Service = ResourceService<typeof networkKind>;
 type MutationDeps = Pick<Service, 'get'> & {
   readonly writer: ResourceWriter<NetworkRecord>;
   readonly listNodes: () => readonly ReportingNode[];
-  readonly updateFilters: () => void;
 };
 
 /** Creates the API operations that change networks. Each plan reads the allocation guard before the other networks. */
 export const createNetworkMutations = (
   { events, resources }: NetworksContext,
-  { writer, get, listNodes, updateFilters }: MutationDeps,
+  { writer, get, listNodes }: MutationDeps,
 ): Pick<Service, 'create' | 'update' | 'delete'> => {
   const store = createNetworksStore(resources);
   const vms = createVmsStore(resources);
@@ -146,7 +162,7 @@ export const createNetworkMutations = (
   return {
     create: async ({ metadata, spec }, mutation) => {
       const { signal } = mutation;
-      const { name, value } = await writer.create(metadata, mutation, async (fields) => {
+      const { name } = await writer.create(metadata, mutation, async (fields) => {
         const { allocationGuard } = await vms.inventory(signal);
         const request = { ...spec, name: fields.name, project: fields.project };
         const plan = planNetwork(request, await store.all(signal), listHostRoutes(listNodes()));
@@ -157,7 +173,6 @@ export const createNetworkMutations = (
         const event = toEvent('network.created', { ...fields, ...plan }, summarizeNetwork(plan));
         return { record: { ...fields, ...plan, rules }, ...(await withEvent(allocationGuard, event, signal)) };
       });
-      if (value.rules !== undefined) updateFilters();
       return get(name, signal);
     },
     update: async (input, mutation) => {
@@ -172,7 +187,6 @@ export const createNetworkMutations = (
         const record = { ...value, rules: omitEmptyRules(input.spec.rules) };
         return { record, ...(await withEvent(allocationGuard, event, signal)) };
       });
-      updateFilters();
       return get(input.name, signal);
     },
     delete: async (input, mutation) => {
@@ -193,7 +207,6 @@ export const createNetworkMutations = (
         const event = toEvent('network.deleted', current?.value ?? { name }, `Deleted by ${actor.name}`);
         return withEvent(inventory.allocationGuard, event, signal);
       });
-      if (isDefaultNetwork(name)) updateFilters();
       return { name };
     },
   };

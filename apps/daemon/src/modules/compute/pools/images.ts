@@ -24,6 +24,7 @@ import type { AuditedMutationContext } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
 import type { JobRequest } from '../../jobs/queue/new-job';
 import { admitToProject, requireAllowedPool } from '../admission/admission';
+import { requirePoolShare } from '../admission/pool-shares';
 import { getImageUsage } from '../admission/usage';
 import { type ImageRecord, imageResource } from '../definitions/pool';
 import type { StoredVm } from '../definitions/vm';
@@ -42,10 +43,13 @@ import { hasSameSource, type ImageRequest, resolveSource } from './image-sources
 import { findReadyImage, getTinyImageRecord } from './ready-image';
 
 type WriteDeps = PoolsDeps & { readonly writer: ResourceWriter<ImageRecord> };
-/** An import that another job needs. `by` is the name of the user. */
-type EnsureImageRequest = ImageRequest & { readonly by: string };
+/** An import that another job needs. `by` is the name of the user. For `beforeReady`, see `importImage`. */
+type EnsureImageRequest = ImageRequest & {
+  readonly by: string;
+  readonly beforeReady?: (() => Promise<unknown>) | undefined;
+};
 
-const MAX_IMAGES = 500;
+const MAX_IMAGES = 1_500;
 const NOT_INSPECTED = { format: null, sizeBytes: null, virtualBytes: null };
 /** The condition `Ready` for each phase of a record. The messages also hold for a job that has failed. */
 const READINESS = {
@@ -158,11 +162,14 @@ const copy = async (
   await findReadyImage(deps, name, signal);
   const image = (await deps.store.images.get(name, signal))?.value ?? { name, project: DEFAULT_PROJECT };
   const pool = await chooseImagePool(deps, { ...image, pool: requestedPool }, signal);
-  if (!(await findPool(deps, pool, signal)).nodes.includes(node))
+  const { nodes, place } = await findPool(deps, pool, signal);
+  if (!nodes.includes(node))
     throw new AppError('NOT_FOUND', {
       message: `storage pool ${pool} has no node ${node}`,
       hint: `Run "quorate pool show ${pool}" to list its nodes.`,
     });
+  if (!isPublicImage(image))
+    await requirePoolShare(deps, { project: image.project, added: [{ pool: place, node, bytes: 0 }] }, signal);
   audit.change({ target: name, after: { node, pool } });
   const job = buildVmJob('image.copy', { name, project: image.project, node, pool });
   const { enqueue } = await deps.queue.jobFactory.prepare(job, actor.name);
@@ -221,6 +228,7 @@ const create = async (
     }
     // The size is checked when the import ends. Here, one byte rejects the request if the quota is already used up.
     const after = { diskBytes: isPublic ? 0 : 1 };
+    if (!isPublic) await requirePoolShare(deps, { project: fields.project, addedImageBytes: 1 }, signal);
     const guard = await admitToProject(deps.resources, { project: fields.project, after }, signal);
     const record: ImageRecord = { ...fields, ...source, phase: 'importing', isPublic, content: null, jobId: '' };
     return { record, ...guard, commit: job.commitIn(record.project) };
@@ -272,7 +280,7 @@ const remove = async (
  */
 const ensureImage = async (deps: WriteDeps, request: EnsureImageRequest, run: JobRun): Promise<void> => {
   const { images } = deps.store;
-  const { name, url = null, format = null, by } = request;
+  const { name, url = null, format = null, by, beforeReady } = request;
   const { signal } = run;
   for (;;) {
     const found = await images.get(name, signal);
@@ -282,7 +290,7 @@ const ensureImage = async (deps: WriteDeps, request: EnsureImageRequest, run: Jo
       if (!differs('sha256') && !differs('sha512')) return;
       throw new AppError('CONFLICT', { message: `image ${name} already exists with a different checksum` });
     }
-    if (found?.value.jobId === run.id) return void (await importImage(deps, { name, url, format }, run));
+    if (found?.value.jobId === run.id) return void (await importImage(deps, { name, url, format, beforeReady }, run));
     if (found !== null && !(await deps.queue.jobFactory.isFinished(found.value.jobId, signal))) {
       const progress = (await deps.queue.jobs.show(found.value.jobId, signal).catch(() => null))?.progress;
       const { percent = null, message = '' } = progress ?? {};

@@ -1,4 +1,4 @@
-/** Exports the quotas of projects and their usage in the Prometheus text format. */
+/** Exports the quotas and the budgets of projects and their usage in the Prometheus text format. */
 import type { Project } from '@quorate/core/api/projects';
 import { toQuotaLimits } from '@quorate/core/compute/project';
 import { QUOTA_FIELDS } from '@quorate/core/compute/project-limits';
@@ -23,6 +23,21 @@ const render = (projects: readonly Project[]): Promise<string> => {
       usage.labels(name, RESOURCE_LABELS[field]).set(status.used[field]);
       const limit = toQuotaLimits(spec.quota)[field];
       if (limit !== null) limits.labels(name, RESOURCE_LABELS[field]).set(limit);
+    }
+  const createBudgetGauge = (name: string, help: string) =>
+    new Gauge({ name, help, labelNames: ['project', 'budget'], registers: [registry] });
+  const budgetUsage = createBudgetGauge(
+    'quorate_project_budget_used',
+    "Amount that counts toward the project's budget.",
+  );
+  const budgetLimits = createBudgetGauge(
+    'quorate_project_budget_limit',
+    "The project's budget. Absent if it is unlimited.",
+  );
+  for (const { metadata, status } of projects)
+    for (const [budget, { used, limit }] of Object.entries(status.budgets)) {
+      if (used !== null) budgetUsage.labels(metadata.name, budget).set(used);
+      if (limit !== null) budgetLimits.labels(metadata.name, budget).set(limit);
     }
   return registry.metrics();
 };

@@ -1,12 +1,15 @@
 /** The API operations on projects. `admission.ts` enforces their limits, which may be lower than the current usage. */
 import { projectKind } from '@quorate/core/api/projects';
+import { toBudgetStatus } from '@quorate/core/compute/budgets';
 import { getDefaultNetwork } from '@quorate/core/compute/network';
 import { UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/compute/project';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import type { ServiceContext } from '../../../platform/context';
 import { keysForResource } from '../../../platform/store/keys';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
+import { BUDGET_USAGE_READERS, type BudgetUsageReader } from '../admission/budget-usage';
 import { readUsage } from '../admission/usage';
+import { planProjectRelease } from '../definitions/hold';
 import { createNetworksStore } from '../definitions/network';
 import { projectResource, requireProject } from '../definitions/project';
 import { createResourceService } from '../resources/service';
@@ -20,8 +23,12 @@ type ProjectsContext = Pick<ServiceContext, 'clock' | 'etcd' | 'events' | 'resou
 /** Every project has a default network and its own metrics. */
 const MAX_PROJECTS = 256;
 
-/** Creates the service. A deletion throws `IN_USE` unless the project is empty. */
-export const createProjectsService = (context: ProjectsContext) => {
+/**
+ * Creates the service. A deletion throws `IN_USE` unless the project is empty.
+ *
+ * @param usageReaders - Readers of the budgets whose use only a running service knows.
+ */
+export const createProjectsService = (context: ProjectsContext, usageReaders: readonly BudgetUsageReader[] = []) => {
   const { clock, etcd, events, resources } = context;
   const putEvent = (
     name: string,
@@ -38,12 +45,25 @@ export const createProjectsService = (context: ProjectsContext) => {
       canUpdateBuiltIn: true,
       listBuiltIn: () => [{ ...getBuiltInFields(projectKind, DEFAULT_PROJECT), spec: UNRESTRICTED_PROJECT_SPEC }],
       prepareDescribe: async (_projects, signal) => {
-        const getUsage = await readUsage(resources, signal);
-        return ({ name }) => ({ status: { used: getUsage(name) } });
+        const [getUsage, ...getters] = await Promise.all([
+          readUsage(resources, signal),
+          ...[...BUDGET_USAGE_READERS, ...usageReaders].map((read) => read(resources, signal)),
+        ]);
+        return ({ name, value: { spec } }) => {
+          const used = getUsage(name);
+          const budgetUse = Object.assign(
+            { vms: used.vms, diskBytes: used.diskBytes },
+            ...getters.map((get) => get(name)),
+          );
+          return { status: { used, budgets: toBudgetStatus({ name, spec }, budgetUse) } };
+        };
       },
       planSave: async ({ fields, current }, mutation) => ({
         record: fields,
-        then: [await putEvent(fields.name, current === null ? 'created' : 'changed', mutation)],
+        then: [
+          ...(current === null ? await planProjectRelease(resources, fields.name, mutation.signal) : []),
+          await putEvent(fields.name, current === null ? 'created' : 'changed', mutation),
+        ],
       }),
       planDelete: async ({ name }, mutation) => ({
         compares: await requireEmpty(resources, name, mutation.signal),

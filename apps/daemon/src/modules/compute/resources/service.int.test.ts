@@ -167,11 +167,10 @@ describe('creating a resource', () => {
     expect((await store.read(signal)).all()).toEqual([]);
   });
 
-  it("enforces the cluster's limit and a project's share, but not for an update", async () => {
+  it("enforces the cluster's limit, but not for an update", async () => {
     const { service, create, request, putProject } = open({ maxCount: 4 });
     await putProject('shop');
     await create('a', 'shop');
-    await expect(create('b', 'shop')).rejects.toThrow('project shop has reached its limit of 1 items');
     for (const name of ['a', 'b', 'c']) await create(name);
     await expect(create('d')).rejects.toThrow('the limit of 4 items has been reached');
     await service.update({ name: 'a.shop', spec: { size: 2 } }, request());

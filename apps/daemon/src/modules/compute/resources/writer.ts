@@ -12,6 +12,7 @@ import { isFullNameIn } from '@quorate/core/resources/names';
 import type { ServiceContext } from '../../../platform/context';
 import {
   type Identity,
+  type PlanWrite,
   type Resource,
   type ResourceDefinition,
   type ResourceRecord,
@@ -19,9 +20,13 @@ import {
   toResource,
 } from '../../../platform/resources/resource-store';
 import type { AuditedMutationContext, Txn } from '../../../platform/store/txn';
-import { admitToProject, requireFreeShare } from '../admission/admission';
+import { admitToProject } from '../admission/admission';
+import { measureBytes, requireRecordBytes, requireRecordCount } from '../admission/record-budgets';
+import { planRelease } from '../definitions/hold';
 
-export type WriterContext = Pick<ServiceContext, 'clock' | 'resources'>;
+export type WriterContext = Pick<ServiceContext, 'resources'> & {
+  readonly clock: Pick<ServiceContext['clock'], 'now'>;
+};
 /** The fields of a new record that the writer chooses. A resource of the cluster does not store `project`. */
 export type NewRecord = Required<ResourceRecord> & {
   readonly v: 1;
@@ -36,7 +41,7 @@ export type RecordWrite<R> = ResourceWrite<R> & { readonly record: R };
 type MaybePromise<T> = T | Promise<T>;
 
 export type WriterOptions<R> = {
-  /** The most resources of the kind in a cluster. A project other than `default` can have a quarter of them. */
+  /** The most resources of the kind in a cluster. `findCountBudget` gives the limit of a project. */
   readonly maxCount?: number;
   /** Returns the resources that exist without a record. They cannot be deleted. */
   readonly listBuiltIn?: (signal: AbortSignal) => MaybePromise<readonly R[]>;
@@ -46,6 +51,8 @@ export type WriterOptions<R> = {
   readonly canCreateAgain?: boolean;
   /** Returns the spec for the audit entry. Default: `getSpec` of the definition. The audit log redacts secrets. */
   readonly getAuditedSpec?: (record: R) => unknown;
+  /** Checks a write of `setMetadata`, and returns the rest of its transaction. */
+  readonly admitMetadata?: (change: { before: R; after: R }, signal: AbortSignal) => Promise<Txn | undefined>;
 };
 
 /** The conditions under which a client wants a write to be applied. */
@@ -146,7 +153,7 @@ export const createResourceWriter = <R extends ResourceRecord, Report, Index ext
 ) => {
   const steps = createSteps(context, definition, options);
   const { kind } = definition;
-  const { store, findBuiltIn, admit, toAudited, change } = steps;
+  const { modify, findBuiltIn, admit, toAudited, change } = steps;
   return {
     /** Throws `CONFLICT` if the name is taken, `QUOTA_EXCEEDED`, or `NOT_FOUND` for the project. */
     create: async (
@@ -166,13 +173,14 @@ export const createResourceWriter = <R extends ResourceRecord, Report, Index ext
         const admission = await admit(kind.scope === 'project' ? project : undefined, signal);
         const isTaken = current !== null && !options.canCreateAgain;
         if (isTaken || (await findBuiltIn(name, signal))) throw alreadyExistsError(kind, name);
-        if (current === null) await steps.requireFreeSlot(project, signal);
+        const counted = current === null ? await steps.requireFreeSlot(project, signal) : [];
         const write = await plan(fields, current);
         if (write === null) return null;
+        await steps.requireBytes(project, measureBytes(write.record), signal);
         audit.change({ before: null, after: toAudited(write.record) });
-        return { ...write, compares: [...admission, ...(write.compares ?? [])] };
+        return { ...write, compares: [...admission, ...counted, ...(write.compares ?? [])] };
       };
-      return (await store.modify(name, planCreation, { signal })) as Resource<R>;
+      return (await modify(name, planCreation, { signal })) as Resource<R>;
     },
     /**
      * `plan` receives the current resource, whose record already has the new labels and description.
@@ -207,7 +215,11 @@ export const createResourceWriter = <R extends ResourceRecord, Report, Index ext
           description: input.description ?? before.description,
         };
         if (isDeepStrictEqual(before, after)) return null;
-        return { record: withMetadata(await prepare(current, mutation.signal), after) };
+        const record = withMetadata(await prepare(current, mutation.signal), after);
+        return {
+          record,
+          ...(await options.admitMetadata?.({ before: current.value, after: record }, mutation.signal)),
+        };
       }),
     /**
      * Deletes a resource, even if its record is unreadable, in which case `plan` receives null. A plan that returns a
@@ -239,12 +251,32 @@ export const createResourceWriter = <R extends ResourceRecord, Report, Index ext
       };
       // The preconditions cannot be checked against an unreadable record.
       const acceptsUnreadable = (preconditions.resourceVersion ?? preconditions.id) === undefined;
-      await store.modify(name, planDeletion, { signal, acceptsUnreadable });
+      await modify(name, planDeletion, { signal, acceptsUnreadable });
       return { name };
     },
   };
 };
 export type ResourceWriter<R extends ResourceRecord> = ReturnType<typeof createResourceWriter<R, unknown, never>>;
+
+/** Returns the store's `modify`, extended so that a write takes effect even while a restore awaits acceptance. */
+const withRelease =
+  <R extends ResourceRecord, Report, Index extends string>(
+    resources: WriterContext['resources'],
+    definition: ResourceDefinition<R, Report, Index>,
+  ) =>
+  (
+    name: string,
+    plan: PlanWrite<R>,
+    options: { readonly signal: AbortSignal; readonly acceptsUnreadable?: boolean },
+  ) => {
+    const planWithRelease: PlanWrite<R> = async (current, state) => {
+      const write = await plan(current, state);
+      if (write === null) return null;
+      const change = { definition, name, before: current?.value ?? null, after: write.record };
+      return { ...write, then: [...(write.then ?? []), ...(await planRelease<R>(resources, change, options.signal))] };
+    };
+    return resources.of(definition).modify(name, planWithRelease, options);
+  };
 
 /** Creates the steps that the write operations share. */
 const createSteps = <R extends ResourceRecord, Report, Index extends string>(
@@ -263,16 +295,24 @@ const createSteps = <R extends ResourceRecord, Report, Index extends string>(
     if (canUpdateBuiltIn) return toResource(definition, record, UNSTORED);
     throw builtInError(kind, name);
   };
+  const requireBytes = async (project: string, growthBytes: number, signal: AbortSignal): Promise<void> => {
+    if (kind.scope === 'project') await requireRecordBytes(resources, { project, growthBytes }, signal);
+  };
+  const modify = withRelease(resources, definition);
   return {
-    store,
+    modify,
     toAudited,
     findBuiltIn,
     /** Returns the comparisons that fail if the project is changed or deleted before the write. */
     admit: async (project: string | undefined, signal: AbortSignal): Promise<Txn['compares']> =>
       project === undefined ? [] : (await admitToProject(resources, { project }, signal)).compares,
-    /** Built-in resources do not count. Concurrent requests can exceed the limits slightly. */
-    requireFreeSlot: async (project: string, signal: AbortSignal): Promise<void> => {
-      if (maxCount === undefined) return;
+    requireBytes,
+    /**
+     * Built-in resources do not count. Concurrent requests can exceed the cluster's limit slightly. The returned
+     * comparisons keep the project's budget exact.
+     */
+    requireFreeSlot: async (project: string, signal: AbortSignal): Promise<Txn['compares']> => {
+      if (maxCount === undefined) return [];
       const builtIn = new Set((await listBuiltIn?.(signal))?.map((record) => definition.getIdentity(record).name));
       const existing = (await store.read(signal)).all().filter(({ name }) => !builtIn.has(name));
       if (existing.length >= maxCount)
@@ -280,7 +320,7 @@ const createSteps = <R extends ResourceRecord, Report, Index extends string>(
           message: `the limit of ${maxCount} ${kind.nouns} has been reached`,
           hint: `Delete an unused ${kind.noun} with "quorate ${kind.command} delete NAME".`,
         });
-      requireFreeShare(existing, { project, clusterLimit: maxCount, nouns: kind.nouns });
+      return requireRecordCount(resources, { project, kind }, signal);
     },
     /** Changes an existing resource once for each request. */
     change: async (
@@ -298,10 +338,14 @@ const createSteps = <R extends ResourceRecord, Report, Index extends string>(
         const current = stored ?? (await requireBuiltIn(name, signal));
         requireUnchanged(kind, current, preconditions);
         const write = await plan(current);
-        audit.change({ before: toAudited(current.value), after: toAudited(write?.record ?? current.value) });
+        const before = toAudited(current.value);
+        const after = toAudited(write?.record ?? current.value);
+        const { project = DEFAULT_PROJECT } = current.metadata;
+        await requireBytes(project, measureBytes(after) - measureBytes(before), signal);
+        audit.change({ before, after });
         return write && { ...write, record: withRequestId(write.record, requestId) };
       };
-      return (await store.modify(name, planChange, { signal })) ?? requireBuiltIn(name, signal);
+      return (await modify(name, planChange, { signal })) ?? requireBuiltIn(name, signal);
     },
   };
 };

@@ -1,25 +1,31 @@
 /** The API operations on security groups. The networks service resolves the stored groups and sends them to the nodes. */
 import type { ExplainConnectionInput } from '@quorate/core/compute/connection-explanation';
-import { explainConnection } from '@quorate/core/compute/explain-connection';
+import { type Lag, toEnforcedCondition } from '@quorate/core/compute/enforcement';
+import { type ExplainCluster, explainConnection, explainDuringHold } from '@quorate/core/compute/explain-connection';
 import { listBackends } from '@quorate/core/compute/load-balancer';
-import type { GuestFilter } from '@quorate/core/compute/network-rules';
+import { compileFilter, type Endpoints } from '@quorate/core/compute/network-rules';
+import { getNetworkId } from '@quorate/core/compute/network-state';
 import type { NodeInfo } from '@quorate/core/compute/node';
 import { selectVms, usesSecurityGroups } from '@quorate/core/compute/security-groups';
 import { ALL_PROJECTS } from '../../../platform/rpc/project-scope';
+import { admitNetworkState } from '../admission/network-budgets';
 import { createLoadBalancersStore } from '../definitions/load-balancer';
 import { createSecurityGroupsStore, securityGroupResource } from '../definitions/security-group';
-import { createVmsStore } from '../definitions/vm';
+import { createVmsStore, getAllocatedNodes } from '../definitions/vm';
+import type { Enforcement } from '../networks/enforcement';
+import type { Filters } from '../networks/filters-in-force';
 import { createResourceService } from '../resources/service';
 import type { WriterContext } from '../resources/writer';
 import { listEnforcement, type VmEnforcement } from './enforcement';
 
 type GroupsDeps = {
   readonly nodes: (signal: AbortSignal) => Promise<readonly NodeInfo[]>;
-  readonly readFilter: (signal: AbortSignal) => Promise<GuestFilter>;
+  readonly readProtectedEndpoints: (signal: AbortSignal) => Promise<readonly Endpoints[]>;
+  readonly enforcement: Pick<Enforcement, 'prepareStatus' | 'compare' | 'subscribe'>;
 };
 
 /** Replicas evaluate every group against every VM. */
-const MAX_GROUPS = 256;
+const MAX_GROUPS = 2_500;
 
 export const createSecurityGroupsService = (context: WriterContext, deps: GroupsDeps) => {
   const store = createSecurityGroupsStore(context.resources);
@@ -32,34 +38,51 @@ export const createSecurityGroupsService = (context: WriterContext, deps: Groups
   return {
     ...createResourceService(context, securityGroupResource, {
       maxCount: MAX_GROUPS,
-      prepareDescribe: async (_groups, signal) => {
+      planSave: async ({ fields }, { signal }) => ({
+        record: fields,
+        ...(await admitNetworkState(context.resources, { project: fields.project, group: fields }, signal)),
+      }),
+      prepareDescribe: async (groups, signal, operation) => {
+        const awaited = operation === 'get' ? groups.map(({ metadata }) => metadata) : [];
+        const getEnforcement = await deps.enforcement.prepareStatus('group', awaited, signal);
         const vms = await readVms(signal);
-        return ({ value: { project, spec } }) => ({
-          status: { vms: selectVms(vms, project, spec.selector).map(describeMember) },
-        });
+        return ({ metadata, value: { project, spec } }) => {
+          const members = selectVms(vms, project, spec.selector);
+          const { condition, observedGeneration } = getEnforcement(metadata, members.flatMap(findUnfilteredLag));
+          return { status: { vms: members.map(describeMember), observedGeneration, conditions: [condition] } };
+        };
       },
+      subscribe: (listener) => deps.enforcement.subscribe('group', listener),
     }),
     /** Throws the errors of `explainConnection`. */
     explain: async (input: ExplainConnectionInput, signal: AbortSignal, projects = ALL_PROJECTS) => {
-      const [vms, filter, stored] = await Promise.all([
-        readVms(signal),
-        deps.readFilter(signal),
-        createLoadBalancersStore(context.resources).read(signal),
+      const [nodes, endpoints, comparison] = await Promise.all([
+        deps.nodes(signal),
+        deps.readProtectedEndpoints(signal),
+        deps.enforcement.compare(signal),
       ]);
-      const balancers = stored.all().map((balancer) => ({
-        ...balancer.value.spec,
-        name: balancer.name,
-        project: balancer.value.project,
-        address: balancer.value.address,
-        backends: listBackends(balancer, vmStore.cache.all()),
-      }));
-      const isVisible = ({ project }: { readonly project: string }) => projects.includes(project);
-      return explainConnection(input, {
-        vms: vms.filter(isVisible),
-        filter,
-        balancers: balancers.filter(isVisible),
-        groups: store.definitions(),
+      const isVisible = ({ project }: { readonly project?: string | undefined }) =>
+        project !== undefined && projects.includes(project);
+      const toCluster = ({ vms, groups, balancers, rules }: Filters): ExplainCluster => ({
+        vms: listEnforcement({ ...vmStore.cache, all: () => vms }, { groups, nodes }).filter(isVisible),
+        groups,
+        balancers: balancers
+          .filter(({ metadata }) => isVisible(metadata))
+          .map((balancer) => ({
+            ...balancer.value.spec,
+            name: balancer.name,
+            address: balancer.value.address,
+            backends: listBackends(balancer, vms),
+          })),
+        filter: compileFilter(
+          endpoints,
+          [...rules].map(([network, { allow, deny }]) => ({ network, allow, deny })),
+        ),
       });
+      const { hold, recorded, inForce } = comparison.states;
+      const cluster = { ...toCluster(inForce), findLag: createLagFinder(comparison, context.resources) };
+      if (hold === null) return explainConnection(input, cluster);
+      return explainDuringHold(input, { inForce: cluster, recorded: toCluster(recorded) }, hold);
     },
   };
 };
@@ -70,3 +93,31 @@ const describeMember = ({ name, node, nics, warning }: VmEnforcement) => {
   const unfiltered = nic && `Security groups are off for the NIC in bridge network ${nic.network.name}.`;
   return { name, node, warning: warning ?? unfiltered ?? null };
 };
+
+const findUnfilteredLag = ({ name, node, isRunning, warning }: VmEnforcement): Lag[] =>
+  isRunning && warning !== null ? [{ node, reason: 'Unsupported', message: `cannot filter VM ${name}` }] : [];
+
+const createLagFinder =
+  (
+    { findNetworkLag, findSubjectLags }: Awaited<ReturnType<Enforcement['compare']>>,
+    resources: WriterContext['resources'],
+  ): NonNullable<ExplainCluster['findLag']> =>
+  (subject) => {
+    if ('balancer' in subject) {
+      const project = createLoadBalancersStore(resources).cache.get(subject.balancer)?.value.project;
+      const { message } = toEnforcedCondition(findSubjectLags(`balancer/${subject.balancer}`, project));
+      return message === ''
+        ? []
+        : [`The settings of load balancer ${subject.balancer} are not enforced everywhere. ${message}`];
+    }
+    const { vm, nic } = subject;
+    const record = createVmsStore(resources).cache.get(vm.name)?.value;
+    if (record === undefined) return [];
+    const network = getNetworkId(nic.network, record.spec.project);
+    return getAllocatedNodes(record)
+      .flatMap((node) => findNetworkLag(network, node) ?? [])
+      .map(
+        ({ node, message }) =>
+          `The rules of network ${nic.network.name} are not enforced yet. Node ${node} ${message}.`,
+      );
+  };

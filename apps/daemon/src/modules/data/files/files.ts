@@ -11,6 +11,7 @@ import type {
   ListFilesOutput,
   StoredFile,
 } from '@quorate/core/api/files';
+import type { BudgetedProject } from '@quorate/core/compute/budgets';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { raceAbort } from '@quorate/kit/abort';
@@ -30,6 +31,7 @@ import {
   type ReplicaHoldings,
 } from './peers';
 import type { FileRecord, FilesSnapshot, FilesStore } from './store';
+import { requireUploadBudgets } from './upload-budgets';
 
 export type FilesDeps = Pick<ServiceContext, 'clock' | 'config'> & {
   readonly store: FilesStore;
@@ -38,14 +40,16 @@ export type FilesDeps = Pick<ServiceContext, 'clock' | 'config'> & {
   readonly tickets: TransferTickets;
   /** Returns the names of the VM images that use a file. */
   readonly findImagesUsing: (file: string, signal: AbortSignal) => Promise<readonly string[]>;
+  readonly readProject: (name: string, signal: AbortSignal) => Promise<BudgetedProject>;
   /** Notifies the reconciler that the local content has changed. */
   readonly wake: () => void;
 };
 /** The parameters of a content URL. The ticket authorizes the transfer. */
 type ContentAccess = { readonly name: string; readonly sha256: string; readonly ticket: string };
 /** `needsContent` requires the whole content in one request, even if the cluster already has that content. */
-type UploadRequest = FileContent & { readonly needsContent?: boolean };
+type UploadRequest = FileContent & { readonly needsContent?: boolean; readonly project?: string | undefined };
 type UploadBody = { readonly offset: number; readonly content: AsyncIterator<Uint8Array> };
+type AdmittedBody = UploadBody & { readonly admit?: (project: string | undefined) => void };
 
 /** The maximum number of files. The limit exists because all records are read and listed in one request. */
 const FILES_MAX = 1_000;
@@ -85,13 +89,14 @@ export const createFiles = (deps: FilesDeps) => {
     upload: (requested: UploadRequest, mutation: AuditedMutationContext): Promise<FileUpload> =>
       beginUpload(deps, requested, mutation),
     /**
-     * Receives content, starting at the body's offset.
+     * Receives content, starting at the body's offset. `admit` gets the file's project once the ticket is verified.
      * @throws AppError `FORBIDDEN`, `NOT_FOUND`, `FILE_CORRUPT`, `FILE_UNAVAILABLE` or `DISK_FULL`.
      */
-    receive: (access: ContentAccess, body: UploadBody, signal: AbortSignal): Promise<StoredFile> =>
-      authorizeTransfer(deps, { transfer: 'upload', access }, signal).then((file) =>
-        receive(deps, { file, ...body }, signal),
-      ),
+    receive: async (access: ContentAccess, { admit, ...body }: AdmittedBody, signal: AbortSignal) => {
+      const file = await authorizeTransfer(deps, { transfer: 'upload', access }, signal);
+      admit?.(file.record.project);
+      return receive(deps, { file, ...body }, signal);
+    },
     /**
      * Opens a download from the local disk, or relays it from another replica.
      * @throws AppError `FORBIDDEN`, `NOT_FOUND` or `FILE_UNAVAILABLE`.
@@ -253,7 +258,7 @@ const beginUpload = async (
   { actor, audit, signal }: Omit<AuditedMutationContext, 'idempotency'>,
 ): Promise<FileUpload> => {
   const { store, peers, clock } = deps;
-  const { name, sha256, sizeBytes } = requested;
+  const { name, sha256, sizeBytes, project } = requested;
   audit.change({ target: name });
   for (;;) {
     const snapshot = await store.read(signal);
@@ -271,6 +276,10 @@ const beginUpload = async (
         data: { name },
       });
     requireLimits(deps, requested, snapshot);
+    if (project !== undefined) {
+      const freeBytes = deps.config.files.quota_bytes - totalBytes([...snapshot.files, requested]);
+      requireUploadBudgets(await deps.readProject(project, signal), { sizeBytes, freeBytes }, snapshot);
+    }
     requireDiskSpace(requested, replicas);
     const record = {
       v: 1,
@@ -279,6 +288,7 @@ const beginUpload = async (
       phase: 'uploading',
       atMs: Math.round(clock.now()),
       by: actor.name,
+      project,
       ...(requested.needsContent && { needsContent: true as const }),
     } as const;
     await store.create({ name, record, snapshot }, { signal });

@@ -75,8 +75,9 @@ export const filesRouter = t.router({
     .output(FileUploadSchema)
     .mutation(async ({ ctx, input, signal }) => {
       const mutation = toMutationContext(ctx, signal);
-      if (!ctx.projects.isRestricted) return ctx.services.files.upload(input, mutation);
-      return ctx.services.files.upload({ ...input, needsContent: true }, mutation);
+      const upload = isClusterFile(input.name) ? input : { ...input, project: ctx.projects.current };
+      if (!ctx.projects.isRestricted) return ctx.services.files.upload(upload, mutation);
+      return ctx.services.files.upload({ ...upload, needsContent: true }, mutation);
     }),
 
   delete: operatorProcedure

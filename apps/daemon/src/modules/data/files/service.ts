@@ -5,6 +5,8 @@
  */
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
+import { getAgentDir } from '@quorate/agent/agent-dir';
+import { readGuestReserveBytes } from '@quorate/agent/pools/etcd-space';
 import type { HealthView } from '@quorate/core/health/health-view';
 import { runLoop } from '@quorate/kit/loop';
 import { createTransferTickets } from '@quorate/kit/transfer-tickets';
@@ -40,13 +42,13 @@ const RECONCILE_INTERVAL_MS = { idle: 6 * 3_600_000, soon: 10_000 };
 const BACKOFF = { baseMs: 500, maxMs: 30_000 };
 
 /** Dependencies from higher modules, which `main` passes in. */
-export type FilesHooks = Pick<FilesDeps, 'findImagesUsing'> & {
+export type FilesHooks = Pick<FilesDeps, 'findImagesUsing' | 'readProject'> & {
   /** Whether a restore is about to replace the file records. */
   readonly isRestoring: () => boolean;
 };
 
 /** Creates the service, and starts the reconciliation loop and the watch of the file records. */
-export const startFilesService = (context: FilesContext, { findImagesUsing, isRestoring }: FilesHooks) => {
+export const startFilesService = (context: FilesContext, { isRestoring, ...hooks }: FilesHooks) => {
   const { clock, config, observer, signal } = context;
   const logger = context.logger.child({ component: 'files' });
   const store = createFilesStore(context.etcd, context.generation);
@@ -58,6 +60,8 @@ export const startFilesService = (context: FilesContext, { findImagesUsing, isRe
     logger,
     signal,
     onCorrupt: wake,
+    readGuestReserveBytes: (root) =>
+      readGuestReserveBytes({ root, dir: getAgentDir(context.paths.dataDir), etcdDir: context.paths.etcdDataDir }),
   });
   const peers: Peers = createPeers(context, (runSignal) => reconciler.holdings(runSignal));
   const isLearner = (): boolean => observer.feed.get().servedBy.role === 'learner';
@@ -109,7 +113,7 @@ export const startFilesService = (context: FilesContext, { findImagesUsing, isRe
     describeTicketRequest: (transfer) =>
       transfer === 'upload' ? 'POST /v1/files/{name}/upload' : 'GET /v1/files/{name}',
   });
-  const deps = { store, blobs, peers, tickets, clock, config, findImagesUsing, wake };
+  const deps = { store, blobs, peers, tickets, clock, config, ...hooks, wake };
   return {
     files: createFiles(deps),
     internalApi: createInternalFiles(deps),

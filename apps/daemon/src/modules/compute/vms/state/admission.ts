@@ -12,10 +12,14 @@ import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Txn } from '../../../../platform/store/txn';
 import { admitToProject } from '../../admission/admission';
+import { admitVmNetworks } from '../../admission/network-budgets';
+import { admitVmPoolUse } from '../../admission/pool-shares';
+import { measureBytes, requireRecordBytes } from '../../admission/record-budgets';
 import { getCountedUsage, mayBeRunning } from '../../admission/usage';
 import { getRecordedUsage, requireQuota } from '../../admission/vm-quota';
+import { planVmRelease } from '../../definitions/hold';
 import { requireProject } from '../../definitions/project';
-import type { VmRecord } from '../../definitions/vm';
+import type { PoolUse, VmRecord } from '../../definitions/vm';
 import type { VmsDeps } from './deps';
 
 type VmWrite = {
@@ -24,6 +28,8 @@ type VmWrite = {
   readonly after: VmRecord;
   /** The spec that a job will record later. It is checked instead of the spec in `after`. */
   readonly plannedSpec?: VmSpec | undefined;
+  /** What the task that starts with this write reserves in pools. */
+  readonly reservedPoolUse?: readonly PoolUse[] | undefined;
   /** Set for the write of a running job, whose pools, bridges and ports were checked with its request. */
   readonly checksOnlyQuota?: boolean;
   readonly allocationGuard?: Txn | undefined;
@@ -37,8 +43,8 @@ type VmWrite = {
  *   `CONFLICT` if a new VM has the ID of another VM.
  */
 export const admitVm = async (
-  { config, pools, resources, store }: VmsDeps,
-  { before, after, plannedSpec: spec = after.spec, checksOnlyQuota, allocationGuard }: VmWrite,
+  { config, links, pools, resources, store }: VmsDeps,
+  { before, after, plannedSpec: spec = after.spec, reservedPoolUse, checksOnlyQuota, allocationGuard }: VmWrite,
   signal: AbortSignal,
 ): Promise<{ readonly record: VmRecord; readonly guard: Txn }> => {
   const newHaPools = listHaPools(spec).filter((name) => !listHaPools(before?.spec).includes(name));
@@ -52,9 +58,18 @@ export const admitVm = async (
   const growsInCluster = needsMore({ before: before && getRecordedUsage(before), after: needed });
   const inventory = growsInCluster && allocationGuard === undefined ? await store.inventory(signal) : undefined;
   let guard = allocationGuard ?? inventory?.allocationGuard;
+  if (!checksOnlyQuota)
+    guard = await admitVmNetworks(resources, { before, after: { ...after, spec }, allocationGuard: guard }, signal);
   if (needsMore(change)) {
     const request = { ...change, project: spec.project, vm: spec.name, allocationGuard: guard };
     guard = await admitToProject(resources, request, signal);
+  }
+  const poolWrite = { before, after, reserved: reservedPoolUse, allocationGuard: guard };
+  guard = await admitVmPoolUse({ links, resources }, poolWrite, signal);
+  if (!checksOnlyQuota) {
+    const growthBytes =
+      before === undefined ? measureBytes(after) : measureBytes(after.spec) - measureBytes(before.spec);
+    await requireRecordBytes(resources, { project: spec.project, growthBytes }, signal);
   }
   // The cache is at least as recent as the guard.
   if (before === undefined) requireUnusedId(store, spec);
@@ -63,7 +78,8 @@ export const admitVm = async (
   const { cpus, memoryBytes } = counted ?? needed;
   const isDownsized = cpus > spec.cpus || memoryBytes > spec.memoryBytes;
   const runningSize = isDownsized && before && mayBeRunning(before, statuses) ? { cpus, memoryBytes } : undefined;
-  return { record: { ...after, runningSize }, guard: guard ?? { compares: [], then: [] } };
+  const then = [...(guard?.then ?? []), ...(await planVmRelease(resources, { before, after }, signal))];
+  return { record: { ...after, runningSize }, guard: { compares: guard?.compares ?? [], then } };
 };
 
 /** Returns the pool name of each disk of an HA VM, and no names for any other VM. */

@@ -1,0 +1,90 @@
+// Tests the request budgets of a project member on a real public listener. The limiter's clock is stopped.
+
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import type { BudgetOverrides } from '@quorate/core/compute/budgets';
+import { expect, it, onTestFinished } from 'vitest';
+import { WebSocket } from 'ws';
+import { actor } from './testing/fake-access';
+import { fakeBudgets } from './testing/fake-projects';
+import { fakeServices } from './testing/fake-services';
+import { asAdmin, servePublic } from './testing/serve-public';
+
+const headers = { authorization: 'Bearer qrt_api_member' };
+const member = actor({ role: 'member', projectRoles: { default: 'developer' }, budgetOwner: 'u-eve' });
+
+const serve = async (budgets: BudgetOverrides): Promise<string> => {
+  const { authenticate } = fakeServices();
+  const fake = fakeServices({
+    budgets: fakeBudgets(budgets),
+    authenticate: {
+      ...authenticate,
+      byBearer: (secret, origin) => (secret === 'qrt_api_member' ? member : authenticate.byBearer(secret, origin)),
+      byTicket: () => () => member,
+    },
+  });
+  const { url, close } = await servePublic({ fake });
+  onTestFinished(close);
+  return url;
+};
+
+it('counts each call of a batch, and then responds with Retry-After', async () => {
+  const url = await serve({ requestsPerMinute: 12 });
+  const batch = await fetch(`${url}/trpc/${Array(4).fill('projects.list').join()}?batch=1&input={}`, { headers });
+  expect(((await batch.json()) as object[]).filter((call) => 'error' in call)).toHaveLength(1);
+  for (const path of ['/v1/projects', '/trpc/projects.list']) {
+    const response = await fetch(`${url}${path}`, { headers });
+    expect([response.status, response.headers.get('retry-after')]).toEqual([429, '10']);
+    expect(await response.text()).toContain('--budget requestsPerMinute=LIMIT');
+  }
+  expect((await fetch(`${url}/v1/projects`, { headers: asAdmin })).status).toBe(200);
+});
+
+it.each(['/openapi.json', '/v1/unknown'])('counts a request for %s, which reaches no procedure', async (path) => {
+  const url = await serve({ requestsPerMinute: 2 });
+  await fetch(`${url}/v1/session`, { headers });
+  expect((await fetch(`${url}${path}`, { headers })).status).toBe(429);
+});
+
+it.each(['/v1/cluster/watch', '/trpc/cluster.watch'])('holds a slot until a watch of %s is closed', async (path) => {
+  const url = await serve({ watches: 2 });
+  const closed = new AbortController();
+  await fetch(`${url}${path}`, { headers, signal: closed.signal });
+  const tryWatch = async () => {
+    const response = await fetch(`${url}/v1/cluster/watch`, { headers });
+    await response.body?.cancel();
+    return response.status;
+  };
+  expect(await tryWatch()).toBe(429);
+  closed.abort();
+  await expect.poll(tryWatch, { timeout: 30_000 }).toBe(200);
+});
+
+it('frees the slot of a pipelined watch whose response never started', async () => {
+  const url = await serve({ watches: 4 });
+  const { hostname, port } = new URL(url);
+  const socket = connect(Number(port), hostname);
+  const request = `GET /v1/cluster/watch HTTP/1.1\r\nhost: ${hostname}\r\nauthorization: ${headers.authorization}\r\n\r\n`;
+  socket.write(request.repeat(2));
+  await once(socket, 'data');
+  socket.destroy();
+  const tryTwoWatches = async () => {
+    const responses = await Promise.all([1, 2].map(() => fetch(`${url}/v1/cluster/watch`, { headers })));
+    await Promise.all(responses.map(({ body }) => body?.cancel()));
+    return responses.map(({ status }) => status);
+  };
+  await expect.poll(tryTwoWatches, { timeout: 30_000, interval: 200 }).toEqual([200, 200]);
+});
+
+it('holds a slot until a console is closed', async () => {
+  const url = await serve({ consoles: 2 });
+  const socket = new WebSocket(`${url.replace('http', 'ws')}/v1/vms/web/console/socket?kind=serial`, { headers });
+  await once(socket, 'open');
+  const requestTicket = async () => {
+    const request = { method: 'POST', headers: { ...headers, 'content-type': 'application/json' } };
+    return (await fetch(`${url}/v1/vms/web/console`, { ...request, body: '{"kind":"serial"}' })).status;
+  };
+  expect(await requestTicket()).toBe(429);
+  socket.close();
+  await expect.poll(requestTicket, { timeout: 30_000 }).toBe(200);
+});

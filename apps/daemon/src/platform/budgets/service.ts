@@ -1,0 +1,87 @@
+/** The budgets on requests, which the RPC middleware and the routes for consoles and uploads apply. See DESIGN.md. */
+import type { BudgetedProject, BudgetName } from '@quorate/core/compute/budgets';
+import { isAppError } from '@quorate/core/errors/app-error';
+import type { Clock } from '@quorate/kit/clock';
+import { createSharedLease } from '../store/records';
+import { commit } from '../store/txn';
+import { JOB_BYTES, putCharge } from './charges';
+import { type BudgetCaller, createRequestLimiter } from './request-limiter';
+import { type Activity, createWriteBudgets, type Reservation, type WriteBudgetsDeps } from './write-budgets';
+
+type BudgetsDeps = WriteBudgetsDeps & {
+  readonly clock: Pick<Clock, 'now' | 'monotonic'>;
+  readonly etcd: Parameters<typeof createSharedLease>[0] & Parameters<typeof commit>[0]['etcd'];
+  /** Returns a project from memory, or with the default budgets if the project is unknown. */
+  readonly getProject: (name: string) => BudgetedProject;
+  /** Resolves when `getProject` and `listRecordWrites` include every acknowledged write. */
+  readonly sync: (signal: AbortSignal) => Promise<unknown>;
+};
+
+/** A `release` stops or removes something, and a `connection` requests a console or a tunnel. */
+export type ChangeKind = 'change' | 'release' | 'connection';
+/** `project` is the project that pays for the change, or null if the user does. */
+type Change = { readonly project: string | null; readonly kind: ChangeKind };
+type Jobs = { readonly project: string; readonly activity: Activity; readonly count: number };
+
+const HOUR_SECONDS = 3_600;
+
+/** Creates the service of one replica. The compute module supplies the projects. */
+export const createBudgetsService = (deps: BudgetsDeps) => {
+  const { clock, etcd, getProject, sync } = deps;
+  const { countOpen, ...limiter } = createRequestLimiter(deps);
+  const writes = createWriteBudgets(deps);
+  const hourLease = createSharedLease(etcd, HOUR_SECONDS, clock);
+  return {
+    ...limiter,
+    /**
+     * Admits a recorded mutation. If a budget is used up, the caller's reserve pays for a release.
+     *
+     * @returns Null if no budget applies to the caller.
+     * @throws AppError `RATE_LIMITED`, or an etcd error.
+     */
+    admitChange: async (
+      caller: BudgetCaller & { readonly kind: string },
+      { project, kind }: Change,
+      signal: AbortSignal,
+    ): Promise<Reservation | null> => {
+      if (caller.budgetOwner === undefined) return null;
+      await sync(signal);
+      const findLargest = (budget: BudgetName) => limiter.findLargest(caller, budget);
+      const admitForUser = (usesReserve: boolean) =>
+        writes.admitUserChange(caller, { getProject: findLargest, usesReserve }, signal);
+      try {
+        if (project === null) return await admitForUser(false);
+        const activity = kind === 'connection' ? 'connections' : 'changes';
+        return await writes.admitProjectChange(getProject(project), activity, signal);
+      } catch (error) {
+        if (kind !== 'release' || !isAppError(error, 'RATE_LIMITED')) throw error;
+        return admitForUser(true);
+      }
+    },
+    /** Charges a project for jobs that no request pays for. Throws like `admitChange`. */
+    chargeJobs: async ({ project, activity, count }: Jobs, signal: AbortSignal): Promise<void> => {
+      await sync(signal);
+      const { account, release } = await writes.admitProjectWork(getProject(project), activity, signal);
+      try {
+        const charge = { account, atMs: clock.now(), writtenBytes: count * JOB_BYTES, historyBytes: 0 };
+        const put = putCharge(charge, await hourLease.now({ signal }));
+        const compares = [{ kind: 'create-revision', key: put.key, equals: 0n }] as const;
+        await commit({ etcd }, { compares, then: [put] }, { signal });
+      } catch (error) {
+        hourLease.invalidate();
+        throw error;
+      } finally {
+        release();
+      }
+    },
+    /** Returns a function that gives a project's writes in the cluster, and its open requests on this replica. */
+    readUsage: async (signal: AbortSignal) => {
+      const getWrites = await writes.readUsage(signal);
+      return (project: string): Partial<Record<BudgetName, number>> => ({
+        ...getWrites(project),
+        ...countOpen(project),
+      });
+    },
+  };
+};
+export type BudgetsService = ReturnType<typeof createBudgetsService>;
