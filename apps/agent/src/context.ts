@@ -16,6 +16,8 @@ export type AgentContext = {
   readonly dir: string;
   /** The data directory that contains `dir`. It is absent if the agent's services run on their own, as in tests. */
   readonly dataDir?: string;
+  /** The data directory of etcd. It is absent unless this host is a replica. */
+  readonly etcdDir?: string | undefined;
   /** The PATH in which to find QEMU and its tools. */
   readonly searchPath: string;
   readonly logger: Logger;

@@ -1,10 +1,9 @@
 /** Provides the content of a VM's disks as of one instant, with the ranges that a backup has to read. */
 
-import type { VmDisk } from '@quorate/core/compute/vm';
+import type { PoolLocation, VmDisk } from '@quorate/core/compute/vm';
 import { getAttachedDisks, type SlottedDisk } from '@quorate/core/compute/vm-disks';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
-import { statfs } from '@quorate/kit/isolated-fs';
 import { diskNode } from '@quorate/qemu/arguments';
 import {
   type BlockNode,
@@ -121,20 +120,18 @@ const prepareDisk = (
   vm: RunningVm,
   { disk, node }: Pick<LiveDisk, 'disk' | 'node'>,
 ): Promise<number> => {
-  const prepare = async (path: string): Promise<number> => {
-    const { bavail, bsize } = await statfs(path);
-    const shareBytes = Math.floor((SCRATCH_SHARE * bavail * bsize) / vm.spec.disks.length);
+  const prepare = async (pool: PoolLocation, path: string): Promise<number> => {
+    const shareBytes = Math.floor((SCRATCH_SHARE * (await pools.freeBytes(pool))) / vm.spec.disks.length);
     const maxBytes = Math.min(shareBytes, 2 * node.image['virtual-size'] + SCRATCH_METADATA_BYTES);
     await preparePointInTime({ ...vm, signal }, node, { path, maxBytes, tool: pools.tool });
     return maxBytes;
   };
-  return pools
-    .getDriver(disk.volume.pool)
-    .scratch(prepare)
-    .catch((error: unknown) => {
-      if (!isAppError(error, 'POOL_FULL')) throw error;
-      return pools.getDriver(LOCAL_POOL_LOCATION).scratch(prepare);
-    });
+  const prepareIn = (pool: PoolLocation) => pools.getDriver(pool).scratch((path) => prepare(pool, path));
+  if (!pools.getDriver(disk.volume.pool).capabilities.storesFiles) return prepareIn(LOCAL_POOL_LOCATION);
+  return prepareIn(disk.volume.pool).catch((error: unknown) => {
+    if (!isAppError(error, 'POOL_FULL')) throw error;
+    return prepareIn(LOCAL_POOL_LOCATION);
+  });
 };
 
 const withLiveDisk = async <T>(

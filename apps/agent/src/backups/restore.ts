@@ -13,6 +13,8 @@ type FileRequest = Omit<Input, 'files'> & {
   readonly file: BackupFile;
   readonly target: DiskLocation;
   readonly pool: PoolLocation;
+  /** Called before each write, and throws to end the restore. */
+  readonly charge?: (bytes: number) => void;
 };
 
 /** The size of a qcow2 cluster. A block of zeros stays a hole. */
@@ -36,7 +38,7 @@ export const restoreBackup = async (context: BackupContext, { files, ...snapshot
  */
 export const restoreFile = (
   context: BackupContext,
-  { repository, snapshotId, treeId, file: { name, sizeBytes }, target, pool }: FileRequest,
+  { repository, snapshotId, treeId, file: { name, sizeBytes }, target, pool, charge }: FileRequest,
   { signal, progress }: CallContext,
 ): Promise<void> =>
   withDiskServer({ ...context, signal }, { ...target, isWritable: true }, async (disk) => {
@@ -48,7 +50,10 @@ export const restoreFile = (
         await context.pools.getDriver(pool).requireSpace(allowedBytes);
       }
       allowedBytes -= data.length;
-      for (const { start, end } of findData(data)) await disk.write(data.subarray(start, end), offset + start);
+      for (const { start, end } of findData(data)) {
+        charge?.(end - start);
+        await disk.write(data.subarray(start, end), offset + start);
+      }
       progress({ percent, message: `restoring ${name}` });
     }
   });

@@ -22,6 +22,7 @@ import { findQemu } from '@quorate/qemu/process';
 import { removeRunDirectory } from '@quorate/qemu/remove-run-directory';
 import type { z } from 'zod';
 import type { CallContext } from '../context';
+import { withWriteLimit } from '../pools/driver';
 import type { BackupContext } from './deps';
 import { restoreFile } from './restore';
 
@@ -68,13 +69,19 @@ export const verifyBackup = async (
     if (found === undefined) return failed(`the backup does not contain disk ${disk.slot}`);
     disks.push({ ...disk, ...found, image: null });
   }
+  let restoredBytes = 0;
+  const charge = (bytes: number): void => {
+    restoredBytes += bytes;
+    if (restoredBytes > (input.maxBytes ?? Number.POSITIVE_INFINITY))
+      throw new AppError('QUOTA_EXCEEDED', { message: "the boot test would exceed the project's share of the pool" });
+  };
   return pools.getDriver(pool).withWorkspace(async ({ dir }) => {
     const getSourcePath = ({ name }: { readonly name: string }): string => join(dir, `${name}.qcow2`);
     for (const file of files) {
       const target = { path: getSourcePath(file), format: 'qcow2' } as const;
       await pools.tool.create({ ...target, sizeBytes: file.sizeBytes, base: null }, call.signal);
       try {
-        await restoreFile(context, { ...input, file, target }, call);
+        await restoreFile(context, { ...input, file, target, charge }, call);
       } catch (error) {
         // Other errors, such as an unreachable destination, say nothing about the backup.
         if (!isAppError(error) || !['REPOSITORY_CORRUPT', 'NOT_FOUND'].includes(error.code)) throw error;
@@ -84,7 +91,8 @@ export const verifyBackup = async (
     }
     const firmwareVars = findVolume(BACKUP_FILES.firmwareVars)?.volume;
     const tpmState = findVolume(BACKUP_FILES.tpmState)?.volume;
-    return bootTestVm(context, { ...input, disks, firmwareVars, tpmState, getSourcePath }, call);
+    const vm = { ...input, disks, firmwareVars, tpmState, getSourcePath };
+    return withWriteLimit(pools.getDriver(pool), call.signal, (signal) => bootTestVm(context, vm, { ...call, signal }));
   });
 };
 

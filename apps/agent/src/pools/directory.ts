@@ -9,7 +9,6 @@
 import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { join } from 'node:path';
-import { getLowSpaceThreshold } from '@quorate/core/cluster/disk';
 import { readQcow2Header } from '@quorate/core/compute/image-header';
 import type { FoundVolume } from '@quorate/core/compute/pool-calls';
 import type { PoolLocation } from '@quorate/core/compute/vm';
@@ -36,7 +35,7 @@ import { keepDirectoryPrivate, readMount, restoreDirectoryMode } from '@quorate/
 import { isolatePool, pingDirectory } from './directory-isolation';
 import { createFileOperations } from './directory-operations';
 import type { DriverContext, PoolDriver, Workspace } from './driver';
-import { sharesSpaceWithEtcd } from './etcd-space';
+import { getSystemReserveBytes, limitWritesForEtcd, readSharedEtcdSpace } from './etcd-space';
 import { withExportHint } from './guest-test';
 
 const MARKER_FILE = '.quorate-pool';
@@ -59,7 +58,7 @@ const HEADER_BYTES = 1_024;
 
 export const createDirectoryDriver = (
   pool: PoolLocation,
-  { dir, dataDir, nowMs, agentStartMs, pendingBytes, tool }: DriverContext,
+  { dir, dataDir, etcdDir, nowMs, agentStartMs, pendingBytes, tool }: DriverContext,
 ): PoolDriver => {
   const root = isolatePool(pool, dir);
   const getPath = (name: string): string => join(root, name);
@@ -75,12 +74,9 @@ export const createDirectoryDriver = (
         });
       return work();
     });
-  const space = async () => {
-    const { bavail, blocks, bsize } = await statfs(root);
-    const { fileSystem } = await readMount(root);
-    await keepDirectoryPrivate(getPath(MARKER_FILE), fileSystem);
-    return { freeBytes: bavail * bsize, totalBytes: blocks * bsize, fileSystem };
-  };
+  const directories = { root, dir, etcdDir };
+  const limitWrites: NonNullable<PoolDriver['limitWrites']> = (signal, work) =>
+    withPool(() => limitWritesForEtcd({ ...directories, pool: pool.name, signal }, work));
   const sweep = async (): Promise<void> => {
     for (const name of (await readdir(root)).filter((entry) => /^\.quorate-(part|trial|import)-/.test(entry))) {
       const maxAgeMs = name.startsWith(WORKSPACE_PREFIX) ? ABANDONED_WORKSPACE_MS : ABANDONED_MS;
@@ -90,7 +86,7 @@ export const createDirectoryDriver = (
       if (stats !== null && stats.mtimeMs < beforeMs) await rm(getPath(name), { force: true, recursive: true });
     }
   };
-  const { requireSpace, scratch, withWorkspace } = createTemporaryFiles({ pool, root, dir, pendingBytes, sweep });
+  const { requireSpace, scratch, withWorkspace } = createTemporaryFiles({ ...directories, pool, pendingBytes, sweep });
   const create: PoolDriver['create'] = (name, fill, needsBytes) =>
     withPool(async () => {
       if ((await unlessMissing(lstat(getPath(name)))) !== null) return;
@@ -121,7 +117,8 @@ export const createDirectoryDriver = (
       withPoolErrors(async () => ((await readMarker()) === pool.name ? removeFile(getPath(MARKER_FILE)) : undefined)),
     readMode: async () => (await stat(root).catch(nullUnlessHung))?.mode,
     restoreMode: (mode) => withPoolErrors(() => restoreDirectoryMode(root, mode)),
-    space: () => withPool(space),
+    space: () => withPool(() => readSpace(directories)),
+    ...(etcdDir !== undefined && { limitWrites }),
     ping: () => pingDirectory(root, pool.name),
     requireSpace: (bytes) => withPool(() => requireSpace(bytes)),
     names: () =>
@@ -152,6 +149,17 @@ export const createDirectoryDriver = (
     remove: (name) => (name.startsWith('.quorate-trial-') ? withPoolErrors : withPool)(() => removeFile(getPath(name))),
     sweep: () => withPool(sweep),
   };
+};
+
+/** The free space excludes what etcd needs, so that placement and health checks see the space that guests can use. */
+const readSpace = async (directories: Pick<SpaceContext, 'dir' | 'etcdDir' | 'root'>) => {
+  const { root } = directories;
+  const { bavail, blocks, bsize } = await statfs(root);
+  const { fileSystem } = await readMount(root);
+  await keepDirectoryPrivate(join(root, MARKER_FILE), fileSystem);
+  const etcd = await readSharedEtcdSpace(directories);
+  const etcdBytes = etcd === null ? 0 : Math.ceil(etcd.pauseBytes - etcd.fileBytes);
+  return { freeBytes: Math.max(0, bavail * bsize - etcdBytes), totalBytes: blocks * bsize, fileSystem };
 };
 
 /** Throws `POOL_UNUSABLE` unless `root` is a directory outside the data directory, whose content Quorate replaces. */
@@ -196,32 +204,30 @@ const createDiskAccess = (
       .catch((error: unknown) => (isAppError(error, 'QEMU_MISSING') ? false : Promise.reject(error))),
 });
 
-type SpaceContext = Pick<DriverContext, 'dir' | 'pendingBytes'> & {
+type SpaceContext = Pick<DriverContext, 'dir' | 'etcdDir' | 'pendingBytes'> & {
   readonly pool: PoolLocation;
   readonly root: string;
 };
 
 /**
  * Creates a reservation of space for one writer. `claim` replaces the reserved amount, and throws `POOL_FULL` if the
- * amount does not fit next to the other reservations and the reserve. On etcd's file system, the reserve is the
- * threshold of the health check for low disk space.
+ * amount does not fit next to the other reservations and the reserve.
  */
 const createReservation = async (context: SpaceContext, { isImport }: { readonly isImport: boolean }) => {
   const { pool, root, pendingBytes } = context;
-  const [{ dev }, isEtcdDisk] = await Promise.all([stat(root), sharesSpaceWithEtcd(context)]);
+  const { dev } = await stat(root);
   let reservedBytes = 0;
   const reserve = (bytes: number): void => {
     pendingBytes.set(dev, (pendingBytes.get(dev) ?? 0) + bytes - reservedBytes);
     reservedBytes = bytes;
   };
   const claim = async (bytes: number): Promise<void> => {
+    const systemBytes = await getSystemReserveBytes(context, { isImport });
     const { bavail, blocks, bsize } = await statfs(root);
-    const etcdBytes = isEtcdDisk ? getLowSpaceThreshold(blocks * bsize) : 0;
     const keptBytes = Math.max(
       RESERVE_BYTES,
       isImport ? Math.min(IMPORT_RESERVE.maxBytes, blocks * bsize * IMPORT_RESERVE.fraction) : 0,
-      // A file system that is smaller than the reserve can still receive the disks of VMs.
-      isImport || etcdBytes < blocks * bsize ? etcdBytes : 0,
+      systemBytes,
     );
     const othersBytes = (pendingBytes.get(dev) ?? 0) - reservedBytes;
     const requiredBytes = bytes === 0 ? RESERVE_BYTES : Math.ceil(bytes + keptBytes + othersBytes);

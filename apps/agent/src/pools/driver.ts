@@ -83,6 +83,11 @@ export type PoolDriver = VmPoolDriver & {
   readonly ping: () => Promise<PingResult>;
   /** Throws `POOL_FULL` if writing this many more bytes would use the space that is reserved for running VMs. */
   readonly requireSpace: (bytes: number) => Promise<void>;
+  /**
+   * Runs `work`, and aborts it with `POOL_FULL` when the pool reaches the space that etcd needs. Absent if the pool
+   * cannot share its space with etcd. Call it through `withWriteLimit`.
+   */
+  readonly limitWrites?: <T>(signal: AbortSignal, work: (signal: AbortSignal) => Promise<T>) => Promise<T>;
   /** Returns the sorted file names, including those of incomplete volumes. */
   readonly names: () => Promise<readonly string[]>;
   /** Returns a volume's file size or RBD image size in bytes, or null if the volume does not exist. */
@@ -176,6 +181,8 @@ export type DriverContext = {
   readonly dir: string;
   /** The data directory of the replica or node, in which no other pool may be created. */
   readonly dataDir?: string | undefined;
+  /** The data directory of etcd, if this host is a replica. */
+  readonly etcdDir?: string | undefined;
   readonly tool: DiskTool;
   readonly nowMs: () => number;
   /** When this agent started, in Unix milliseconds. */
@@ -183,6 +190,13 @@ export type DriverContext = {
   /** The bytes reserved for volumes that are being created, by the device number of the file system. */
   readonly pendingBytes: Map<number, number>;
 };
+
+/** Runs a long write to a pool. See `PoolDriver.limitWrites`. */
+export const withWriteLimit = <T>(
+  driver: PoolDriver,
+  signal: AbortSignal,
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> => (driver.limitWrites === undefined ? work(signal) : driver.limitWrites(signal, work));
 
 /** Throws `IN_USE` if a process may be writing to the volume. */
 export const requireIdleVolume = async (driver: PoolDriver, volume: Volume, signal: AbortSignal): Promise<void> => {

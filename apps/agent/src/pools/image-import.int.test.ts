@@ -102,6 +102,14 @@ describe.skipIf(installedQemu === null)('importing an image on a node', () => {
     await expectRejected(bytes, /checksum mismatch: the SHA-512/, { sha512: '0'.repeat(128) });
   });
 
+  it("stops a decompression at the project's limit, and leaves no file", async () => {
+    const bytes = execFileSync('gzip', { input: Buffer.alloc(8 * MIB, 1) });
+    await expect(importBytes(bytes, { limit: { project: 'shop', bytes: 4 * MIB } })).rejects.toMatchObject({
+      code: 'QUOTA_EXCEEDED',
+    });
+    expect(readdirSync(poolDir)).toEqual([]);
+  });
+
   it("rejects a file that would use the pool's reserve before it receives the file", async () => {
     await expectRejected(DISK, /requires .* including a reserve/, { source: { kind: 'stream', sizeBytes: 2 ** 50 } });
   });

@@ -33,8 +33,8 @@ import { detectDiskFirmware, detectIsoFirmware, HEAD_BYTES } from '@quorate/qemu
 import { detectCompression, detectImage, invalidImageError, requireLength } from '@quorate/qemu/import/formats';
 import { type ImageTools, openImageTools } from '@quorate/qemu/import/image-tools';
 import type { AgentContext } from '../context';
-import { type PoolDriver, requireIdleVolume, type Workspace } from './driver';
-import { withImageFile, writeSparseFile } from './import-files';
+import { type PoolDriver, requireIdleVolume, type Workspace, withWriteLimit } from './driver';
+import { type Charge, createImportLimiter, withImageFile, writeSparseFile } from './import-files';
 import { createDuplex } from './streams';
 
 type ImportDeps = {
@@ -47,6 +47,7 @@ type ImportDeps = {
 type Import = ImportDeps &
   ImportRequest & {
     readonly workspace: Workspace;
+    readonly charge: Charge;
     readonly path: string;
     readonly signal: AbortSignal;
     readonly report: (label: string, percent?: number) => void;
@@ -58,7 +59,8 @@ const MAX_DECOMPRESSED_BYTES = 2 * 2 ** 40;
 /** The space that a qcow2 file may need for metadata, in addition to an estimate of its size. */
 const METADATA_MARGIN = { bytes: 4 * 2 ** 20, fraction: 0.01 };
 
-export const registerImageImport = ({ serve }: Pick<AgentContext, 'serve'>, deps: ImportDeps): void =>
+export const registerImageImport = ({ serve }: Pick<AgentContext, 'serve'>, deps: ImportDeps): void => {
+  const withImportLimit = createImportLimiter();
   serve(imageImportStream, async (request, linkSignal) => {
     const { stream, input, output } = createDuplex();
     const closed = new AbortController();
@@ -71,16 +73,19 @@ export const registerImageImport = ({ serve }: Pick<AgentContext, 'serve'>, deps
       if (lastReport !== `${label} ${percent}`) send({ kind: 'progress', message: label, percent: percent ?? null });
       lastReport = `${label} ${percent}`;
     };
-    const run = async (workspace: Workspace): Promise<ImportedImage> => {
-      const task = { ...deps, ...request, workspace, path: join(workspace.dir, 'image'), signal, report };
+    const run = async (scope: Pick<Import, 'charge' | 'signal' | 'workspace'>): Promise<ImportedImage> => {
+      const task = { ...deps, ...request, ...scope, path: join(scope.workspace.dir, 'image'), report };
       const sourceSha256 = await storeSource(task, addAbortSignal(signal, input));
-      const tools = await openImageTools({ searchPath: deps.searchPath, sample: task.path }, signal);
+      const tools = await openImageTools({ searchPath: deps.searchPath, sample: task.path }, task.signal);
       send({ kind: 'note', text: `confinement of the image tools: ${tools.confinement}` });
       return finishImport(task, tools, sourceSha256);
     };
-    void deps
-      .getDriver(request.pool)
-      .withWorkspace(run)
+    const driver = deps.getDriver(request.pool);
+    const runInPool = (charge: Charge) =>
+      driver.withWorkspace((workspace) =>
+        withWriteLimit(driver, signal, (writeSignal) => run({ workspace, charge, signal: writeSignal })),
+      );
+    void withImportLimit(request, runInPool)
       .then(
         (image) => send({ kind: 'result', image }),
         (thrown: unknown) => {
@@ -94,6 +99,7 @@ export const registerImageImport = ({ serve }: Pick<AgentContext, 'serve'>, deps
       });
     return stream;
   });
+};
 
 const withMargin = (bytes: number): number => Math.ceil(bytes * (1 + METADATA_MARGIN.fraction)) + METADATA_MARGIN.bytes;
 
@@ -134,7 +140,7 @@ const receiveVerified = async (task: Import, { sizeBytes, content }: Content, la
     }
     throw new AppError('NODE_UNREACHABLE', { message: `the transfer of image ${name} was interrupted` });
   };
-  await writeSparseFile(workspace, task.path, hashed());
+  await writeSparseFile(task, task.path, hashed());
   const digest = sha256.digest('hex');
   const checksums = [
     { algorithm: 'SHA-256', expected: task.sha256, actual: digest },
@@ -150,7 +156,7 @@ const receiveVerified = async (task: Import, { sizeBytes, content }: Content, la
 };
 
 /** Copies a VM's disk together with its base image. Throws `IN_USE` if the VM is running. */
-const mergeDisk = async ({ getDriver, tool, workspace, path, report, signal }: Import, volume: Volume) => {
+const mergeDisk = async ({ getDriver, tool, workspace, charge, path, report, signal }: Import, volume: Volume) => {
   const driver = getDriver(volume.pool);
   if ((await driver.fileSize(volume.name)) === null)
     throw new AppError('NOT_FOUND', { message: `volume ${volume.name} does not exist` });
@@ -158,7 +164,9 @@ const mergeDisk = async ({ getDriver, tool, workspace, path, report, signal }: I
   const from = { ...volume, ...driver.locate(volume) };
   await getBlockDriver(volume).validate(from);
   await requireIdleVolume(driver, volume, signal);
-  await workspace.claim(withMargin(await tool.measure(from, signal)));
+  const maxBytes = withMargin(await tool.measure(from, signal));
+  charge(maxBytes);
+  await workspace.claim(maxBytes);
   const onPercent = (percent: number) => report('copying the disk', percent);
   await tool.convert({ from, to: { path, format: 'qcow2' }, base: null }, { signal, onPercent });
   await chmod(path, 0o644);
@@ -180,7 +188,7 @@ const decompress = async (task: Import, tools: ImageTools): Promise<boolean> => 
     }
   };
   const path = join(dirname(task.path), 'decompressed');
-  await tools.decompress(task, compression, (content) => writeSparseFile(task.workspace, path, bounded(content)));
+  await tools.decompress(task, compression, (content) => writeSparseFile(task, path, bounded(content)));
   await rename(path, task.path);
   return true;
 };
@@ -203,6 +211,7 @@ const convert = async (task: Import, tools: ImageTools): Promise<{ format: Image
   }
   const image = { ...task, format: rawBytes === null ? format : ('raw' as const) };
   const output = { path: join(dirname(task.path), 'converted'), maxBytes: withMargin(await tools.measure(image)) };
+  task.charge(output.maxBytes);
   await task.workspace.claim(output.maxBytes);
   task.report(`converting the image from ${format} to qcow2`);
   await tools.convert(image, output);

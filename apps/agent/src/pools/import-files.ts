@@ -1,8 +1,13 @@
 /** Writes and reads the temporary files of an image import, with memory that does not depend on their size. */
 
+import type { ImportRequest } from '@quorate/core/compute/image-calls';
+import { AppError } from '@quorate/core/errors/app-error';
 import { open } from '@quorate/kit/isolated-fs';
 import type { ImageFile } from '@quorate/qemu/import/allocation';
 import type { Workspace } from './driver';
+
+/** Counts bytes that an import is about to write. Throws `QUOTA_EXCEEDED`. */
+export type Charge = (bytes: number) => void;
 
 const BUFFER_BYTES = 2 ** 20;
 /** Blocks of this size that contain only zeros are not written, so that the file is sparse. */
@@ -11,12 +16,35 @@ const BLOCK_BYTES = 65_536;
 const CLAIM_BYTES = 16 * 2 ** 20;
 
 /**
+ * Returns a function that runs an import under its `limit`. Each write counts for all running imports of the project in
+ * the same pool, because the replica has given each of them the same remaining space.
+ */
+export const createImportLimiter = () => {
+  const running = new Set<{ readonly key: string; ownBytes: number; countedBytes: number }>();
+  return async <T>({ limit, pool }: ImportRequest, work: (charge: Charge) => Promise<T>): Promise<T> => {
+    if (limit === undefined) return work(() => undefined);
+    const key = `${limit.project} ${pool.name}`;
+    const listRelated = () => [...running].filter((other) => other.key === key);
+    const entry = { key, ownBytes: 0, countedBytes: listRelated().reduce((sum, { ownBytes }) => sum + ownBytes, 0) };
+    running.add(entry);
+    const charge: Charge = (bytes) => {
+      if (entry.countedBytes + bytes > limit.bytes)
+        throw new AppError('QUOTA_EXCEEDED', { message: "the import would exceed the project's share of the pool" });
+      entry.ownBytes += bytes;
+      for (const related of listRelated()) related.countedBytes += bytes;
+    };
+    return work(charge).finally(() => running.delete(entry));
+  };
+};
+
+/**
  * Writes `content` to a new sparse file that all users may read.
  *
- * @throws AppError `POOL_FULL` before the file would use the pool's reserve, and the errors of `content`.
+ * @throws AppError `POOL_FULL` before the file would use the pool's reserve, and the errors of `charge` and
+ *   `content`.
  */
 export const writeSparseFile = async (
-  { claim }: Workspace,
+  { workspace: { claim }, charge }: { readonly workspace: Workspace; readonly charge: Charge },
   path: string,
   content: AsyncIterable<Buffer>,
 ): Promise<void> => {
@@ -27,6 +55,7 @@ export const writeSparseFile = async (
   let filled = 0;
   let claimedBytes = 0;
   const write = async (start: number, end: number): Promise<void> => {
+    charge(end - start);
     if (claimedBytes < end - start) {
       await claim(CLAIM_BYTES);
       claimedBytes = CLAIM_BYTES;

@@ -1,9 +1,9 @@
 /**
- * Handles the calls for this node's storage pools and their volumes. Each call describes its pool, so the service stores only
- * the connection settings of RBD pools.
+ * Handles the calls for this node's storage pools and their volumes. Each call describes its pool, so the service
+ * stores only the connection settings of RBD pools.
  *
- * The service never overwrites a volume other than a cloud-init seed or TPM state, never removes or reads a volume that a process
- * has locked, and never lets QEMU guess a format.
+ * The service never overwrites a volume other than a cloud-init seed or TPM state, never removes or reads a volume that
+ * a process has locked, and never lets QEMU guess a format.
  */
 
 import { poolCalls, poolStreams, VOLUMES_PER_PAGE, volumeCalls } from '@quorate/core/compute/pool-calls';
@@ -17,17 +17,28 @@ import { validateDiskHeader } from '@quorate/qemu/disk-header';
 import type { DiskLocation } from '@quorate/qemu/disk-location';
 import { createDiskTool, type DiskTool } from '@quorate/qemu/disk-tool';
 import type { AgentContext, CallContext } from '../context';
-import { type PoolDriver, requireIdleVolume } from './driver';
+import { type PoolDriver, requireIdleVolume, withWriteLimit } from './driver';
 import { createPoolDrivers } from './drivers';
 import { createHealthProbe } from './health-probe';
 import { registerImageBackups } from './image-backup';
 import { registerImageImport } from './image-import';
 import { createDuplex, registerVolumeStreams } from './streams';
+import { trackCreations } from './track-creations';
 import { createPoolWatch, type PoolWatch } from './watch';
 
 type PoolContext = Pick<
   AgentContext,
-  'callReplica' | 'logger' | 'signal' | 'channels' | 'clock' | 'dataDir' | 'dir' | 'handle' | 'searchPath' | 'serve'
+  | 'callReplica'
+  | 'logger'
+  | 'signal'
+  | 'channels'
+  | 'clock'
+  | 'dataDir'
+  | 'dir'
+  | 'etcdDir'
+  | 'handle'
+  | 'searchPath'
+  | 'serve'
 >;
 type Fill = (path: string) => Promise<void>;
 type PoolDeps = { readonly getDriver: (pool: PoolLocation) => PoolDriver; readonly tool: DiskTool };
@@ -47,7 +58,8 @@ export const createPoolService = (agent: PoolContext, proxySettings: ProxySettin
     pendingBytes: new Map<number, number>(),
   };
   const drivers = createPoolDrivers({ ...context, ...driverContext, watch });
-  const getDriver: PoolDeps['getDriver'] = drivers.getDriver;
+  const creations = trackCreations(drivers.getDriver);
+  const getDriver: PoolDeps['getDriver'] = creations.getDriver;
   const deps = { getDriver, tool };
   const getPath = ({ pool, name }: Volume): string => getDriver(pool).getPath(name);
   const requireIdle = (volume: Volume, signal: AbortSignal) =>
@@ -71,6 +83,7 @@ export const createPoolService = (agent: PoolContext, proxySettings: ProxySettin
   }));
   context.handle(volumeCalls.remove, async ({ volume }, { signal }) => {
     const driver = getDriver(volume.pool);
+    await creations.untilSettled(volume, signal);
     if ((await driver.fileSize(volume.name)) === null) return {};
     await requireIdle(volume, signal);
     await driver.remove(volume.name);
@@ -85,7 +98,8 @@ export const createPoolService = (agent: PoolContext, proxySettings: ProxySettin
   });
   context.handle(volumeCalls.copy, (input, call) => {
     const isFileCopy = [input.from, input.to].every(({ pool }) => getDriver(pool).capabilities.storesFiles);
-    return (isFileCopy ? copyFileVolume : convertVolume)(deps, input, call);
+    const copy = isFileCopy ? copyFileVolume : convertVolume;
+    return withWriteLimit(getDriver(input.to.pool), call.signal, (signal) => copy(deps, input, { ...call, signal }));
   });
   return {
     getPath,

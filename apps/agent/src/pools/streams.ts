@@ -16,7 +16,7 @@ import { findStandaloneQcow2Problem, validateDiskHeader } from '@quorate/qemu/di
 import type { DiskTool } from '@quorate/qemu/disk-tool';
 import type { z } from 'zod';
 import type { AgentContext } from '../context';
-import type { PoolDriver } from './driver';
+import { type PoolDriver, withWriteLimit } from './driver';
 
 type StreamsDeps = {
   readonly getDriver: (pool: PoolLocation) => PoolDriver;
@@ -137,7 +137,7 @@ const writeVolume = async (
   const fill = async (path: string): Promise<void> => {
     const file = await open(path, 'r+');
     try {
-      await receiveInto(file, request);
+      await withWriteLimit(driver, signal, (writeSignal) => receiveInto(file, request, writeSignal));
       if (as !== 'sample') await file.sync();
     } finally {
       await file.close();
@@ -160,11 +160,13 @@ const writeVolume = async (
 const receiveInto = async (
   file: FileHandle,
   { volume, sizeBytes, content, sha256 }: WriteInput & { readonly content: AsyncIterable<Buffer> },
+  signal: AbortSignal,
 ): Promise<void> => {
   const hash = createHash('sha256');
   let offset = 0;
   let digest = Buffer.alloc(0);
   for await (const chunk of content) {
+    signal.throwIfAborted();
     const data = chunk.subarray(0, sizeBytes - offset);
     hash.update(data);
     const isZero = data[0] === 0 && data.subarray(1).equals(data.subarray(0, -1));

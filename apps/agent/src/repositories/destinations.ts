@@ -1,7 +1,6 @@
 /** Opens the backend for each kind of backup destination. */
 
 import { dirname, join } from 'node:path';
-import { getLowSpaceThreshold } from '@quorate/core/cluster/disk';
 import type { RepositoryDestination } from '@quorate/core/compute/repository-calls';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { assertNever } from '@quorate/core/errors/assert-never';
@@ -15,10 +14,10 @@ import { type Backend, type FileHandle, readAll, toRelativePath } from '@quorate
 import { createDirectoryBackend, type DirectoryBackend } from '@quorate/restic/directory-backend';
 import { createRestBackend } from '@quorate/restic/rest-backend';
 import type { AgentContext } from '../context';
-import { sharesSpaceWithEtcd } from '../pools/etcd-space';
+import { getSystemReserveBytes } from '../pools/etcd-space';
 import type { Pools } from '../pools/service';
 
-export type DestinationDeps = Pick<AgentContext, 'channels' | 'clock' | 'dir' | 'signal'> & {
+export type DestinationDeps = Pick<AgentContext, 'channels' | 'clock' | 'dir' | 'etcdDir' | 'signal'> & {
   readonly pools: Pick<Pools, 'getDriver'>;
   readonly proxySettings: ProxySettings;
 };
@@ -77,12 +76,12 @@ const openPool = async (deps: DestinationDeps, { pool, name }: Destination<'pool
   return createDirectoryBackend(join(driver.getPath('restic'), name), await getReserveBytes(deps, driver.getPath('.')));
 };
 
-const getReserveBytes = async ({ dir }: DestinationDeps, root: string): Promise<number> => {
+const getReserveBytes = async ({ dir, etcdDir }: DestinationDeps, root: string): Promise<number> => {
   const { blocks, bsize } = await statfs(root);
   const totalBytes = blocks * bsize;
-  const etcdBytes = (await sharesSpaceWithEtcd({ root, dir })) ? getLowSpaceThreshold(totalBytes) : 0;
+  const systemBytes = await getSystemReserveBytes({ root, dir, etcdDir });
   const shareBytes = Math.min(RESERVE.maxBytes, Math.ceil(totalBytes * RESERVE.fraction));
-  return Math.max(RESERVE.minBytes, shareBytes, etcdBytes < totalBytes ? Math.ceil(etcdBytes) : 0);
+  return Math.max(RESERVE.minBytes, shareBytes, Math.ceil(systemBytes));
 };
 
 const openBucket = async ({ clock, proxySettings }: DestinationDeps, s3: Destination<'s3'>): Promise<OpenBackend> => {

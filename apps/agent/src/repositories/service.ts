@@ -26,7 +26,7 @@ import { type DestinationDeps, listSiblings, type OpenBackend, openDestination }
 
 type RepositoryContext = Pick<
   AgentContext,
-  'channels' | 'clock' | 'dir' | 'handle' | 'searchPath' | 'serve' | 'signal'
+  'channels' | 'clock' | 'dir' | 'etcdDir' | 'handle' | 'searchPath' | 'serve' | 'signal'
 >;
 type WithBackend = <T>(
   destination: RepositoryDestination,
@@ -60,6 +60,11 @@ export const createRepositoryService = (
 
   context.serve(repositoryStreams.rest, async ({ destination, permission }, signal) =>
     openRestConnection(await openDestination(deps, destination, signal), permission),
+  );
+  handle(repositoryCalls.measure, ({ destination }, { signal }) =>
+    withBackend(destination, signal, async (backend) => ({
+      sizeBytes: (await backend.list('data', signal)).reduce((sum, { size }) => sum + size, 0),
+    })),
   );
   registerInit(context, withBackend);
   registerSideFileCalls(context, withBackend);

@@ -22,6 +22,7 @@ type Options = {
   readonly dir?: string;
   readonly searchPath?: string;
   readonly clock?: Clock;
+  readonly etcdDir?: string | undefined;
   /** The setting `node.transfer_ports`. */
   readonly transferPorts?: string | undefined;
   /** The replica of another test node, to link both nodes to the same replica. */
@@ -63,6 +64,7 @@ export const linkInMemory = ({
     parseMessage(output, await wire.request({ name, input }, { signal: requestSignal }), name);
   const context: AgentContext = {
     dir,
+    etcdDir: options.etcdDir,
     searchPath,
     logger: silentLogger,
     clock,

@@ -12,7 +12,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { NodeCall } from '@quorate/core/compute/link';
 import type { VmSpec, VmStatus, Volume } from '@quorate/core/compute/vm';
 import { vmCalls, vmRequests, vmStreams } from '@quorate/core/compute/vm-calls';
@@ -61,12 +61,15 @@ export const killQemusUnder = (dir: string): void => {
  * Starts a test node, which is removed when the test finishes. To expose path bugs, the node's directory contains a
  * comma and is longer than a Unix socket address allows. `reported` collects the statuses that the node reports to the
  * replica.
+ *
+ * @param etcdDir - Makes the node a replica. The node's files are then stored next to this directory.
  */
 export const openTestNode = async (
   overrides: Partial<VmDeps> = {},
   startMoreServices?: (context: AgentContext, vms: VmService) => Promise<void>,
+  etcdDir?: string,
 ) => {
-  const root = mkdtempSync(join(tmpdir(), 'quorate-vms-'));
+  const root = mkdtempSync(join(etcdDir === undefined ? tmpdir() : dirname(etcdDir), 'quorate-vms-'));
   const dir = join(root, `a,b $c %d ${'deep'.repeat(25)}`);
   const getPath = ({ pool, name }: Volume): string => join(dir, pool.name, name);
   const reported: VmStatus[] = [];
@@ -87,7 +90,7 @@ export const openTestNode = async (
     counters: async () => ({ receivedBytes: 1, sentBytes: 2 }),
   };
   const open = async () => {
-    const link = linkInMemory({ dir });
+    const link = linkInMemory({ dir, etcdDir });
     collectReports(link, { reported, announced });
     const vms = await startVmService(link.context, {
       qemu: installedQemu,

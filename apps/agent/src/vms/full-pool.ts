@@ -1,10 +1,11 @@
 /** Detects a full storage pool, and reserves the space that a node needs to migrate a VM out of one. */
 
 import { randomBytes } from 'node:crypto';
-import { appendFileSync, rmSync, statSync, truncateSync } from 'node:fs';
+import { appendFileSync, rmSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import type { VmSpec, Volume } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { getFileBytes } from '../etcd-reserve';
 import type { VmContext } from './deps';
 
 const RESERVE_FILE = 'reserve';
@@ -12,13 +13,14 @@ const RESERVE_BYTES = 2 ** 20;
 /** An upper bound on the size of a VM's record. */
 const RECORD_BYTES = 128 * 1_024;
 
-type Vm = { readonly context: Pick<VmContext, 'getDriver'>; readonly record: { readonly spec: VmSpec } };
-
-const fileSize = (path: string): number => statSync(path, { throwIfNoEntry: false })?.size ?? 0;
+type Vm = {
+  readonly context: Pick<VmContext, 'getDriver' | 'spaceGuard'>;
+  readonly record: { readonly spec: VmSpec };
+};
 
 /** Returns true if the pool that holds `volume` is full. Throws the file system's error if the pool cannot be read. */
-export const isPoolFull = async ({ context }: Vm, { pool, name }: Volume): Promise<boolean> =>
-  context.getDriver(pool).isFull(name);
+export const isPoolFull = async ({ context }: Vm, volume: Volume): Promise<boolean> =>
+  (await context.getDriver(volume.pool).isFull(volume.name)) || context.spaceGuard.isLow(volume);
 
 /** Creates a `POOL_FULL` error whose hint names both remedies: freeing space, and migrating the VM. */
 export const poolFullError = ({ record }: Vm, message: string): AppError =>
@@ -50,7 +52,7 @@ export const withPoolFullError = async <T>(vm: Vm, operation: () => Promise<T>):
 export const reserveSpace = (dir: string): void => {
   const path = join(dir, RESERVE_FILE);
   try {
-    const missingBytes = RESERVE_BYTES - fileSize(path);
+    const missingBytes = RESERVE_BYTES - getFileBytes(path);
     // Random bytes take up space on a compressing file system too.
     if (missingBytes > 0) appendFileSync(path, randomBytes(missingBytes), { mode: 0o600 });
   } catch {
@@ -68,7 +70,7 @@ export const releaseReservedSpace = (dir: string): void => rmSync(join(dir, RESE
 export const withReservedSpace = (dir: string, write: () => Promise<void>): Promise<void> =>
   write().catch((error: unknown) => {
     const path = join(dir, RESERVE_FILE);
-    const reservedBytes = fileSize(path);
+    const reservedBytes = getFileBytes(path);
     if (reservedBytes === 0) throw error;
     truncateSync(path, Math.max(0, reservedBytes - RECORD_BYTES));
     return write().finally(() => reserveSpace(dir));

@@ -332,7 +332,9 @@ export const reset = async (vm: ManagedVm, signal: AbortSignal): Promise<void> =
  */
 export const pause = async (vm: ManagedVm, signal: AbortSignal): Promise<void> => {
   await requireMonitorInState(vm, ['running', 'paused'], 'only a running VM can be paused').run('stop', {}, { signal });
-  await vm.refreshState(signal);
+  const status = await vm.refreshState(signal);
+  // The space guard has paused the guest at the same time, and would resume it later.
+  if (status === 'paused' && vm.record.state === 'out-of-space') await vm.setState({ state: 'paused' });
 };
 
 /**
@@ -351,6 +353,11 @@ export const resume = async (vm: ManagedVm, signal: AbortSignal): Promise<void> 
     vm.record.state === 'out-of-space' ? findDisk(vm.record.spec, (await findFailedDisk(qmp)).slot)?.volume : undefined;
   if (volume !== undefined && (await isPoolFull(vm, volume)))
     throw poolFullError(vm, `storage pool ${volume.pool.name} is still full`);
+  for (const disk of vm.record.state === 'running' ? [] : vm.record.spec.disks)
+    if (await vm.context.spaceGuard.isLow(disk.volume))
+      throw poolFullError(vm, `the remaining space in storage pool ${disk.volume.pool.name} is reserved for etcd`);
+  if (vm.record.state !== 'running' && vm.context.spaceGuard.isCrowding(vm.record.spec))
+    throw poolFullError(vm, 'the remaining space in storage pool local is reserved for the VMs of other projects');
   const hadDiskError = vm.record.state === 'out-of-space' || vm.record.state === 'io-error';
   await resumeGuest(qmp, signal);
   if (hadDiskError && (await vm.refreshState(signal)) === 'running')

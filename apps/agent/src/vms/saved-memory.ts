@@ -28,14 +28,14 @@ type SavedMemory = { readonly volume: Volume; readonly machineType: string; read
  * Returns a stream that writes to a new volume. Its readable side ends when the volume is on disk, or fails with
  * `POOL_FULL`.
  */
-export const openMemoryWriter = ({ context }: ManagedVm, volume: Volume): Duplex => {
+export const openMemoryWriter = ({ context, record }: ManagedVm, volume: Volume): Duplex => {
   const { stream, input, output } = createDuplex();
-  context
-    .createVolume(volume, (path) => writeFile(path, input.iterator({ destroyOnReturn: false })))
-    .then(
-      () => output.end(),
-      (error: unknown) => stream.destroy(toAppError(error)),
-    );
+  const write = () =>
+    context.createVolume(volume, (path) => writeFile(path, input.iterator({ destroyOnReturn: false })));
+  context.spaceGuard.withSpace(volume, record.spec.memoryBytes, write).then(
+    () => output.end(),
+    (error: unknown) => stream.destroy(toAppError(error)),
+  );
   return stream;
 };
 

@@ -6,6 +6,7 @@
 import { join } from 'node:path';
 import { firmwareCalls } from '@quorate/core/compute/firmware';
 import { seedCalls } from '@quorate/core/compute/seed-calls';
+import type { SignedVm } from '@quorate/core/compute/signed-vm';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls, vmStreams } from '@quorate/core/compute/vm-calls';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
@@ -32,12 +33,23 @@ import { reattach, restartAfterReboot } from './reattach';
 import { openRecordStore } from './record';
 import { revertToSnapshot } from './revert';
 import { getBusyCpus } from './samples';
+import { createSpaceGuard } from './space-guard';
 import { createStatusReporter } from './status-reporter';
-import { createVmTable, type Fenced, type MaybeFenced, type VmTable } from './table';
+import { acceptSigned, createVmTable, type Fenced, type MaybeFenced, type VmTable } from './table';
 
 type ServiceContext = Pick<
   AgentContext,
-  'channels' | 'dir' | 'searchPath' | 'logger' | 'clock' | 'signal' | 'closer' | 'handle' | 'serve' | 'callReplica'
+  | 'channels'
+  | 'dir'
+  | 'etcdDir'
+  | 'searchPath'
+  | 'logger'
+  | 'clock'
+  | 'signal'
+  | 'closer'
+  | 'handle'
+  | 'serve'
+  | 'callReplica'
 >;
 
 /**
@@ -78,12 +90,16 @@ export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promi
   const reporter = createStatusReporter(agent, () =>
     [...vms.values()].flatMap((vm) => (vm.isStored ? [vm.status()] : [])),
   );
+  const spaceGuard = createSpaceGuard(agent, deps, () => vms.values());
   const context: VmContext = {
-    onStatusChange: reporter.check,
+    onStatusChange: () => {
+      reporter.check();
+      spaceGuard.wake();
+    },
     onPanic: (id) => restartAfterPanic(vms.get(id)),
     ...deps,
     firmware: await startFirmwareService(agent, deps),
-    ...{ logger, clock, signal, callReplica, records },
+    ...{ logger, clock, signal, callReplica, records, spaceGuard },
     // The start time of PID 1 is part of the boot ID, because a container restarts without a kernel boot. A simulated
     // host, as in the lab, signals a reboot with the file `boot`.
     boot: `${(await processStartTime(1)) ?? ''}${(await readFileIfExists(join(agent.dir, 'boot'))) ?? ''}`,
@@ -102,6 +118,7 @@ export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promi
       { running: byStartOrder.filter(({ activeRun }) => activeRun !== null).length, total: byStartOrder.length },
       'reattached to existing VMs',
     );
+  spaceGuard.start();
   for (const vm of byStartOrder) vm.reportState();
   for (const vm of byStartOrder) pollMigrationVerdict(vm, 0);
   const toRestart = byStartOrder.filter((_, index) => needsRestart[index]);
@@ -112,6 +129,7 @@ export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promi
   const guarded = { ...agent, handle: guardVmCalls(agent, table) };
   registerChangeCalls(guarded, table);
   registerReadCalls(agent, table);
+  agent.handle(vmCalls.storeSigned, (input) => storeSignedRecords(table, input.vms));
   registerFirmwareCalls(guarded, context, table);
   agent.handle(vmCalls.converge, createConverger(context, table));
   agent.handle(vmCalls.list, async (input) => reporter.list(input));
@@ -206,6 +224,20 @@ const registerChangeCalls = ({ handle }: ServiceContext, { find, get, change }: 
   });
 };
 
+/** The record of a VM with a migration mark can name volumes that the node will delete if it misses the verdict. */
+const storeSignedRecords = async ({ find }: VmTable, received: readonly { id: string; signed: SignedVm }[]) => {
+  const skippedIds: string[] = [];
+  for (const { id, signed } of received) {
+    const vm = find(id);
+    if (vm === undefined || vm.record.migration !== null) skippedIds.push(id);
+    else {
+      acceptSigned(vm, signed);
+      await vm.trySave();
+    }
+  }
+  return { skippedIds };
+};
+
 const registerFirmwareCalls = ({ handle }: ServiceContext, { firmware }: VmContext, { change }: VmTable): void => {
   handle(firmwareCalls.create, async (input) => {
     await firmware.create(getVmSettings(input).arch, input.volumes);
@@ -227,6 +259,7 @@ const registerReadCalls = ({ handle, serve }: ServiceContext, { get, list }: VmT
         spec: vm.record.spec,
         status: vm.status(),
         fence: vm.record.fence,
+        signed: vm.record.signed && { ...vm.record.signed, ...(id === undefined && { content: undefined }) },
       })),
   }));
   handle(vmCalls.samples, async ({ id }) => ({ samples: get(id).activeRun?.samples.last() ?? [] }));

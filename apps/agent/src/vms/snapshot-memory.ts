@@ -48,6 +48,12 @@ const runSnapshotJob = async (vm: ManagedVm, job: 'snapshot' | 'revert', name: s
 
 /** Creates a snapshot of the disks and the memory of the VM's process. Throws `POOL_FULL` or `QEMU_FAILED`. */
 export const saveSnapshotWithMemory = async (vm: ManagedVm, name: string, signal: AbortSignal): Promise<void> => {
+  const volume = findDisk(vm.record.spec, 0)?.volume;
+  const save = () => saveSnapshot(vm, name, signal);
+  await (volume === undefined ? save() : vm.context.spaceGuard.withSpace(volume, vm.processMemoryBytes(), save));
+};
+
+const saveSnapshot = async (vm: ManagedVm, name: string, signal: AbortSignal): Promise<void> => {
   const memory = findMemoryVolume(vm, vm.record.spec, name);
   if (memory !== null)
     await vm.context.createVolume(memory.volume, async (path) => {

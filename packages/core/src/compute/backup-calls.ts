@@ -105,6 +105,8 @@ export const backupCalls = {
     'backup.verify',
     SnapshotInputSchema.extend(TestVmSchema.shape).extend({
       pool: VolumeSchema.shape.pool,
+      /** The call throws `QUOTA_EXCEEDED` before it restores more data than this. */
+      maxBytes: z.number().int().min(0).optional(),
       files: BackupFilesSchema,
       disks: z.array(SlottedDiskSchema.pick({ slot: true, bus: true, serial: true })).max(MAX_DISKS),
     }),

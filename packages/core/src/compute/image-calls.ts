@@ -38,6 +38,8 @@ export const imageImportStream = nodeStream(
     pool: PoolLocationSchema,
     /** Stores the result as a writable qcow2 volume with this name, instead of as a base image. */
     diskName: VolumeNameSchema.optional(),
+    /** What the project's concurrent imports may write to the pool. Beyond that, the error is `QUOTA_EXCEEDED`. */
+    limit: z.object({ project: z.string().max(64), bytes: BytesSchema }).optional(),
     source: ImportSourceSchema,
     sha256: Sha256Schema.nullable(),
     sha512: Sha512Schema.nullable(),

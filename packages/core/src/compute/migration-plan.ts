@@ -4,9 +4,11 @@
 
 import { compareNatural } from '../text/natural-order';
 import { DEVICE_RULES, findDeviceReason, type PlanVolume } from './devices';
+import type { PlannedMigration } from './downtime';
+import { MIGRATION_PAUSE_REASON } from './guest-memory';
 import type { MigrationHost } from './migration-calls';
 import type { NetworkBackend } from './network-backend';
-import { getVolumePrefix, type PoolLocation, type VmSpec, type Volume } from './vm';
+import { getVolumePrefix, isPausedByDisk, type PoolLocation, type VmSpec, type VmStatus, type Volume } from './vm';
 import { getVmSettings } from './vm-settings';
 
 /** A volume to copy. `disk` is the slot of an attached disk or variable store, or null if QEMU does not write to it. */
@@ -45,6 +47,30 @@ export const planMigration = (
   };
   const changes = DEVICE_RULES.map((rules) => rules.planMigration?.(spec, planVolume));
   return { spec: Object.assign({ ...spec }, ...changes), copies };
+};
+
+/** The VM's process on the source node. `hosts` are the source and the target. */
+export type SourceProcess = {
+  readonly status: Pick<VmStatus, 'bootIso' | 'detail' | 'isRestartNeeded' | 'networkBackend' | 'state'>;
+  readonly hosts: readonly [MigrationHost, MigrationHost];
+};
+
+/**
+ * Chooses how a VM is migrated. The preview, the request and every attempt of the job use this function.
+ *
+ * @param process - Null if the VM has no process.
+ */
+export const chooseMigrationMethod = (
+  plan: MigrationPlan,
+  { process, isSameNode }: { readonly process: SourceProcess | null; readonly isSameNode: boolean },
+): Pick<PlannedMigration, 'method' | 'reason'> => {
+  if (process === null) return { method: 'offline', reason: null };
+  const { status, hosts } = process;
+  if (isPausedByDisk(status.state))
+    return { method: 'live', reason: 'its storage has paused the guest, which resumes after the migration' };
+  const blocker = findLiveMigrationBlocker({ ...plan, ...status, hosts, isSameNode });
+  if (blocker !== null) return { method: 'restart', reason: blocker };
+  return hosts[0].pausesGuest ? { method: 'pause', reason: MIGRATION_PAUSE_REASON } : { method: 'live', reason: null };
 };
 
 type LiveMigrationInput = MigrationPlan & {

@@ -151,6 +151,8 @@ export const repositoryCalls = {
       next: FileNameSchema.nullable(),
     }),
   ),
+  /** Returns the size of all packs, which includes the data of interrupted backups. */
+  measure: nodeCall('repository.measure', DestinationInputSchema, z.object({ sizeBytes: z.number().int().min(0) })),
   /** Removes side files. Missing files are ignored. */
   removeSideFiles: nodeCall(
     'repository.removeSideFiles',

@@ -199,16 +199,12 @@ export const CloudInitSummarySchema = z.object({
 
 /**
  * The configuration of a VM, which contains no secrets. The VM's node keeps a copy, so that the node can start the VM
- * on its own after a power failure, and the cluster can recreate the record after a restore.
+ * on its own after a power failure.
  */
 export const VmSpecSchema = z.object({
   id: VmIdSchema,
   name: FullNameSchema,
   project: ProjectNameSchema,
-  /** The cluster's signature of the last move to another project. Absent if the VM has never been moved. */
-  lastMove: z
-    .object({ fence: z.string().regex(/^\d{1,20}$/), signature: z.string().regex(/^[0-9a-f]{64}$/) })
-    .optional(),
   cpus: z.number().int().positive(),
   memoryBytes: z.number().int().positive(),
   disks: z.array(VmDiskSchema).max(MAX_DISKS),
@@ -314,7 +310,10 @@ export type VmState = z.infer<typeof VmStateSchema>;
 export const hasProcess = (state: ProcessState): boolean =>
   state !== 'stopped' && state !== 'powered-off' && state !== 'crashed';
 
-/** Whether QEMU has paused the guest because a disk write failed. QEMU retries the write when the guest resumes. */
+/**
+ * Whether the guest is paused because a disk write failed, or because its pool has reached the space that etcd needs.
+ * QEMU retries a failed write when the guest resumes.
+ */
 export const isPausedByDisk = (state: ProcessState): boolean => state === 'out-of-space' || state === 'io-error';
 
 /** The power state that a start or a stop requests. `waitMs` and `isForced` have the same meaning as in `vm.stop`. */

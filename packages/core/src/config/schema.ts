@@ -302,7 +302,7 @@ export const ConfigSchema = z.strictObject({
         .int()
         .min(0)
         .default(0)
-        .describe('Maximum total disk size of all VMs, in bytes. 0 means no limit.'),
+        .describe('Maximum total size of the disks and snapshots of all VMs, in bytes. 0 means no limit.'),
       memory_overcommit_ratio: z
         .number()
         .min(0.1)
@@ -340,9 +340,11 @@ export const ConfigSchema = z.strictObject({
         .min(1)
         .max(10_000)
         .default(100)
-        .describe('Maximum number of jobs that this replica runs concurrently.'),
+        .describe(
+          'Maximum number of jobs that this replica runs concurrently. Long jobs, failovers, cluster backups and maintenance jobs each have this many additional slots.',
+        ),
       lease: duration('5s').describe(
-        'How long a replica can miss heartbeats before its jobs are reassigned. Must be a whole number of seconds, at least 2s.',
+        'How long a replica can miss heartbeats before its jobs are reassigned. Long jobs, such as VM backups, get six times as long. Must be a whole number of seconds, at least 2s.',
       ),
       commands: z
         .string()

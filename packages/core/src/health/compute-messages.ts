@@ -28,6 +28,7 @@ export type NetworkFacts = {
   NETWORK_PATH_MTU_LOW: readonly FailedPath[];
   NETWORK_OUTBOUND_BLOCKED: readonly { readonly node: string; readonly reason: string }[];
   NETWORK_SERVICE_FAILED: readonly { readonly node: string; readonly reason: string }[];
+  NETWORK_APPLY_FAILED: readonly Readonly<Record<'network' | 'project' | 'node' | 'reason', string>>[];
   NETWORK_FALLBACK: readonly {
     readonly node: string;
     readonly mode: 'wireguard-go' | 'user';
@@ -40,11 +41,19 @@ export type NetworkFacts = {
 /** The facts of each check are a non-empty list in a stable order. */
 export type ComputeFacts = NetworkFacts & {
   VM_FAILED: readonly { readonly vm: string; readonly node: string; readonly state: keyof typeof FAILED_VM_STATES }[];
+  VM_CHANGE_FAILING: readonly {
+    readonly vm: string;
+    readonly action: 'start' | 'stop' | 'update';
+    readonly reason: string;
+  }[];
+  /** `isCertain` is false if a node that may have a copy did not respond. */
+  IMAGE_UNAVAILABLE: readonly { readonly image: string; readonly canDownload: boolean; readonly isCertain: boolean }[];
   VM_HA_RESTART_FAILED: readonly { readonly vm: string; readonly reason: string }[];
   /** `vms` are the HA VMs that no other node could run if `node` failed. */
   VM_HA_CAPACITY_LOW: readonly { readonly node: string; readonly vms: readonly string[] }[];
   NODE_KVM_UNAVAILABLE: readonly { readonly node: string; readonly reason: string }[];
   NODE_WATCHDOG_FAILED: readonly { readonly node: string; readonly reason: string }[];
+  VM_UNMANAGED: readonly { readonly node: string; readonly count: number }[];
   VM_FIREWALL_NOT_ENFORCED: readonly { readonly vm: string; readonly reason: string }[];
   /** `isFull` means that writes can fail at any moment. */
   POOL_NEARLY_FULL: readonly (PoolDirectory & {
@@ -96,9 +105,30 @@ export const computeMessages = {
     severity: 'warning',
     title: `${countVms(vms, 'has', 'have')} failed.`,
     impact:
-      'A VM that crashed, had a kernel panic, was paused by a failed disk write or exists on no node stays down until an operator acts.',
+      'A VM that crashed, had a kernel panic, was paused by full or failing storage, or exists on no node stays down until an operator acts.',
     evidence: describeFirst(vms, ({ vm, node, state }) => `${vm} on ${node} ${FAILED_VM_STATES[state]}`),
     remedy: `Find the cause with "quorate vm show ${toVmArgument(vms)}" and "quorate vm logs ${toVmArgument(vms)}". Then start a crashed VM, reset a panicked VM, or fix the storage and resume a paused VM. Delete a missing VM, and restore it from a backup if you need it. To leave the VM off, run "quorate vm poweroff ${toVmArgument(vms)}".`,
+    subject: null,
+  }),
+  VM_CHANGE_FAILING: (vms) => ({
+    severity: 'warning',
+    title: `${countVms(vms, 'keeps', 'keep')} failing to start, stop or apply an edit.`,
+    impact: 'The node could not apply the latest change of the VM. Quorate retries the change about once a minute.',
+    evidence: describeFirst(vms, ({ vm, action, reason }) => `${vm} failed to ${action}: ${shorten(reason)}`),
+    remedy: `Fix the cause that "quorate vm show ${toVmArgument(vms)}" reports. To give up on a start, run "quorate vm poweroff ${toVmArgument(vms)}".`,
+    subject: null,
+  }),
+  IMAGE_UNAVAILABLE: (images) => ({
+    severity: images.every(({ canDownload }) => canDownload) ? 'info' : 'warning',
+    title: `${images.length === 1 ? `Image ${images[0]?.image} has` : `${images.length} images have`} no copy on a reachable node.`,
+    impact:
+      'A VM cannot be created from an image without a copy, unless the same file can still be downloaded from its URL.',
+    evidence: describeFirst(
+      images,
+      ({ image, isCertain }) => `${image} (${isCertain ? 'no node has a copy' : 'some nodes did not respond'})`,
+    ),
+    remedy:
+      'Start a node that has a copy, or download the image again with "quorate image copy". If all copies are lost, delete the image and create it again.',
     subject: null,
   }),
   VM_HA_RESTART_FAILED: (vms) => ({
@@ -149,6 +179,16 @@ export const computeMessages = {
     evidence: describeFirst(nodes, ({ node, reason }) => `${node}: ${reason}`),
     remedy:
       "Load the device's driver without nowayout and with a timeout of at least 5 seconds, and make sure that no other program uses the device. The node retries every minute. To run without the device, remove node.watchdog_device and restart the node's daemon.",
+    subject: null,
+  }),
+  VM_UNMANAGED: (nodes) => ({
+    severity: 'warning',
+    title: `Unmanaged VMs were found on ${nodes.length === 1 ? `node ${nodes[0]?.node}` : `${nodes.length} nodes`}.`,
+    impact:
+      "The cluster does not adopt these VMs automatically, for example because it has not signed them. They use the node's resources, but belong to no project and have no backups and no overlay network.",
+    evidence: describeFirst(nodes, ({ node, count }) => `${node}: ${pluralize(count, 'VM')}`),
+    remedy:
+      'Run "quorate vm unmanaged list", and adopt or discard each VM. If you do not know where a VM came from, check whether its node is compromised.',
     subject: null,
   }),
   POOL_MOUNT_UNSAFE: (directories) => ({

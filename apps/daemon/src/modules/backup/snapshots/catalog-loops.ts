@@ -101,6 +101,7 @@ const startReplicationLoop = (context: SnapshotContext, { place: destination, ve
     pendingVerifications: new Set<string>(),
     dir: backup.dir,
     requireMounted: policy.requireMounted,
+    readGuestReserveBytes: policy.readGuestReserveBytes,
     replica: context.self().name,
     clock,
     logger,

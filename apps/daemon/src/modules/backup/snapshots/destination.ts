@@ -100,8 +100,8 @@ const prepareDirectory = async (
       if (state.now().lastFailure?.code === 'BACKUP_DIR_UNUSABLE') state.clearFailure();
       const from = policy.formerDir();
       const { clusterId } = context.ca();
-      if (from === null || (await tryMoveSnapshots({ from, to: dir, clusterId, replica, logger }, signal)))
-        await policy.useDir(dir);
+      const move = { to: dir, clusterId, replica, logger, readGuestReserveBytes: policy.readGuestReserveBytes };
+      if (from === null || (await tryMoveSnapshots({ ...move, from }, signal))) await policy.useDir(dir);
       return;
     } catch (error) {
       signal.throwIfAborted();

@@ -7,6 +7,8 @@
  * where a restore does not change it.
  */
 import { join } from 'node:path';
+import { getAgentDir } from '@quorate/agent/agent-dir';
+import { readGuestReserveBytes } from '@quorate/agent/pools/etcd-space';
 import type { BackupState } from '@quorate/core/backup/catalog';
 import { guardRetention } from '@quorate/core/backup/guard-retention';
 import { toPlanningPolicy } from '@quorate/core/backup/planning-policy';
@@ -71,6 +73,7 @@ type PolicyDeps = {
   /** The state that the previous process saved on the local disk, or null. */
   readonly memory: BackupMemory | null;
   readonly dataDir: string;
+  readonly etcdDir?: string;
   /** Saves the state on the local disk. */
   readonly remember: (memory: BackupMemory) => Promise<void>;
   readonly logger: Pick<Logger, 'info' | 'error' | 'warn'>;
@@ -177,6 +180,9 @@ export const createEffectivePolicy = (deps: PolicyDeps) => {
       const isDiskGone = !isBelowMountPoint(disk.mountPoint ?? '', knownDisk);
       if (knownDisk.dir === dir || isDiskGone) await rememberDir(knownDisk.dir, disk);
     },
+    /** Returns the free bytes that backups must leave in `dir`, so that no guest of this host is paused. */
+    readGuestReserveBytes: (dir: string): Promise<number> =>
+      readGuestReserveBytes({ root: dir, dir: getAgentDir(deps.dataDir), etcdDir: deps.etcdDir }),
     /** Records that this replica's backups are now stored in `dir`. Throws as `requireMounted` does. */
     useDir: async (dir: string): Promise<void> => rememberDir(dir, await checkDisk(dir)),
     /** Saves the effective retention and the directory to the local disk. Never throws. */
@@ -219,7 +225,8 @@ const toRetentionKeys = ({ newest, hourly, daily, weekly, monthly }: BackupMemor
 });
 
 /** The dependency of every function that writes to the backup directory. */
-export type MountGuard = Pick<EffectivePolicy, 'requireMounted'>;
+export type MountGuard = Pick<EffectivePolicy, 'requireMounted'> &
+  Partial<Pick<EffectivePolicy, 'readGuestReserveBytes'>>;
 
 type ReplicaPolicyOptions = Pick<ServiceContext, 'config' | 'logger' | 'paths'> &
   Pick<PolicyDeps, 'cluster' | 'memory'> & { readonly sources: Readonly<Record<string, ConfigOrigin>> };
@@ -236,6 +243,7 @@ export const createReplicaBackupPolicy = ({
   return createEffectivePolicy({
     ...rest,
     dataDir: paths.dataDir,
+    etcdDir: paths.etcdDataDir,
     file: { ...backup, dir: backup.dir === '' ? paths.backups : backup.dir },
     explicitKeys: findExplicitKeys(sources, backup),
     remember: (memory) => writeBackupMemory(paths.dataDir, memory),

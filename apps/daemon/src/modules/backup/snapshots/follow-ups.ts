@@ -264,6 +264,7 @@ const createBucketDeps = (context: SnapshotContext, s3: S3Config) => ({
   open: () => connectToBucket(context, s3),
   dir: context.backupPolicy.now().dir,
   requireMounted: context.backupPolicy.requireMounted,
+  readGuestReserveBytes: context.backupPolicy.readGuestReserveBytes,
   replica: context.self().name,
   bytesPerSecond: context.backupPolicy.now().rate_limit,
   clock: context.clock,

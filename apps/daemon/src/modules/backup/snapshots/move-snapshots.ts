@@ -25,6 +25,7 @@ type MoveOptions = {
   readonly to: string;
   readonly clusterId: string;
   readonly replica: string;
+  readonly readGuestReserveBytes?: (dir: string) => Promise<number>;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
 };
 
@@ -39,7 +40,7 @@ export const moveSnapshots = async (options: MoveOptions, signal: AbortSignal): 
     .map(({ name }) => name);
   for (const name of names.toReversed()) {
     signal.throwIfAborted();
-    await requireAvailableBytes(to, (await stat(join(from, name))).size);
+    await requireAvailableBytes(to, (await stat(join(from, name))).size, await options.readGuestReserveBytes?.(to));
     try {
       if (await copySnapshot({ from, to, name, temporary: join(to, temporaryFileName(name, replica)) }))
         await removeSnapshot(from, name);

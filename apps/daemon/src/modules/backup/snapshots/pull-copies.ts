@@ -89,7 +89,7 @@ const listPendingDeletions = async ({ store }: PullDeps, signal: AbortSignal): P
 export const pullSnapshot = async (deps: PullDeps, source: CopySource, signal: AbortSignal): Promise<void> => {
   const { dir, replica } = deps;
   await deps.requireMounted(dir);
-  await requireAvailableBytes(dir, source.sizeBytes);
+  await requireAvailableBytes(dir, source.sizeBytes, await deps.readGuestReserveBytes?.(dir));
   const temporary = join(dir, temporaryFileName(source.name, replica));
   const limit = createRateLimit(deps.bytesPerSecond, deps.clock);
   const throttle = createCpuThrottle(signal);

@@ -163,6 +163,7 @@ const createBackupsApi = (context: SnapshotContext, enqueue: EnqueueOne) => {
       return context.backupPolicy.now().dir;
     },
     requireMounted: context.backupPolicy.requireMounted,
+    readGuestReserveBytes: context.backupPolicy.readGuestReserveBytes,
     replica,
     inspect: async (file, signal) => {
       const stored = await inspectStoredSnapshot(file, context.snapshots.keys, signal);

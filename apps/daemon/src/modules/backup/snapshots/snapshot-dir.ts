@@ -225,13 +225,14 @@ const GROWTH_FACTOR = 1.1;
 
 /**
  * Returns the number of bytes that may be written. `sizeBytes` is the expected file size, or null if unknown.
+ * `guestBytes` is the free space that the guests of this host need.
  * @throws AppError `DISK_FULL` if the file does not fit, or `BACKUP_DIR_UNUSABLE`.
  */
-export const requireAvailableBytes = async (dir: string, sizeBytes: number | null): Promise<number> => {
+export const requireAvailableBytes = async (dir: string, sizeBytes: number | null, guestBytes = 0): Promise<number> => {
   const free = await freeBytes(dir).catch((error: unknown) => {
     throw toDirFailure(error, dir);
   });
-  const available = free - RESERVE_BYTES;
+  const available = free - Math.max(RESERVE_BYTES, guestBytes);
   if (available >= (sizeBytes ?? 1)) return available;
   const message = `not enough disk space in ${dir}: ${formatBytes(Math.max(0, available))} available (excluding reserved space)${sizeBytes == null ? '' : `, ${formatBytes(sizeBytes)} required`}`;
   throw new AppError('DISK_FULL', { message, data: { dir, freeBytes: free } });
@@ -244,19 +245,20 @@ type SnapshotTarget = {
 };
 
 /**
- * Checks that a snapshot of a database of the given size fits.
+ * Checks that a snapshot of a database of the given size fits, and leaves the `guestBytes` that guests need.
  * @throws AppError `DISK_FULL` or `BACKUP_DIR_UNUSABLE`.
  */
 export const requireSpaceForSnapshot = async (
   { dir, isBesideData = false }: SnapshotTarget,
   databaseBytes: number,
+  guestBytes = 0,
 ): Promise<void> => {
   const { freeBytes: free, totalBytes } = await inspectDisk(dir).catch((error: unknown) => {
     throw toDirFailure(error, dir);
   });
   // A snapshot is as large as the entire database, including free pages.
-  const needed =
-    Math.ceil(databaseBytes * GROWTH_FACTOR) + (isBesideData ? getLowSpaceThreshold(totalBytes) : RESERVE_BYTES);
+  const reserveBytes = Math.max(guestBytes, isBesideData ? getLowSpaceThreshold(totalBytes) : RESERVE_BYTES);
+  const needed = Math.ceil(databaseBytes * GROWTH_FACTOR) + reserveBytes;
   if (free >= needed) return;
   throw new AppError('DISK_FULL', {
     message: `not enough disk space for a backup in ${dir}: ${mebibytes(needed)} required, ${mebibytes(free)} free`,

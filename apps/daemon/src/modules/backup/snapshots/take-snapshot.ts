@@ -64,7 +64,7 @@ type SnapshotCreatorDeps = {
   /** Receives the results for the metrics. */
   readonly metrics: Pick<BackupMonitor, 'taken' | 'failed'>;
 };
-export type BackupRequest = Pick<TakeOptions, 'origin' | 'onProgress' | 'signal'>;
+export type BackupRequest = Pick<TakeOptions, 'origin' | 'onProgress' | 'beforePublish' | 'signal'>;
 
 /** Creates the object that creates and prunes this replica's snapshots, one operation at a time. */
 export const createSnapshotCreator = (deps: SnapshotCreatorDeps) => {
@@ -283,6 +283,7 @@ export type TakeContext = Pick<
 /** Builds the dependencies of `takeSnapshot` from the service context, except for the encoding. */
 export const createTakeDeps = (context: TakeContext): Omit<TakeDeps, 'encoding'> => ({
   requireMounted: context.backupPolicy.requireMounted,
+  readGuestReserveBytes: context.backupPolicy.readGuestReserveBytes,
   etcd: context.etcd,
   stream: context.streamSnapshot,
   clock: context.clock,
@@ -305,6 +306,8 @@ type TakeOptions = {
   readonly isBesideData?: boolean;
   /** Reports the progress. `ofBytes` starts as the database size that etcd reports, and can grow. */
   readonly onProgress?: (progress: { readonly bytes: number; readonly ofBytes: number }) => void;
+  /** Runs when the file is complete. If it throws, the file is deleted. */
+  readonly beforePublish?: () => Promise<unknown>;
   readonly signal: AbortSignal;
 };
 
@@ -323,7 +326,7 @@ export const takeSnapshot = async (deps: TakeDeps, options: TakeOptions): Promis
   // Get the key first, so that nothing is written if it is missing.
   const key = createSnapshotFileKey(deps.encoding, deps.clusterKey);
   await deps.requireMounted(dir);
-  await requireSpaceForSnapshot(options, ofBytes);
+  await requireSpaceForSnapshot(options, ofBytes, await deps.readGuestReserveBytes?.(dir));
   // Count the records while the file is written, at a revision that the snapshot is guaranteed to contain.
   const counting = countFamilies(deps.etcd, { revision: status.revision, signal });
   counting.catch(() => undefined);
@@ -343,6 +346,7 @@ export const takeSnapshot = async (deps: TakeDeps, options: TakeOptions): Promis
       signal,
     });
     const counted = await counting;
+    await options.beforePublish?.();
     const name = await publishSnapshot(temporary, { dir, atMs: takenAtMs, sha256: file.sha256 });
     const durationMs = Math.round(deps.clock.monotonic() - startedAt);
     const manifest = buildManifest(deps, {

@@ -185,7 +185,7 @@ const receive = async (
   const { dir, replica } = deps;
   await deps.requireMounted(dir);
   if ((await readSnapshot(dir, name)) !== null) throw nameTakenError(deps, name);
-  const limit = await requireAvailableBytes(dir, sizeBytes);
+  const limit = await requireAvailableBytes(dir, sizeBytes, await deps.readGuestReserveBytes?.(dir));
   const temporary = join(dir, temporaryFileName(name, replica));
   try {
     const file = await writeSnapshotFile(temporary, limitSize(content, { limit, signal }), async () => undefined).catch(

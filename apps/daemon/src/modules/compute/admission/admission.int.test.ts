@@ -2,6 +2,7 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { projectKind } from '@quorate/core/api/projects';
 import { vmKind } from '@quorate/core/api/vms';
+import { poolCalls } from '@quorate/core/compute/pool-calls';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
@@ -49,8 +50,11 @@ const waitForJobs = () =>
     )
     .toBe(true);
 
-const setUp = async (quota: object) => {
+const setUp = async (quota: object, poolBytes?: number) => {
   const node = fakeNode('n1');
+  if (poolBytes !== undefined)
+    node.registerHandlers = ({ handle }) =>
+      handle(poolCalls.space, async () => ({ freeBytes: poolBytes, totalBytes: poolBytes, volumes: 0 }));
   const addReplica = (beforeCommit = async (): Promise<unknown> => undefined) =>
     startReplica(server.client, { nodes: [node], beforeCommit });
   const replica = addReplica();
@@ -107,6 +111,15 @@ describe('the quota of a project', () => {
     await expect.poll(readUsed, POLL).toMatchObject({ diskBytes: 2 * MIB });
   });
 
+  it('rejects a snapshot that could exceed the disk quota', async () => {
+    const { replica } = await setUp({ disk: '1MiB' });
+    await createVm(replica, 'web');
+    await waitForJobs();
+    await expect(replica.vms.snapshot({ name: 'web.shop', snapshot: 'first' }, request())).rejects.toThrow(
+      'disk space quota',
+    );
+  });
+
   it('admits only one of two concurrent edits, and never prevents downsizing', EXTENDED, async () => {
     const { replica, addReplica, readUsed } = await setUp({ cpus: 5 });
     await Promise.all([createVm(replica, 'web'), createVm(replica, 'db')]);
@@ -124,6 +137,36 @@ describe('the quota of a project', () => {
     const { replica, addReplica } = await setUp({ vms: 1 });
     const [first, second] = await Promise.all([replica, addReplica()].map((entry) => createVm(entry, 'web', 'same')));
     expect(second).toEqual(first);
+  });
+});
+
+describe("a project's share of a storage pool", () => {
+  // Each VM counts with its disk of 1 MiB and an overhead of 16 MiB, so two of them fit into half of the pool.
+  const POOL_BYTES = 80 * MIB;
+
+  it('admits as many concurrent VMs on three replicas as fit, until an administrator raises the budget', async () => {
+    const { replica, addReplica } = await setUp({}, POOL_BYTES);
+    const replicas = [replica, addReplica(), addReplica()];
+    const calls = Array.from({ length: 6 }, (_, index) => createVm(replicas[index % 3] as Replica, `vm${index}`));
+    const outcomes = await Promise.all(calls.map(toOutcome));
+    expect(outcomes.filter((outcome) => outcome !== 'accepted')).toEqual(Array(4).fill('QUOTA_EXCEEDED'));
+    await expect(createVm(replica, 'web')).rejects.toMatchObject({
+      hint: expect.stringMatching(/storage pool nas.*--budget poolPercent=LIMIT/),
+    });
+    const spec = projectKind.spec.parse({ pools: ['nas'], budgets: { poolPercent: 200 } });
+    await replica.projects.update({ name: 'shop', spec }, request());
+    expect(await toOutcome(createVm(replica, 'web'))).toBe('accepted');
+  });
+
+  it('counts snapshots and larger disks before their jobs run', async () => {
+    const { replica } = await setUp({}, POOL_BYTES);
+    await Promise.all([createVm(replica, 'web'), createVm(replica, 'db')]);
+    await waitForJobs();
+    const resize = (sizeBytes: number) => replica.vms.resize({ name: 'web.shop', disk: 0, sizeBytes }, request());
+    const exceeded = { code: 'QUOTA_EXCEEDED', data: { budget: 'poolPercent' } };
+    await expect(replica.vms.snapshot({ name: 'db.shop', snapshot: 'a' }, request())).rejects.toMatchObject(exceeded);
+    await expect(resize(8 * MIB)).rejects.toMatchObject(exceeded);
+    expect(await toOutcome(resize(7 * MIB))).toBe('accepted');
   });
 });
 

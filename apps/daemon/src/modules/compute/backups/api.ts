@@ -7,6 +7,7 @@ import {
   type DeleteVmBackupInput,
   type ListVmBackupsInput,
   type ListVmBackupsOutput,
+  type ScanVmBackupsInput,
   type TakeVmBackupInput,
   VM_BACKUP_KIND,
   type VmBackup,
@@ -24,6 +25,7 @@ import { planCopy } from './backup-jobs';
 import type { BackupsDeps } from './deps';
 import { chooseLocation } from './locations';
 import { backupNotFoundError, findCompleteBackup, findOwner } from './maintenance';
+import { requireBackupShare, sumSizes } from './pool-share';
 import { getPassword, getRepository, isWritable } from './repositories';
 import { listDisks } from './restore';
 import { getRetainedUntil } from './retention';
@@ -68,12 +70,14 @@ export const createVmBackups = (deps: BackupsDeps) => ({
     const record = await findCompleteBackup(deps, id, signal);
     return toApiBackup(record, await findOwner(deps, record, signal), deps);
   },
-  /** Enqueues a backup job. Throws `NOT_FOUND` and the errors of `chooseLocation`. */
+  /** Enqueues a backup job. Throws `NOT_FOUND`, `QUOTA_EXCEEDED` and the errors of `chooseLocation`. */
   create: async (request: TakeVmBackupInput, mutation: AuditedMutationContext): Promise<VmBackupTask> => {
     const { signal } = mutation;
     const vm = (await deps.vms.get(request.vm, signal))?.value;
     if (vm === undefined) throw notFoundError(vmKind, request.vm);
-    await chooseLocation(deps, { destination: request, sourceNode: vm.node, project: vm.spec.project }, signal);
+    const { project, disks } = vm.spec;
+    const place = await chooseLocation(deps, { destination: request, sourceNode: vm.node, project }, signal);
+    await requireBackupShare(deps, { project, place, bytes: sumSizes(disks) }, signal);
     mutation.audit.change({ target: request.vm });
     const payload = { ...JSON.parse(JSON.stringify(request)), ...toSeries(vm.spec) };
     const jobId = await enqueueJob(deps, buildVmJob(VM_BACKUP_KIND, payload), mutation);
@@ -83,6 +87,8 @@ export const createVmBackups = (deps: BackupsDeps) => ({
   copy: async (request: CopyVmBackupInput, mutation: AuditedMutationContext): Promise<VmBackupTask> => {
     const { record, target, copyOf } = await planCopy(deps, request, mutation.signal);
     const { place } = target;
+    const bytes = sumSizes(record.content.files);
+    await requireBackupShare(deps, { project: record.vm.project, place, bytes }, mutation.signal);
     const destination: Record<string, string> =
       place.kind === 'node' ? { node: place.node, pool: place.pool.name } : { to: place.kind };
     mutation.audit.change({ target: request.id, after: destination });
@@ -98,8 +104,8 @@ export const createVmBackups = (deps: BackupsDeps) => ({
     const job = buildVmJob('vm.backup-verify', { id, ...(await getJobSubject(deps, record, mutation.signal)) });
     return { id, jobId: await enqueueJob(deps, { ...job, uniqueKey: id }, mutation) };
   },
-  scan: async (mutation: AuditedMutationContext) => ({
-    jobId: await enqueueJob(deps, buildVmJob('vm.backup-scan', {}), mutation),
+  scan: async (input: ScanVmBackupsInput, mutation: AuditedMutationContext) => ({
+    jobId: await enqueueJob(deps, buildVmJob('vm.backup-scan', input), mutation),
   }),
   /** Enqueues a deletion job. Throws `NOT_FOUND`, `BACKUP_RETAINED`, `CONFIRMATION_REQUIRED` or `IN_USE`. */
   remove: (input: DeleteVmBackupInput, mutation: AuditedMutationContext<Actor>): Promise<VmBackupTask> =>
@@ -184,6 +190,8 @@ const toApiBackup = (record: StoredVmBackup, owner: BackupOwner, { clock }: Back
   sizeBytes: record.content.storedBytes,
   cpus: record.vm.cpus,
   memoryBytes: record.vm.memoryBytes,
+  labels: record.vm.labels,
+  networks: record.vm.networks,
   disks: listDisks(record),
   verification: record.verification,
 });
@@ -220,7 +228,12 @@ const remove = async (
       });
     }
     const { enqueue } = await jobFactory.prepare(
-      buildVmJob('vm.backup-delete', { id, vm: owner.name, ...toSeries(record.vm) }),
+      buildVmJob('vm.backup-delete', {
+        id,
+        vm: owner.name,
+        ...toSeries(record.vm),
+        wasListed: record.phase === 'kept',
+      }),
       actor.name,
     );
     const markDeleting = (jobId: string) => [store.put(id, { ...record, phase: 'deleting', work: { jobId } })];

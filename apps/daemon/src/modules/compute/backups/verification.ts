@@ -8,6 +8,7 @@ import { LOCAL_POOL } from '@quorate/core/compute/pool-types';
 import { getSlot } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { JobRun } from '../../jobs/job-kind';
+import { findRemainingShare, remainingShareError } from '../admission/pool-shares';
 import type { StoredVmBackup, VmBackupRecord } from '../definitions/vm-backup';
 import { recordCorruption } from './corruption';
 import type { BackupsDeps } from './deps';
@@ -44,15 +45,20 @@ const runBootTest = async (deps: BackupsDeps, record: StoredVmBackup, run: JobRu
   const input = { cpus, memoryBytes, settings, snapshotId, treeId, files, disks, pool };
   let reason = 'no ready node has QEMU, restic and the firmware that the VM needs';
   for (const node of await listTestNodes(deps, { record, repository }, signal)) {
+    const { project } = record.vm;
+    const maxBytes = await findRemainingShare(deps, { project, pool, node }, signal);
     try {
-      return await deps.verificationQueue(node, run, () =>
-        withNodeAccess(deps, { repository, node, permission: 'read', run }, (access) =>
-          deps.links.call({ node, call: backupCalls.verify }, { ...input, repository: access }, { signal, onProgress }),
-        ),
+      return await deps.verificationQueue({ node, project }, run, () =>
+        withNodeAccess(deps, { repository, node, permission: 'read', run }, (access) => {
+          const request = { ...input, maxBytes, repository: access };
+          return deps.links.call({ node, call: backupCalls.verify }, request, { signal, onProgress });
+        }),
       );
     } catch (error) {
-      if (!isAppError(error, 'NODE_UNSCHEDULABLE') && !isAppError(error, 'POOL_FULL')) throw error;
-      reason = error.message;
+      if (!isAppError(error) || !['NODE_UNSCHEDULABLE', 'POOL_FULL', 'QUOTA_EXCEEDED'].includes(error.code))
+        throw error;
+      const { message, hint } = remainingShareError(deps, { project, pool, node, bytes: maxBytes ?? 0 });
+      reason = error.code === 'QUOTA_EXCEEDED' ? `${message}. ${hint}` : error.message;
       run.log(`node ${node} cannot verify the backup: ${reason}`, 'note');
     }
   }

@@ -36,6 +36,8 @@ const DescriptionFieldsSchema = z.object({
   fence: z.string().regex(/^\d{1,20}$/),
   vm: VmIdentitySchema.extend({
     ...VmSpecSchema.pick({ cpus: true, memoryBytes: true, placement: true }).shape,
+    /** Distinguishes the project from another project with the same name. Absent if the project has no record. */
+    projectId: z.string().optional(),
     labels: LabelsSchema,
     description: DescriptionSchema,
     /** The entries of `VM_SETTINGS`, including those that only a newer version knows. */
@@ -99,9 +101,11 @@ const VmBackupRecordSchema = ManifestSchema.extend({
   /** Only a backup in the phase `kept` is complete and usable. */
   phase: z.enum(['creating', 'kept', 'deleting']),
   place: LocationSchema,
-  /** The job that is using the backup. */
-  work: z.object({ jobId: z.string() }).nullable(),
+  /** The job that is using the backup. `hasFailedCleanup` is set once a failed cleanup after that job was reported. */
+  work: z.object({ jobId: z.string(), hasFailedCleanup: z.boolean().optional() }).nullable(),
   repository: z.string(),
+  /** The most that the backup can add to a pool. It counts toward the project's share in the phase `creating`. */
+  reservedBytes: z.number().optional(),
   /** Null until the node has stored the snapshot. */
   content: ContentSchema.nullable(),
   verification: z

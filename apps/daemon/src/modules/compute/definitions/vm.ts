@@ -7,9 +7,16 @@
  */
 
 import { randomUUID } from 'node:crypto';
+import { setTimeout } from 'node:timers/promises';
 import { vmKind } from '@quorate/core/api/vms';
 import { MigrationReportSchema } from '@quorate/core/compute/migration-report';
-import { ChangeResultSchema, DesiredPowerSchema, type VmSpec, VmSpecSchema } from '@quorate/core/compute/vm';
+import {
+  ChangeResultSchema,
+  DesiredPowerSchema,
+  PoolLocationSchema,
+  type VmSpec,
+  VmSpecSchema,
+} from '@quorate/core/compute/vm';
 import { ListedVmStatusSchema } from '@quorate/core/compute/vm-calls';
 import type { Op } from '@quorate/etcd/api';
 import { z } from 'zod';
@@ -29,7 +36,11 @@ import { createOperationsStore } from './vm-operation';
 const DELETED = keysForKind('compute/deleted');
 /** `createdAt` is that of the deleted VM. */
 const TombstoneSchema = z.object({ createdAt: z.string() });
-const ALLOCATION_GUARD_KEY = keysForKind('compute/allocation-guard').getKey('all');
+const DELETED_UP_TO = keysForKind('compute/deleted-up-to');
+const deletionMarkCodec = createCodec(z.object({ v: z.literal(1), order: z.string().regex(/^\d{1,20}$/) }));
+const GUARD_KEYS = keysForKind('compute/allocation-guard');
+const ALLOCATION_GUARD_KEY = GUARD_KEYS.getKey('all');
+const RESERVATION_POLL_MS = 50;
 
 /** A start, a stop or an edit, with its progress. See "Desired state" in DESIGN.md. */
 const SpecChangeSchema = ChangeResultSchema.extend({
@@ -41,8 +52,48 @@ const SpecChangeSchema = ChangeResultSchema.extend({
 });
 export type SpecChange = z.infer<typeof SpecChangeSchema>;
 
+const DesiredSchema = z.enum(['running', 'stopped']);
+const GivenUpReasonSchema = z.enum(['RestartLimitReached', 'RevertInterrupted']);
+
+/** The fields that the request of a task can change. `spec` is present only if the request has changed it. */
+export const RequestedFieldsSchema = z.object({
+  node: z.string(),
+  desired: DesiredSchema,
+  spec: VmSpecSchema.optional(),
+  restartsMs: z.array(z.number()).optional(),
+  isStranded: z.boolean().optional(),
+  givenUpReason: GivenUpReasonSchema.optional(),
+});
+
+/** The most bytes that some data can occupy in a pool, which `node` accesses. */
+const PoolUseSchema = z.object({ pool: PoolLocationSchema, node: z.string(), bytes: z.number() });
+export type PoolUse = z.infer<typeof PoolUseSchema>;
+
+const TaskSchema = z.object({
+  jobId: z.string(),
+  /** Not an enum, so that a record with a task kind from a newer version stays readable. */
+  kind: z.string(),
+  isDone: z.boolean(),
+  /** Written together with the job's commit. Unlike the job's decision, it also holds when a user retries the job. */
+  isCommitted: z.boolean().optional(),
+  requestId: z.string(),
+  /** The total size of the VM's disks after the job. It counts toward the quotas until the job is done. */
+  reservedDiskBytes: z.number().optional(),
+  /** What the VM can occupy during the job, including temporary volumes. It counts until the job is done. */
+  reservedPoolUse: z.array(PoolUseSchema).optional(),
+  /** The node that the VM is migrating to. The VM's memory and networks are also allocated there. */
+  targetNode: z.string().optional(),
+  /** The values from before the request, which an undo restores. Absent if the request has changed none of them. */
+  before: RequestedFieldsSchema.optional(),
+  /** What a replaced VM has given up to its successor. It gets that back if the successor fails to start. */
+  replaced: VmSpecSchema.pick({ name: true, nics: true })
+    .extend({ createdBySet: z.string().optional(), desired: DesiredSchema })
+    .optional(),
+  generation: z.number().int(),
+});
+
 /** The progress of an operation belongs in `vm-operation.ts`. See "The VM record" in DESIGN.md. */
-const VmRecordSchema = z.object({
+export const VmRecordSchema = z.object({
   v: z.literal(1),
   metadata: StoredMetadataSchema,
   spec: VmSpecSchema,
@@ -51,7 +102,7 @@ const VmRecordSchema = z.object({
    * The desired state: what a user last requested, or what the guest did. It decides what is restarted after a node is
    * lost, and is not the actual state.
    */
-  desired: z.enum(['running', 'stopped']),
+  desired: DesiredSchema,
   /** The latest start, stop or edit that needed no job. Its ID is derived from the request's idempotency key. */
   change: SpecChangeSchema.optional(),
   /**
@@ -60,13 +111,12 @@ const VmRecordSchema = z.object({
    */
   generation: z.number().int().optional(),
   /**
-   * True if the VM's size was reported by its node, not requested by a user. The VM does not count toward the quota
-   * until a user starts or changes it.
+   * Set from the confirmation or adoption of a record until the VM's next task or change. A node that connects later
+   * with a signed copy above `order` still updates the record. `hasNewerMetadata` then keeps the record's labels.
    */
-  isAdopted: z.boolean().optional(),
+  provisional: z.object({ order: z.string().regex(/^\d{1,20}$/), hasNewerMetadata: z.boolean().optional() }).optional(),
   /**
-   * Set when a recovery is undone. A node that holds a higher fencing token has changed the VM since this record was
-   * correct.
+   * Set when a recovery is undone. A signed copy with a higher order is newer than this record.
    */
   validUpToFence: z
     .string()
@@ -87,25 +137,13 @@ const VmRecordSchema = z.object({
   /** Set during a site restore, until the VM's volumes exist again. */
   lost: z.object({ wasRunning: z.boolean() }).optional(),
   /** Set if failover has left the VM stopped. The value is the reason of the condition `Scheduled`. */
-  givenUpReason: z.enum(['RestartLimitReached', 'RevertInterrupted']).optional(),
+  givenUpReason: GivenUpReasonSchema.optional(),
   /**
    * The VM's latest job, which is the only job that may change the VM. `isDone` means that the job has done its work.
    * `requestId` is derived from the idempotency key and identifies a retry of the same request.
+   * A restart by failover stores the task that it has `interrupted`, and returns the VM to that task afterward.
    */
-  // `kind` is not an enum, so that a record with a task kind from a newer version stays readable.
-  task: z
-    .object({
-      jobId: z.string(),
-      kind: z.string(),
-      isDone: z.boolean(),
-      requestId: z.string(),
-      /** The total size of the VM's disks after the job. It counts toward the quotas until the job is done. */
-      reservedDiskBytes: z.number().optional(),
-      /** The node that the VM is migrating to. The VM's memory and networks are also allocated there. */
-      targetNode: z.string().optional(),
-      generation: z.number().int(),
-    })
-    .nullable(),
+  task: TaskSchema.extend({ interrupted: TaskSchema.optional() }).nullable(),
 });
 export type VmRecord = z.infer<typeof VmRecordSchema>;
 /** A VM record with the etcd revision of its last change. */
@@ -165,14 +203,27 @@ export const createVmsStore = (resources: Resources) => {
   return {
     ...store,
     operations: createOperationsStore(etcd),
-    /** Returns all VM records. The guard key is read first, so that a change between the two reads fails the guard. */
-    inventory: async (signal: AbortSignal): Promise<VmInventory> => {
-      const guardKey = await confirmedRead(etcd, () => etcd.get(ALLOCATION_GUARD_KEY, { signal }));
+    /**
+     * Returns all VM records. The guard key is read first, so that a change between the two reads fails the guard.
+     * While a failover has reserved the guard, only failovers continue, and other callers wait.
+     */
+    inventory: async (signal: AbortSignal, { isFailover = false } = {}): Promise<VmInventory> => {
+      const readKeys = async () =>
+        (await confirmedRead(etcd, () => etcd.range({ prefix: GUARD_KEYS.prefix }, { signal }))).kvs;
+      let kvs = await readKeys();
+      for (; !isFailover && kvs.some(({ lease }) => lease !== 0n); kvs = await readKeys())
+        await setTimeout(RESERVATION_POLL_MS, undefined, { signal });
+      const guardKey = kvs.find(({ key }) => key === ALLOCATION_GUARD_KEY);
       const cache = await store.read(signal);
       const allocationGuard = allocationGuardAt(guardKey?.modRevision ?? 0n);
       return { vms: cache.all(), unreadable: cache.unreadable(), revision: cache.revision(), allocationGuard };
     },
     allocationGuardAt,
+    /** Builds the writes that reserve the guard until the lease ends. They also fail all plans that are in progress. */
+    reserveGuard: (lease: bigint): Op[] => [
+      ...allocationGuardAt(0n).then,
+      { kind: 'put', key: GUARD_KEYS.getKey(`reserved-${lease}`), value: Buffer.from('{"v":1}'), lease },
+    ],
     /**
      * Writes a tombstone. A lost node still knows its VMs when it returns, and the tombstone prevents a deleted VM from
      * being adopted again.
@@ -182,6 +233,19 @@ export const createVmsStore = (resources: Resources) => {
       key: DELETED.getKey(id),
       value: Buffer.from(JSON.stringify({ v: 1, createdAt })),
     }),
+    /** A node's deletion mark. A VM without a record was deleted if its signed copy has this order or a lower one. */
+    deletedUpTo: {
+      read: async (node: string, signal: AbortSignal): Promise<bigint> => {
+        const kv = await confirmedRead(etcd, () => etcd.get(DELETED_UP_TO.getKey(node), { signal }));
+        return kv === null ? 0n : BigInt(deletionMarkCodec.decode(kv).value.order);
+      },
+      put: (node: string, order: bigint): Op => ({
+        kind: 'put',
+        key: DELETED_UP_TO.getKey(node),
+        value: deletionMarkCodec.encode({ v: 1, order: String(order) }),
+      }),
+      remove: (node: string): Op => ({ kind: 'delete', key: DELETED_UP_TO.getKey(node) }),
+    },
     /** A VM that was restored from a backup can have the ID of a deleted VM, but has a later `createdAt`. */
     wasDeleted: async ({ id, createdAt = '' }: { id: string; createdAt?: string }, signal: AbortSignal) => {
       const tombstone = await confirmedRead(etcd, () => etcd.get(DELETED.getKey(id), { signal }));

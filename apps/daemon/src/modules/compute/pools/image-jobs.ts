@@ -5,6 +5,7 @@
 
 import type { FileContent } from '@quorate/core/api/files';
 import { imageFileName } from '@quorate/core/api/images';
+import { isPublicImage } from '@quorate/core/catalog/public-images';
 import type { SourceFormat } from '@quorate/core/compute/image';
 import { IMAGE_HEADER_BYTES, validateImageHeader } from '@quorate/core/compute/image-header';
 import { isInService } from '@quorate/core/compute/node';
@@ -15,8 +16,9 @@ import { formatBytes } from '@quorate/core/text/format';
 import { withTimeout } from '@quorate/kit/abort';
 import { openDownload } from '@quorate/kit/outgoing-request';
 import type { PlanWrite } from '../../../platform/resources/resource-store';
-import type { JobRun } from '../../jobs/job-kind';
+import type { CommittingRun, JobRun } from '../../jobs/job-kind';
 import { admitToProject } from '../admission/admission';
+import { requirePoolShare } from '../admission/pool-shares';
 import { getImageUsage } from '../admission/usage';
 import type { ImageRecord } from '../definitions/pool';
 import { isRetryableVmJobError } from '../vm-job';
@@ -58,7 +60,11 @@ const writeOwnedRecord = async (
     if (found === null || !isOwned) return null;
     const record = { ...found.value, ...change };
     const usage = { before: getImageUsage(found.value), after: getImageUsage(record) };
-    const guard = await admitToProject(deps.resources, { project: record.project, ...usage }, run.signal);
+    const { project } = record;
+    const addedImageBytes = (usage.after.diskBytes ?? 0) - (usage.before.diskBytes ?? 0);
+    const allocationGuard =
+      addedImageBytes > 0 ? await requirePoolShare(deps, { project, addedImageBytes }, run.signal) : undefined;
+    const guard = await admitToProject(deps.resources, { project, ...usage, allocationGuard }, run.signal);
     return { record: change && record, ...guard };
   };
   await deps.store.images.modify(name, plan, { signal: run.signal });
@@ -83,35 +89,64 @@ const deleteFileAndRecord = async (
   return writeOwnedRecord(deps, { name, change: null }, run);
 };
 
-/**
- * Runs the job `image.import`. If the image is rejected, its record and its own file are deleted.
- */
-export const importImage = async (deps: PoolsDeps, payload: ImportPayload, run: JobRun) => {
+/** Stores the image in a pool or as a file, and then its content in the record. The image is not ready yet. */
+const storeImage = async (
+  deps: PoolsDeps,
+  { record, ...payload }: ImportPayload & { readonly record: ImageRecord },
+  run: JobRun,
+) => {
   const { name, url } = payload;
+  const { file, sha256, range, sha512 } = record;
+  const isPlainFile = file !== null && sha256 !== null && range === undefined && sha512 === undefined;
+  const usesReplica = isPlainFile && (url !== null || !(await isNodeImportAvailable(deps, run.signal)));
+  const change = usesReplica
+    ? await importOnReplica(deps, { ...payload, record: { ...record, file, sha256 } }, run)
+    : await importIntoPool(deps, { record, url }, run);
+  // A cancellation must not interrupt this write, because the undo finds the stored image through the record.
+  const signal = AbortSignal.timeout(CLEANUP_TIMEOUT_MS);
+  await writeOwnedRecord(deps, { name, change }, { ...run, signal }).catch(async (error: unknown) => {
+    if (isAppError(error, 'QUOTA_EXCEEDED')) await discardImportedImage(deps, { ...record, ...change }, run);
+    throw error;
+  });
+  return change;
+};
+
+/** Deletes the images whose import this job has not completed, with their own files. This undoes an import. */
+export const discardImports = async (deps: PoolsDeps, run: JobRun): Promise<void> => {
+  for (const { value: record } of (await deps.store.images.read(run.signal)).all()) {
+    if (record.jobId !== run.id || record.phase !== 'importing') continue;
+    await discardImportedImage(deps, record, run);
+    await deleteFileAndRecord(deps, record, run);
+  }
+};
+
+/**
+ * Imports an image. If the image is rejected, its record and its own file are deleted.
+ *
+ * @param payload.beforeReady - Runs before the image becomes usable, which is the commit point of an import job.
+ */
+export const importImage = async (
+  deps: PoolsDeps,
+  { beforeReady, ...payload }: ImportPayload & { readonly beforeReady?: (() => Promise<unknown>) | undefined },
+  run: JobRun,
+) => {
+  const { name } = payload;
   const record = (await readOwnedRecord(deps, name, run))?.value;
   const deletedError = new AppError('CONFLICT', { message: `image ${name} was deleted or rejected during the import` });
   if (record === undefined) throw deletedError;
   if (record.phase === 'ready') return { name, ...record.content };
   try {
-    const { file, sha256, range, sha512 } = record;
-    const isPlainFile = file !== null && sha256 !== null && range === undefined && sha512 === undefined;
-    const usesReplica = isPlainFile && (url !== null || !(await isNodeImportAvailable(deps, run.signal)));
-    const change = usesReplica
-      ? await importOnReplica(deps, { ...payload, record: { ...record, file, sha256 } }, run)
-      : await importIntoPool(deps, { record, url }, run);
-    const isOwned = await writeOwnedRecord(deps, { name, change: { ...change, phase: 'ready' } }, run).catch(
-      async (error: unknown) => {
-        if (isAppError(error, 'QUOTA_EXCEEDED')) await discardImportedImage(deps, { ...record, ...change }, run);
-        throw error;
-      },
-    );
-    if (!isOwned) throw deletedError;
-    const { content } = change;
+    const { content, sha256 } =
+      record.content === null
+        ? await storeImage(deps, { ...payload, record }, run)
+        : { ...record, content: record.content };
+    await beforeReady?.();
+    if (!(await writeOwnedRecord(deps, { name, change: { phase: 'ready' } }, run))) throw deletedError;
     deps.events.record({
       type: 'image.added',
       subject: name,
       project: record.project,
-      detail: `Imported a ${formatBytes(content.sizeBytes)} ${content.format} image with SHA-256 ${change.sha256}`,
+      detail: `Imported a ${formatBytes(content.sizeBytes)} ${content.format} image with SHA-256 ${sha256}`,
     });
     return { name, ...content };
   } catch (thrown) {
@@ -138,7 +173,8 @@ const importIntoPool = async (
     disk === undefined
       ? await chooseImportTarget(deps, record.target ?? {}, run.signal)
       : { node: disk.node, pool: toImportPool(disk.volume.pool) };
-  const imported = await importOnNode(deps, { ...target, record, url }, run);
+  const project = isPublicImage(record) ? undefined : record.project;
+  const imported = await importOnNode(deps, { ...target, record, url, project }, run);
   const { sha256, baseSha256, firmware, ...content } = imported;
   run.log(`stored the image in storage pool ${target.pool.name} on node ${target.node}`, 'note');
   // An image that is only a part of a file, such as an OVA archive, does not prevent the deletion of that file.
@@ -279,28 +315,32 @@ const discardImportedImage = async (deps: PoolsDeps, record: ImageRecord, { log,
  * Runs the job `image.delete`. Nothing is deleted until every pool has confirmed that no volume uses the image, which
  * also covers VMs without a record and manual clones.
  */
-export const deleteImage = async (deps: PoolsDeps, name: string, run: JobRun) => {
+export const deleteImage = async (deps: PoolsDeps, name: string, run: CommittingRun) => {
   const { links } = deps;
   const { signal } = run;
   const record = (await readOwnedRecord(deps, name, run))?.value;
   if (record === undefined) return { name };
   const bases = await listBaseImages(deps, record, signal);
-  for (const { directory, volume } of bases) {
+  const isResumed = run.isCommitted();
+  for (const { directory, volume } of isResumed ? [] : bases) {
     const location = `storage pool ${volume.pool.name}${directory.node === null ? '' : ` on node ${directory.node}`}`;
     run.progress({ percent: null, message: `scanning ${location}` });
     const { names } = await queryDirectory(deps, directory, (node) =>
       links.call({ node, call: volumeCalls.clones }, { volume }, { signal }),
     );
     if (names.length === 0) continue;
-    await writeOwnedRecord(deps, { name, change: { phase: 'ready' } }, run);
     throw new AppError('IN_USE', {
       message: `image ${name} is the backing image of ${formatNames(names)} in ${location}`,
     });
   }
+  await run.commit();
   for (const { directory, volume } of bases)
-    await queryDirectory(deps, directory, (node) =>
-      links.call({ node, call: volumeCalls.remove }, { volume }, { signal }),
-    );
+    await queryDirectory(deps, directory, async (node) => {
+      // A cluster restore can return a committed job after the image was imported again and has got new clones.
+      const clones = isResumed ? await links.call({ node, call: volumeCalls.clones }, { volume }, { signal }) : null;
+      if (clones?.names.length) run.log(`kept ${volume.name}, because ${formatNames(clones.names)} use it`, 'note');
+      else await links.call({ node, call: volumeCalls.remove }, { volume }, { signal });
+    });
   if (await deleteFileAndRecord(deps, record, run))
     deps.events.record({
       type: 'image.deleted',
@@ -309,4 +349,11 @@ export const deleteImage = async (deps: PoolsDeps, name: string, run: JobRun) =>
       detail: 'Deleted the image and its copies in all storage pools',
     });
   return { name };
+};
+
+/** Undoes the request of the job `image.delete`. An import that the request has interrupted does not continue. */
+export const restoreImage = async (deps: PoolsDeps, name: string, run: JobRun): Promise<void> => {
+  const record = (await readOwnedRecord(deps, name, run))?.value;
+  if (record?.phase === 'deleting')
+    await writeOwnedRecord(deps, { name, change: { phase: record.content === null ? 'importing' : 'ready' } }, run);
 };

@@ -13,14 +13,17 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import { openDownload } from '@quorate/kit/outgoing-request';
 import type { JobRun } from '../../jobs/job-kind';
+import { findRemainingShare, remainingShareError } from '../admission/pool-shares';
 import type { ImageRecord } from '../definitions/pool';
 import { findPool, type PoolsDeps } from './deps';
 import { connectionLostError, readChunks } from './volume-transfer';
 
 /** A storage pool on one node. */
 export type NodePool = { readonly node: string; readonly pool: PoolLocation };
+/** The import must fit into the share of `project`, in which `reservedBytes` are already counted for the result. */
+type Charged = { readonly project?: string | undefined; readonly reservedBytes?: number };
 /** `url` is the complete URL of the source, or null if the source is not a URL. */
-type SourceImport = NodePool & { readonly record: ImageRecord; readonly url: string | null };
+type SourceImport = NodePool & { readonly record: ImageRecord; readonly url: string | null } & Charged;
 type Transfer = Pick<ImportRequest, 'source'> & { readonly content?: AsyncIterable<Uint8Array> };
 
 const MAX_LINE_CHARS = 16_384;
@@ -103,7 +106,7 @@ const importUrl = (deps: PoolsDeps, task: SourceImport & { readonly url: string 
   });
 };
 
-type DiskImport = {
+type DiskImport = Charged & {
   readonly node: string;
   /** A qcow2 volume. If it already exists, it is kept. */
   readonly volume: Volume;
@@ -119,32 +122,37 @@ type DiskImport = {
  */
 export const importDisk = async (
   deps: PoolsDeps,
-  { node, volume, source }: DiskImport,
+  { node, volume, source, ...charged }: DiskImport,
   run: JobRun,
 ): Promise<number> => {
   const { name, sizeBytes, content } = source;
   const target = { node, pool: volume.pool, diskName: volume.name, record: { name, sha256: null } };
-  const { virtualBytes } = await callNode(deps, { ...target, source: { kind: 'stream', sizeBytes }, content }, run);
+  const transfer = { source: { kind: 'stream', sizeBytes }, content } as const;
+  const { virtualBytes } = await callNode(deps, { ...target, ...charged, ...transfer }, run);
   if (!virtualBytes) throw new AppError('IMAGE_INVALID', { message: `${name} is an empty disk` });
   return virtualBytes;
 };
 
 type NodeImport = NodePool &
   Transfer &
+  Charged &
   Pick<ImportRequest, 'diskName'> & {
     readonly record: Pick<ImageRecord, 'declaredFormat' | 'name' | 'sha256' | 'sha512'>;
   };
 
 const callNode = async (
-  { links }: PoolsDeps,
-  { node, pool, record, source, content, diskName }: NodeImport,
+  deps: PoolsDeps,
+  { node, pool, record, source, content, diskName, project, reservedBytes = 0 }: NodeImport,
   run: JobRun,
 ): Promise<ImportedImage> => {
   const { name, sha256, sha512 = null, declaredFormat = null } = record;
+  const bytes = project === undefined ? undefined : await findRemainingShare(deps, { project, pool, node }, run.signal);
+  const limit = project === undefined || bytes === undefined ? undefined : { project, bytes: bytes + reservedBytes };
   const finished = new AbortController();
   const signal = AbortSignal.any([run.signal, finished.signal]);
-  const request = { name, pool, source, sha256, sha512, declaredFormat, diskName };
-  const stream = (await links.open({ node, stream: imageImportStream }, request, signal)).on('error', () => undefined);
+  const request = { name, pool, source, sha256, sha512, declaredFormat, diskName, limit };
+  const stream = await deps.links.open({ node, stream: imageImportStream }, request, signal);
+  stream.on('error', () => undefined);
   const send = async (): Promise<void> => {
     for await (const chunk of content ?? []) {
       if (signal.aborted || stream.destroyed) return;
@@ -157,7 +165,8 @@ const callNode = async (
     return await Promise.race([response, send().then(() => response)]);
   } catch (error) {
     run.signal.throwIfAborted();
-    throw error;
+    if (limit === undefined || !isAppError(error, 'QUOTA_EXCEEDED')) throw error;
+    throw remainingShareError(deps, { ...limit, pool, node });
   } finally {
     finished.abort();
     stream.destroy();

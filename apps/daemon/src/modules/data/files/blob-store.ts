@@ -46,6 +46,8 @@ type BlobStoreDeps = {
   /** Aborts at shutdown. It stops work that continues after its caller has disconnected. */
   readonly signal: AbortSignal;
   readonly onCorrupt: () => void;
+  /** Returns the free bytes that the guests of this host need on the file system of a directory. */
+  readonly readGuestReserveBytes: (dir: string) => Promise<number>;
 };
 
 export const createBlobStore = (deps: BlobStoreDeps) => {
@@ -69,7 +71,7 @@ export const createBlobStore = (deps: BlobStoreDeps) => {
     return result;
   };
   return {
-    availableBytes: () => getAvailableBytes(dir),
+    availableBytes: () => getAvailableBytes(deps),
     isBusy: (sha256: string): boolean => writers.has(sha256),
     /** Returns the state of a blob, or null if none of it is on disk. */
     getBlob: (sha256: string) => getBlob(deps, sha256),
@@ -133,15 +135,18 @@ export type BlobStore = ReturnType<typeof createBlobStore>;
 
 /**
  * Returns the bytes available for files. It reserves enough space to stay above the low-disk health check's threshold,
- * because etcd's data may be on the same disk.
+ * because etcd's data may be on the same disk, and to keep guests from being paused.
  */
-const getAvailableBytes = async (dir: string): Promise<number> => {
-  const { freeBytes, totalBytes, isReadOnly } = await inspectDisk(await nearestDirectory(dir));
-  return isReadOnly ? 0 : Math.max(0, Math.floor(freeBytes - getLowSpaceThreshold(totalBytes)));
+const getAvailableBytes = async ({ dir, readGuestReserveBytes }: BlobStoreDeps): Promise<number> => {
+  const existing = await nearestDirectory(dir);
+  const guestBytes = await readGuestReserveBytes(existing);
+  const { freeBytes, totalBytes, isReadOnly } = await inspectDisk(existing);
+  return isReadOnly ? 0 : Math.max(0, Math.floor(freeBytes - Math.max(getLowSpaceThreshold(totalBytes), guestBytes)));
 };
 
-const requireSpace = async (dir: string, neededBytes: number): Promise<void> => {
-  const availableBytes = await getAvailableBytes(dir);
+const requireSpace = async (deps: BlobStoreDeps, neededBytes: number): Promise<void> => {
+  const { dir } = deps;
+  const availableBytes = await getAvailableBytes(deps);
   if (availableBytes < neededBytes)
     throw new AppError('DISK_FULL', {
       message: `not enough disk space in ${dir}: ${formatBytes(Math.max(0, availableBytes))} available (excluding reserved space), ${formatBytes(neededBytes)} required`,
@@ -191,7 +196,7 @@ const fill = async (deps: BlobStoreDeps, request: FillRequest, signal: AbortSign
     for (const parent of [dirname(dir), dirname(dirname(dir))]) await syncDirectory(parent);
   const path = join(dir, `${sha256}.part`);
   const handle = await open(path, 'a', 0o600);
-  if ((await append({ handle, dir }, request, signal).finally(() => handle.close())) < sizeBytes) return false;
+  if ((await append({ handle, deps }, request, signal).finally(() => handle.close())) < sizeBytes) return false;
   if ((await hashFile(path, deps.signal)) !== sha256) {
     await rm(path);
     throw new AppError('FILE_CORRUPT', {
@@ -208,13 +213,13 @@ const fill = async (deps: BlobStoreDeps, request: FillRequest, signal: AbortSign
 
 /** Appends the source's content, and resolves to the total size after syncing it to disk. */
 const append = async (
-  { handle, dir }: { readonly handle: FileHandle; readonly dir: string },
+  { handle, deps }: { readonly handle: FileHandle; readonly deps: BlobStoreDeps },
   { file, keepBytes, source }: FillRequest,
   signal: AbortSignal,
 ) => {
   let size = Math.min((await handle.stat()).size, keepBytes, file.sizeBytes);
   await handle.truncate(size);
-  await requireSpace(dir, file.sizeBytes - size);
+  await requireSpace(deps, file.sizeBytes - size);
   let written = size;
   let synced = size;
   const buffered: Uint8Array[] = [];
@@ -234,7 +239,7 @@ const append = async (
     if (written - synced < SYNC_BYTES) continue;
     await handle.datasync();
     synced = written;
-    await requireSpace(dir, Math.min(SYNC_BYTES, file.sizeBytes - size));
+    await requireSpace(deps, Math.min(SYNC_BYTES, file.sizeBytes - size));
   }
   await write();
   await handle.sync();

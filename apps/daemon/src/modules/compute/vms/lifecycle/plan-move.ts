@@ -16,6 +16,8 @@ import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { getLocalName, toFullName } from '@quorate/core/resources/names';
 import { resolveNetworkName } from '@quorate/core/resources/references';
 import { withTimeout } from '@quorate/kit/abort';
+import { admitVmNetworks } from '../../admission/network-budgets';
+import { admitVmPoolUse } from '../../admission/pool-shares';
 import { readUsage } from '../../admission/usage';
 import { createLoadBalancersStore, type LoadBalancersStore } from '../../definitions/load-balancer';
 import { imageResource } from '../../definitions/pool';
@@ -31,6 +33,7 @@ import { requireIdle } from '../state/tasks';
 import { describeMoveEffects } from './move-effects';
 
 type Balancers = LoadBalancersStore['cache'];
+type NicMapping = Pick<PlanVmMoveInput, 'nics' | 'toProject'>;
 type Move = {
   readonly vm: VmResource;
   readonly input: PlanVmMoveInput;
@@ -108,8 +111,11 @@ export const planMove = async (deps: VmsDeps, { vm, input }: Pick<Move, 'vm' | '
     errors.push(new AppError(code, { message, hint, data: { project: toProject, limit: field } }));
 
   const { createdBySet: _, ...metadata } = vm.value.metadata ?? {};
-  const record: VmRecord = { ...vm.value, spec, metadata, isAdopted: undefined, runningSize: undefined };
-  const { compares, then } = cluster.inventory.allocationGuard;
+  const record: VmRecord = { ...vm.value, spec, metadata, runningSize: undefined };
+  const { allocationGuard } = cluster.inventory;
+  const { compares, then } = allocationGuard;
+  await attempt(move, () => admitVmNetworks(resources, { before: undefined, after: record, allocationGuard }, signal));
+  await attempt(move, () => admitVmPoolUse(deps, { before: undefined, after: record, allocationGuard }, signal));
   const preview: VmMovePlan = {
     name: vm.name,
     newName: spec.name,
@@ -181,7 +187,7 @@ const unfinishedImageError = ({ name }: VmSpec, image: string): AppError =>
     hint: 'Wait until the image is ready, or delete the image.',
   });
 
-const findMapping = ({ nics }: PlanVmMoveInput, slot: number): string | undefined =>
+const findMapping = ({ nics }: NicMapping, slot: number): string | undefined =>
   nics?.findLast((nic) => nic.slot === slot)?.network;
 
 /** Returns null if a NIC has a blocker. Every NIC keeps its slot and its MAC address. */
@@ -211,10 +217,13 @@ const planMovedNics = async (deps: VmsDeps, move: Move): Promise<VmNic[] | null>
   return attempt(move, () => cluster.planNics({ name, project: input.toProject, requests, currentNics }));
 };
 
-/** A NIC never falls back to the default network, because its current network may exist to isolate the VM. */
-const requireTargetNetwork = (
+/**
+ * Returns a NIC's network in the target project. A NIC never falls back to the default network, because its current
+ * network may exist to isolate the VM. Throws `NOT_FOUND`.
+ */
+export const requireTargetNetwork = (
   networks: readonly NetworkPlan[],
-  { nic, slot, input }: { readonly nic: VmNic; readonly slot: number; readonly input: PlanVmMoveInput },
+  { nic, slot, input }: { readonly nic: VmNic; readonly slot: number; readonly input: NicMapping },
 ): NetworkPlan => {
   const find = (fullName: string) => networks.find(({ name }) => name === fullName);
   const reference = findMapping(input, slot) ?? getLocalName(nic.network.name);

@@ -1,6 +1,6 @@
 /**
  * Creates VMs: from an image, with an empty disk, as a clone, or from a backup. The API methods validate the request
- * and choose a node before anything is written, and the job handlers then create the volumes and start the VM.
+ * and choose a node before anything is written, and the job handlers in `provision-tasks.ts` then create the VM.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -9,27 +9,15 @@ import { type CloneVmInput, type CreateVmInput, type VmTask, vmKind } from '@quo
 import { getRequiredCapabilities } from '@quorate/core/compute/capabilities';
 import { listFirmwareKinds, nameFirmwareVolumes } from '@quorate/core/compute/firmware';
 import { toClonedNicRequest } from '@quorate/core/compute/nic-options';
-import { volumeCalls } from '@quorate/core/compute/pool-calls';
-import { SeedSettingsSchema, seedCalls } from '@quorate/core/compute/seed-calls';
 import type { TaskKindName } from '@quorate/core/compute/task-kinds';
-import {
-  FullNameSchema,
-  getOwnedVolumes,
-  getSlot,
-  getVolumePrefix,
-  type PoolLocation,
-  type VmSpec,
-  type Volume,
-} from '@quorate/core/compute/vm';
-import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { getSlot, getVolumePrefix, type PoolLocation, type VmSpec, type Volume } from '@quorate/core/compute/vm';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
-import { toVmSubject } from '@quorate/core/events/event';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
-import { z } from 'zod';
 import type { StoredVm } from '../../definitions/vm';
 import { getDiskOptions } from '../../definitions/vm-backup-devices';
 import { alreadyExistsError, uuidFromBytes } from '../../resources/writer';
+import { createNewVmPlacer } from '../placement/place-new-vm';
 import { getRequirements, planPlacementRules, readPlacementState } from '../placement/placement-state';
 import { readProjectLimits } from '../state/admission';
 import { confirmRecord, isConfirmed } from '../state/confirm-restored-records';
@@ -37,25 +25,12 @@ import type { VmsDeps } from '../state/deps';
 import { toAuditedVm } from '../state/describe';
 import { requireStopped } from '../state/queries';
 import { withSshForward } from '../state/ssh-forward';
-import {
-  defineTaskHandler,
-  findVm,
-  markTaskDone,
-  type RequestContext,
-  requireIdle,
-  startTask,
-  type TaskContext,
-  type TaskDefinition,
-  type TaskHandler,
-  type TaskPlan,
-  updateTaskRecord,
-} from '../state/tasks';
-import { getCustomNetworkWarnings, planNewSeed, writeNewSeed } from './cloud-init';
-import { createOrRollBack } from './delete';
-import { cloneFirmware, provideFirmwareForNewVm } from './firmware';
+import { findVm, type RequestContext, requireIdle, startTask, type TaskPlan } from '../state/tasks';
+import { getCustomNetworkWarnings, planNewSeed } from './cloud-init';
+import { readCopyWarnings } from './copy-warnings';
 import { planNewSettings } from './hardware';
-import { resolveIsos, withInsertedIsos } from './isos';
-import { applyImageDefaults, withDownloadedImage } from './new-vm-image';
+import { resolveIsos } from './isos';
+import { applyImageDefaults } from './new-vm-image';
 import { choosePool, planNewVmDisks, withShortForms } from './plan-disks';
 import { planRestoredVm, type RestoreRequest } from './restore-plan';
 import { waitForFirstNode } from './wait-for-local-node';
@@ -104,7 +79,12 @@ export const withMetadata = (vm: StoredVm, metadata: StoredVm['value']['metadata
   value: { ...vm.value, metadata },
 });
 
-const planCreate = async (deps: VmsDeps, input: CreateVmInput, context: RequestContext): Promise<TaskPlan> => {
+/** Plans a new VM. `currentNics` are those of a replaced VM whose MAC addresses the request may take. */
+export const planCreate = async (
+  deps: VmsDeps,
+  { currentNics = [], ...input }: CreateVmInput & { readonly currentNics?: VmSpec['nics'] },
+  context: RequestContext,
+): Promise<TaskPlan> => {
   const { signal } = context;
   const { name, project = DEFAULT_PROJECT, labels, description } = input.metadata;
   const request = withShortForms(input.spec);
@@ -123,7 +103,7 @@ const planCreate = async (deps: VmsDeps, input: CreateVmInput, context: RequestC
   const placement = planPlacementRules(deps, { project }, request);
   // The node is not known yet. Placement checks the port forwards against each candidate node.
   const requests = nicSpecs.map(({ forwards = [], ...nic }) => ({ ...nic, forwards }));
-  const nics = await cluster.planNics({ name, project, requests });
+  const nics = await cluster.planNics({ name, project, requests, currentNics });
   const { fields, volume } = newVmIdentity(deps, { name, project }, context);
   const seedPlan = await planNewSeed(deps, { id: fields.id, name, cloudInit, image, nics }, context);
   if (!start) cluster.requireSizeFits({ name, cpus, memoryBytes });
@@ -134,7 +114,8 @@ const planCreate = async (deps: VmsDeps, input: CreateVmInput, context: RequestC
   const newDisks = { vm: { project, ha }, specs: request.disks, settings, cluster, first };
   const plannedDisks = await planNewVmDisks(deps, newDisks, signal);
   const pools = plannedDisks.map((disk) => ({ name: disk.pool.name, bytes: 0 }));
-  const node = await cluster.place({
+  const place = createNewVmPlacer(deps, { cluster, disks: plannedDisks }, signal);
+  const node = await place({
     name,
     project,
     cpus,
@@ -180,7 +161,7 @@ const planCreate = async (deps: VmsDeps, input: CreateVmInput, context: RequestC
  */
 const planClone = async (
   deps: VmsDeps,
-  { name, as, start }: CloneVmInput,
+  { name, as, start, isolated = true }: CloneVmInput,
   context: RequestContext,
 ): Promise<TaskPlan> => {
   const { signal } = context;
@@ -218,11 +199,14 @@ const planClone = async (
     unusedDisks: undefined,
     nics,
     seed: originalSpec.seed && volume(originalSpec.seed.pool, 'seed', originalSpec.seed.format),
+    isolated,
   };
+  const { labels } = original.metadata;
+  const warnings = await readCopyWarnings(deps, { spec, labels, originalName: name }, signal);
   return {
     records: [withMetadata(newStoredVm(spec, node, start), { labels: original.value.metadata?.labels }), original],
     payload: { from: name },
-    warnings: getCustomNetworkWarnings(spec),
+    warnings: [...warnings, ...getCustomNetworkWarnings(spec)],
     allocationGuard: cluster.inventory.allocationGuard,
   };
 };
@@ -238,17 +222,23 @@ const planRestore = async (deps: VmsDeps, input: RestoreRequest, context: Reques
   const template = await deps.backups.getVmTemplate(id, signal);
   const { cpus, memoryBytes, placement, labels, includesSeed, disks: backupDisks } = template;
   const limits = await readProjectLimits(deps, project, signal);
-  const { identity, nics, pool, ha } = await planRestoredVm(deps, { input, template, cluster, limits }, signal);
-  const pools = [{ name: pool.name, bytes: 0 }];
+  const restored = await planRestoredVm(deps, { input, template, cluster, limits }, signal);
+  const { identity, nics, pool, diskPools, ha, isolated } = restored;
+  const pools = [...new Set([pool, ...diskPools].map((entry) => entry.name))].map((entry) => ({
+    name: entry,
+    bytes: 0,
+  }));
   // The rules must not prevent a restore, for example in a rebuilt cluster whose nodes have no labels yet.
   const requirements = { name, project, cpus, pools, nics, placement, labels, node: input.node, ignoresRules: !start };
-  const settings = getVmSettings(template.settings);
+  const settings = { ...getVmSettings(template.settings), isolated };
   const capabilities = getRequiredCapabilities(settings);
-  const node = await cluster.place({ ...requirements, capabilities, memoryBytes: start ? memoryBytes : 0 });
+  const sizes = backupDisks.map((disk, index) => ({ pool: diskPools[index] ?? pool, sizeBytes: disk.virtualBytes }));
+  const place = createNewVmPlacer(deps, { cluster, disks: sizes }, signal);
+  const node = await place({ ...requirements, capabilities, memoryBytes: start ? memoryBytes : 0 });
   const { fields, volume } = newVmIdentity(deps, { name, project }, context);
   const disks = backupDisks.map(({ virtualBytes }, index) => ({
     ...getDiskOptions(template.devices, index),
-    volume: volume(pool, `disk${index}`, 'qcow2'),
+    volume: volume(diskPools[index] ?? pool, `disk${index}`, 'qcow2'),
     sizeBytes: virtualBytes,
     image: null,
   }));
@@ -258,6 +248,9 @@ const planRestore = async (deps: VmsDeps, input: RestoreRequest, context: Reques
   return {
     records: [withMetadata(newStoredVm(spec, node, start), { labels, description: template.description })],
     payload: { backup: id },
+    warnings: restored.isCopy
+      ? await readCopyWarnings(deps, { spec, labels, originalName: template.name }, signal)
+      : [],
     allocationGuard: cluster.inventory.allocationGuard,
   };
 };
@@ -265,7 +258,7 @@ const planRestore = async (deps: VmsDeps, input: RestoreRequest, context: Reques
 /**
  * Returns a function that starts a task that creates a VM, if the VM's name is free.
  *
- * @param watch - Called with each new task, so that the VM is deleted again if its job fails to create it.
+ * @param watch - Called with each new task, so that the VM's memory is released if the VM fails to start.
  */
 export const createNewVmSubmitter =
   (deps: VmsDeps, watch: (task: VmTask) => void) =>
@@ -301,90 +294,3 @@ export const createProvisioning = (deps: VmsDeps, watch: (task: VmTask) => void)
       submit({ name: input.as, kind: 'vm.clone' }, () => planClone(deps, input, context), context),
   };
 };
-
-/** Gives a copied seed the new VM's identity. */
-const updateCopiedSeed = async ({ record: { spec }, call }: TaskContext): Promise<void> => {
-  if (spec.seed !== null) await call(seedCalls.update, spec);
-};
-
-/** Defines the VM on its node, and starts it if requested. From then on, the VM is kept even if the job fails. */
-export const defineAndStart = async (deps: VmsDeps, task: TaskContext, planned: VmSpec) => {
-  const { record, fenced, call } = task;
-  const spec = await provideFirmwareForNewVm(deps, task, planned);
-  if (spec.ha) await task.updateProgress(() => null);
-  await call(record.desired === 'running' ? vmCalls.start : vmCalls.define, { ...fenced, spec });
-  deps.events.record({
-    type: 'vm.created',
-    ...toVmSubject(spec),
-    detail: `VM ${spec.name} was created${record.desired === 'running' ? ' and started' : ''} on node ${record.node}`,
-  });
-};
-
-/** Builds the handler of a task that creates a VM, and deletes the VM again if the task fails. */
-export const defineProvisioningHandler = <Shape extends z.ZodRawShape>(
-  deps: VmsDeps,
-  { work, ...kind }: TaskDefinition<Shape, void>,
-): TaskHandler =>
-  defineTaskHandler(deps, {
-    ...kind,
-    work: (payload, task) => createOrRollBack(deps, task, () => work(payload, task)),
-  });
-
-/** Creates the job handlers that create VMs. `watch` is the same callback as for `createProvisioning`. */
-export const createProvisioningHandlers = (deps: VmsDeps, watch: (task: VmTask) => void): readonly TaskHandler[] => [
-  defineProvisioningHandler(deps, {
-    kind: 'vm.create',
-    shape: {
-      iso: z.string().nullable(),
-      secondIso: z.string().optional(),
-      seedSettings: SeedSettingsSchema,
-      hasDefaultSize: z.boolean().optional(),
-    },
-    work: async ({ iso, secondIso, hasDefaultSize = false, seedSettings }, planned) => {
-      // The replica that accepted the request may have died, so this replica also watches for a failure of the job.
-      watch({ name: planned.record.spec.name, node: planned.record.node, jobId: planned.run.id });
-      const task = await withDownloadedImage(deps, planned, hasDefaultSize);
-      const { record, run, call } = task;
-      const provideImage = (image: string, { pool }: Volume) =>
-        deps.pools.provideImage({ image, node: record.node, pool }, run);
-      for (const { volume, sizeBytes, image } of record.spec.disks) {
-        const base = image === null ? null : await provideImage(image, volume);
-        await call(volumeCalls.create, { volume, sizeBytes, base });
-      }
-      const spec = await withInsertedIsos(deps, task, { iso, secondIso });
-      if (iso || secondIso) await updateTaskRecord(deps, { name: spec.name, run }, (current) => ({ ...current, spec }));
-      await writeNewSeed(task, seedSettings);
-      await defineAndStart(deps, task, spec);
-    },
-  }),
-  defineProvisioningHandler(deps, {
-    kind: 'vm.restore',
-    shape: { backup: z.string() },
-    work: async ({ backup: id }, task) => {
-      const { node, spec } = task.record;
-      await deps.backups.restoreDisks({ id, node, volumes: getOwnedVolumes(spec) }, task.run);
-      await updateCopiedSeed(task);
-      await defineAndStart(deps, task, spec);
-    },
-  }),
-  defineProvisioningHandler(deps, {
-    kind: 'vm.clone',
-    shape: { from: FullNameSchema },
-    work: async ({ from }, task) => {
-      const { record, run, call } = task;
-      const { value: original } = await findVm(deps, from, run.signal);
-      if (original.task?.jobId !== run.id)
-        throw new AppError('CONFLICT', { message: `VM ${from} was modified after the clone was requested` });
-      if (original.spec.seed !== null && record.spec.seed !== null)
-        await call(volumeCalls.copy, { from: original.spec.seed, to: record.spec.seed });
-      await updateCopiedSeed(task);
-      for (const [index, { volume: to }] of record.spec.disks.entries()) {
-        const volume = original.spec.disks[index]?.volume;
-        if (volume !== undefined) await call(volumeCalls.copy, { from: volume, to }, `disk${index}`);
-      }
-      await cloneFirmware(task, original.spec);
-      await defineAndStart(deps, task, record.spec);
-      await updateTaskRecord(deps, { name: from, run }, markTaskDone);
-    },
-  }),
-];

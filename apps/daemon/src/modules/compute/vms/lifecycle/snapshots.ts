@@ -2,22 +2,37 @@
 import type { VmSnapshotInput } from '@quorate/core/api/vms';
 import { ComputeNameSchema, type VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
-import { withSnapshotDisks } from '@quorate/core/compute/vm-disks';
-import { AppError } from '@quorate/core/errors/app-error';
+import { getDiskLayout, withSnapshotDisks } from '@quorate/core/compute/vm-disks';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
+import { mayBeRunning } from '../../admission/usage';
+import type { VmRecord } from '../../definitions/vm';
+import { hasLostItsNode } from '../ha/failover';
 import { getRequirements, readPlacementState } from '../placement/placement-state';
 import { toDesiredState } from '../state/confirm-restored-records';
 import type { VmsDeps } from '../state/deps';
 import { createOperationFactory, defineOnNode } from '../state/operation';
 import { requireNotRunningElsewhere } from '../state/running-elsewhere';
-import { defineTaskHandler, type TaskHandler } from '../state/tasks';
+import {
+  type CommittingTask,
+  changeNode,
+  commitIfReachable,
+  defineTaskHandler,
+  failIfRejected,
+  hasChangedNode,
+  isRejection,
+  type TaskHandler,
+  withOutcome,
+} from '../state/task-handler';
+import { reserveDiskSpace } from '../state/tasks';
 
 const MAX_SNAPSHOTS = 32;
 
 export const createSnapshotOperations = (deps: VmsDeps) => {
   const defineOperation = createOperationFactory(deps);
   return {
-    snapshot: defineOperation('vm.snapshot', ({ spec }, { snapshot }: VmSnapshotInput) => {
+    snapshot: defineOperation('vm.snapshot', (record, { snapshot }: VmSnapshotInput) => {
+      const { spec } = record;
       if (spec.snapshots.some(({ name }) => name === snapshot))
         throw new AppError('CONFLICT', {
           message: `VM ${spec.name} already has a snapshot named ${snapshot}`,
@@ -28,7 +43,7 @@ export const createSnapshotOperations = (deps: VmsDeps) => {
           message: `a VM can have at most ${MAX_SNAPSHOTS} snapshots`,
           hint: 'Delete a snapshot with "quorate vm snapshot delete".',
         });
-      return { payload: { snapshot } };
+      return { payload: { snapshot }, plannedSpec: withPlannedSnapshot(deps, record, snapshot) };
     }),
     revert: defineOperation('vm.revert', async (record, { snapshot }: VmSnapshotInput, signal) => {
       const { hasMemory } = requireSnapshot(record.spec, snapshot);
@@ -46,6 +61,13 @@ export const createSnapshotOperations = (deps: VmsDeps) => {
   };
 };
 
+/** Returns the spec that counts toward the quotas until the node has described the snapshot. */
+const withPlannedSnapshot = ({ store }: VmsDeps, record: VmRecord, name: string): VmSpec => {
+  const { spec } = record;
+  const snapshot = { name, createdAt: '', hasMemory: mayBeRunning(record, store.cache), disks: getDiskLayout(spec) };
+  return { ...spec, snapshots: [...spec.snapshots, snapshot] };
+};
+
 const requireSnapshot = ({ name, snapshots }: VmSpec, snapshotName: string) => {
   const found = snapshots.find((snapshot) => snapshot.name === snapshotName);
   if (found !== undefined) return found;
@@ -55,6 +77,35 @@ const requireSnapshot = ({ name, snapshots }: VmSpec, snapshotName: string) => {
   });
 };
 
+/** Commits the task, and has the node revert the VM. The node's error says whether the VM was stopped or changed. */
+const revert = async (
+  deps: VmsDeps,
+  task: CommittingTask,
+  { spec, name, hasMemory }: { readonly spec: VmSpec; readonly name: string; readonly hasMemory: boolean },
+) => {
+  const { record, run, isResumed } = task;
+  // Failover waits for a revert, which is only necessary once the revert may be writing the disks.
+  if (!isResumed && (await hasLostItsNode(deps, record, run.signal)))
+    throw new AppError('NODE_UNREACHABLE', {
+      message: `VM ${spec.name} was not reverted, because its node ${record.node} is not responding`,
+      data: { isFinal: true },
+    });
+  try {
+    await requireNotRunningElsewhere(deps, record, run.signal);
+    await commitIfReachable(task);
+    // The node needs `revertedBy` before the guest runs again.
+    await defineOnNode(task, spec);
+    return await task.call(vmCalls.revert, { ...task.fenced, name, hasMemory, requestId: run.id }, 'revert');
+  } catch (error) {
+    if (!run.isCommitted()) throw error;
+    const isRejected = isRejection(task, error);
+    // An HA VM must not wait for a lost node without a limit. Failover then leaves it stopped, and reports why.
+    if (isRejected || spec.ha) run.allowFailure('keep');
+    const isExplained = toAppError(error).data.isPartlyReverted === true || (isRejected && !isResumed);
+    throw isExplained ? error : withOutcome(`VM ${spec.name} may be partly reverted`, error);
+  }
+};
+
 export const createSnapshotHandlers = (deps: VmsDeps): readonly TaskHandler[] => {
   const snapshot = ComputeNameSchema;
   return [
@@ -62,20 +113,25 @@ export const createSnapshotHandlers = (deps: VmsDeps): readonly TaskHandler[] =>
       kind: 'vm.snapshot',
       shape: { snapshot },
       work: async ({ snapshot: name }, task) => {
-        const created = await task.call(vmCalls.snapshot, { ...task.fenced, name }, 'snapshot');
-        return defineOnNode(task, { ...task.record.spec, snapshots: [...task.record.spec.snapshots, created] });
+        if (task.isResumed) return defineOnNode(task, task.record.spec);
+        await reserveDiskSpace(deps, task, withPlannedSnapshot(deps, task.record, name));
+        const created = await changeNode(task, () => task.call(vmCalls.snapshot, { ...task.fenced, name }, 'snapshot'));
+        const spec = { ...task.record.spec, snapshots: [...task.record.spec.snapshots, created] };
+        await task.commit((record) => ({ ...record, spec }));
+        return defineOnNode(task, spec);
+      },
+      undo: async (payload, task) => {
+        const name = snapshot.parse(payload['snapshot']);
+        if (await hasChangedNode(task)) await task.call(vmCalls.deleteSnapshot, { ...task.fenced, name }, 'delete');
+        return undefined;
       },
     }),
     defineTaskHandler(deps, {
       kind: 'vm.revert',
       shape: { snapshot, hasMemory: z.boolean() },
       work: async ({ snapshot: name, hasMemory }, task) => {
-        await requireNotRunningElsewhere(deps, task.record, task.run.signal);
-        // Send the spec first, because a canceled edit may not have reached the node. If that edit enabled HA, the VM
-        // would otherwise run without a claim.
         const spec = { ...task.record.spec, revertedBy: task.run.id };
-        await defineOnNode(task, spec);
-        const status = await task.call(vmCalls.revert, { ...task.fenced, name, hasMemory }, 'revert');
+        const status = await revert(deps, task, { spec, name, hasMemory });
         return (record) => ({
           ...record,
           spec: withSnapshotDisks(spec, requireSnapshot(spec, name)),
@@ -88,7 +144,10 @@ export const createSnapshotHandlers = (deps: VmsDeps): readonly TaskHandler[] =>
       kind: 'vm.delete-snapshot',
       shape: { snapshot },
       work: async ({ snapshot: name }, task) => {
-        await task.call(vmCalls.deleteSnapshot, { ...task.fenced, name }, 'delete');
+        await commitIfReachable(task);
+        const outcome = `snapshot ${name} is still listed but may be partly deleted, so repeat the deletion`;
+        const deleting = task.call(vmCalls.deleteSnapshot, { ...task.fenced, name }, 'delete');
+        await failIfRejected(task, { then: 'keep', outcome }, deleting);
         return defineOnNode(task, {
           ...task.record.spec,
           snapshots: task.record.spec.snapshots.filter((entry) => entry.name !== name),

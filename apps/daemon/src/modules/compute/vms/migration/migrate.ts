@@ -1,13 +1,12 @@
 /**
- * Migrates a VM to another node or pool, and drains nodes. A single write to the VM's record commits a migration:
+ * The job that migrates a VM to another node or pool. A single write to the VM's record commits a migration:
  * before it, the VM belongs to the source, and after it, to the target. Nodes never get the outcome from the job but
  * request it (`getMigrationVerdict`), so it is the same whether the job finishes, dies or is canceled. See DESIGN.md.
  */
 
-import type { MigrateVmInput, VmTask } from '@quorate/core/api/vms';
+import { DowntimeSchema } from '@quorate/core/compute/downtime';
 import { migrationCalls } from '@quorate/core/compute/migration-calls';
-import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
-import { ComputeNameSchema, hasProcess } from '@quorate/core/compute/vm';
+import { ComputeNameSchema, hasProcess, isPausedByDisk } from '@quorate/core/compute/vm';
 import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
@@ -16,24 +15,18 @@ import { withTimeout } from '@quorate/kit/abort';
 import { randomHex } from '@quorate/kit/ids';
 import { abandonDuringOutage } from '@quorate/kit/outage';
 import { z } from 'zod';
-import { commit } from '../../../../platform/store/txn';
-import { requireAllowedPool } from '../../admission/admission';
-import type { StoredVm, VmRecord } from '../../definitions/vm';
-import { getRequirements, readPlacementState } from '../placement/placement-state';
-import { requireHaSupport } from '../state/admission';
+import { listVmUse } from '../../admission/pool-use';
+import type { PoolUse, VmRecord } from '../../definitions/vm';
 import type { VmsDeps } from '../state/deps';
 import { getVmState } from '../state/queries';
 import {
+  type CommittingTask,
   defineTaskHandler,
-  getPendingJob,
-  isJobActive,
-  type RequestContext,
-  requireIdle,
-  startTask,
-  type TaskContext,
-  type TaskPlan,
-  throwVmNotFound,
-} from '../state/tasks';
+  isRejection,
+  markTaskCommitted,
+  withOutcome,
+} from '../state/task-handler';
+import { type TaskContext, updateTaskRecord } from '../state/tasks';
 import { withMigrationSlots } from './migration-slots';
 import { type MigrationAttempt, type TransferResult, transferVm } from './migration-transfer';
 import { abandonMigration, findAttempt, withTargetNode } from './migration-verdict';
@@ -45,117 +38,16 @@ import { abandonMigration, findAttempt, withTargetNode } from './migration-verdi
 const ROLLBACK_TIMEOUT_MS = 15_000;
 /** The timeout for the source to release the paused guest. */
 const RELEASE_TIMEOUT_MS = 5_000;
-const PLACEMENT_ERROR_CODES = ['NODE_UNSCHEDULABLE', 'NODE_UNREACHABLE', 'QEMU_MISSING', 'POOL_FULL', 'POOL_UNUSABLE'];
 
 const PAYLOAD_SHAPE = {
   from: z.string(),
   to: z.string(),
   pool: ComputeNameSchema.nullable(),
-  liveOnly: z.boolean().optional(),
+  acceptedDowntime: DowntimeSchema.optional(),
   bytesPerSecond: z.number().optional(),
+  isClusterRequest: z.boolean().optional(),
 };
-type Route = z.output<z.ZodObject<typeof PAYLOAD_SHAPE>>;
-
-/** Chooses the target node and plans the task. Throws `INVALID_INPUT` and placement errors. */
-const planTask = async (
-  deps: VmsDeps,
-  { value: record, modRevision }: StoredVm,
-  { node, pool: name, liveOnly, bytesPerSecond, signal }: Omit<MigrateVmInput, 'name'> & Pick<RequestContext, 'signal'>,
-) => {
-  const { spec, node: from, desired } = record;
-  const { inventory, place, pool } = await readPlacementState(deps, signal);
-  const isNewPool = name !== undefined && getAllDisks(spec).some(({ volume }) => volume.pool.name !== name);
-  if (isNewPool) await requireAllowedPool(deps.resources, { project: spec.project, pool: name }, signal);
-  if (node === from && !isNewPool)
-    throw new AppError('INVALID_INPUT', {
-      message: `VM ${spec.name} is already on node ${from}`,
-      hint: 'Specify a different node, or omit the node to have one selected automatically.',
-    });
-  if (name !== undefined && spec.ha && !pool(name).isShared)
-    throw new AppError('INVALID_INPUT', {
-      message: `VM ${spec.name} has high availability enabled, which requires a shared storage pool, but pool ${name} is not shared`,
-      hint: 'Choose a shared pool, or disable high availability for the VM.',
-    });
-  if (isNewPool && spec.ha) await requireHaSupport(deps, [name], signal);
-  const pools = getAllDisks(spec).map(({ volume }) => ({
-    name: name ?? volume.pool.name,
-    bytes: isNewPool || !pool(volume.pool.name).isShared ? 0 : null,
-  }));
-  const request = { ...getRequirements(spec), pools, memoryBytes: desired === 'running' ? spec.memoryBytes : 0 };
-  const placeOnSameNode = () => place({ ...request, node: from });
-  const placeOnOtherNode = () => place({ ...request, node, excludedNodes: [from] });
-  // For a pool change, a running VM prefers another node, because live migration is not possible within one node.
-  const to = await (node !== undefined || !isNewPool
-    ? placeOnOtherNode()
-    : desired === 'running'
-      ? placeOnOtherNode().catch(placeOnSameNode)
-      : placeOnSameNode().catch(placeOnOtherNode));
-  const payload: Route = {
-    from,
-    to,
-    pool: isNewPool ? name : null,
-    ...(liveOnly && { liveOnly }),
-    ...(bytesPerSecond && { bytesPerSecond }),
-  };
-  return {
-    records: [{ value: record, modRevision }],
-    targetNode: to,
-    payload,
-    allocationGuard: inventory.allocationGuard,
-  } satisfies TaskPlan;
-};
-
-/** Creates the operations that migrate a VM and drain a node. A drain uses `stop` for VMs that cannot be migrated. */
-export const createMigrations = (
-  deps: VmsDeps,
-  stop: (input: { name: string; force: false }, context: RequestContext) => Promise<VmTask>,
-) => {
-  /** Starts a migration. Throws `NOT_FOUND`, `VM_BUSY`, `INVALID_INPUT`, and placement errors. */
-  const migrate = async (input: MigrateVmInput, context: RequestContext): Promise<VmTask> => {
-    const { signal } = context;
-    const plan = async (found: StoredVm | null) => {
-      const stored = found ?? throwVmNotFound(input.name);
-      await requireIdle(deps, stored.value, signal);
-      return planTask(deps, stored, { ...input, signal });
-    };
-    const task = await startTask(deps, { name: input.name, kind: 'vm.migrate', plan }, context);
-    // The response names the target node.
-    return { ...task, node: String((await deps.queue.jobs.show(task.jobId, signal)).payload.to) };
-  };
-  const evacuate = async (record: VmRecord, context: RequestContext): Promise<VmTask | null> => {
-    const { name } = record.spec;
-    const job = await getPendingJob(deps, record, context.signal);
-    if (isJobActive(job) && hasTaskTrait(job.kind, 'vacatesNode')) return { name, node: record.node, jobId: job.id };
-    return migrate({ name }, context).catch((error: unknown) => {
-      if (!isAppError(error) || !PLACEMENT_ERROR_CODES.includes(error.code)) throw error;
-      return record.desired === 'running' ? stop({ name, force: false }, context) : null;
-    });
-  };
-  /**
-   * Migrates all VMs off a node, and stops running VMs that no other node can take. If a VM is busy, throws `VM_BUSY`
-   * after all other VMs have been handled.
-   */
-  const drain = async (node: string, context: RequestContext): Promise<VmTask[]> => {
-    // VMs cannot be migrated from a node that is not connected.
-    if (!deps.links.connectedNodes().includes(node)) return [];
-    const records = (await deps.store.read(context.signal))
-      .find('node', node)
-      .flatMap(({ value }) => (value.node === node ? [value] : []))
-      .sort((a, b) => (a.spec.name < b.spec.name ? -1 : 1));
-    const tasks: VmTask[] = [];
-    const busyErrors: unknown[] = [];
-    // Place the largest VMs first, because the small ones fit into the remaining space.
-    for (const record of records.sort((a, b) => b.spec.memoryBytes - a.spec.memoryBytes)) {
-      const task = await evacuate(record, context).catch((error: unknown) =>
-        isAppError(error, 'VM_BUSY') ? void busyErrors.push(error) : Promise.reject(error),
-      );
-      if (task) tasks.push(task);
-    }
-    if (busyErrors.length > 0) throw busyErrors[0];
-    return tasks;
-  };
-  return { migrate, drain };
-};
+export type MigrationPayload = z.output<z.ZodObject<typeof PAYLOAD_SHAPE>>;
 
 export const createMigrationHandler = (deps: VmsDeps) =>
   defineTaskHandler(deps, {
@@ -164,13 +56,11 @@ export const createMigrationHandler = (deps: VmsDeps) =>
     work: async (route, task) => {
       const { record, run } = task;
       const { id, name } = record.spec;
-      const disks = getAllDisks(record.spec);
       const settle = (node: string, signal: AbortSignal) =>
         deps.links.call({ node, call: migrationCalls.settle }, { id }, { signal });
-      const isCommitted =
-        record.node === route.to && disks.every(({ volume }) => volume.pool.name === (route.pool ?? volume.pool.name));
       let pausedAtMs: number | null = null;
-      if (!isCommitted) {
+      if (!hasMoved(record, run)) {
+        await reserveTarget(deps, route, task);
         const attempt = randomHex(4);
         try {
           // After this write, no earlier attempt can commit.
@@ -181,20 +71,25 @@ export const createMigrationHandler = (deps: VmsDeps) =>
           for (const node of [route.to, route.from]) await settle(node, run.signal);
           const slots = { ...route, run, checkWhileWaiting: () => requireNoPendingRestart(deps, name) };
           // The job waits only now, when a guest that an earlier attempt left paused is running again.
-          pausedAtMs = await withMigrationSlots(deps.links, slots, async (bytesPerSecond) => {
-            const startedAtMs = deps.clock.monotonic();
-            const findOutage = () => findTargetOutage(deps, route, task);
-            const result = await abandonDuringOutage({ clock: deps.clock, signal: run.signal, findOutage }, (signal) =>
-              transferVm(deps, { ...route, attempt, bytesPerSecond }, { ...task, run: { ...run, signal } }),
-            );
-            const durationMs = Math.round(deps.clock.monotonic() - startedAtMs);
-            await commitMigration(deps, { ...route, attempt, run }, { ...result, durationMs });
-            return result.pausedAtMs;
-          });
+          pausedAtMs = await withMigrationSlots(
+            deps.links,
+            { ...slots, project: task.record.spec.project },
+            async (bytesPerSecond) => {
+              const startedAtMs = deps.clock.monotonic();
+              const findOutage = () => findTargetOutage(deps, route, task);
+              const result = await abandonDuringOutage(
+                { clock: deps.clock, signal: run.signal, findOutage },
+                (signal) =>
+                  transferVm(deps, { ...route, attempt, bytesPerSecond }, { ...task, run: { ...run, signal } }),
+              );
+              const durationMs = Math.round(deps.clock.monotonic() - startedAtMs);
+              await commitMigration(deps, { ...route, attempt, run }, { ...result, durationMs });
+              return result.pausedAtMs;
+            },
+          );
         } catch (error) {
-          const signal = withTimeout(deps.signal, ROLLBACK_TIMEOUT_MS);
-          await abandonMigration(deps, { id, attempt }, signal).catch(() => undefined);
-          await Promise.allSettled([settle(route.to, signal), settle(route.from, signal)]);
+          // The undo of a canceled job follows immediately, and also rolls back.
+          if (!isAppError(run.signal.reason, 'CANCELLED')) await rollBackAttempt(deps, { ...route, attempt }, task);
           throw error;
         }
       }
@@ -207,13 +102,15 @@ export const createMigrationHandler = (deps: VmsDeps) =>
       await releaseSource();
       deps.failpoint('migration.source-released');
       const { resumedAgoMs } = await settle(route.to, run.signal).catch((error: unknown) => {
+        // Failover waits for the job of an HA VM, so that job must end. The target continues without the job.
+        if (record.spec.ha || isRejection(task, error)) run.allowFailure('keep');
         // The source may still hold the claim of an HA VM, so the job retries.
         const isTransient = record.spec.ha && isAppError(error) && error.code !== 'QEMU_FAILED';
-        throw isTransient
-          ? new AppError('NODE_UNREACHABLE', {
-              message: `VM ${name} cannot resume on node ${route.to} yet: ${error.message}`,
-            })
-          : error;
+        if (isTransient)
+          throw new AppError('NODE_UNREACHABLE', {
+            message: `VM ${name} was migrated, but cannot resume on node ${route.to} yet: ${error.message}`,
+          });
+        throw withOutcome(`VM ${name} was migrated to node ${route.to}, but has not resumed`, error);
       });
       const settledAtMs = deps.clock.monotonic();
       await releaseSource();
@@ -225,7 +122,63 @@ export const createMigrationHandler = (deps: VmsDeps) =>
         return { ...current, lastMigration: last && { ...last, report: { ...last.report, pauseMs } } };
       };
     },
+    undo: async (payload, task) => {
+      const { id } = task.record.spec;
+      const progress = await task.readProgress();
+      if (progress?.step === 'migrating')
+        await abandonMigration(deps, { id, attempt: progress.attempt }, task.run.signal);
+      if (task.run.hasRun) await settleBothNodes(deps, { ...z.object(PAYLOAD_SHAPE).parse(payload), id });
+      return undefined;
+    },
   });
+
+/** Returns what a VM occupies at the target of a migration, including the saved memory of a guest in a full pool. */
+export const listMigratedUse = async (
+  { pools, store }: VmsDeps,
+  { spec, to, pool }: Pick<VmRecord, 'spec'> & Pick<MigrationPayload, 'pool' | 'to'>,
+  signal: AbortSignal,
+): Promise<PoolUse[]> => {
+  const target = (await pools.known(signal)).find(({ place }) => place.name === pool)?.place;
+  const savesMemory = isPausedByDisk(store.cache.status(spec.name).report?.state ?? 'stopped');
+  return listVmUse({ spec, node: to }).map((use, index) => ({
+    ...use,
+    pool: target ?? use.pool,
+    bytes: use.bytes + (savesMemory && index === 0 ? spec.memoryBytes : 0),
+  }));
+};
+
+/** An undo releases what the request has reserved, so a job that a user retries reserves the space again. */
+const reserveTarget = async (deps: VmsDeps, route: MigrationPayload, { record, run }: TaskContext): Promise<void> => {
+  if (route.isClusterRequest || record.task?.reservedPoolUse !== undefined) return;
+  const reservedPoolUse = await listMigratedUse(deps, { ...route, spec: record.spec }, run.signal);
+  await updateTaskRecord(deps, { name: record.spec.name, run }, (current) => ({
+    ...current,
+    task: current.task && { ...current.task, reservedPoolUse },
+  }));
+};
+
+const hasMoved = ({ lastMigration }: VmRecord, { id }: TaskContext['run']): boolean =>
+  lastMigration?.report.jobId === id;
+
+/** Tells the nodes to request the outcome now. A node that misses the call requests the outcome on its own. */
+const settleBothNodes = (deps: VmsDeps, { from, to, id }: Pick<MigrationAttempt, 'from' | 'to'> & { id: string }) => {
+  const signal = withTimeout(deps.signal, ROLLBACK_TIMEOUT_MS);
+  const settle = (node: string) => deps.links.call({ node, call: migrationCalls.settle }, { id }, { signal });
+  return Promise.allSettled([settle(to), settle(from)]);
+};
+
+/** Ends a failed attempt. Unless the VM has moved after all, it continues on the source, and the job may fail. */
+const rollBackAttempt = async (deps: VmsDeps, migration: MigrationAttempt, { record, run }: CommittingTask) => {
+  const { id, name } = record.spec;
+  const signal = withTimeout(deps.signal, ROLLBACK_TIMEOUT_MS);
+  const abandon = async (): Promise<void> => {
+    await abandonMigration(deps, { id, attempt: migration.attempt }, signal);
+    const current = (await deps.store.get(name, signal))?.value;
+    if (current !== undefined && !hasMoved(current, run)) run.allowFailure('undo');
+  };
+  await abandon().catch(() => undefined);
+  await settleBothNodes(deps, { ...migration, id });
+};
 
 /**
  * Returns an error if the target has lost a pool that the VM will use. The source would wait for the target without a
@@ -261,7 +214,7 @@ const requireNoPendingRestart = (deps: VmsDeps, name: string): void => {
 /** Commits the migration with a single write that assigns the VM to the target. */
 const commitMigration = async (
   deps: VmsDeps,
-  { from, to, pool, attempt, run }: MigrationAttempt & Pick<TaskContext, 'run'>,
+  { from, to, pool, attempt, run }: MigrationAttempt & Pick<CommittingTask, 'run'>,
   { spec, eventSuffix, relayReason, durationMs }: TransferResult & { readonly durationMs: number },
 ): Promise<void> => {
   const { events, store } = deps;
@@ -281,7 +234,7 @@ const commitMigration = async (
       store.unchanged(name, found.modRevision),
       store.operations.unchanged(operation.value, operation.modRevision),
     ];
-    const then = [store.put(record), store.operations.write(operation.value, null), event];
-    if ((await commit(deps, { compares, then }, { signal: run.signal })).ok) return;
+    const then = [store.put(markTaskCommitted(record)), store.operations.write(operation.value, null), event];
+    if (await run.commit({ compares, then })) return;
   }
 };

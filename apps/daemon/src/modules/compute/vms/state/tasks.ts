@@ -1,5 +1,6 @@
 /**
- * Starts and runs VM tasks. A task is the one job that may currently change a VM. The job is enqueued in the same
+ * Starts VM tasks, which `task-handler.ts` runs.
+ * A task is the one job that may currently change a VM. The job is enqueued in the same
  * transaction as the VM record that names it. Its handler does nothing unless the record still names the job, and the
  * node uses fencing tokens to reject superseded attempts.
  */
@@ -8,22 +9,30 @@ import { type VmTask, vmKind } from '@quorate/core/api/vms';
 import type { Warning } from '@quorate/core/api/warnings';
 import type { NodeCall } from '@quorate/core/compute/link';
 import { getVmUsage } from '@quorate/core/compute/project-limits';
-import { hasTaskTrait, type TaskKindName } from '@quorate/core/compute/task-kinds';
+import type { TaskKindName } from '@quorate/core/compute/task-kinds';
 import type { VmSpec } from '@quorate/core/compute/vm';
-import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isJobSettled } from '@quorate/core/jobs/phase';
-import { z } from 'zod';
+import type { z } from 'zod';
 import { type AuditedMutationContext, commit, type Txn } from '../../../../platform/store/txn';
 import type { JobRun } from '../../../jobs/job-kind';
-import type { StoredVm, VmRecord, VmResource } from '../../definitions/vm';
+import { listPlannedUse } from '../../admission/pool-use';
+import {
+  type PoolUse,
+  RequestedFieldsSchema,
+  type StoredVm,
+  type VmRecord,
+  type VmResource,
+} from '../../definitions/vm';
 import type { Progress } from '../../definitions/vm-operation';
 import { notFoundError } from '../../resources/writer';
-import { buildTaskJob, isRetryableVmJobError, type TaskPayload } from '../../vm-job';
+import { buildTaskJob } from '../../vm-job';
 import { admitVm } from './admission';
-import { getOpenChange, withoutOpenChange } from './change-state';
+import { getOpenChange } from './change-state';
 import { confirmRecord, isConfirmed } from './confirm-restored-records';
 import type { VmsDeps } from './deps';
 import { toAuditedVm } from './describe';
+import { withSignedRecord } from './signed-records';
 
 /** The tasks whose plans use the allocation guard. They take turns, because only one concurrent plan could commit. */
 const GUARDED_KINDS: readonly TaskKindName[] = [
@@ -32,9 +41,12 @@ const GUARDED_KINDS: readonly TaskKindName[] = [
   'vm.restore',
   'vm.recover',
   'vm.import',
+  'vm.replace',
   'vm.edit',
   'vm.resize',
   'vm.add-disk',
+  'vm.replace-disk',
+  'vm.snapshot',
   'vm.start',
   'vm.migrate',
 ];
@@ -75,7 +87,7 @@ export const requireNoActiveJob = async (
   if (!isJobActive(job)) return;
   throw new AppError('VM_BUSY', {
     message: `VM ${record.spec.name} is busy with job ${job.id} (${job.kind})`,
-    hint: `Wait for the job with "quorate job wait ${job.id}", or cancel the job.`,
+    hint: `Wait for the job with "quorate job wait ${job.id}"${job.isCancelable ? ', or cancel the job' : ''}.`,
     data: { jobId: job.id },
   });
 };
@@ -103,6 +115,8 @@ export type TaskPlan = {
    */
   readonly records: readonly [StoredVm, ...StoredVm[]];
   readonly payload?: Job['payload'];
+  /** The VM in whose history the job appears. Default: the VM of the first record. */
+  readonly subject?: VmSpec;
   /** The payload fields that are hidden from users. */
   readonly secrets?: string[];
   /** Problems that the response reports to the caller. */
@@ -111,6 +125,8 @@ export type TaskPlan = {
   readonly allocationGuard?: Txn;
   /** The spec that the job will record, if it adds disk space. That space is reserved when the task starts. */
   readonly plannedSpec?: VmSpec;
+  /** What the VM can occupy in pools during the job. Default: what `plannedSpec` requires. */
+  readonly reservedPoolUse?: PoolUse[] | undefined;
   /** The node on which the VM's memory is also allocated from the start of the task. */
   readonly targetNode?: string;
   /** The first step of the operation, if it must be stored before the job runs. */
@@ -128,7 +144,11 @@ type TaskRequest = {
 };
 
 /** The origin of a request: an API caller, or Quorate itself, which has no idempotency context and no audit entry. */
-export type RequestContext = Pick<AuditedMutationContext, 'actor' | 'signal'> & Partial<AuditedMutationContext>;
+export type RequestContext = Pick<AuditedMutationContext, 'actor' | 'signal'> &
+  Partial<AuditedMutationContext> & {
+    /** Set by a drain, whose jobs must not wait for the slots of the VM's project. */
+    readonly isClusterRequest?: true;
+  };
 
 /**
  * Writes the VM's record and enqueues its job in one transaction. If the record already names the job of the same
@@ -150,12 +170,12 @@ export const getRequestId = (name: string, { idempotency }: RequestContext): str
 export const takeTurn = async <T>(
   { allocations }: Pick<VmsDeps, 'allocations'>,
   { kind, write }: { readonly kind: TaskKindName; readonly write: () => Promise<T | 'retry'> },
-  { idempotency, signal }: Pick<RequestContext, 'idempotency' | 'signal'>,
+  { actor, idempotency, signal }: Pick<RequestContext, 'idempotency' | 'signal'> & Partial<RequestContext>,
 ): Promise<T> => {
   // Quorate's own requests do not wait for those of users.
-  const isUrgent = idempotency === undefined;
+  const turn = { caller: actor?.name, isUrgent: idempotency === undefined, signal };
   for (;;) {
-    const result = await (GUARDED_KINDS.includes(kind) ? allocations.enqueue(write, { isUrgent, signal }) : write());
+    const result = await (GUARDED_KINDS.includes(kind) ? allocations.enqueue(write, turn) : write());
     if (result !== 'retry') return result;
   }
 };
@@ -165,12 +185,13 @@ const writeTask = async (
   { name, kind, plan }: TaskRequest,
   context: RequestContext,
 ): Promise<VmTask | 'retry'> => {
-  const { actor, idempotency, signal } = context;
+  const { actor, idempotency, isClusterRequest, signal } = context;
   const { generation, store } = deps;
   const requestId = getRequestId(name, context);
   const found = await store.get(name, signal);
   if (requestId !== '' && found?.value.task?.requestId === requestId) {
-    if (kind === 'vm.create' || kind === 'vm.edit') context.audit?.change({ after: toAuditedVm(found.value) });
+    if (kind === 'vm.create' || kind === 'vm.replace' || kind === 'vm.edit')
+      context.audit?.change({ after: toAuditedVm(found.value) });
     if (kind === 'vm.delete') context.audit?.change({ after: null });
     return { name, node: found.value.node, jobId: found.value.task.jobId };
   }
@@ -183,28 +204,37 @@ const writeTask = async (
   const [{ value: after }, ...locked] = records;
   // A site restore recreates a VM that the project already has, in whichever pool is left.
   const before = kind === 'vm.recover' ? after : found?.value;
-  const { record, guard } = await admitVm(deps, { before, after, plannedSpec, allocationGuard }, signal);
+  const reservedPoolUse = planned.reservedPoolUse ?? (plannedSpec && listPlannedUse(after, plannedSpec));
+  const write = { before, after, plannedSpec, reservedPoolUse, allocationGuard };
+  const { record, guard } = await admitVm(deps, write, signal);
   context.audit?.change({ ...planned.audited });
-  const reservedDiskBytes = plannedSpec && getVmUsage(plannedSpec).diskBytes;
-  const job = { ...buildTaskJob(kind, record.spec, payload), secrets };
+  const reserved = { reservedDiskBytes: plannedSpec && getVmUsage(plannedSpec).diskBytes, reservedPoolUse };
+  const jobPayload = { ...payload, ...(isClusterRequest && { isClusterRequest }) };
+  const job = { ...buildTaskJob(kind, planned.subject ?? record.spec, jobPayload), secrets };
   const { enqueue } = await deps.queue.jobFactory.prepare(job, actor.name);
   const unchanged = records.map(({ value, modRevision }) => store.unchanged(value.spec.name, modRevision));
-  // Failover and cleanup have no idempotency context. A node can trigger them, so they must not make an adopted VM
-  // count toward the quota.
-  const accepted = idempotency !== undefined && hasTaskTrait(kind, 'acceptsAdoptedVm') ? { isAdopted: undefined } : {};
+  const previous = found === null ? undefined : describePrevious(found.value, record);
   const jobId = await enqueue({
+    ignoresBudget: idempotency === undefined,
     compares: [...unchanged, ...guard.compares],
     ops: (id) => {
-      const task = { jobId: id, kind, isDone: false, requestId, generation, reservedDiskBytes, targetNode };
-      const puts = [record, ...locked.map(({ value }) => value)]
-        .map((value) => (hasTaskTrait(kind, 'setsPowerState') ? withoutOpenChange(value) : value))
-        .map((value) => store.put({ ...value, ...accepted, generation, task }));
+      const task = { jobId: id, kind, isDone: false, requestId, generation, ...reserved, targetNode };
+      const puts = [record, ...locked.map(({ value }) => value)].map((value) =>
+        store.put({ ...value, provisional: undefined, generation, task: { ...task, before: previous } }),
+      );
       const firstStep = progress ? [store.operations.write({ vmId: record.spec.id, jobId: id }, progress)] : [];
       return [...puts, ...firstStep, ...guard.then];
     },
   });
   if (jobId === null) return 'retry';
   return { name, node: records[0].value.node, jobId, ...(warnings?.length ? { warnings } : {}) };
+};
+
+/** Returns the values that an undo must restore, or undefined if the request has changed none of them. */
+const describePrevious = (before: VmRecord, after: VmRecord) => {
+  const pick = (record: VmRecord) => RequestedFieldsSchema.parse({ ...record, spec: undefined });
+  if (before.spec !== after.spec) return { ...pick(before), spec: before.spec };
+  return JSON.stringify(pick(before)) === JSON.stringify(pick(after)) ? undefined : pick(before);
 };
 
 export type TaskContext = {
@@ -225,18 +255,15 @@ export type TaskContext = {
   readonly updateProgress: (update: ProgressUpdate, change?: (record: VmRecord) => VmRecord) => Promise<void>;
 };
 /** Returns the progress to store, or null to store none. It runs again after a concurrent change. */
-type ProgressUpdate = (current: Progress | null) => Progress | null;
+export type ProgressUpdate = (current: Progress | null) => Progress | null;
 type TaskWrite = {
   readonly name: string;
   readonly run: JobRun;
   readonly plannedSpec?: VmSpec;
-  readonly progress?: ProgressUpdate;
+  readonly progress?: ProgressUpdate | undefined;
+  /** Applies the transaction, and returns false after a conflict. A commit passes the job's `commit`. */
+  readonly apply?: (txn: Txn) => Promise<boolean>;
 };
-/**
- * A handler's result: an update that is applied when the task is marked as done, undefined for no update, `removed` if
- * the handler has deleted the record, or `done` if the handler has marked the task as done.
- */
-type Outcome = ((record: VmRecord) => VmRecord) | 'removed' | 'done' | undefined;
 
 /**
  * Updates a VM's record if it still names this job.
@@ -245,7 +272,7 @@ type Outcome = ((record: VmRecord) => VmRecord) | 'removed' | 'done' | undefined
  */
 export const updateTaskRecord = async (
   deps: VmsDeps,
-  { name, run, plannedSpec, progress }: TaskWrite,
+  { name, run, plannedSpec, progress, apply }: TaskWrite,
   change: (record: VmRecord) => VmRecord,
 ) => {
   const { store } = deps;
@@ -263,89 +290,30 @@ export const updateTaskRecord = async (
       // `commit` checks the first write after a lost response, and the VM's record may keep its value.
       then.unshift(store.operations.write(operation?.value ?? id, progress(operation?.value.progress ?? null)));
     }
-    if ((await commit(deps, { compares, then }, { signal: run.signal })).ok) return;
+    const txn = { compares, then };
+    if (apply ? await apply(txn) : (await commit(deps, txn, { signal: run.signal })).ok) return;
   }
 };
 
 /**
- * Runs the part of a job that gives a VM the disks of `plannedSpec`. The request has normally reserved their space. A
- * final failure releases the space, so a job that a user retries must reserve it again.
+ * Reserves the space for the disks of `plannedSpec`. The request has normally done that, but an undo releases the
+ * space, so a job that a user retries must reserve it again.
  *
- * @throws AppError `QUOTA_EXCEEDED` before `work` runs, and the errors of `work`.
+ * @throws AppError `QUOTA_EXCEEDED`.
  */
-export const withReservedDiskSpace = async <T>(
-  deps: VmsDeps,
-  { record, run, plannedSpec }: TaskContext & { readonly plannedSpec: VmSpec },
-  work: () => Promise<T>,
-): Promise<T> => {
-  const { name } = plannedSpec;
-  const reserve = (reservedDiskBytes: number | undefined) => (current: VmRecord) => ({
+export const reserveDiskSpace = async (deps: VmsDeps, { record, run }: TaskContext, plannedSpec: VmSpec) => {
+  if (record.task?.reservedDiskBytes !== undefined) return;
+  const reservedDiskBytes = getVmUsage(plannedSpec).diskBytes;
+  await updateTaskRecord(deps, { name: plannedSpec.name, run, plannedSpec }, (current) => ({
     ...current,
-    task: current.task && { ...current.task, reservedDiskBytes },
-  });
-  if (record.task?.reservedDiskBytes === undefined)
-    await updateTaskRecord(deps, { name, run, plannedSpec }, reserve(getVmUsage(plannedSpec).diskBytes));
-  try {
-    return await work();
-  } catch (error) {
-    if (!run.signal.aborted && !isRetryableVmJobError(toAppError(error)))
-      await updateTaskRecord(deps, { name, run }, reserve(undefined)).catch(() => undefined);
-    throw error;
-  }
+    task: current.task && { ...current.task, reservedDiskBytes, reservedPoolUse: listPlannedUse(current, plannedSpec) },
+  }));
 };
 
-export const markTaskDone = (record: VmRecord): VmRecord => ({
+/** Returns the record with its task done, or with the task that a failover has interrupted. */
+export const markTaskDone = ({ task, ...record }: VmRecord): VmRecord => ({
   ...record,
-  task: record.task && { ...record.task, isDone: true },
-});
-
-export type TaskDefinition<Shape extends z.ZodRawShape, Result = Outcome> = {
-  readonly kind: TaskKindName;
-  /** The zod shape of the payload, without the fields that identify the VM. */
-  readonly shape: Shape;
-  /** Performs the task. It must be safe to repeat from the start. */
-  readonly work: (payload: z.output<z.ZodObject<Shape>>, task: TaskContext) => Promise<Result>;
-};
-export type TaskHandler = {
-  readonly kind: TaskKindName;
-  readonly run: (payload: TaskPayload, run: JobRun) => Promise<void>;
-};
-
-/**
- * Builds the job handler for a task kind. The handler checks that the job still owns the VM, runs `work`, stores the
- * VM's status, and marks the task as done.
- */
-export const defineTaskHandler = <Shape extends z.ZodRawShape>(
-  deps: VmsDeps,
-  { kind, shape, work }: TaskDefinition<Shape>,
-): TaskHandler => ({
-  kind,
-  run: async ({ name, ...payload }, run) => {
-    // The name is enough: a rename waits for an active job, and then removes the task, like every other change.
-    const record = (await deps.store.get(name, run.signal))?.value;
-    if (kind === 'vm.delete' && record?.task?.jobId !== run.id) return;
-    if (record?.task?.jobId !== run.id) throw supersededError(name);
-    if (record.task.isDone) return;
-    // The VM may have kept running since the cluster backup was taken, so a restored task such as a revert or a stop
-    // must not run again.
-    if (record.task.generation !== deps.generation)
-      throw new AppError('CONFLICT', {
-        message:
-          'the cluster was restored or recovered after this operation was requested; request the operation again',
-      });
-    if (record.spec.ha && !hasTaskTrait(kind, 'opensNoDisk'))
-      await deps.claims.requirePreviousClaimsExpired(name, run.signal);
-    const outcome = await work(z.object(shape).parse(payload), createTaskContext(deps, record, run)).catch(
-      async (error: unknown) => {
-        // A failed task can also have changed the VM's state.
-        if (!run.signal.aborted) await storeStatus(deps, { name }, run.signal).catch(() => undefined);
-        throw error;
-      },
-    );
-    if (outcome === 'removed' || outcome === 'done') return;
-    await storeStatus(deps, { name, finishedJobId: run.id }, run.signal);
-    await updateTaskRecord(deps, { name, run }, (current) => markTaskDone(outcome?.(current) ?? current));
-  },
+  task: task && (task.interrupted ?? { ...task, isDone: true, before: undefined }),
 });
 
 /** Stores the VM's current status, so that every replica shows the result of a task as soon as the task has ended. */
@@ -360,12 +328,12 @@ export const storeStatus = async (
     await statuses.refreshIfReachable({ node: record.node, ids: [record.spec.id], finishedJobId }, signal);
 };
 
-const createTaskContext = (deps: VmsDeps, record: VmRecord, run: JobRun): TaskContext => ({
+export const createTaskContext = (deps: VmsDeps, record: VmRecord, run: JobRun): TaskContext => ({
   record,
   run,
   fenced: { id: record.spec.id, fence: run.fence },
-  call: (call, input, step) =>
-    deps.links.call({ node: record.node, call }, input, {
+  call: async (call, input, step) =>
+    deps.links.call({ node: record.node, call }, await withSignedRecord(deps, { ...record, call, input }, run.signal), {
       signal: run.signal,
       onProgress: (progress) => run.progress(progress),
       ...(step === undefined ? {} : { operation: `${run.id}/${step}` }),

@@ -1,0 +1,104 @@
+/**
+ * Measures the space that a replica's etcd needs, and sizes the reserve file that keeps this space from guests. See
+ * "The space that etcd needs" in pools/DESIGN.md. Access is synchronous, so that it never waits for the thread pool.
+ */
+import { existsSync, rmSync, statfsSync, statSync, truncateSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import type { AgentContext } from './context';
+
+export type EtcdDirectories = Pick<AgentContext, 'dir' | 'etcdDir'>;
+
+/** The state of etcd's file system. */
+export type EtcdSpace = {
+  /** An existing directory on the file system. */
+  readonly path: string;
+  /** Null if the agent's directory, which contains the reserve file, is on another file system. */
+  readonly file: string | null;
+  readonly fileBytes: number;
+  /** The free space, including that of the reserve file. */
+  readonly availableBytes: number;
+  /** The space that etcd needs to restart, and to copy its database. */
+  readonly neededBytes: number;
+  /** Guests are paused while less than this is available. */
+  readonly pauseBytes: number;
+  /** Guests resume automatically when this much is available. */
+  readonly resumeBytes: number;
+  /** Every other writer leaves at least this much, so that it causes no pause. */
+  readonly keptBytes: number;
+};
+
+const MIB = 2 ** 20;
+/** etcd allocates 64 MiB for each file of its write-ahead log, and keeps the next file ready. */
+const WAL_BYTES = 128 * MIB;
+/** What guests may write between a measurement and their pause. */
+const MARGIN_BYTES = 128 * MIB;
+const HYSTERESIS_BYTES = 64 * MIB;
+const PROJECT_MARGIN_BYTES = 1_024 * MIB;
+/** What other writers, such as concurrent uploads, may write between two of their checks. */
+const SLACK_BYTES = 128 * MIB;
+/** The size of the reserve file is a multiple of this. */
+export const RESERVE_CHUNK_BYTES = 4 * MIB;
+
+export const getFileBytes = (path: string): number => statSync(path, { throwIfNoEntry: false })?.size ?? 0;
+
+/** Returns how much more than the limit for a pause must be free before guests resume. */
+export const getHysteresisBytes = (totalBytes: number): number => Math.min(HYSTERESIS_BYTES, totalBytes / 16);
+
+/** Returns the space that is left for other projects when vms/crowding.ts pauses one project. */
+export const getProjectMarginBytes = (totalBytes: number): number => Math.min(PROJECT_MARGIN_BYTES, totalBytes / 32);
+
+/** Returns the space that writers other than guests leave, in addition to what etcd needs. */
+export const getGuestMarginBytes = (totalBytes: number): number =>
+  getProjectMarginBytes(totalBytes) + Math.min(SLACK_BYTES, totalBytes / 16);
+
+/** Returns null if this host is not a replica, or if the file system cannot be read. */
+export const readEtcdSpace = ({ dir, etcdDir }: EtcdDirectories): EtcdSpace | null => {
+  if (etcdDir === undefined) return null;
+  try {
+    // The directory is missing before the first start, and while a restore replaces it.
+    const path = existsSync(etcdDir) ? etcdDir : dirname(etcdDir);
+    const { bavail, blocks, bsize } = statfsSync(path);
+    const totalBytes = blocks * bsize;
+    const file = statSync(dir).dev === statSync(path).dev ? join(dir, 'etcd-reserve') : null;
+    const fileBytes = file === null ? 0 : getFileBytes(file);
+    // The fractions leave more than half of a small file system usable.
+    const neededBytes = Math.min(WAL_BYTES + getFileBytes(join(etcdDir, 'member', 'snap', 'db')), totalBytes / 4);
+    const pauseBytes = neededBytes + Math.min(MARGIN_BYTES, totalBytes / 8);
+    return {
+      path,
+      file,
+      fileBytes,
+      availableBytes: bavail * bsize + fileBytes,
+      neededBytes,
+      pauseBytes,
+      resumeBytes: pauseBytes + getHysteresisBytes(totalBytes),
+      keptBytes: pauseBytes + getGuestMarginBytes(totalBytes),
+    };
+  } catch {
+    // The health checks of the replica report a data directory that cannot be read.
+    return null;
+  }
+};
+
+/** Returns the size of the reserve file: what etcd needs, but only as far as the same amount stays free. */
+export const planReserveBytes = ({ availableBytes, neededBytes }: EtcdSpace): number => {
+  const bytes = Math.max(0, Math.min(neededBytes, availableBytes - neededBytes));
+  return bytes - (bytes % RESERVE_CHUNK_BYTES);
+};
+
+/** Frees the part of the reserve file that exceeds `maxBytes`. */
+export const shrinkReserve = ({ file, fileBytes }: EtcdSpace, maxBytes: number): void => {
+  if (file === null || fileBytes <= maxBytes) return;
+  if (maxBytes === 0) rmSync(file, { force: true });
+  else truncateSync(file, maxBytes);
+};
+
+/** Frees what etcd needs, for a replica that starts after guests have filled its file system while it was down. */
+export const releaseEtcdReserve = (directories: EtcdDirectories): void => {
+  const space = readEtcdSpace(directories);
+  try {
+    if (space !== null) shrinkReserve(space, planReserveBytes(space));
+  } catch {
+    // The next steps of the start report a read-only file system with its remedy.
+  }
+};

@@ -1,0 +1,38 @@
+/** Counts the VM backups in a storage pool toward their project's share of that pool. */
+import { getBudget } from '@quorate/core/compute/budgets';
+import { repositoryCalls } from '@quorate/core/compute/repository-calls';
+import { getShareBudget, requirePoolShare } from '../admission/pool-shares';
+import { readBudgetedProject } from '../admission/record-budgets';
+import type { BackupLocation } from '../definitions/vm-backup';
+import type { BackupsDeps } from './deps';
+import { getRepository, type OpenRepository, updateRepository } from './repositories';
+
+type PlannedBackup = { readonly project: string; readonly place: BackupLocation; readonly bytes: number };
+
+/** Returns the most that a backup of these disks or files can store. A guest can rewrite all data between backups. */
+export const sumSizes = (items: readonly { readonly sizeBytes: number }[]): number =>
+  items.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+
+/** Throws `QUOTA_EXCEEDED` if a backup may not fit. The object store has no such limit. */
+export const requireBackupShare = async (
+  deps: BackupsDeps,
+  { project, place, bytes }: PlannedBackup,
+  signal: AbortSignal,
+): Promise<void> => {
+  if (place.kind === 'node')
+    await requirePoolShare(deps, { project, added: [{ pool: place.pool, node: place.node, bytes }] }, signal);
+};
+
+/** Adds the data of failed and canceled backups, which stays until the next prune, to the size of a repository. */
+export const countLeftoverData = async (
+  deps: BackupsDeps,
+  { id, project, place, node, destination }: OpenRepository,
+  signal: AbortSignal,
+): Promise<void> => {
+  if (place.kind !== 'node') return;
+  const owner = await readBudgetedProject(deps.resources, project, signal);
+  if (!Number.isFinite(getBudget(owner, getShareBudget(place.pool)))) return;
+  const { sizeBytes } = await deps.links.call({ node, call: repositoryCalls.measure }, { destination }, { signal });
+  if (sizeBytes > (await getRepository(deps, id, signal)).sizeBytes)
+    await updateRepository(deps, { id, change: () => ({ sizeBytes }) }, signal);
+};
