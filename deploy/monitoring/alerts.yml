@@ -89,8 +89,15 @@ groups:
         annotations:
           summary: "A node runs highly available VMs but cannot arm its watchdog device"
           description: 'Run "quorate status" to see the nodes and the reasons. Fix the device, or remove node.watchdog_device.'
+      - alert: QuorateVmUnmanaged
+        expr: max(quorate_health_check_status{code="VM_UNMANAGED"}) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A node has VMs that the cluster has not adopted"
+          description: 'Run "quorate vm unmanaged list", and adopt or discard each VM.'
       - alert: QuorateNetworkDegraded
-        expr: max by (code) (quorate_health_check_status{code=~"NETWORK_PEER_UNREACHABLE|NETWORK_PATH_MTU_LOW|NETWORK_OUTBOUND_BLOCKED|NETWORK_SERVICE_FAILED|NETWORK_FALLBACK|NETWORK_RANGE_CONFLICT|VM_NETWORK_RESTART_NEEDED"}) == 1
+        expr: max by (code) (quorate_health_check_status{code=~"NETWORK_PEER_UNREACHABLE|NETWORK_PATH_MTU_LOW|NETWORK_OUTBOUND_BLOCKED|NETWORK_SERVICE_FAILED|NETWORK_APPLY_FAILED|NETWORK_FALLBACK|NETWORK_RANGE_CONFLICT|VM_NETWORK_RESTART_NEEDED"}) == 1
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -131,6 +138,27 @@ groups:
         annotations:
           summary: "The latest backup of a VM has failed"
           description: 'Run "quorate status" to see the VMs and the errors. Fix the cause, and run "quorate vm backup create NAME".'
+      - alert: QuorateJobsFailing
+        expr: max(quorate_health_check_status{code="JOBS_FAILING"}) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The latest run of a scheduled or automatic job has failed"
+          description: 'Run "quorate status" to see the jobs and the errors.'
+      - alert: QuorateJobsQuarantined
+        expr: max(quorate_health_check_status{code="JOBS_QUARANTINED"}) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Quarantined jobs are waiting for an operator"
+          description: 'Run "quorate job list --phase quarantined", and retry, cancel or delete the jobs.'
+      - alert: QuorateVmChangeFailing
+        expr: max(quorate_health_check_status{code="VM_CHANGE_FAILING"}) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A VM keeps failing to start, stop or apply an edit"
+          description: 'Run "quorate status" to see the VMs and the errors.'
       - alert: QuorateProjectOverQuota
         expr: max(quorate_health_check_status{code="PROJECT_OVER_QUOTA"}) == 1
         for: 5m
@@ -138,6 +166,13 @@ groups:
         annotations:
           summary: "A project uses more than its quota"
           description: 'Run "quorate project list" to see the usage. Delete or downsize VMs, or raise the quota.'
+      - alert: QuorateRestoreReviewPending
+        expr: max(quorate_health_check_status{code="RESTORE_REVIEW_PENDING"}) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The changes of a cluster restore or recovery are waiting for acceptance"
+          description: 'Run "quorate restore changes" to review them, and then "quorate restore accept".'
       - alert: QuorateSiteBackupIncomplete
         expr: max(quorate_health_check_status{code="SITE_BACKUP_INCOMPLETE"}) == 1
         for: 5m

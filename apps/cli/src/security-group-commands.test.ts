@@ -28,7 +28,7 @@ describe('security groups', () => {
     expect(await explain('@proxy logs:22')).toContain('is allowed');
     expect(await explain('logs web1 --protocol icmp')).toContain('is denied');
     await quorate('security-group rule delete logs --inbound', 'tcp:22 from proxy');
-    expect((await quorate('security-group list')).out).toMatch(/^logs +app=logs +1 +1 rule +nothing allowed +1$/m);
+    expect((await quorate('security-group list')).out).toMatch(/^logs +app=logs +1 +1 rule +nothing allowed +- +1$/m);
     await quorate('security-group delete logs --yes');
     expect(await explain('logs web1 --protocol icmp')).toContain('is allowed');
     expect(await explain('logs [2001:db8::1]:80')).toContain('IPv6 traffic cannot leave');

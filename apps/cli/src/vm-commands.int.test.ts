@@ -9,6 +9,7 @@ import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
 import type { Vm, VmTask } from '@quorate/core/api/vms';
 import { ipv4ToNumber } from '@quorate/core/compute/network';
 import { type AddressRange, compileFilter } from '@quorate/core/compute/network-rules';
+import type { StateEntry } from '@quorate/core/compute/network-state';
 import type { QuorateEvent } from '@quorate/core/events/event';
 import {
   createHost,
@@ -283,22 +284,31 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
 
   it("sends the replica's ports and the rules of a network to the node", async () => {
     const filter = async () => {
-      const { replicas, rules } = JSON.parse(await readFile(join(host.dataDir, 'node/networks/reports.json'), 'utf8'));
-      return compileFilter(replicas[0].endpoints, rules.networks);
+      const { replicas } = JSON.parse(await readFile(join(host.dataDir, 'node/networks/reports.json'), 'utf8'));
+      return compileFilter(replicas[0].endpoints, []);
+    };
+    const readRules = async () => {
+      const text = await readFile(join(host.dataDir, 'node/networks/states/default.jsonl'), 'utf8');
+      const entries: StateEntry[] = text
+        .trim()
+        .split('\n')
+        .flatMap((line) => JSON.parse(line).put);
+      return entries.filter((entry) => entry.type === 'overlay').at(-1)?.rules;
     };
     const isReplica = ({ first, last }: AddressRange) => first === ipv4ToNumber('127.0.52.10') && last === first;
     const blockedPorts = async () =>
       new Set((await filter()).blocked.filter(({ ranges }) => ranges.some(isReplica)).flatMap(({ ports }) => ports));
     await expect.poll(async () => (await blockedPorts()).size).toBe(4);
+    // A node receives only the networks of its VMs.
+    await outputOf('vm create attached --image tiny --memory 16M --no-start');
     expect(await errorOutput('network set-rules default')).toContain('--clear');
     expect(await outputOf('network set-rules default --allow api --deny 192.0.2.0/24')).toContain(
       'allow: api\ndeny: 192.0.2.0/24',
     );
-    await expect
-      .poll(async () => (await filter()).networks[0]?.rules.at(-1))
-      .toMatchObject({ first: ipv4ToNumber('192.0.2.0'), isAllowed: false });
+    await expect.poll(readRules).toEqual({ allow: ['api'], deny: ['192.0.2.0/24'] });
     await outputOf('network set-rules default --clear');
-    await expect.poll(async () => (await filter()).networks).toEqual([]);
+    await expect.poll(readRules).toEqual({ allow: [], deny: [] });
+    await outputOf('vm delete attached --yes');
   });
 
   it('removes a new VM if its disk cannot be created or its creation is canceled', async () => {

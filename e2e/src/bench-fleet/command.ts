@@ -71,7 +71,7 @@ const parseOptions = (): Options => {
 const runFleets = async ({ small, large, replicas }: Options): Promise<Report> => {
   const run = async (size: FleetSize): Promise<MeasuredFleet> => {
     log(formatSize(size));
-    const result = await withFleet({ ...size, replicas, extraVms: CREATED_VMS }, measureFleet);
+    const result = await withFleet({ ...size, replicas, extraVms: CREATED_VMS, hasNetworks: true }, measureFleet);
     for (const error of result.creations.errors.slice(0, 3)) log(`  a creation failed: ${error}`);
     return { ...size, ...result };
   };
@@ -80,7 +80,10 @@ const runFleets = async ({ small, large, replicas }: Options): Promise<Report> =
 
 const runSlowReplica = async ({ large }: Options): Promise<Report> => {
   log(formatSize(large));
-  return reportSlowReplica(large, await withFleet({ ...large, replicas: 3, extraVms: 0 }, measureSlowReplica));
+  return reportSlowReplica(
+    large,
+    await withFleet({ ...large, replicas: 3, extraVms: 0, hasNetworks: true }, measureSlowReplica),
+  );
 };
 
 const runManifests = async ({ replicas }: Options): Promise<Report> =>

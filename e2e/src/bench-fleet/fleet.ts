@@ -29,6 +29,8 @@ type FleetOptions = FleetSize & {
   readonly replicas: number;
   /** The number of VMs that the measurement creates. */
   readonly extraVms: number;
+  /** Gives the VMs labels, several networks, security groups and load balancers. */
+  readonly hasNetworks?: boolean;
 };
 /** The fields of a stored VM record that differ between VMs. */
 type VmRecord = { readonly spec: VmSpec; readonly node: string };
@@ -42,6 +44,10 @@ const RESERVED_BYTES = 2 ** 29;
 const BLOCK = 42;
 const JOINS_AT_ONCE = 4;
 const VMS_PER_TRANSACTION = 200;
+/** Every tenth VM is in one of this many networks, and the others are in `default`. */
+const EXTRA_NETWORKS = 10;
+/** Each VM has the label `shard`, with one of this many values. */
+const SHARDS = 50;
 
 /** Starts a fleet, runs `measure`, and stops the fleet. */
 export const withFleet = async <T>(options: FleetOptions, measure: (fleet: Fleet) => Promise<T>): Promise<T> => {
@@ -67,7 +73,8 @@ export const withFleet = async <T>(options: FleetOptions, measure: (fleet: Fleet
     const fleet = { cluster, api, vmCapacity, nodes };
     const spec = { path: '/srv/shared', shared: true, nodes: nodes.map(({ name }) => name) };
     await step('pool created', () => api('POST', '/v1/pools', { metadata: { name: 'shared' }, spec }));
-    await step('VMs started', () => populate(fleet, options.vmsPerNode));
+    if (options.hasNetworks) await step('networks created', () => createNetworks(fleet));
+    await step('VMs started', () => populate(fleet, options));
     return await measure(fleet);
   } catch (error) {
     log(cluster.logs(30));
@@ -111,11 +118,31 @@ const joinNodes = async (
   return nodes;
 };
 
+/** Returns the spec of the security group that applies to all VMs. */
+export const toFleetGroup = (port: number) => ({
+  selector: '',
+  inbound: [{ protocol: 'tcp', ports: [String(port)], peer: { type: 'selector', selector: 'shard' } }],
+});
+
+/** The network `default` has a published load balancer, and each other network has an internal one. */
+const createNetworks = async ({ api }: Fleet): Promise<void> => {
+  const create = (plural: string, name: string, spec: object) =>
+    api('POST', `/v1/${plural}`, { metadata: { name }, spec });
+  await create('security-groups', 'all', toFleetGroup(80));
+  await create('load-balancers', 'public', { selector: 'shard=1', port: 80, published: { port: 30_080 } });
+  for (let index = 0; index < EXTRA_NETWORKS; index += 1) {
+    const inbound = [{ protocol: 'any', peer: { type: 'selector', selector: `shard=${index + 1}` } }];
+    await create('networks', `net-${index}`, { cidr: '10.92.0.0/16' });
+    await create('security-groups', `shard-${index}`, { selector: `shard=${index}`, inbound });
+    await create('load-balancers', `lb-${index}`, { network: `net-${index}`, selector: 'shard', port: 80 });
+  }
+};
+
 /**
  * Creates one HA VM through the API, and writes copies of its record directly to etcd, which is much faster than
  * creating each VM. The nodes then acquire the leases of the copies as usual.
  */
-const populate = async ({ api, cluster, nodes }: Fleet, vmsPerNode: number): Promise<void> => {
+const populate = async ({ api, cluster, nodes }: Fleet, { vmsPerNode, hasNetworks }: FleetOptions): Promise<void> => {
   const etcdctl = async (args: readonly string[], stdin?: string) => {
     const command = ['etcdctl', ...etcdctlFlags(cluster.replica(0)), '--command-timeout=60s', ...args];
     const result = await runCommand(command, { env: childEnv(), stdin, timeoutMs: 60_000 });
@@ -132,11 +159,19 @@ const populate = async ({ api, cluster, nodes }: Fleet, vmsPerNode: number): Pro
   const nodesPerTransaction = Math.ceil(VMS_PER_TRANSACTION / vmsPerNode);
   for (let first = 0; first < nodes.length; first += nodesPerTransaction) {
     const batch = nodes.slice(first, first + nodesPerTransaction).map((node, offset) => {
-      const specs = Array.from({ length: vmsPerNode - node.listRunning().length }, (_, index) =>
+      const records = Array.from({ length: vmsPerNode - node.listRunning().length }, (_, index) => {
         // Consecutive names are on different nodes, as the scheduler would place them.
-        copySpec(model.spec, index * nodes.length + first + offset),
-      );
-      const records = specs.map((spec) => ({ ...model, metadata: undefined, spec, node: node.name, task: null }));
+        const number = index * nodes.length + first + offset;
+        const isInExtraNetwork = hasNetworks && number % 10 === 0;
+        const spec = copySpec(
+          model.spec,
+          number,
+          isInExtraNetwork ? `net-${(number / 10) % EXTRA_NETWORKS}` : 'default',
+        );
+        const metadata = hasNetworks ? { labels: { shard: String(number % SHARDS) } } : undefined;
+        return { ...model, metadata, spec, node: node.name, task: null };
+      });
+      const specs = records.map(({ spec }) => spec);
       return { records, start: node.prepareVms(specs) };
     });
     const puts = batch
@@ -148,7 +183,7 @@ const populate = async ({ api, cluster, nodes }: Fleet, vmsPerNode: number): Pro
 };
 
 /** Returns a copy of a spec with the ID, name, volumes and addresses of the VM with this number. */
-const copySpec = (model: VmSpec, number: number): VmSpec => {
+const copySpec = (model: VmSpec, number: number, network: string): VmSpec => {
   const name = `vm-${String(number).padStart(5, '0')}`;
   const macSuffix = number.toString(16).padStart(4, '0').replace(/../, '$&:');
   const address = `10.92.${1 + Math.floor(number / 250)}.${1 + (number % 250)}`;
@@ -158,6 +193,11 @@ const copySpec = (model: VmSpec, number: number): VmSpec => {
     name,
     disks: model.disks.map((disk) => ({ ...disk, volume: { ...disk.volume, name: `${name}-disk0.qcow2` } })),
     seed: model.seed && { ...model.seed, name: `${name}-seed.img` },
-    nics: model.nics.map((nic) => ({ ...nic, mac: `52:54:00:00:${macSuffix}`, address })),
+    nics: model.nics.map((nic) => ({
+      ...nic,
+      network: { ...nic.network, name: network },
+      mac: `52:54:00:00:${macSuffix}`,
+      address,
+    })),
   };
 };

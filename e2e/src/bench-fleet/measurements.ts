@@ -1,11 +1,13 @@
 /** The measurements of the fleet benchmark. A duration is null if the awaited condition was not reached in time. */
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { securityGroupKind } from '@quorate/core/api/security-groups';
+import { getEnforcementWarning } from '@quorate/core/compute/enforcement';
 import { limitWithCgroup, limitWithSignals } from '../harness/cpu-limit';
 import { treeCpuMs } from '../harness/cpu-time';
 import { toNewVm } from '../harness/vm-requests';
 import { waitFor } from '../harness/wait-for';
-import { type Fleet, LEASE_SECONDS, step, VM_MEMORY } from './fleet';
+import { type Fleet, LEASE_SECONDS, step, toFleetGroup, VM_MEMORY } from './fleet';
 import type { SimulatedNode } from './simulator';
 
 /** The lease is renewed six times within its TTL. */
@@ -106,9 +108,24 @@ const measureFailover = async ({ nodes }: Fleet) => {
   return { vms: lostIds.size, seconds: await secondsUntil(performance.now(), areRestarted) };
 };
 
+/** Changes the security group of all VMs, and returns the seconds until every node has confirmed the change. */
+const measureRuleChange = async ({ api }: Fleet): Promise<number | null> => {
+  const startedAtMs = performance.now();
+  const isEnforced = (body: unknown) =>
+    getEnforcementWarning(securityGroupKind.resourceSchema.parse(body).status) === null;
+  const saved = await api('PUT', '/v1/security-groups/all', { spec: toFleetGroup(443) });
+  const condition = async () => isEnforced(saved) || isEnforced(await api('GET', '/v1/security-groups/all'));
+  return waitFor(condition, { description: 'the rule to be enforced', timeoutMs: TIMEOUT_MS }).then(
+    () => (performance.now() - startedAtMs) / 1_000,
+    () => null,
+  );
+};
+
 /** Takes all measurements, one after the other. */
 export const measureFleet = async (wholeFleet: Fleet) => {
-  // The failover goes first, so that etcd has removed the VMs' initial leases before the idle load is measured.
+  // A lost node would never confirm the change.
+  const ruleSeconds = await step('rule changed', () => measureRuleChange(wholeFleet));
+  // The failover goes next, so that etcd has removed the VMs' initial leases before the idle load is measured.
   const failover = await step('node lost', () => measureFailover(wholeFleet));
   const fleet = { ...wholeFleet, nodes: wholeFleet.nodes.slice(0, -1) };
   const idle = await step('idle', async () => {
@@ -134,7 +151,18 @@ export const measureFleet = async (wholeFleet: Fleet) => {
   const restartSeconds = await step('replica restarted', () => measureRestart(fleet));
   const memoryMib = Math.max(memoryBeforeRestartMib, readPeakMemoryMib(fleet));
   const stoppedVms = countSelfFenced(fleet);
-  return { idle, listCpuMs, nodeListCpuMs, createCpuMs, creations, restartSeconds, failover, memoryMib, stoppedVms };
+  return {
+    idle,
+    listCpuMs,
+    nodeListCpuMs,
+    createCpuMs,
+    creations,
+    restartSeconds,
+    failover,
+    memoryMib,
+    stoppedVms,
+    ruleSeconds,
+  };
 };
 export type FleetResult = Awaited<ReturnType<typeof measureFleet>>;
 

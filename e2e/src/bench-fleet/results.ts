@@ -35,6 +35,10 @@ const ROWS: readonly Row[] = [
     target: { text: 'at most 30 s', isMet: ({ restartSeconds }) => isWithin(restartSeconds, 30) },
   },
   {
+    label: 'A changed security group is enforced on all nodes',
+    format: ({ ruleSeconds }) => formatSeconds(ruleSeconds),
+  },
+  {
     label: 'Healthy VMs stopped during the whole run',
     format: ({ stoppedVms }) => String(stoppedVms),
     target: { text: 'none', isMet: ({ stoppedVms }) => stoppedVms === 0 },

@@ -20,6 +20,7 @@ import { labBenchmark } from './lab-startup';
 import { lighthouseBenchmark } from './lighthouse';
 import { migrationBenchmark } from './migration';
 import { networkCpuBenchmark } from './network-cpu';
+import { networkStateBenchmark } from './network-state';
 import { pageLoadBenchmark, scriptSizeBenchmark } from './page-load';
 import { peersBenchmark } from './peers';
 import { readyBenchmark } from './ready-after-start';
@@ -68,6 +69,7 @@ export const BENCHMARKS: readonly Benchmark[] = [
   migrationBenchmark,
   networkCpuBenchmark,
   firewallBenchmark,
+  networkStateBenchmark,
   largeDatabaseBenchmark,
   setupBenchmark,
   npmStartBenchmark,

@@ -5,11 +5,10 @@
 import { randomUUID } from 'node:crypto';
 import path from 'node:path';
 import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
-import { resolveGroups } from '@quorate/core/compute/security-groups';
 import { parseSecurityRule } from '@quorate/core/compute/security-rules';
 import { startTraffic } from '@quorate/network/firewall/testing/traffic';
 import { findSkipReason } from '@quorate/network/testing/namespaces';
-import { startTestNetwork, type TestNetwork } from '@quorate/network/testing/test-network';
+import { setTestGroups, startTestNetwork, type TestNetwork } from '@quorate/network/testing/test-network';
 import { repoRoot } from '../harness/paths';
 import { type Benchmark, notMeasured, type ResultRow, rowWithLimit } from './benchmark';
 import { bundle } from './network-cpu';
@@ -41,8 +40,8 @@ const addIdlePorts = async ({ host, overlay, apply }: TestNetwork): Promise<void
   for (let index = state.ports.length; index < PORTS; index += 1) {
     const mac = `52:54:00:01:${String(index).padStart(4, '0').replace(/../, '$&:')}`;
     const address = `10.92.${1 + (index >> 8)}.${index & 255}`;
-    overlay.members.push({ vm: `vm${index}`, mac, address });
-    state.ports.push({ vmId: randomUUID(), tap: `tap${index}`, mac, address, vni: overlay.vni, forwards: [] });
+    overlay.members.push({ vm: `vm${index}`, mac, address, selectors: [] });
+    state.ports.push({ vmId: randomUUID(), tap: `tap${index}`, mac, address, network: overlay.name, forwards: [] });
     commands.push(`tuntap add tap${index} mode tap`, `link set tap${index} up master br0`);
   }
   await apply();
@@ -69,7 +68,7 @@ const measureChanges = async (network: TestNetwork): Promise<ResultRow[]> => {
         spec: { selector: `tier=${(tier + 1) % GROUPS}`, inbound, outbound: null },
       };
     });
-    network.overlay.groups = resolveGroups(network.overlay, { groups, vms });
+    setTestGroups(network.overlay, groups, vms);
     return network.apply();
   };
   await setRules(false);

@@ -17,9 +17,9 @@ import { median } from './stats';
 type Guest = TestNamespace & { readonly address: string; readonly mac: string };
 
 const SECONDS = 3;
-const TICKS_PER_SECOND = 100;
+export const TICKS_PER_SECOND = 100;
 /** Prints the CPU time of all processes in the PID namespace, including their finished children. */
-const PRINT_TICKS = `cat /proc/[0-9]*/stat 2>/dev/null | awk '{ sub(/.*\\) /, ""); sum += $12 + $13 + $14 + $15 } END { print sum }'`;
+export const PRINT_TICKS = `cat /proc/[0-9]*/stat 2>/dev/null | awk '{ sub(/.*\\) /, ""); sum += $12 + $13 + $14 + $15 } END { print sum }'`;
 /** Opens two TAP devices with the offloads of virtio-net. After a line of input, it copies frames between them. */
 const COPY_FRAMES = `
 import fcntl, os, struct, subprocess, sys

@@ -7,10 +7,11 @@ import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { hasQemu } from '../harness/vm-processes';
 import { TINY_GUEST } from '../harness/vm-requests';
+import { acceptRestore } from './restore-helpers';
 
 const POLL = { timeout: 30_000, interval: 200 };
 const NODE = 'quorate-0';
-const config = { node: { enabled: true, accel: 'tcg' } };
+const config = { node: { enabled: true, accel: 'tcg' }, workers: { backup: { enabled: false, copies: false } } };
 
 describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('security groups', () => {
   const getCluster = useCluster('security-groups', {
@@ -56,6 +57,40 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('security groups
     await expectPing(outside, 1);
     await runCli('vm label web closed=yes');
     await expectPing(outside, 0);
+  });
+
+  it('are not shown as enforced while the network service is down', async () => {
+    const host = getCluster().networks?.host(NODE);
+    const explain = () => runCli(`network explain web ${getCluster().networks?.router.address} --protocol icmp`);
+    await host?.killService();
+    await runCli('vm label web closed-');
+    const warning = `Node ${NODE} cannot pass the change to its network service`;
+    await expect.poll(() => runCli('security-group show closed'), POLL).toContain(warning);
+    expect(await explain()).toContain(warning);
+    await runCli('vm label web closed=yes');
+    await host?.startService();
+    await expect.poll(explain, POLL).not.toContain('Warning');
+    expect(await runCli('security-group show closed')).not.toMatch(/Node \S+ |not\s+enforced/);
+  });
+
+  it('that are newer than a restored backup keep blocking until the restore is accepted', async () => {
+    const outside = getCluster().networks?.router.address ?? '';
+    const explain = () => runCli(`network explain web ${outside} --protocol icmp`);
+    await runCli('vm label web closed-');
+    await runCli(`backup create --replica ${NODE} --wait`);
+    await runCli('security-group create late --selector late=yes --outbound', 'icmp to network');
+    await runCli('vm label web late=yes');
+    await expectPing(outside, 0);
+    await runCli(`restore apply ${JSON.parse(await runCli('backup list --json')).snapshots[0].name} --yes`);
+    await expect.poll(explain, POLL).toMatch(/is denied.*\(late\)/s);
+    // Without this warning, the node has applied the state that the restored replica sends.
+    await expect.poll(explain, POLL).not.toMatch(/not\s+enforced\s+yet/);
+    expect(await explain()).toMatch(/quorate\s+restore\s+accept/);
+    await expectPing('10.92.0.1', 1);
+    expect(await guest().run(`ping -c 1 -W 1 ${outside}`)).toContain('0 packets received');
+    await acceptRestore(replica());
+    await expectPing(outside, 1);
+    await runCli('vm label web closed=yes');
   });
 
   it('apply to a NIC on a bridge only while its options are on', async () => {

@@ -14,3 +14,20 @@ export const createMutex = () => {
     return result;
   };
 };
+
+/**
+ * Returns a function that runs `work` and resolves with its result. Runs never overlap, and each starts after the call
+ * that it serves. All callers that arrive during a run share the next run.
+ */
+export const shareNextRun = <T>(work: () => Promise<T>): (() => Promise<T>) => {
+  let previous: Promise<unknown> = Promise.resolve();
+  let next: Promise<T> | null = null;
+  return () => {
+    next ??= previous.then(() => {
+      next = null;
+      return work();
+    });
+    previous = next.catch(() => undefined);
+    return next;
+  };
+};

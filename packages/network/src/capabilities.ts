@@ -8,7 +8,19 @@ import type { ServiceStatus } from './protocol';
 
 export type Capabilities = Pick<ServiceStatus, 'mode' | 'missing'>;
 
-const PROGRAMS = ['ip', 'bridge', 'nft', 'wg', 'dnsmasq', 'haproxy', 'conntrack', 'ping', 'nsenter', 'unshare'];
+const PROGRAMS = [
+  'ip',
+  'bridge',
+  'nft',
+  'wg',
+  'dnsmasq',
+  'haproxy',
+  'conntrack',
+  'ping',
+  'nsenter',
+  'unshare',
+  'setpriv',
+];
 
 /** Tests the kernel in temporary namespaces. The mode is `user` if anything is missing. */
 export const detectCapabilities = async (host: Host): Promise<Capabilities> => {

@@ -6,7 +6,8 @@ import { isIP } from 'node:net';
 import { cidrContains, getEui64Address } from '@quorate/core/compute/ip-ranges';
 import { PROXY_CIDR } from '@quorate/core/compute/overlay-addresses';
 import type { Host } from './host';
-import type { CallInput, DesiredState } from './protocol';
+import type { NetworkModel } from './model';
+import type { CallInput } from './protocol';
 
 type Nic = CallInput<'exportConnections'>;
 
@@ -17,24 +18,24 @@ const ENTRY =
   /^-[AI] -t \d{1,9} -u [A-Z_,]+ -s ([\da-f.:]+) -d ([\da-f.:]+) -r \2 -q \1 -p (?:tcp|udp) --sport (\d{1,5}) --dport (\d{1,5}) --reply-port-src \4 --reply-port-dst \3(?: --state (?:SYN_SENT|SYN_RECV|ESTABLISHED|FIN_WAIT|CLOSE_WAIT))? *$/;
 
 /** Returns the NIC's open connections, one per line. */
-export const exportConnections = async (host: Host, state: DesiredState | null, nic: Nic): Promise<string> =>
-  selectEntries(await host.run(`network-${nic.vni}`, ['conntrack', '--dump', '--output', 'save']), state, nic);
+export const exportConnections = async (host: Host, model: NetworkModel | undefined, nic: Nic): Promise<string> =>
+  selectEntries(await host.run(`network-${nic.vni}`, ['conntrack', '--dump', '--output', 'save']), model, nic);
 
 /** Adds the NIC's connections. The text comes from another node, so all other lines are ignored. */
 export const importConnections = async (
   host: Host,
-  state: DesiredState | null,
+  model: NetworkModel | undefined,
   input: CallInput<'importConnections'>,
 ): Promise<null> => {
-  const entries = selectEntries(input.connections, state, input);
+  const entries = selectEntries(input.connections, model, input);
   if (entries !== '') await host.run(`network-${input.vni}`, ['conntrack', '--load-file', '-'], entries);
   return null;
 };
 
-const selectEntries = (text: string, state: DesiredState | null, { vni, mac }: Nic): string => {
-  const overlay = state?.cluster?.overlays.find((candidate) => candidate.vni === vni);
-  const member = overlay?.members.find((candidate) => candidate.mac === mac);
-  if (overlay === undefined || member === undefined) return '';
+const selectEntries = (text: string, model: NetworkModel | undefined, { mac }: Nic): string => {
+  const overlay = model?.getOverlay();
+  const [member] = model?.findMembers('mac', mac) ?? [];
+  if (!overlay || !member?.address) return '';
   const own = [`${member.address}/32`, `${getEui64Address(overlay.ipv6Cidr, mac)}/128`];
   const isIn = (blocks: readonly string[]) => (address: string) =>
     isIP(address) !== 0 && blocks.some((block) => cidrContains(block, address));

@@ -7,7 +7,7 @@ import { startTestNetwork, type TestGuest } from './testing/test-network';
 const CONFIG = `slaac private
 noarp
 nodelay
-option domain_name_servers, domain_search, host_name, classless_static_routes, interface_mtu`;
+option domain_name, domain_name_servers, domain_search, host_name, classless_static_routes, interface_mtu`;
 
 /** Replaces the guest's static addresses with a real DHCP client. Returns a function that reads the client's log. */
 const startClient = async (guest: TestGuest) => {
@@ -34,6 +34,7 @@ it('configures a guest by DHCP and DHCPv6, and gives its address to the next gue
     'host_name=old',
     'interface_mtu=1370',
     'domain_name_servers=10.92.0.2',
+    'domain_name=default.internal',
     'domain_search=default.internal',
     `ia_addr1=${guest.ipv6}`,
   ])
@@ -47,10 +48,14 @@ it('configures a guest by DHCP and DHCPv6, and gives its address to the next gue
   expect(await host.sh(`grep Uid /proc/${await host.getPid('dnsmasq-network-1')}/status`)).not.toMatch(/\s0\s/);
 
   const next = await network.addGuest('next', 1);
-  network.overlay.members = [];
-  host.state.ports = [];
+  const pid = await host.getPid('dnsmasq-network-1');
+  network.overlay.members = network.overlay.members.slice(0, 1);
+  host.state.ports = [peer.port];
   await network.apply();
-  network.overlay.members = [{ vm: next.name, mac: next.mac, address: guest.address }];
+  await expect.poll(() => peer.sh('getent ahostsv4 old || true')).toBe('');
+  await expect.poll(() => peer.sh('getent ahostsv4 peer')).toContain(peer.address);
+  expect(await host.getPid('dnsmasq-network-1')).toBe(pid);
+  network.overlay.members = [{ vm: next.name, mac: next.mac, address: guest.address, selectors: [] }];
   host.state.ports = [{ ...next.port, address: guest.address }];
   await network.apply();
   await expect.poll(await startClient(next)).toContain(`ip_address=${guest.address}`);

@@ -2,25 +2,40 @@
  * Runs dnsmasq. Each network has an instance for DHCP, router advertisements and DNS. One more instance runs on the host
  * and forwards outside names, because only the host can reach a name server on its loopback device or behind its VPN.
  */
-import { chmod, mkdir, rename, rm, writeFile } from 'node:fs/promises';
+import { chmod, mkdir, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { cidrContains, getEui64Address } from '@quorate/core/compute/ip-ranges';
 import { getNatAddresses, numberToIpv4, parseCidr } from '@quorate/core/compute/network';
-import type { Overlay } from '@quorate/core/compute/network-state';
+import type { LocalPort, Member, Overlay } from '@quorate/core/compute/network-state';
 import { getProxyCidr } from '@quorate/core/compute/overlay-addresses';
 import { getLocalName } from '@quorate/core/resources/names';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import type { Host } from './host';
 import { DEVICES, GATEWAY_MAC, HOST_ADDRESS, type Namespace, RESOLVER_PORT } from './layout';
+import type { NetworkModel } from './model';
 
 type Instance = {
   readonly options: readonly string[];
   /** The lines of the files that dnsmasq reads again on SIGHUP, by the option that names the file. */
   readonly files: Readonly<Record<string, readonly string[]>>;
+  /** True if dnsmasq also watches the directories in `WATCHED`. */
+  readonly isWatching?: boolean;
 };
+/** Lines for the files that have a watched directory. */
+type Lines = Record<keyof typeof WATCHED, string[]>;
+type NameServerPass = { readonly overlay: Overlay; readonly ports: readonly LocalPort[]; readonly isRepair: boolean };
 
+/** For each file, the option that names a directory whose new files dnsmasq reads without a reload. */
+const WATCHED = { 'addn-hosts': 'hostsdir', 'dhcp-hostsfile': 'dhcp-hostsdir' } as const;
+/** Watching needs an inotify instance, of which root has only 128, and a smaller network reloads quickly enough. */
+const MIN_MEMBERS_TO_WATCH = 500;
+/** dnsmasq searches all names for each name in a new file, so a reload is faster for a larger change. */
+const MAX_ADDED_MEMBERS = 32;
+const MAX_ADDED_FILES = 500;
 const LEASE_TIME = '12h';
+/** The name of a lease keeps resolving after its VM has been deleted, so it is in a domain that guests do not use. */
+const LEASE_DOMAIN = 'leases.invalid';
 const COMMON_OPTIONS = ['keep-in-foreground', 'log-facility=-', 'pid-file=', 'no-hosts', 'no-resolv'];
 
 /** Returns the host's name servers. Like the C library, it falls back to the loopback address. */
@@ -43,21 +58,94 @@ export const applyResolver = (host: Host, servers: readonly string[]): Promise<v
     files: { 'servers-file': servers.map((server) => `server=${server}`) },
   });
 
-/** Runs the DHCP and DNS server of a network. */
-export const applyDnsmasq = async (host: Host, overlay: Overlay): Promise<void> => {
-  const namespace = `network-${overlay.vni}` as const;
-  // dnsmasq does not give an address to a new MAC address while the old lease lasts. Only a restart clears its leases.
-  const file = join(host.runDir, getName(namespace), 'owners');
-  const lines = ((await readFileIfExists(file)) ?? '').split('\n').filter(Boolean);
+/**
+ * Returns the function that runs the DHCP and DNS server of a network. DNS has the names of all members, and DHCP
+ * serves only local ports. A large network gets new members without a reload. Calls must not overlap.
+ */
+export const createNameServer = (host: Host, model: NetworkModel, { vni, ipv6Cidr, domain }: Overlay) => {
+  const namespace = `network-${vni}` as const;
+  const takeChanges = model.trackMembers('dnsmasq');
+  const records = new Map<string, string>();
+  /** The members that DHCP serves, by MAC address. The entry of a stopped VM stays until the next reload. */
+  let clients = new Map<string, Member>();
+  /** The settings of the running instance, or null if it must be reloaded. */
+  let loadedSettings: string | null = null;
+  let addedFiles = 0;
+  const toRecord = (address: string | null, name: string) =>
+    `${address} ${getLocalName(name)}.${domain} ${getLocalName(name)}`;
+  const toLines = (hosts: string[], members: readonly Member[]): Lines => ({
+    'addn-hosts': hosts,
+    'dhcp-hostsfile': members.map(
+      ({ vm, mac, address }) =>
+        `${mac},${address},[${getEui64Address(ipv6Cidr, mac)}],${getLocalName(vm)}.${LEASE_DOMAIN}`,
+    ),
+  });
+  /** Returns the new records, or null if a record has changed or was removed. */
+  const updateRecords = (): string[] | null => {
+    let added: string[] | null = [];
+    for (const [key, { after }] of takeChanges()) {
+      const addresses = after ? [after.address, getEui64Address(ipv6Cidr, after.mac)] : [];
+      const text = after && addresses.map((address) => toRecord(address, after.vm)).join('\n');
+      if (text === records.get(key)) continue;
+      if (text === undefined || records.has(key)) added = null;
+      if (text === undefined) records.delete(key);
+      else added?.push(text);
+      if (text !== undefined) records.set(key, text);
+    }
+    return added;
+  };
+
+  return async ({ overlay, ports, isRepair }: NameServerPass): Promise<void> => {
+    const added = updateRecords();
+    const local = ports.flatMap(({ mac }) => model.findMembers('mac', mac).slice(0, 1));
+    const newClients = local.filter(({ mac }) => !clients.has(mac));
+    const isWatching = records.size >= MIN_MEMBERS_TO_WATCH;
+    const balancers = model.getBalancers().map(({ name, address }) => toRecord(address, name));
+    const settings = JSON.stringify([renderNetwork(overlay, toLines(balancers, [])), isWatching]);
+    // Rewriting the files after an addition would cause a reload, so a repair then only looks for the process.
+    const isIntact = !isRepair || (addedFiles > 0 && (await host.find(getName(namespace))) !== null);
+    const isCurrent = settings === loadedSettings && isIntact && added !== null;
+    if (isCurrent && added.length + newClients.length === 0) return;
+    loadedSettings = null;
+    const isKept = newClients.length === 0 || (await assignLeases(host, namespace, newClients));
+    if (isCurrent && isKept && isWatching && added.length <= MAX_ADDED_MEMBERS && addedFiles < MAX_ADDED_FILES) {
+      addedFiles += 1;
+      await addFiles(join(host.runDir, getName(namespace)), String(addedFiles), toLines(added, newClients));
+      for (const member of newClients) clients.set(member.mac, member);
+    } else {
+      await assignLeases(host, namespace, local);
+      const lines = toLines([...records.values(), ...balancers], local);
+      await applyInstance(host, namespace, { ...renderNetwork(overlay, lines), isWatching });
+      clients = new Map(local.map((member) => [member.mac, member]));
+      addedFiles = 0;
+    }
+    loadedSettings = settings;
+  };
+};
+
+/**
+ * Records which NICs may have leases. dnsmasq does not give an address to a new MAC address while the old lease lasts,
+ * and only a restart clears its leases. Returns false if the instance was stopped for that reason.
+ */
+const assignLeases = async (host: Host, namespace: Namespace, members: readonly Member[]): Promise<boolean> => {
+  const dir = join(host.runDir, getName(namespace));
+  const lines = ((await readFileIfExists(join(dir, 'owners'))) ?? '').split('\n').filter(Boolean);
   const owners = new Map(lines.map((line) => [line.split(' ')[0], line.split(' ')[1]]));
-  if (overlay.members.some(({ address, mac }) => (owners.get(address) ?? mac) !== mac)) {
-    await host.stop(getName(namespace));
-    owners.clear();
+  const desired = new Map(members.map(({ address, mac }) => [String(address), mac]));
+  const isKept = [...desired].every(([address, mac]) => (owners.get(address) ?? mac) === mac);
+  if (!isKept) await host.stop(getName(namespace));
+  await mkdir(dir, { recursive: true });
+  const entries = [...new Map([...(isKept ? owners : []), ...desired])].map((entry) => entry.join(' '));
+  await updateFile(join(dir, 'owners'), entries);
+  return isKept;
+};
+
+/** Each file is written outside its directory, so that dnsmasq never reads a part of it. */
+const addFiles = async (dir: string, name: string, lines: Lines): Promise<void> => {
+  for (const [file, option] of Object.entries(WATCHED)) {
+    const added = lines[file as keyof Lines];
+    if (added.length > 0) await replaceFile(join(dir, option, name), `${added.join('\n')}\n`, join(dir, 'added.new'));
   }
-  await applyInstance(host, namespace, renderNetwork(overlay));
-  for (const { address, mac } of overlay.members) owners.set(address, mac);
-  const entries = [...owners].map((entry) => entry.join(' '));
-  await updateFile(file, entries);
 };
 
 /** Stops the instance in a namespace and deletes its files. */
@@ -68,14 +156,11 @@ export const removeDnsmasq = async (host: Host, namespace: Namespace): Promise<v
 
 const getName = (namespace: Namespace): string => `dnsmasq-${namespace}`;
 
-const renderNetwork = (overlay: Overlay): Instance => {
+const renderNetwork = (overlay: Overlay, lines: Lines): Instance => {
   const { cidr, domain, upstreamDns } = overlay;
   const { gateway, dns } = getNatAddresses(cidr);
   const { base, top } = parseCidr(cidr);
   const prefix = overlay.ipv6Cidr.split('/')[0];
-  const members = overlay.members.map((member) => ({ ...member, ipv6: getEui64Address(overlay.ipv6Cidr, member.mac) }));
-  const toRecord = (address: string, name: string) =>
-    `${address} ${getLocalName(name)}.${domain} ${getLocalName(name)}`;
   // The gateway cannot reach a VM on another node, so guests query a name server inside the network directly.
   const inside = upstreamDns.filter((server) => server !== dns && cidrContains(cidr, server));
   const outside = upstreamDns.filter((server) => !cidrContains(cidr, server));
@@ -90,7 +175,7 @@ const renderNetwork = (overlay: Overlay): Instance => {
       // Any node renews the lease of any known NIC, so no lease is stored or has to migrate.
       ...['leasefile-ro', 'dhcp-authoritative', 'dhcp-ignore=tag:!known', 'dhcp-lease-max=131072'],
       `dhcp-duid=0,${GATEWAY_MAC}`,
-      ...['dhcp-ignore-names', 'dhcp-ignore-clid'],
+      ...['dhcp-ignore-names', 'dhcp-ignore-clid', 'dhcp-fqdn', `domain=${LEASE_DOMAIN}`],
       `dhcp-range=${numberToIpv4(base)},static,${numberToIpv4(~(top - base))},${LEASE_TIME}`,
       // SLAAC addresses are deprecated, so a guest that generates a random address prefers its address from DHCPv6.
       `dhcp-range=${prefix},static,64,${LEASE_TIME}`,
@@ -102,7 +187,7 @@ const renderNetwork = (overlay: Overlay): Instance => {
     ],
     files: {
       'servers-file': servers.map((server) => `server=${server}`),
-      'dhcp-hostsfile': members.map(({ mac, address, ipv6 }) => `${mac},set:${address},${address},[${ipv6}]`),
+      ...lines,
       'dhcp-optsfile': [
         `option:router,${gateway}`,
         // A client that uses these routes ignores the router option (RFC 3442).
@@ -111,27 +196,25 @@ const renderNetwork = (overlay: Overlay): Instance => {
         `option:domain-name,${domain}`,
         `option:domain-search,${[domain, ...overlay.searchDomains].join(',')}`,
         'option6:dns-server',
-        // A name in the hosts file for DHCP would keep resolving after the VM has been deleted.
-        ...members.map(({ vm, address }) => `tag:${address},12,"${getLocalName(vm)}"`),
-      ],
-      'addn-hosts': [
-        ...members.flatMap(({ vm, address, ipv6 }) => [toRecord(address, vm), toRecord(ipv6, vm)]),
-        ...overlay.balancers.map(({ name, address }) => toRecord(address, name)),
       ],
     },
   };
 };
 
-const applyInstance = async (host: Host, namespace: Namespace, { options, files }: Instance): Promise<void> => {
+const applyInstance = async (host: Host, namespace: Namespace, instance: Instance): Promise<void> => {
+  const { options, files, isWatching = false } = instance;
   const name = getName(namespace);
   const dir = join(host.runDir, name);
   await mkdir(dir, { recursive: true });
   await chmod(dir, 0o755);
   const changes = await Promise.all(Object.entries(files).map(([file, lines]) => updateFile(join(dir, file), lines)));
+  const watched = isWatching ? Object.values(WATCHED) : [];
+  for (const option of watched) changes.push(await emptyDirectory(join(dir, option)));
   const needsRestart = await updateFile(join(dir, 'config'), [
     ...COMMON_OPTIONS,
     ...options,
     ...Object.keys(files).map((file) => `${file}="${join(dir, file)}"`),
+    ...watched.map((option) => `${option}="${join(dir, option)}"`),
   ]);
   const pid = await host.find(name);
   if (pid !== null && !needsRestart) {
@@ -151,8 +234,21 @@ const applyInstance = async (host: Host, namespace: Namespace, { options, files 
 const updateFile = async (file: string, lines: readonly string[]): Promise<boolean> => {
   const text = `${lines.join('\n')}\n`;
   if ((await readFileIfExists(file)) === text) return false;
-  await writeFile(`${file}.new`, text);
-  await chmod(`${file}.new`, 0o644);
-  await rename(`${file}.new`, file);
+  await replaceFile(file, text, `${file}.new`);
   return true;
+};
+
+const replaceFile = async (file: string, text: string, temporary: string): Promise<void> => {
+  await writeFile(temporary, text);
+  await chmod(temporary, 0o644);
+  await rename(temporary, file);
+};
+
+/** Creates a directory or deletes its files, and returns true if it had any. dnsmasq keeps watching the directory. */
+const emptyDirectory = async (dir: string): Promise<boolean> => {
+  await mkdir(dir, { recursive: true });
+  await chmod(dir, 0o755);
+  const names = await readdir(dir);
+  for (const name of names) await rm(join(dir, name));
+  return names.length > 0;
 };

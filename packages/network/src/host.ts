@@ -96,8 +96,11 @@ export const openHost = async ({ runDir, searchPath, logger }: HostOptions) => {
     find: processes.find,
     /** Kills a program and its process group, and waits for the program to exit. */
     stop: processes.stop,
-    /** Truncates large logs. Returns true if a program has exited unexpectedly. */
-    checkPrograms: processes.check,
+    /**
+     * Returns the programs and holders that have exited. `isThorough` also detects zombies and reused PIDs, and
+     * truncates large logs.
+     */
+    listExited: processes.listExited,
     listNamespaces: (): Namespace[] =>
       [...processes.records].filter(([name, { namespace }]) => name === namespace).map(([name]) => name as Namespace),
     /** Creates a namespace unless it exists. Returns true if the namespace is new. */
@@ -168,11 +171,23 @@ const openProcesses = async (dir: string, env: Readonly<Record<string, string>>)
       throw error;
     }
   };
-  const check = async (): Promise<boolean> => {
-    const names = [...records.keys()];
-    for (const file of names.map(getLogFile))
-      if (((await stat(file).catch(() => null))?.size ?? 0) > MAX_LOG_BYTES) await truncate(file);
-    return (await Promise.all(names.map(find))).includes(null);
+  const listExited = async (isThorough: boolean): Promise<{ name: string; namespace: string }[]> => {
+    const exited = [];
+    for (const [name, record] of [...records]) {
+      if (isThorough && ((await stat(getLogFile(name)).catch(() => null))?.size ?? 0) > MAX_LOG_BYTES)
+        await truncate(getLogFile(name));
+      const isRunning = isThorough ? (await find(name)) !== null : hasProcess(record.pid);
+      if (!isRunning && records.get(name) === record) exited.push({ name, namespace: record.namespace });
+    }
+    return exited;
   };
-  return { records, find, start, stop, check };
+  return { records, find, start, stop, listExited };
+};
+
+const hasProcess = (pid: number): boolean => {
+  try {
+    return process.kill(pid, 0);
+  } catch {
+    return false;
+  }
 };

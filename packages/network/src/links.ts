@@ -30,6 +30,9 @@ const LinkSchema = z.object({
 });
 type Link = z.infer<typeof LinkSchema>;
 
+/** The arguments of `ip link set` that block a bridge port, and that open it again. */
+export const LINK_STATES = { blocked: 'mode dormant state dormant', open: 'mode default state up' } as const;
+
 /** Lists the devices of a namespace with their addresses. */
 export const listLinks = async (host: Host, namespace: Namespace): Promise<Link[]> =>
   z.array(LinkSchema).parse(JSON.parse(await host.run(namespace, ['ip', '-json', '-details', 'address'])));

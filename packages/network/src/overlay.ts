@@ -15,7 +15,16 @@ import {
   TRANSIT_ADDRESS,
   VXLAN_PORT,
 } from './layout';
-import { configureLinks, deleteDevice, ensureVeth, listLinks, readDevices, runIp, setParameters } from './links';
+import {
+  configureLinks,
+  deleteDevice,
+  ensureVeth,
+  LINK_STATES,
+  listLinks,
+  readDevices,
+  runIp,
+  setParameters,
+} from './links';
 
 type Layout = Pick<Overlay, 'vni' | 'cidr' | 'ipv6Cidr' | 'mtu'> & { readonly nodeIndex: number };
 
@@ -124,8 +133,10 @@ export const deleteObsoleteTaps = async (host: Host, vni: number, taps: readonly
 /**
  * Returns those of the TAP devices that are in a namespace to the host, where they are down. QEMU cannot reopen a
  * deleted device, so the device of a running VM must outlast a network that a cluster restore removes or renumbers.
+ *
+ * @returns The devices that were in the namespace.
  */
-export const returnTapsToHost = async (host: Host, namespace: Namespace, taps: readonly string[]): Promise<void> => {
+export const returnTapsToHost = async (host: Host, namespace: Namespace, taps: readonly string[]) => {
   const [inside, onHost] = await Promise.all([readDevices(host, namespace), readDevices(host, 'host')]);
   const misplaced = taps.filter((tap) => inside.has(tap) && !onHost.has(tap));
   await runIp(
@@ -133,6 +144,7 @@ export const returnTapsToHost = async (host: Host, namespace: Namespace, taps: r
     namespace,
     misplaced.map((tap) => `link set dev ${tap} netns ${process.pid}`),
   );
+  return misplaced;
 };
 
 /** Moves TAP devices from the host into the network's namespace. Returns true if there were any. */
@@ -143,7 +155,8 @@ export const moveTaps = async (host: Host, vni: number, taps: readonly string[])
   // A device on a host bridge belongs to a NIC that has replaced the listed NIC while the service was stopped.
   const commands = (await listLinks(host, 'host'))
     .filter(({ ifname, master }) => taps.includes(ifname) && master === undefined)
-    .map(({ ifname }) => `link set dev ${ifname} netns ${pid}`);
+    // The device may have been blocked in its previous network.
+    .flatMap(({ ifname }) => [`link set dev ${ifname} ${LINK_STATES.open}`, `link set dev ${ifname} netns ${pid}`]);
   await runIp(host, 'host', commands);
   return commands.length > 0;
 };

@@ -1,14 +1,15 @@
-import type { ClusterNetworkState, Overlay } from '@quorate/core/compute/network-state';
+import type { Overlay, Peer } from '@quorate/core/compute/network-state';
 import { expect, it } from 'vitest';
 import { createProber } from './probes';
+import type { Mesh } from './wireguard';
 
 it.each([
   { isReachable: true, maxPings: 4 },
   { isReachable: false, maxPings: 16 },
 ])('covers 500 nodes with at most $maxPings pings per round', async ({ isReachable, maxPings }) => {
   const nodeIndexes = Array.from({ length: 500 }, (_, offset) => offset + 1);
-  const peers = nodeIndexes.map((index) => ({ name: `node${index}`, index }));
-  const cluster = { nodeIndex: 250, peers, overlays: [{ mtu: 1_370, nodeIndexes } as Overlay] } as ClusterNetworkState;
+  const peers = nodeIndexes.map((index) => ({ name: `node${index}`, index }) as Peer);
+  const cluster: Mesh = { nodeIndex: 250, peers, overlays: [{ mtu: 1_370, nodeIndexes } as Overlay] };
   let pings = 0;
   const prober = createProber({
     run: async () => {

@@ -1,9 +1,9 @@
 /** Sends full-size packets through the tunnel, because a blocked UDP port or a small path MTU is otherwise silent. */
-import type { ClusterNetworkState, Peer } from '@quorate/core/compute/network-state';
+import type { Peer } from '@quorate/core/compute/network-state';
 import type { Host } from './host';
 import { getTunnelAddress, VXLAN_OVERHEAD_BYTES } from './layout';
 import type { ServiceStatus } from './protocol';
-import { listActivePeers } from './wireguard';
+import { listActivePeers, type Mesh } from './wireguard';
 
 type Result = ServiceStatus['probes'][number]['result'];
 
@@ -20,7 +20,7 @@ export const createProber = (host: Pick<Host, 'run'>) => {
     const options = ['-nq', '-c', '1', '-i', '0.5', '-w', '3', '-M', 'do', '-s', `${payloadBytes}`];
     return (await host.run('transit', ['ping', ...options, getTunnelAddress(index)]).catch(() => null)) !== null;
   };
-  const probe = async (peer: Peer, { overlays }: ClusterNetworkState): Promise<Result> => {
+  const probe = async (peer: Peer, { overlays }: Mesh): Promise<Result> => {
     const mtus = overlays.filter(({ nodeIndexes }) => nodeIndexes.includes(peer.index)).map(({ mtu }) => mtu);
     const fullSize = Math.max(...mtus) + VXLAN_OVERHEAD_BYTES - ICMP_OVERHEAD_BYTES;
     if (await responds(peer, fullSize)) return 'ok';
@@ -30,7 +30,7 @@ export const createProber = (host: Pick<Host, 'run'>) => {
   };
   return {
     list: (): ServiceStatus['probes'] => [...results].map(([node, result]) => ({ node, result })),
-    runRound: async (cluster: ClusterNetworkState | null): Promise<void> => {
+    runRound: async (cluster: Mesh | null): Promise<void> => {
       if (cluster === null) return results.clear();
       // Each node starts with its successors, so the first round of all nodes covers the whole cluster.
       const isBefore = ({ index }: Peer) => Number(index < cluster.nodeIndex);

@@ -2,20 +2,25 @@
 import { Duplex } from 'node:stream';
 import { BalancerReportSchema } from '@quorate/core/compute/load-balancer';
 import { NetworkReportSchema } from '@quorate/core/compute/network-report';
-import { RuleSetSchema } from '@quorate/core/compute/network-rules';
-import { ClusterNetworkStateSchema, LocalPortSchema, VniSchema } from '@quorate/core/compute/network-state';
+import { ProtectionSchema } from '@quorate/core/compute/network-rules';
+import {
+  LocalPortSchema,
+  NetworkIdSchema,
+  NodeIndexSchema,
+  StateUpdateSchema,
+  VniSchema,
+} from '@quorate/core/compute/network-state';
 import { z } from 'zod';
 
-/** Everything that the network service configures. The service stores it, and restores it without the agent. */
-export const DesiredStateSchema = z.object({
-  /** Null until a replica has sent the state, and after the node has left its cluster. */
-  cluster: ClusterNetworkStateSchema.nullable(),
+/**
+ * What the service configures besides the states of the networks. It stores both, and restores them without the agent.
+ */
+export const NodeSettingsSchema = z.object({
+  /** Null until a replica has sent the index, and after the node has left its cluster. Null removes all networks. */
+  nodeIndex: NodeIndexSchema.nullable(),
   ports: z.array(LocalPortSchema),
   /** The endpoints of the control plane. DNS names are already resolved. See `compileFilter`. */
-  protectedEndpoints: z.array(
-    z.object({ service: z.string(), hosts: z.array(z.string()), ports: z.array(z.number().int()) }),
-  ),
-  outboundRules: RuleSetSchema.shape.networks,
+  protectedEndpoints: ProtectionSchema.shape.endpoints,
   /** The host address on which port forwards and published ports listen. */
   forwardAddress: z.union([z.ipv4(), z.ipv6()]),
   /** The TCP ports that load balancers may publish, such as `80,1024-2000`. Default: all ports. */
@@ -23,7 +28,7 @@ export const DesiredStateSchema = z.object({
   /** The UDP port of this node's WireGuard socket. */
   listenPort: z.number().int().min(1).max(65_535),
 });
-export type DesiredState = z.infer<typeof DesiredStateSchema>;
+export type NodeSettings = z.infer<typeof NodeSettingsSchema>;
 
 /** The name of the service's socket in its run directory. */
 export const SOCKET_NAME = 'service.sock';
@@ -35,8 +40,18 @@ const FailureSchema = z.object({
   taps: z.array(z.string()).default([]),
   /** The host port of a port forward or a load balancer that could not be opened. */
   hostPort: z.number().int().optional(),
+  /** True if the network's filters or the allowed sources of its load balancers could not be loaded. */
+  affectsRules: z.boolean().optional(),
 });
 export type Failure = z.infer<typeof FailureSchema>;
+
+/** The result of the last pass over a network. `digest` identifies the state whose rules are enforced, if any. */
+const NetworkStatusSchema = z.object({
+  network: NetworkIdSchema,
+  digest: z.string().nullable(),
+  failures: z.array(FailureSchema),
+});
+export type NetworkStatus = z.infer<typeof NetworkStatusSchema>;
 
 const StatusSchema = NetworkReportSchema.pick({
   mode: true,
@@ -48,7 +63,9 @@ const StatusSchema = NetworkReportSchema.pick({
   publicKey: z.string(),
   /** True if the kernel tracks bridged connections, which security groups require. */
   canFilter: z.boolean(),
+  /** The failures of the parts that all networks share. */
   failures: z.array(FailureSchema),
+  networks: z.array(NetworkStatusSchema),
 });
 export type ServiceStatus = z.infer<typeof StatusSchema>;
 
@@ -56,12 +73,22 @@ export type ServiceStatus = z.infer<typeof StatusSchema>;
 const CountersSchema = z.object({ receivedBytes: z.number(), sentBytes: z.number() });
 export type Counters = z.infer<typeof CountersSchema>;
 const GuestSchema = z.object({ vni: VniSchema, mac: LocalPortSchema.shape.mac });
-const ResultSchema = z.object({ failures: z.array(FailureSchema) });
 
 export const CALLS = {
-  /** Stores the state, and responds when the state is enforced. */
-  apply: { input: DesiredStateSchema, output: ResultSchema },
-  /** Repairs drift and probes other nodes now. The service also does both periodically. */
+  /** Stores the settings, and starts applying them to the networks that they affect. */
+  configure: { input: NodeSettingsSchema, output: z.null() },
+  /**
+   * Stores a change of one network. The response to the last page has a status, and waits until the change is applied.
+   */
+  update: {
+    input: StateUpdateSchema,
+    output: z.object({ isBaseKnown: z.boolean(), status: NetworkStatusSchema.nullable() }),
+  },
+  /**
+   * Responds when the stored state and the ports of one network are applied. `PEERS_ID` stands for the shared parts.
+   */
+  apply: { input: z.object({ network: NetworkIdSchema }), output: NetworkStatusSchema },
+  /** Repairs drift in all networks and probes other nodes now. The service also does both periodically. */
   check: { input: z.null(), output: StatusSchema },
   status: { input: z.null(), output: StatusSchema },
   /** Returns the errors of the load balancers on this node, and the backend health of those that it owns. */

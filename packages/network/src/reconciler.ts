@@ -1,172 +1,207 @@
-/** Applies a desired state in steps. A step that fails is reported, and does not block steps that do not depend on it. */
-import type { ClusterNetworkState, Overlay } from '@quorate/core/compute/network-state';
+/** Connects the lanes of a node: one for each network, and one for the parts that all networks share. */
+import { isDeepStrictEqual } from 'node:util';
+import type { Endpoints } from '@quorate/core/compute/network-rules';
+import { type LocalPort, PEERS_ID } from '@quorate/core/compute/network-state';
 import { toAppError } from '@quorate/core/errors/app-error';
-import { applyDnsmasq, applyResolver, readHostNameServers, removeDnsmasq } from './dnsmasq';
-import { createFilters } from './firewall/filters';
-import { createRuleset, type Ruleset } from './firewall/ruleset';
+import { lazy } from '@quorate/kit/lazy';
+import { createRulesets } from './firewall/rulesets';
+import { FILTER_TABLE } from './firewall/tables';
+import type { Tracking } from './firewall/tracking';
 import type { Host } from './host';
-import { DEVICES, type Namespace } from './layout';
-import { deleteDevice } from './links';
-import {
-  applyFloodList,
-  applyOverlayLinks,
-  applyProxyRoutes,
-  attachTaps,
-  deleteObsoleteTaps,
-  moveTaps,
-  returnTapsToHost,
-} from './overlay';
-import type { DesiredState, Failure } from './protocol';
-import { createProxy } from './proxy/proxy';
-import { applyHostForwarding, applyUplink, NAT_TABLE, removeUplink, UPLINK_NAT } from './uplink';
-import { applyTunnel, listActivePeers, removeTunnel, type Tunnel } from './wireguard';
+import { createLane } from './lane';
+import { createNetworkLane, getBridgeTableName, type NetworkLane } from './network-lane';
+import { createVniClaims, type NodeState } from './node-state';
+import { withRestrictedPorts } from './protection';
+import type { Failure, NetworkStatus, NodeSettings } from './protocol';
+import { listForwards } from './proxy/host-ports';
+import { createUdpForwards } from './proxy/udp-forwards';
+import type { StateCopies } from './state/copies';
+import { createTransit } from './transit';
+import type { Mesh, Tunnel } from './wireguard';
 
-/** With `isRepair`, everything is compared with the kernel's state. Otherwise, unchanged steps are skipped. */
-type ApplyOptions = Pick<Tunnel, 'driver' | 'privateKey'> & { readonly isRepair: boolean };
-type Pass = ApplyOptions & {
-  readonly host: Host;
-  readonly state: DesiredState;
-  readonly failures: Failure[];
-  /** The input with which each step last succeeded, by the step's subject. */
-  readonly applied: Map<string, string>;
-  readonly getNat: (namespace: Namespace) => Ruleset;
+type ReconcilerOptions = {
+  readonly copies: StateCopies;
+  readonly settings: NodeSettings;
+  readonly privateKey: string;
+  /** Rejects if the node lacks a program or a kernel feature. */
+  readonly requireDriver: () => Promise<Tunnel['driver']>;
+  readonly getTracking: () => Tracking;
+  readonly signal: AbortSignal;
 };
-/** A step without `input` always runs. `taps` are the devices that cannot work if the step fails. */
-type Step = { readonly subject: string; readonly input?: unknown; readonly taps?: string[] };
+export type Reconciler = ReturnType<typeof startReconciler>;
 
-/** Creates the reconciler of a node. Calls of `apply` must not overlap. */
-export const createReconciler = (host: Host) => {
-  const filters = createFilters(host);
-  const proxy = createProxy(host);
-  const applied = new Map<string, string>();
-  const natRulesets = new Map<Namespace, Ruleset>();
-  const getNat = (namespace: Namespace): Ruleset => {
-    const ruleset =
-      natRulesets.get(namespace) ?? createRuleset((command, input) => host.run(namespace, command, input), NAT_TABLE);
-    natRulesets.set(namespace, ruleset);
-    return ruleset;
+/** A project with many networks must leave CPU time for the networks of other projects. */
+const PASSES_PER_PROJECT = 4;
+const NO_PORTS: readonly LocalPort[] = [];
+
+/** Starts applying the stored networks. */
+export const startReconciler = (host: Host, options: ReconcilerOptions) => {
+  const { copies } = options;
+  const lanes = new Map<string, NetworkLane>();
+  const storedDigests = new Map([...copies.all].map(([network, copy]) => [network, copy.getVersion()?.digest]));
+  const view = createNodeView(options, lanes);
+  const rulesets = createRulesets(host, options.signal);
+  const onDrift = (): void => shared.wake(true);
+  const node: NodeState = {
+    ...{ host, rulesets, ...view, getTracking: options.getTracking, vnis: createVniClaims() },
+    udp: createUdpForwards({ host, rulesets, onDrift, listAll: view.listUdpForwards }),
+    requireTransit: () => shared.run(),
+    wake: (network) => getLane(network).wake(),
   };
-  const forget = (namespace: Namespace): void => {
-    natRulesets.delete(namespace);
-    applied.clear();
+  const applyTransit = createTransit(node, {
+    privateKey: options.privateKey,
+    isKnown: (network) => Boolean(copies.all.get(network)?.getVersion()),
+    onDrift,
+    onRecreated: () => lanes.forEach((lane) => void lane.wake(true)),
+  });
+  const removeUnusedTables = lazy(() => removeBridgeTables(host, [...lanes.keys()]).catch(() => undefined));
+  const shared = createLane({ network: PEERS_ID, logger: host.logger }, async (isRepair) => {
+    const digest = copies.all.get(PEERS_ID)?.getVersion()?.digest ?? null;
+    const driver = await options.requireDriver().catch(() => null);
+    if (driver === null) return { digest, failures: [] };
+    await removeUnusedTables();
+    return { digest, failures: await applyTransit({ mesh: view.getMesh(), driver, isRepair }) };
+  });
+  const updateProtection = (): void => {
+    if (view.updateProtection()) for (const lane of lanes.values()) if (lane.model.getOverlay()) lane.wake();
   };
-  const apply = async (state: DesiredState, options: ApplyOptions): Promise<Failure[]> => {
-    const pass: Pass = { ...options, host, state, failures: [], applied, getNat };
-    if (options.isRepair) applied.clear();
-    const overlays = state.cluster?.overlays ?? [];
-    const namespaces = overlays.flatMap(({ vni }): Namespace[] => [`network-${vni}`, `proxy-${vni}`]);
-    if (overlays.length > 0) namespaces.unshift('transit');
-    for (const namespace of new Set([...host.listNamespaces(), ...namespaces]))
-      await runStep(pass, { subject: `the namespace ${namespace}` }, async () => {
-        const isObsolete = !namespaces.includes(namespace);
-        const foreignTaps = state.ports
-          .filter(({ vni }) => isObsolete || `network-${vni}` !== namespace)
-          .map(({ tap }) => tap);
-        const mayHoldForeignTaps = namespace.startsWith('network-') && foreignTaps.length > 0;
-        // A namespace whose process has died can be entered only after the process has been replaced.
-        if ((!isObsolete || mayHoldForeignTaps) && (await host.ensureNamespace(namespace))) forget(namespace);
-        // A device that cannot be returned is deleted later, because it must not stay in the wrong network.
-        if (mayHoldForeignTaps) await returnTapsToHost(host, namespace, foreignTaps).catch(() => undefined);
-        if (!isObsolete) return;
-        await removeNamespace(pass, namespace);
-        forget(namespace);
+  const schedule = createScheduler(async () => {
+    await options.requireDriver();
+    await removeUnusedTables();
+  });
+  const getLane = (network: string): NetworkLane => {
+    const lane =
+      lanes.get(network) ??
+      createNetworkLane(node, {
+        network,
+        copy: copies.open(network),
+        storedDigest: storedDigests.get(network),
+        schedule: (project, pass) => schedule(project ?? network, pass, view.getPorts(network)),
+        onBalancersChanged: updateProtection,
+        onOverlayChanged: shared.wake,
       });
-    // The filters are loaded first, so no device is ever connected without them.
-    pass.failures.push(...(await filters.apply(state, options)));
-    if (state.cluster !== null && overlays.length > 0) {
-      await applyTransit(pass, state.cluster);
-      for (const overlay of overlays) await applyOverlay(pass, overlay, state.cluster.nodeIndex);
+    if (lanes.has(network)) return lane;
+    lanes.set(network, lane);
+    storedDigests.delete(network);
+    updateProtection();
+    return lane;
+  };
+  const wakeAll = (): void => {
+    for (const network of new Set([...copies.all.keys(), ...view.listPortNetworks()]))
+      if (network !== PEERS_ID) node.wake(network);
+    updateProtection();
+    shared.wake();
+  };
+  wakeAll();
+
+  return {
+    lanes: lanes as ReadonlyMap<string, NetworkLane>,
+    shared,
+    getSettings: view.getSettings,
+    getMesh: view.getMesh,
+    superviseRules: rulesets.supervise,
+    /** Starts applying new settings to the networks that they affect. */
+    configure: (settings: NodeSettings): void => {
+      const isGeneral = !isDeepStrictEqual({ ...view.getSettings(), ports: [] }, { ...settings, ports: [] });
+      for (const network of view.setSettings(settings)) node.wake(network);
+      if (isGeneral) wakeAll();
+    },
+    /** Resolves when the stored state and the ports of a network have been applied. */
+    apply: async (network: string): Promise<NetworkStatus> => {
+      if (network === PEERS_ID) updateProtection();
+      return (network === PEERS_ID ? shared : getLane(network)).run();
+    },
+    /** Drops the lanes of networks that have been removed completely. */
+    collectGarbage: (): void => {
+      for (const [network, lane] of lanes) {
+        const isUsed = copies.open(network).entries.size > 0 || view.getPorts(network).length > 0;
+        if (isUsed || !lane.isIdle() || lane.getOverlayNetwork() || lane.getStatus().failures.length > 0) continue;
+        lanes.delete(network);
+        copies.forget(network);
+      }
+    },
+  };
+};
+
+/** Derives what the lanes read from the settings, the copies and the other lanes. */
+const createNodeView = ({ copies, settings: first }: ReconcilerOptions, lanes: ReadonlyMap<string, NetworkLane>) => {
+  let settings = first;
+  let ports = new Map<string, readonly LocalPort[]>();
+  let endpoints: readonly Endpoints[] = [];
+  const listPeers = () =>
+    [...(copies.all.get(PEERS_ID)?.entries.values() ?? [])].filter((entry) => entry.type === 'peer');
+  const listOverlays = () =>
+    [...copies.all.values()]
+      .flatMap(({ entries }) => entries.get('overlay') ?? [])
+      .filter((entry) => entry.type === 'overlay');
+  const getPorts = (network: string) => ports.get(network) ?? NO_PORTS;
+  /** Returns the networks whose ports have changed. */
+  const setSettings = (next: NodeSettings): string[] => {
+    const before = ports;
+    const grouped = new Map<string, LocalPort[]>();
+    for (const port of next.ports)
+      if (port.network !== null) grouped.set(port.network, (grouped.get(port.network) ?? []).concat(port));
+    const changed = [...new Set([...before.keys(), ...grouped.keys()])].filter(
+      (network) => !isDeepStrictEqual(before.get(network), grouped.get(network)),
+    );
+    settings = next;
+    ports = new Map([...grouped].map(([id, list]) => [id, changed.includes(id) ? list : (before.get(id) ?? list)]));
+    return changed;
+  };
+  setSettings(first);
+  return {
+    setSettings,
+    getSettings: () => settings,
+    getPorts,
+    listPortNetworks: () => [...ports.keys()],
+    getProtectedEndpoints: () => endpoints,
+    /** Returns true if the endpoints have changed. */
+    updateProtection: (): boolean => {
+      const balancers = [...lanes.values()].flatMap(({ model }) => model.getBalancers());
+      const next = withRestrictedPorts(settings.protectedEndpoints, balancers, listPeers());
+      if (isDeepStrictEqual(next, endpoints)) return false;
+      endpoints = next;
+      return true;
+    },
+    getMesh: (): Mesh | null =>
+      settings.nodeIndex === null
+        ? null
+        : { nodeIndex: settings.nodeIndex, peers: listPeers(), overlays: listOverlays() },
+    listUdpForwards: () => ({
+      forwards: listOverlays().flatMap(({ name, vni }) => listForwards(getPorts(name), vni, 'udp')),
+      forwardAddress: settings.forwardAddress,
+    }),
+  };
+};
+
+/** Returns a function that runs a pass in one of its project's slots. If `prepare` rejects, the pass fails. */
+const createScheduler = (prepare: () => Promise<void>) => {
+  const projects = new Map<string, { running: number; readonly waiting: (() => void)[] }>();
+  return async (project: string, pass: () => Promise<Failure[]>, ports: readonly LocalPort[]): Promise<Failure[]> => {
+    const slots = projects.get(project) ?? { running: 0, waiting: [] };
+    projects.set(project, slots);
+    if (slots.running < PASSES_PER_PROJECT) slots.running += 1;
+    else await new Promise<void>((resolve) => slots.waiting.push(resolve));
+    try {
+      await prepare();
+      return await pass();
+    } catch (error) {
+      return [{ message: toAppError(error).message, taps: ports.map(({ tap }) => tap), affectsRules: true }];
+    } finally {
+      const next = slots.waiting.shift();
+      if (next === undefined) slots.running -= 1;
+      if (slots.running === 0) projects.delete(project);
+      next?.();
     }
-    for (const { vni, tap, vmId } of state.ports)
-      if (vni !== null && !namespaces.includes(`network-${vni}`))
-        pass.failures.push({ message: `the node has not received the network of VM ${vmId}`, taps: [tap] });
-    pass.failures.push(...(await proxy.apply(state, options)));
-    return pass.failures;
   };
-  return { apply, canFilter: filters.canFilter, reportBalancers: proxy.report };
 };
 
-const runStep = async (
-  pass: Pass,
-  { subject, input, taps = [] }: Step,
-  run: () => Promise<unknown>,
-): Promise<boolean> => {
-  const text = JSON.stringify(input ?? null);
-  if (input !== undefined && pass.applied.get(subject) === text) return true;
-  pass.applied.delete(subject);
-  try {
-    await run();
-    pass.applied.set(subject, text);
-    return true;
-  } catch (error) {
-    pass.failures.push({ message: `failed to configure ${subject}: ${toAppError(error).message}`, taps });
-    return false;
-  }
-};
-
-const repairNat = async ({ host, getNat, isRepair }: Pass, namespace: Namespace): Promise<void> => {
-  const tables = isRepair ? await getNat(namespace).repair() : [];
-  if (tables.length > 0) host.logger.warn({ namespace, tables }, 'restored changed nat rules');
-};
-
-const removeNamespace = async ({ host, getNat }: Pass, namespace: Namespace): Promise<void> => {
-  if (namespace === 'transit') {
-    await removeTunnel(host);
-    await removeDnsmasq(host, 'host');
-    await removeUplink(host);
-    await getNat('host').apply([]);
-  }
-  // The kernel deletes a namespace in the background, and the VNI could not be used again until it has finished.
-  await deleteDevice(host, [namespace, DEVICES.vxlan]);
-  await removeDnsmasq(host, namespace);
-  await host.deleteNamespace(namespace);
-};
-
-const applyTransit = async (pass: Pass, cluster: ClusterNetworkState): Promise<void> => {
-  const { host, driver, privateKey, getNat } = pass;
-  await runStep(pass, { subject: 'outbound NAT', input: null }, async () => {
-    await applyUplink(host);
-    await getNat('transit').apply([UPLINK_NAT]);
-    await repairNat(pass, 'transit');
-    await repairNat(pass, 'host');
-    await applyHostForwarding(host, getNat('host'));
-  });
-  const tunnel: Tunnel = {
-    driver,
-    privateKey,
-    listenPort: pass.state.listenPort,
-    nodeIndex: cluster.nodeIndex,
-    guestMtu: Math.max(...cluster.overlays.map(({ mtu }) => mtu)),
-    peers: listActivePeers(cluster),
-  };
-  await runStep(pass, { subject: 'WireGuard', input: tunnel }, () => applyTunnel(host, tunnel));
-  const servers = await readHostNameServers();
-  await runStep(pass, { subject: 'the DNS forwarder', input: servers }, () => applyResolver(host, servers));
-};
-
-const applyOverlay = async (pass: Pass, overlay: Overlay, nodeIndex: number): Promise<void> => {
-  const { host } = pass;
-  const { vni, cidr, ipv6Cidr, mtu } = overlay;
-  const subject = `network ${overlay.name} (VNI ${vni})`;
-  const taps = pass.state.ports.filter((port) => port.vni === vni).map(({ tap }) => tap);
-  const unfiltered = new Set(pass.failures.flatMap((failure) => failure.taps));
-  const layout = { vni, cidr, ipv6Cidr, mtu, nodeIndex };
-  if (!(await runStep(pass, { subject, input: layout, taps }, () => applyOverlayLinks(host, layout)))) return;
-  const others = overlay.nodeIndexes.filter((index) => index !== nodeIndex);
-  await runStep(pass, { subject: `the forwarding of ${subject}`, input: [nodeIndex, others], taps }, async () => {
-    await pass.getNat(`network-${vni}`).apply([UPLINK_NAT]);
-    await repairNat(pass, `network-${vni}`);
-    await applyProxyRoutes(host, overlay, nodeIndex);
-    await applyFloodList(host, vni, others);
-  });
-  const dnsmasq = { subject: `DHCP and DNS of ${subject}`, input: { ...overlay, groups: [] }, taps };
-  await runStep(pass, dnsmasq, () => applyDnsmasq(host, overlay));
-
-  const filtered = taps.filter((tap) => !unfiltered.has(tap));
-  const ports = { subject: `the bridge ports of ${subject}`, input: [filtered, mtu], taps };
-  await runStep(pass, { subject: `the TAP devices of ${subject}`, taps }, async () => {
-    await deleteObsoleteTaps(host, vni, taps);
-    if (await moveTaps(host, vni, filtered)) pass.applied.delete(ports.subject);
-  });
-  await runStep(pass, ports, () => attachTaps(host, overlay, filtered));
+/** Deletes the tables on the host that an earlier service loaded for other bridge networks than these. */
+const removeBridgeTables = async (host: Host, networks: readonly string[]): Promise<void> => {
+  const used = networks.map(getBridgeTableName);
+  const listing = await host.run('host', ['nft', 'list tables']);
+  const script = [...listing.matchAll(new RegExp(`^table \\w+ (${FILTER_TABLE}\\w*)$`, 'gm'))]
+    .filter(([, name = '']) => !used.some((prefix) => name.startsWith(prefix)))
+    .map(([table]) => `delete ${table}\n`);
+  if (script.length > 0) await host.run('host', ['nft', '-f', '-'], script.join(''));
 };

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { text } from 'node:stream/consumers';
 import { getProxyAddress } from '@quorate/core/compute/overlay-addresses';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { startTraffic } from './firewall/testing/traffic';
 import { findSkipReason, type TestNamespace } from './testing/namespaces';
 import {
   LISTEN_PORT,
@@ -141,6 +142,99 @@ describe('changes and faults', { tags: ['extended'] }, () => {
     await expectConnected();
   });
 
+  it('keeps the NICs of a network whose stored state a killed service has lost', async () => {
+    const host = network.host(1);
+    await host.killService();
+    await host.sh(`echo corrupt >${host.dir}/state/networks/default.jsonl`);
+    await host.startService();
+    await check();
+    await expectConnected();
+    await network.apply();
+    await expectConnected();
+  });
+
+  it('keeps the NICs of a network that gets the VNI of a removed network', async () => {
+    const host = network.host(1);
+    await host.apply({ overlays: [{ ...network.overlay, vni: 2 }] });
+    expect(await host.shIn('network-2', `ip link show ${web.port.tap}`)).toContain('master br0');
+    expect(await host.shIn('network-2', 'ip link')).not.toContain('tap-first');
+    await network.apply();
+    await expectConnected();
+  });
+
+  it('blocks the NICs of a network whose rules cannot be loaded, and no others', async () => {
+    const host = network.host(1);
+    const other = network.addOverlay('broken');
+    const guest = await network.addGuest('victim', 1, other);
+    await network.apply();
+    await expectReachable(guest, ROUTER_ADDRESS);
+    await host.sh(`mkdir ${host.dir}/bin; cat >${host.dir}/bin/nft <<SCRIPT
+#!/bin/sh
+[ "\\$(readlink /proc/self/ns/net)" != "$(readlink /proc/${await host.getPid(`network-${other.vni}`)}/ns/net)" ] || exit 1
+exec $(command -v nft) "\\$@"
+SCRIPT
+      chmod +x ${host.dir}/bin/nft`);
+    other.rules = { allow: [], deny: ['203.0.113.1'] };
+    const { failures } = await host.apply();
+    expect(failures[0]).toMatchObject({ message: expect.stringContaining('NICs are blocked'), taps: ['tap-victim'] });
+    const { networks } = await host.call('status', null);
+    expect(networks.filter(({ digest }) => digest === null).map((entry) => entry.network)).toEqual(['broken']);
+    expect(await ping(guest, ROUTER_ADDRESS)).toBe(false);
+    await expectConnected();
+    await host.sh(`rm -r ${host.dir}/bin`);
+    await network.apply();
+    await expectReachable(guest, ROUTER_ADDRESS);
+  });
+
+  it('blocks a NIC on a host bridge that runs the spanning tree protocol', async () => {
+    const { apply, state, sh, dir } = network.host(1);
+    const port = { vmId: randomUUID(), tap: 'on-stp', mac: '52:54:00:00:09:08', address: null, forwards: [] };
+    const ports = [...state.ports, { ...port, network: 'stp+default', antiSpoofing: true }];
+    const bridges = new Map([['stp+default', { members: [], groups: [] }]]);
+    const readPort = () => sh('bridge link show dev on-stp');
+    await sh(`ip link add stp up type bridge stp_state 1
+      ip link add on-stp up master stp type veth peer name stp-guest; ip link set stp-guest up
+      mkdir ${dir}/bin; ln -s /bin/false ${dir}/bin/nft`);
+    await expect.poll(readPort).not.toContain('state disabled');
+    expect((await apply({ ports, bridges })).failures[0]?.message).toContain('so the NICs are blocked');
+    expect(await readPort()).toContain('state disabled');
+    await sh(`rm -r ${dir}/bin`);
+    await apply({ ports, bridges });
+    expect(await readPort()).not.toContain('state disabled');
+    await sh('ip link delete on-stp; ip link delete stp');
+    await check();
+    await network.apply();
+  });
+
+  it('adds names and DHCP clients to a large network without reloading dnsmasq', async () => {
+    const host = network.host(1);
+    const large = network.addOverlay('large');
+    const first = await network.addGuest('early', 1, large);
+    const members = Array.from({ length: 600 }, (_, index) => ({
+      vm: `vm${index}`,
+      mac: `52:54:00:01:${String(index).padStart(4, '0').replace(/../, '$&:')}`,
+      address: `10.92.${1 + (index >> 7)}.${index & 127}`,
+      selectors: [],
+    }));
+    const applyWith = (others: typeof members) =>
+      host.apply({
+        overlays: [...network.overlays.slice(0, -1), { ...large, members: [...large.members, ...others] }],
+      });
+    await applyWith(members);
+    await expect.poll(() => resolve(first, 'vm599')).toBe('10.92.5.87');
+    const countReloads = () => host.sh(`grep -c addn-hosts ${host.dir}/run/processes/dnsmasq-network-${large.vni}.log`);
+    const reloads = await countReloads();
+    const added = await network.addGuest('added', 1, large);
+    await applyWith(members);
+    await expect.poll(() => resolve(first, 'added')).toBe(added.address);
+    expect(await (await startTraffic(added, [])).discover(added.mac)).toBe(added.address);
+    expect(await countReloads()).toBe(reloads);
+    await applyWith(members.slice(0, -1));
+    await expect.poll(() => resolve(first, 'vm599')).toBe('');
+    expect(await resolve(first, 'added')).toBe(added.address);
+    await network.apply();
+  });
+
   it('repairs deleted rules, devices and peers', async () => {
     const host = network.host(1);
     await host.sh('nft flush ruleset; ip link delete quorate0');
@@ -201,46 +295,45 @@ describe('changes and faults', { tags: ['extended'] }, () => {
   });
 
   it('keeps a device that leaves a network without a process, and takes no device from a host bridge', async () => {
-    const { call, state, sh, shIn, getPid } = network.host(1);
+    const { apply, state, sh, shIn, getPid } = network.host(1);
     const port = { vmId: randomUUID(), tap: 'spare', mac: '52:54:00:00:09:09', address: null, forwards: [] };
-    const setVni = (vni: number | null) => call('apply', { ...state, ports: [...state.ports, { ...port, vni }] });
+    const setNetwork = (name: string | null) => apply({ ports: [...state.ports, { ...port, network: name }] });
     await sh('ip link add spare type veth peer name spare-guest; ip link add office type bridge');
-    await setVni(1);
+    await setNetwork('default');
     expect(await shIn('network-1', 'ip link show spare')).toContain('master br0');
     await sh(`kill -KILL ${await getPid('network-1')}`);
-    expect(await setVni(null)).toEqual({ failures: [] });
+    expect(await setNetwork(null)).toEqual({ failures: [] });
     expect(await sh('ip link show spare')).toContain('state DOWN');
 
     await sh('ip link set spare master office');
-    await setVni(1);
+    await setNetwork('default');
     expect(await sh('ip link show spare')).toContain('master office');
     await sh('ip link delete spare; ip link delete office');
     await network.apply();
   });
 
   it('denies a removed node that still has its configuration', async () => {
-    const { call, state } = network.host(1);
-    await call('apply', { ...state, cluster: state.cluster && { ...state.cluster, peers: [] } });
+    await network.host(1).apply({ peers: [] });
     expect(await ping(db, web.address)).toBe(false);
     await network.apply();
     await expectConnected();
   });
 
   it('restores the host when the last network is removed', async () => {
-    const { call, state, sh, dir } = network.host(1);
-    expect(await call('apply', { ...state, cluster: null, ports: [] })).toEqual({ failures: [] });
+    const { apply, sh, dir } = network.host(1);
+    expect(await apply({ nodeIndex: null, ports: [] })).toEqual({ failures: [] });
     expect(await sh(`nft list tables; ls ${dir}/run/processes; ip link | grep quorate || true`)).toBe('');
     expect(await sh('cat /proc/sys/net/ipv4/conf/eth0/forwarding')).toBe('0');
   });
 
   it('reports a UDP port that is in use, and still connects local guests', async () => {
-    const { call, state, start } = network.host(1);
+    const { apply, start } = network.host(1);
     await start(
       `'${process.execPath}' -e "dgram.createSocket('udp4').bind(${LISTEN_PORT}, () => console.log('ready'))"`,
       'ready',
     );
     const guest = await network.addGuest('late', 1);
-    const { failures } = await call('apply', state);
+    const { failures } = await apply();
     expect(failures).toEqual([{ message: expect.stringContaining(`UDP port ${LISTEN_PORT} is in use`), taps: [] }]);
     expect(await readSourceAddress(guest, ROUTER_ADDRESS)).toBe('192.0.2.1');
   });

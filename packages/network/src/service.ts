@@ -1,19 +1,21 @@
 /** The network service of a node. It serves the agent on a Unix socket, and repairs drift. See DESIGN.md. */
 import { setMaxListeners } from 'node:events';
-import { mkdir, rm } from 'node:fs/promises';
+import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { addAbortSignal } from 'node:stream';
+import { isDeepStrictEqual } from 'node:util';
+import { PEERS_ID } from '@quorate/core/compute/network-state';
 import { AppError } from '@quorate/core/errors/app-error';
 import { acquireLock } from '@quorate/kit/file-lock';
 import type { Logger } from '@quorate/kit/logger';
 import { runLoop } from '@quorate/kit/loop';
-import { createMutex } from '@quorate/kit/mutex';
+import { createMutex, shareNextRun } from '@quorate/kit/mutex';
 import { openWire, parseMessage, type WireRequest } from '@quorate/kit/wire';
 import { listenSocket } from '@quorate/qemu/sockets';
 import { detectCapabilities } from './capabilities';
 import { exportConnections, importConnections } from './connections';
 import { createDialer } from './dialer';
-import { readHostNameServers } from './dnsmasq';
+import { detectTracking, type Tracking } from './firewall/tracking';
 import { type Host, openHost } from './host';
 import { findOutboundBlocker, listHostRoutes } from './host-checks';
 import { readDevices } from './links';
@@ -23,13 +25,14 @@ import {
   type CallInput,
   type CallName,
   type CallOutput,
-  type DesiredState,
-  type Failure,
+  type NodeSettings,
   type ServiceStatus,
   SOCKET_NAME,
 } from './protocol';
-import { createReconciler } from './reconciler';
-import { openStore, STATE_FILE } from './store';
+import { type Reconciler, startReconciler } from './reconciler';
+import { openStateCopies } from './state/copies';
+import { openStore, removeStoredState } from './store';
+import { createSupervisor } from './supervisor';
 
 type ServiceOptions = {
   /** Holds the private key and the last desired state. */
@@ -39,7 +42,9 @@ type ServiceOptions = {
   readonly searchPath: string;
   readonly logger: Logger;
   readonly signal: AbortSignal;
-  /** How often drift is repaired and other nodes are probed. Default: 20 seconds. */
+  /**
+   * How often the shared parts and one network are compared with the kernel, and nodes are probed. Default: 20 seconds.
+   */
   readonly checkIntervalMs?: number | undefined;
   readonly onListening?: () => void;
   /** Only for the benchmark. No configuration key or flag sets it. See `Tunnel`. */
@@ -49,11 +54,10 @@ type Handlers = { readonly [Name in CallName]: (input: CallInput<Name>) => Promi
 
 const SUPERVISE_INTERVAL_MS = 2_000;
 const CHECK_INTERVAL_MS = 20_000;
-const EMPTY_STATE: DesiredState = {
-  cluster: null,
+const EMPTY_SETTINGS: NodeSettings = {
+  nodeIndex: null,
   ports: [],
   protectedEndpoints: [],
-  outboundRules: [],
   forwardAddress: '0.0.0.0',
   listenPort: 0,
 };
@@ -66,7 +70,7 @@ const EMPTY_STATE: DesiredState = {
 export const runNetworkService = (options: ServiceOptions): Promise<void> =>
   withHost(options, async (host) => {
     const { logger, signal } = options;
-    const { handlers, supervise, drain } = await createService(host, options);
+    const { handlers, check, supervise, drain } = await createService(host, options);
     const stopListening = await listen(join(host.runDir, SOCKET_NAME), handlers, signal);
     logger.info('the network service is running');
     options.onListening?.();
@@ -77,7 +81,7 @@ export const runNetworkService = (options: ServiceOptions): Promise<void> =>
         jitter: 0.1,
         signal,
         logger,
-        run: () => handlers.check(null),
+        run: () => check('next'),
       }).done,
       runLoop({ name: 'network-programs', everyMs: SUPERVISE_INTERVAL_MS, signal, logger, run: supervise }).done,
     ]);
@@ -92,14 +96,14 @@ export const runNetworkService = (options: ServiceOptions): Promise<void> =>
  */
 export const removeNetworks = (options: Omit<ServiceOptions, 'signal'>): Promise<void> =>
   withHost(options, async (host) => {
-    await rm(join(options.stateDir, STATE_FILE), { force: true });
-    const failures = await createReconciler(host).apply(EMPTY_STATE, {
-      driver: 'kernel',
-      privateKey: '',
-      isRepair: true,
+    await removeStoredState(options.stateDir);
+    const copies = await openStateCopies(join(host.runDir, 'no-networks'), host.logger);
+    const { shared } = startReconciler(host, {
+      ...{ copies, settings: EMPTY_SETTINGS, privateKey: '', signal: AbortSignal.abort() },
+      requireDriver: async () => 'kernel',
+      getTracking: () => null,
     });
-    for (const { message } of failures)
-      host.logger.warn({ reason: message }, 'failed to remove a part of the networks');
+    await shared.run();
   });
 
 const withHost = async (options: Parameters<typeof openHost>[0], run: (host: Host) => Promise<void>): Promise<void> => {
@@ -112,82 +116,103 @@ const withHost = async (options: Parameters<typeof openHost>[0], run: (host: Hos
   }
 };
 
-const createService = async (host: Host, { stateDir, logger, signal, isUnencrypted }: ServiceOptions) => {
-  const store = await openStore(stateDir, logger);
-  const { privateKey, publicKey } = store.identity;
-  const reconciler = createReconciler(host);
-  const prober = createProber(host);
-  const exclusive = createMutex();
-  const readHostState = async () => ({
-    canFilter: await reconciler.canFilter(),
-    hostRoutes: await listHostRoutes(host).catch(() => []),
-  });
+/** Tracks what the host supports. An administrator can install a program or load a module at any time. */
+const observeHost = async (host: Host, { isUnencrypted }: ServiceOptions) => {
   let capabilities = await detectCapabilities(host);
-  let hostState = await readHostState();
-  let nameServers = String(await readHostNameServers());
-  /** While the state is unknown, adopted networks are left unchanged. */
-  let state = store.initialState;
-  let failures: Failure[] = [];
-  let outboundBlocker: string | null = null;
-
-  const reconcile = async (isRepair: boolean): Promise<Failure[]> => {
+  let tracking: Tracking = null;
+  let hostRoutes: string[] = [];
+  const detectAgain = shareNextRun(async () => {
     if (capabilities.mode === 'user') capabilities = await detectCapabilities(host);
-    if (state === null) return [];
-    const { mode, missing } = capabilities;
-    const known = new Set(failures.map(({ message }) => message));
-    failures =
-      mode === 'user'
-        ? state.ports.map(({ tap }) => ({ message: `the node lacks ${missing.join(', ')}`, taps: [tap] }))
-        : await reconciler.apply(state, { driver: isUnencrypted ? 'unencrypted' : mode, privateKey, isRepair });
-    for (const { message } of failures)
-      if (!known.has(message)) logger.warn({ reason: message }, 'failed to apply a part of the network state');
-    return failures;
-  };
-  const status = async (): Promise<ServiceStatus> => ({
-    ...capabilities,
-    ...hostState,
-    publicKey,
-    failures,
-    outboundBlocker,
-    probes: prober.list(),
   });
-  const handlers: Handlers = {
-    apply: (desired) =>
-      exclusive(async () => {
-        await store.save(desired);
-        state = desired;
-        const result = await reconcile(false);
-        // Drift, or a TAP device that disappeared during the pass, must not fail the start of a VM.
-        return { failures: result.some(({ taps }) => taps.length > 0) ? await reconcile(true) : result };
-      }, signal),
-    check: async () => {
-      const cluster = await exclusive(async () => {
-        await reconcile(true);
-        return host.listNamespaces().includes('transit') ? (state?.cluster ?? null) : null;
-      }, signal);
-      hostState = await readHostState();
-      const [blocker] = await Promise.all([cluster && findOutboundBlocker(host), prober.runRound(cluster)]);
-      outboundBlocker = host.listNamespaces().includes('transit') ? blocker : null;
-      return status();
-    },
-    status,
-    balancers: reconciler.reportBalancers,
-    counters: () => readCounters(host, state?.ports ?? []),
-    exportConnections: (nic) => exportConnections(host, state, nic),
-    importConnections: (input) => importConnections(host, state, input),
-    dial: createDialer(host, signal),
+  const update = async (): Promise<void> => {
+    await detectAgain();
+    tracking ??= await detectTracking((command, input) => host.run('host', command, input));
+    hostRoutes = await listHostRoutes(host).catch(() => []);
   };
-  /** Reacts quickly to the changes that can be detected without running a command. */
-  const supervise = () =>
-    exclusive(async () => {
-      const previous = nameServers;
-      nameServers = String(await readHostNameServers());
-      if ((await host.checkPrograms()) || nameServers !== previous) await reconcile(true);
-    }, signal);
-  return { handlers, supervise, drain: () => exclusive(async () => undefined, new AbortController().signal) };
+  await update();
+  return {
+    update,
+    describe: () => ({ ...capabilities, canFilter: tracking !== null, hostRoutes }),
+    getTracking: () => tracking,
+    requireDriver: async () => {
+      await detectAgain();
+      const { mode, missing } = capabilities;
+      if (mode === 'user') throw new AppError('UNSUPPORTED', { message: `the node lacks ${missing.join(', ')}` });
+      return isUnencrypted ? ('unencrypted' as const) : mode;
+    },
+  };
 };
 
-const readCounters = async (host: Host, ports: DesiredState['ports']): Promise<CallOutput<'counters'>> => {
+const createService = async (host: Host, options: ServiceOptions) => {
+  const { signal } = options;
+  const { copies, identity, initialSettings, saveSettings } = await openStore(options.stateDir, options.logger);
+  const observed = await observeHost(host, options);
+  const prober = createProber(host);
+  const withSettingsLock = createMutex();
+  const start = (settings: NodeSettings) =>
+    startReconciler(host, { ...observed, copies, settings, signal, privateKey: identity.privateKey });
+  /** While the settings are unknown, adopted networks are left unchanged. */
+  let reconciler = initialSettings && start(initialSettings);
+  const supervisor = await createSupervisor(host, () => reconciler);
+  let outboundBlocker: string | null = null;
+
+  const requireReconciler = (): Reconciler => {
+    if (reconciler !== null) return reconciler;
+    throw new AppError('CONFLICT', { message: "the network service has not received the node's settings" });
+  };
+  const listLanes = () => [...(reconciler?.lanes.values() ?? [])];
+  const findModel = (vni: number) => listLanes().find(({ model }) => model.getOverlay()?.vni === vni)?.model;
+  const status = async (): Promise<ServiceStatus> => {
+    const shared = reconciler?.shared.getStatus();
+    const networks = [...(shared ? [{ ...shared, failures: [] }] : []), ...listLanes().map((lane) => lane.getStatus())];
+    const node = { ...observed.describe(), publicKey: identity.publicKey, outboundBlocker, probes: prober.list() };
+    return { ...node, failures: shared?.failures ?? [], networks };
+  };
+  const check = async (networks: 'all' | 'next'): Promise<ServiceStatus> => {
+    await observed.update();
+    await supervisor.repair(networks);
+    const mesh = host.listNamespaces().includes('transit') ? (reconciler?.getMesh() ?? null) : null;
+    const [blocker] = await Promise.all([mesh && findOutboundBlocker(host), prober.runRound(mesh)]);
+    outboundBlocker = host.listNamespaces().includes('transit') ? blocker : null;
+    return status();
+  };
+  const handlers: Handlers = {
+    configure: (settings) =>
+      withSettingsLock(async () => {
+        if (isDeepStrictEqual(settings, reconciler?.getSettings())) return null;
+        // A restarted service deletes the TAP devices that its settings lack, so they are stored before any is moved.
+        await saveSettings(settings);
+        if (settings.nodeIndex === null) await copies.clear();
+        if (reconciler === null) reconciler = start(settings);
+        else reconciler.configure(settings);
+        return null;
+      }, signal),
+    update: async (update) => {
+      const { apply } = requireReconciler();
+      const copy = copies.open(update.network);
+      const isBaseKnown = copy.receive(update);
+      if (!isBaseKnown || !update.isLast) return { isBaseKnown, status: null };
+      const [applied] = await Promise.all([apply(update.network), copy.save()]);
+      return { isBaseKnown, status: applied };
+    },
+    apply: async ({ network }) => requireReconciler().apply(network),
+    check: () => check('all'),
+    status,
+    balancers: async () =>
+      (await Promise.all(listLanes().map((lane) => lane.getOverlayNetwork()?.reportBalancers() ?? []))).flat(),
+    counters: () => readCounters(host, reconciler?.getSettings().ports ?? []),
+    exportConnections: (nic) => exportConnections(host, findModel(nic.vni), nic),
+    importConnections: (input) => importConnections(host, findModel(input.vni), input),
+    dial: createDialer(host, signal),
+  };
+  const drain = async (): Promise<void> => {
+    await Promise.all(listLanes().map((lane) => lane.isIdle() || lane.run()));
+    await reconciler?.apply(PEERS_ID);
+  };
+  return { handlers, check, supervise: supervisor.supervise, drain };
+};
+
+const readCounters = async (host: Host, ports: NodeSettings['ports']): Promise<CallOutput<'counters'>> => {
   const taps = new Set(ports.map(({ tap }) => tap));
   const networks = host.listNamespaces().filter((namespace) => namespace.startsWith('network-'));
   const devices = await Promise.all(networks.map((namespace) => readDevices(host, namespace).catch(() => [])));

@@ -1,14 +1,16 @@
-/** Stores the node's WireGuard key and the last desired state, so that the networks return after a reboot. */
+/** Stores the node's WireGuard key and its last settings, so that the networks return after a reboot. */
 import { generateKeyPairSync } from 'node:crypto';
-import { mkdir } from 'node:fs/promises';
+import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { HostFingerprintSchema, isDifferentHost, readHostFingerprint } from '@quorate/host/host-fingerprint';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Logger } from '@quorate/kit/logger';
 import { z } from 'zod';
-import { type DesiredState, DesiredStateSchema } from './protocol';
+import { type NodeSettings, NodeSettingsSchema } from './protocol';
+import { openStateCopies } from './state/copies';
 
-export const STATE_FILE = 'state.json';
+const SETTINGS_FILE = 'settings.json';
+const NETWORKS_DIR = 'networks';
 const KEY_BYTES = 32;
 const KeySchema = z.base64().length(44);
 const IdentitySchema = z.object({
@@ -17,7 +19,13 @@ const IdentitySchema = z.object({
   publicKey: KeySchema,
   host: HostFingerprintSchema.nullable(),
 });
-const StoredStateSchema = z.object({ v: z.literal(1), state: DesiredStateSchema });
+const StoredSettingsSchema = z.object({ v: z.literal(1), settings: NodeSettingsSchema });
+
+/** Deletes the settings and the states of all networks, but not the key. */
+export const removeStoredState = async (dir: string): Promise<void> => {
+  await removeFile(join(dir, SETTINGS_FILE));
+  await rm(join(dir, NETWORKS_DIR), { recursive: true, force: true });
+};
 
 /** Opens the state directory. A copy of the disk on another host gets a new key, so it cannot act as the original. */
 export const openStore = async (dir: string, logger: Logger) => {
@@ -33,31 +41,25 @@ export const openStore = async (dir: string, logger: Logger) => {
     }
   };
   const identityFile = join(dir, 'identity.json');
-  const stateFile = join(dir, STATE_FILE);
+  const settingsFile = join(dir, SETTINGS_FILE);
   const host = await readHostFingerprint();
   let identity = await read(identityFile, IdentitySchema);
   if (identity === null || (identity.host !== null && host !== null && isDifferentHost(identity.host, host))) {
     identity = { v: 1, ...generateKeys(), host };
-    await removeFile(stateFile);
+    await removeStoredState(dir);
     await writeFileAtomic(identityFile, JSON.stringify(identity));
   }
-  let savedText = '';
   return {
     identity,
-    initialState: (await read(stateFile, StoredStateSchema))?.state ?? null,
+    copies: await openStateCopies(join(dir, NETWORKS_DIR), logger),
+    initialSettings: (await read(settingsFile, StoredSettingsSchema))?.settings ?? null,
     /** Never rejects, because a full disk must not keep a rule from being enforced. */
-    save: async (state: DesiredState): Promise<void> => {
-      const text = JSON.stringify({ v: 1, state });
-      try {
-        if (text !== savedText) await writeFileAtomic(stateFile, text);
-        savedText = text;
-      } catch (error) {
-        logger.warn({ error }, 'failed to store the network state');
-        savedText = '';
-        // A restarted service would otherwise restore outdated rules and delete the TAP devices of newer VMs.
-        await removeFile(stateFile).catch(() => undefined);
-      }
-    },
+    saveSettings: (settings: NodeSettings): Promise<void> =>
+      writeFileAtomic(settingsFile, JSON.stringify({ v: 1, settings })).catch(async (error: unknown) => {
+        logger.warn({ error }, 'failed to store the network settings');
+        // A restarted service would otherwise delete the TAP devices of newer VMs.
+        await removeFile(settingsFile).catch(() => undefined);
+      }),
   };
 };
 

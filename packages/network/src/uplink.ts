@@ -2,7 +2,6 @@
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
-import type { Ruleset } from './firewall/ruleset';
 import { filterHook, formatSet, matchAny, type Table } from './firewall/syntax';
 import type { Host } from './host';
 import { OUTBOUND_PROBE_CHAIN } from './host-checks';
@@ -35,7 +34,7 @@ export const applyUplink = async (host: Host): Promise<void> => {
  * shows whether the administrator or another program wants the host to be a router. While it is off, the devices on
  * which this function enabled forwarding can forward only to the guests.
  */
-export const applyHostForwarding = async (host: Host, ruleset: Ruleset): Promise<void> => {
+export const applyHostForwarding = async (host: Host, loadTable: (table: Table) => Promise<void>): Promise<void> => {
   const links = await listLinks(host, 'host');
   const enabled = new Set(await readEnabledDevices(host));
   for (const { ifname, addr_info } of links) {
@@ -66,7 +65,7 @@ export const applyHostForwarding = async (host: Host, ruleset: Ruleset): Promise
     OUTBOUND_PROBE_CHAIN,
     { name: 'input', hook: filterHook('input', 0), rules: [`${toResolver} iifname != "${DEVICES.host}" drop`] },
   ];
-  await ruleset.apply([{ family: 'ip', name: NAT_TABLE, chains }]);
+  await loadTable({ family: 'ip', name: NAT_TABLE, chains });
   for (const name of [DEVICES.host, ...names]) await writeFile(getForwardingFile(name), '1');
 };
 

@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs';
 import { rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isIpv6 } from '@quorate/core/compute/ip-ranges';
-import type { ClusterNetworkState, Peer } from '@quorate/core/compute/network-state';
+import type { Overlay, Peer } from '@quorate/core/compute/network-state';
 import { AppError } from '@quorate/core/errors/app-error';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import type { Host } from './host';
@@ -22,13 +22,20 @@ export type Tunnel = {
   readonly peers: readonly Peer[];
 };
 
+/** This node's index, all nodes of the cluster, and the overlay networks on this node. */
+export type Mesh = {
+  readonly nodeIndex: number;
+  readonly peers: readonly Peer[];
+  readonly overlays: readonly Overlay[];
+};
+
 const PROGRAM = 'wireguard-go';
 const CONTROL_SOCKET = `/run/wireguard/${DEVICES.tunnel}.sock`;
 /** With a keepalive, a node that restarts contacts its peers immediately. They would otherwise lose 15 s of traffic. */
 const KEEPALIVE_SECONDS = 25;
 
 /** Returns the other nodes that share a network with this node. No other node has access to the tunnel. */
-export const listActivePeers = ({ peers, overlays, nodeIndex }: ClusterNetworkState): Peer[] => {
+export const listActivePeers = ({ peers, overlays, nodeIndex }: Mesh): Peer[] => {
   const indexes = new Set(overlays.flatMap(({ nodeIndexes }) => nodeIndexes));
   return peers.filter(({ index }) => index !== nodeIndex && indexes.has(index));
 };

@@ -1,99 +1,84 @@
 /**
- * Receives this node's network state from the replicas. Each replica sends patches to the state that it sent last, and
- * the state with the highest revision applies. The state is stored, so that VMs can start while no replica responds.
+ * Receives the state of each of this node's networks from the replicas. Each replica sends the differences from the
+ * state that it sent last, and the state with the highest revision applies. The states are stored, so that VMs can
+ * start while no replica responds.
  */
 import { join } from 'node:path';
-import { isDeepStrictEqual } from 'node:util';
-import { networkCalls, networkRequests } from '@quorate/core/compute/network-calls';
-import { type ClusterNetworkState, ClusterNetworkStateSchema } from '@quorate/core/compute/network-state';
-import { applyPatch } from '@quorate/core/compute/state-patch';
+import { networkCalls, networkRequests, type StateResponse } from '@quorate/core/compute/network-calls';
+import { getEntryKey, type Member, type Overlay } from '@quorate/core/compute/network-state';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
-import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
-import { createMutex } from '@quorate/kit/mutex';
+import { shareNextRun } from '@quorate/kit/mutex';
+import { openStateCopies } from '@quorate/network/state/copies';
 import type { AgentContext } from '../context';
+import { openHold } from './hold';
 
 type StateContext = Pick<AgentContext, 'callReplica' | 'handle' | 'logger' | 'signal'>;
+export type Enforcement = Omit<StateResponse, 'isBaseKnown'>;
 type StateOptions = {
-  /** An existing directory for the state file. */
   readonly dir: string;
-  /** Called after the content of the state has changed. It must not throw, and the replica does not wait for it. */
-  readonly onChange: () => void;
+  /** Applies the current state of a network, and waits briefly for the result. It must not throw. */
+  readonly enforce: (network: string) => Promise<Enforcement>;
 };
 
 const REFRESH_TIMEOUT_MS = 10_000;
 
-/** Loads the stored state, and starts accepting updates. */
-export const openClusterState = async (context: StateContext, { dir, onChange }: StateOptions) => {
-  const { logger } = context;
-  const file = join(dir, 'cluster-state.json');
-  const withFileLock = createMutex();
-  const withRefreshLock = createMutex();
-  /** The last state from each replica, including any fields that only a later version knows. */
-  const received = new Map<string, { readonly revision: string; readonly state: unknown }>();
-  let unsentRefresh: Promise<boolean> | null = null;
-  let current = await readFileIfExists(file)
-    .then((text) => (text === null ? null : ClusterNetworkStateSchema.parse(JSON.parse(text))))
-    .catch((err: unknown) => {
-      logger.warn({ file, err }, 'failed to read the stored network state; waiting for a replica to send it');
-      return null;
-    });
+/** Loads the stored states, and starts accepting updates. */
+export const openClusterState = async (context: StateContext, { dir, enforce }: StateOptions) => {
+  const { logger, signal } = context;
+  const copies = await openStateCopies(join(dir, 'states'), logger);
+  const receive = await openHold(copies, dir, logger);
+  const refreshes = new Map<string, () => Promise<boolean>>();
+  const getEntries = (network: string) => copies.all.get(network)?.entries;
 
-  context.handle(networkCalls.state, async ({ replica, baseRevision, patch }) => {
-    const base = baseRevision === null ? undefined : received.get(replica);
-    if (baseRevision !== (base?.revision ?? null)) return { isBaseKnown: false };
-    const state = applyPatch(base?.state, patch);
-    const next = ClusterNetworkStateSchema.parse(state);
-    received.set(replica, { revision: next.revision, state });
-    if (current !== null && isOlder(next, current)) return { isBaseKnown: true };
-    const hasChanged = !isDeepStrictEqual({ ...current, revision: next.revision }, next);
-    current = next;
-    if (hasChanged) {
-      onChange();
-      // A full disk must not keep a rule from taking effect.
-      await withFileLock(() => writeFileAtomic(file, JSON.stringify(current)), context.signal).catch((err: unknown) =>
-        logger.warn({ file, err }, 'failed to store the network state'),
-      );
-    }
-    return { isBaseKnown: true };
+  context.handle(networkCalls.state, async (update) => {
+    const { isBaseKnown, problem } = await receive(update);
+    if (!isBaseKnown || !update.isLast) return { isBaseKnown, isEnforced: false };
+    const [enforcement] = await Promise.all([enforce(update.network), copies.open(update.network).save()]);
+    return { isBaseKnown, isEnforced: enforcement.isEnforced, problem: enforcement.problem ?? problem };
   });
 
-  const requestState = async (): Promise<boolean> => {
-    unsentRefresh = null;
-    await context.callReplica(networkRequests.refresh, {}, withTimeout(context.signal, REFRESH_TIMEOUT_MS));
-    return true;
+  const requestStates = (networks: string[]): Promise<boolean> =>
+    context.callReplica(networkRequests.refresh, { networks }, withTimeout(signal, REFRESH_TIMEOUT_MS)).then(
+      () => true,
+      (err: unknown) => {
+        logger.debug({ err }, 'failed to refresh the network state');
+        return false;
+      },
+    );
+  const findMember = (network: string, nic: Pick<Member, 'vm' | 'mac'>): Member | undefined => {
+    const named = getEntries(network)?.get(getEntryKey({ type: 'member', ...nic, address: null, selectors: [] }));
+    // The process of a renamed VM can have another name than its record.
+    const entries = named === undefined ? [...(getEntries(network)?.values() ?? [])] : [named];
+    return entries.filter((entry) => entry.type === 'member').find(({ mac }) => mac === nic.mac);
   };
 
   return {
-    /** Returns the latest state, or null if no replica has ever sent one. */
-    get: (): ClusterNetworkState | null => current,
-    /** Deletes the state of a node that has left its cluster. */
-    clear: async (): Promise<void> => {
-      current = null;
-      await withFileLock(() => removeFile(file), context.signal);
+    copies,
+    findMember,
+    getOverlay: (network: string): Overlay | undefined => {
+      const entry = getEntries(network)?.get('overlay');
+      return entry?.type === 'overlay' ? entry : undefined;
+    },
+    hasSecurityGroup: (network: string, nic: Pick<Member, 'vm' | 'mac'>): boolean => {
+      const selectors = findMember(network, nic)?.selectors ?? [];
+      const entries = [...(getEntries(network)?.values() ?? [])];
+      return entries.some((entry) => entry.type === 'group' && selectors.includes(entry.selector));
     },
     /**
-     * Waits until the state includes every change that the cluster acknowledged before the call. Call this before
-     * connecting a NIC. VMs that start together share a request.
+     * Waits until the states of these networks include every change that the cluster acknowledged before the call. Call
+     * this before connecting a NIC. VMs that start together in the same networks share a request.
      *
-     * @returns False if no replica sent the state in time. The stored state then still applies.
+     * @returns False if no replica sent the states in time. The stored states then still apply.
      */
-    refresh: (signal: AbortSignal): Promise<boolean> => {
-      unsentRefresh ??= Promise.resolve()
-        .then(() => withRefreshLock(requestState, context.signal))
-        .catch((err: unknown) => {
-          logger.debug({ err }, 'failed to refresh the network state');
-          return false;
-        });
-      return raceAbort(unsentRefresh, signal);
+    refresh: (ids: readonly string[], callSignal: AbortSignal): Promise<boolean> => {
+      const networks = [...new Set(ids)].sort();
+      const key = networks.join();
+      const request = refreshes.get(key) ?? shareNextRun(() => requestStates(networks));
+      refreshes.set(key, request);
+      return raceAbort(
+        request().finally(() => refreshes.delete(key)),
+        callSignal,
+      );
     },
   };
 };
-
-/**
- * Revisions are comparable only within one generation of one cluster. Even a lower generation replaces the state,
- * because the agent returns to a lower generation when a recovery is undone.
- */
-const isOlder = (state: ClusterNetworkState, than: ClusterNetworkState): boolean =>
-  state.clusterId === than.clusterId &&
-  state.generation === than.generation &&
-  BigInt(state.revision) < BigInt(than.revision);

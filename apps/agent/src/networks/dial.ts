@@ -79,8 +79,9 @@ const connectTcp = async (host: string, port: number, signal: AbortSignal): Prom
 };
 
 const dialOverlay = ({ nicFiles, sync }: DialDeps, { vm, nic, port, signal }: Target): Promise<Duplex> => {
-  const { vni, address } =
-    nicFiles.get(vm.spec.id).ports.find((entry) => entry.mac === nic.mac && entry.vni !== null) ?? {};
+  const { network, address } =
+    nicFiles.get(vm.spec.id).ports.find((entry) => entry.mac === nic.mac && entry.network !== null) ?? {};
+  const vni = sync.state.getOverlay(network ?? '')?.vni;
   if (!vni || !address) throw new Error('the NIC is not connected yet');
   return sync.call('dial', { vni, address, port }, signal);
 };

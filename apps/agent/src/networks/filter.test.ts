@@ -19,8 +19,7 @@ const setUp = () => {
   const open = async () => {
     const filter = await openFilter({ clock: systemClock, logger: silentLogger }, dir);
     const compile = async (): Promise<void> => {
-      const current = await filter.read(signal);
-      compiled = compileFilter(current?.protectedEndpoints ?? [], current?.outboundRules ?? []);
+      compiled = compileFilter((await filter.read(signal)) ?? [], []);
     };
     await compile();
     return { ...filter, update: (...args: Parameters<typeof filter.update>) => filter.update(...args).then(compile) };
@@ -34,7 +33,6 @@ const setUp = () => {
           ports.includes(port) &&
           ranges.some(({ first, last }) => first <= ipv4ToNumber(address) && ipv4ToNumber(address) <= last),
       ),
-    networksWithRules: () => read().networks.map(({ network }) => network),
   };
 };
 
@@ -43,16 +41,15 @@ type Report = {
   readonly members?: string[];
   readonly generation?: number;
   readonly revision?: number;
-  readonly network?: string;
 };
 const createReport = (
   replica: string,
-  { host, members = ['a', 'b'], generation = 1, revision = 10, network = 'default' }: Report,
+  { host, members = ['a', 'b'], generation = 1, revision = 10 }: Report,
 ): FilterUpdate => ({
   replica,
   members,
   protection: { ports: [8_443], endpoints: [{ service: 'cluster', hosts: [host], ports: [8_443] }] },
-  rules: { clusterId: 'c1', generation, revision: String(revision), networks: [{ network, allow: ['api'], deny: [] }] },
+  version: { clusterId: 'c1', generation, revision: String(revision) },
 });
 
 describe('openFilter', () => {
@@ -83,33 +80,35 @@ describe('openFilter', () => {
     expect(blocked()).toEqual(['198.51.100.201']);
   });
 
-  it('ignores the rules and the member list of a replica that lags behind, but accepts those of a restore', async () => {
-    const { open, blocks, networksWithRules } = setUp();
+  it('ignores the member list of a replica that lags behind, but accepts that of a restore', async () => {
+    const { open, blocks } = setUp();
     const filter = await open();
-    await filter.update(createReport('a', { host: '198.51.100.201', network: 'new' }), signal);
-    await filter.update(
-      createReport('b', { host: '198.51.100.202', network: 'old', members: ['b'], revision: 9 }),
-      signal,
-    );
-    expect([networksWithRules(), blocks('198.51.100.201'), blocks('198.51.100.202')]).toEqual([['new'], true, true]);
-    await filter.update(
-      createReport('b', { host: '198.51.100.202', network: 'restored', generation: 2, revision: 3 }),
-      signal,
-    );
-    expect(networksWithRules()).toEqual(['restored']);
+    await filter.update(createReport('a', { host: '198.51.100.201' }), signal);
+    await filter.update(createReport('b', { host: '198.51.100.202', members: ['b'], revision: 9 }), signal);
+    expect([blocks('198.51.100.201'), blocks('198.51.100.202')]).toEqual([true, true]);
+    const restored = { host: '198.51.100.202', members: ['b'], generation: 2, revision: 3 };
+    await filter.update(createReport('b', restored), signal);
+    expect(blocks('198.51.100.201')).toBe(false);
   });
 
-  it('accepts the rules of an earlier generation after a recovery is undone', async () => {
-    const { open, networksWithRules } = setUp();
-    await (await open()).update(
-      createReport('a', { host: '198.51.100.201', network: 'recovered', generation: 2, revision: 1_000_000_010 }),
-      signal,
-    );
-    await (await open()).update(
-      createReport('a', { host: '198.51.100.201', network: 'original', generation: 1, revision: 10 }),
-      signal,
-    );
-    expect(networksWithRules()).toEqual(['original']);
+  it('accepts the member list of an earlier generation after a recovery is undone', async () => {
+    const { open, blocks } = setUp();
+    const recovered = { host: '198.51.100.202', generation: 2, revision: 1_000_000_010 };
+    await (await open()).update(createReport('b', recovered), signal);
+    await (await open()).update(createReport('a', { host: '198.51.100.201', members: ['a'] }), signal);
+    expect([blocks('198.51.100.201'), blocks('198.51.100.202')]).toEqual([true, false]);
+  });
+
+  it('keeps protecting the endpoints from before a restore until it is accepted, across a restart', async () => {
+    const { open, blocks } = setUp();
+    await (await open()).update(createReport('a', { host: '198.51.100.201' }), signal);
+    const restored = createReport('a', { host: '198.51.100.202', generation: 2 });
+    await (await open()).update({ ...restored, hold: 'r1' }, signal);
+    const filter = await open();
+    await filter.update({ ...restored, hold: 'r1' }, signal);
+    expect([blocks('198.51.100.201'), blocks('198.51.100.202')]).toEqual([true, true]);
+    await filter.update(restored, signal);
+    expect(blocks('198.51.100.201')).toBe(false);
   });
 
   it('resolves host names', async () => {
@@ -119,11 +118,11 @@ describe('openFilter', () => {
   });
 
   it('has no filter while the stored reports are corrupt', async () => {
-    const { dir, open, networksWithRules } = setUp();
+    const { dir, open, blocks } = setUp();
     writeFileSync(join(dir, 'reports.json'), '{');
     const filter = await open();
     expect(await filter.read(signal)).toBeNull();
     await filter.update(createReport('a', { host: '198.51.100.201' }), signal);
-    expect(networksWithRules()).toEqual(['default']);
+    expect(blocks('198.51.100.201')).toBe(true);
   });
 });

@@ -1,22 +1,25 @@
 /**
- * Tracks which outside destinations guests may reach: the protected endpoints and the rules of each network.
+ * Tracks the protected endpoints, which guests must not reach unless a rule of their network allows it.
  *
  * The replicas' reports are stored on disk, so the filter stays complete when the agent restarts without any replica.
  */
 import { join } from 'node:path';
-import type { FilterUpdate } from '@quorate/core/compute/network-calls';
-import { type Endpoints, ProtectionSchema, RuleSetSchema } from '@quorate/core/compute/network-rules';
+import { type FilterUpdate, FilterUpdateSchema } from '@quorate/core/compute/network-calls';
+import { type Endpoints, ProtectionSchema } from '@quorate/core/compute/network-rules';
 import { createAddressHistory, isHostName } from '@quorate/host/address-history';
 import { localIpv4Networks } from '@quorate/host/local-addresses';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { createMutex } from '@quorate/kit/mutex';
+import { isOlder } from '@quorate/network/state/copy';
 import { z } from 'zod';
 import type { AgentContext } from '../context';
 
 const ReportsSchema = z.object({
   replicas: z.array(ProtectionSchema.extend({ replica: z.string() })),
-  /** The newest rules that any replica has sent. */
-  rules: RuleSetSchema,
+  /** The version of the latest list of members that any replica has sent. */
+  version: FilterUpdateSchema.shape.version,
+  /** The endpoints from before a restore that awaits acceptance. The restored data can lack storage servers. */
+  held: z.object({ id: z.string(), endpoints: ProtectionSchema.shape.endpoints }).optional(),
 });
 type Reports = z.infer<typeof ReportsSchema>;
 
@@ -54,24 +57,22 @@ export const openFilter = async ({ clock, logger }: Pick<AgentContext, 'clock' |
     return { ...endpoints, hosts };
   };
 
-  const read = async (signal: AbortSignal) => {
-    if (reports === null) return isUnreadable ? null : { protectedEndpoints: [BEFORE_FIRST_REPORT], outboundRules: [] };
-    const { replicas, rules } = reports;
+  const read = async (signal: AbortSignal): Promise<Endpoints[] | null> => {
+    if (reports === null) return isUnreadable ? null : [BEFORE_FIRST_REPORT];
+    const { replicas } = reports;
     const thisHost = {
       service: 'cluster',
       hosts: await localIpv4Networks(),
       ports: [...new Set(replicas.flatMap(({ ports }) => ports))],
     };
-    const resolved = await Promise.all(
-      replicas.flatMap(({ endpoints }) => endpoints).map((endpoints) => resolve(endpoints, signal)),
-    );
-    return { protectedEndpoints: [thisHost, ...resolved], outboundRules: rules.networks };
+    const resolved = await Promise.all(listEndpoints(reports).map((endpoints) => resolve(endpoints, signal)));
+    return [thisHost, ...resolved];
   };
 
   return {
     /**
-     * Returns the filter with the current addresses of this host and of DNS names. Returns null if the stored reports
-     * were corrupt and no replica has sent a new report yet.
+     * Returns the endpoints with the current addresses of this host and of DNS names. Returns null if the stored
+     * reports were corrupt and no replica has sent a new report yet.
      */
     read,
     /** Stores a replica's report. `read` returns the report even if it could not be written to disk. */
@@ -83,24 +84,22 @@ export const openFilter = async ({ clock, logger }: Pick<AgentContext, 'clock' |
   };
 };
 
-/**
- * Adds a replica's report. A replica that lags behind updates only its own report, and can neither revert the rules nor
- * remove another replica's report.
- */
-const mergeReport = (before: Reports | null, update: FilterUpdate): Reports => {
-  const { replica, members, protection, rules } = update;
-  const senderReport = { ...protection, replica };
-  const others = before?.replicas.filter((report) => report.replica !== replica) ?? [];
-  if (before !== null && isOutdated(update, before.rules)) return { ...before, replicas: [senderReport, ...others] };
-  return { replicas: [senderReport, ...others.filter((report) => members.includes(report.replica))], rules };
+const listEndpoints = ({ replicas, held }: Reports): Endpoints[] => [
+  ...replicas.flatMap(({ endpoints }) => endpoints),
+  ...(held?.endpoints ?? []),
+];
+
+const keepEndpoints = (before: Reports | null, id: string | undefined): Reports['held'] => {
+  if (id === undefined) return undefined;
+  return before?.held?.id === id ? before.held : { id, endpoints: before === null ? [] : listEndpoints(before) };
 };
 
-/**
- * Returns true if the update's rules are older than the current ones. Revisions are comparable only within one
- * generation of one cluster. Any other generation replaces the rules, even a lower one, because the agent is connected
- * to one generation at a time and returns to a lower one when a recovery is undone.
- */
-const isOutdated = ({ rules }: FilterUpdate, current: Reports['rules']): boolean =>
-  rules.clusterId === current.clusterId &&
-  rules.generation === current.generation &&
-  BigInt(rules.revision) < BigInt(current.revision);
+/** Adds a replica's report. A replica that lags behind updates only its own report, and cannot remove another one. */
+const mergeReport = (before: Reports | null, update: FilterUpdate): Reports => {
+  const { replica, members, protection, version, hold } = update;
+  const senderReport = { ...protection, replica };
+  const others = before?.replicas.filter((report) => report.replica !== replica) ?? [];
+  if (before !== null && isOlder(version, before.version)) return { ...before, replicas: [senderReport, ...others] };
+  const replicas = [senderReport, ...others.filter((report) => members.includes(report.replica))];
+  return { replicas, version, held: keepEndpoints(before, hold) };
+};

@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { NetworkBackend } from '@quorate/core/compute/network-backend';
-import type { LocalPort } from '@quorate/core/compute/network-state';
+import { getNetworkId, isBridgeId, type LocalPort } from '@quorate/core/compute/network-state';
 import type { Forward, VmNic, VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
@@ -33,6 +33,7 @@ const isFilteredOnBridge = ({ network, securityGroups, antiSpoofing }: VmNic): b
   network.type === 'bridge' && (securityGroups === true || antiSpoofing === true);
 const isOnOverlay = (vm: Vm, { network }: VmNic): boolean =>
   network.type === 'overlay' && vm.networkBackend === 'overlay';
+const getId = ({ spec }: Vm, { network }: VmNic): string => getNetworkId(network, spec.project);
 
 /** Creates the operations. The caller holds the VM's lock. All throw `NODE_UNSCHEDULABLE`. */
 export const createNicAttachments = (deps: AttachmentDeps) => {
@@ -62,11 +63,14 @@ export const createNicAttachments = (deps: AttachmentDeps) => {
       const filtered = nics.filter(isFilteredOnBridge);
       const needsService = filtered.length > 0 || nics.some((nic) => isOnOverlay(vm, nic));
       if (needsService) await sync.requireService(signal);
-      if (needsService || nics.some(({ network }) => network.type === 'overlay')) await sync.refreshState(signal);
+      const networks = [...filtered, ...nics.filter(({ network }) => network.type === 'overlay')].map((nic) =>
+        getId(vm, nic),
+      );
+      if (networks.length > 0) await sync.refreshState(networks, signal);
       for (const nic of nics) if (hasUserStack(nic, vm.networkBackend)) requireNoSecurityGroup(sync, vm, nic);
       // This also removes the ports of an earlier process, which would hold the forwarded ports and make the service
       // move a new device before QEMU has opened it.
-      if (needsService) await ports.put(vm, filtered);
+      if (needsService) await ports.put(vm, filtered, networks);
       for (const forward of nics.flatMap(({ forwards }) => forwards)) await requirePort(vm, forward);
       const added = nics.flatMap((nic) => plan(vm, nic).tap ?? []);
       if (added.length === 0) return;
@@ -80,17 +84,19 @@ export const createNicAttachments = (deps: AttachmentDeps) => {
       if (onOverlays.length > 0) await ports.put(vm, onOverlays);
     },
 
-    /** Applies the filters, the VLAN and the rate limit of a NIC on a bridge. After a failed VLAN it has no link. */
+    /** Applies the filters, isolation, VLAN and rate limit of a NIC on a bridge. After a failed VLAN it has no link. */
     update: async (vm: Vm, from: SlottedNic, to: SlottedNic): Promise<void> => {
       const { tap } = plan(vm, to);
       if (tap === null) return;
       await ports.update(vm, from, to);
-      if (tap.bridge === null) return;
+      if (to.network.bridge === null) return;
       // The file differs from the run's spec after an attempt that failed.
       const earlier = [plan(vm, from).tap, nicFiles.get(vm.spec.id).taps.find(({ name }) => name === tap.name)];
       const hasChanged = (key: keyof Tap): boolean => earlier.some((entry) => entry?.[key] !== tap[key]);
-      const changes = { vlan: hasChanged('vlan'), rateLimit: hasChanged('rateLimitMbps') };
-      if (!changes.vlan && !changes.rateLimit) return;
+      // An isolated NIC is detached every time, because an earlier attempt may have failed after it wrote the file.
+      const link = tap.bridge === null || hasChanged('vlan') || hasChanged('bridge');
+      const changes = { link, rateLimit: hasChanged('rateLimitMbps') };
+      if (!changes.link && !changes.rateLimit) return;
       putTaps(vm, [tap]);
       await withTapLock(() => taps.update(tap, changes, vm.signal), vm.signal);
     },
@@ -120,39 +126,39 @@ export const createNicAttachments = (deps: AttachmentDeps) => {
 const createPortOperations = ({ clock, nicFiles, taps, sync }: AttachmentDeps) => {
   const toPort = ({ spec }: Vm, nic: SlottedNic): LocalPort => {
     const { mac, address, forwards, securityGroups, antiSpoofing } = nic;
-    const port = { vmId: spec.id, tap: taps.tapName(spec.id, nic.slot), mac, address, forwards };
-    if (nic.network.type === 'bridge') return { ...port, vni: null, securityGroups, antiSpoofing };
-    const overlay = sync.getState()?.overlays.find(({ name }) => name === nic.network.name);
-    if (overlay?.members.some((member) => member.mac === mac))
-      return { ...port, vni: overlay.vni, network: overlay.name };
+    const network = getNetworkId(nic.network, spec.project);
+    const port = { vmId: spec.id, tap: taps.tapName(spec.id, nic.slot), mac, address, forwards, network };
+    if (nic.network.type === 'bridge') return { ...port, securityGroups, antiSpoofing };
+    if (sync.state.getOverlay(network) && sync.state.findMember(network, { vm: spec.name, mac })) return port;
     throw new AppError('NODE_UNSCHEDULABLE', {
       message: `this node has not received the configuration of network ${nic.network.name} for VM ${spec.name}`,
       hint: 'Check that the cluster has quorum, then retry.',
     });
   };
   const operations = {
-    /** Adds or replaces the ports of these NICs, and resolves when the service enforces them. */
-    put: async (vm: Vm, nics: readonly SlottedNic[]): Promise<void> => {
+    /** Adds or replaces the ports of these NICs, and resolves when the service has applied `networks`. */
+    put: async (vm: Vm, nics: readonly SlottedNic[], networks = nics.map((nic) => getId(vm, nic))): Promise<void> => {
       // If the request for the current state has failed, a replica may still send the state a little later.
       const added = await retryBriefly(async () => nics.map((nic) => toPort(vm, nic)), clock, vm.signal);
       const others = nicFiles.get(vm.spec.id).ports.filter(({ tap }) => !added.some((port) => port.tap === tap));
       nicFiles.update(vm.spec.id, { ports: [...others, ...added] });
-      await sync.enforce(added, vm.signal);
+      await sync.enforce(added, networks, vm.signal);
     },
-    /** The service returns the TAP device of a port without a VNI to the host. */
+    /** The service returns the TAP device of a port without a network to the host. */
     leaveOverlay: async ({ spec }: Vm, tap: string): Promise<void> => {
       const { ports } = nicFiles.get(spec.id);
-      const port = ports.find((entry) => entry.tap === tap && entry.vni !== null);
-      if (port === undefined) return;
-      const disconnected = { vmId: spec.id, tap, mac: port.mac, address: null, vni: null, forwards: [] };
+      const port = ports.find((entry) => entry.tap === tap);
+      if (!port?.network || isBridgeId(port.network)) return;
+      const disconnected = { vmId: spec.id, tap, mac: port.mac, address: null, network: null, forwards: [] };
       nicFiles.update(spec.id, { ports: ports.map((entry) => (entry === port ? disconnected : entry)) });
-      await sync.tryApply();
+      await sync.tryApply([port.network]);
     },
     remove: async ({ spec }: Vm, tap: string): Promise<void> => {
       const { ports } = nicFiles.get(spec.id);
-      if (!ports.some((port) => port.tap === tap)) return;
-      nicFiles.update(spec.id, { ports: ports.filter((port) => port.tap !== tap) });
-      await sync.tryApply();
+      const port = ports.find((entry) => entry.tap === tap);
+      if (port === undefined) return;
+      nicFiles.update(spec.id, { ports: ports.filter((entry) => entry !== port) });
+      await sync.tryApply(port.network === null ? [] : [port.network]);
     },
     /** Applies changed filters, and undoes a change that failed. An unchanged NIC does not need the service. */
     update: async (vm: Vm, from: SlottedNic, to: SlottedNic): Promise<void> => {
@@ -163,7 +169,7 @@ const createPortOperations = ({ clock, nicFiles, taps, sync }: AttachmentDeps) =
       const fields = ['forwards', 'securityGroups', 'antiSpoofing'] as const;
       if (fields.every((key) => [from, recorded].every((entry) => isDeepStrictEqual(entry?.[key], nic[key])))) return;
       await sync.requireService(vm.signal);
-      await sync.refreshState(vm.signal);
+      await sync.refreshState([getId(vm, to)], vm.signal);
       await operations.put(vm, [nic]);
     },
   };
@@ -171,8 +177,7 @@ const createPortOperations = ({ clock, nicFiles, taps, sync }: AttachmentDeps) =
 };
 
 const requireNoSecurityGroup = (sync: ServiceSync, { spec }: Vm, { mac, network }: VmNic): void => {
-  const overlay = sync.getState()?.overlays.find(({ name }) => name === network.name);
-  if (overlay?.groups.some(({ members }) => members.includes(mac)))
+  if (sync.state.hasSecurityGroup(network.name, { vm: spec.name, mac }))
     throw new AppError('NODE_UNSCHEDULABLE', {
       message: `this node cannot enforce the security groups of VM ${spec.name}, because it uses restricted user networking`,
       hint: 'Run the VM on a node with overlay networks. "quorate doctor" shows what this node lacks.',

@@ -2,7 +2,7 @@
 import { renameSync, writeFileSync } from 'node:fs';
 import { mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type LocalPort, LocalPortSchema, type Overlay } from '@quorate/core/compute/network-state';
+import { type LocalPort, LocalPortSchema } from '@quorate/core/compute/network-state';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { z } from 'zod';
 import { TapSchema } from './taps';
@@ -14,9 +14,6 @@ const VmNicsSchema = z.object({
 });
 type VmNics = z.infer<typeof VmNicsSchema>;
 export type NicFiles = Awaited<ReturnType<typeof openNicFiles>>;
-
-/** No network has this VNI, so the service keeps a port with it disconnected. */
-const UNASSIGNED_VNI = 0xff_ffff;
 
 /** Opens the files. They are not flushed, because neither processes nor TAP devices survive a power failure. */
 export const openNicFiles = async (dir: string) => {
@@ -38,14 +35,7 @@ export const openNicFiles = async (dir: string) => {
   return {
     get,
     taps: () => [...nicsByVm.values()].flatMap(({ taps }) => taps),
-    /** Updates the VNIs of all ports and returns the ports. A cluster restore can give a network another VNI. */
-    resolvePorts: (overlays: readonly Pick<Overlay, 'name' | 'vni'>[]): LocalPort[] => {
-      const vnis = new Map(overlays.map(({ name, vni }) => [name, vni]));
-      const resolve = (port: LocalPort): LocalPort =>
-        port.network === undefined ? port : { ...port, vni: vnis.get(port.network) ?? UNASSIGNED_VNI };
-      for (const [id, nics] of nicsByVm) nicsByVm.set(id, { ...nics, ports: nics.ports.map(resolve) });
-      return [...nicsByVm.values()].flatMap(({ ports }) => ports);
-    },
+    ports: (): LocalPort[] => [...nicsByVm.values()].flatMap(({ ports }) => ports),
     /** Atomically replaces some of the lists in a VM's file. */
     update: (id: string, changes: Partial<VmNics>): void => {
       const nics = { ...get(id), ...changes };

@@ -15,6 +15,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
 import { networkCalls } from '@quorate/core/compute/network-calls';
+import type { StateEntry } from '@quorate/core/compute/network-state';
 import { seedCalls } from '@quorate/core/compute/seed-calls';
 import type { Forward, VmNic, VmSpec, Volume } from '@quorate/core/compute/vm';
 import { vmCalls, vmStreams } from '@quorate/core/compute/vm-calls';
@@ -244,14 +245,13 @@ describe.skipIf(installedQemu === null || !existsSync(IMAGE))('guest networking'
     const connect = (nic: VmNic) => agent.networks.connect({ ...DB, id: randomUUID(), nics: [nic] }, TCG, signal);
     await expect(connect({ ...ON_BRIDGE, antiSpoofing: true })).rejects.toThrow('this node has no network service');
     const nic = { network: NAT, mac: '52:54:00:00:00:14', address: '10.92.0.4', forwards: [] };
-    const overlay = {
-      ...{ ...NAT, vni: 1, ipv6Cidr: 'fd00::/64', mtu: 1_370, domain: 'default.internal' },
-      ...{ upstreamDns: [], searchDomains: [], nodeIndexes: [1], members: [], balancers: [] },
-      groups: [{ id: 'closed', inbound: [], outbound: null, members: [nic.mac] }],
-    };
-    const version = { clusterId: 'c1', generation: 1, revision: '1' };
-    const patch = [{ path: [], set: { ...version, nodeIndex: 1, peers: [], overlays: [overlay], bridgeGroups: [] } }];
-    await agent.links.call(agent.to(networkCalls.state), { replica: 'a', baseRevision: null, patch }, { signal });
+    const put: StateEntry[] = [
+      { type: 'group', id: 'closed', inbound: [], outbound: null, selector: 'a' },
+      { type: 'member', vm: DB.name, mac: nic.mac, address: nic.address, selectors: ['a'] },
+    ];
+    const version = { clusterId: 'c1', generation: 1, revision: '1', digest: 'first', nodeIndex: 1 };
+    const update = { network: NAT.name, sender: 'a', base: null, version, put, remove: [], isLast: true };
+    await agent.links.call(agent.to(networkCalls.state), update, { signal });
     await expect(connect(nic)).rejects.toThrow('cannot enforce the security groups of VM db');
   });
 

@@ -52,7 +52,7 @@ export const startNetworkService = async (context: NetworkContext, options: Netw
   const nicFiles = await openNicFiles(join(dir, 'nics'));
   const runTool = createNetworkToolRunner(context.searchPath, commandPrefix);
   const taps = createTapManager(context.dir, runTool, commandPrefix.length > 0 ? 0 : undefined);
-  const sync = await startServiceSync(context, { dir, config, socketPath, listPorts: nicFiles.resolvePorts });
+  const sync = await startServiceSync(context, { dir, config, socketPath, listPorts: nicFiles.ports });
   const attachments = createNicAttachments({ clock: context.clock, forwarding: config, nicFiles, taps, sync });
   const parts = { nicFiles, sync, attachments };
   const dial = createGuestDialer({ clock: context.clock, runTool, listRunningVms, nicFiles, sync });
@@ -109,7 +109,8 @@ const buildReport = async (
     .filter(({ spec, networkBackend }) => hasOverlayNic(spec) && networkBackend !== backend)
     .map(({ spec }) => spec.name);
   const common = { identity: null, isFallbackAllowed, vmsNeedingRestart };
-  if (backend === 'user') return { ...common, mode: backend, missing: ['the network service'] };
+  if (backend === 'user')
+    return { ...common, mode: backend, missing: ['the network service'], networks: sync.describeNetworks(null) };
   const status = await sync.readStatus();
   if (status === null)
     return { ...common, mode: 'kernel' as const, serviceError: `The service is not running. ${SERVICE_HINT}` };
@@ -119,7 +120,8 @@ const buildReport = async (
     return { ...common, mode, missing, serviceError: `The service lacks ${missing.join(', ')}. ${SERVICE_HINT}` };
   const host = address || context.getHost();
   const identity = host ? { publicKey, endpoint: { host, port } } : null;
-  return { ...common, ...status, identity, failures: failures.map(({ message }) => message) };
+  const networks = sync.describeNetworks(status);
+  return { ...common, ...status, identity, networks, failures: failures.map(({ message }) => message) };
 };
 
 const createMaintenance = ({ clock, logger, signal }: NetworkContext, parts: Parts) => {
@@ -149,7 +151,7 @@ const createMaintenance = ({ clock, logger, signal }: NetworkContext, parts: Par
       nicFiles.forget(id);
       if (taps.length > 0) await attachments.reconcileTaps(signal).catch(warn);
       await nicFiles.remove(id);
-      if (ports.length > 0) await sync.tryApply();
+      if (ports.length > 0) await sync.tryApply(ports.flatMap(({ network }) => network ?? []));
     },
     /** Returns the traffic totals of all NICs of a VM. User networking has no counters. */
     counters: async ({ id }: Pick<VmSpec, 'id'>): Promise<Counters> => {
@@ -166,7 +168,10 @@ const createMaintenance = ({ clock, logger, signal }: NetworkContext, parts: Par
 /** Copies a guest's tracked connections between nodes. A failure is only logged, because the guest must resume. */
 const createConnectionTransfer = ({ logger }: NetworkContext, { nicFiles, sync }: Parts) => {
   const listNics = (id: string) =>
-    nicFiles.get(id).ports.flatMap(({ vni, mac }) => (vni === null ? [] : [{ vni, mac }]));
+    nicFiles.get(id).ports.flatMap(({ network, mac }) => {
+      const vni = sync.state.getOverlay(network ?? '')?.vni;
+      return vni === undefined ? [] : [{ vni, mac }];
+    });
   const warn = (vm: string, err: unknown): [] => {
     logger.warn({ vm, err }, 'failed to copy the tracked connections of a migrating VM');
     return [];

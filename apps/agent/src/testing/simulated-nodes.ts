@@ -1,6 +1,6 @@
 /**
  * Simulates nodes for `npm run bench:fleet`, many in one process. Each node joins the cluster and runs the agent's own
- * dialer, dispatcher, claim service and status reporter over mutual TLS. It has no QEMU, storage or networks. The
+ * dialer, dispatcher, claim service and status reporter over mutual TLS. It has no QEMU, storage or devices. The
  * benchmark declares the interface of this file in e2e/src/bench-fleet/simulator.ts.
  */
 import { randomBytes } from 'node:crypto';
@@ -55,7 +55,7 @@ export const createSimulator = async (invitationText: string, signal: AbortSigna
       accel: 'kvm',
       qemuVersion: '10.0.0',
       quorateVersion: QUORATE_VERSION,
-      capabilities: X86_CAPABILITIES,
+      capabilities: [...new Set([...X86_CAPABILITIES, 'overlay', 'firewall'] as const)],
       addresses: [address],
     };
     const { keyPem } = await generateKey();
@@ -121,9 +121,7 @@ const handleHostCalls = (
 ): void => {
   const succeed = async () => ({});
   handle(nodeCalls.free, async () => ({ diskBytes: FREE_DISK_BYTES, memoryBytes }));
-  const identity = { publicKey: randomBytes(32).toString('base64'), endpoint: { host: '192.0.2.1', port: 61_820 } };
-  handle(networkCalls.report, async () => ({ mode: 'kernel' as const, identity }));
-  handle(networkCalls.state, async () => ({ isBaseKnown: true }));
+  handleNetworks(handle);
   handle(networkCalls.filter, succeed);
   handle(networkCalls.bridges, async () => ({ bridges: [], details: [] }));
   handle(seedCalls.create, succeed);
@@ -139,4 +137,24 @@ const handleHostCalls = (
     probeFiles.set(trial, [...(probeFiles.get(trial) ?? []), part]);
     return new PassThrough();
   });
+};
+
+/** Confirms the states of networks like an agent, but keeps only their digests, because all nodes share one process. */
+const handleNetworks = (handle: AgentContext['handle']): void => {
+  const identity = { publicKey: randomBytes(32).toString('base64'), endpoint: { host: '192.0.2.1', port: 61_820 } };
+  const digests = new Map<string, string>();
+  const bySender = new Map<string, string>();
+  handle(networkCalls.report, async () => ({
+    mode: 'kernel' as const,
+    identity,
+    networks: [...digests].map(([network, digest]) => ({ network, digest, failure: null })),
+  }));
+  handle(networkCalls.state, async ({ network, sender, base, version, isLast }) => {
+    const isBaseKnown = base === null || base === digests.get(network) || base === bySender.get(`${sender} ${network}`);
+    if (isBaseKnown) bySender.set(`${sender} ${network}`, version.digest);
+    if (isBaseKnown && isLast) digests.set(network, version.digest);
+    return { isBaseKnown, isEnforced: isBaseKnown && isLast };
+  });
+  handle(networkCalls.balancers, async () => ({ balancers: [] }));
+  handle(networkCalls.findFreePort, async ({ ports }) => ({ port: ports[0] ?? null }));
 };

@@ -1,10 +1,11 @@
 // Implements `quorate load-balancer`, which manages TCP load balancers in overlay networks.
 
-import { type LoadBalancer, loadBalancerKind } from '@quorate/core/api/load-balancers';
+import { countBackends, type LoadBalancer, loadBalancerKind } from '@quorate/core/api/load-balancers';
 import type { LoadBalancerSpec } from '@quorate/core/compute/load-balancer';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Session } from '../session';
 import { getLabelLines, LABELS_COLUMN, NAME_COLUMN } from '../view/labels';
+import { ENFORCED_COLUMN, formatEnforcement } from '../view/security-groups';
 import { type Column, formatKeyValues, formatTable } from '../view/table';
 import { type CommandFactory, defineCommand, parseWholeNumber, printResult } from './command';
 import { defineResourceCommand } from './resource-commands';
@@ -33,9 +34,10 @@ const COLUMNS: readonly Column<LoadBalancer>[] = [
   { title: 'PUBLISHED', cell: ({ spec }) => String(spec.published?.port ?? '-') },
   {
     title: 'BACKENDS UP',
-    cell: ({ status: { backends } }) => `${backends.filter(({ health }) => health === 'up').length}/${backends.length}`,
+    cell: ({ status: { backends } }) => `${countBackends(backends).up}/${countBackends(backends).total}`,
   },
   { title: 'SELECTOR', cell: ({ spec }) => spec.selector },
+  ENFORCED_COLUMN,
   { title: 'NODE', cell: ({ status }) => status.node ?? '-', isWideOnly: true },
   LABELS_COLUMN,
 ];
@@ -64,7 +66,8 @@ const formatLoadBalancer = (balancer: LoadBalancer, { terminal }: Session): stri
     ['Selector', spec.selector],
     ['Health check', `${httpPath === undefined ? 'TCP' : `HTTP GET ${httpPath}`} every ${intervalSeconds} s`],
   ]);
-  return backends.length === 0 ? facts : `${facts}\n${formatTable(BACKEND_COLUMNS, backends, terminal)}`;
+  const summary = facts + formatEnforcement(balancer);
+  return backends.length === 0 ? summary : `${summary}\n${formatTable(BACKEND_COLUMNS, backends, terminal)}`;
 };
 
 const withSpecOptions = (command: ReturnType<typeof defineCommand>) =>

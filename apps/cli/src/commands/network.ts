@@ -5,6 +5,7 @@ import { NO_RULES } from '@quorate/core/compute/network-rules';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Session } from '../session';
 import { getLabelLines, LABELS_COLUMN, NAME_COLUMN } from '../view/labels';
+import { ENFORCED_COLUMN, formatEnforcement } from '../view/security-groups';
 import { type Column, formatKeyValues, formatTable } from '../view/table';
 import { type CommandFactory, defineCommand, parseWholeNumber, printResult } from './command';
 import { defineQueryCommand } from './declared-commands';
@@ -26,6 +27,7 @@ const COLUMNS: readonly Column<Network>[] = [
   { title: 'TYPE', cell: formatNetworkType },
   { title: 'SUBNET', cell: ({ spec }) => spec.cidr ?? 'external DHCP' },
   { title: 'VMS', cell: ({ status }) => String(status.vms.length), align: 'right' },
+  ENFORCED_COLUMN,
   { title: 'GATEWAY', cell: ({ status }) => status.gateway ?? '-', isWideOnly: true },
   { title: 'DNS', cell: ({ spec, status }) => (status.dns ?? spec.dns).join(',') || '-', isWideOnly: true },
   LABELS_COLUMN,
@@ -100,7 +102,7 @@ const formatNetwork = (network: Network, { terminal }: Session): string => {
   ]);
   const connected =
     vms.length === 0 ? 'No VMs are connected to this network.\n' : formatTable(NIC_COLUMNS, vms, terminal);
-  return `${facts}\n${formatRules(network)}\n${connected}`;
+  return `${facts}\n${formatRules(network)}${formatEnforcement(network)}\n${connected}`;
 };
 
 /** Formats the tables that follow the details of a network. */

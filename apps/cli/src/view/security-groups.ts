@@ -1,7 +1,9 @@
 // Formats security groups and the explanation of a connection.
 
+import type { AnyResource } from '@quorate/core/api/resources';
 import type { SecurityGroup } from '@quorate/core/api/security-groups';
 import type { ConnectionExplanation, ExplainStep } from '@quorate/core/compute/connection-explanation';
+import { ENFORCED, getEnforcementWarning } from '@quorate/core/compute/enforcement';
 import { type Direction, formatSecurityRule, type SecurityRule } from '@quorate/core/compute/security-rules';
 import { formatLabels, getLabelLines, NAME_COLUMN } from './labels';
 import { type DisplayOptions, formatKeyValues, formatTable, sanitizeLine } from './table';
@@ -11,6 +13,20 @@ const MAX_LISTED_VMS = 20;
 const formatSelector = ({ spec }: SecurityGroup): string => spec.selector || '(all VMs)';
 const formatWarnings = (warnings: readonly string[]): string =>
   warnings.map((warning) => `Warning: ${sanitizeLine(warning)}\n`).join('');
+
+/** Returns a line that names the nodes that do not enforce a resource's rules, or an empty string. */
+export const formatEnforcement = ({ status }: Pick<AnyResource, 'status'>): string =>
+  formatWarnings([getEnforcementWarning(status) ?? []].flat());
+
+/** The column of a list that shows why a resource's rules are not enforced on every node. */
+export const ENFORCED_COLUMN = {
+  title: 'ENFORCED',
+  cell: ({ status }: Pick<AnyResource, 'status'>): string => {
+    const condition = status.conditions.find(({ type }) => type === ENFORCED);
+    if (condition === undefined) return '-';
+    return condition.status === 'true' ? 'yes' : `no (${condition.reason})`;
+  },
+};
 
 const summarizeRules = (rules: readonly SecurityRule[] | null): string => {
   if (rules === null) return 'unrestricted';
@@ -44,7 +60,7 @@ export const formatGroup = (group: SecurityGroup): string => {
   const admitsProxy = spec.inbound?.some(({ peer }) => peer.type === 'proxy' || peer.type === 'any') ?? true;
   const note = 'Note: "quorate ssh", port forwards and load balancers require a rule such as "tcp:22 from proxy".\n';
   const warnings = vms.flatMap(({ name, warning }) => (warning === null ? [] : `VM ${name}: ${warning}`));
-  return fields + (admitsProxy ? '' : note) + formatWarnings(warnings);
+  return fields + (admitsProxy ? '' : note) + formatEnforcement(group) + formatWarnings(warnings);
 };
 
 export const formatGroups = (groups: readonly SecurityGroup[], display: DisplayOptions): string => {
@@ -56,6 +72,7 @@ export const formatGroups = (groups: readonly SecurityGroup[], display: DisplayO
       { title: 'VMS', cell: ({ status }) => String(status.vms.length), align: 'right' },
       { title: 'INBOUND', cell: ({ spec }) => summarizeRules(spec.inbound) },
       { title: 'OUTBOUND', cell: ({ spec }) => summarizeRules(spec.outbound) },
+      ENFORCED_COLUMN,
       {
         title: 'UNPROTECTED VMS',
         cell: ({ status }) => String(status.vms.filter(({ warning }) => warning).length || ''),

@@ -14,7 +14,7 @@ import { cidrContains, isIpv6, toHostCidr } from './ip-ranges';
 import type { LoadBalancerSpec } from './load-balancer';
 import { getNatAddresses } from './network';
 import { checkDestination, type GuestFilter } from './network-rules';
-import type { ResolvedBalancer, ResolvedRule } from './network-state';
+import type { ResolvedBalancer } from './network-state';
 import { getIpv6Cidr } from './overlay';
 import { PROXY_CIDR } from './overlay-addresses';
 import {
@@ -23,9 +23,10 @@ import {
   getAssignedAddresses,
   type LabeledVm,
   resolveRule,
+  selectVms,
   usesSecurityGroups,
 } from './security-groups';
-import { type Direction, formatSecurityRule } from './security-rules';
+import { type Direction, formatSecurityRule, type SecurityRule } from './security-rules';
 import type { NetworkConfig, VmNic } from './vm';
 
 /** `warning` says why the VM's node does not enforce its rules. */
@@ -39,6 +40,8 @@ export type ExplainCluster = {
   readonly groups: readonly GroupDefinition[];
   readonly balancers: readonly Balancer[];
   readonly filter: GuestFilter;
+  /** Returns a warning for each node that does not enforce the current rules for a NIC, or for a load balancer. */
+  readonly findLag?: (subject: Port | { readonly balancer: string }) => readonly string[];
 };
 type Port = { readonly vm: ExplainVm; readonly nic: VmNic };
 /** `port` is 0 for ICMP. The checks add to `warnings`. */
@@ -83,17 +86,24 @@ const checkGroups = (query: Query, direction: Direction, { vm, nic, peer }: Port
   if (vm.warning !== null) query.warnings.add(`VM ${vm.name}: ${vm.warning}`);
   if (!usesSecurityGroups(nic))
     return toStep(direction, true, `Security groups are off for the NIC of VM ${vm.name} in ${nic.network.name}.`);
+  for (const warning of query.findLag?.({ vm, nic }) ?? []) query.warnings.add(warning);
   const groups = findVmGroups(query.groups, vm).filter(({ spec }) => spec[direction] !== null);
   if (groups.length === 0)
     return toStep(direction, true, `No security group restricts the ${direction} traffic of VM ${vm.name}.`);
   const balancers = query.balancers.filter((balancer) => balancer.network === nic.network.name);
   const network = { ...nic.network, ipv6Cidr: getPrefix(nic.network), balancers };
-  const matches = ({ protocol, ports, peers }: ResolvedRule): boolean =>
-    (protocol === 'any' || protocol === query.protocol) &&
-    (ports.length === 0 || ports.some(({ first, last }) => first <= query.port && query.port <= last)) &&
-    peers.some((cidr) => cidrContains(cidr, peer));
+  const isNoVm = peer === PROXY_ADDRESS || peer === UNKNOWN_ADDRESS;
+  const peerVms = isNoVm ? [] : findPorts({ ...query, network: network.name }, peer).map((port) => port.vm);
+  const matches = (rule: SecurityRule, project: string): boolean => {
+    const { protocol, ports, peers } = resolveRule(rule, { network, project });
+    if (protocol !== 'any' && protocol !== query.protocol) return false;
+    if (ports.length > 0 && !ports.some(({ first, last }) => first <= query.port && query.port <= last)) return false;
+    return rule.peer.type === 'selector'
+      ? selectVms(peerVms, project, rule.peer.selector).length > 0
+      : peers.some((cidr) => cidrContains(cidr, peer));
+  };
   for (const { name, project, spec } of groups) {
-    const found = spec[direction]?.find((rule) => matches(resolveRule(rule, { network, project, vms: query.vms })));
+    const found = spec[direction]?.find((rule) => matches(rule, project));
     if (found === undefined) continue;
     const rule = formatSecurityRule(found, direction);
     const message = `Security group ${name} of VM ${vm.name} allows "${rule}".`;
@@ -108,6 +118,7 @@ const checkGroups = (query: Query, direction: Direction, { vm, nic, peer }: Port
 
 /** A load balancer uses only the backends that it can reach, so one of them is enough. */
 const checkBackends = (query: Query, { name, network, backends }: Balancer): ExplainStep[] => {
+  for (const warning of query.findLag?.({ balancer: name }) ?? []) query.warnings.add(warning);
   const steps = backends.flatMap(({ vm, port }) =>
     findPorts({ ...query, network }, vm)
       .slice(0, 1)
@@ -196,6 +207,7 @@ const explainFromVm = (query: Query, sources: readonly [Port, ...Port[]]): Expla
 const explainPublishedPort = (query: Query, balancer: Balancer): ExplainStep[] => {
   const { name, port, published } = balancer;
   if (query.from === PROXY_SOURCE) return checkBackends(query, balancer);
+  for (const warning of query.findLag?.({ balancer: name }) ?? []) query.warnings.add(warning);
   if (published === null || query.protocol !== 'tcp' || ![port, published.port].includes(query.port))
     return noRoute(`Load balancer ${name} does not publish this port.`);
   const { allowedSources } = published;
@@ -259,4 +271,37 @@ export const explainConnection = (input: ExplainConnectionInput, cluster: Explai
   const warnings = new Set<string>();
   const steps = explainSteps({ ...cluster, ...input, port: input.port ?? 0, warnings });
   return { isAllowed: steps.every(({ isAllowed }) => isAllowed), steps, warnings: [...warnings] };
+};
+
+/**
+ * Explains a connection while a restore awaits acceptance. The steps follow the filters in force, and a warning says
+ * what the restored records would do. Throws like `explainConnection`.
+ *
+ * @param hold - `isComplete` is false if nodes also keep filters that the cluster does not know.
+ */
+export const explainDuringHold = (
+  input: ExplainConnectionInput,
+  { inForce, recorded }: Readonly<Record<'inForce' | 'recorded', ExplainCluster>>,
+  hold: { readonly id: string; readonly isComplete: boolean },
+): ConnectionExplanation => {
+  const unserved = recorded.balancers
+    .filter(({ name }) => !inForce.balancers.some((balancer) => balancer.name === name))
+    .map((balancer) => ({ ...balancer, published: null, backends: [] }));
+  const result = explainConnection(input, { ...inForce, balancers: [...inForce.balancers, ...unserved] });
+  const basis = hold.isComplete
+    ? 'This result follows the filters from before the restore, which are still in force.'
+    : 'Nodes keep their filters from before the restore, which the cluster does not know. The result can differ on a node that is named in another warning.';
+  const outcome = isAllowedByRecords(input, recorded) ? 'allowed' : 'denied';
+  const warning = `A restore awaits acceptance. ${basis} After "quorate restore accept ${hold.id}", the connection is ${outcome}.`;
+  return { ...result, warnings: [warning, ...result.warnings] };
+};
+
+/** The records can lack a load balancer that is still in force. */
+const isAllowedByRecords = (input: ExplainConnectionInput, recorded: ExplainCluster): boolean => {
+  try {
+    return explainConnection(input, recorded).isAllowed;
+  } catch (error) {
+    if (error instanceof AppError) return false;
+    throw error;
+  }
 };

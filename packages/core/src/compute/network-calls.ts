@@ -2,35 +2,43 @@
 import { z } from 'zod';
 import { agentRequest, nodeCall } from './link';
 import { BalancerReportSchema } from './load-balancer';
-import { NetworkReportSchema } from './network-report';
-import { ProtectionSchema, RuleSetSchema } from './network-rules';
-import { PatchSchema } from './state-patch';
+import { EnforcementProblemSchema, NetworkReportSchema } from './network-report';
+import { ProtectionSchema } from './network-rules';
+import { NetworkIdSchema, StateUpdateSchema, StateVersionSchema } from './network-state';
 import { ForwardSchema } from './vm';
 
 /**
  * One replica's input for a node's packet filter. `members` lists all replicas, and the node discards the reports of
  * former members.
  */
-const FilterUpdateSchema = z.object({
+export const FilterUpdateSchema = z.object({
   replica: z.string(),
   members: z.array(z.string()),
   protection: ProtectionSchema,
-  rules: RuleSetSchema,
+  version: StateVersionSchema.pick({ clusterId: true, generation: true, revision: true }),
+  /** The ID of a restore that awaits acceptance. The node then also protects the endpoints that it knew before. */
+  hold: StateVersionSchema.shape.hold,
 });
 export type FilterUpdate = z.infer<typeof FilterUpdateSchema>;
 
-export const networkCalls = {
-  /** Each replica sends this when a link starts and after every change. Resolves when the node enforces the update. */
-  filter: nodeCall('network.filter', FilterUpdateSchema, z.object({})),
+const StateResponseSchema = z.object({
+  /** If this is false, nothing has changed, and the replica must send the whole state. */
+  isBaseKnown: z.boolean(),
   /**
-   * Updates the node's `ClusterNetworkState`. The patch applies to the state of `baseRevision` from the same replica, or
-   * contains the whole state if `baseRevision` is null. If the node does not have the base, nothing changes.
+   * True if the node enforces this state or a later one. Without a `problem`, false means that it is still applying.
    */
-  state: nodeCall(
-    'network.state',
-    z.object({ replica: z.string(), baseRevision: z.string().nullable(), patch: PatchSchema }),
-    z.object({ isBaseKnown: z.boolean() }),
-  ),
+  isEnforced: z.boolean(),
+  problem: EnforcementProblemSchema.nullable().default(null),
+});
+export type StateResponse = z.infer<typeof StateResponseSchema>;
+
+export const networkCalls = {
+  /**
+   * Each replica sends this when a link starts and after every change. Resolves when the node has stored the update.
+   */
+  filter: nodeCall('network.filter', FilterUpdateSchema, z.object({})),
+  /** Updates the state of one network. The response to the last page waits briefly until the node enforces it. */
+  state: nodeCall('network.state', StateUpdateSchema, StateResponseSchema),
   /** Each replica calls this periodically and before a VM starts, so it must not wait for a VM or a probe. */
   report: nodeCall('network.report', z.object({}), NetworkReportSchema),
   /** Returns the first of the TCP ports that the node can forward now. */
@@ -57,6 +65,6 @@ export const networkCalls = {
 };
 
 export const networkRequests = {
-  /** Resolves after the replica has sent the node a state that includes every acknowledged change. */
-  refresh: agentRequest('network.refresh', z.object({}), z.object({})),
+  /** Resolves after the replica has sent states of these networks that include every acknowledged change. */
+  refresh: agentRequest('network.refresh', z.object({ networks: z.array(NetworkIdSchema).max(16) }), z.object({})),
 };

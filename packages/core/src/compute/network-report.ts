@@ -3,7 +3,7 @@
  * node's identity is stored in etcd.
  */
 import { z } from 'zod';
-import { PeerSchema } from './network-state';
+import { NetworkIdSchema, PeerSchema } from './network-state';
 
 /** Long texts and lists are truncated, because rejecting the report would hide the problem that it describes. */
 const TextSchema = z.string().overwrite((text) => text.slice(0, 300));
@@ -19,6 +19,17 @@ export const NetworkModeSchema = z.enum(['kernel', 'wireguard-go', 'user']);
 /** The latest probe of another node. `small-mtu` means that small packets arrive and full-size packets do not. */
 export const ProbeSchema = z.object({ node: TextSchema, result: z.enum(['ok', 'unreachable', 'small-mtu']) });
 
+/** Why a node does not enforce the current state of a network. */
+export const EnforcementProblemSchema = z.object({
+  /** The reason of the condition `Enforced`, such as `ApplyFailed`. */
+  reason: z.string().regex(/^[A-Za-z]{1,64}$/),
+  /** Completes the sentence "Node NAME …". The members of the network's project can read it. */
+  message: TextSchema,
+  /** True if the rules that the node confirmed earlier may not be in effect either. */
+  affectsAllRules: z.boolean(),
+});
+export type EnforcementProblem = z.infer<typeof EnforcementProblemSchema>;
+
 export const NetworkReportSchema = z.object({
   mode: NetworkModeSchema,
   /** The node's WireGuard key and socket. Null in the mode `user`, or while they are unknown. */
@@ -29,8 +40,12 @@ export const NetworkReportSchema = z.object({
   isFallbackAllowed: z.boolean().default(false),
   /** Why the network service does not respond, or null. */
   serviceError: TextSchema.nullable().default(null),
-  /** The parts of the desired state that could not be applied. Each message names its network, port or VM. */
+  /** The failures that do not belong to one network, such as that of WireGuard. */
   failures: boundedList(TextSchema).default([]),
+  /** The networks on the node. `digest` identifies the state whose rules are enforced, if there is one. */
+  networks: boundedList(
+    z.object({ network: NetworkIdSchema, digest: z.string().max(64).nullable(), failure: TextSchema.nullable() }),
+  ).default([]),
   probes: boundedList(ProbeSchema).default([]),
   /** What drops the guests' outbound traffic on the host, such as "Docker (chain FORWARD)", or null. */
   outboundBlocker: TextSchema.nullable().default(null),

@@ -107,21 +107,15 @@ export const ProtectionSchema = z.object({
 });
 export type Protection = z.infer<typeof ProtectionSchema>;
 
-/** The rules of all networks, as one replica read them. `revision` is etcd's, in decimal. */
-export const RuleSetSchema = z.object({
-  clusterId: z.string(),
-  generation: z.number().int(),
-  revision: z.string().regex(/^\d+$/),
-  networks: z.array(NetworkRulesSchema.extend({ network: z.string() })),
-});
-export type RuleSet = z.infer<typeof RuleSetSchema>;
-
 /**
  * Builds a node's filter.
  *
  * @param endpoints - DNS names must already be resolved; they are skipped here.
  */
-export const compileFilter = (endpoints: readonly Endpoints[], networks: RuleSet['networks']): GuestFilter => {
+export const compileFilter = (
+  endpoints: readonly Endpoints[],
+  networks: readonly (NetworkRules & { readonly network: string })[],
+): GuestFilter => {
   const blocked = endpoints.map(({ service, hosts, ports }) => {
     const ranges = [...new Set(hosts)]
       .flatMap((host) => parseDestination(host) ?? [])

@@ -2,11 +2,14 @@
  * The desired state of a node's networks. Replicas compute it from the resources and send it to the node's agent. The
  * agent adds the NICs of its running VMs and passes the result to the node's network service, which configures the
  * kernel, dnsmasq and HAProxy. Every value ends up in a configuration file, so every field has a strict format.
+ *
+ * The state of each network is a set of small entries, and is sent separately from all other networks.
  */
 
 import { z } from 'zod';
 import { ProjectNameSchema } from '../resources/names';
-import { ForwardSchema, FullNameSchema, MtuSchema, SearchDomainSchema, VmIdSchema } from './vm';
+import { NetworkRulesSchema } from './network-rules';
+import { ForwardSchema, FullNameSchema, MtuSchema, type NetworkConfig, SearchDomainSchema, VmIdSchema } from './vm';
 
 /** 1500 bytes, minus 80 for WireGuard over IPv6 and 50 for VXLAN. */
 export const OVERLAY_MTU = 1_370;
@@ -16,6 +19,18 @@ const MacSchema = z.string().regex(/^[0-9a-f]{2}(:[0-9a-f]{2}){5}$/);
 const CidrSchema = z.union([z.cidrv4(), z.cidrv6()]);
 const AddressSchema = z.union([z.ipv4(), z.ipv6()]);
 const IdSchema = z.string().regex(/^[\w.-]{1,128}$/);
+const SelectorIdSchema = z.string().regex(/^[0-9a-f]{1,16}$/);
+
+/** The list of all nodes is sent like a network, with this ID. */
+export const PEERS_ID = '@peers';
+/** Identifies a state that is sent separately. See `getNetworkId`. */
+export const NetworkIdSchema = z.string().regex(/^(@peers|[\w.-]{1,128}(\+[\w-]{1,63})?)$/);
+
+/** Returns the ID of a NIC's network. Projects share a bridge network, so each of them has its own state for it. */
+export const getNetworkId = ({ name, type }: Pick<NetworkConfig, 'name' | 'type'>, project: string): string =>
+  type === 'bridge' ? `${name}+${project}` : name;
+
+export const isBridgeId = (networkId: string): boolean => networkId.includes('+');
 
 /** A node's number in the cluster. The node's tunnel address and proxy addresses are derived from it. */
 export const NodeIndexSchema = z.number().int().min(1).max(1_022);
@@ -31,24 +46,35 @@ export const PeerSchema = z.object({
 });
 export type Peer = z.infer<typeof PeerSchema>;
 
-/** An allow rule whose label selector has been resolved to addresses. A rule without `peers` matches nothing. */
-export const ResolvedRuleSchema = z.object({
+/** An allow rule. It matches the blocks in `peers`, and the addresses of the members that have its `selector`. */
+const ResolvedRuleSchema = z.object({
   protocol: z.enum(['tcp', 'udp', 'icmp', 'any']),
   /** An empty list matches all ports. */
   ports: z.array(z.object({ first: PortSchema, last: PortSchema })),
   peers: z.array(CidrSchema),
+  selector: SelectorIdSchema.optional(),
 });
 export type ResolvedRule = z.infer<typeof ResolvedRuleSchema>;
 
 /** A security group within one network. A direction is null if the group does not restrict it. */
-export const ResolvedGroupSchema = z.object({
+const ResolvedGroupSchema = z.object({
   id: IdSchema,
   inbound: z.array(ResolvedRuleSchema).nullable(),
   outbound: z.array(ResolvedRuleSchema).nullable(),
-  /** The MAC addresses of the NICs that the group applies to. */
-  members: z.array(MacSchema),
+  /** The group applies to the members that have this selector. */
+  selector: SelectorIdSchema,
 });
 export type ResolvedGroup = z.infer<typeof ResolvedGroupSchema>;
+
+/** A NIC in a network, on any node. `address` is null if the DHCP server of a bridge network assigns it. */
+const MemberSchema = z.object({
+  vm: FullNameSchema,
+  mac: MacSchema,
+  address: z.ipv4().nullable(),
+  /** The selectors of security groups and their rules that match the VM. */
+  selectors: z.array(SelectorIdSchema),
+});
+export type Member = z.infer<typeof MemberSchema>;
 
 /** The health check of a load balancer's backends. */
 export const BackendCheckSchema = z.strictObject({
@@ -60,15 +86,17 @@ export const BackendCheckSchema = z.strictObject({
   intervalSeconds: z.number().int().min(1).max(300).default(2).describe('Time between two checks of a backend.'),
 });
 
+const BackendSchema = z.object({ vm: FullNameSchema, address: z.ipv4(), port: PortSchema });
+
 /** A load balancer whose label selector has been resolved to backends. */
-export const ResolvedBalancerSchema = z.object({
+const ResolvedBalancerSchema = z.object({
   id: IdSchema,
   name: FullNameSchema,
   /** The address inside the network. Only the node `ownerIndex` serves it, so that a client VM can migrate. */
   address: z.ipv4(),
   port: PortSchema,
   ownerIndex: NodeIndexSchema.nullable(),
-  backends: z.array(z.object({ vm: FullNameSchema, address: z.ipv4(), port: PortSchema })),
+  backends: z.array(BackendSchema),
   /** Default: a TCP check. */
   healthCheck: BackendCheckSchema.optional(),
   /** The port on every node. An empty `allowedSources` admits all clients. */
@@ -78,7 +106,7 @@ export const ResolvedBalancerSchema = z.object({
 });
 export type ResolvedBalancer = z.infer<typeof ResolvedBalancerSchema>;
 
-export const OverlaySchema = z.object({
+const OverlaySchema = z.object({
   vni: VniSchema,
   name: IdSchema,
   project: ProjectNameSchema,
@@ -94,25 +122,73 @@ export const OverlaySchema = z.object({
   searchDomains: z.array(SearchDomainSchema),
   /** The nodes that have this network, and therefore receive its broadcasts. */
   nodeIndexes: z.array(NodeIndexSchema),
-  /** The NICs of all VMs in the network, on any node. */
-  members: z.array(z.object({ vm: FullNameSchema, mac: MacSchema, address: z.ipv4() })),
-  groups: z.array(ResolvedGroupSchema),
-  balancers: z.array(ResolvedBalancerSchema),
+  /** The outbound rules. */
+  rules: NetworkRulesSchema,
 });
 export type Overlay = z.infer<typeof OverlaySchema>;
 
-/** What a replica sends to one node. The node keeps the state with the highest revision of the current generation. */
-export const ClusterNetworkStateSchema = z.object({
+/** Present while nodes keep their own filters after a restore. See `StateVersion.hold`. */
+const HoldSchema = z.object({
+  /** What users have changed since the restore, such as `group/NAME` or `vm/NAME`. Nodes do not keep these. */
+  released: z.array(z.string()),
+  /** The selectors with which the labels of the members were compared. */
+  selectors: z.array(SelectorIdSchema),
+});
+
+/** One item of a network's state. A bridge network has only members and groups, and `PEERS_ID` has only peers. */
+export const StateEntrySchema = z.discriminatedUnion('type', [
+  OverlaySchema.extend({ type: z.literal('overlay') }),
+  MemberSchema.extend({ type: z.literal('member') }),
+  ResolvedGroupSchema.extend({ type: z.literal('group') }),
+  ResolvedBalancerSchema.omit({ backends: true }).extend({ type: z.literal('balancer') }),
+  BackendSchema.extend({ type: z.literal('backend'), balancer: IdSchema }),
+  PeerSchema.extend({ type: z.literal('peer') }),
+  HoldSchema.extend({ type: z.literal('hold') }),
+]);
+export type StateEntry = z.infer<typeof StateEntrySchema>;
+
+/** Returns the key that identifies an entry in its network. Adopted VMs can have the same MAC address. */
+export const getEntryKey = (entry: StateEntry): string => {
+  if (entry.type === 'overlay' || entry.type === 'hold') return entry.type;
+  if (entry.type === 'member') return `member/${entry.vm}/${entry.mac}`;
+  if (entry.type === 'backend') return `backend/${entry.balancer}/${entry.vm}`;
+  return `${entry.type}/${entry.type === 'peer' ? entry.name : entry.id}`;
+};
+
+/** Returns the entry of a load balancer, followed by one entry for each backend. */
+export const toBalancerEntries = ({ backends, ...balancer }: ResolvedBalancer): StateEntry[] => [
+  { type: 'balancer', ...balancer },
+  ...backends.map((backend) => ({ type: 'backend' as const, balancer: balancer.id, ...backend })),
+];
+
+/** Identifies a network's state. A node keeps the state with the highest revision of the current generation. */
+export const StateVersionSchema = z.object({
   clusterId: z.string(),
   generation: z.number().int(),
+  /** The etcd revision at which the state was current, in decimal. */
   revision: z.string().regex(/^\d+$/),
+  /** A hash of all entries, which is the same on every replica. */
+  digest: z.string().max(64),
+  /** The index of the node that receives the state. */
   nodeIndex: NodeIndexSchema,
-  peers: z.array(PeerSchema),
-  overlays: z.array(OverlaySchema),
-  /** The security groups of filtered NICs on host bridges. */
-  bridgeGroups: z.array(ResolvedGroupSchema),
+  /** The ID of a restore that awaits acceptance, if only the nodes know the filters from before that restore. */
+  hold: IdSchema.optional(),
 });
-export type ClusterNetworkState = z.infer<typeof ClusterNetworkStateSchema>;
+export type StateVersion = z.infer<typeof StateVersionSchema>;
+
+/** One page of the difference between two states of a network. The change takes effect with the last page. */
+export const StateUpdateSchema = z.object({
+  network: NetworkIdSchema,
+  sender: z.string(),
+  /** The digest of the state or page that the sender sent last. Null starts from an empty state. */
+  base: z.string().nullable(),
+  version: StateVersionSchema,
+  put: z.array(StateEntrySchema),
+  /** The keys of removed entries. */
+  remove: z.array(z.string()),
+  isLast: z.boolean(),
+});
+export type StateUpdate = z.infer<typeof StateUpdateSchema>;
 
 /** A NIC of a VM that runs on this node or is migrating to it. */
 export const LocalPortSchema = z.object({
@@ -120,10 +196,8 @@ export const LocalPortSchema = z.object({
   tap: z.string().regex(/^[\w.-]{1,15}$/),
   mac: MacSchema,
   address: z.ipv4().nullable(),
-  /** Null for a filtered NIC on a host bridge, and for a removed NIC that the guest has not released yet. */
-  vni: VniSchema.nullable(),
-  /** The name of the overlay network. The agent uses it to keep `vni` current. */
-  network: IdSchema.optional(),
+  /** Null for a removed NIC that the guest has not released yet. */
+  network: NetworkIdSchema.nullable(),
   /** The filters of a NIC on a host bridge. */
   securityGroups: z.boolean().optional(),
   antiSpoofing: z.boolean().optional(),

@@ -8,8 +8,20 @@ import { getEui64Address } from './ip-ranges';
 import { OVERLAY_MTU } from './network-state';
 import type { NetworkConfig, VmNic } from './vm';
 
-const FNV_OFFSET_BASIS = 0xcbf29ce484222325n;
-const FNV_PRIME = 0x100000001b3n;
+/** The two halves of the offset basis of FNV, and the lower half of its prime, which is 2^40 + 0x1b3. */
+const FNV = { high: 0xcbf29ce4, low: 0x84222325, prime: 0x1b3 };
+
+/** Returns the 64-bit FNV-1a hash of a text. It does not resist deliberate collisions. */
+export const hashText = (text: string): bigint => {
+  let { high, low } = FNV;
+  for (let index = 0; index < text.length; index += 1) {
+    const mixed = (low ^ text.charCodeAt(index)) >>> 0;
+    const product = mixed * FNV.prime;
+    high = (high * FNV.prime + mixed * 2 ** 8 + Math.floor(product / 2 ** 32)) >>> 0;
+    low = product >>> 0;
+  }
+  return (BigInt(high) << 32n) | BigInt(low);
+};
 
 /** Returns the DNS domain of an overlay network. The top-level domain `internal` is reserved for private use. */
 export const getNetworkDomain = (network: string): string => `${getLocalName(network)}.internal`;
@@ -29,9 +41,7 @@ export const getGuestMtu = (network: Pick<NetworkConfig, 'mtu' | 'type'>): numbe
  * hash of the name and the IPv4 subnet. Networks are isolated from each other, so a collision is harmless.
  */
 export const getIpv6Cidr = ({ name, cidr }: Pick<NetworkConfig, 'name' | 'cidr'>): string => {
-  let hash = FNV_OFFSET_BASIS;
-  for (const character of `${name}/${cidr}`)
-    hash = BigInt.asUintN(64, (hash ^ BigInt(character.charCodeAt(0))) * FNV_PRIME);
+  const hash = hashText(`${name}/${cidr}`);
   const groups = [0xfd00n | (hash >> 56n), (hash >> 40n) & 0xffffn, (hash >> 24n) & 0xffffn, 1n];
   return `${groups.map((group) => group.toString(16)).join(':')}::/64`;
 };

@@ -1,9 +1,10 @@
-/** Decides which security groups apply to a NIC, and resolves their label selectors to the addresses that nodes filter. */
+/** Decides which security groups apply to a NIC, and converts the groups to the form that nodes receive. */
 import { compileSelector } from '../resources/label-selector';
 import type { Metadata } from '../resources/metadata';
 import { toFullName } from '../resources/names';
 import { getEui64Address, LINK_LOCAL_CIDR, toHostCidr } from './ip-ranges';
-import type { ResolvedGroup, ResolvedRule } from './network-state';
+import type { Member, ResolvedGroup, ResolvedRule } from './network-state';
+import { hashText } from './overlay';
 import { PROXY_CIDR } from './overlay-addresses';
 import { type RulePeer, type SecurityGroupSpec, type SecurityRule, toPortRange } from './security-rules';
 import type { VmNic } from './vm';
@@ -17,7 +18,8 @@ export type GroupNetwork = {
   readonly ipv6Cidr: string | null;
   readonly balancers: readonly { readonly name: string; readonly address: string }[];
 };
-type GroupsInput = { readonly groups: readonly GroupDefinition[]; readonly vms: readonly LabeledVm[] };
+/** The predicates of a project's distinct selectors, by selector ID. */
+export type Selectors = ReadonlyMap<string, (labels: Metadata['labels']) => boolean>;
 
 /** Returns true if security groups apply to a NIC: always in an overlay network, and on request on a host bridge. */
 export const usesSecurityGroups = ({ network, securityGroups }: Pick<VmNic, 'network' | 'securityGroups'>): boolean =>
@@ -36,8 +38,10 @@ export const selectVms = <Vm extends Omit<LabeledVm, 'nics'>>(
 /** Returns the groups that select a VM and restrict at least one direction. */
 export const findVmGroups = (groups: readonly GroupDefinition[], vm: Omit<LabeledVm, 'nics'>): GroupDefinition[] =>
   groups.filter(
-    ({ project, spec }) =>
-      (spec.inbound ?? spec.outbound) !== null && selectVms([vm], project, spec.selector).length > 0,
+    (group) =>
+      group.project === vm.project &&
+      isRestricting(group) &&
+      selectVms([vm], group.project, group.spec.selector).length > 0,
   );
 
 /** Returns true if a VM may run only on a node that filters its traffic. */
@@ -51,68 +55,64 @@ export const getAssignedAddresses = ({ address, mac }: VmNic, ipv6Cidr: string |
   ...(ipv6Cidr === null ? [] : [getEui64Address(ipv6Cidr, mac)]),
 ];
 
-/** Every change of a VM resolves all rules again, and formatting IPv6 addresses would take most of that time. */
-const hostCidrsByNic = new WeakMap<VmNic, { readonly ipv6Cidr: string | null; readonly cidrs: string[] }>();
-const getHostCidrs = (nic: VmNic, ipv6Cidr: string | null): string[] => {
-  const cached = hostCidrsByNic.get(nic);
-  if (cached?.ipv6Cidr === ipv6Cidr) return cached.cidrs;
-  const cidrs = getAssignedAddresses(nic, ipv6Cidr).map(toHostCidr);
-  hostCidrsByNic.set(nic, { ipv6Cidr, cidrs });
-  return cidrs;
-};
+/** Returns the distinct selectors of the groups and their rules. Each of them becomes one address set on a node. */
+export const listSelectors = (groups: readonly GroupDefinition[]): string[] => [
+  ...new Set(
+    groups
+      .filter(isRestricting)
+      .flatMap(({ spec: { selector, inbound, outbound } }) => [
+        selector,
+        ...[...(inbound ?? []), ...(outbound ?? [])].flatMap(({ peer }) =>
+          peer.type === 'selector' ? peer.selector : [],
+        ),
+      ]),
+  ),
+];
 
-const getNics = (vms: readonly LabeledVm[], network: string): VmNic[] =>
-  vms.flatMap(({ nics }) => nics.filter((nic) => nic.network.name === network));
+/** Selectors are compared only within one project, so a collision cannot affect another project. */
+const getSelectorId = (selector: string): string => hashText(selector).toString(16);
 
-type RuleScope = { readonly network: GroupNetwork; readonly project: string; readonly vms: readonly LabeledVm[] };
+/** Compiles the result of `listSelectors` for the groups of one project. */
+export const compileSelectors = (selectors: readonly string[]): Selectors =>
+  new Map(selectors.map((selector) => [getSelectorId(selector), compileSelector(selector)]));
 
-const resolvePeer = (peer: RulePeer, { network, project, vms }: RuleScope): string[] => {
+/** Returns `Member.selectors` for a VM of the selectors' project. */
+export const matchSelectors = (selectors: Selectors, labels: Metadata['labels']): Member['selectors'] =>
+  [...selectors].flatMap(([id, matches]) => (matches(labels) ? id : [])).sort();
+
+type RuleScope = { readonly network: GroupNetwork; readonly project: string };
+
+const listPeerBlocks = (peer: RulePeer, { network, project }: RuleScope): string[] => {
   if (peer.type === 'any') return ['0.0.0.0/0', '::/0'];
   if (peer.type === 'cidr') return [peer.cidr];
   if (peer.type === 'network') return [network.cidr ?? [], network.ipv6Cidr ?? [], LINK_LOCAL_CIDR].flat();
   // Bridge networks have no proxy, and any device on the LAN could use an address of that range.
   if (peer.type === 'proxy') return network.ipv6Cidr === null ? [] : [PROXY_CIDR];
-  if (peer.type === 'load-balancer')
-    return network.balancers
-      .filter(({ name }) => name === toFullName(peer.name, project))
-      .map(({ address }) => toHostCidr(address));
-  return getNics(selectVms(vms, project, peer.selector), network.name).flatMap((nic) =>
-    getHostCidrs(nic, network.ipv6Cidr),
-  );
+  if (peer.type === 'selector') return [];
+  return network.balancers
+    .filter(({ name }) => name === toFullName(peer.name, project))
+    .map(({ address }) => toHostCidr(address));
 };
 
-/** Resolves the peer of a rule to CIDR blocks. */
+/** Resolves the peer of a rule to CIDR blocks, or to the ID of its selector. */
 export const resolveRule = ({ protocol, ports, peer }: SecurityRule, scope: RuleScope): ResolvedRule => ({
   protocol,
   ports: ports.map(toPortRange),
-  peers: resolvePeer(peer, scope),
+  peers: listPeerBlocks(peer, scope),
+  ...(peer.type === 'selector' && { selector: getSelectorId(peer.selector) }),
 });
 
-/** Returns `Overlay.groups` for a network. `vms` can include VMs of other networks. Groups without members are omitted. */
-export const resolveGroups = (network: GroupNetwork, { groups, vms }: GroupsInput): ResolvedGroup[] =>
-  groups.flatMap(({ name, project, spec }) => {
-    const members = getNics(selectVms(vms, project, spec.selector), network.name).filter(usesSecurityGroups);
-    if (members.length === 0 || (spec.inbound ?? spec.outbound) === null) return [];
+/** Resolves the groups that restrict a direction. The result does not depend on the network's VMs. */
+export const resolveGroups = (network: GroupNetwork, groups: readonly GroupDefinition[]): ResolvedGroup[] =>
+  groups.filter(isRestricting).map(({ name, project, spec }) => {
     const resolve = (rules: readonly SecurityRule[] | null) =>
-      rules?.map((rule) => resolveRule(rule, { network, project, vms })) ?? null;
+      rules?.map((rule) => resolveRule(rule, { network, project })) ?? null;
     return {
       id: name,
       inbound: resolve(spec.inbound),
       outbound: resolve(spec.outbound),
-      members: members.map(({ mac }) => mac),
+      selector: getSelectorId(spec.selector),
     };
   });
 
-/**
- * Returns `ClusterNetworkState.bridgeGroups`. The first entry restricts nothing and lists every bridge NIC that uses
- * security groups. A node blocks such a NIC until it is listed, because the node does not know the NIC's groups yet.
- */
-export const resolveBridgeGroups = (input: GroupsInput): ResolvedGroup[] => {
-  const nics = input.vms.flatMap((vm) => vm.nics.filter((nic) => nic.network.type === 'bridge' && nic.securityGroups));
-  if (nics.length === 0) return [];
-  const networks = new Map(nics.map(({ network }) => [network.name, network]));
-  return [
-    { id: 'known-nics', inbound: null, outbound: null, members: nics.map(({ mac }) => mac) },
-    ...[...networks.values()].flatMap((network) => resolveGroups({ ...network, ipv6Cidr: null, balancers: [] }, input)),
-  ];
-};
+const isRestricting = ({ spec }: GroupDefinition): boolean => (spec.inbound ?? spec.outbound) !== null;

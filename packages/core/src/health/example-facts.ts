@@ -45,6 +45,8 @@ export const exampleFacts: { readonly [Code in HealthCheckCode]: HealthCheckFact
   ALERTS_FAILING: { channel: 'on-call', failure: 'hooks.example.net responded with status 404' },
   VIRTUAL_IP_FAILING: { name: 'quorate-0', reason: 'interface eth1 is down or has no IP address' },
   REJOIN_WAITING: { name: 'quorate-1', reason: 'corrupt', agoMs: 0 },
+  JOBS_FAILING: [{ kind: 'http.request', schedule: 'nightly', jobId: '01jobofnightly', reason: 'TIMEOUT' }],
+  JOBS_QUARANTINED: [{ queue: 'vms', count: 1 }],
   JOBS_WITHOUT_WORKER: { replica: 'quorate-1', schedules: ['nightly'], waitingJobs: 0 },
   LEARNER_STALLED: { name: 'quorate-1', reason: 'r' },
   LEARNER_DANGLING: { id: 'a1', name: '', peerUrl: 'https://10.0.0.11:2380' },
@@ -55,6 +57,12 @@ export const exampleFacts: { readonly [Code in HealthCheckCode]: HealthCheckFact
   DISK_NEARLY_FULL: { name: 'quorate-1', disk },
   DISK_READ_ONLY: { name: 'quorate-1', disk },
   BACKUP_FAILING: { name: 'quorate-1', message: 'm', failuresInRow: 1, agoMs: 1 },
+  RESTORE_REVIEW_PENDING: {
+    id: '00112233445566aa',
+    newerState: 'known',
+    counts: { total: 5, opensAccess: 1, changesFilters: 2, revoked: 1 },
+    hasAdministrator: true,
+  },
   RESTORE_RUNNING: {
     id: '00112233445566aa',
     name: 'quorate-20260606T031500Z.db',
@@ -106,6 +114,7 @@ export const exampleFacts: { readonly [Code in HealthCheckCode]: HealthCheckFact
   VM_HA_CAPACITY_LOW: [{ node: 'host-4', vms: ['web1', 'web2'] }],
   VM_FIREWALL_NOT_ENFORCED: [{ vm: 'db1', reason: "Node host-4 cannot enforce the VM's rules." }],
   NODE_KVM_UNAVAILABLE: [{ node: 'host-4', reason: '/dev/kvm does not exist' }],
+  VM_UNMANAGED: [{ node: 'host-4', count: 2 }],
   NODE_WATCHDOG_FAILED: [{ node: 'host-4', reason: '/dev/watchdog0 has a timeout of less than 5 seconds' }],
   POOL_MOUNT_UNSAFE: [
     { pool: 'nas', node: 'host-4', reason: "NFS 3 may accept a failed node's delayed writes after a failover" },
@@ -115,6 +124,9 @@ export const exampleFacts: { readonly [Code in HealthCheckCode]: HealthCheckFact
   NETWORK_PATH_MTU_LOW: [{ node: 'host-4', endpoint: '192.0.2.4:61820', from: ['host-5'] }],
   NETWORK_OUTBOUND_BLOCKED: [{ node: 'host-4', reason: 'Docker (chain FORWARD)' }],
   NETWORK_SERVICE_FAILED: [{ node: 'host-4', reason: 'the network service does not respond' }],
+  NETWORK_APPLY_FAILED: [
+    { network: 'backend.shop', project: 'shop', node: 'host-4', reason: 'failed to load the firewall rules' },
+  ],
   NETWORK_FALLBACK: [{ node: 'host-4', mode: 'user', missing: ['dnsmasq'] }],
   NETWORK_RANGE_CONFLICT: [{ network: 'default', cidr: '10.92.0.0/16', node: 'host-4', route: '10.92.7.0/24' }],
   VM_NETWORK_RESTART_NEEDED: [{ vm: 'web', node: 'host-4' }],
@@ -122,6 +134,8 @@ export const exampleFacts: { readonly [Code in HealthCheckCode]: HealthCheckFact
   VM_BACKUP_REPOSITORY_CORRUPT: [{ id: '3fa85f645717', location: 'the object store' }],
   SITE_BACKUP_INCOMPLETE: [{ kind: 'image', name: 'golden' }],
   LOAD_BALANCER_UNHEALTHY: [{ name: 'shop', reason: 'All backends are down.' }],
+  VM_CHANGE_FAILING: [{ vm: 'web1', action: 'start', reason: 'bridge br0 does not exist' }],
+  IMAGE_UNAVAILABLE: [{ image: 'golden', canDownload: false, isCertain: true }],
   VM_BACKUP_FAILED: [{ vm: 'web1', reason: 'storage pool local is full' }],
   VM_BACKUP_OVERDUE: [{ vm: 'web1', schedule: 'web1-nightly', dueAtMs: Date.UTC(2026, 5, 6, 3) }],
   PROJECT_OVER_QUOTA: [{ project: 'shop', quota: 'memory', used: '80 GiB', limit: '64 GiB' }],

@@ -7,6 +7,10 @@ const nameNodes = (items: readonly { readonly node: string }[]): string => {
   const { size } = new Set(items.map(({ node }) => node));
   return size === 1 ? `node ${items[0]?.node}` : `${size} nodes`;
 };
+const nameNetworks = (items: NetworkFacts['NETWORK_APPLY_FAILED']): string => {
+  const { size } = new Set(items.map(({ network, project }) => `${network}/${project}`));
+  return size === 1 ? `network ${items[0]?.network} of project ${items[0]?.project}` : `${size} networks`;
+};
 const describeReasons = (items: NetworkFacts['NETWORK_SERVICE_FAILED']): string =>
   describeFirst(items, ({ node, reason }) => `${node}: ${reason}`);
 const describePaths = (items: NetworkFacts['NETWORK_PEER_UNREACHABLE']): string =>
@@ -51,10 +55,23 @@ export const networkMessages = {
     severity: 'warning',
     title: `The network configuration is not applied on ${nameNodes(nodes)}.`,
     impact:
-      'The network service is down, failed to apply a change, or did not receive the change from a replica. The previous configuration stays in effect, so VMs may fail to start and changed rules may not be enforced.',
+      'The network service is down, failed to apply a part that all networks share, or did not receive that part from a replica. The previous configuration stays in effect, so VMs may fail to start and changed rules may not be enforced.',
     evidence: describeReasons(nodes),
     remedy:
       'On the node, run "systemctl status quorate-network" and "journalctl -u quorate-network", and fix the cause. If the unit is not installed, run "sudo quorated node enable". The node retries automatically.',
+    subject: null,
+  }),
+  NETWORK_APPLY_FAILED: (failures) => ({
+    severity: 'warning',
+    title: `The configuration of ${nameNetworks(failures)} is not applied on ${nameNodes(failures)}.`,
+    impact:
+      'VMs in the network may fail to start on the node, and changed rules may not be enforced. If the firewall rules cannot be loaded, the node blocks the NICs in the network. Other networks are not affected.',
+    evidence: describeFirst(
+      failures,
+      ({ network, project, node, reason }) => `network ${network} of project ${project} on ${node}: ${reason}`,
+    ),
+    remedy:
+      'Fix the cause that the evidence names, or undo the last change of the network\'s security groups, load balancers or port forwards. "journalctl -u quorate-network" on the node has details. The node retries automatically.',
     subject: null,
   }),
   NETWORK_FALLBACK: (nodes) => ({

@@ -1,52 +1,41 @@
-/** Keeps the filter tables of a node's namespaces equal to the desired state. */
-
-import { isIPv4 } from 'node:net';
-import { compileFilter } from '@quorate/core/compute/network-rules';
-import type { LocalPort, Overlay, ResolvedGroup } from '@quorate/core/compute/network-state';
+/** Keeps the filter tables of one network equal to its state. A change of a member only changes elements of sets. */
+import { existsSync, readFileSync } from 'node:fs';
+import { rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { getEui64Address } from '@quorate/core/compute/ip-ranges';
+import type { LocalPort, Member } from '@quorate/core/compute/network-state';
 import { toAppError } from '@quorate/core/errors/app-error';
+import { memoizeLast } from '@quorate/kit/memoize';
 import type { Host } from '../host';
 import type { Namespace } from '../layout';
-import type { DesiredState, Failure } from '../protocol';
-import { detectConnectionLimit } from './connection-limit';
-import { createRuleset, type Ruleset } from './ruleset';
+import { LINK_STATES, runIp } from '../links';
+import type { MemberChanges, NetworkModel } from '../model';
+import type { Failure } from '../protocol';
+import { getSetName, type LocalGroup } from './groups';
+import type { SetElements } from './ruleset';
+import type { Rulesets } from './rulesets';
 import type { Table } from './syntax';
-import {
-  FILTER_TABLE,
-  renderHostBridgeTables,
-  renderNetworkTables,
-  renderProxyTables,
-  renderTransitTables,
-} from './tables';
-import { detectTracking, type Tracking } from './tracking';
+import type { PortsInput } from './tables';
+import type { Tracking } from './tracking';
+
+type FilterOptions = Parameters<Rulesets['apply']>[0] & {
+  readonly host: Host;
+  readonly rulesets: Rulesets;
+  readonly model: NetworkModel;
+  /** Null for a bridge network. */
+  readonly ipv6Cidr: string | null;
+};
+type FilterPass = {
+  readonly ports: readonly LocalPort[];
+  readonly tracking: Tracking;
+  readonly isRepair: boolean;
+  /** The tables are rendered again only if this function or its input has changed. */
+  readonly render: (input: PortsInput) => readonly Table[];
+};
+type PlanArguments = [FilterPass['render'], FilterPass['ports'], Tracking, ...unknown[]];
 
 const MAX_DELETE_ATTEMPTS = 10;
 const NO_TRACKING = 'security groups require the kernel module nf_conntrack_bridge or br_netfilter';
-
-/** `ports` are the ports that the tables protect, and `groups` are their security groups. */
-type Plan = {
-  readonly namespace: Namespace;
-  readonly tables: readonly Table[];
-  readonly ports?: readonly LocalPort[];
-  readonly groups?: readonly ResolvedGroup[];
-};
-
-const planFilters = (state: DesiredState, tracking: Tracking, connectionLimit: number | null): Plan[] => {
-  const filter = compileFilter(withRestrictedPorts(state), state.outboundRules);
-  const groups = state.cluster?.bridgeGroups ?? [];
-  const bridged = state.ports.filter(({ vni }) => vni === null);
-  return [
-    { namespace: 'host', tables: renderHostBridgeTables(groups, { ports: bridged, tracking }), ports: bridged, groups },
-    { namespace: 'transit', tables: renderTransitTables(connectionLimit) },
-    ...(state.cluster?.overlays ?? []).flatMap((overlay): Plan[] => {
-      const ports = state.ports.filter(({ vni }) => vni === overlay.vni);
-      const tables = renderNetworkTables(overlay, filter, { ports, tracking });
-      return [
-        { namespace: `network-${overlay.vni}`, tables, ports, groups: overlay.groups },
-        { namespace: `proxy-${overlay.vni}`, tables: renderProxyTables(overlay) },
-      ];
-    }),
-  ];
-};
 
 /**
  * Deletes tracked connections. conntrack stops early if an entry expires during the deletion, with the same exit status
@@ -60,93 +49,128 @@ export const deleteConnections = async (host: Host, namespace: Namespace, filter
 };
 
 /**
- * Deletes the tracked connections of addresses that now belong to another NIC. A client of the previous VM could
- * otherwise reuse such a connection to bypass the groups of the new VM.
- *
- * @param owners - The MAC address that last had each address, by "VNI/ADDRESS". This function updates the map.
+ * Returns the function that loads a network's filters. Its calls must not overlap, and the caller must not connect a
+ * TAP device that a returned failure lists. If the rules cannot be loaded in a repair, the ports are blocked until they
+ * can.
  */
-const deleteStaleConnections = async (host: Host, { vni, members }: Overlay, owners: Map<string, string>) => {
-  for (const [address, mac] of new Map(members.map((member) => [member.address, member.mac]))) {
-    const key = `${vni}/${address}`;
-    if ((owners.get(key) ?? mac) !== mac)
-      for (const option of ['--orig-src', '--reply-src'])
-        await deleteConnections(host, `network-${vni}`, [option, address]);
-    owners.set(key, mac);
-  }
-};
+export const createFilters = (options: FilterOptions) => {
+  const { host, rulesets, model, namespace, prefix, onDrift, ipv6Cidr } = options;
+  const takeChanges = model.trackMembers('filters');
+  const blocker = createBlocker(options);
+  /** The MAC address that last had each IPv4 address. */
+  const owners = new Map<string, string>();
+  /** The remaining arguments identify what `listLocalGroups` reads from the model. */
+  const plan = memoizeLast((...[render, ports, tracking]: PlanArguments) => {
+    const groups = listLocalGroups(model, ipv6Cidr === null ? ports.filter((port) => port.securityGroups) : ports);
+    return { groups, tables: render({ ports, groups, tracking }) };
+  });
 
-/** Creates the firewall of a node. Calls of `apply` must not overlap. */
-export const createFilters = (host: Host) => {
-  const rulesets = new Map<Namespace, { readonly pid: number; readonly ruleset: Ruleset }>();
-  const addressOwners = new Map<string, string>();
-  let tracking: Tracking = null;
-  let connectionLimit: number | null = null;
-  /** An administrator can load a module at any time, so a negative result is not kept. */
-  const getTracking = async (): Promise<Tracking> => {
-    tracking ??= await detectTracking((command, input) => host.run('host', command, input));
-    return tracking;
+  /** A client of the previous VM could otherwise reuse a connection to bypass the groups of the new VM. */
+  const deleteStaleConnections = async (changes: MemberChanges): Promise<void> => {
+    for (const { after } of ipv6Cidr === null ? [] : changes.values()) {
+      if (!after?.address) continue;
+      const { address, mac } = after;
+      const owner = owners.get(address);
+      if (owner !== undefined && !model.findMembers('address', address).some((member) => member.mac === owner))
+        for (const option of ['--orig-src', '--reply-src']) await deleteConnections(host, namespace, [option, address]);
+      owners.set(address, mac);
+    }
   };
-  /** A namespace with another PID may have been created again, and would then have no tables. */
-  const getRuleset = (namespace: Namespace): Ruleset => {
-    const pid = host.getPid(namespace);
-    const known = rulesets.get(namespace);
-    if (known?.pid === pid) return known.ruleset;
-    const ruleset = createRuleset((command, input) => host.run(namespace, command, input), FILTER_TABLE);
-    rulesets.set(namespace, { pid, ruleset });
-    return ruleset;
-  };
-  const applyPlan = async ({ namespace, tables, ports = [], groups = [] }: Plan, isRepair: boolean) => {
-    const failure = (message: string, affected: readonly LocalPort[]) => [
-      { message, taps: affected.map(({ tap }) => tap) },
-    ];
+
+  return async ({ ports, tracking, isRepair, render }: FilterPass): Promise<Failure[]> => {
+    const localMembers = JSON.stringify(ports.map(({ mac }) => model.findMembers('mac', mac)));
+    const { groups, tables } = plan(render, ports, tracking, model.getGroups(), localMembers);
+    const changes = takeChanges();
     try {
-      const ruleset = getRuleset(namespace);
-      await ruleset.apply(tables);
-      const repaired = isRepair ? await ruleset.repair() : [];
-      if (repaired.length > 0) host.logger.warn({ namespace, tables: repaired }, 'restored changed firewall rules');
+      const elements = getElements(model, changes, ipv6Cidr);
+      await rulesets.apply({ namespace, prefix, onDrift }, tables, { isRepair, elements });
+      await blocker.unblock();
     } catch (error) {
-      return failure(`failed to load the firewall rules (${namespace}): ${toAppError(error).message}`, ports);
+      const taps = ports.map(({ tap }) => tap);
+      const outcome = isRepair && taps.length > 0 ? await blocker.block(taps) : '';
+      const message = `failed to load the firewall rules${outcome}: ${toAppError(error).message}`;
+      return [{ message, taps, affectsRules: true }];
+    } finally {
+      await deleteStaleConnections(changes);
     }
     if (tracking !== null) return [];
     // The rules are loaded anyway, so they still deny traffic. However, they also deny replies.
-    const affected = ports.filter(({ mac }) => groups.some(({ members }) => members.includes(mac)));
-    return affected.length === 0 ? [] : failure(NO_TRACKING, affected);
-  };
-
-  return {
-    /** Returns true if the kernel can enforce security groups. */
-    canFilter: async (): Promise<boolean> => (await getTracking()) !== null,
-    /**
-     * Loads the changed tables into the namespaces that exist. `isRepair` also compares all tables with the kernel's.
-     * The caller must not connect a TAP device that a returned failure lists.
-     */
-    apply: async (state: DesiredState, { isRepair }: { readonly isRepair: boolean }): Promise<Failure[]> => {
-      const existing = new Set<Namespace>(['host', ...host.listNamespaces()]);
-      for (const namespace of rulesets.keys()) if (!existing.has(namespace)) rulesets.delete(namespace);
-      const failures: Failure[] = [];
-      if (existing.has('transit'))
-        connectionLimit ??= await detectConnectionLimit((command, input) => host.run('transit', command, input));
-      for (const plan of planFilters(state, await getTracking(), connectionLimit))
-        if (existing.has(plan.namespace)) failures.push(...(await applyPlan(plan, isRepair)));
-      for (const overlay of state.cluster?.overlays ?? []) await deleteStaleConnections(host, overlay, addressOwners);
-      return failures;
-    },
+    const taps = [...new Set(groups.flatMap((group) => group.ports.map(({ tap }) => tap)))];
+    return taps.length === 0 ? [] : [{ message: NO_TRACKING, taps, affectsRules: true }];
   };
 };
 
 /**
- * Returns the protected endpoints together with the published ports that have allowed sources. NAT gives a guest's
- * traffic the address of its node, which may be an allowed source, so guests must not reach these ports on any node.
+ * A port that no replica has listed yet belongs to a group that allows nothing, because its real groups are unknown.
  */
-const withRestrictedPorts = ({ cluster, protectedEndpoints }: DesiredState): DesiredState['protectedEndpoints'] => {
-  const restricted = (cluster?.overlays ?? [])
-    .flatMap(({ balancers }) => balancers.flatMap(({ published }) => published ?? []))
-    .filter(({ allowedSources }) => allowedSources.length > 0);
-  if (cluster === null || restricted.length === 0) return protectedEndpoints;
-  const hosts = new Set([
-    ...protectedEndpoints.flatMap((endpoints) => (endpoints.service === 'cluster' ? endpoints.hosts : [])),
-    ...cluster.peers.map(({ endpoint }) => endpoint.host).filter((host) => isIPv4(host)),
-    ...restricted.flatMap(({ virtualIps = [] }) => virtualIps),
-  ]);
-  return [...protectedEndpoints, { service: 'cluster', hosts: [...hosts], ports: restricted.map(({ port }) => port) }];
+const listLocalGroups = (model: NetworkModel, ports: readonly LocalPort[]): LocalGroup[] => {
+  const local = ports.map((port) => {
+    const members = model.findMembers('mac', port.mac);
+    return { port, isKnown: members.length > 0, selectors: new Set(members.flatMap(({ selectors }) => selectors)) };
+  });
+  const select = (test: (entry: (typeof local)[number]) => boolean) => local.filter(test).map(({ port }) => port);
+  return [
+    ...model
+      .getGroups()
+      .map((group) => ({ ...group, ports: select(({ selectors }) => selectors.has(group.selector)) })),
+    { inbound: [], outbound: [], ports: select(({ isKnown }) => !isKnown) },
+  ].filter((group) => group.ports.length > 0);
+};
+
+/** Adopted VMs can share an address, which then stays in a set as long as one of them has the selector. */
+const getElements = (model: NetworkModel, memberChanges: MemberChanges, ipv6Cidr: string | null): SetElements => {
+  const families = [
+    { family: 'ip', index: 'address', format: ({ address }: Member) => address },
+    { family: 'ip6', index: 'mac', format: ({ mac }: Member) => ipv6Cidr && getEui64Address(ipv6Cidr, mac) },
+  ] as const;
+  const changes = new Map<string, Map<string, boolean>>();
+  for (const member of [...memberChanges.values()].flatMap(({ before, after }) => [before ?? [], after ?? []].flat()))
+    for (const { family, index, format } of member.selectors.length > 0 ? families : []) {
+      const element = format(member);
+      if (element === null) continue;
+      const current = new Set(model.findMembers(index, member[index] ?? '').flatMap(({ selectors }) => selectors));
+      for (const selector of member.selectors) {
+        const set = getSetName(family, selector);
+        changes.set(set, (changes.get(set) ?? new Map<string, boolean>()).set(element, current.has(selector)));
+      }
+    }
+  const list = (set: string): string[] => {
+    const [name, selector = ''] = set.split('_');
+    const format = families.find(({ family }) => family === name)?.format;
+    return model.findMembers('selector', selector).flatMap((member) => format?.(member) ?? []);
+  };
+  return { list, changes };
+};
+
+/**
+ * Blocks TAP devices without nft. A bridge disables the port of a dormant device (RFC 2863), also if it runs the
+ * spanning tree protocol or the device joins it again. A file lists the blocked devices for the next service.
+ */
+const createBlocker = ({ host, namespace, prefix }: FilterOptions) => {
+  const file = join(host.runDir, `blocked-${namespace}-${prefix}`);
+  const blocked = new Set(existsSync(file) ? readFileSync(file, 'utf8').split('\n').filter(Boolean) : []);
+  const setStates = (taps: readonly string[], state: keyof typeof LINK_STATES) => {
+    const commands = taps.map((tap) => `link set dev ${tap} ${LINK_STATES[state]}`);
+    return runIp(host, namespace, commands);
+  };
+  return {
+    /** Returns the outcome as a part of a message. */
+    block: async (taps: readonly string[]): Promise<string> => {
+      for (const tap of taps) blocked.add(tap);
+      await writeFile(file, [...blocked].join('\n')).catch(() => undefined);
+      return setStates(taps, 'blocked').then(
+        () => ', so the NICs are blocked',
+        () => ', and not all NICs could be blocked',
+      );
+    },
+    unblock: async (): Promise<void> => {
+      if (blocked.size === 0) return;
+      // The command reports an error for a device that is gone, and continues with the others.
+      await setStates([...blocked], 'open').catch((error: unknown) => {
+        if (!toAppError(error).message.includes('Command failed')) throw error;
+      });
+      blocked.clear();
+      await rm(file, { force: true });
+    },
+  };
 };

@@ -6,12 +6,13 @@ import { getEui64Address, isIpv6, LINK_LOCAL_CIDR } from '@quorate/core/compute/
 import type { LocalPort, ResolvedGroup, ResolvedRule } from '@quorate/core/compute/network-state';
 import { DIRECTIONS, type Direction } from '@quorate/core/compute/security-rules';
 import { RARP } from './anti-spoofing';
-import { type Chain, filterHook, formatRange, formatSet, matchAny, quoteTap } from './syntax';
+import { type Chain, filterHook, formatRange, formatSet, matchAny, quoteTap, type Table } from './syntax';
 import { acceptEstablished, type Tracking } from './tracking';
 
+/** A group with the local ports that it applies to, of which there is at least one. */
+export type LocalGroup = Pick<ResolvedGroup, Direction> & { readonly ports: readonly LocalPort[] };
 type GroupsInput = {
-  readonly groups: readonly ResolvedGroup[];
-  readonly ports: readonly LocalPort[];
+  readonly groups: readonly LocalGroup[];
   readonly tracking: Tracking;
   /** The addresses of an overlay network, or null for host bridges. */
   readonly overlay: { readonly gateway: string; readonly dns: string; readonly ipv6Cidr: string } | null;
@@ -35,7 +36,22 @@ const ALWAYS_ALLOWED = {
   outbound: [...LINK_RULES, 'ip daddr 255.255.255.255 udp dport 67 accept', 'ip6 daddr ff02::1:2 udp dport 547 accept'],
 };
 
-const renderRule = ({ protocol, ports, peers }: ResolvedRule, direction: Direction): string[] =>
+/** Returns the name of the set with the IPv4 or IPv6 addresses of the members that have a selector. */
+export const getSetName = (family: 'ip' | 'ip6', selector: string): string => `${family}_${selector}`;
+
+/** Returns the named sets that the rules of the groups refer to. */
+export const listAddressSets = (groups: readonly LocalGroup[]): NonNullable<Table['sets']> =>
+  new Map(
+    groups
+      .flatMap(({ inbound, outbound }) => [...(inbound ?? []), ...(outbound ?? [])])
+      .flatMap(({ selector }) => selector ?? [])
+      .flatMap((selector): [string, 'ipv4_addr' | 'ipv6_addr'][] => [
+        [getSetName('ip', selector), 'ipv4_addr'],
+        [getSetName('ip6', selector), 'ipv6_addr'],
+      ]),
+  );
+
+const renderRule = ({ protocol, ports, peers, selector }: ResolvedRule, direction: Direction): string[] =>
   (['ip', 'ip6'] as const).flatMap((family) => {
     const transport = protocol === 'icmp' && family === 'ip6' ? 'icmpv6' : protocol;
     const ranges = ports.map(({ first, last }) => formatRange(first, last));
@@ -45,19 +61,15 @@ const renderRule = ({ protocol, ports, peers }: ResolvedRule, direction: Directi
       'accept',
     ];
     const blocks = peers.filter((peer) => isIpv6(peer) === (family === 'ip6'));
-    return matchAny(`${family} ${direction === 'inbound' ? 'saddr' : 'daddr'}`, blocks, action.join(' '));
+    const key = `${family} ${direction === 'inbound' ? 'saddr' : 'daddr'}`;
+    const bySelector = selector === undefined ? [] : [`${key} @${getSetName(family, selector)} ${action.join(' ')}`];
+    return [...matchAny(key, blocks, action.join(' ')), ...bySelector];
   });
 
 /** Returns the chains that enforce the groups of local ports. Connections are tracked even if there are no groups yet. */
-export const renderGroups = ({ groups, ports, tracking, overlay }: GroupsInput): Chain[] => {
-  const local = groups
-    .map((group) => {
-      const macs = new Set(group.members);
-      return { ...group, ports: ports.filter(({ mac }) => macs.has(mac)) };
-    })
-    .filter((group) => group.ports.length > 0);
+export const renderGroups = ({ groups, tracking, overlay }: GroupsInput): Chain[] => {
   const getRestrictions = (direction: Direction) =>
-    local
+    groups
       .filter((group) => group[direction] !== null)
       .map((group, index) => ({ name: `${direction}_${index}`, ports: group.ports, rules: group[direction] ?? [] }));
   const enforce = (direction: Direction, keys: readonly PortKey[]): string[] => {

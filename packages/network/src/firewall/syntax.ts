@@ -1,6 +1,6 @@
 /**
- * Building blocks for nftables tables. Tables use only anonymous sets, and their chains keep the policy `accept` and
- * end with an explicit `drop`. `ruleset.ts` relies on both to replace the rules atomically.
+ * Building blocks for nftables tables. Their chains keep the policy `accept` and end with an explicit `drop`, which
+ * `ruleset.ts` relies on to replace the rules atomically.
  */
 
 /** A chain. `hook` is the declaration of a base chain, such as `type filter hook input priority 0`. */
@@ -9,6 +9,8 @@ export type Table = {
   readonly family: 'bridge' | 'inet' | 'ip';
   readonly name: string;
   readonly chains: readonly Chain[];
+  /** The types of the named sets, by name. Their elements are loaded separately. */
+  readonly sets?: ReadonlyMap<string, 'ipv4_addr' | 'ipv6_addr'>;
 };
 
 /** Returns the declaration of a base chain that filters. */
@@ -28,12 +30,13 @@ export const formatRange = <T>(first: T, last: T): string => (first === last ? `
 export const quoteTap = ({ tap }: { readonly tap: string }): string => `"${tap}"`;
 
 /** Formats a table as input for `nft -f`. */
-export const formatTable = ({ family, name, chains }: Table): string => {
+export const formatTable = ({ family, name, chains, sets }: Table): string => {
+  const declarations = [...(sets ?? [])].map(([set, type]) => `set ${set} { type ${type}; }`);
   const lines = chains.flatMap(({ name: chain, hook, rules }) => [
     `chain ${chain} {`,
     ...(hook === undefined ? [] : [`${hook}; policy accept;`]),
     ...rules,
     '}',
   ]);
-  return [`table ${family} ${name} {`, ...lines, '}\n'].join('\n');
+  return [`table ${family} ${name} {`, ...declarations, ...lines, '}\n'].join('\n');
 };

@@ -1,13 +1,13 @@
 /** Renders the filter tables of each kind of network namespace. All functions are pure. See DESIGN.md. */
 import { getNatAddresses } from '@quorate/core/compute/network';
 import type { GuestFilter } from '@quorate/core/compute/network-rules';
-import type { LocalPort, Overlay, ResolvedGroup } from '@quorate/core/compute/network-state';
+import type { LocalPort, Overlay, ResolvedBalancer } from '@quorate/core/compute/network-state';
 import { DEVICES, GATEWAY_MAC, VXLAN_PORT } from '../layout';
 import { BRIDGE_CONTROL_FRAMES, renderAntiSpoofing } from './anti-spoofing';
 import { renderBalancerArp } from './balancer-arp';
 import { renderConnectionLimit } from './connection-limit';
 import { renderEgress } from './egress';
-import { renderGroups } from './groups';
+import { type LocalGroup, listAddressSets, renderGroups } from './groups';
 import { type Chain, filterHook, matchAny, quoteTap, type Table } from './syntax';
 import { renderTrackingTables, type Tracking } from './tracking';
 
@@ -21,21 +21,18 @@ const ACCEPT_UDP_FORWARDS = 'meta l4proto udp ct status dnat accept';
 /** The MAC addresses of the gateway and the proxies. */
 const NODE_MACS = '02:51:00:00:00:00-02:51:00:ff:ff:ff';
 
-/** The local ports of one overlay network, or those on host bridges. */
-type PortsInput = { readonly ports: readonly LocalPort[]; readonly tracking: Tracking };
+/** The local ports of one network, and their groups. */
+export type PortsInput = {
+  readonly ports: readonly LocalPort[];
+  readonly groups: readonly LocalGroup[];
+  readonly tracking: Tracking;
+};
 
-/** Returns the tables for filtered NICs on host bridges. A host without such NICs gets no tables. */
-export const renderHostBridgeTables = (groups: readonly ResolvedGroup[], { ports, tracking }: PortsInput): Table[] => {
+/** Returns the tables for one project's filtered NICs on a host bridge. There are no tables without such NICs. */
+export const renderHostBridgeTables = (name: string, { ports, groups, tracking }: PortsInput): Table[] => {
   if (ports.length === 0) return [];
   const checked = ports.filter(({ antiSpoofing }) => antiSpoofing);
   const stateful = ports.filter(({ securityGroups }) => securityGroups);
-  const allGroups = [
-    ...groups,
-    denyUnknownPorts(
-      stateful,
-      groups.flatMap(({ members }) => members),
-    ),
-  ];
   const chains: Chain[] = [
     ...renderAntiSpoofing(checked, null),
     {
@@ -48,30 +45,23 @@ export const renderHostBridgeTables = (groups: readonly ResolvedGroup[], { ports
       hook: filterHook('input', 0),
       rules: matchAny('iifname', ports.map(quoteTap), `${BRIDGE_CONTROL_FRAMES} drop`),
     },
-    ...(stateful.length === 0 ? [] : renderGroups({ groups: allGroups, ports: stateful, tracking, overlay: null })),
+    ...(stateful.length === 0 ? [] : renderGroups({ groups, tracking, overlay: null })),
   ];
   return [
-    { family: 'bridge', name: FILTER_TABLE, chains },
-    ...(stateful.length === 0 ? [] : renderTrackingTables(tracking, FILTER_TABLE)),
+    { family: 'bridge', name, chains, sets: listAddressSets(groups) },
+    ...(stateful.length === 0 ? [] : renderTrackingTables(tracking, name)),
   ];
 };
 
 /** Returns the tables for the namespace of an overlay network. */
 export const renderNetworkTables = (
-  overlay: Overlay,
+  overlay: Overlay & { readonly balancers: readonly ResolvedBalancer[] },
   filter: GuestFilter,
-  { ports, tracking }: PortsInput,
+  { ports, groups, tracking }: PortsInput,
 ): Table[] => {
   const { bridge, vxlan, proxyPort, uplink } = DEVICES;
   const { gateway, dns } = getNatAddresses(overlay.cidr);
   const { ipv6Cidr } = overlay;
-  const groups = [
-    ...overlay.groups,
-    denyUnknownPorts(
-      ports,
-      overlay.members.map(({ mac }) => mac),
-    ),
-  ];
   const bridgeChains: Chain[] = [
     ...renderAntiSpoofing(ports, ipv6Cidr),
     renderBalancerArp(overlay.balancers),
@@ -86,7 +76,7 @@ export const renderNetworkTables = (
       hook: filterHook('input', 0),
       rules: [`${BRIDGE_CONTROL_FRAMES} drop`, `iifname "${vxlan}" drop`],
     },
-    ...renderGroups({ groups, ports, tracking, overlay: { gateway, dns, ipv6Cidr } }),
+    ...renderGroups({ groups, tracking, overlay: { gateway, dns, ipv6Cidr } }),
     {
       // Every node has a gateway with the same addresses, which serves only the guests on that node.
       name: 'to_tunnel',
@@ -119,7 +109,7 @@ export const renderNetworkTables = (
     ],
   });
   return [
-    { family: 'bridge', name: FILTER_TABLE, chains: bridgeChains },
+    { family: 'bridge', name: FILTER_TABLE, chains: bridgeChains, sets: listAddressSets(groups) },
     { ...router, chains: [...renderEgress(filter, overlay), ...router.chains] },
     ...renderTrackingTables(tracking, FILTER_TABLE),
   ];
@@ -141,7 +131,7 @@ export const renderTransitTables = (connectionLimit: number | null): Table[] => 
 };
 
 /** Returns the tables for a proxy namespace, in which guests can reach only the load balancers. */
-export const renderProxyTables = ({ balancers }: Overlay): Table[] => {
+export const renderProxyTables = (balancers: readonly ResolvedBalancer[]): Table[] => {
   const listeners = balancers.map(({ address, port }) => `${address} . ${port}`);
   const addresses = balancers.map(({ address }) => address);
   const input = [
@@ -160,10 +150,3 @@ const renderRouter = ({ input, forward }: Record<'input' | 'forward', readonly s
     { name: 'forward', hook: filterHook('forward', 0), rules: [...forward, 'drop'] },
   ],
 });
-
-/** Returns a group that allows nothing, for the ports that no replica has listed yet. Their real groups are unknown. */
-const denyUnknownPorts = (ports: readonly LocalPort[], knownMacs: readonly string[]): ResolvedGroup => {
-  const known = new Set(knownMacs);
-  const members = ports.map(({ mac }) => mac).filter((mac) => !known.has(mac));
-  return { id: 'unknown-nics', inbound: [], outbound: [], members };
-};

@@ -43,6 +43,10 @@ const formatHostBind = (address: string, port: number): string =>
 export const listensOnHostPort = (config: string, port: number): boolean =>
   config.includes(`:${port} transparent namespace `);
 
+/** Returns true if `next` publishes every port of `running` in the same way, including its allowed sources. */
+export const keepsPublishedPorts = (running: string, next: string): boolean =>
+  (running.match(/^frontend published_.*\n( {2}.*\n)*/gm) ?? []).every((section) => next.includes(section));
+
 /** Returns the host addresses on which a published port listens. */
 export const listPublishedAddresses = (
   { virtualIps = [] }: NonNullable<ResolvedBalancer['published']>,

@@ -1,19 +1,19 @@
 /** Lists and checks the host ports that port forwards and load balancers use. */
 import { once } from 'node:events';
 import { createServer } from 'node:net';
+import type { LocalPort } from '@quorate/core/compute/network-state';
 import type { Forward } from '@quorate/core/compute/vm';
-import type { DesiredState } from '../protocol';
 
 /** A port forward with the network and the address of its guest. */
 export type LocalForward = Forward & { readonly vni: number; readonly address: string };
 
-/** Returns the forwards of this node's VMs for one protocol, sorted by host port. */
-export const listForwards = ({ cluster, ports }: DesiredState, protocol: Forward['protocol']): LocalForward[] =>
+/** Returns the forwards of one network's ports for one protocol, sorted by host port. */
+export const listForwards = (ports: readonly LocalPort[], vni: number, protocol: Forward['protocol']): LocalForward[] =>
   ports
-    .flatMap(({ vni, address, forwards }) =>
-      vni === null || address === null ? [] : forwards.map((forward) => ({ ...forward, vni, address })),
+    .flatMap(({ address, forwards }) =>
+      address === null ? [] : forwards.map((forward) => ({ ...forward, vni, address })),
     )
-    .filter((forward) => forward.protocol === protocol && cluster?.overlays.some(({ vni }) => vni === forward.vni))
+    .filter((forward) => forward.protocol === protocol)
     .sort((a, b) => a.hostPort - b.hostPort);
 
 /** Returns the message for an error of `listen` or `bind`. */

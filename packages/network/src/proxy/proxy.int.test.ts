@@ -98,6 +98,15 @@ describe('load balancers', { tags: ['extended'], timeout: 90_000 }, () => {
     for (const address of ['192.0.2.1', '192.0.2.2']) expect(await request(a, address, 30_080)).toBe('');
   });
 
+  it('close a published port whose new allowed sources cannot be loaded', async () => {
+    const host = network.host(1);
+    await host.sh(`mkdir ${host.dir}/bin; ln -s /bin/false ${host.dir}/bin/haproxy`);
+    balancer.published = { port: 30_080, allowedSources: ['203.0.113.0/24'] };
+    expect((await host.apply()).failures).toContainEqual(expect.objectContaining({ affectsRules: true }));
+    await expect.poll(() => request(network.lan, '192.0.2.1', 30_080), POLL).toBe('');
+    await host.sh(`rm -r ${host.dir}/bin`);
+  });
+
   it('report failed HTTP checks, and keep the result across a reload', async () => {
     balancer.backends = [...backendsOn(80), { vm: 'c', address: a.address, port: 81 }];
     balancer.healthCheck = { intervalSeconds: 1, httpPath: '/health?a=%20' };
@@ -110,7 +119,7 @@ describe('load balancers', { tags: ['extended'], timeout: 90_000 }, () => {
       address: '10.92.0.101',
       published: null,
     });
-    await network.host(1).call('apply', network.host(1).state);
+    await network.host(1).apply();
     const [, after] = await network.host(1).call('balancers', null);
     expect(after?.backends.map(({ health }) => health)).toEqual(['up', 'down', 'down']);
   });
@@ -130,19 +139,24 @@ describe('load balancers', { tags: ['extended'], timeout: 90_000 }, () => {
     await expectAlive();
   });
 
-  it('are not announced by a former owner that still has its first state', async () => {
-    await request(b, ADDRESS, 80);
-    const outdated = structuredClone(network.host(2).state);
-    Object.assign(outdated.cluster?.overlays[0]?.balancers[0] ?? {}, { ownerIndex: 2 });
-    await network.host(2).call('apply', outdated);
+  const applyAsFormerOwner = () =>
+    network.host(2).apply({ overlays: [{ ...network.overlay, balancers: [{ ...balancer, ownerIndex: 2 }] }] });
+
+  it('are not announced by a former owner that restores its stored state', async () => {
+    const host = network.host(2);
+    await applyAsFormerOwner();
+    await host.killService();
+    await host.shIn('proxy-1', `ip address delete ${ADDRESS}/32 dev eth0; ip neighbour flush to ${ADDRESS} nud all`);
+    await b.sh(`ip neighbour replace ${ADDRESS} lladdr ${getProxyMac(1)} nud stale dev eth0`);
+    await host.startService();
+    await host.call('apply', { network: 'default' });
+    expect(await host.shIn('proxy-1', 'ip address')).toContain(ADDRESS);
     await b.sh(`ping -c 1 ${a.address}`);
     expect(await b.sh(`ip neighbour show ${ADDRESS}`)).toContain(getProxyMac(1));
   });
 
   it('are not resolved to a former owner that still responds to ARP', async () => {
-    const outdated = structuredClone(network.host(2).state);
-    Object.assign(outdated.cluster?.overlays[0]?.balancers[0] ?? {}, { ownerIndex: 2 });
-    await network.host(2).call('apply', outdated);
+    await applyAsFormerOwner();
     const resolve = () =>
       a.sh(`ip neighbour flush to ${ADDRESS}; ping -c 1 -W 1 ${ADDRESS} || true; ip neighbour show ${ADDRESS}`);
     // The owner is silenced, because its response would otherwise arrive first.
@@ -156,8 +170,6 @@ describe('load balancers', { tags: ['extended'], timeout: 90_000 }, () => {
   it('announce their address from the new owner', async () => {
     await request(a, ADDRESS, 80);
     balancer.ownerIndex = 2;
-    // Both hosts get the new revision, so that host 1 also announces the address when it becomes the owner again.
-    for (const index of [1, 2]) Object.assign(network.host(index).state.cluster ?? {}, { revision: '2' });
     await network.apply();
     await expect.poll(() => a.sh(`ip neighbour show ${ADDRESS}`), POLL).toContain(getProxyMac(2));
     expect(await request(a, ADDRESS, 80)).not.toBe('');
@@ -182,7 +194,7 @@ describe('load balancers', { tags: ['extended'], timeout: 90_000 }, () => {
     expect((await report(1))?.error).toContain('0.0.0.0:30081');
     expect(await request(a, 'shop', 80)).not.toBe('');
     other.stdin.end('exit');
-    await expect.poll(async () => (await network.host(1).call('check', null)).failures, POLL).toEqual([]);
+    await expect.poll(async () => (await network.host(1).apply()).failures, POLL).toEqual([]);
     expect(await request(network.lan, '192.0.2.1', 30_081)).not.toBe('');
   });
 

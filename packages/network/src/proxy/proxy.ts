@@ -1,18 +1,31 @@
-/** Keeps the load balancers and port forwards of a node equal to the desired state. See DESIGN.md. */
+/** Keeps the load balancers and TCP port forwards of one network equal to its state. See DESIGN.md. */
 import { readFile } from 'node:fs/promises';
 import { type BalancerReport, isPortInRanges } from '@quorate/core/compute/load-balancer';
-import type { Overlay } from '@quorate/core/compute/network-state';
+import type { ResolvedBalancer } from '@quorate/core/compute/network-state';
 import { getProxyAddress } from '@quorate/core/compute/overlay-addresses';
 import { toAppError } from '@quorate/core/errors/app-error';
 import type { Host } from '../host';
 import { DEVICES } from '../layout';
-import type { DesiredState, Failure } from '../protocol';
-import { getBackendName, getServerName, listensOnHostPort, listPublishedAddresses, renderConfig } from './config';
+import type { Failure, NodeSettings } from '../protocol';
+import {
+  getBackendName,
+  getServerName,
+  keepsPublishedPorts,
+  listensOnHostPort,
+  listPublishedAddresses,
+  renderConfig,
+} from './config';
 import { openHaproxy } from './haproxy';
-import { listForwards, probeTcpPort } from './host-ports';
-import { createUdpForwards } from './udp-forwards';
+import { type LocalForward, probeTcpPort } from './host-ports';
 
-type NetworkInput = { readonly state: DesiredState; readonly overlay: Overlay; readonly nodeIndex: number };
+type ProxyInput = Pick<NodeSettings, 'forwardAddress' | 'publishablePorts'> & {
+  readonly nodeIndex: number;
+  /** The number of nodes that have the network. */
+  readonly nodeCount: number;
+  readonly balancers: readonly ResolvedBalancer[];
+  readonly forwards: readonly LocalForward[];
+};
+type NetworkInput = ProxyInput & { readonly vni: number };
 
 /** The user "nobody" and its group. */
 const UNPRIVILEGED_ID = 65_534;
@@ -20,49 +33,39 @@ const UNPRIVILEGED_ID = 65_534;
 const ADDRESS_LABEL = `${DEVICES.proxy}:lb`;
 const MAX_ERROR_LENGTH = 500;
 
-/** Creates the proxy of a node. Calls of `apply` must not overlap. */
-export const createProxy = (host: Host) => {
-  const applyUdpForwards = createUdpForwards(host);
-  /** The result of the last `apply`. `addresses` describes what was assigned, or is null after a failure. */
-  let networks: (NetworkInput & { readonly failures: readonly Failure[]; readonly addresses: string | null })[] = [];
-  /** The first state was restored from disk. After a reboot, its addresses may belong to another node. */
-  let firstRevision: string | undefined;
-
-  const applyNetwork = async (input: NetworkInput, isRepair: boolean) => {
-    const { overlay, nodeIndex } = input;
-    const owned = overlay.balancers.filter(({ ownerIndex }) => ownerIndex === nodeIndex).map(({ address }) => address);
-    const addresses = [host.getPid(`proxy-${overlay.vni}`), ...owned].join();
-    const failures = await configureHaproxy(host, input).catch(toFailures);
-    try {
-      if (isRepair || !networks.some((network) => network.addresses === addresses))
-        await assignAddresses(host, overlay.vni, {
-          addresses: owned,
-          announces: input.state.cluster?.revision !== firstRevision,
-        });
-      return { ...input, failures, addresses };
-    } catch (error) {
-      return { ...input, failures: [...failures, ...toFailures(error)], addresses: null };
-    }
-  };
-
+/** Creates the proxy of a network. Calls of `apply` must not overlap. */
+export const createProxy = (host: Host, vni: number) => {
+  let last: { readonly input: NetworkInput; readonly failures: readonly Failure[] } | null = null;
+  /** The addresses that were assigned, or null if they are unknown. */
+  let assigned: string | null = null;
   return {
-    /** Configures the networks whose namespaces exist. A port that cannot be opened does not affect other ports. */
-    apply: async (state: DesiredState, { isRepair }: { readonly isRepair: boolean }): Promise<Failure[]> => {
-      const { overlays = [], nodeIndex = 0 } = state.cluster ?? {};
-      firstRevision ??= state.cluster?.revision ?? '';
-      const next: typeof networks = [];
-      for (const overlay of overlays)
-        if (host.listNamespaces().includes(`proxy-${overlay.vni}`))
-          next.push(await applyNetwork({ state, overlay, nodeIndex }, isRepair));
-      networks = next;
-      return [
-        ...next.flatMap(({ failures }) => failures),
-        ...(await applyUdpForwards(state, isRepair).catch((error) => toFailures(error, listForwards(state, 'udp')))),
-      ];
+    /**
+     * A port that cannot be opened does not affect other ports.
+     *
+     * @param options.announces - False for a state from disk, whose addresses may belong to another node after a
+     * reboot.
+     */
+    apply: async (proxyInput: ProxyInput, options: { readonly isRepair: boolean; readonly announces: boolean }) => {
+      const input = { ...proxyInput, vni };
+      const failures = await configureHaproxy(host, input).catch((error): Failure[] => [
+        { message: toAppError(error).message, taps: [], affectsRules: true },
+      ]);
+      const owned = input.balancers.filter(({ ownerIndex }) => ownerIndex === input.nodeIndex);
+      const addresses = owned.map(({ address }) => address);
+      try {
+        if (options.isRepair || assigned !== addresses.join())
+          await assignAddresses(host, vni, { addresses, announces: options.announces });
+        assigned = addresses.join();
+      } catch (error) {
+        assigned = null;
+        failures.push(...toFailures(error));
+      }
+      last = { input, failures };
+      return failures;
     },
-    /** Returns the errors of the load balancers on this node, and the backend health of those that the node owns. */
+    /** Returns the errors of the load balancers, and the backend health of those that the node owns. */
     report: async (): Promise<BalancerReport[]> =>
-      (await Promise.all(networks.map((network) => reportNetwork(host, network, network.failures)))).flat(),
+      last === null ? [] : reportNetwork(host, last.input, last.failures),
   };
 };
 
@@ -73,15 +76,15 @@ const toFailures = (error: unknown, forwards: readonly { readonly hostPort: numb
 };
 
 /** HAProxy does not start if it cannot open one of its ports, so such ports are left out and returned as failures. */
-const configureHaproxy = async (host: Host, { state, overlay, nodeIndex }: NetworkInput): Promise<Failure[]> => {
-  const { forwardAddress, publishablePorts = '1-65535' } = state;
-  const haproxy = openHaproxy(host, overlay.vni);
+const configureHaproxy = async (host: Host, input: NetworkInput): Promise<Failure[]> => {
+  const { vni, nodeIndex, nodeCount, forwardAddress, publishablePorts = '1-65535' } = input;
+  const haproxy = openHaproxy(host, vni);
   const running = (await haproxy.readConfig()) ?? '';
   const failures: Failure[] = [];
   const claimed = new Set<number>();
   const findProblem = async (port: number, addresses: readonly string[]): Promise<string | null> => {
     if (claimed.has(port)) return `port ${port} is used by two port forwards or load balancers`;
-    const isPublished = overlay.balancers.some(({ published }) => published?.port === port);
+    const isPublished = input.balancers.some(({ published }) => published?.port === port);
     if (isPublished && !isPortInRanges(port, publishablePorts))
       return `node.forward_ports does not include port ${port}`;
     if (listensOnHostPort(running, port)) return null;
@@ -95,18 +98,17 @@ const configureHaproxy = async (host: Host, { state, overlay, nodeIndex }: Netwo
     return message === null;
   };
   const forwards = [];
-  for (const forward of listForwards(state, 'tcp'))
-    if (forward.vni === overlay.vni && (await claim(forward.hostPort, [forwardAddress]))) forwards.push(forward);
+  for (const forward of input.forwards) if (await claim(forward.hostPort, [forwardAddress])) forwards.push(forward);
   const balancers = [];
-  for (const { published, ...balancer } of overlay.balancers) {
+  for (const { published, ...balancer } of input.balancers) {
     const canPublish =
       published !== null && (await claim(published.port, listPublishedAddresses(published, forwardAddress)));
     balancers.push({ ...balancer, published: canPublish ? published : null });
   }
   const hasOneUser = /^\s*\d+\s+\d+\s+1\s*$/.test(await readFile('/proc/self/uid_map', 'utf8'));
   const config = renderConfig({
-    sourceAddress: getProxyAddress(overlay.vni, nodeIndex),
-    nodeCount: overlay.nodeIndexes.length,
+    sourceAddress: getProxyAddress(vni, nodeIndex),
+    nodeCount,
     userId: hasOneUser ? null : UNPRIVILEGED_ID,
     forwardAddress,
     nodeIndex,
@@ -114,7 +116,14 @@ const configureHaproxy = async (host: Host, { state, overlay, nodeIndex }: Netwo
     forwards,
   });
   const added = forwards.filter(({ hostPort }) => !listensOnHostPort(running, hostPort));
-  await haproxy.configure(config).catch((error) => failures.push(...toFailures(error, added)));
+  try {
+    await haproxy.configure(config);
+  } catch (error) {
+    const affectsRules = input.balancers.length > 0;
+    failures.push(...toFailures(error, added).map((failure) => ({ ...failure, affectsRules })));
+    // The old process would keep admitting clients that are no longer allowed.
+    if (!keepsPublishedPorts(running, config ?? '')) await haproxy.configure(null);
+  }
   return failures;
 };
 
@@ -142,12 +151,10 @@ const assignAddresses = async (
   if (commands.length > 0) await host.run(`proxy-${vni}`, ['ip', '-batch', '-'], `${commands.join('\n')}\n`);
 };
 
-const reportNetwork = async (host: Host, { overlay, nodeIndex }: NetworkInput, failures: readonly Failure[]) => {
-  const served = overlay.balancers.filter(
-    ({ ownerIndex, published }) => ownerIndex === nodeIndex || published !== null,
-  );
+const reportNetwork = async (host: Host, { vni, balancers, nodeIndex }: NetworkInput, failures: readonly Failure[]) => {
+  const served = balancers.filter(({ ownerIndex, published }) => ownerIndex === nodeIndex || published !== null);
   if (served.length === 0) return [];
-  const servers = await openHaproxy(host, overlay.vni).readHealth();
+  const servers = await openHaproxy(host, vni).readHealth();
   return served.map((balancer): BalancerReport => {
     const failure = failures.find(({ hostPort }) => hostPort === undefined || hostPort === balancer.published?.port);
     const backends = (balancer.ownerIndex === nodeIndex ? balancer.backends : []).flatMap((backend) => {

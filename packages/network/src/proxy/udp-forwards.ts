@@ -5,13 +5,25 @@ import { writeFile } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
 import { isDeepStrictEqual } from 'node:util';
 import { getProxyAddress } from '@quorate/core/compute/overlay-addresses';
+import { shareNextRun } from '@quorate/kit/mutex';
 import { deleteConnections } from '../firewall/filters';
-import { createRuleset, type Ruleset } from '../firewall/ruleset';
+import type { Rulesets } from '../firewall/rulesets';
 import type { Chain } from '../firewall/syntax';
 import type { Host } from '../host';
 import { DEVICES, getUplinkAddress, HOST_ADDRESS, type Namespace, TRANSIT_ADDRESS } from '../layout';
-import type { DesiredState, Failure } from '../protocol';
-import { describeListenError, type LocalForward, listForwards } from './host-ports';
+import type { Failure } from '../protocol';
+import { describeListenError, type LocalForward } from './host-ports';
+
+type UdpDeps = {
+  readonly host: Host;
+  readonly rulesets: Rulesets;
+  /** Returns the UDP forwards of all networks, and the address on which they listen. */
+  readonly listAll: () => { readonly forwards: readonly LocalForward[]; readonly forwardAddress: string };
+  /** Called if the tables on the host or in the transit namespace may have been changed. */
+  readonly onDrift: () => void;
+};
+type NetworkPass = { readonly forwards: readonly LocalForward[]; readonly isRepair: boolean };
+export type UdpForwards = ReturnType<typeof createUdpForwards>;
 
 const TABLE = 'quorate_udp';
 
@@ -22,8 +34,7 @@ const natChain = (hook: 'output' | 'postrouting' | 'prerouting', rules: readonly
 });
 
 /** Each namespace translates a datagram to the next one: from the host to transit, to the network, and to the guest. */
-const renderChains = (namespace: Namespace, all: readonly LocalForward[], forwardAddress: string): Chain[] => {
-  const forwards = namespace.startsWith('network-') ? all.filter(({ vni }) => namespace === `network-${vni}`) : all;
+const renderChains = (namespace: Namespace, forwards: readonly LocalForward[], forwardAddress: string): Chain[] => {
   const [first] = forwards;
   if (first === undefined) return [];
   const translate = (match: string, getTarget: (forward: LocalForward) => string): string[] =>
@@ -50,13 +61,11 @@ const renderChains = (namespace: Namespace, all: readonly LocalForward[], forwar
   return [natChain('prerouting', toGuest), setSource(DEVICES.bridge, getProxyAddress(first.vni, 0))];
 };
 
-/** Returns the function that applies the UDP forwards of a state. Its calls must not overlap. */
-export const createUdpForwards = (host: Host) => {
-  /** The rulesets by the PID of their namespace. */
-  let rulesets = new Map<number, Ruleset>();
+/** Creates the UDP forwards of a node. Only the networks that have such forwards wait for each other. */
+export const createUdpForwards = ({ host, rulesets, listAll, onDrift }: UdpDeps) => {
   /** Sockets that receive nothing, by "ADDRESS:PORT". They keep other programs from using a forwarded port. */
   const reservations = new Map<string, Socket>();
-  let applied: readonly LocalForward[] = [];
+  let needsRepair = false;
 
   const reservePorts = async (forwards: readonly LocalForward[], address: string): Promise<Failure[]> => {
     const desired = new Map(forwards.map(({ hostPort }) => [`${address}:${hostPort}`, hostPort]));
@@ -76,30 +85,51 @@ export const createUdpForwards = (host: Host) => {
     return failures;
   };
 
-  return async (state: DesiredState, isRepair: boolean): Promise<Failure[]> => {
-    const requested = listForwards(state, 'udp');
-    const failures = await reservePorts(requested, state.forwardAddress);
-    const forwards = requested.filter(({ hostPort }) => !failures.some((failure) => failure.hostPort === hostPort));
-    const changed = [...subtract(forwards, applied), ...subtract(applied, forwards)];
+  const load = (target: { namespace: Namespace; onDrift: () => void }, { forwards, isRepair }: NetworkPass) => {
+    const chains = renderChains(target.namespace, forwards, listAll().forwardAddress);
+    const tables = chains.length === 0 ? [] : [{ family: 'ip' as const, name: TABLE, chains }];
+    return rulesets.apply({ ...target, prefix: TABLE }, tables, { isRepair });
+  };
+  const loadShared = shareNextRun(async (): Promise<Failure[]> => {
+    const isRepair = needsRepair;
+    needsRepair = false;
+    const hasTransit = host.listNamespaces().includes('transit');
+    const { forwards: requested, forwardAddress } = listAll();
+    const failures = await reservePorts(hasTransit ? requested : [], forwardAddress);
+    const forwards = requested.filter(({ hostPort }) => reservations.has(`${forwardAddress}:${hostPort}`));
     // Clients on the host itself can have a loopback address.
     if (forwards.length > 0) await writeFile(`/proc/sys/net/ipv4/conf/${DEVICES.host}/route_localnet`, '1');
-    const previous = rulesets;
-    rulesets = new Map();
-    for (const namespace of [...host.listNamespaces().filter((name) => !name.startsWith('proxy-')), 'host' as const]) {
-      const pid = host.getPid(namespace);
-      const ruleset =
-        previous.get(pid) ?? createRuleset((command, input) => host.run(namespace, command, input), TABLE);
-      rulesets.set(pid, ruleset);
-      const chains = renderChains(namespace, forwards, state.forwardAddress);
-      await ruleset.apply(chains.length === 0 ? [] : [{ family: 'ip', name: TABLE, chains }]);
-      if (isRepair) await ruleset.repair();
-      // A client that keeps sending would keep its old translation.
-      for (const { hostPort } of changed)
-        for (const filter of listConnectionFilters(namespace, state.forwardAddress))
-          await deleteConnections(host, namespace, ['--proto', 'udp', '--dport', String(hostPort), ...filter]);
-    }
-    applied = forwards;
+    if (hasTransit) await load({ namespace: 'transit', onDrift }, { forwards, isRepair });
+    await load({ namespace: 'host', onDrift }, { forwards, isRepair });
     return failures;
+  });
+
+  return {
+    /** Applies the tables on the host and in the transit namespace. A port that is in use is left out. */
+    applyShared: async (isRepair: boolean): Promise<void> => {
+      needsRepair ||= isRepair;
+      await loadShared();
+    },
+    /** Returns the function that applies the forwards of one network, and returns those that are in use as failures. */
+    forNetwork: (vni: number, onNetworkDrift: () => void) => {
+      const namespace = `network-${vni}` as const;
+      let applied: readonly LocalForward[] = [];
+      return async (pass: NetworkPass): Promise<Failure[]> => {
+        await load({ namespace, onDrift: onNetworkDrift }, pass);
+        if (pass.forwards.length + applied.length === 0) return [];
+        const failures = (await loadShared()).filter((failure) =>
+          pass.forwards.some(({ hostPort }) => hostPort === failure.hostPort),
+        );
+        const forwards = pass.forwards.filter(({ hostPort }) => !failures.some((entry) => entry.hostPort === hostPort));
+        // A client that keeps sending would keep its old translation.
+        for (const { hostPort } of [...subtract(forwards, applied), ...subtract(applied, forwards)])
+          for (const step of [namespace, 'transit', 'host'] as const)
+            for (const filter of listConnectionFilters(step, listAll().forwardAddress))
+              await deleteConnections(host, step, ['--proto', 'udp', '--dport', String(hostPort), ...filter]);
+        applied = forwards;
+        return failures;
+      };
+    },
   };
 };
 

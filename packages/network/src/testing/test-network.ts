@@ -8,10 +8,34 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { getEui64Address } from '@quorate/core/compute/ip-ranges';
-import { type LocalPort, OVERLAY_MTU, type Overlay } from '@quorate/core/compute/network-state';
+import { NO_RULES } from '@quorate/core/compute/network-rules';
+import {
+  type LocalPort,
+  type Member,
+  OVERLAY_MTU,
+  type Overlay,
+  PEERS_ID,
+  type Peer,
+  type ResolvedBalancer,
+  type ResolvedGroup,
+  type StateEntry,
+  toBalancerEntries,
+} from '@quorate/core/compute/network-state';
+import {
+  compileSelectors,
+  type GroupDefinition,
+  type LabeledVm,
+  listSelectors,
+  matchSelectors,
+  resolveGroups,
+} from '@quorate/core/compute/security-groups';
+import { silentLogger } from '@quorate/kit/logger';
 import { createNetworkClient } from '../client';
 import { DEVICES, type Namespace } from '../layout';
-import { type CallInput, type CallName, type DesiredState, SOCKET_NAME } from '../protocol';
+import { type CallInput, type CallName, type NodeSettings, SOCKET_NAME } from '../protocol';
+import { openStateCopies } from '../state/copies';
+import { createFeed } from '../state/feed';
+import { createSnapshot } from '../state/snapshot';
 import { createRootNamespace, type TestNamespace } from './namespaces';
 
 type Options = {
@@ -20,6 +44,11 @@ type Options = {
   /** A bundle of service-main.ts. By default, it is built. */
   readonly serviceFile?: string;
 };
+/** The members and groups of a network. */
+export type TestMembers = { members: Member[]; groups: ResolvedGroup[] };
+type TestOverlay = Overlay & TestMembers & { balancers: ResolvedBalancer[] };
+/** What replicas would send. `bridges` has the bridge networks by their ID. */
+type TestCluster = { peers: Peer[]; overlays: TestOverlay[]; bridges: Map<string, TestMembers> };
 export type TestNetwork = Awaited<ReturnType<typeof startTestNetwork>>;
 export type TestGuest = Awaited<ReturnType<TestNetwork['addGuest']>>;
 
@@ -35,14 +64,15 @@ export const startTestNetwork = async ({ hostCount, isUnencrypted = false, servi
   await lan.sh(`ip link add lan up address 02:00:00:00:00:fe type bridge; ip address add ${ROUTER_ADDRESS}/24 dev lan
     for file in /proc/sys/net/bridge/bridge-nf-call-*; do [ ! -e $file ] || echo 0 >$file; done`);
   const indexes = Array.from({ length: hostCount }, (_, offset) => offset + 1);
+  const cluster: TestCluster = { peers: [], overlays: [], bridges: new Map() };
+  const { peers, overlays, bridges } = cluster;
   const hosts = await Promise.all(
-    indexes.map((index) => startHost(lan, { index, dir: join(dir, `host${index}`), program, isUnencrypted })),
+    indexes.map((index) => startHost(lan, { index, dir: join(dir, `host${index}`), program, isUnencrypted, cluster })),
   );
-  const peers = hosts.map(({ peer }) => peer);
-  const overlays: Overlay[] = [];
+  peers.push(...hosts.map(({ peer }) => peer));
   /** Adds a network on all hosts. All networks have the same subnet. */
-  const addOverlay = (name: string): Overlay => {
-    const added: Overlay = {
+  const addOverlay = (name: string): TestOverlay => {
+    const added: TestOverlay = {
       vni: overlays.length + 1,
       name,
       project: 'default',
@@ -53,6 +83,7 @@ export const startTestNetwork = async ({ hostCount, isUnencrypted = false, servi
       upstreamDns: [],
       searchDomains: [],
       nodeIndexes: [...indexes],
+      rules: NO_RULES,
       members: [],
       groups: [],
       balancers: [],
@@ -61,16 +92,6 @@ export const startTestNetwork = async ({ hostCount, isUnencrypted = false, servi
     return added;
   };
   const overlay = addOverlay('default');
-  for (const { state, peer } of hosts)
-    state.cluster = {
-      clusterId: 'test',
-      generation: 1,
-      revision: '1',
-      nodeIndex: peer.index,
-      peers,
-      overlays,
-      bridgeGroups: [],
-    };
   const host = (index: number) => {
     const found = hosts[index - 1];
     if (found === undefined) throw new Error(`there is no host ${index}`);
@@ -78,18 +99,25 @@ export const startTestNetwork = async ({ hostCount, isUnencrypted = false, servi
   };
   /** Applies the state of every host. Rejects if a service reports a failure. */
   const apply = async (): Promise<void> => {
-    const results = await Promise.all(hosts.map(({ call, state }) => call('apply', state)));
+    const results = await Promise.all(hosts.map((entry) => entry.apply()));
     const failures = results.flatMap((result) => result.failures);
     if (failures.length > 0) throw new Error(failures.map(({ message }) => message).join('\n'));
   };
   /** Creates a guest with static addresses, starting at 10.92.0.11. The next `apply` connects it. */
   const addGuest = async (name: string, hostIndex: number, network = overlay) => {
     const number = 11 + network.members.length;
-    const mac = `52:54:00:00:0${network.vni}:${number}`;
+    const mac = `52:54:00:00:${String(network.vni).padStart(2, '0')}:${number}`;
     const address = `10.92.0.${number}`;
     const ipv6 = getEui64Address(network.ipv6Cidr, mac);
-    const port: LocalPort = { vmId: randomUUID(), tap: `tap-${name}`, mac, address, vni: network.vni, forwards: [] };
-    network.members.push({ vm: name, mac, address });
+    const port: LocalPort = {
+      vmId: randomUUID(),
+      tap: `tap-${name}`,
+      mac,
+      address,
+      network: network.name,
+      forwards: [],
+    };
+    network.members.push({ vm: name, mac, address, selectors: [] });
     let current = host(hostIndex);
     current.state.ports.push(port);
     const guest = await lan.createChild();
@@ -112,7 +140,35 @@ export const startTestNetwork = async ({ hostCount, isUnencrypted = false, servi
     await lan.stop();
     await rm(dir, { recursive: true, force: true });
   };
-  return { lan, host, peers, overlay, addOverlay, addGuest, apply, stop };
+  return { lan, host, peers, overlay, overlays, bridges, addOverlay, addGuest, apply, stop };
+};
+
+/** Gives a network these security groups. Its members get the labels of the VMs that have their MAC addresses. */
+export const setTestGroups = (
+  network: TestMembers & Parameters<typeof resolveGroups>[0],
+  groups: readonly GroupDefinition[],
+  vms: readonly LabeledVm[],
+): void => {
+  const selectors = compileSelectors(listSelectors(groups));
+  const labels = new Map(vms.flatMap((vm) => vm.nics.map(({ mac }) => [mac, vm.labels] as const)));
+  network.groups = resolveGroups(network, groups);
+  for (const member of network.members) member.selectors = matchSelectors(selectors, labels.get(member.mac) ?? {});
+};
+
+const listStates = ({ peers, overlays, bridges }: TestCluster): Map<string, StateEntry[]> => {
+  const toEntries = ({ members, groups }: TestMembers): StateEntry[] => [
+    ...members.map((member) => ({ type: 'member' as const, ...member })),
+    ...groups.map((group) => ({ type: 'group' as const, ...group })),
+  ];
+  const states = new Map([...bridges].map(([id, network]) => [id, toEntries(network)]));
+  for (const { members, groups, balancers, ...overlay } of overlays) {
+    const entries = [...toEntries({ members, groups }), ...balancers.flatMap(toBalancerEntries)];
+    states.set(overlay.name, [{ type: 'overlay', ...overlay }, ...entries]);
+  }
+  return states.set(
+    PEERS_ID,
+    peers.map((peer) => ({ type: 'peer', ...peer })),
+  );
 };
 
 const bundleService = async (dir: string): Promise<string> => {
@@ -133,9 +189,9 @@ const isolateFiles = async (namespace: TestNamespace, dir: string, resolvConf: s
 
 const startHost = async (
   lan: TestNamespace,
-  options: { index: number; dir: string; program: string; isUnencrypted: boolean },
+  options: { index: number; dir: string; program: string; isUnencrypted: boolean; cluster: TestCluster },
 ) => {
-  const { index, dir, program, isUnencrypted } = options;
+  const { index, dir, program, isUnencrypted, cluster } = options;
   const address = `192.0.2.${index}`;
   const namespace = await lan.createChild();
   const connect = (port: string, device: string) =>
@@ -145,20 +201,42 @@ const startHost = async (
   await namespace.sh(`echo 0 >/proc/sys/net/ipv4/ip_forward
     ip address add ${address}/24 dev eth0; ip link set eth0 up; ip route add default via ${ROUTER_ADDRESS}`);
   await isolateFiles(namespace, dir, 'nameserver 127.0.0.53\n');
-  const command = `echo $$ >${dir}/pid; exec '${process.execPath}' ${program} ${dir} ${isUnencrypted ? 'unencrypted' : ''}`;
+  // A test can replace a program by putting a script into the directory `bin`.
+  const command = `echo $$ >${dir}/pid; PATH=${dir}/bin:$PATH; exec '${process.execPath}' ${program} ${dir} ${isUnencrypted ? 'unencrypted' : ''}`;
   const startService = () => namespace.start(command, 'the network service is running');
   await startService();
   const client = createNetworkClient(join(dir, 'run', SOCKET_NAME));
   const call = <Name extends CallName>(name: Name, input: CallInput<Name>) =>
     client.call(name, input, AbortSignal.timeout(600_000));
   const { publicKey } = await call('status', null);
-  const state: DesiredState = {
-    cluster: null,
+  const state: NodeSettings = {
+    nodeIndex: index,
     ports: [],
     protectedEndpoints: [],
-    outboundRules: [],
     forwardAddress: '0.0.0.0',
     listenPort: LISTEN_PORT,
+  };
+  const copies = await openStateCopies(join(dir, 'agent'), silentLogger);
+  const feed = createFeed(copies, call);
+  let revision = 0;
+  /** Takes the agent's place. `changes` apply only to this host and only this time. */
+  const apply = async (changes: Partial<NodeSettings & TestCluster> = {}) => {
+    const states = structuredClone(listStates({ ...cluster, ...changes }));
+    const networks = [...new Set([...copies.all.keys(), ...states.keys()])].filter((id) => id !== PEERS_ID);
+    revision += 1;
+    for (const network of [...networks, PEERS_ID]) {
+      const put = states.get(network) ?? [];
+      const { digest } = createSnapshot(put);
+      const version = { clusterId: 'test', generation: 1, revision: `${revision}`, digest, nodeIndex: index };
+      copies.open(network).receive({ network, sender: 'test', base: null, version, put, remove: [], isLast: true });
+    }
+    if (changes.nodeIndex === null) await copies.clear();
+    await call('configure', { ...state, ...changes });
+    await Promise.all([PEERS_ID, ...networks].map(feed));
+    // A published port in one network also changes the filters of the other networks.
+    const statuses = await Promise.all(networks.map((network) => call('apply', { network })));
+    statuses.push(await call('apply', { network: PEERS_ID }));
+    return { failures: statuses.flatMap(({ failures }) => failures) };
   };
   /** Returns the PID of one of the service's programs, or of the holder of a namespace. */
   const getPid = async (name: string): Promise<number> =>
@@ -169,6 +247,9 @@ const startHost = async (
     dir,
     state,
     call,
+    apply,
+    copies,
+    feed,
     getPid,
     startService,
     peer: { name: `node${index}`, index, publicKey, endpoint: { host: address, port: LISTEN_PORT } },

@@ -2,7 +2,7 @@
 
 // The list of load balancers, and the drawer with the addresses and backends of one load balancer.
 
-import type { LoadBalancer } from '@quorate/core/api/load-balancers';
+import { countBackends, type LoadBalancer } from '@quorate/core/api/load-balancers';
 import { PROXY_SOURCE } from '@quorate/core/compute/connection-explanation';
 import { getNetworkDomain } from '@quorate/core/compute/overlay';
 import { Monitor, Split } from 'lucide-react';
@@ -24,6 +24,7 @@ import { Fact } from '../../ui/fact';
 import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
 import { Cell, RowHead, Table } from '../../ui/table';
+import { EnforcementWarning } from './enforcement-warning';
 import { LoadBalancerDialog } from './load-balancer-dialog';
 import {
   CreateButton,
@@ -37,7 +38,7 @@ import {
 } from './network-components';
 
 const STATE_TONES = { pending: 'neutral', healthy: 'ok', degraded: 'warning', unavailable: 'critical' } as const;
-const HEALTH_TONES = { up: 'ok', down: 'critical', unknown: 'neutral' } as const;
+const HEALTH_TONES = { up: 'ok', down: 'critical', unknown: 'neutral', isolated: 'info' } as const;
 const VISIBLE_BACKENDS = 25;
 const VISIBLE_ENDPOINTS = 4;
 
@@ -90,6 +91,7 @@ export const LoadBalancersPanel = () => {
                   {balancer.metadata.fullName}
                 </button>
                 <DescriptionAndLabels metadata={balancer.metadata} />
+                <EnforcementWarning status={balancer.status} />
               </RowHead>
               <BalancerCells {...balancer} />
               <EditMenu item={balancer} onOpen={setDialog} />
@@ -105,6 +107,7 @@ export const LoadBalancersPanel = () => {
           onClose={() => updateQuery({ name: null })}
         >
           {selected.status.message && <p className="wrap-anywhere">{capitalizeSentence(selected.status.message)}</p>}
+          <EnforcementWarning status={selected.status} />
           <BalancerFacts balancer={selected} />
           <BackendsPanel backends={selected.status.backends} />
         </Drawer>
@@ -136,7 +139,7 @@ const BalancerCells = ({ spec, status: { state, message, backends, address } }: 
       <span className="block max-w-64 text-xs text-soft">{capitalizeSentence(message)}</span>
     </Cell>
     <Cell>
-      {backends.filter(({ health }) => health === 'up').length} of {backends.length} up
+      {countBackends(backends).up} of {countBackends(backends).total} up
     </Cell>
     <Cell>
       <PageLink href={networkPath(spec.network)} className={LINK_CLASSES}>

@@ -13,6 +13,7 @@ import { FilterField } from '../../ui/filter-field';
 import { Panel } from '../../ui/panel';
 import { Skeleton } from '../../ui/skeleton';
 import { Cell, RowHead, Table } from '../../ui/table';
+import { EnforcementWarning } from './enforcement-warning';
 import { useShowMore } from './network-components';
 import { NETWORK_TYPE_DESCRIPTIONS } from './network-dialogs';
 import { NetworkDrawing } from './network-drawing';
@@ -83,6 +84,7 @@ const NetworkFacts = ({ network }: { readonly network: Network }) => {
         ))}
       <Fact name="Traffic rules" wide>
         {describeRules(network)}
+        <EnforcementWarning status={network.status} />
       </Fact>
     </dl>
   );

@@ -20,6 +20,7 @@ import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
 import { Cell, RowHead, Table } from '../../ui/table';
 import { WarningText } from '../../ui/warning-text';
+import { EnforcementWarning } from './enforcement-warning';
 import {
   CreateButton,
   DeleteDialog,
@@ -85,6 +86,7 @@ export const SecurityGroupsPanel = () => {
               ))}
               <Cell>
                 <MatchedVms vms={group.status.vms} />
+                <EnforcementWarning status={group.status} />
               </Cell>
               <EditMenu item={group} onOpen={setDialog} />
             </tr>

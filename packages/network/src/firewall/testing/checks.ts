@@ -7,10 +7,10 @@ import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
 import { compileFilter } from '@quorate/core/compute/network-rules';
 import { getIpv6Cidr } from '@quorate/core/compute/overlay';
 import { getProxyAddress } from '@quorate/core/compute/overlay-addresses';
-import { type GroupDefinition, resolveBridgeGroups, resolveGroups } from '@quorate/core/compute/security-groups';
+import type { GroupDefinition } from '@quorate/core/compute/security-groups';
 import { type Direction, parseSecurityRule } from '@quorate/core/compute/security-rules';
 import { getUplinkAddress, HOST_ADDRESS } from '../../layout';
-import { ROUTER_ADDRESS, type TestNetwork } from '../../testing/test-network';
+import { ROUTER_ADDRESS, setTestGroups, type TestNetwork } from '../../testing/test-network';
 import { buildFrames } from './frames';
 import { ECHO_PORTS, type Probe, startTraffic, type Traffic } from './traffic';
 
@@ -18,13 +18,10 @@ const project = 'default';
 const DENIED_HOST = '192.0.2.253';
 const METADATA_HOST = '169.254.169.254';
 const PROTECTED = [{ service: 'api', hosts: ['192.0.2.1', ROUTER_ADDRESS], ports: [8_080] }];
-const NETWORK_RULES = [
-  {
-    network: 'default',
-    allow: ['192.0.2.1', `${ROUTER_ADDRESS}:8080`, `${DENIED_HOST}:81`, METADATA_HOST],
-    deny: [DENIED_HOST],
-  },
-];
+const NETWORK_RULES = {
+  allow: ['192.0.2.1', `${ROUTER_ADDRESS}:8080`, `${DENIED_HOST}:81`, METADATA_HOST],
+  deny: [DENIED_HOST],
+};
 const SERVICES = [
   ...ECHO_PORTS.map((port) => ({ protocol: 'tcp', port }) as const),
   { protocol: 'udp', port: 81 },
@@ -35,7 +32,7 @@ type Endpoint = Traffic & { readonly mac: string; readonly address: string };
 
 const defineGroup = (selector: string, rules: Partial<Record<Direction, string[]>>): GroupDefinition => {
   const parse = (direction: Direction) => rules[direction]?.map((text) => parseSecurityRule(text, direction)) ?? null;
-  return { name: 'test', project, spec: { selector, inbound: parse('inbound'), outbound: parse('outbound') } };
+  return { name: randomUUID(), project, spec: { selector, inbound: parse('inbound'), outbound: parse('outbound') } };
 };
 
 /** Connects the guests web and db to host 1, and the guest remote to host 2. Each has its name as the label `app`. */
@@ -48,8 +45,8 @@ export const setUpFirewall = async (network: TestNetwork) => {
     return { ...guest, project, labels: { app: name }, nics, warning: null };
   };
   const vms = await Promise.all([addGuest('web', 1), addGuest('db', 1), addGuest('remote', 2)]);
-  for (const index of [1, 2])
-    Object.assign(network.host(index).state, { protectedEndpoints: PROTECTED, outboundRules: NETWORK_RULES });
+  overlay.rules = NETWORK_RULES;
+  for (const index of [1, 2]) network.host(index).state.protectedEndpoints = PROTECTED;
   await network.apply();
   await lan.sh(`ip address add ${DENIED_HOST}/32 dev lan; ip address add ${METADATA_HOST}/32 dev lan`);
   const start = async (vm: (typeof vms)[number]) => ({ ...vm, ...(await startTraffic(vm, [vm.address, vm.ipv6])) });
@@ -63,7 +60,7 @@ export const setUpFirewall = async (network: TestNetwork) => {
     startTraffic(lan, [ROUTER_ADDRESS, DENIED_HOST, METADATA_HOST]),
   ]);
   const setGroups = (...groups: GroupDefinition[]): Promise<void> => {
-    overlay.groups = resolveGroups(overlay, { groups, vms });
+    setTestGroups(overlay, groups, vms);
     return network.apply();
   };
   await expectPorts(web, remote.address, { 80: true });
@@ -98,7 +95,12 @@ const checkExplain = async ({ web, db, remote, proxy, setGroups }: FirewallFixtu
   ];
   await setGroups(...groups);
   const vms = [web, db, remote];
-  const cluster = { vms, groups, balancers: [], filter: compileFilter(PROTECTED, NETWORK_RULES) };
+  const cluster = {
+    vms,
+    groups,
+    balancers: [],
+    filter: compileFilter(PROTECTED, [{ network: 'default', ...NETWORK_RULES }]),
+  };
   const others = [
     ROUTER_ADDRESS,
     DENIED_HOST,
@@ -167,11 +169,30 @@ const checkChanges = async ({ network, web, db, setGroups }: FirewallFixture): P
   await expectPorts(web, db.address, { 81: false });
   const listConnections = () => network.host(1).shIn('network-1', `conntrack --dump --orig-dst ${db.address} -p tcp`);
   assert.notEqual(await listConnections(), '');
-  network.overlay.members.push({ vm: 'successor', mac: '52:54:00:00:01:99', address: db.address });
+  network.overlay.members.push({ vm: 'successor', mac: '52:54:00:00:01:99', address: db.address, selectors: [] });
   await network.apply();
   assert.equal(await listConnections(), '');
   network.overlay.members = members;
 };
+
+const checkLabels = async ({ network, web, db, remote, setGroups }: FirewallFixture): Promise<void> => {
+  const group = defineGroup('app=db', { inbound: ['tcp:80 from app=web', 'tcp:81 from app=web'] });
+  const listRules = () => network.host(1).shIn('network-1', 'nft --handle list chain bridge quorate_filter inbound_0');
+  await setGroups(group);
+  const rules = await listRules();
+  assert.equal(new Set(rules.match(/@\w+/g)).size, 2);
+  for (const app of ['web', 'remote']) {
+    setTestGroups(network.overlay, [group], [web, db, { ...remote, labels: { app } }]);
+    await network.apply();
+    for (const address of [db.address, db.ipv6]) await expectPorts(remote, address, { 80: app === 'web' });
+    await expectPorts(web, db.address, { 80: true });
+  }
+  assert.equal(await listRules(), rules);
+};
+
+/** Waits until the service has restored a rule, which it must do without a call of `check`. */
+const waitForRule = (sh: (script: string) => Promise<string>) =>
+  sh(`timeout 100 sh -c 'until nft list ruleset | grep -q "chain inbound_0"; do sleep 0.2; done'`);
 
 const checkMigration = async ({ network, web, db, setGroups }: FirewallFixture): Promise<void> => {
   await setGroups();
@@ -197,6 +218,10 @@ const checkDrift = async ({ network, web, db, setGroups }: FirewallFixture): Pro
     await network.host(1).call('check', null);
     await expectPorts(web, db.address, { 80: true, 81: false });
   }
+  await setGroups(defineGroup('app=db', { inbound: ['tcp:80 from app=web'] }));
+  await network.host(1).shIn('network-1', 'nft flush ruleset');
+  await waitForRule((script) => network.host(1).shIn('network-1', script));
+  await expectPorts(web, db.address, { 80: true, 81: false });
 };
 
 const checkHostBridge = async ({ network, host }: FirewallFixture): Promise<void> => {
@@ -213,14 +238,20 @@ const checkHostBridge = async ({ network, host }: FirewallFixture): Promise<void
   const [filtered, plain] = await Promise.all([addGuest(2), addGuest(3)]);
   const nic = { ...filtered, securityGroups: true, antiSpoofing: true } as const;
   const vms = [{ project, labels: {}, nics: [{ ...nic, network: { ...DEFAULT_NETWORK, type: 'bridge' as const } }] }];
+  const members = [{ vm: 'filtered', mac: nic.mac, address: nic.address, selectors: [] }];
+  const office = { name: 'office', cidr: null, ipv6Cidr: null, balancers: [], members, groups: [] };
+  network.bridges.set('office+default', office);
   const setGroups = (...groups: GroupDefinition[]): Promise<void> => {
-    Object.assign(node.state.cluster ?? {}, { bridgeGroups: resolveBridgeGroups({ groups, vms }) });
+    setTestGroups(office, groups, vms);
     return network.apply();
   };
-  node.state.ports.push({ ...nic, vmId: randomUUID(), vni: null });
+  node.state.ports.push({ ...nic, vmId: randomUUID(), network: 'office+default' });
   await setGroups(defineGroup('', { inbound: ['tcp:80 from 10.7.0.0/24'], outbound: ['tcp:81 to any'] }));
   for (const from of [plain, host]) await expectPorts(from, filtered.address, { 80: true, 81: false });
   for (const to of [plain, node]) await expectPorts(filtered, to.address, { 80: false, 81: true });
+  await node.sh('nft flush ruleset');
+  await waitForRule(node.sh);
+  await expectPorts(plain, filtered.address, { 80: true, 81: false });
   await setGroups();
   await expectFrames(filtered, plain, ['valid']);
   await expectFrames(plain, filtered, ['forged', 'overlayOnly', 'valid']);
@@ -239,6 +270,7 @@ export const FIREWALL_CHECKS: Readonly<Record<string, (fixture: FirewallFixture)
   'cannot be bypassed with routes': checkRoutes,
   'changes rules without dropping allowed packets, blocks unknown NICs, and forgets the connections of a reused address':
     checkChanges,
+  'changes only the elements of a set when a VM gets or loses a label': checkLabels,
   'keeps established connections when a guest migrates and returns': checkMigration,
   'restores rules that another program has changed': checkDrift,
   'filters only the selected NICs on a host bridge': checkHostBridge,

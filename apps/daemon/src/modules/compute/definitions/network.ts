@@ -11,9 +11,6 @@ import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { getLocalName } from '@quorate/core/resources/names';
 import { z } from 'zod';
 import { ProjectRecordSchema, type Resources } from '../../../platform/resources/resource-store';
-import { confirmedRead } from '../../../platform/store/confirmed-read';
-import { keysForResource } from '../../../platform/store/keys';
-import { createCodec, type RecordsEtcd, tryDecode } from '../../../platform/store/records';
 import { createProjectsStore } from './project';
 import type { KindDefinition } from './standard';
 
@@ -30,8 +27,7 @@ const NetworkReportSchema = z.object({ nodesWithoutBridge: z.array(z.string()) }
 export type NetworkReport = z.infer<typeof NetworkReportSchema>;
 
 /** The rules that apply to a network whose record cannot be read. */
-const DENY_ALL: NetworkRules = { allow: [], deny: ['0.0.0.0/0'] };
-const codec = createCodec(NetworkRecordSchema);
+export const DENY_ALL: NetworkRules = { allow: [], deny: ['0.0.0.0/0'] };
 
 /** Returns true for the name of any project's built-in network. */
 export const isDefaultNetwork = (name: string): boolean => getLocalName(name) === DEFAULT_NETWORK.name;
@@ -83,20 +79,15 @@ export const createNetworksStore = (resources: Resources) => {
     ...store,
     /** Returns a project's default network from the cache, without checking that the project exists. */
     getBuiltIn,
+    /** Returns the outbound rules of the cached networks that have any, by the network's name. */
+    getRules: (): Map<string, NetworkRules> =>
+      new Map([
+        ...store.cache.all().flatMap(({ name, value }) => (value.rules ? [[name, value.rules] as const] : [])),
+        ...store.cache.unreadable().map((name) => [name, DENY_ALL] as const),
+      ]),
     /** Like `all`, but does not wait for the caches of the networks and the projects. */
     listCached,
     /** Returns the default network of each project, followed by the other readable networks. */
     all: (signal: AbortSignal) => Promise.all([store.read(signal), projects.read(signal)]).then(listCached),
   };
-};
-
-/** Returns the rules of the networks that have any, and the etcd revision. The read works without a quorum. */
-export const readNetworkRules = async (etcd: RecordsEtcd, signal: AbortSignal) => {
-  const { prefix } = keysForResource(networkKind.plural);
-  const { kvs, revision } = await confirmedRead(etcd, () => etcd.range({ prefix, serializable: true }, { signal }));
-  const networks = kvs.flatMap((kv) => {
-    const { rules } = tryDecode(codec, kv) ?? { rules: DENY_ALL };
-    return rules === undefined ? [] : [{ network: kv.key.slice(prefix.length), allow: rules.allow, deny: rules.deny }];
-  });
-  return { networks, revision };
 };

@@ -87,7 +87,7 @@ export const createMonitor = (context: MonitorContext, links: Pick<NodeLinks, 'c
       const report = buildReport(balancer.value, reports);
       const { state, message } = describeLoadBalancer(balancer, report, cluster);
       const conditions = withCondition(status.conditions, { type: 'Ready', ...READINESS[state], message }, clock.now());
-      return { ...status, report, conditions, observedGeneration: balancer.metadata.generation };
+      return { ...status, report, conditions };
     };
     await store.updateStatuses(new Map(store.cache.all().map(({ name }) => [name, update])), signal);
   };

@@ -7,6 +7,7 @@ import type { Resource } from '../../../platform/resources/resource-store';
 import type { NetworkRecord } from '../definitions/network';
 import type { VmInventory } from '../definitions/vm';
 import type { Description } from '../resources/service';
+import type { Enforcement } from './enforcement';
 
 /** Returns a network's configuration without the other fields of its record. */
 export const toNetworkPlan = (network: NetworkPlan): NetworkPlan => ({
@@ -47,12 +48,13 @@ export const listAttachedVms = (name: string, vms: VmInventory['vms']): Network[
 type NetworkState = {
   readonly vms: VmInventory['vms'];
   readonly nodeBridges: readonly { readonly node: string; readonly bridges: readonly string[] | null }[];
+  readonly getEnforcement: Awaited<ReturnType<Enforcement['prepareStatus']>>;
 };
 
-/** A bridge network has stored conditions. An overlay network is always ready. */
+/** A bridge network has stored conditions. An overlay network is always ready, and has outbound rules. */
 export const describeNetwork = (
   { name, value, metadata }: Resource<NetworkRecord>,
-  { vms, nodeBridges }: NetworkState,
+  { vms, nodeBridges, getEnforcement }: NetworkState,
 ): Description<typeof networkKind> => {
   const { bridge, createdAt } = value;
   const common = { ...getAddressing(value), vms: listAttachedVms(name, vms) };
@@ -65,5 +67,6 @@ export const describeNetwork = (
   const reason = metadata.isBuiltIn ? 'BuiltIn' : 'OverlayNetwork';
   const since = createdAt ?? new Date(0).toISOString();
   const ready = { type: 'Ready', status: 'true', reason, message: '', since } as const;
-  return { status: { ...common, nodes: null, observedGeneration: metadata.generation, conditions: [ready] } };
+  const { condition, observedGeneration } = getEnforcement(metadata);
+  return { status: { ...common, nodes: null, observedGeneration, conditions: [condition, ready] } };
 };

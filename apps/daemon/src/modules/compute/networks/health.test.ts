@@ -34,6 +34,16 @@ it.each<[string, Partial<NetworkReport>, string]>([
   ]);
 });
 
+it('names the network and the project that a node fails to apply, and a failure to send the peers', () => {
+  const failedNetworks = [{ network: 'back.shop', project: 'shop', reason: 'nft failed' }];
+  expect(listChecks({ ...node('a'), failedNetworks })).toMatchObject([
+    { code: 'NETWORK_APPLY_FAILED', title: expect.stringContaining('network back.shop of project shop') },
+  ]);
+  expect(listChecks({ ...node('a'), sendError: 'timeout' })).toMatchObject([
+    { code: 'NETWORK_SERVICE_FAILED', evidence: expect.stringContaining('to the node: timeout') },
+  ]);
+});
+
 it('raises nothing for an accepted fallback, or for the probe of a node that is down', () => {
   const lab = node('a', { ...UNREACHABLE, mode: 'wireguard-go', isFallbackAllowed: true });
   expect(listChecks(lab, { ...node('b'), isAlive: false, report: undefined })).toEqual([]);

@@ -40,6 +40,9 @@ export const findNetworkProblems = (
     NETWORK_SERVICE_FAILED: nodes.flatMap((node) =>
       listServiceFailures(node).map((reason) => ({ node: node.name, reason })),
     ),
+    NETWORK_APPLY_FAILED: nodes.flatMap(({ name, failedNetworks = [] }) =>
+      failedNetworks.map((failure) => ({ ...failure, node: name })),
+    ),
     NETWORK_FALLBACK: reports.flatMap(({ node, mode, missing, isFallbackAllowed }) =>
       mode === 'kernel' || isFallbackAllowed ? [] : [{ node, mode, missing }],
     ),
@@ -67,7 +70,10 @@ export const createLastingProblemFilter = () => {
       return nowMs - sinceMs >= MIN_PROBLEM_DURATION_MS;
     };
     return Object.fromEntries(
-      Object.entries(problems).map(([code, facts]) => [code, facts.filter(({ node }) => hasLasted(`${code}/${node}`))]),
+      Object.entries(problems).map(([code, facts]) => [
+        code,
+        facts.filter((fact) => hasLasted([code, fact.node, 'network' in fact && fact.network].join('/'))),
+      ]),
     );
   };
 };
@@ -95,7 +101,7 @@ export const renderNetworkMetrics = (nodes: readonly ReportingNode[]): Promise<s
   for (const entry of nodes) {
     const { name: node, report } = entry;
     if (report === undefined) continue;
-    failures.set({ node }, listServiceFailures(entry).length);
+    failures.set({ node }, listServiceFailures(entry).length + (entry.failedNetworks?.length ?? 0));
     if (report.serviceError !== null) continue;
     mode.set({ node, mode: report.mode }, 1);
     restarts.set({ node }, report.vmsNeedingRestart.length);

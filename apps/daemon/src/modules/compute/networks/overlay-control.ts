@@ -2,6 +2,7 @@
 import type { NodeLinks } from '@quorate/agent/client/links';
 import type { Network, NetworkTopology } from '@quorate/core/api/networks';
 import type { Node } from '@quorate/core/api/nodes';
+import { PEERS_ID } from '@quorate/core/compute/network-state';
 import type { NetworkFacts } from '@quorate/core/health/compute-messages';
 import { coalesce } from '@quorate/kit/coalesce';
 import { memoizeLast } from '@quorate/kit/memoize';
@@ -21,17 +22,31 @@ export type OverlayDeps = {
 const HEALTH_DEBOUNCE_MS = 2_000;
 
 /** Starts the background work, and returns the queries that use the nodes' reports. */
-export const startOverlayControl = (context: StateUpdatesContext, { links, publishProblems }: OverlayDeps) => {
+export const startOverlayControl = (
+  context: StateUpdatesContext,
+  { links, publishProblems, getFilterError }: OverlayDeps & { getFilterError: (node: string) => string | undefined },
+) => {
   const { clock, etcd, resources } = context;
   const nodes = createNodesStore(etcd, resources);
   const vms = createVmsStore(resources);
   const reports = startNetworkReports(context, links);
-  const { getSendError } = startStateUpdates(context, links, reports);
-  const withReport = (node: NodeRecord): ReportingNode => ({
-    ...node,
-    sendError: getSendError(node.name),
-    report: node.isAlive ? reports.get(node.name) : undefined,
-  });
+  const enforcement = startStateUpdates(context, links, reports);
+  const withReport = (node: NodeRecord): ReportingNode => {
+    const report = node.isAlive ? reports.get(node.name) : undefined;
+    const errors = report === undefined ? [] : enforcement.listSendErrors(node.name);
+    const failures = [
+      ...errors.map(({ network, reason }) => ({
+        network,
+        failure: `failed to send the network to the node: ${reason}`,
+      })),
+      ...(report?.networks ?? []),
+    ].filter(({ network }) => network !== PEERS_ID);
+    const failedNetworks = failures.flatMap(({ network, failure }) =>
+      failure === null ? [] : { network, project: 'unknown', ...enforcement.findNetwork(network), reason: failure },
+    );
+    const sendError = errors.find(({ network }) => network === PEERS_ID)?.reason ?? getFilterError(node.name);
+    return { ...node, report, sendError, failedNetworks };
+  };
   const listNodes = (): ReportingNode[] => nodes.cache.all().map(({ value }) => withReport(value));
 
   const listUsedNetworks = memoizeLast((all: readonly VmResource[]) => [
@@ -47,6 +62,7 @@ export const startOverlayControl = (context: StateUpdatesContext, { links, publi
   reports.subscribe(coalesce(evaluate, { everyMs: HEALTH_DEBOUNCE_MS, signal: context.signal }));
 
   return {
+    enforcement,
     listNodes,
     metricsText: (): Promise<string> => renderNetworkMetrics(listNodes()),
     /** Returns the networking status of a node, or undefined if the node has not reported. */

@@ -1,17 +1,29 @@
 /**
- * Computes the network state of every node from the resources. Each overlay network is computed once, and the states
- * of all its nodes share the result.
+ * Computes the state of each network from the resources. All nodes of a network share the result, and a network is
+ * computed again only if its own input has changed.
  */
-import { type BalancerResource, resolveBalancer } from '@quorate/core/compute/load-balancer';
-import type { ClusterNetworkState, Overlay, Peer } from '@quorate/core/compute/network-state';
+import { isDeepStrictEqual } from 'node:util';
+import { type BalancerResource, findAddressHolder, resolveBalancer } from '@quorate/core/compute/load-balancer';
+import { type NetworkRules, NO_RULES } from '@quorate/core/compute/network-rules';
+import { getNetworkId, type Peer, type StateEntry, toBalancerEntries } from '@quorate/core/compute/network-state';
 import { getIpv6Cidr, getNetworkDomain, getOverlayMtu } from '@quorate/core/compute/overlay';
-import { type GroupDefinition, resolveBridgeGroups, resolveGroups } from '@quorate/core/compute/security-groups';
+import {
+  compileSelectors,
+  type GroupDefinition,
+  type GroupNetwork,
+  listSelectors,
+  matchSelectors,
+  resolveGroups,
+  type Selectors,
+} from '@quorate/core/compute/security-groups';
 import type { NetworkConfig, VmNic } from '@quorate/core/compute/vm';
-import type { Metadata } from '@quorate/core/resources/metadata';
+import { DEFAULT_PROJECT, type Metadata } from '@quorate/core/resources/metadata';
 import { memoizeByObject } from '@quorate/kit/memoize';
+import { createSnapshot, type Snapshot } from '@quorate/network/state/snapshot';
 import type { NodeRecord } from '../definitions/node';
 import type { VmRecord } from '../definitions/vm';
 import type { Vnis } from './assignments';
+import { describeSubjects, type Subject, type Subjects } from './subjects';
 
 /** The parts of a VM that the network state depends on. */
 export type NetworkedVm = {
@@ -19,29 +31,42 @@ export type NetworkedVm = {
   readonly metadata: Pick<Metadata, 'labels' | 'project'>;
   readonly value: Pick<VmRecord, 'node' | 'lastMigration'> & {
     readonly task?: VmRecord['task'];
-    readonly spec: { readonly nics: readonly VmNic[] };
+    readonly spec: { readonly nics: readonly VmNic[]; readonly isolated?: boolean | undefined };
   };
 };
-export type StateInput = {
+type StateInput = {
   /** The networks that have a record, and the default networks. */
   readonly networks: readonly NetworkConfig[];
+  readonly rules: ReadonlyMap<string, NetworkRules>;
   readonly vnis: Vnis;
   readonly nodeIndexes: ReadonlyMap<string, number>;
   readonly vms: readonly NetworkedVm[];
   readonly groups: readonly GroupDefinition[];
   readonly balancers: readonly BalancerResource[];
   readonly virtualIps: readonly string[];
+  readonly getGeneration: (subject: Subject) => number;
+  /** Set while nodes keep their own filters after a restore. Returns the exceptions in a project. */
+  readonly listReleased?: ((project: string) => string[]) | undefined;
 };
-type OverlayNetwork = { readonly config: NetworkConfig & { readonly cidr: string }; readonly vms: NetworkedVm[] };
+/** An overlay network, or one project's part of a bridge network. */
+type Network = { readonly config: NetworkConfig; readonly project: string; readonly vms: NetworkedVm[] };
+export type PlannedNetwork = Pick<Network, 'config' | 'project'> & {
+  readonly snapshot: Snapshot;
+  /** The nodes that need the state. There are none until an overlay network has a VNI. */
+  readonly nodes: ReadonlySet<string>;
+  readonly subjects: Subjects;
+};
+type MemberEntry = Extract<StateEntry, { type: 'member' }>;
 
 /**
  * Returns a VM's NICs, its labels and the nodes that need its networks. A migration's target needs them in advance. The
- * source keeps them, so that its forwarded connections and tunnels continue.
+ * source keeps them, so that its forwarded connections and tunnels continue. `hosts` lacks that source.
  */
 export const getNetworkView = memoizeByObject(({ name, metadata: { project, labels }, value }: NetworkedVm) => {
-  const { nics } = value.spec;
+  const { nics, isolated } = value.spec;
   const source = value.lastMigration?.report.from;
-  return { name, project, labels, nics, nodes: [value.node, value.task?.targetNode ?? [], source ?? []].flat() };
+  const hosts = [value.node, value.task?.targetNode ?? []].flat();
+  return { name, project, labels, nics, isolated, hosts, nodes: [hosts, source ?? []].flat() };
 });
 
 /**
@@ -58,88 +83,140 @@ export const planPeers = (
       : [],
   );
 
-/** Returns all overlay networks, and a function that selects the networks and groups of one node. */
-export const planNetworkState = (input: StateInput) => {
-  const networks = listOverlayNetworks(input);
-  const overlays = new Map([...input.nodeIndexes.values()].map((index): [number, Overlay[]] => [index, []]));
-  for (const [name, network] of networks) {
-    const vni = input.vnis.get(name);
-    if (vni === undefined) continue;
-    const overlay = planOverlay(vni, network, input);
-    for (const index of overlay.nodeIndexes) overlays.get(index)?.push(overlay);
-  }
-  const bridged = input.vms
-    .map(getNetworkView)
-    .filter(({ nics }) => nics.some(({ network }) => network.type === 'bridge'));
-  const bridgeGroups = resolveBridgeGroups({ groups: input.groups, vms: bridged });
-  const bridgeNodes = new Set(bridged.flatMap(({ nodes }) => nodes));
-  return {
-    overlayNetworks: [...networks.values()].map(({ config }) => config),
-    /** Returns null for a node that has no index. */
-    forNode: (node: string): Pick<ClusterNetworkState, 'nodeIndex' | 'overlays' | 'bridgeGroups'> | null => {
-      const nodeIndex = input.nodeIndexes.get(node);
-      if (nodeIndex === undefined) return null;
-      return {
-        nodeIndex,
-        overlays: overlays.get(nodeIndex) ?? [],
-        bridgeGroups: bridgeNodes.has(node) ? bridgeGroups : [],
-      };
-    },
+/**
+ * Returns a function that keeps the results of one round for the next, and computes a result only if its input differs.
+ */
+const createRoundCache = () => {
+  let previous = new Map<string, { readonly input: unknown; readonly result: unknown }>();
+  return () => {
+    const known = previous;
+    const current: typeof previous = new Map();
+    previous = current;
+    return <Result>(key: string, input: unknown, compute: () => Result): Result => {
+      const found = current.get(key) ?? known.get(key);
+      const entry = found && isDeepStrictEqual(found.input, input) ? found : { input, result: compute() };
+      current.set(key, { input, result: entry.result });
+      return entry.result as Result;
+    };
+  };
+};
+type Reuse = ReturnType<ReturnType<typeof createRoundCache>>;
+
+/** Returns a function that plans all networks by their ID. An unchanged network stays the same object. */
+export const createStatePlanner = () => {
+  const startRound = createRoundCache();
+  return (input: StateInput): Map<string, PlannedNetwork> => {
+    const reuse = startRound();
+    const nodeIndexes = reuse('nodes', input.nodeIndexes, () => input.nodeIndexes);
+    const networks = [...listNetworks(input)];
+    return new Map(networks.map(([id, network]) => [id, planNetwork(id, network, { ...input, nodeIndexes, reuse })]));
   };
 };
 
-/** A VM that was adopted after a cluster restore can have a network without a record. Its NIC then defines the network. */
-const listOverlayNetworks = ({ networks, vms }: StateInput): Map<string, OverlayNetwork> => {
-  const byName = new Map<string, OverlayNetwork>();
-  const add = (config: NetworkConfig): OverlayNetwork | undefined => {
-    const { name, type, cidr } = config;
-    if (type !== 'overlay' || cidr === null) return undefined;
-    if (!byName.has(name)) byName.set(name, { config: { ...config, cidr }, vms: [] });
-    return byName.get(name);
+/**
+ * A VM that was adopted after a cluster restore can have a network without a record. Its NIC then defines the network.
+ */
+const listNetworks = ({ networks, vms }: StateInput): Map<string, Network> => {
+  const byId = new Map<string, Network>();
+  const add = (config: NetworkConfig, project: string): Network | undefined => {
+    if (config.type === 'overlay' && config.cidr === null) return undefined;
+    const id = getNetworkId(config, project);
+    if (!byId.has(id)) byId.set(id, { config, project: config.type === 'overlay' ? config.project : project, vms: [] });
+    return byId.get(id);
   };
-  for (const network of networks) add(network);
+  for (const network of networks) if (network.type === 'overlay') add(network, network.project);
   for (const vm of vms)
     for (const { network } of vm.value.spec.nics) {
-      const attached = add(network)?.vms;
+      const attached = add(network, vm.metadata.project ?? DEFAULT_PROJECT)?.vms;
       if (attached?.at(-1) !== vm) attached?.push(vm);
     }
-  return byName;
+  return byId;
 };
 
-const planOverlay = (vni: number, { config, vms }: OverlayNetwork, input: StateInput): Overlay => {
-  const { name, project, cidr } = config;
-  const getNodeIndex = (node: string) => input.nodeIndexes.get(node);
+const isFiltered = ({ value }: NetworkedVm, { name, type }: NetworkConfig): boolean =>
+  type === 'overlay' || value.spec.nics.some((nic) => nic.network.name === name && nic.securityGroups);
+
+const planNetwork = (id: string, network: Network, input: StateInput & { readonly reuse: Reuse }): PlannedNetwork => {
+  const { config, project, vms } = network;
+  const { reuse, nodeIndexes, virtualIps, getGeneration } = input;
+  const { name, cidr } = config;
+  const groups = input.groups.filter((group) => group.project === project);
+  const texts = reuse(`selector list ${project}`, groups, () => listSelectors(groups));
+  const selectors = reuse(`selectors ${project}`, texts, () => compileSelectors(texts));
+  const resources = input.balancers.filter(({ value }) => value.spec.network === id);
+  const vni = input.vnis.get(id);
+  const { allow, deny } = input.rules.get(id) ?? NO_RULES;
   const views = vms.map(getNetworkView);
-  const resources = input.balancers.filter(({ value }) => value.spec.network === name);
-  const balancers = resources.map((balancer) =>
-    resolveBalancer(balancer, { vms, getNodeIndex, virtualIps: input.virtualIps }),
-  );
-  const nodes = balancers.some(({ published }) => published !== null)
-    ? input.nodeIndexes.keys()
-    : new Set([...views.flatMap((vm) => vm.nodes), ...resources.flatMap(({ value }) => value.owner ?? [])]);
-  const ipv6Cidr = getIpv6Cidr(config);
-  return {
-    vni,
-    name,
-    project,
-    cidr,
-    ipv6Cidr,
-    mtu: getOverlayMtu(config),
-    domain: getNetworkDomain(name),
-    upstreamDns: config.dns ?? [],
-    searchDomains: config.searchDomains ?? [],
-    nodeIndexes: [...nodes].flatMap((node) => getNodeIndex(node) ?? []).sort((a, b) => a - b),
-    members: vms.flatMap((vm) =>
-      getMembers(vm).flatMap(({ network, member }) => (network.name === name && network.cidr === cidr ? member : [])),
-    ),
-    groups: resolveGroups({ name, cidr, ipv6Cidr, balancers }, { groups: input.groups, vms: views }),
-    balancers,
-  };
+  const own = [config, vni, allow, deny, getGeneration(`network/${name}`), nodeIndexes, groups, resources, views];
+  const released = input.listReleased?.(project);
+  return reuse(`network ${id}`, [...own, released], () => {
+    const getNodeIndex = (node: string) => nodeIndexes.get(node);
+    const balancers = resources
+      .filter((balancer) => findAddressHolder(balancer, vms) === undefined)
+      .map((balancer) => resolveBalancer(balancer, { vms, getNodeIndex, virtualIps }));
+    const filtered = vms.filter((vm) => isFiltered(vm, config)).map(getNetworkView);
+    // A NIC whose security groups were just turned off would be unknown, and therefore blocked, without the state.
+    const nodes = new Set(
+      balancers.some(({ published }) => published !== null)
+        ? nodeIndexes.keys()
+        : [...views.flatMap((vm) => vm.nodes), ...resources.flatMap(({ value }) => value.owner ?? [])],
+    );
+    const ipv6Cidr = config.type === 'overlay' ? getIpv6Cidr(config) : null;
+    const members = vms.flatMap((vm) =>
+      getMembers(selectors)(vm).flatMap(({ nic, entry }) => (isMember(nic, config) ? entry : [])),
+    );
+    const used = new Set(members.flatMap((member) => member.selectors));
+    const scope: GroupNetwork = {
+      name,
+      cidr,
+      ipv6Cidr,
+      balancers: balancers.map(({ name, address }) => ({ name, address })),
+    };
+    const resolved = groups.flatMap((group) => getGroupEntries(group.spec)(group, scope));
+    const entries: StateEntry[] = [
+      ...resolved.filter(({ selector }) => used.has(selector)),
+      ...balancers.flatMap(toBalancerEntries),
+      ...members,
+    ];
+    if (released !== undefined) entries.push({ type: 'hold', released, selectors: [...selectors.keys()] });
+    if (ipv6Cidr !== null && cidr !== null)
+      entries.unshift({
+        ...{ type: 'overlay', vni: vni ?? 0, name, project, cidr, ipv6Cidr, mtu: getOverlayMtu(config) },
+        domain: getNetworkDomain(name),
+        upstreamDns: config.dns ?? [],
+        searchDomains: config.searchDomains ?? [],
+        nodeIndexes: [...nodes].flatMap((node) => getNodeIndex(node) ?? []).sort((a, b) => a - b),
+        rules: { allow, deny },
+      });
+    const hosts = new Map(filtered.map((vm) => [vm.name, vm.hosts]));
+    const subjects = describeSubjects(entries, { hosts, nodeIndexes, getGeneration });
+    const isReady = ipv6Cidr === null || vni !== undefined;
+    return { config, project, subjects, snapshot: createSnapshot(entries), nodes: isReady ? nodes : new Set<string>() };
+  });
 };
 
-/** The members of an unchanged VM stay the same objects, so comparing two states skips them. */
-const getMembers = memoizeByObject(({ name, value }: NetworkedVm) =>
-  value.spec.nics.flatMap(({ network, mac, address }) =>
-    address === null ? [] : [{ network, member: { vm: name, mac, address } }],
-  ),
+const isMember = ({ network, address }: VmNic, { name, type, cidr }: NetworkConfig): boolean =>
+  network.name === name && (type === 'bridge' || (network.cidr === cidr && address !== null));
+
+/** The entries of an unchanged VM stay the same objects, so they are neither formatted nor compared again. */
+const getMembers = memoizeByObject((selectors: Selectors) =>
+  memoizeByObject(({ name, metadata, value }: NetworkedVm) => {
+    const matched = matchSelectors(selectors, metadata.labels);
+    return value.spec.nics.map((nic) => {
+      const entry: MemberEntry = { type: 'member', vm: name, mac: nic.mac, address: nic.address, selectors: matched };
+      return { nic, entry };
+    });
+  }),
 );
+
+/** Returns a function that resolves a group once for each network, as long as the group's spec is unchanged. */
+const getGroupEntries = memoizeByObject((_spec: GroupDefinition['spec']) => {
+  const byNetwork = new Map<string, { scope: GroupNetwork; entries: Extract<StateEntry, { type: 'group' }>[] }>();
+  return (group: GroupDefinition, scope: GroupNetwork) => {
+    const known = byNetwork.get(scope.name);
+    if (known !== undefined && isDeepStrictEqual(known.scope, scope)) return known.entries;
+    const entries = resolveGroups(scope, [group]).map((resolved) => ({ type: 'group' as const, ...resolved }));
+    byNetwork.set(scope.name, { scope, entries });
+    return entries;
+  };
+});

@@ -10,7 +10,7 @@ import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-e
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
 import { keysForResource } from '../../../platform/store/keys';
-import { networkResource } from '../definitions/network';
+import { createNetworksStore, networkResource } from '../definitions/network';
 import { createVmsStore } from '../definitions/vm';
 import { createResourceWriter, getBuiltInFields, toJobMutation } from '../resources/writer';
 import { SHARED_POOL } from '../vms/testing/fake-nodes';
@@ -45,19 +45,24 @@ const open = async (name: string) => {
     canUpdateBuiltIn: true,
     listBuiltIn: () => [{ ...DEFAULT_NETWORK, ...getBuiltInFields(networkKind, 'default') }],
   });
-  const updateFilters = vi.fn();
-  const service = createNetworkMutations(context, { writer, updateFilters, get: vi.fn(), listNodes: () => [] });
+  const service = createNetworkMutations(context, { writer, get: vi.fn(), listNodes: () => [] });
   const setRules = () => service.update({ name, spec: { rules: NO_RULES } }, mutation);
-  return { setRules, updateFilters, remove: () => service.delete({ name }, mutation) };
+  const readRules = async () => {
+    const store = createNetworksStore(resources);
+    await store.read(mutation.signal);
+    return store.getRules().get(name);
+  };
+  return { setRules, readRules, remove: () => service.delete({ name }, mutation) };
 };
 
 describe('an unreadable network record', () => {
   it('is reset by a deletion if it belongs to a default network, although a VM is attached', async () => {
-    const { setRules, remove, updateFilters } = await open('default');
+    const { setRules, remove, readRules } = await open('default');
     const hint = expect.stringContaining('Reset the network with "quorate network delete default"');
     await expect(setRules()).rejects.toMatchObject({ code: 'RECORD_UNREADABLE', hint });
+    expect(await readRules()).toEqual({ allow: [], deny: ['0.0.0.0/0'] });
     await remove();
-    expect(updateFilters).toHaveBeenCalledOnce();
+    expect(await readRules()).toBeUndefined();
     await setRules();
     await expect(remove()).rejects.toThrow('network default is built in and cannot be deleted');
   });

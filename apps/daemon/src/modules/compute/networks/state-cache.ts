@@ -1,32 +1,54 @@
 /** Keeps the nodes' network states current with the watch caches. They are computed again only after a relevant change. */
 import { isDeepStrictEqual } from 'node:util';
-import type { ClusterNetworkState, Peer } from '@quorate/core/compute/network-state';
+import type { Peer } from '@quorate/core/compute/network-state';
 import { getVirtualIpAddresses } from '@quorate/core/config/virtual-ip';
 import { memoizeByObject } from '@quorate/kit/memoize';
+import { createSnapshot, type Snapshot } from '@quorate/network/state/snapshot';
 import type { ServiceContext } from '../../../platform/context';
+import { createHoldStore, type Hold } from '../definitions/hold';
 import { createLoadBalancersStore } from '../definitions/load-balancer';
 import { createNetworksStore } from '../definitions/network';
 import { createNodesStore, type NodeRecord } from '../definitions/node';
 import { createProjectsStore } from '../definitions/project';
 import { createSecurityGroupsStore } from '../definitions/security-group';
-import { createVmsStore } from '../definitions/vm';
+import { createVmsStore, type VmResource } from '../definitions/vm';
 import { serialForKey } from '../nodes/admission';
 import { createVniStore } from './assignments';
-import { getNetworkView, planNetworkState, planPeers } from './plan-state';
+import { applyHold, type Filters, listHeldSubjects, listReleasedSubjects } from './filters-in-force';
+import { createStatePlanner, getNetworkView, type PlannedNetwork, planPeers } from './plan-state';
+import type { Subject } from './subjects';
 
 export type StateCacheContext = Pick<ServiceContext, 'clusterId' | 'config' | 'etcd' | 'generation' | 'resources'> & {
   readonly revokedCertificates: { readonly serials: () => readonly string[] };
+};
+/** The desired state of the cluster's networks, which is current at `revision`. */
+export type NetworkStates = {
+  readonly revision: string;
+  readonly peers: Snapshot;
+  readonly nodeIndexes: ReadonlyMap<string, number>;
+  /** The networks by their ID. */
+  readonly networks: ReadonlyMap<string, PlannedNetwork>;
+  /** Null unless a restore awaits acceptance. Only then can `inForce` differ from `recorded`. */
+  readonly hold: Hold | null;
+  readonly recorded: Filters;
+  readonly inForce: Filters;
+  /** The resources that nodes do not receive as they are recorded. */
+  readonly heldSubjects: ReadonlySet<Subject>;
 };
 
 const getSerial = memoizeByObject(({ publicKeyPem }: NodeRecord) =>
   publicKeyPem === null ? '' : serialForKey(publicKeyPem),
 );
 
+/** A hold treats a VM differently once its record is confirmed. */
+const getConfirmation = (vm: VmResource | undefined) => [vm?.value.generation, vm?.value.provisional === undefined];
+
 /** Creates the cache. `onChange` is called when the state of any node may have changed. */
 export const createStateCache = (context: StateCacheContext, onChange: () => void) => {
-  const { clusterId, generation, resources } = context;
-  let latest: ReturnType<typeof compute> | null = null;
-  let peers: { readonly all: Peer[]; readonly byNode: Map<string, Peer[]> } = { all: [], byNode: new Map() };
+  const { generation, resources } = context;
+  const planNetworks = createStatePlanner();
+  let latest: Omit<NetworkStates, 'revision'> | null = null;
+  let peers = { all: [] as Peer[], snapshot: createSnapshot([]) };
   const invalidate = (): void => {
     latest = null;
     onChange();
@@ -38,48 +60,63 @@ export const createStateCache = (context: StateCacheContext, onChange: () => voi
   const groups = createSecurityGroupsStore(resources);
   const balancers = createLoadBalancersStore(resources);
   const vnis = createVniStore(resources, invalidate);
+  const holds = createHoldStore(resources);
+  holds.subscribe(invalidate);
   for (const store of [nodes, networks, projects, groups, balancers])
     store.subscribe(({ before, after }) => {
       if (before !== after || after === undefined) invalidate();
     });
   vms.subscribe(({ before, after }) => {
     if (!isDeepStrictEqual(before && getNetworkView(before), after && getNetworkView(after))) invalidate();
+    else if (latest?.hold && !isDeepStrictEqual(getConfirmation(before), getConfirmation(after))) invalidate();
   });
 
+  const getGeneration = (subject: Subject): number => {
+    const [kind, name = ''] = subject.split('/') as ['network' | 'group' | 'balancer', string];
+    return { network: networks, group: groups, balancer: balancers }[kind].cache.get(name)?.metadata.generation ?? 1;
+  };
   const compute = () => {
     // A cluster restore can bring back the record of a removed node, but it does not undo the revocation.
     const revoked = new Set(context.revokedCertificates.serials());
     const records = nodes.cache.all().flatMap(({ value }) => (revoked.has(getSerial(value)) ? [] : [value]));
     const all = planPeers(records, generation);
-    if (!isDeepStrictEqual(all, peers.all)) peers = { all, byNode: new Map() };
-    const { byNode } = peers;
-    const revision = String(vms.cache.revision());
-    const { overlayNetworks, forNode } = planNetworkState({
-      networks: networks.listCached(),
-      vnis: vnis.get(),
-      nodeIndexes: new Map(records.flatMap(({ name, overlay }) => (overlay ? [[name, overlay.index]] : []))),
+    if (!isDeepStrictEqual(all, peers.all))
+      peers = { all, snapshot: createSnapshot(all.map((peer) => ({ type: 'peer', ...peer }))) };
+    const nodeIndexes = new Map(records.flatMap(({ name, overlay }) => (overlay ? [[name, overlay.index]] : [])));
+    const hold = holds.get();
+    const recorded: Filters = {
       vms: vms.cache.all(),
       groups: groups.definitions(),
       balancers: balancers.cache.all(),
+      rules: networks.getRules(),
+    };
+    const servingNodes = records.flatMap(({ name, isAlive, overlay }) => (isAlive && overlay?.identity ? name : []));
+    const inForce = hold === null ? recorded : applyHold(recorded, hold, { generation, servingNodes });
+    const heldSubjects = hold === null ? new Set<Subject>() : listHeldSubjects(recorded, inForce);
+    const planned = planNetworks({
+      ...inForce,
+      networks: networks.listCached(),
+      vnis: vnis.get(),
+      nodeIndexes,
+      getGeneration: (subject) => (heldSubjects.has(subject) ? 0 : getGeneration(subject)),
+      listReleased:
+        hold === null || hold.isComplete
+          ? undefined
+          : (project) => listReleasedSubjects(hold, { project, vms: recorded.vms }, generation),
       virtualIps: getVirtualIpAddresses(context.config.virtual_ip),
     });
-    const getState = (node: string): ClusterNetworkState | null => {
-      const own = forNode(node);
-      const others = byNode.get(node) ?? all.filter(({ name }) => name !== node);
-      byNode.set(node, others);
-      return own && { clusterId, generation, revision, peers: others, ...own };
-    };
-    return { overlayNetworks, getState };
+    return { peers: peers.snapshot, nodeIndexes, networks: planned, hold, recorded, inForce, heldSubjects };
   };
 
   return {
     nodes,
     vnis,
     /** Returns states that include every write that was acknowledged before the call. Fails without a quorum. */
-    read: async (signal: AbortSignal) => {
-      await Promise.all([vms, nodes, networks, projects, groups, balancers, vnis].map((store) => store.read(signal)));
+    read: async (signal: AbortSignal): Promise<NetworkStates> => {
+      const stores = [holds, vms, nodes, networks, projects, groups, balancers, vnis];
+      await Promise.all(stores.map((store) => store.read(signal)));
       latest ??= compute();
-      return latest;
+      return { ...latest, revision: String(vms.cache.revision()) };
     },
   };
 };

@@ -3,22 +3,33 @@
 import { generateKeyPairSync, randomUUID } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { createLinks } from '@quorate/agent/client/links';
-import { openClusterState } from '@quorate/agent/networks/cluster-state';
+import { type Enforcement, openClusterState } from '@quorate/agent/networks/cluster-state';
 import { linkInMemory } from '@quorate/agent/testing/link-in-memory';
-import { DEFAULT_NETWORK, numberToIpv4, parseCidr } from '@quorate/core/compute/network';
+import { DEFAULT_NETWORK, getDefaultNetwork, numberToIpv4, parseCidr } from '@quorate/core/compute/network';
 import { networkCalls } from '@quorate/core/compute/network-calls';
+import { PEERS_ID, type StateEntry } from '@quorate/core/compute/network-state';
+import { parseSecurityRule } from '@quorate/core/compute/security-rules';
 import type { NetworkConfig } from '@quorate/core/compute/vm';
 import { ConfigSchema } from '@quorate/core/config/schema';
+import { toFullName } from '@quorate/core/resources/names';
 import type { Op } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { createLatch } from '@quorate/kit/abort';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
-import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
+import { keys } from '../../../platform/store/keys';
+import { keyToPath } from '../../../platform/store/walk-records';
+import { reviewCodec } from '../../backup/review/store';
+import { restoreReview } from '../../backup/review/testing/reviews';
+import { admitNetworkState, admitVmNetworks } from '../admission/network-budgets';
+import { planProjectRelease, planVmRelease } from '../definitions/hold';
 import { buildNodeRecord, createNodesStore } from '../definitions/node';
-import { createSecurityGroupsStore } from '../definitions/security-group';
+import { createSecurityGroupsStore, securityGroupResource } from '../definitions/security-group';
 import { createVmsStore, type VmRecord } from '../definitions/vm';
 import { serialForKey } from '../nodes/admission';
+import { createResourceWriter, toJobMutation } from '../resources/writer';
 import { startNetworkReports } from './reports';
 import { startStateUpdates } from './state-updates';
 
@@ -27,10 +38,12 @@ const FACTS = { cpus: 1, memoryBytes: 1, arch: 'x64', accel: null, qemuVersion: 
 const stopping = new AbortController();
 const { signal } = stopping;
 setMaxListeners(0, signal);
+const ENFORCED: Enforcement = { isEnforced: true, problem: null };
+const warn = vi.fn();
 const revoked: string[] = [];
 const closers: (() => Promise<void>)[] = [];
 let server: TestEtcd;
-let replica: ReturnType<typeof createLinks>;
+let replica: ReturnType<typeof startReplica>;
 let a: TestNode;
 let b: TestNode;
 let c: TestNode;
@@ -41,7 +54,7 @@ const write = (...then: Op[]) => server.client.txn({ compares: [], then });
 
 const startReplica = (name: string) => {
   const registry = createLinks({ signal });
-  const background = { signal, logger: silentLogger };
+  const background = { signal, logger: { ...silentLogger, warn } };
   const context = {
     ...background,
     clock: systemClock,
@@ -54,8 +67,8 @@ const startReplica = (name: string) => {
     self: () => ({ name }),
     untilServing: async () => undefined,
   };
-  startStateUpdates(context, registry.links, startNetworkReports(context, registry.links));
-  return registry;
+  const reports = startNetworkReports(context, registry.links);
+  return { ...registry, reports, enforcement: startStateUpdates(context, registry.links, reports) };
 };
 
 const startNode = async (name: string, to = replica, key = name) => {
@@ -66,36 +79,77 @@ const startNode = async (name: string, to = replica, key = name) => {
   const link = linkInMemory({ node: name, replica: to });
   closers.push(link.close);
   const identity = { publicKey: Buffer.alloc(32, key).toString('base64'), endpoint: { host: '192.0.2.1', port: 1 } };
-  link.context.handle(networkCalls.report, async () => ({ mode: 'kernel' as const, identity }));
-  const onChange = vi.fn();
-  const state = await openClusterState(link.context, { dir: link.context.dir, onChange });
-  expect(await state.refresh(signal)).toBe(true);
-  return { ...link, ...state, onChange, publicKeyPem, listPeers: () => state.get()?.peers.map((peer) => peer.name) };
+  const enforce = vi.fn(async (_network: string) => ENFORCED);
+  const state = await openClusterState(link.context, { dir: link.context.dir, enforce });
+  link.context.handle(networkCalls.report, async () => ({
+    mode: 'kernel' as const,
+    identity,
+    networks: [...state.copies.all].map(([network, copy]) => ({
+      network,
+      digest: copy.getVersion()?.digest ?? null,
+      failure: null,
+    })),
+  }));
+  const refresh = (...networks: string[]) => state.refresh(networks, signal);
+  expect(await refresh()).toBe(true);
+  const list = <Type extends StateEntry['type']>(type: Type, network = 'default') =>
+    [...state.copies.open(network).entries.values()].filter(
+      (entry): entry is Extract<StateEntry, { type: Type }> => entry.type === type,
+    );
+  const listPeers = () =>
+    list('peer', PEERS_ID)
+      .flatMap((peer) => (peer.name === name ? [] : peer.name))
+      .sort();
+  return { ...link, copies: state.copies, enforce, refresh, list, listPeers, publicKeyPem };
 };
 type TestNode = Awaited<ReturnType<typeof startNode>>;
 
-const putVm = (number: number, overrides: Partial<VmRecord> = {}, network: NetworkConfig = DEFAULT_NETWORK): Op => {
+const buildVm = (
+  number: number,
+  overrides: Partial<VmRecord> = {},
+  network: NetworkConfig = DEFAULT_NETWORK,
+): VmRecord => {
   const address = numberToIpv4(parseCidr(network.cidr ?? '').base + number);
   const nics = [{ network, mac: `52:54:00:00:00:${number.toString(16).padStart(2, '0')}`, address, forwards: [] }];
   const hardware = { cpus: 1, memoryBytes: 2 ** 24, disks: [], iso: null, seed: null, nics, snapshots: [] };
   const spec = {
     id: randomUUID(),
-    name: `vm-${number}`,
-    project: 'default',
+    name: toFullName(`vm-${number}`, network.project),
+    project: network.project,
     ...hardware,
     ha: false,
     startOrder: 1,
     createdAt: '',
     createdBy: '',
   };
-  return createVmsStore(getResources()).put({ v: 1, spec, node: 'a', desired: 'running', task: null, ...overrides });
+  return { v: 1, spec, node: 'a', desired: 'running', task: null, ...overrides };
+};
+const putVm = (...args: Parameters<typeof buildVm>): Op => createVmsStore(getResources()).put(buildVm(...args));
+
+/** The group applies to the VMs with its name as the label `app`. */
+const buildGroup = (name: string, project: string, rules: readonly string[] = []) => {
+  const inbound = rules.map((rule) => parseSecurityRule(rule, 'inbound'));
+  const spec = { selector: `app=${name}`, inbound, outbound: null };
+  return { v: 1, id: name, name: toFullName(name, project), project, spec, createdAt: '', createdBy: '' } as const;
+};
+const putGroup = (group: ReturnType<typeof buildGroup>, generation = 1): Op =>
+  createSecurityGroupsStore(getResources()).put({ ...group, metadata: { generation } });
+const readStatus = async (name: string, project: string, generation = 1) => {
+  const getStatus = await replica.enforcement.prepareStatus('group', [], signal);
+  const { condition, observedGeneration } = getStatus({
+    fullName: toFullName(name, project),
+    project,
+    generation,
+    createdAt: null,
+  });
+  return { ...condition, observedGeneration };
 };
 
 beforeAll(async () => {
   server = await startTestEtcd({ address: '127.0.52.144' });
   replica = startReplica('r0');
   [a, b, c] = await Promise.all([startNode('a'), startNode('b', startReplica('r1')), startNode('c')]);
-  await Promise.all([a, b, c].map((node) => node.refresh(signal)));
+  await Promise.all([a, b, c].map((node) => node.refresh()));
 });
 afterAll(async () => {
   stopping.abort();
@@ -104,48 +158,219 @@ afterAll(async () => {
 });
 
 it('gives distinct indexes to nodes that register concurrently with different replicas', () => {
-  expect([a, b, c].map((node) => node.get()?.nodeIndex).sort()).toEqual([1, 2, 3]);
+  expect([a, b, c].map((node) => node.copies.open(PEERS_ID).getVersion()?.nodeIndex).sort()).toEqual([1, 2, 3]);
 });
 
 it('sends only the difference, and only to the nodes that have the network', async () => {
-  c.onChange.mockClear();
   await write(...Array.from({ length: 100 }, (_, index) => putVm(100 + index)));
-  await expect.poll(() => a.get()?.overlays[0]?.members.length, POLL).toBe(100);
+  await expect.poll(() => a.list('member').length, POLL).toBe(100);
   const bytesBefore = a.getLinkBytes();
   await write(putVm(10), putVm(99));
-  await expect.poll(() => a.get()?.overlays[0]?.members.length, POLL).toBe(102);
+  await expect.poll(() => a.list('member').length, POLL).toBe(102);
   expect(a.getLinkBytes() - bytesBefore).toBeLessThan(1_500);
-  await c.refresh(signal);
-  expect(c.onChange).not.toHaveBeenCalled();
+  await c.refresh('default');
+  expect(c.list('member')).toEqual([]);
 });
 
 it("gives a migration's target the VM's network and groups, even if a restore has removed the network's record", async () => {
-  const spec = { selector: 'app=db', inbound: [], outbound: null };
-  const group = { v: 1, id: 'db', name: 'db', project: 'default', spec, createdAt: '', createdBy: '' } as const;
   const task = { jobId: 'job1', kind: 'vm.migrate', isDone: false, requestId: '', generation: 1, targetNode: 'b' };
   const migrating = { metadata: { labels: { app: 'db' } }, task };
-  await write(
-    createSecurityGroupsStore(getResources()).put(group),
-    putVm(3, migrating, { ...DEFAULT_NETWORK, name: 'restored' }),
-  );
-  await b.refresh(signal);
-  expect(b.get()?.overlays).toMatchObject([
-    { name: 'restored', vni: 2, groups: [{ inbound: [], members: ['52:54:00:00:00:03'] }] },
-  ]);
+  await write(putGroup(buildGroup('db', 'default')), putVm(3, migrating, { ...DEFAULT_NETWORK, name: 'restored' }));
+  await b.refresh('restored');
+  expect(b.list('overlay', 'restored')).toMatchObject([{ name: 'restored', vni: 2 }]);
+  const [group] = b.list('group', 'restored');
+  expect(b.list('member', 'restored')).toMatchObject([{ mac: '52:54:00:00:00:03', selectors: [group?.selector] }]);
   await write(putVm(3));
-  await expect.poll(() => b.get()?.overlays, POLL).toEqual([]);
+  await expect.poll(() => b.copies.open('restored').entries.size, POLL).toBe(0);
 });
 
-it('ignores the state of a replica that lags behind', async () => {
-  const before = a.get();
-  const patch = [{ path: [], set: { ...before, revision: '1', peers: [] } }];
-  await a.links.call({ node: 'a', call: networkCalls.state }, { replica: 'r9', baseRevision: null, patch }, { signal });
+it('sends rules without the addresses that their selectors match', async () => {
+  const shop = getDefaultNetwork('shop');
+  const rules = Array.from({ length: 64 }, (_, index) => `tcp:${index + 1} from app=web`);
+  const labeled = { metadata: { labels: { app: 'web' } } };
+  await write(putGroup(buildGroup('web', 'shop', rules)), putVm(3, labeled, shop));
+  await expect.poll(() => readStatus('web', 'shop'), POLL).toMatchObject({ status: 'true', observedGeneration: 1 });
+  const takeChanges = a.copies.open(shop.name).track();
+  await write(putVm(4, labeled, shop));
+  await a.refresh(shop.name);
+  expect([...takeChanges().keys()]).toEqual(['member/vm-4.shop/52:54:00:00:00:04']);
+});
+
+it('names the node that has not applied a change of rules or labels, while other networks continue', async () => {
+  const shop = getDefaultNetwork('shop');
+  const release = createLatch<Enforcement>();
+  a.enforce.mockImplementation(async (network) => (network === shop.name ? release.wait(signal) : ENFORCED));
+  await write(putVm(4, {}, shop));
+  const pending = { status: 'false', reason: 'Pending', message: 'Node a has not applied the latest change yet.' };
+  expect(await readStatus('web', 'shop')).toMatchObject(pending);
+  // The node may have applied the change, so its reversal is not enforced either.
+  await expect.poll(() => a.list('member', shop.name).some(({ selectors }) => selectors.length === 0), POLL).toBe(true);
+  await write(putVm(4, { metadata: { labels: { app: 'web' } } }, shop));
+  expect(await readStatus('web', 'shop')).toMatchObject(pending);
+  await write(putGroup(buildGroup('web', 'shop'), 2), putVm(5, { metadata: { labels: { app: 'db' } } }));
+  expect(await readStatus('web', 'shop', 2)).toMatchObject({ ...pending, observedGeneration: 1 });
+  expect((await replica.enforcement.compare(signal)).findNetworkLag(shop.name, 'a')).toMatchObject({ node: 'a' });
+  expect(await a.refresh('default')).toBe(true);
+  expect(await readStatus('db', 'default')).toMatchObject({ status: 'true' });
+  release.resolve(ENFORCED);
+  await expect.poll(() => readStatus('web', 'shop', 2), POLL).toMatchObject({ status: 'true', observedGeneration: 2 });
+});
+
+it("reports a node's own reason, and a network that cannot be sent, only for that network", async () => {
+  const shop = getDefaultNetwork('shop');
+  const problem = { reason: 'ApplyFailed', message: 'has an error: nft failed', affectsAllRules: true };
+  a.enforce.mockImplementation(async (network) => (network === shop.name ? { isEnforced: false, problem } : ENFORCED));
+  await a.refresh(shop.name, 'default');
+  expect(await readStatus('web', 'shop', 2)).toMatchObject({
+    reason: 'ApplyFailed',
+    message: 'Node a has an error: nft failed.',
+  });
+  a.enforce.mockImplementation(async (network) => ({ isEnforced: network !== shop.name, problem: null }));
+  await a.refresh(shop.name);
+  expect(await readStatus('web', 'shop', 2)).toMatchObject({ status: 'false', reason: 'Pending' });
+  a.enforce.mockImplementation(async (network) =>
+    network === shop.name ? Promise.reject(new Error('bug')) : ENFORCED,
+  );
+  for (let attempt = 0; attempt < 3; attempt += 1) expect(await a.refresh(shop.name)).toBe(false);
+  expect(replica.enforcement.listSendErrors('a')).toMatchObject([{ network: shop.name }]);
+  expect(warn.mock.calls.filter(([fields]) => fields.network === shop.name)).toHaveLength(1);
+  expect(await readStatus('db', 'default')).toMatchObject({ status: 'true' });
+  a.enforce.mockResolvedValue(ENFORCED);
+  await expect.poll(() => readStatus('web', 'shop', 2), POLL).toMatchObject({ status: 'true' });
+});
+
+it('does not show a reversal as enforced on a node that may have received the change from another replica', async () => {
+  await a.disconnect();
+  await expect.poll(replica.links.connectedNodes, POLL).not.toContain('a');
+  expect(await readStatus('web', 'shop', 2)).toMatchObject({ status: 'true' });
+  await write(putGroup(buildGroup('web', 'shop', ['tcp:22 from any']), 3));
+  await c.refresh();
+  await write(putGroup(buildGroup('web', 'shop'), 4));
+  expect(await readStatus('web', 'shop', 4)).toMatchObject({ reason: 'NodeUnreachable', observedGeneration: 2 });
+  a.reconnect();
+  await expect.poll(() => readStatus('web', 'shop', 4), POLL).toMatchObject({ status: 'true', observedGeneration: 4 });
+});
+
+it('ignores the state of a replica that lags behind, and removes a network that only the node has', async () => {
+  const send = (network: string, put: StateEntry[]) => {
+    const version = { clusterId: 'test', generation: 1, revision: '1', digest: 'outdated', nodeIndex: 1 };
+    const update = { network, sender: 'r9', base: null, version, put, remove: [], isLast: true };
+    return a.links.call({ node: 'a', call: networkCalls.state }, update, { signal });
+  };
+  await send(PEERS_ID, []);
   expect(a.listPeers()).toEqual(['b', 'c']);
+  await send('deleted', a.list('member'));
+  await replica.reports.fetch('a');
+  await expect.poll(() => a.list('member', 'deleted'), POLL).toEqual([]);
+});
+
+describe('while a restore awaits acceptance', () => {
+  const { id } = restoreReview();
+  const SSH = ['tcp:22 from app=web'];
+  const putReview = (fields: Parameters<typeof restoreReview>[0]): Op => ({
+    kind: 'put',
+    key: keys.reviewState,
+    value: reviewCodec.encode({ v: 1, ...restoreReview(fields), mergedRevision: null }),
+  });
+  const toHeld = (op: Op): Op =>
+    op.kind === 'put' ? { ...op, key: `${keys.reviewFilters(id)}${keyToPath(op.key)}` } : op;
+  /** Returns the number of inbound rules of each group that a node applies to a VM. */
+  const readGroups = async (node: TestNode, vm: string) => {
+    await node.refresh('default');
+    const selectors = node.list('member').find((member) => member.vm === vm)?.selectors ?? [];
+    const groups = node.list('group').filter(({ selector }) => selectors.includes(selector));
+    return Object.fromEntries(groups.map((group) => [group.id, group.inbound?.length]));
+  };
+  const setRules = (name: string, rules: readonly string[]) =>
+    createResourceWriter({ clock: systemClock, resources: getResources() }, securityGroupResource).update(
+      { name },
+      toJobMutation('ada', signal),
+      ({ value }) => ({ record: { ...value, spec: buildGroup(name, 'default', rules).spec } }),
+    );
+
+  it('every node gets the held rules and labels, until a user changes them', async () => {
+    const vms = createVmsStore(getResources());
+    const restored = buildVm(20);
+    await write(
+      putReview({}),
+      putGroup(buildGroup('safe', 'default', SSH)),
+      vms.put(restored),
+      toHeld(putGroup(buildGroup('safe', 'default'))),
+      toHeld(vms.put({ ...restored, metadata: { labels: { app: 'safe' } } })),
+    );
+    expect(await readGroups(a, 'vm-20')).toEqual({ safe: 0 });
+    const failedOver = { ...restored, node: 'b', generation: 1 };
+    await write(vms.put(failedOver));
+    expect(await readGroups(b, 'vm-20')).toEqual({ safe: 0 });
+    const message = expect.stringContaining(`"quorate restore accept ${id}"`);
+    expect(await readStatus('safe', 'default')).toMatchObject({ reason: 'RestorePending', message });
+    await setRules('safe', SSH);
+    expect(await readGroups(b, 'vm-20')).toEqual({ safe: 0 });
+    await setRules('safe', [...SSH, 'tcp:80 from app=web']);
+    expect(await readGroups(b, 'vm-20')).toEqual({ safe: 2 });
+    const after = { ...failedOver, metadata: { labels: { app: 'db' } } };
+    await write(vms.put(after), ...(await planVmRelease(getResources(), { before: failedOver, after }, signal)));
+    expect(await readGroups(b, 'vm-20')).toEqual({ db: 0 });
+    await write(putReview({ state: 'accepted' }), ...vms.remove('vm-20'));
+  });
+
+  it('a new project cannot take the name of a lost project whose group is held', async () => {
+    await write(putReview({}), toHeld(putGroup(buildGroup('db', 'lost'))));
+    await expect(planProjectRelease(getResources(), 'lost', signal)).rejects.toMatchObject({ code: 'IN_USE' });
+    expect(await planProjectRelease(getResources(), 'other', signal)).toEqual([]);
+    await write(putReview({ state: 'accepted' }));
+    expect(await planProjectRelease(getResources(), 'lost', signal)).toEqual([]);
+  });
+
+  it('a node keeps the filters that the cluster has lost, except for those that a user changes', async () => {
+    const groups = createSecurityGroupsStore(getResources());
+    const labeled = (number: number, app: string) => putVm(number, { metadata: { labels: { app } } });
+    await write(putGroup(buildGroup('late', 'default')), labeled(21, 'late'), labeled(22, 'safe'));
+    expect(await readGroups(a, 'vm-21')).toEqual({ late: 0 });
+    await write(putReview({ newerState: 'lost' }), ...groups.remove('late'), putVm(21));
+    expect(await readGroups(a, 'vm-21')).toEqual({ late: 0 });
+    expect(await readStatus('safe', 'default')).toMatchObject({ status: 'false', reason: 'RestorePending' });
+    await setRules('safe', []);
+    expect(await readGroups(a, 'vm-22')).toEqual({ safe: 0 });
+    await write(putReview({ state: 'accepted' }));
+    await expect.poll(() => a.list('group').map((group) => group.id), POLL).not.toContain('late');
+    await expect.poll(() => readStatus('safe', 'default'), POLL).toMatchObject({ status: 'true' });
+  });
+});
+
+it('rejects rules, labels and NICs that exceed the budgets of a project', async () => {
+  const resources = getResources();
+  const network = getDefaultNetwork('big');
+  const rules = Array.from({ length: 50 }, (_, index) => `tcp from a=x,n!=${index}`);
+  const groups = ['a', 'b', 'c'].map((name) =>
+    buildGroup(
+      name,
+      'big',
+      rules.map((rule) => `${rule},g!=${name}`),
+    ),
+  );
+  const toVm = (number: number, labels: Record<string, string>): VmRecord => {
+    const vm = buildVm(number, { metadata: { labels }, node: 'none' }, network);
+    return { ...vm, spec: { ...vm.spec, nics: Array.from({ length: 8 }, () => vm.spec.nics).flat() } };
+  };
+  const vms = Array.from({ length: 16 }, (_, index) => toVm(10 + index, { a: 'x' }));
+  const unlabeled = toVm(30, {});
+  await write(...groups.map((group) => putGroup(group)), ...[...vms, unlabeled].map(createVmsStore(resources).put));
+  const exceeding = (budget: string) => ({ code: 'QUOTA_EXCEEDED', data: { project: 'big', budget } });
+  const admitVm = (before: VmRecord | undefined, after: VmRecord) =>
+    admitVmNetworks(resources, { before, after }, signal);
+  await expect(admitVm(unlabeled, toVm(30, { a: 'x' }))).rejects.toMatchObject(exceeding('selectorMatches'));
+  await expect(admitVm(undefined, toVm(31, { a: 'x' }))).rejects.toMatchObject(exceeding('selectorMatches'));
+  expect(await admitVm(undefined, toVm(31, {}))).toMatchObject({ compares: [{ kind: 'mod-revision' }] });
+  const group = buildGroup('d', 'big', rules);
+  await expect(admitNetworkState(resources, { project: 'big', group }, signal)).rejects.toMatchObject(
+    exceeding('selectors'),
+  );
 });
 
 it("does not register a node with another node's key", async () => {
   await startNode('impostor', replica, 'b');
-  await a.refresh(signal);
+  await a.refresh();
   expect(a.listPeers()).toEqual(['b', 'c']);
 });
 
@@ -155,7 +380,7 @@ it('drops a removed node, and does not admit it when a restore brings back its r
   await write(...getNodes().remove('c'));
   await expect.poll(a.listPeers, POLL).toEqual(['b']);
   await write(...records.map(getNodes().put));
-  await a.refresh(signal);
+  await a.refresh();
   expect(a.listPeers()).toEqual(['b']);
 });
 
@@ -168,7 +393,7 @@ it('keeps a silent node as a peer, unless it was registered in the cluster that 
         getNodes().put({ ...node, isAlive: false, overlay: overlay && { ...overlay, generation } }),
       ),
     );
-    await a.refresh(signal);
+    await a.refresh();
   };
   await setSilent(1);
   expect(a.listPeers()).toContain('b');
@@ -176,10 +401,12 @@ it('keeps a silent node as a peer, unless it was registered in the cluster that 
   expect(a.listPeers()).not.toContain('b');
 });
 
-it('loads the stored state after a restart of the agent, and then receives the whole state again', async () => {
-  await a.refresh(signal);
-  const restarted = await openClusterState(a.context, { dir: a.context.dir, onChange: () => undefined });
-  expect(restarted.get()?.overlays).toEqual(a.get()?.overlays);
+it('loads the stored state after a restart of the agent, and then receives differences again', async () => {
+  await a.refresh('default');
+  const restarted = await openClusterState(a.context, { dir: a.context.dir, enforce: async () => ENFORCED });
+  expect(restarted.copies.open('default').entries).toEqual(a.copies.open('default').entries);
   await write(putVm(4));
-  await expect.poll(() => restarted.get()?.overlays[0]?.members.map(({ vm }) => vm), POLL).toContain('vm-4');
+  await expect
+    .poll(() => restarted.findMember('default', { vm: 'vm-4', mac: '52:54:00:00:00:04' }), POLL)
+    .toBeDefined();
 });

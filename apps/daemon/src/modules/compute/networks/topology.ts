@@ -10,8 +10,10 @@ import type { NodeRecord } from '../definitions/node';
 /** A node with its latest network report. A node that is not alive has no report. */
 export type ReportingNode = Pick<NodeRecord, 'name' | 'isAlive' | 'overlay'> & {
   readonly report: NetworkReport | undefined;
-  /** Why this replica repeatedly fails to send the node its network state. */
+  /** Why this replica repeatedly fails to send the node its peers or the protected endpoints. */
   readonly sendError?: string | undefined;
+  /** The networks that the node has failed to apply, or that this replica repeatedly fails to send. */
+  readonly failedNetworks?: readonly Readonly<Record<'network' | 'project' | 'reason', string>>[];
 };
 type TopologyInput = {
   readonly nodes: readonly ReportingNode[];
@@ -41,7 +43,8 @@ export const listServiceFailures = ({ report, overlay, sendError }: ReportingNod
 /** Describes all networking failures of a node, for display. */
 export const listNodeProblems = (node: ReportingNode): string[] => {
   const blocker = node.report?.outboundBlocker;
-  return [...listServiceFailures(node), ...(blocker ? [`outbound traffic is blocked: ${blocker}`] : [])];
+  const networks = (node.failedNetworks ?? []).map(({ network, reason }) => `network ${network}: ${reason}`);
+  return [...listServiceFailures(node), ...networks, ...(blocker ? [`outbound traffic is blocked: ${blocker}`] : [])];
 };
 
 /** Returns the network with the nodes that it spans and its load balancers. */
@@ -65,13 +68,14 @@ export const describeTopology = (network: Network, { nodes, vms, balancers }: To
   const attached = new Set(network.status.vms.map(({ name }) => name));
   const describeNode = (node: ReportingNode): NetworkTopology['nodes'][number] => {
     const report = network.spec.type === 'overlay' ? node.report : undefined;
+    const failedNetworks = (node.failedNetworks ?? []).filter((entry) => entry.network === network.metadata.fullName);
     return {
       name: node.name,
       isAlive: node.isAlive,
       mode: report?.mode ?? null,
       endpoint: report?.identity ? formatEndpoint(report.identity.endpoint) : null,
       missing: report?.missing ?? [],
-      problems: listNodeProblems({ ...node, report }),
+      problems: listNodeProblems({ ...node, report, failedNetworks }),
       probes: (report?.probes ?? [])
         .filter((probe) => spanned.has(probe.node))
         .sort((a, b) => Number(a.result === 'ok') - Number(b.result === 'ok'))

@@ -3,16 +3,20 @@
  * status that each VM's node reports. See DESIGN.md.
  */
 
+import type { PlanRebalanceInput } from '@quorate/core/api/placement';
 import type { ResourceChanges, SetMetadataInput } from '@quorate/core/api/resources';
 import type { Vm, WaitForVmInput } from '@quorate/core/api/vms';
 import { claimRequests } from '@quorate/core/compute/claims';
 import { migrationRequests } from '@quorate/core/compute/migration-calls';
 import { TASK_KINDS, type TaskKindName } from '@quorate/core/compute/task-kinds';
 import { vmRequests } from '@quorate/core/compute/vm-calls';
+import { withTimeout } from '@quorate/kit/abort';
 import { lazy } from '@quorate/kit/lazy';
 import { createRateLimit } from '@quorate/kit/rate-limit';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
-import type { JobRun } from '../../jobs/job-kind';
+import type { CommittingRun } from '../../jobs/job-kind';
+import { admitVmNetworks } from '../admission/network-budgets';
+import { planVmRelease } from '../definitions/hold';
 import { createNodesStore } from '../definitions/node';
 import { createVmsStore, vmResource } from '../definitions/vm';
 import { createResourceWriter } from '../resources/writer';
@@ -20,33 +24,51 @@ import { defineVmJobKind, type TaskPayload, TaskPayloadSchema } from '../vm-job'
 import { startFailoverLoop } from './ha/failover';
 import { checkTakeover } from './ha/takeover';
 import { createClaims } from './leases/claims';
+import type { Requester } from './leases/node-lease';
 import { createCloudInitHandler, createCloudInitOperation } from './lifecycle/cloud-init';
 import { startConverging } from './lifecycle/converge';
 import { createDeleteHandler, createDeleteOperation } from './lifecycle/delete';
-import { createDiskHandlers, createDiskOperations } from './lifecycle/disks';
+import { createDiskHandlers } from './lifecycle/disk-tasks';
+import { createDiskOperations } from './lifecycle/disks';
 import { createEditHandlers, createEditOperations } from './lifecycle/edit';
 import { createImportHandler, createImportOperations } from './lifecycle/import';
 import { startOperationCleanup } from './lifecycle/operation-cleanup';
-import { createPowerHandlers, createPowerOperations, createStopJobOperation } from './lifecycle/power';
-import { createProvisioning, createProvisioningHandlers } from './lifecycle/provision';
+import { createPowerHandlers, createPowerOperations } from './lifecycle/power';
+import { createProvisioning } from './lifecycle/provision';
+import { createProvisioningHandlers } from './lifecycle/provision-tasks';
 import { createRebootHandler } from './lifecycle/reboot';
 import { createRenameOperations } from './lifecycle/rename';
+import { createReplaceHandler, withReplacement } from './lifecycle/replace';
 import { createSnapshotHandlers, createSnapshotOperations } from './lifecycle/snapshots';
-import { createMigrationHandler, createMigrations } from './migration/migrate';
+import { createUnmanagedOperations } from './lifecycle/unmanaged';
+import { createDrainOperations } from './migration/drain';
+import { createMigrationHandler } from './migration/migrate';
 import { getMigrationVerdict } from './migration/migration-verdict';
+import { createMigrationOperations } from './migration/plan-migration';
+import { planRebalanceWithMethods } from './migration/rebalance';
 import { createPlacementQueries } from './placement/placement-queries';
 import { createLostVmOperations, createRecoverHandler } from './restore/recover';
 import { createRestoreInPlaceHandler, createRestoreInPlaceOperations } from './restore/restore-in-place';
+import { isAdoptableHaVm } from './state/adopt-signed';
 import { createAllocations } from './state/allocations';
-import { withLastFence } from './state/confirm-restored-records';
+import { confirmRecord, isConfirmed } from './state/confirm-restored-records';
 import type { VmsContext, VmsDeps, VmsServiceDeps } from './state/deps';
 import { describeVm } from './state/describe';
 import { createVmLocator } from './state/locator';
 import { renderVmMetrics } from './state/metrics';
 import { createVmQueries } from './state/queries';
 import { createReconciler, handleStatusReport } from './state/reconcile';
+import {
+  deliverRecords,
+  reconcileAfterKeyRotation,
+  signCurrentRecord,
+  startRecordDelivery,
+} from './state/signed-records';
 import { startVmStatuses } from './state/status';
 import { createVmSummary } from './state/summary';
+import type { TaskHandler } from './state/task-handler';
+import { startTombstoneTrimming } from './state/trim-tombstones';
+import { createUnmanagedVms } from './state/unmanaged-vms';
 import { createUsageCache } from './state/usage';
 import { waitForChange } from './state/wait-for-change';
 import { type WatchOptions, watchVms } from './state/watch';
@@ -55,30 +77,37 @@ import { type WatchOptions, watchVms } from './state/watch';
 const MAX_REPORTS_PER_SECOND = 20;
 /** The time after which a node is expected to have acted on a migration verdict. */
 const RECONCILE_DELAY_MS = 5_000;
+const LABEL_DELIVERY_TIMEOUT_MS = 1_000;
 
 /** Creates the VM service. Reconciliation and failover start when a node connects. */
 export const startVmsService = (context: VmsContext, services: VmsServiceDeps) => {
   const { links } = services;
   const store = createVmsStore(context.resources);
-  const claims = createClaims({ ...context, store });
+  const unmanaged = createUnmanagedVms(store, services.reportUnmanaged);
+  const awaitsAdoption = (id: string, { node, signal }: Requester): Promise<boolean> =>
+    isAdoptableHaVm(deps, { id, node }, signal);
+  const claims = createClaims({ ...context, ...services, store, awaitsAdoption });
   const base = { ...context, ...services, logger: context.logger.child({ component: 'vms' }), store, claims };
   const deps: VmsDeps = {
     ...base,
+    unmanaged,
     allocations: createAllocations(store),
     statuses: startVmStatuses(base),
     usage: createUsageCache(base),
     locateVm: createVmLocator(base),
     nodeRecords: createNodesStore(context.etcd, context.resources),
   };
+  startRecordDelivery(deps);
   const { scheduleReconcile, watch } = createReconciler(deps);
   const hooks = { sendNow: startConverging(deps), watch };
   const { reboot, ...power } = createPowerOperations(deps, hooks);
-  const { drain, migrate } = createMigrations(deps, createStopJobOperation(deps));
 
   // A cluster without nodes has no VMs, so it does not watch their claims and operations.
   const startFailover = lazy(() => startFailoverLoop(deps));
-  const startCleanup = lazy(() => startOperationCleanup(deps));
+  const startCleanup = lazy(() => [startOperationCleanup, startTombstoneTrimming].map((start) => start(deps)));
+  const watchKey = lazy(() => reconcileAfterKeyRotation(deps, scheduleReconcile));
   const onLinked = (node: string): void => {
+    watchKey();
     startFailover();
     startCleanup();
     scheduleReconcile(node);
@@ -87,34 +116,11 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
   for (const node of links.connectedNodes()) onLinked(node);
   registerNodeHandlers(deps, scheduleReconcile);
 
-  const handlers = [
-    ...createProvisioningHandlers(deps, watch),
-    createImportHandler(deps, watch),
-    ...createPowerHandlers(deps),
-    ...createEditHandlers(deps),
-    ...createDiskHandlers(deps),
-    ...createSnapshotHandlers(deps),
-    createDeleteHandler(deps),
-    createRebootHandler(deps),
-    createRecoverHandler(deps),
-    createRestoreInPlaceHandler(deps, power.start),
-    createCloudInitHandler(deps),
-    createMigrationHandler(deps),
-  ];
-  const runTask = async (kind: TaskKindName, payload: TaskPayload, run: JobRun) => {
-    await handlers.find((handler) => handler.kind === kind)?.run(payload, run);
-    return { name: payload.name };
-  };
+  const handlers = createTaskHandlers(deps, watch, power.start);
   return {
-    kinds: TASK_KINDS.map((kind) =>
-      defineVmJobKind({
-        schema: TaskPayloadSchema,
-        kind,
-        ...getJobLimits(kind, context),
-        run: (payload, run) => runTask(kind, payload, run),
-      }),
-    ),
-    drain,
+    kinds: createTaskKinds(context, handlers),
+    drains: createDrainOperations(deps),
+    countUnmanagedVms: (node: string): number => unmanaged.listOn(node).length,
     lostVms: createLostVmOperations(deps),
     metricsText: () => renderVmMetrics(deps),
     vms: {
@@ -123,17 +129,19 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
       watch: (signal: AbortSignal, options?: WatchOptions): AsyncIterable<ResourceChanges<Vm>> =>
         watchVms(deps, signal, options),
       ...createPlacementQueries(deps),
-      ...createProvisioning(deps, watch),
+      ...withReplacement(deps, createProvisioning(deps, watch)),
       ...createImportOperations(deps, watch),
       ...power,
       ...createEditOperations(deps, hooks),
       ...createRenameOperations(deps, hooks),
+      ...createUnmanagedOperations(deps, hooks),
       setCloudInit: createCloudInitOperation(deps),
       ...createDiskOperations(deps, hooks),
       ...createSnapshotOperations(deps),
       ...createDeleteOperation(deps),
       ...createRestoreInPlaceOperations(deps),
-      migrate,
+      ...createMigrationOperations(deps),
+      planRebalance: (input: PlanRebalanceInput, signal: AbortSignal) => planRebalanceWithMethods(deps, input, signal),
       wait: (input: WaitForVmInput, signals: Parameters<typeof waitForChange>[2]) =>
         waitForChange(deps, input, signals),
       reboot: async (...request: Parameters<typeof reboot>) => {
@@ -147,14 +155,69 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
 };
 export type VmsService = ReturnType<typeof startVmsService>;
 
-/** Creates the queries and `setMetadata`, which is the only write that needs no admission and no idle VM. */
+const createTaskHandlers = (
+  deps: VmsDeps,
+  watch: ReturnType<typeof createReconciler>['watch'],
+  start: Parameters<typeof createRestoreInPlaceHandler>[1],
+) => [
+  ...createProvisioningHandlers(deps, watch),
+  createImportHandler(deps, watch),
+  ...createPowerHandlers(deps),
+  ...createEditHandlers(deps),
+  ...createDiskHandlers(deps),
+  ...createSnapshotHandlers(deps),
+  createDeleteHandler(deps),
+  createReplaceHandler(deps),
+  createRebootHandler(deps),
+  createRecoverHandler(deps),
+  createRestoreInPlaceHandler(deps, start),
+  createCloudInitHandler(deps),
+  createMigrationHandler(deps),
+];
+
+const createTaskKinds = (context: VmsContext, handlers: readonly TaskHandler[]) => {
+  const findHandler = (kind: TaskKindName) => handlers.find((handler) => handler.kind === kind);
+  const runTask = async (kind: TaskKindName, payload: TaskPayload, run: CommittingRun) => {
+    await findHandler(kind)?.run(payload, run);
+    return { name: payload.name };
+  };
+  return TASK_KINDS.map((kind) =>
+    defineVmJobKind({
+      schema: TaskPayloadSchema,
+      kind,
+      ...getJobLimits(kind, context),
+      run: (payload, run) => runTask(kind, payload, run),
+      undo: async (payload, run) => findHandler(kind)?.undo(TaskPayloadSchema.parse(payload), run),
+    }),
+  );
+};
+
+/** Creates the queries and `setMetadata`, which is the only write that needs no idle VM. */
 const createResourceOperations = (deps: VmsDeps) => {
   const queries = createVmQueries(deps);
-  const writer = createResourceWriter(deps, vmResource, { getAuditedSpec: describeVm });
+  const writer = createResourceWriter(deps, vmResource, {
+    getAuditedSpec: describeVm,
+    admitMetadata: async (change, signal) => {
+      const guard = await admitVmNetworks(deps.resources, change, signal);
+      const release = await planVmRelease(deps.resources, change, signal);
+      return { compares: guard?.compares ?? [], then: [...(guard?.then ?? []), ...release] };
+    },
+  });
   return {
     ...queries,
     setMetadata: async (input: SetMetadataInput, mutation: AuditedMutationContext): Promise<Vm> => {
-      await writer.setMetadata(input, mutation, (vm, signal) => withLastFence(deps, vm, signal));
+      const { signal } = mutation;
+      // The confirmation of a restored record would replace the new labels with those on the node.
+      let found = await deps.store.get(input.name, signal);
+      for (; found !== null && !isConfirmed(deps, found.value); found = await deps.store.get(input.name, signal))
+        await confirmRecord(deps, found, signal);
+      const { value } = await writer.setMetadata(input, mutation, ({ value: record }) => ({
+        ...record,
+        provisional: record.provisional && { ...record.provisional, hasNewerMetadata: true },
+      }));
+      // A restore right after the response must find the new labels. A slow or lost node gets them later.
+      const delivery = { node: value.node, ids: [value.spec.id] };
+      await deliverRecords(deps, delivery, withTimeout(signal, LABEL_DELIVERY_TIMEOUT_MS)).catch(() => undefined);
       return queries.get(input.name, mutation.signal);
     },
   };
@@ -182,7 +245,9 @@ const registerNodeHandlers = (deps: VmsDeps, reconcile: (node: string) => void):
     // The VM may have no record, so reconcile the node once it has acted on the verdict.
     if (verdict.kind === 'keep' && (verdict.isStale || request.mark.generation !== deps.generation))
       void reconcileLater().catch(() => undefined);
-    return verdict;
+    if (verdict.kind !== 'keep') return verdict;
+    const { node, signal } = requester;
+    return { ...verdict, signed: await signCurrentRecord(deps, { id: request.id, node }, signal) };
   });
   links.handle(claimRequests.hold, claims.hold);
   links.handle(claimRequests.renew, claims.renew);

@@ -1,0 +1,88 @@
+import { appendFileSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { StateEntry, StateUpdate } from '@quorate/core/compute/network-state';
+import { silentLogger } from '@quorate/kit/logger';
+import { expect, it, onTestFinished } from 'vitest';
+import { openStateCopies } from './copies';
+import { createStateCopy, type StateCopy } from './copy';
+import { createSnapshot, diffSnapshots, type Snapshot, sendPages, toPages } from './snapshot';
+
+const toSnapshot = (...names: string[]): Snapshot =>
+  createSnapshot(
+    names.map((vm): StateEntry => ({ type: 'member', vm, mac: '52:54:00:00:00:01', address: null, selectors: [] })),
+  );
+const listNames = (length: number) => Array.from({ length }, (_, index) => `vm-${index}`);
+const readNames = ({ entries }: Pick<StateCopy, 'entries'>) =>
+  [...entries.keys()].map((key) => key.split('/')[1]).sort();
+
+/** Returns a function that sends a replica's states in order, each as the difference from the previous one. */
+const createReplica = (sender: string, receive: (update: StateUpdate) => boolean) => {
+  let sent: Snapshot | null = null;
+  return async (revision: number, snapshot: Snapshot, generation = 1): Promise<boolean> => {
+    const version = { clusterId: 'c', generation, revision: `${revision}`, digest: snapshot.digest, nodeIndex: 1 };
+    const pages = sent === null ? toPages(snapshot.entries) : diffSnapshots(sent, snapshot);
+    const transfer = { network: 'default', sender, base: sent?.digest ?? null, version, pages };
+    sent = snapshot;
+    return (await sendPages(transfer, async (update) => ({ isBaseKnown: receive(update) }))).isBaseKnown;
+  };
+};
+
+it('follows the latest state although replicas send different batches of the changes', async () => {
+  const copy = createStateCopy();
+  const first = createReplica('first', copy.receive);
+  const second = createReplica('second', copy.receive);
+  await first(1, toSnapshot('a', 'b'));
+  await second(1, toSnapshot('a', 'b'));
+  await first(3, toSnapshot('a', 'temporary'));
+  await second(2, toSnapshot('a', 'b', 'outdated'));
+  expect(readNames(copy)).toEqual(['a', 'temporary']);
+  const takeChanges = copy.track();
+  expect(await second(4, toSnapshot('a', 'b', 'c'))).toBe(true);
+  expect(readNames(copy)).toEqual(['a', 'b', 'c']);
+  expect(takeChanges().size).toBe(3);
+  await first(4, toSnapshot('a', 'b', 'c'));
+  expect(takeChanges().size).toBe(0);
+  await first(1, toSnapshot('restored'), 2);
+  expect(readNames(copy)).toEqual(['restored']);
+});
+
+it('receives a large state in small pages, and changes only with the last one', async () => {
+  const copy = createStateCopy();
+  const sizes: number[] = [];
+  const send = createReplica('first', (update) => {
+    expect(JSON.stringify(update).length).toBeLessThan(200_000);
+    sizes.push(copy.entries.size);
+    return copy.receive(update);
+  });
+  await send(1, toSnapshot(...listNames(5_000)));
+  expect([sizes.length > 2, new Set(sizes), copy.entries.size]).toEqual([true, new Set([0]), 5_000]);
+});
+
+it('rejects a difference whose base it does not have', async () => {
+  let copy = createStateCopy();
+  const send = createReplica('first', (update) => copy.receive(update));
+  await send(1, toSnapshot('a'));
+  copy = createStateCopy();
+  expect(await send(2, toSnapshot('a', 'b'))).toBe(false);
+  expect(copy.getVersion()).toBeNull();
+});
+
+it('appends changes to the stored state, and survives an interrupted write and a corrupt neighbor', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'quorate-copies-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const file = join(dir, 'default.jsonl');
+  const copy = (await openStateCopies(dir, silentLogger)).open('default');
+  const send = createReplica('first', copy.receive);
+  await send(1, toSnapshot('a', 'b')).then(copy.save);
+  const { ino } = statSync(file);
+  await send(2, toSnapshot('b', 'c')).then(copy.save);
+  expect(statSync(file).ino).toBe(ino);
+  appendFileSync(file, '{"v":1,');
+  writeFileSync(join(dir, 'other.jsonl'), 'corrupt\n');
+  const reopened = await openStateCopies(dir, silentLogger);
+  expect([...reopened.all.keys()]).toEqual(['default']);
+  expect(readNames(reopened.open('default'))).toEqual(['b', 'c']);
+  await send(3, toSnapshot()).then(copy.save);
+  expect(statSync(file, { throwIfNoEntry: false })).toBeUndefined();
+});

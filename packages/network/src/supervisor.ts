@@ -1,0 +1,51 @@
+/**
+ * Finds out which lanes must be repaired. An idle node does the same small amount of work, however many networks it
+ * has.
+ */
+import { readHostNameServers } from './dnsmasq';
+import type { Host } from './host';
+import type { Reconciler } from './reconciler';
+
+/** Creates the supervisor. It does nothing while `getReconciler` returns null. */
+export const createSupervisor = async (host: Host, getReconciler: () => Reconciler | null) => {
+  let nameServers = String(await readHostNameServers());
+  let turn = 0;
+
+  const replaceExited = async ({ lanes, shared }: Reconciler, isThorough: boolean): Promise<void> => {
+    for (const { name, namespace } of await host.listExited(isThorough)) {
+      const vni = Number(/-(\d+)$/.exec(namespace)?.[1]);
+      const lane = [...lanes.values()].find(({ model }) => model.getOverlay()?.vni === vni);
+      // Every reload of HAProxy leaves a process behind that exits later.
+      const isProxy = name.startsWith('haproxy-');
+      if (isProxy) lane?.getOverlayNetwork()?.recheckProxy();
+      if (Number.isNaN(vni)) shared.wake(true);
+      else lane?.wake(!isProxy);
+    }
+  };
+
+  return {
+    /** Reacts to the changes that can be detected without running a command. */
+    supervise: async (): Promise<void> => {
+      const reconciler = getReconciler();
+      if (reconciler === null) return;
+      const previous = nameServers;
+      nameServers = String(await readHostNameServers());
+      if (nameServers !== previous) reconciler.shared.wake();
+      await replaceExited(reconciler, false);
+      reconciler.superviseRules();
+      for (const lane of [reconciler.shared, ...reconciler.lanes.values()]) lane.retryIfDue();
+    },
+    /** Compares the shared parts with the kernel, and then all networks or the next one in turn. */
+    repair: async (networks: 'all' | 'next'): Promise<void> => {
+      const reconciler = getReconciler();
+      if (reconciler === null) return;
+      await replaceExited(reconciler, true);
+      await reconciler.shared.run(true);
+      reconciler.collectGarbage();
+      const lanes = [...reconciler.lanes.values()];
+      turn += 1;
+      if (networks === 'all') await Promise.all(lanes.map((lane) => lane.run(true)));
+      else lanes[turn % lanes.length]?.wake(true);
+    },
+  };
+};
