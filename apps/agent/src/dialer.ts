@@ -3,6 +3,7 @@
  * over these links. The agent rejects a replica whose cluster generation is older than the newest one it has accepted.
  */
 import { Socket } from 'node:net';
+import { addAbortSignal } from 'node:stream';
 import type { PeerCertificate } from 'node:tls';
 import {
   type ClusterInfo,
@@ -15,7 +16,7 @@ import {
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
 import { createReplicaClient, openUpgradedConnection } from '@quorate/host/replica-client';
-import { raceAbort } from '@quorate/kit/abort';
+import { raceAbort, untilAborted } from '@quorate/kit/abort';
 import { createAlarm } from '@quorate/kit/alarm';
 import { createBackoff } from '@quorate/kit/backoff';
 import { createFailureLog } from '@quorate/kit/failure-log';
@@ -144,6 +145,7 @@ export const createDialer = (
         await returnIfUndone(url, credentials).catch(() => undefined);
       throw error;
     });
+    const retired = new AbortController();
     try {
       if (revokedSerials.has(serial)) throw removedReplicaError(url);
       await membership.acceptGeneration(generation);
@@ -151,6 +153,9 @@ export const createDialer = (
       newestGeneration = generation;
       for (const old of links.get()) if (old.generation < newestGeneration) old.wire.close();
       const serve: DialerOptions['dispatch'] = async (request, handlerContext) => {
+        // A retired link is no longer listed, so it stays open when its replica is removed or outdated.
+        if (revokedSerials.has(serial)) throw removedReplicaError(url);
+        if (generation < newestGeneration) throw outdatedReplicaError(url, generation, newestGeneration);
         if (request.name !== nodeCalls.brief.name) return dispatch(request, handlerContext);
         const clusterInfo = parseMessage(nodeCalls.brief.input, request.input, request.name);
         for (const revoked of clusterInfo.revokedSerials) revokedSerials.add(revoked);
@@ -168,14 +173,17 @@ export const createDialer = (
         serial,
         localAddress: socket instanceof Socket ? socket.localAddress : undefined,
         knownUrls: null,
-        wire: openWire(socket, { isInitiator: true, serve, toConnectionError }),
+        wire: openWire(socket, { isInitiator: true, serve, toConnectionError, onRetired: () => retired.abort() }),
       };
       isRemoved = false;
       links.set([...links.get(), link]);
       logger.info({ url }, 'connected to a replica');
-      logger.info({ url, err: (await raceAbort(link.wire.closed, signal)).cause }, 'disconnected from a replica');
+      const error = await raceAbort(Promise.race([link.wire.closed, untilAborted(retired.signal)]), signal);
+      logger.info({ url, err: error?.cause }, 'disconnected from a replica');
     } finally {
-      socket.destroy();
+      // A replica that is only slow keeps its running calls, such as a backup, while the agent connects again.
+      if (retired.signal.aborted) addAbortSignal(signal, socket);
+      else socket.destroy();
       links.set(links.get().filter((link) => link.url !== url));
     }
   };

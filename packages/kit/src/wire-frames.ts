@@ -38,18 +38,23 @@ const PING_INTERVAL_MS = 2_000;
  * The number of pings without incoming data after which the peer is considered dead. Pings are counted instead of
  * measuring time, so that a process that was frozen first reads the data that arrived in the meantime.
  */
-const MAX_MISSED_PINGS = 3;
+export const MAX_MISSED_PINGS = 3;
 const EMPTY = Buffer.alloc(0);
 
 export type SendFrame = (type: FrameType, id: number, body?: Buffer) => void;
 
 /**
  * Starts exchanging frames on a socket, and calls `onFrame` for each incoming frame except pings. The socket is
- * destroyed if `onFrame` throws, a frame is too large, or the peer does not respond to three consecutive pings.
+ * destroyed if `onFrame` throws, a frame is too large, or `isDead` returns true.
  *
+ * @param isDead - Called before each ping, with the number of pings since the last incoming data, including that ping.
  * @returns A function that sends a frame.
  */
-export const exchangeFrames = (socket: Duplex, onFrame: (frame: Frame) => void): SendFrame => {
+export const exchangeFrames = (
+  socket: Duplex,
+  onFrame: (frame: Frame) => void,
+  isDead = (missedPings: number) => missedPings > MAX_MISSED_PINGS,
+): SendFrame => {
   const send: SendFrame = (type, id, body = EMPTY) => {
     if (!socket.writable) return;
     const header = Buffer.allocUnsafe(HEADER_BYTES);
@@ -63,7 +68,7 @@ export const exchangeFrames = (socket: Duplex, onFrame: (frame: Frame) => void):
   let missedPings = 0;
   const pingTimer = setTimeout(() => {
     missedPings += 1;
-    if (missedPings > MAX_MISSED_PINGS) return void socket.destroy(new Error('the peer stopped responding to pings'));
+    if (isDead(missedPings)) return void socket.destroy(new Error('the peer stopped responding to pings'));
     send('ping', 0);
     pingTimer.refresh();
   }, PING_INTERVAL_MS).unref();

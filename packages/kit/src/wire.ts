@@ -12,7 +12,7 @@ import { isErrorCode } from '@quorate/core/errors/codes';
 import { formatBytes } from '@quorate/core/text/format';
 import { describeIssue } from '@quorate/core/text/validation';
 import { z } from 'zod';
-import { exchangeFrames, FRAME_MAX_BYTES, type Frame, type SendFrame } from './wire-frames';
+import { exchangeFrames, FRAME_MAX_BYTES, type Frame, MAX_MISSED_PINGS, type SendFrame } from './wire-frames';
 import { createWireStream, joinStreams } from './wire-stream';
 
 const RequestSchema = z.object({
@@ -66,6 +66,13 @@ type WireOptions = {
   readonly serve: (request: WireRequest, context: HandlerContext) => Promise<unknown>;
   /** The names of the requests for which the initiator has the higher size limit. */
   readonly largeRequests?: readonly string[];
+  /**
+   * Called, possibly repeatedly, once the peer has stopped responding to pings while its requests are being served. The
+   * wire then stays open until those requests end or the peer has been silent for 30 seconds, because the peer may only
+   * be slow. The caller must use a new connection for everything else. Without this option, the wire closes
+   * immediately.
+   */
+  readonly onRetired?: () => void;
   /** Creates the error with which all pending exchanges fail when the connection closes. */
   readonly toConnectionError: (cause: unknown) => AppError;
 };
@@ -74,6 +81,7 @@ type WireOptions = {
 const MAX_INCOMING_EXCHANGES = 1_024;
 /** The size limits for requests from the side that opened the connection (the node), which is trusted less. */
 const MAX_INITIATOR_REQUEST_BYTES = { default: 16 * 1_024, large: 160 * 1_024 };
+const MAX_MISSED_PINGS_WHILE_RETIRED = 15;
 const MAX_ERROR_TEXT_CHARS = 4_096;
 
 type Exchange = { readonly receive: (frame: Frame) => void; readonly fail: (error: AppError) => void };
@@ -85,10 +93,17 @@ export const openWire = (socket: Duplex, options: WireOptions): Wire => {
   const exchanges = new Map<number, Exchange>();
   const localParity = isInitiator ? 1 : 0;
   let lastId = localParity;
-  const isAtExchangeLimit = () =>
-    exchanges.size >= MAX_INCOMING_EXCHANGES &&
-    [...exchanges.keys()].filter((id) => id % 2 !== localParity).length >= MAX_INCOMING_EXCHANGES;
-  const send = exchangeFrames(socket, (frame) => {
+  const countIncoming = () => [...exchanges.keys()].filter((id) => id % 2 !== localParity).length;
+  const isAtExchangeLimit = () => exchanges.size >= MAX_INCOMING_EXCHANGES && countIncoming() >= MAX_INCOMING_EXCHANGES;
+  let isRetired = false;
+  const isDead = (missedPings: number): boolean => {
+    isRetired ||= missedPings > MAX_MISSED_PINGS;
+    if (!isRetired) return false;
+    if (!options.onRetired || missedPings > MAX_MISSED_PINGS_WHILE_RETIRED || countIncoming() === 0) return true;
+    options.onRetired();
+    return false;
+  };
+  const onFrame = (frame: Frame) => {
     const { type, id, body } = frame;
     if (type === 'fail') return exchanges.get(id)?.fail(decodeFailure(body));
     if (type !== 'open') return exchanges.get(id)?.receive(frame);
@@ -109,7 +124,8 @@ export const openWire = (socket: Duplex, options: WireOptions): Wire => {
     if (!isInitiator && body.length > MAX_INITIATOR_REQUEST_BYTES.default && !largeRequests.includes(request.name))
       return rejectAsTooLarge();
     void serveRequest({ send, exchanges }, id, (context) => serve(request, context));
-  });
+  };
+  const send: SendFrame = exchangeFrames(socket, onFrame, isDead);
   socket.on('error', () => undefined);
   const closed = new Promise<AppError>((resolve) => {
     const onClose = (): void => {

@@ -11,7 +11,11 @@ import { createExternalGate } from '@quorate/kit/external-gate';
 import { createAccessModule } from '../modules/access/module';
 import type { RecoveryJournal } from '../modules/backup/recovery/journal';
 import type { Journal } from '../modules/backup/restore/journal';
-import { describeRunningRestore, getDataSwitchTime } from '../modules/backup/restore/journal-status';
+import {
+  describeRunningRestore,
+  getDataSwitchTime,
+  mustCompleteRestore,
+} from '../modules/backup/restore/journal-status';
 import { createBackupMonitor, createCorruptSnapshotCache } from '../modules/backup/snapshots/backup-monitor';
 import { createSnapshotAccess } from '../modules/backup/snapshots/context';
 import { type BackupMemory, createReplicaBackupPolicy } from '../modules/backup/snapshots/effective-policy';
@@ -65,6 +69,7 @@ export const createReplicaContext = (options: RunOptions, deps: ReplicaContextDe
   const access = createAccessModule(serviceContext, {
     accessTokenMs: options.accessTokenMs,
     announceSetup: (notice) => options.onSetupSecret?.({ ...notice, publicUrl: self().publicUrl }),
+    awaitsRestore: mustCompleteRestore(deps.journal.current()),
     dataSinceMs: getDataSwitchTime(deps.journal.current()),
     hasher: options.hasher,
   });
@@ -103,6 +108,7 @@ export const createReplicaContext = (options: RunOptions, deps: ReplicaContextDe
     report: deps.runLog.step,
     /** Marks the startup as complete. */
     setServing: baseContext.setServing,
+    startBackgroundWork: baseContext.startBackgroundWork,
     /** Aborts `signal`, which stops all loops that poll etcd. */
     stopEtcdRequests: baseContext.stopEtcdRequests,
     streamSnapshot: baseContext.streamSnapshot,
@@ -205,6 +211,8 @@ const createBaseContext = (options: RunOptions, deps: ReplicaContextDeps, source
     reported,
     streamSnapshot,
     setServing,
+    /** Resolves `untilServing` before the startup has finished. */
+    startBackgroundWork: (): void => served.resolve(true),
     stopEtcdRequests: () => stopped.abort(),
   };
 };
@@ -270,6 +278,7 @@ const createReplicaObserver = (
         corruptSnapshots: corruptSnapshots.now(),
         rejoins: pendingWork.rejoins(),
         boundWork: pendingWork.boundWork(),
+        failedJobs: pendingWork.failedJobs(),
         ...deps.lineage(),
         etcdRestarting: describeRestart(deps.supervisorState()),
         ...reported.getFacts(),

@@ -6,8 +6,10 @@
 
 import { z } from 'zod';
 import { ChannelIdSchema, TransferAddressSchema, TransferKeySchema } from './channel-calls';
+import { DowntimeSchema } from './downtime';
 import { agentRequest, nodeCall, nodeStream } from './link';
 import { NetworkBackendSchema, TrackedConnectionsSchema } from './network-backend';
+import { SignedVmSchema } from './signed-vm';
 import { MachineTypeSchema, VmIdSchema, VmIsoSchema, VmSpecSchema, VolumeSchema } from './vm';
 import { FencedSchema } from './vm-calls';
 
@@ -52,6 +54,8 @@ const HostSchema = z.object({
   networkProblem: z.object({ message: z.string(), hint: z.string() }).optional(),
   /** Why the node cannot open the KVM device although its VMs use KVM. Absent if it can. */
   kvmProblem: z.string().optional(),
+  /** True if the node would pause the VM that the request names while it sends the memory (see guest-memory.ts). */
+  pausesGuest: z.boolean().optional(),
 });
 /** The properties of a node that determine whether live migration is possible. */
 export type MigrationHost = z.infer<typeof HostSchema>;
@@ -81,19 +85,23 @@ const ConnectionsSchema = z.object({ connections: TrackedConnectionsSchema });
 export const migrationCalls = {
   /** Returns whether all of the node's migration slots are taken, and its bandwidth limit (0 for none). */
   limits: nodeCall('migration.limits', EmptySchema, z.object({ isFull: z.boolean(), bytesPerSecond: z.int().min(0) })),
-  host: nodeCall('migration.host', EmptySchema, HostSchema),
+  host: nodeCall('migration.host', z.object({ id: VmIdSchema.optional() }), HostSchema),
   /** Makes the target store the VM's spec and the mark. */
   expect: nodeCall(
     'migration.expect',
     FencedSchema.extend({ spec: VmSpecSchema, mark: MigrationMarkSchema }),
     EmptySchema,
   ),
-  /** Makes the source store the mark. If the migration is not live, the guest has `waitMs` to shut down. */
+  /**
+   * Makes the source store the mark. If the migration is not live, the guest has `waitMs` to shut down. Throws
+   * `DOWNTIME_NOT_ALLOWED`, and changes nothing, if the guest would have more downtime than `acceptedDowntime`.
+   */
   leave: nodeCall(
     'migration.leave',
     FencedSchema.extend({
       mark: MigrationMarkSchema,
       isLive: z.boolean(),
+      acceptedDowntime: DowntimeSchema.optional(),
       waitMs: z.number().int().positive(),
     }),
     HandoverSchema.extend({
@@ -136,7 +144,7 @@ const PartSchema = z.object({ id: VmIdSchema, attempt: AttemptSchema, disk: z.nu
 
 export const migrationStreams = {
   /** Opens when the node has a free migration slot, and holds the slot until it closes. It carries no data. */
-  slot: nodeStream('migration.slot', EmptySchema),
+  slot: nodeStream('migration.slot', z.object({ project: z.string().optional() })),
   /** Connects the two agents during a direct migration, so that each detects the loss of the other. It carries no data. */
   peer: nodeStream('migration.peer', PartSchema.omit({ disk: true })),
   /** The source's end of QEMU's migration stream or NBD connection, for a replica that relays the data. */
@@ -150,9 +158,15 @@ const VerdictSchema = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('open') }),
   /**
    * The VM belongs to the requesting node. `spec` is its new spec, or null to keep the node's spec. `isStale` means
-   * that the VM may have run elsewhere in the meantime, so a paused process on this node must not resume.
+   * that the VM may have run elsewhere in the meantime, so a paused process on this node must not resume. `signed`
+   * is the VM's current record. A target gets no signed record before this verdict.
    */
-  z.object({ kind: z.literal('keep'), spec: VmSpecSchema.nullable(), isStale: z.boolean().optional() }),
+  z.object({
+    kind: z.literal('keep'),
+    spec: VmSpecSchema.nullable(),
+    isStale: z.boolean().optional(),
+    signed: SignedVmSchema.optional(),
+  }),
   /**
    * The VM belongs to the other node, which has not taken over yet. The node stops the process and keeps everything
    * else.

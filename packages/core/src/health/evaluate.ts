@@ -33,6 +33,10 @@ export const evaluateHealthChecks = (view: HealthView): HealthCheck[] =>
         ? []
         : [buildHealthCheck('JOBS_WITHOUT_WORKER', work)],
     ),
+    ...(['JOBS_FAILING', 'JOBS_QUARANTINED'] as const).flatMap((code) => {
+      const facts = view.failedJobs?.[code] ?? [];
+      return facts.length === 0 ? [] : [buildHealthCheck(code, facts)];
+    }),
     ...view.failingChannels.map((failing) => buildHealthCheck('ALERTS_FAILING', failing)),
     ...evaluateUpgrade(view),
     ...evaluateClocks(view),

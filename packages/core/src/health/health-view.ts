@@ -94,6 +94,7 @@ export type HealthView = {
   readonly missingFiles?: HealthCheckFacts['FILES_UNDER_REPLICATED']['files'];
   /** The jobs and schedules that need a specific replica or an external worker. */
   readonly boundWork: readonly HealthCheckFacts['JOBS_WITHOUT_WORKER'][];
+  readonly failedJobs?: Pick<HealthCheckFacts, 'JOBS_FAILING' | 'JOBS_QUARANTINED'> | undefined;
   /** Null if no CA rotation is in progress. */
   readonly caRotation:
     | (Omit<HealthCheckFacts['CA_ROTATION_RUNNING'], 'sinceMs'> & { readonly phaseAtMs: number })
@@ -102,6 +103,8 @@ export type HealthView = {
   readonly upgrade: (Omit<HealthCheckFacts['UPGRADE_RUNNING'], 'sinceMs'> & { readonly roundAtMs: number }) | null;
   /** The cluster restore that has not finished on this replica, or null if there is none. */
   readonly restore: (Omit<HealthCheckFacts['RESTORE_RUNNING'], 'agoMs'> & { readonly startedAtMs: number }) | null;
+  /** The restore whose changes are waiting for acceptance. Absent or null if there is none. */
+  readonly pendingReview?: HealthCheckFacts['RESTORE_REVIEW_PENDING'] | null | undefined;
   /** The keys of the stored records that could not be decoded. */
   readonly unreadableKeys: readonly string[];
 };

@@ -1,15 +1,25 @@
 /**
  * The messages of the health checks about work that is waiting for an operator: rejoin requests, jobs without a worker,
- * undeliverable alerts and CA rotations. Part of `message-catalog.ts`.
+ * failed jobs, undeliverable alerts and CA rotations. Part of `message-catalog.ts`.
  */
 import { type BoundWork, describeBoundWork } from '../jobs/waits-for';
 import type { RejoinReason } from '../join/rejoin';
+import { pluralize } from '../text/format';
+import { describeFirst } from './compute-messages';
 import { formatCoarseDuration, formatTimeAgo } from './format-time';
 import type { HealthCheck } from './health-check';
 
 export type PendingFacts = {
   REJOIN_WAITING: { readonly name: string; readonly reason: RejoinReason; readonly agoMs: number };
   JOBS_WITHOUT_WORKER: BoundWork;
+  /** `jobId` is null if a schedule could not create its job, and `schedule` is null for a job without a schedule. */
+  JOBS_FAILING: readonly {
+    readonly kind: string;
+    readonly schedule: string | null;
+    readonly jobId: string | null;
+    readonly reason: string;
+  }[];
+  JOBS_QUARANTINED: readonly { readonly queue: string; readonly count: number }[];
   ALERTS_FAILING: { readonly channel: string; readonly failure: string };
   /**
    * `now` describes what the rotation is doing, or is null if that is unknown. `isHeld` is true if the rotation is
@@ -41,6 +51,28 @@ export const pendingMessages = {
     evidence: `last requested ${formatTimeAgo(agoMs)}; waiting for approval`,
     remedy: `To approve the request, run "quorate cluster rejoin approve ${name}". The replica moves its old data to the set-aside directory and joins as a learner. To deny the request, run "quorate cluster rejoin deny ${name}".`,
     subject: name,
+  }),
+  JOBS_FAILING: (failures) => ({
+    severity: 'warning',
+    title: `${pluralize(failures.length, 'job')} failed without a later success.`,
+    impact:
+      'The latest run of a schedule, or of a job that Quorate starts automatically, did not do its work. Or a job that must finish keeps failing, and blocks its resource.',
+    evidence: describeFirst(failures, ({ kind, schedule, jobId, reason }) => {
+      const work = schedule === null ? kind : `schedule ${schedule}`;
+      return `${work} (${jobId === null ? 'no job was created' : `job ${jobId}`}): ${reason}`;
+    }),
+    remedy:
+      'Run "quorate job show ID" or "quorate schedule list", and fix the cause. The check passes when a later run succeeds, or when you retry or delete the failed job.',
+    subject: null,
+  }),
+  JOBS_QUARANTINED: (queues) => ({
+    severity: 'warning',
+    title: 'Quarantined jobs are waiting for an operator.',
+    impact:
+      'A job is quarantined if it repeatedly loses its worker or if its record is unreadable. It does not run again.',
+    evidence: describeFirst(queues, ({ queue, count }) => `${pluralize(count, 'job')} in queue ${queue}`),
+    remedy: 'Run "quorate job list --phase quarantined". Fix the cause, and then retry, cancel or delete each job.',
+    subject: null,
   }),
   JOBS_WITHOUT_WORKER: ({ replica, kind, schedules, waitingJobs }) => ({
     severity: 'warning',

@@ -7,6 +7,15 @@ import type { Role, Scope } from '../access/role';
 /** Queues that are reserved for built-in kinds. Using or controlling one requires the permissions of its kinds. */
 export const SYSTEM_QUEUES = ['vms', 'backup', 'cluster-maintenance'] as const;
 
+/** The queue of HA restarts. A pause or a limit of the queue `vms` does not affect them. */
+export const FAILOVER_QUEUE = 'failover';
+
+/**
+ * Returns true for the queues of failover and of the cluster's own jobs. Each has separate capacity on every worker.
+ */
+export const hasReservedCapacity = (queue: string): boolean =>
+  queue === FAILOVER_QUEUE || queue === 'backup' || queue === 'cluster-maintenance';
+
 /** The permissions and restrictions of a built-in job kind. */
 export type KindRule = {
   /**
@@ -30,6 +39,11 @@ export type KindRule = {
   readonly hasProject?: true;
   /** True if the job can be part of a cluster operation, such as a drain, so that developers must not cancel it. */
   readonly isClusterOperation?: true;
+  /**
+   * True if the job can run for hours, and no running guest waits for it. It runs under a longer lease, so it survives
+   * a slow replica, and it is recovered later if its replica dies.
+   */
+  readonly isLong?: true;
 };
 
 const GENERAL = { role: 'operator', scope: 'jobs' } as const;
@@ -46,19 +60,31 @@ export const BUILT_IN_KINDS = {
   'backup.snapshot': CLUSTER_BACKUP,
   'backup.verify': CLUSTER_BACKUP,
   'backup.fetch': CLUSTER_BACKUP,
-  'backup.site-upload': CLUSTER_BACKUP,
-  'backup.site-restore': { ...CLUSTER_BACKUP, command: 'quorate site restore', isDestructive: true },
+  'backup.site-upload': { ...CLUSTER_BACKUP, isLong: true },
+  'backup.site-restore': { ...CLUSTER_BACKUP, isLong: true, command: 'quorate site restore', isDestructive: true },
   'storage-pool.scan': COMPUTE,
-  'image.import': { ...IN_PROJECT, command: 'quorate image create' },
-  'image.fetch': { ...COMPUTE, command: 'quorate image fetch' },
-  'image.copy': { ...IN_PROJECT, command: 'quorate image copy' },
+  'image.import': { ...IN_PROJECT, isLong: true, command: 'quorate image create' },
+  'image.fetch': { ...COMPUTE, isLong: true, command: 'quorate image fetch' },
+  'image.copy': { ...IN_PROJECT, isLong: true, command: 'quorate image copy' },
   'image.delete': { ...IN_PROJECT, command: 'quorate image delete', isDestructive: true },
   'vm.create': { ...IN_PROJECT, command: 'quorate vm create' },
   'vm.clone': { ...IN_PROJECT, command: 'quorate vm clone' },
-  'vm.restore': { ...IN_PROJECT, command: 'quorate vm backup restore' },
-  'vm.restore-in-place': { ...IN_PROJECT, command: 'quorate vm backup restore --in-place', isDestructive: true },
-  'vm.recover': { ...IN_PROJECT, isClusterOperation: true, command: 'quorate site restore', isDestructive: true },
-  'vm.import': { ...IN_PROJECT, command: 'quorate vm import' },
+  'vm.restore': { ...IN_PROJECT, isLong: true, command: 'quorate vm backup restore' },
+  'vm.restore-in-place': {
+    ...IN_PROJECT,
+    isLong: true,
+    command: 'quorate vm backup restore --in-place',
+    isDestructive: true,
+  },
+  'vm.recover': {
+    ...IN_PROJECT,
+    isLong: true,
+    isClusterOperation: true,
+    command: 'quorate site restore',
+    isDestructive: true,
+  },
+  'vm.import': { ...IN_PROJECT, isLong: true, command: 'quorate vm import' },
+  'vm.replace': { ...IN_PROJECT, command: 'quorate apply', isDestructive: true },
   'vm.start': { ...IN_PROJECT, command: 'quorate vm start' },
   'vm.stop': { ...IN_PROJECT, command: 'quorate vm stop', isDestructive: true },
   'vm.reboot': { ...IN_PROJECT, command: 'quorate vm reboot', isDestructive: true },
@@ -69,6 +95,7 @@ export const BUILT_IN_KINDS = {
   'vm.edit': { ...IN_PROJECT, command: 'quorate vm set' },
   'vm.resize': { ...IN_PROJECT, command: 'quorate vm resize' },
   'vm.add-disk': { ...IN_PROJECT, command: 'quorate vm disk create' },
+  'vm.replace-disk': { ...IN_PROJECT, command: 'quorate apply', isDestructive: true },
   'vm.delete-disk': { ...IN_PROJECT, command: 'quorate vm disk delete', isDestructive: true },
   'vm.snapshot': { ...IN_PROJECT, command: 'quorate vm snapshot create' },
   'vm.revert': { ...IN_PROJECT, command: 'quorate vm snapshot revert', isDestructive: true },
@@ -80,12 +107,12 @@ export const BUILT_IN_KINDS = {
     command: 'quorate vm backup policy run',
     scheduleCommand: 'quorate vm backup policy',
   },
-  'vm.backup': IN_PROJECT,
-  'vm.backup-verify': IN_PROJECT,
-  'vm.backup-scan': COMPUTE,
-  'vm.backup-check': COMPUTE,
-  'vm.backup-prune': COMPUTE,
-  'vm.backup-copy': { ...IN_PROJECT, command: 'quorate vm backup copy' },
+  'vm.backup': { ...IN_PROJECT, isLong: true },
+  'vm.backup-verify': { ...IN_PROJECT, isLong: true },
+  'vm.backup-scan': { ...COMPUTE, isLong: true },
+  'vm.backup-check': { ...COMPUTE, isLong: true },
+  'vm.backup-prune': { ...COMPUTE, isLong: true },
+  'vm.backup-copy': { ...IN_PROJECT, isLong: true, command: 'quorate vm backup copy' },
   'vm.backup-delete': { ...IN_PROJECT, command: 'quorate vm backup delete', isDestructive: true },
 } as const satisfies Record<string, KindRule>;
 export type BuiltInKind = keyof typeof BUILT_IN_KINDS;
@@ -96,7 +123,7 @@ export const builtInRule = (kind: string): KindRule | null =>
 
 /** Returns the queue in which a job runs: the system queue of its kind if it has one, otherwise the requested queue. */
 export const effectiveQueue = ({ kind, queue }: { readonly kind: string; readonly queue: string }): string =>
-  builtInRule(kind)?.queue ?? queue;
+  kind === 'vm.start' && queue === FAILOVER_QUEUE ? queue : (builtInRule(kind)?.queue ?? queue);
 
 /** Returns false for destructive kinds. Their command must be run again instead, which checks the current state. */
 export const canRetryKind = (kind: string): boolean => builtInRule(kind)?.isDestructive !== true;

@@ -38,6 +38,15 @@ describe('endAttempt', () => {
     expect(finish(job, { ...failed, isFinal: true }).phase).toBe('failed');
   });
 
+  it('keeps retrying a job that is partly done, beyond its limit and after a permanent error', () => {
+    expect(finish(job, { ...failed, mustContinue: true }, 3)).toMatchObject({ phase: 'retrying', dueAtMs: 16_000 });
+    expect(finish(job, { ...failed, isFinal: true, mustContinue: true }).phase).toBe('retrying');
+  });
+
+  it('delays a job with a commit point instead of quarantining it', () => {
+    expect(finish({ ...job, kind: 'vm.delete', lost: 2 }, LOST)).toMatchObject({ phase: 'retrying', dueAtMs: 61_000 });
+  });
+
   it('does not count an attempt that the worker released', () => {
     expect(finish(job, { kind: 'released' })).toMatchObject({ phase: 'queued', record: { attempts: 1 } });
   });
@@ -71,5 +80,24 @@ describe('endAttempt', () => {
     let record = job;
     for (let number = 1; number <= 15; number += 1) record = finish(record, LOST, number).record;
     expect(record.history?.map((entry) => entry.number)).toEqual([6, 7, 8, 9, 10, 11, 12, 13, 14, 15]);
+  });
+});
+
+describe('a job whose workers were only slow', () => {
+  const loseWorkers = (count: number, hasSurvived: (worker: string) => boolean) => {
+    let ended = finish(job, { kind: 'released' });
+    for (let number = 1; number <= count; number += 1) {
+      const end = { ...LOST, hasSurvived };
+      ended = endAttempt(ended.record, { attempt: { ...attempt, number, worker: `w${number}` }, end, nowMs: 1_000 }, 0);
+    }
+    return ended.phase;
+  };
+
+  it('is quarantined only for the workers that have crashed', () => {
+    expect([3, 4].map((count) => loseWorkers(count, (worker) => worker === 'w2'))).toEqual(['queued', 'quarantined']);
+  });
+
+  it('is quarantined after ten of them in a row', () => {
+    expect([9, 10].map((count) => loseWorkers(count, () => true))).toEqual(['queued', 'quarantined']);
   });
 });

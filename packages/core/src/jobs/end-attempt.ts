@@ -3,12 +3,17 @@
  * result in one transaction.
  */
 import type { z } from 'zod';
+import { hasCommitPoint } from './commit-points';
 import { type AttemptRecord, changeJob, type JobRecord } from './job-record';
 import { type JobEvent, nextJobPhase } from './phase';
 import { retryDelayMs } from './retry';
 
 /** A job is quarantined after losing this many workers in a row, because it may be crashing them. */
 export const MAX_LOST_WORKERS = 3;
+/** A job with a commit point is never quarantined, because it must finish or be undone. It waits this long instead. */
+const LOST_WORKERS_DELAY_MS = 60_000;
+/** The delay between the attempts that exceed the limit of the retry policy. */
+const DELAY_AFTER_LIMIT_MS = 15_000;
 const HISTORY_LIMIT = 10;
 const MESSAGE_LIMIT = 2_000;
 const HINT_LIMIT = 1_000;
@@ -20,12 +25,26 @@ export type AttemptEnd =
   | { readonly kind: 'succeeded'; readonly result: Json }
   /**
    * `isFinal` means that a retry cannot succeed. `retryAfterMs` is the minimum delay that a remote server asked for.
+   * `mustContinue` overrides `isFinal` and the limit on attempts, for a job that is partly done or partly undone.
    */
-  | { readonly kind: 'failed'; readonly error: Failure; readonly isFinal: boolean; readonly retryAfterMs?: number }
+  | {
+      readonly kind: 'failed';
+      readonly error: Failure;
+      readonly isFinal: boolean;
+      readonly retryAfterMs?: number;
+      readonly mustContinue?: boolean;
+    }
   | { readonly kind: 'cancelled'; readonly error: Failure }
   | { readonly kind: 'released' }
-  /** `wasClusterAway` means that the lease expired during a cluster outage, which is not the job's fault. */
-  | { readonly kind: 'worker-lost'; readonly wasClusterAway: boolean };
+  /**
+   * `wasClusterAway` means that the lease expired during a cluster outage, which is not the job's fault. `hasSurvived`
+   * returns true for a lost worker whose process still runs, so that it was only slow.
+   */
+  | {
+      readonly kind: 'worker-lost';
+      readonly wasClusterAway: boolean;
+      readonly hasSurvived?: ((worker: string) => boolean) | undefined;
+    };
 
 export type Attempt = {
   readonly number: number;
@@ -51,11 +70,11 @@ export type FinishedAttempt = { readonly attempt: Attempt; readonly end: Attempt
  */
 export const endAttempt = (job: JobRecord, finished: FinishedAttempt, random: number): EndedJob => {
   const { attempt, end, nowMs } = finished;
-  const backoffMs = end.kind === 'failed' && !end.isFinal ? retryDelayMs(job.retry, attempt.number, random) : null;
-  const delayMs = end.kind === 'failed' && backoffMs !== null ? Math.max(backoffMs, end.retryAfterMs ?? 0) : null;
-  const lost = end.kind === 'worker-lost' ? (job.lost ?? 0) + (end.wasClusterAway ? 0 : 1) : 0;
-  const phase = nextJobPhase('running', toJobEvent(end, { delayMs, lost }));
   const updated = withAttempt(job, finished);
+  const lost = end.kind === 'worker-lost' ? countCrashes({ lost: job.lost, history: updated.history }, end) : 0;
+  const lostDelayMs = lost >= MAX_LOST_WORKERS && hasCommitPoint(job.kind) ? LOST_WORKERS_DELAY_MS : null;
+  const delayMs = end.kind === 'failed' ? getRetryDelayMs(job, { end, attempt }, random) : lostDelayMs;
+  const phase = nextJobPhase('running', toJobEvent(end, { delayMs, lost }));
   const record = lost > 0 ? { ...updated, lost } : updated;
   switch (phase) {
     case 'succeeded':
@@ -71,6 +90,32 @@ export const endAttempt = (job: JobRecord, finished: FinishedAttempt, random: nu
   }
 };
 
+/** Returns null if no further attempt follows. */
+const getRetryDelayMs = (
+  { retry }: JobRecord,
+  { end, attempt }: { readonly end: Extract<AttemptEnd, { kind: 'failed' }>; readonly attempt: Attempt },
+  random: number,
+): number | null => {
+  if (end.isFinal && !end.mustContinue) return null;
+  const delayAfterLimitMs = end.mustContinue ? DELAY_AFTER_LIMIT_MS : null;
+  const backoffMs = retryDelayMs(retry, attempt.number, random) ?? delayAfterLimitMs;
+  return backoffMs === null ? null : Math.max(backoffMs, end.retryAfterMs ?? 0);
+};
+
+/**
+ * Returns how many workers the job may have crashed in a row. Workers that were only slow do not count, until the whole
+ * history consists of lost attempts, because the job itself may then be blocking its workers.
+ */
+const countCrashes = (
+  { lost = 0, history = [] }: Pick<JobRecord, 'lost' | 'history'>,
+  { wasClusterAway, hasSurvived }: Extract<AttemptEnd, { kind: 'worker-lost' }>,
+): number => {
+  const lostInARow = history.slice(history.findLastIndex(({ outcome }) => outcome !== 'worker-lost') + 1);
+  const crashes = lostInARow.filter(({ worker }) => !hasSurvived?.(worker)).length;
+  if (crashes === lostInARow.length) return lost + (wasClusterAway ? 0 : 1);
+  return lostInARow.length >= HISTORY_LIMIT ? MAX_LOST_WORKERS : crashes;
+};
+
 const toJobEvent = (end: AttemptEnd, { delayMs, lost }: { delayMs: number | null; lost: number }): JobEvent => {
   switch (end.kind) {
     case 'succeeded':
@@ -82,6 +127,7 @@ const toJobEvent = (end: AttemptEnd, { delayMs, lost }: { delayMs: number | null
     case 'released':
       return 'release';
     case 'worker-lost':
+      if (delayMs !== null) return 'fail';
       return lost >= MAX_LOST_WORKERS ? 'quarantine' : 'lose-worker';
   }
 };

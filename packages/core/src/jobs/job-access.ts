@@ -7,7 +7,7 @@ import { canManageProject, canViewAllProjects, canViewProject, type RoleHolder }
 import { type Role, type Scope, scopeAllows } from '../access/role';
 import { roleAllows } from '../access/role-allows';
 import { AppError } from '../errors/app-error';
-import { BUILT_IN_KINDS, builtInRule, type KindRule, SYSTEM_QUEUES } from './built-in-kinds';
+import { BUILT_IN_KINDS, builtInRule, FAILOVER_QUEUE, type KindRule, SYSTEM_QUEUES } from './built-in-kinds';
 import { isBuiltInKind } from './job-class';
 
 /** `scopes` is null for sessions and for API tokens that are not limited to scopes. */
@@ -23,9 +23,12 @@ const EXTERNAL_KIND: Permission = { role: 'operator', scope: 'jobs' };
 /** For a reserved name without a row, such as a kind that a newer replica created during an upgrade. */
 const UNDECLARED_KIND: Permission = { role: 'admin', scope: null };
 
-const SYSTEM_QUEUE_RULES: ReadonlyMap<string, readonly Permission[]> = new Map(
-  SYSTEM_QUEUES.map((queue) => [queue, Object.values<KindRule>(BUILT_IN_KINDS).filter((rule) => rule.queue === queue)]),
-);
+const SYSTEM_QUEUE_RULES = new Map<string, readonly Permission[]>([
+  ...SYSTEM_QUEUES.map(
+    (queue) => [queue, Object.values<KindRule>(BUILT_IN_KINDS).filter((rule) => rule.queue === queue)] as const,
+  ),
+  [FAILOVER_QUEUE, [BUILT_IN_KINDS['vm.start']]],
+]);
 
 const getKindPermission = (kind: string): Permission =>
   builtInRule(kind) ?? (isBuiltInKind(kind) ? UNDECLARED_KIND : EXTERNAL_KIND);
@@ -78,6 +81,15 @@ export const getJobProject = (job: {
   const { project } = job.payload;
   return typeof project === 'string' && builtInRule(job.kind)?.hasProject ? project : null;
 };
+
+/**
+ * Returns the project whose budgets a job counts toward. Returns null for the cluster's jobs, including those that it
+ * runs on a project's VM: a failover, a site restore, and the jobs of a drain.
+ */
+export const getChargedProject = (job: Parameters<typeof getJobProject>[0] & { readonly queue: string }) =>
+  job.queue === FAILOVER_QUEUE || job.kind === 'vm.recover' || job.payload['isClusterRequest'] === true
+    ? null
+    : getJobProject(job);
 
 /** Creates the error for a job that does not exist, which is also the error for a job in another project. */
 export const jobNotFoundError = (id: string): AppError =>

@@ -52,7 +52,7 @@ export const JobRecordSchema = z.object({
   runAtMs: z.number().optional(),
   /** The time at which a job that had been waiting became ready. */
   readyAtMs: z.number().optional(),
-  /** The number of consecutive workers that were lost while running this job. */
+  /** The number of consecutive workers that were lost while running this job, and were not only slow. */
   lost: z.number().int().optional(),
   /** The last ten attempts, oldest first. */
   history: z.array(AttemptRecordSchema).optional(),
@@ -161,6 +161,23 @@ export const ClaimRecordSchema = z.object({
   pages: z.array(z.object({ page: z.string(), slots: SlotsSchema, timeoutMs: z.number().optional() })).optional(),
 });
 
+/**
+ * Whether an unfinished job with a commit point finishes or is undone. `fence` makes each commit's value unique.
+ * `rejected` means that the job had committed, and that its effect was then rejected without a change.
+ */
+export const DecisionRecordSchema = z.discriminatedUnion('action', [
+  z.object({ v: z.literal(1), action: z.literal('finish'), fence: z.string() }),
+  z.object({
+    v: z.literal(1),
+    action: z.literal('undo'),
+    cause: z.enum(['canceled', 'failed', 'rejected']),
+    /** The error with which the job ends. */
+    error: ErrorSchema,
+  }),
+]);
+export type DecisionRecord = z.infer<typeof DecisionRecordSchema>;
+export type UndoDecision = Extract<DecisionRecord, { action: 'undo' }>;
+
 /** The fields that all jobs in a page share. */
 export const PageHeadSchema = JobRecordSchema.pick({
   v: true,
@@ -207,6 +224,8 @@ export const WorkerRecordSchema = z.object({
   startedAtMs: z.number(),
   /** The commands that `command.run` jobs may run on a built-in worker. */
   commands: z.array(z.string()).optional(),
+  /** Present only for the registration under which a replica runs its long jobs. */
+  isLong: z.literal(true).optional(),
   /** Present only for an external worker. External workers do not maintain queues. */
   external: z
     .object({
@@ -227,6 +246,10 @@ export const QueueRecordSchema = z.object({
   kind: z.string().optional(),
   /** Set if the record describes a job class of the queue whose jobs are pinned to this replica. */
   replica: z.string().optional(),
+  /** Set if the record describes a job class of the queue whose jobs count toward the budgets of this project. */
+  project: z.string().optional(),
+  /** Set if the record describes a job class of the queue whose jobs run under the long lease. */
+  isLong: z.literal(true).optional(),
   /**
    * This and the limits are user settings. They are stored in the record of the queue's default class, and apply to all
    * of its classes.

@@ -14,7 +14,7 @@ import type { Fencing } from './fencing/service';
 import type { DeclaredJobKind } from './job-kind';
 import { createJobsApi, createRequireCommand, createRequireReplica, type WaitReasonSources } from './jobs-api';
 import type { JobMetricsSink } from './lifecycle/job-metrics';
-import { createJobsEngine } from './queue/engine';
+import { createJobsEngine, type JobsEngine, withDefaultBudgets } from './queue/engine';
 import { createJobFactory } from './queue/job-factory';
 import { createJobsService, type JobsService } from './queue/jobs-service';
 import { createQueueSettings } from './queue/queue-settings';
@@ -32,6 +32,7 @@ type JobQueueContext = Pick<
   | 'clusterKey'
   | 'config'
   | 'etcd'
+  | 'events'
   | 'gate'
   | 'logger'
   | 'observer'
@@ -69,26 +70,8 @@ export const startJobQueue = (context: JobQueueContext) => {
   const { workers } = config;
   const replica = context.self().name;
   const vault = createPayloadVault({ key: context.clusterKey });
-  const engine = createJobsEngine(
-    {
-      etcd,
-      clock,
-      logger: context.logger.child({ component: 'jobs' }),
-      random: Math.random,
-      signal,
-      metrics: context.jobMetrics,
-      vault,
-      fenceOffset: context.fencing.current,
-      idleMarker: observer.idleMarker,
-    },
-    {
-      replica,
-      concurrency: workers.concurrency,
-      ttlSeconds: Math.max(LEASE_MIN_SECONDS, Math.ceil(workers.lease / 1_000)),
-      kinds: [],
-      commands: splitList(workers.commands),
-    },
-  );
+  let findProject = withDefaultBudgets;
+  const engine = createEngine(context, { vault, findProject: (name) => findProject(name) });
   const started = createLatch<true>();
   if (workers.enabled) {
     const stopping = new AbortController();
@@ -159,6 +142,13 @@ export const startJobQueue = (context: JobQueueContext) => {
     /** Creates jobs for schedules and VM tasks, which add their own operations to the transaction. */
     jobFactory,
     requireReplica,
+    /**
+     * Sets the source of the projects' budgets. Call it again after a budget has changed, so that waiting jobs start.
+     */
+    setProjects: (find: JobsEngine['findProject']): void => {
+      findProject = find;
+      engine.queueCache.changed();
+    },
     /** Registers the job kinds of all modules and lets the worker begin. Call it once, before the API is served. */
     start: (kinds: readonly DeclaredJobKind[]): void => {
       engine.registerKinds(kinds);
@@ -167,6 +157,31 @@ export const startJobQueue = (context: JobQueueContext) => {
   };
 };
 export type JobQueue = ReturnType<typeof startJobQueue>;
+
+const createEngine = (context: JobQueueContext, deps: Pick<JobsEngine, 'findProject' | 'vault'>): JobsEngine => {
+  const { clock, config, etcd, events, observer, signal } = context;
+  return createJobsEngine(
+    {
+      ...deps,
+      etcd,
+      clock,
+      events,
+      logger: context.logger.child({ component: 'jobs' }),
+      random: Math.random,
+      signal,
+      metrics: context.jobMetrics,
+      fenceOffset: context.fencing.current,
+      idleMarker: observer.idleMarker,
+    },
+    {
+      replica: context.self().name,
+      concurrency: config.workers.concurrency,
+      ttlSeconds: Math.max(LEASE_MIN_SECONDS, Math.ceil(config.workers.lease / 1_000)),
+      kinds: [],
+      commands: splitList(config.workers.commands),
+    },
+  );
+};
 
 /**
  * Waits until this replica is not in maintenance mode, then runs `work`. `drained` aborts when maintenance mode starts.

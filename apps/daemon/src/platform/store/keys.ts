@@ -147,6 +147,16 @@ export const keys = {
   movedReplica: (memberId: string) => `${ROOT}/suspension/moved/${memberId}`,
   /** The latest restore of this data. The first replica that serves the restored data writes it once. */
   restored: `${ROOT}/restored`,
+  /** The review of the latest restore, with its changes and the filters that stay in force until it is accepted. */
+  reviewState: `${ROOT}/restore-review/state`,
+  reviewChanges: (id: string) => `${ROOT}/restore-review/changes/${id}/`,
+  reviewFilters: (id: string) => `${ROOT}/restore-review/filters/${id}/`,
+  /** The filters that users have changed during a review. They are deleted together with `reviewFilters`. */
+  reviewReleased: (id: string) => `${ROOT}/restore-review/filters/${id}/released/`,
+  /** The revisions that were lost when this data was restored. */
+  reviewGap: `${ROOT}/restore-review/gap`,
+  /** The grants that a restore removed from the credential at `path`, and that were not revoked. */
+  withheldGrants: (path: string) => `${ROOT}/restore-review/withheld/${path}`,
   /** The job queue. `modules/jobs/DESIGN.md` explains each key. */
   jobs: {
     root: `${JOBS}/`,
@@ -173,12 +183,21 @@ export const keys = {
     finished: (phase: string, id: string) => `${JOBS}/finished/${phase}/${newestFirst(id.slice(10))}/${id}`,
     quarantinedPrefix: `${JOBS}/quarantined/`,
     quarantined: (id: string) => `${JOBS}/quarantined/${id}`,
+    unreportedPrefix: `${JOBS}/unreported/`,
+    /** The final state of a job, until its event has been recorded. */
+    unreported: (atMs: number, id: string) => `${JOBS}/unreported/${encodeTime(atMs)}/${id}`,
+    failuresPrefix: `${JOBS}/failures/`,
+    /** The latest job of some recurring work, if that job failed. */
+    failure: (digest: string) => `${JOBS}/failures/${digest}`,
     workers: `${JOBS}/workers/`,
     worker: (id: string) => `${JOBS}/workers/${id}`,
     claims: `${JOBS}/claimed/`,
     claim: (worker: string, seq: number) => `${JOBS}/claimed/${worker}/${encodeTime(seq)}`,
     cancels: `${JOBS}/cancels/`,
     cancel: (id: string) => `${JOBS}/cancels/${id}`,
+    decisions: `${JOBS}/decisions/`,
+    /** Whether an unfinished job with a commit point finishes or is undone. */
+    decision: (id: string) => `${JOBS}/decisions/${id}`,
     queues: `${JOBS}/queues/`,
     queue: (queueId: string) => `${JOBS}/queues/${queueId}`,
     /** Updated by every claim from a queue that has a cluster-wide concurrency limit. */

@@ -14,6 +14,7 @@ import { useComputeMutation, useVmBackups } from '../../lib/compute-queries';
 import { ProjectScope, useIsMember } from '../../lib/project-context';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
+import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
 import { Table } from '../../ui/table';
 import { VmPolicyNote } from './backup-coverage-panel';
@@ -53,9 +54,10 @@ export const VmBackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
     onSuccess: trackJob('Verifying the backup'),
   });
   const backups = query.data?.backups ?? [];
+  const failure = vm?.status.conditions.find(({ type, status }) => type === 'BackedUp' && status === 'false');
   const onClose = (): void => setOpenDialog(null);
   const scan = useComputeMutation({
-    run: (_input: undefined, idempotency) => api.vmBackups.scan.mutate(undefined, idempotency),
+    run: (_input: undefined, idempotency) => api.vmBackups.scan.mutate({}, idempotency),
     onSuccess: trackJob('Scanning for backups'),
   });
   const actions =
@@ -114,7 +116,7 @@ export const VmBackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
     </Table>
   );
   const empty = (
-    <Empty icon={Archive} title="No VM backups yet">
+    <Empty icon={Archive} title={failure ? 'This VM has no usable backup' : 'No VM backups yet'}>
       <p className="max-w-prose">
         A VM backup is a copy of all of a VM's disks, stored on a node or in an object store (S3). You can back up a
         running VM. You can restore a backup as a new VM or in place.{' '}
@@ -126,6 +128,11 @@ export const VmBackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
     <>
       {trackedJob && trackedJob.jobId !== vm?.status.task?.jobId && (
         <JobNotice key={trackedJob.jobId} {...trackedJob} />
+      )}
+      {failure && (
+        <Notice tone="warning" title="The latest backup of this VM failed or could not be verified">
+          <p className="wrap-anywhere">{failure.message}</p>
+        </Notice>
       )}
       <ComputeFailure failure={scan.failure} errorTitle="Failed to scan for backups" />
       <ComputeFailure failure={verify.failure} errorTitle="Failed to verify the backup" />

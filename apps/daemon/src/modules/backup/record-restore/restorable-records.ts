@@ -10,6 +10,7 @@ import { getUnrestorableReason, isRestorableKind } from '@quorate/core/browse/re
 import { AppError } from '@quorate/core/errors/app-error';
 import { builtInRule, effectiveQueue } from '@quorate/core/jobs/built-in-kinds';
 import { type JobCaller, requireChangeKind, requireControlQueue } from '@quorate/core/jobs/job-access';
+import { isDefaultClass } from '@quorate/core/jobs/job-class';
 import type { KeyValue } from '@quorate/etcd/api';
 import { keys } from '../../../platform/store/keys';
 import { tryDecode } from '../../../platform/store/records';
@@ -132,8 +133,7 @@ const evaluateSchedule: Evaluator = ({ snapshot, live }, { nowMs, mark }) => {
  */
 const evaluateQueue: Evaluator = ({ snapshot, live }, { mark }) => {
   const { value: fromBackup } = queueCodec.decode(snapshot);
-  if (fromBackup.kind !== undefined || fromBackup.replica !== undefined)
-    return rejected('is created automatically with the first job of its kind');
+  if (!isDefaultClass(fromBackup)) return rejected('is created automatically with the first job of its kind');
   if (keys.jobs.queue(queueIdOfName(fromBackup.name)) !== snapshot.key)
     return rejected('contains a name that does not match its key');
   const settings = {

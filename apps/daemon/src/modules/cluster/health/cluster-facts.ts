@@ -67,6 +67,7 @@ export type ClusterFacts = {
   readonly corruptSnapshots: HealthView['corruptSnapshots'];
   readonly rejoins: HealthView['rejoins'];
   readonly boundWork: HealthView['boundWork'];
+  readonly failedJobs?: HealthView['failedJobs'];
   readonly failingChannels: HealthView['failingChannels'];
   readonly missingFiles?: HealthView['missingFiles'];
   readonly compute?: HealthView['compute'];
@@ -104,5 +105,6 @@ export type ClusterFacts = {
   readonly caRotation: HealthView['caRotation'];
   readonly upgrade: HealthView['upgrade'];
   readonly restore: HealthView['restore'];
+  readonly pendingReview?: HealthView['pendingReview'];
   readonly unreadableKeys: readonly string[];
 };

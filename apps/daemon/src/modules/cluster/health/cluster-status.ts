@@ -94,11 +94,13 @@ const toHealthView = (
   caRotation: facts.caRotation,
   upgrade: facts.upgrade,
   restore: facts.restore,
+  pendingReview: facts.pendingReview,
   // A corrupt member is no longer reported after it has been removed.
   corrupt: facts.corrupt.filter(({ name }) => members.some((member) => member.name === name)),
   corruptSnapshots: facts.corruptSnapshots,
   rejoins: facts.rejoins,
   boundWork: facts.boundWork,
+  failedJobs: facts.failedJobs,
   failingChannels: facts.failingChannels,
   missingFiles: facts.missingFiles,
   compute: facts.compute,

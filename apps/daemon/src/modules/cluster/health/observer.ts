@@ -1,7 +1,6 @@
 /**
  * Polls the local etcd and the other replicas, and publishes the cluster status that the dashboard, the CLI, the API
- * and the health endpoints read. It polls every second, every two seconds while the cluster is idle and nobody views
- * the status, and on demand.
+ * and the health endpoints read. It polls on demand and every second, or every two seconds while idle and unobserved.
  *
  * The observer never changes the cluster. It also works without quorum, on a learner, and while the local etcd is down,
  * and the status then shows how old the information is.
@@ -54,6 +53,7 @@ export type ObserverDeps = {
     | 'corruptSnapshots'
     | 'rejoins'
     | 'boundWork'
+    | 'failedJobs'
     | 'failingChannels'
     | 'missingFiles'
     | 'compute'
@@ -82,6 +82,7 @@ export type ObserverDeps = {
     | 'caRotation'
     | 'upgrade'
     | 'restore'
+    | 'pendingReview'
     | 'disks'
   >;
 };

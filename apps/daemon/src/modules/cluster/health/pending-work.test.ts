@@ -26,6 +26,7 @@ it('detects a job kind without a worker immediately, and reports it as a health 
   const monitor = createPendingWorkMonitor({
     schedules: { follow: async function* () {} },
     rejoins: async () => [],
+    failures: async () => [],
     queues: async () => [
       queue('default', null, 9),
       queue('default', 'report.make', 2),
@@ -52,4 +53,20 @@ it('detects a job kind without a worker immediately, and reports it as a health 
   workerKinds = new Set(['video.encode', 'report.make']);
   await monitor.poll(NEVER);
   expect([monitor.idleKinds(), monitor.boundWork()]).toEqual([[], []]);
+});
+
+it('reports quarantined jobs and the failed jobs of schedules', async () => {
+  const failure = { id: 'job1', kind: 'http.request', createdBy: 'schedule:nightly/manual', reason: 'TIMEOUT' };
+  const rest = { v: 1, phase: 'failed', replica: null, endedAtMs: 0, payload: {}, code: 'TIMEOUT' } as const;
+  const monitor = createPendingWorkMonitor({
+    schedules: { follow: async function* () {} },
+    rejoins: async () => [],
+    failures: async () => [{ ...failure, ...rest }],
+    queues: async () => [{ ...queue('default', null, 0), counts: { ...NO_JOBS, failed: 1, quarantined: 2 } }],
+    workerKinds: async () => new Set(),
+  });
+  await monitor.poll(NEVER);
+  const { JOBS_FAILING, JOBS_QUARANTINED } = monitor.failedJobs();
+  expect(buildHealthCheck('JOBS_FAILING', JOBS_FAILING).evidence).toBe('schedule nightly (job job1): TIMEOUT');
+  expect(buildHealthCheck('JOBS_QUARANTINED', JOBS_QUARANTINED).evidence).toBe('2 jobs in queue default');
 });

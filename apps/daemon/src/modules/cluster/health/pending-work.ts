@@ -1,13 +1,16 @@
 /**
  * Tracks pending work for the health checks: jobs and schedules that are bound to one replica, job kinds without a
- * worker, and rejoin requests that await approval. All getters return the result of the last poll.
+ * worker, failed jobs, and rejoin requests that await approval. All getters return the result of the last poll.
  */
+import type { PendingFacts } from '@quorate/core/health/pending-messages';
+import type { SettledJob } from '@quorate/core/jobs/settled-job';
 import type { BoundWork } from '@quorate/core/jobs/waits-for';
 import type { RejoinRecord } from '@quorate/core/join/rejoin';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
 import type { SchedulesStore } from '../../jobs/schedules/store';
-import { createQueuesReader, type QueueCounts } from '../../jobs/store/read-store';
+import { createQueuesReader, type QueueCounts, sumClasses } from '../../jobs/store/read-store';
+import { readFailures } from '../../jobs/store/settled-store';
 import { readRoster } from '../../jobs/store/worker-store';
 import type { WithJobsStores } from '../../jobs/stores';
 import type { WithClusterStores } from '../stores';
@@ -16,6 +19,8 @@ export type PendingWorkDeps = {
   readonly schedules: Pick<SchedulesStore, 'follow'>;
   readonly queues: (signal: AbortSignal) => Promise<readonly QueueCounts[]>;
   readonly rejoins: (signal: AbortSignal) => Promise<readonly RejoinRecord[]>;
+  /** Returns the failed jobs that are the latest jobs of their recurring work. */
+  readonly failures: (signal: AbortSignal) => Promise<readonly SettledJob[]>;
   /** Returns the job kinds that at least one external worker runs. */
   readonly workerKinds: (signal: AbortSignal) => Promise<ReadonlySet<string>>;
 };
@@ -29,6 +34,7 @@ export type PendingWorkMonitor = {
    * have had no worker for a while.
    */
   readonly boundWork: () => readonly BoundWork[];
+  readonly failedJobs: () => Pick<PendingFacts, 'JOBS_FAILING' | 'JOBS_QUARANTINED'>;
   /** Returns the total number of active schedules and waiting jobs. */
   readonly all: () => { readonly schedules: number; readonly jobs: number };
   /** Returns the rejoin requests that have been neither approved nor rejected. */
@@ -55,6 +61,7 @@ const REWATCH_DELAY_MS = 1_000;
 export const createPendingWorkMonitor = (deps: PendingWorkDeps): PendingWorkMonitor => {
   /** Maps the name of each active schedule to the replica that it is bound to, or to null. */
   const scheduled = new Map<string, string | null>();
+  const failed = createFailureTracker(deps);
   let waiting = 0;
   let jobs: ReadonlyMap<string, number> = new Map();
   let rejoins: readonly RejoinRecord[] = [];
@@ -101,14 +108,18 @@ export const createPendingWorkMonitor = (deps: PendingWorkDeps): PendingWorkMoni
         polls < POLLS_BEFORE_REPORT ? [] : [{ replica: '', kind, schedules: [], waitingJobs }],
       ),
     ],
+    failedJobs: failed.get,
     all: () => ({ schedules: scheduled.size, jobs: waiting }),
     rejoins: () => rejoins,
     follow: async (signal) => {
       scheduled.clear();
+      failed.bySchedule.clear();
       for await (const { name, found } of deps.schedules.follow(signal)) {
         const schedule = found?.stored?.value;
         if (schedule === undefined || schedule.isPaused) scheduled.delete(name);
         else scheduled.set(name, schedule.job.replica ?? null);
+        if (!schedule?.problem || schedule.isPaused) failed.bySchedule.delete(name);
+        else failed.bySchedule.set(name, { kind: schedule.job.kind, reason: schedule.problem.message });
       }
     },
     poll: async (signal) => {
@@ -116,8 +127,31 @@ export const createPendingWorkMonitor = (deps: PendingWorkDeps): PendingWorkMoni
       waiting = queues.reduce((sum, { counts }) => sum + countWaiting(counts), 0);
       jobs = countWaitingByReplica(queues);
       rejoins = rejoinRecords.filter(({ state }) => state === 'waiting');
-      await updateKindsWithoutWorker(queues, signal);
+      await Promise.all([updateKindsWithoutWorker(queues, signal), failed.poll(queues, signal)]);
     },
+  };
+};
+
+/** Collects the facts about failed jobs. `bySchedule` holds the schedules that could not create their latest job. */
+const createFailureTracker = ({ failures }: Pick<PendingWorkDeps, 'failures'>) => {
+  const bySchedule = new Map<string, { readonly kind: string; readonly reason: string }>();
+  let jobs: PendingFacts['JOBS_FAILING'] = [];
+  let quarantined: PendingFacts['JOBS_QUARANTINED'] = [];
+  return {
+    bySchedule,
+    poll: async (queues: readonly QueueCounts[], signal: AbortSignal): Promise<void> => {
+      quarantined = sumClasses(queues).flatMap(({ record, counts }) =>
+        counts.quarantined > 0 ? [{ queue: record.name, count: counts.quarantined }] : [],
+      );
+      jobs = (await failures(signal)).map(({ id, kind, createdBy, reason }) => {
+        const schedule = /^schedule:([^/]+)/.exec(createdBy)?.[1] ?? null;
+        return { kind, schedule, jobId: id, reason };
+      });
+    },
+    get: () => ({
+      JOBS_FAILING: [...jobs, ...[...bySchedule].map(([schedule, problem]) => ({ ...problem, schedule, jobId: null }))],
+      JOBS_QUARANTINED: quarantined,
+    }),
   };
 };
 
@@ -143,6 +177,7 @@ export const createPendingWorkService = ({
     schedules: stores.schedules,
     queues: createQueuesReader(etcd),
     rejoins: (signal) => stores.rejoins.list({ signal }),
+    failures: (signal) => readFailures(etcd, signal),
     workerKinds: async (signal) => (await readRoster(etcd, signal)).kinds,
   });
 

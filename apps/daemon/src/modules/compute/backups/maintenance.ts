@@ -4,8 +4,10 @@ import type { Retention } from '@quorate/core/backup/retention';
 import { repositoryCalls } from '@quorate/core/compute/repository-calls';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
+import type { Payload } from '@quorate/core/jobs/payload-secrets';
+import { withTimeout } from '@quorate/kit/abort';
 import { commit } from '../../../platform/store/txn';
-import type { JobRun } from '../../jobs/job-kind';
+import type { CommittingRun, JobRun } from '../../jobs/job-kind';
 import { hasSnapshot, type StoredVmBackup, type VmBackupRecord } from '../definitions/vm-backup';
 import { type BackupOwner, toSeries } from '../definitions/vm-backup-index';
 import { buildVmJob } from '../vm-job';
@@ -207,12 +209,42 @@ export const recoverBackup = async (deps: BackupsDeps, record: VmBackupRecord, s
   return null;
 };
 
-/** Runs the job `vm.backup-delete`. */
-export const deleteBackup = async (deps: BackupsDeps, id: string, { signal }: JobRun) => {
+/**
+ * Undoes the job `vm.backup` or `vm.backup-copy`. Once the record is marked, the backup can never be listed, so a later
+ * cleanup can remove the data if the repository does not respond now.
+ */
+export const undoBackup = async (deps: BackupsDeps, { id, signal }: JobRun): Promise<void> => {
+  const record = (await deps.store.get(id, signal))?.value;
+  if (record?.work?.jobId !== id) return;
+  const change = (current: VmBackupRecord) =>
+    current.phase === 'kept' ? undefined : ({ ...current, phase: 'deleting' } as const);
+  const marked = await updateBackupRecord(deps, { record, change }, signal);
+  if (marked !== undefined)
+    await discardBackup(deps, marked, withTimeout(signal, CLEANUP_TIMEOUT_MS)).catch(() => undefined);
+};
+
+/** Undoes the request of the job `vm.backup-delete`. A backup that an earlier deletion has changed stays unlisted. */
+export const relistBackup = async (deps: BackupsDeps, { id, wasListed }: Payload, run: JobRun): Promise<void> => {
+  const record = (await deps.store.get(String(id), run.signal))?.value;
+  const change = (current: VmBackupRecord) =>
+    current.work?.jobId === run.id ? ({ ...current, phase: 'kept', work: null } as const) : undefined;
+  if (record !== undefined && wasListed === true) await updateBackupRecord(deps, { record, change }, run.signal);
+};
+
+/** Runs the job `vm.backup-delete`. If it fails after its commit, the next backup or prune continues the deletion. */
+export const deleteBackup = async (deps: BackupsDeps, id: string, run: CommittingRun) => {
+  const { signal } = run;
   const record = (await deps.store.get(id, signal))?.value;
   if (record?.phase !== 'deleting') return { id, isDataKept: false };
   const { name } = await findOwner(deps, record, signal);
-  const isDataKept = !(await discardBackup(deps, record, signal));
+  // A job that waits for the repository's node stays cancelable.
+  if (await ownsData(deps, record, signal)) await openRepository(deps, { id: record.repository }, signal);
+  await run.commit();
+  const isDataKept = !(await discardBackup(deps, record, signal).catch((error: unknown) => {
+    const { code, message, hint, data } = toAppError(error);
+    const outcome = `VM backup ${id} is no longer listed, and the next backup or prune continues its deletion`;
+    throw new AppError(code, { message: `${outcome}: ${message}`, hint, data });
+  }));
   const location = describeLocation(record.place);
   deps.events.record({
     type: 'vm.backup-deleted',
@@ -224,12 +256,32 @@ export const deleteBackup = async (deps: BackupsDeps, id: string, { signal }: Jo
   return { id, isDataKept };
 };
 
-const logFailure =
-  ({ id }: VmBackupRecord, { log }: JobRun) =>
-  (error: unknown) =>
-    log(`failed to clean up VM backup ${id}: ${toAppError(error).message}`, 'err');
+/** The backup job still succeeds, so an event reports that retention did not delete an expired backup. */
+const reportRetentionFailure =
+  ({ events }: BackupsDeps, { id, vm }: VmBackupRecord, { log, signal }: JobRun) =>
+  (error: unknown): void => {
+    const detail = `Retention failed to delete VM backup ${id}: ${toAppError(error).message}`;
+    log(detail, 'err');
+    if (!signal.aborted) events.record({ type: 'vm.backup-retention-failed', ...toVmSubject(vm), detail });
+  };
 
-/** Cleans up after jobs that have ended. Failures are logged and left to the next run. */
+/** Every backup job repeats the cleanup, so only the first failure records an event. */
+const reportCleanupFailure =
+  (deps: BackupsDeps, record: VmBackupRecord, signal: AbortSignal) =>
+  async (err: unknown): Promise<void> => {
+    signal.throwIfAborted();
+    // The backup can belong to another project, so the failure must not appear in the log of this job.
+    deps.logger.warn({ err, backup: record.id }, 'failed to clean up a VM backup');
+    const change = (current: VmBackupRecord) =>
+      current.work === null || current.work.hasFailedCleanup
+        ? undefined
+        : { ...current, work: { ...current.work, hasFailedCleanup: true } };
+    if ((await updateBackupRecord(deps, { record, change }, signal)) === undefined) return;
+    const detail = `Failed to clean up the incomplete VM backup ${record.id}: ${toAppError(err).message}`;
+    deps.events.record({ type: 'vm.backup-retention-failed', ...toVmSubject(record.vm), detail });
+  };
+
+/** Cleans up after jobs that have ended. Failures are reported and left to the next run. */
 export const cleanUpBackups = async (deps: BackupsDeps, run: JobRun): Promise<void> => {
   const { signal } = run;
   for (const { id, work } of await deps.index.readInUse(signal)) {
@@ -238,13 +290,12 @@ export const cleanUpBackups = async (deps: BackupsDeps, run: JobRun): Promise<vo
     const record = (await deps.store.get(id, signal))?.value;
     if (record?.work?.jobId !== work.jobId) continue;
     await (record.phase === 'kept' ? releaseBackup : recoverBackup)(deps, record, signal).catch(
-      // The backup can belong to another project, so the failure must not appear in the log of this job.
-      (err: unknown) => deps.logger.warn({ err, backup: id }, 'failed to clean up a VM backup'),
+      reportCleanupFailure(deps, record, signal),
     );
   }
 };
 
-/** Deletes the expired backups in the group of `latest`. Failures are logged, and the next backup retries them. */
+/** Deletes the expired backups in the group of `latest`. Failures are reported, and the next backup retries them. */
 export const applyRetention = async (
   deps: BackupsDeps,
   { latest, retention }: { readonly latest: VmBackupRecord; readonly retention: Retention },
@@ -262,5 +313,5 @@ export const applyRetention = async (
   };
   const backups = await deps.index.readSeries(toSeries(latest.vm), signal);
   for (const record of findExpiredBackups(backups, { latest, retention, nowMs: deps.clock.now() }))
-    await expire(record).catch(logFailure(record, run));
+    await expire(record).catch(reportRetentionFailure(deps, record, run));
 };

@@ -8,10 +8,12 @@ it('runs one task at a time on each node, and lets a canceled job leave the queu
   const finishFirst = new AbortController();
   const cancel = new AbortController();
   const started: string[] = [];
-  const first = queue('n1', run, () => untilAborted(finishFirst.signal));
-  const canceled = queue('n1', { ...run, signal: cancel.signal }, async () => started.push('canceled'));
-  const waiting = queue('n1', run, async () => started.push('same node'));
-  await queue('n2', run, async () => started.push('other node'));
+  const first = queue({ node: 'n1', project: 'shop' }, run, () => untilAborted(finishFirst.signal));
+  const canceled = queue({ node: 'n1', project: 'shop' }, { ...run, signal: cancel.signal }, async () =>
+    started.push('canceled'),
+  );
+  const waiting = queue({ node: 'n1', project: 'shop' }, run, async () => started.push('same node'));
+  await queue({ node: 'n2', project: 'shop' }, run, async () => started.push('other node'));
   cancel.abort(new Error('canceled'));
   await expect(canceled).rejects.toThrow('canceled');
   expect(started).toEqual(['other node']);

@@ -13,26 +13,32 @@ import {
   type VmBackupDestination,
   VmBackupPayloadSchema,
 } from '@quorate/core/api/vm-backups';
-import { z } from 'zod';
 import { createVmsStore } from '../definitions/vm';
 import { createRepositoriesStore, createVmBackupsStore } from '../definitions/vm-backup';
 import { getVmBackupIndex } from '../definitions/vm-backup-index';
-import { defineVmJobKind } from '../vm-job';
+import { defineVmJobKind, failOnFinalError } from '../vm-job';
 import { createRepositoriesApi, createVmBackups } from './api';
-import { runBackupJob, runCopyJob, runVerifyJob } from './backup-jobs';
+import { startAutomaticScans } from './automatic-scan';
+import { runBackupJob, runCopyJob } from './backup-jobs';
 import type { BackupsDeps, VmBackupsContext, VmBackupsServiceDeps } from './deps';
 import { chooseLocation } from './locations';
-import { deleteBackup } from './maintenance';
+import { deleteBackup, relistBackup, undoBackup } from './maintenance';
 import { renderBackupMetrics } from './metrics';
 import { createNodeQueue } from './node-queue';
+import { onBackupSettled, onVerificationSettled } from './report-outcome';
 import { prepareRepository } from './repositories';
 import { runCheckJob, runPruneJob } from './repository-jobs';
 import { createRestoreOperations } from './restore';
-import { scanBackups } from './scan';
+import { ScanPayloadSchema, scanBackups } from './scan';
+import { verifyBackup } from './verification';
 
 const LONG_JOB_OPTIONS = { timeoutMs: 24 * 3_600_000, concurrency: 2 };
-/** The nodes do the work, and the node queues limit their load. This only bounds the worker slots that backups occupy. */
-const BACKUP_CONCURRENCY = 16;
+/** One project gets at most half of the slots of a kind. */
+const PROJECT_JOB_OPTIONS = { ...LONG_JOB_OPTIONS, concurrency: 4 };
+/**
+ * The nodes do the work, and the node queues limit their load. This only bounds the worker slots that backups occupy.
+ */
+const BACKUP_CONCURRENCY = 32;
 /** A prune or a check needs an exclusive lock, so it retries for about a day until no backup or restore is running. */
 const EXCLUSIVE_JOB_OPTIONS = { ...LONG_JOB_OPTIONS, retry: { attempts: 100, first: 1_000, factor: 2, cap: 900_000 } };
 
@@ -47,6 +53,7 @@ export const createVmBackupsService = (context: VmBackupsContext, services: VmBa
     backupQueue: createNodeQueue('backup'),
     verificationQueue: createNodeQueue('verification'),
   };
+  startAutomaticScans(deps);
   const api = createVmBackups(deps);
   return {
     api,
@@ -79,18 +86,22 @@ const createJobKinds = (deps: BackupsDeps) => [
     kind: VM_BACKUP_KIND,
     schema: VmBackupPayloadSchema.strict(),
     run: (payload, run) => runBackupJob(deps, payload, run),
+    onSettled: (job, signal) => onBackupSettled(deps, job, signal),
+    undo: (_, run) => undoBackup(deps, run),
   }),
   defineVmJobKind({
-    ...LONG_JOB_OPTIONS,
+    ...PROJECT_JOB_OPTIONS,
     kind: 'vm.backup-verify',
     schema: OneVmBackupSchema,
-    run: ({ id }, run) => runVerifyJob(deps, id, run),
+    run: async ({ id }, run) => ({ id, verification: await verifyBackup(deps, id, run) }),
+    onSettled: (job, signal) => onVerificationSettled(deps, job, signal),
   }),
   defineVmJobKind({
-    ...LONG_JOB_OPTIONS,
+    ...PROJECT_JOB_OPTIONS,
     kind: 'vm.backup-copy',
     schema: CopyVmBackupInputSchema,
     run: (payload, run) => runCopyJob(deps, payload, run),
+    undo: (_, run) => undoBackup(deps, run),
   }),
   defineVmJobKind({
     ...EXCLUSIVE_JOB_OPTIONS,
@@ -107,12 +118,13 @@ const createJobKinds = (deps: BackupsDeps) => [
   defineVmJobKind({
     ...LONG_JOB_OPTIONS,
     kind: 'vm.backup-scan',
-    schema: z.object({}),
-    run: (_, run) => scanBackups(deps, run),
+    schema: ScanPayloadSchema,
+    run: (payload, run) => scanBackups(deps, payload, run),
   }),
   defineVmJobKind({
     kind: 'vm.backup-delete',
     schema: OneVmBackupSchema,
-    run: ({ id }, run) => deleteBackup(deps, id, run),
+    run: ({ id }, run) => failOnFinalError(run, deleteBackup(deps, id, run)),
+    undo: (payload, run) => relistBackup(deps, payload, run),
   }),
 ];

@@ -38,6 +38,7 @@ type HealthDeps = {
   /** Returns the nodes, from memory once they are loaded. */
   readonly listNodes: (signal: AbortSignal) => Promise<readonly NodeInfo[]>;
   readonly listPools: (signal: AbortSignal) => Promise<readonly KnownPool[]>;
+  readonly findUnavailableImages: (signal: AbortSignal) => Promise<ComputeFacts['IMAGE_UNAVAILABLE']>;
 };
 
 /** The VMs are evaluated at most once in this time, however many of them change. */
@@ -45,9 +46,11 @@ const DEBOUNCE_MS = 2_000;
 const STORED_STATE_INTERVAL_MS = 10_000;
 const POOL_ROUND_INTERVAL_MS = 4_000;
 const OVERDUE_INTERVAL_MS = 30_000;
+const IMAGES_INTERVAL_MS = 60_000;
 
 /** Starts the background loops, which run until the replica stops. `publish` adds the facts of another service. */
-export const startComputeHealth = (context: HealthContext, { links, listNodes, listPools }: HealthDeps) => {
+export const startComputeHealth = (context: HealthContext, deps: HealthDeps) => {
+  const { links, listNodes, listPools } = deps;
   const { clock, config, logger, observer, signal } = context;
   const overcommit = { memory: config.vms.memory_overcommit_ratio, cpu: config.vms.cpu_overcommit_ratio };
   const vms = createVmsStore(context.resources);
@@ -124,6 +127,8 @@ export const startComputeHealth = (context: HealthContext, { links, listNodes, l
   const loop = runLoop({ name: 'compute-health', everyMs, idleMarker, signal, logger, run: readStoredState });
   // This loop needs no quorum and must run while the cluster is idle.
   runLoop({ name: 'pool-health', everyMs: POOL_ROUND_INTERVAL_MS, signal, logger, run: checkPools });
+  const checkImages = async () => hasNodes && publish({ IMAGE_UNAVAILABLE: await deps.findUnavailableImages(signal) });
+  runLoop({ name: 'image-health', everyMs: IMAGES_INTERVAL_MS, signal, logger, run: checkImages });
   return { publish };
 };
 

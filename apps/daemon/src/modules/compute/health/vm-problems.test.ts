@@ -5,13 +5,18 @@ import type { VmRecord } from '../definitions/vm';
 import { findOverdueBackups, findVmProblems } from './vm-problems';
 
 describe('findVmProblems', () => {
-  type Case = Partial<Pick<VmRecord, 'desired' | 'isStranded' | 'node'>> & { ha?: boolean; falseCondition?: string };
+  type Case = Partial<Pick<VmRecord, 'change' | 'desired' | 'isStranded' | 'node'>> & {
+    ha?: boolean;
+    falseCondition?: string;
+  };
   const findCodes = (state: ProcessState, { ha = false, falseCondition: type, ...fields }: Case): string[] => {
     const record = { spec: { name: 'web', ha }, node: 'n1', desired: 'running', ...fields } as VmRecord;
     const conditions = type ? withCondition([], { type, status: 'false', reason: 'Test', message: 'why' }, 0) : [];
     const problems = findVmProblems([record], () => ({ report: { node: 'n1', state }, conditions }));
     return Object.entries(problems).flatMap(([code, vms]) => (vms.length > 0 ? [code] : []));
   };
+
+  const change = { id: 'a', generation: 2, power: { state: 'running' }, state: 'retrying', error: null } as const;
 
   it.each<[string, ProcessState, Case, string[]]>([
     ['a running VM', 'running', {}, []],
@@ -29,6 +34,9 @@ describe('findVmProblems', () => {
       ['VM_HA_RESTART_FAILED'],
     ],
     ['an unscheduled VM without HA', 'stopped', { falseCondition: 'Scheduled' }, []],
+    ['a start that keeps failing', 'stopped', { change }, ['VM_CHANGE_FAILING']],
+    ['a start that was not tried yet', 'stopped', { change: { ...change, state: 'pending' } }, []],
+    ['a start that was given up', 'stopped', { change, desired: 'stopped' }, []],
     ['a failed backup', 'running', { falseCondition: 'BackedUp' }, ['VM_BACKUP_FAILED']],
   ])('classifies %s', (_title, state, vm, codes) => expect(findCodes(state, vm)).toEqual(codes));
 });

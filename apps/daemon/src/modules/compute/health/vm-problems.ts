@@ -10,10 +10,13 @@ import { CLOCK_TOLERANCE_MS } from '../backup-policies/overdue';
 import type { VmRecord, VmReport } from '../definitions/vm';
 import { BACKED_UP_CONDITION } from '../definitions/vm-backup';
 import type { LatestBackups } from '../definitions/vm-backup-index';
+import { getOpenChange } from '../vms/state/change-state';
 import { isMissing } from '../vms/state/status';
 
-type VmProblems = Pick<ComputeFacts, 'VM_FAILED' | 'VM_HA_RESTART_FAILED' | 'VM_BACKUP_FAILED'>;
+type VmProblems = Pick<ComputeFacts, 'VM_FAILED' | 'VM_CHANGE_FAILING' | 'VM_HA_RESTART_FAILED' | 'VM_BACKUP_FAILED'>;
 type VmStatus = Pick<ResourceStatus<Pick<VmReport, 'node' | 'state'>>, 'report' | 'conditions'>;
+
+const CHANGE_ACTIONS = { running: 'start', stopped: 'stop', unchanged: 'update' } as const;
 
 const isFailedState = (state: string): state is keyof typeof FAILED_VM_STATES => Object.hasOwn(FAILED_VM_STATES, state);
 const findFalseCondition = ({ conditions }: VmStatus, type: string) =>
@@ -24,7 +27,9 @@ export const findVmProblems = (vms: readonly VmRecord[], getStatus: (name: strin
   const failed: VmProblems['VM_FAILED'][number][] = [];
   const notRestarted: VmProblems['VM_HA_RESTART_FAILED'][number][] = [];
   const notBackedUp: VmProblems['VM_BACKUP_FAILED'][number][] = [];
-  for (const { spec, node, desired } of vms) {
+  const failingChanges: VmProblems['VM_CHANGE_FAILING'][number][] = [];
+  for (const vm of vms) {
+    const { spec, node, desired } = vm;
     const status = getStatus(spec.name);
     const unreportedState = isMissing(status) ? 'missing' : 'unknown';
     // After a migration or a failover, the last report can still be from the previous node.
@@ -34,10 +39,20 @@ export const findVmProblems = (vms: readonly VmRecord[], getStatus: (name: strin
     const unscheduled = spec.ha ? findFalseCondition(status, 'Scheduled') : undefined;
     if (unscheduled !== undefined) notRestarted.push({ vm: spec.name, reason: unscheduled.message });
     else if (isFailedState(state) && !isRestarting) failed.push({ vm: spec.name, node, state });
+    const change = getOpenChange(vm);
+    if (change?.state === 'retrying') {
+      const action = CHANGE_ACTIONS[change.power?.state ?? 'unchanged'];
+      failingChanges.push({ vm: spec.name, action, reason: change.error?.message ?? '' });
+    }
     const backupFailure = findFalseCondition(status, BACKED_UP_CONDITION);
     if (backupFailure !== undefined) notBackedUp.push({ vm: spec.name, reason: backupFailure.message });
   }
-  return { VM_FAILED: failed, VM_HA_RESTART_FAILED: notRestarted, VM_BACKUP_FAILED: notBackedUp };
+  return {
+    VM_FAILED: failed,
+    VM_CHANGE_FAILING: failingChanges,
+    VM_HA_RESTART_FAILED: notRestarted,
+    VM_BACKUP_FAILED: notBackedUp,
+  };
 };
 
 type BackupSchedule = Pick<ScheduleRecord, 'name' | 'timing' | 'createdAtMs' | 'isPaused'> & {

@@ -4,6 +4,7 @@
  */
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
+import type { ComputeFacts } from '@quorate/core/health/compute-messages';
 import { withTimeout } from '@quorate/kit/abort';
 import { type Directory, getDirectories, listPools, type PoolsDeps, queryDirectory } from './deps';
 import { baseImageVolume, type ReadyImage, toReadyImage } from './ready-image';
@@ -67,4 +68,39 @@ export const findImagesOnlyIn = async (
     images.map(async (image) => ((await hasCopy(image, true)) && !(await hasCopy(image, false)) ? [image.name] : [])),
   );
   return names.flat();
+};
+
+/**
+ * Creates the function that finds the images without a reachable copy, for the health check `IMAGE_UNAVAILABLE`. It
+ * looks first where it last found an image. An image is reported when two consecutive calls find no copy, because a
+ * replica that has just started is not yet connected to all nodes. An image with a replicated file is never reported.
+ */
+export const createUnavailableImageFinder = (deps: PoolsDeps) => {
+  /** Where each image was last found, or null if it was not found. */
+  let lastFound = new Map<string, PoolDirectory | null>();
+  const search = async (image: ReadyImage, signal: AbortSignal) => {
+    const last = lastFound.get(image.name);
+    const isLast = ({ pool, node }: PoolDirectory) => pool === last?.pool && node === last.node;
+    let isCertain = true;
+    for (const isSelected of [isLast, (directory: PoolDirectory) => !isLast(directory)])
+      for await (const lookup of lookUpCopies(deps, { image, isSelected }, signal)) {
+        if (lookup.copy) return { found: lookup, isCertain };
+        isCertain &&= lookup.copy === null;
+      }
+    return { found: null, isCertain };
+  };
+  return async (signal: AbortSignal): Promise<ComputeFacts['IMAGE_UNAVAILABLE']> => {
+    const unavailable: ComputeFacts['IMAGE_UNAVAILABLE'][number][] = [];
+    const nowFound = new Map<string, PoolDirectory | null>();
+    for (const { value } of (await deps.store.images.read(signal)).all()) {
+      const image = value.phase === 'ready' && value.file === null ? toReadyImage(value) : null;
+      if (!image) continue;
+      const { found, isCertain } = await search(image, signal);
+      nowFound.set(image.name, found);
+      if (found === null && lastFound.get(image.name) === null)
+        unavailable.push({ image: image.name, canDownload: value.isUrlComplete === true, isCertain });
+    }
+    lastFound = nowFound;
+    return unavailable;
+  };
 };

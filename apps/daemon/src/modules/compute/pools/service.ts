@@ -9,12 +9,12 @@ import { z } from 'zod';
 import { createPoolsStore } from '../definitions/pool';
 import { createVmsStore } from '../definitions/vm';
 import { createVmBackupsStore } from '../definitions/vm-backup';
-import { defineVmJobKind } from '../vm-job';
+import { defineVmJobKind, failOnFinalError } from '../vm-job';
 import { createImageProvider } from './base-images';
 import { POOL_CONTROLLERS } from './controllers';
 import { findPool, listPools, type PoolsContext, type PoolsServiceDeps } from './deps';
-import { findImagesOnlyIn, lookUpCopies } from './image-copies';
-import { deleteImage, importImage } from './image-jobs';
+import { createUnavailableImageFinder, findImagesOnlyIn, lookUpCopies } from './image-copies';
+import { deleteImage, discardImports, importImage, restoreImage } from './image-jobs';
 import { createImages } from './images';
 import { importDisk } from './node-import';
 import { createPools } from './pools';
@@ -43,11 +43,14 @@ export const createPoolsService = (context: PoolsContext, services: PoolsService
     /** Returns the names of the images whose last copy may be on a node. */
     imagesOnlyOn: (node: string, signal: AbortSignal) =>
       findImagesOnlyIn(deps, ({ via }) => via.every((name) => name === node), signal),
+    findUnavailableImages: createUnavailableImageFinder(deps),
     lookUpImageCopies: (image: ReadyImage, signal: AbortSignal) =>
       lookUpCopies(deps, { image, isSelected: () => true }, signal),
     /** Connects a pool to new nodes after the loss of the site. See `reconnectPool`. */
     reconnect: reconnectPool.bind(null, deps),
     ensureImage,
+    /** Undoes the unfinished imports of a job. See `discardImports`. */
+    discardImports: discardImports.bind(null, deps),
     /** Converts a disk into a VM's volume. See `importDisk`. */
     importDisk: importDisk.bind(null, deps),
     usable,
@@ -73,7 +76,8 @@ export const createPoolsService = (context: PoolsContext, services: PoolsService
         schema: z.object({ name: ImageNameSchema, url: z.string().nullable(), format: SourceFormatSchema.nullable() }),
         retry: { attempts: 6, first: 1_000, factor: 2, cap: 30_000 },
         timeoutMs: DAY_MS,
-        run: (payload, run) => importImage(deps, payload, run),
+        run: (payload, run) => failOnFinalError(run, importImage(deps, { ...payload, beforeReady: run.commit }, run)),
+        undo: (_, run) => discardImports(deps, run),
       }),
       defineVmJobKind({
         kind: 'image.copy',
@@ -88,6 +92,7 @@ export const createPoolsService = (context: PoolsContext, services: PoolsService
         kind: 'image.delete',
         schema: z.object({ name: ImageNameSchema }),
         run: ({ name }, run) => deleteImage(deps, name, run),
+        undo: (payload, run) => restoreImage(deps, String(payload['name']), run),
       }),
     ],
   };

@@ -4,6 +4,7 @@
  * can start them immediately, and also stores the local worker's pending outcomes. See ../DESIGN.md.
  */
 import { isAppError } from '@quorate/core/errors/app-error';
+import { FAILOVER_QUEUE } from '@quorate/core/jobs/built-in-kinds';
 import { createPageNameGenerator, idInPage } from '@quorate/core/jobs/job-id';
 import type { JobRecord } from '@quorate/core/jobs/job-record';
 import { MAX_JOBS_PER_PAGE } from '@quorate/core/jobs/slots';
@@ -249,7 +250,10 @@ export const createWriter = ({ lanes, clock, signal, random, metrics }: WriterDe
       new Promise((resolve, reject) => {
         const texts = jobs.map(({ record }) => textInPage(record));
         const bytes = texts.reduce((sum, text) => sum + JOB_OVERHEAD_BYTES + Buffer.byteLength(text), 0);
-        (guard === null ? shared : guarded).push({ jobs, texts, bytes, guard, ids: [], resolve, reject });
+        const call = { jobs, texts, bytes, guard, ids: [], resolve, reject };
+        if (guard === null) shared.push(call);
+        else if (jobs[0]?.record.queue === FAILOVER_QUEUE) guarded.unshift(call);
+        else guarded.push(call);
         (guard === null ? batcher : guardedBatcher).wake();
       }),
     offerTo: (propose) => {

@@ -5,6 +5,7 @@
  * For a queue with a cluster-wide limit, each claim also counts the running jobs. A queue that has reached its limit is
  * put on hold until capacity is freed.
  */
+import { isDefaultClass } from '@quorate/core/jobs/job-class';
 import { chooseByWeight } from '@quorate/core/jobs/rendezvous';
 import type { Clock } from '@quorate/kit/clock';
 import { type ClaimGuard, claimGuard, freedStep, readRunning } from '../store/limits-store';
@@ -118,11 +119,7 @@ export const createLimits = ({ etcd, clock, signal, self, workerIds, wake }: Lim
     getRules,
     setQueues: (queues) => {
       classes = queues;
-      rules = new Map(
-        [...queues.values()].flatMap((queue) =>
-          queue.kind === undefined && queue.replica === undefined ? [[queue.name, queue]] : [],
-        ),
-      );
+      rules = new Map([...queues.values()].flatMap((queue) => (isDefaultClass(queue) ? [[queue.name, queue]] : [])));
       onHold.clear();
     },
     onFreed: ({ queues, revision }) => {

@@ -25,6 +25,10 @@ export type PickOptions = {
     readonly queue: string;
     readonly capacity: number;
     readonly isShared: boolean;
+    /** For the class of a project, returns how many more jobs of a kind the project may start. */
+    readonly shareOfKind?: ((kind: string) => number) | undefined;
+    /** For the class of a project, the number of jobs of any kind that the project may start. */
+    readonly share?: number | undefined;
   }[];
   readonly max: number;
   readonly capacityOfKind: (kind: string) => number;
@@ -61,7 +65,7 @@ export const pickJobs = (source: Pick<Offers, 'of' | 'loadMore'>, options: PickO
   let hasDeferred = false;
   let isComplete = true;
   for (const jobClass of options.classes) {
-    if (jobClass.capacity <= 0 || options.max <= 0) continue;
+    if (jobClass.capacity <= 0 || jobClass.share === 0 || options.max <= 0) continue;
     const cached = source.of(jobClass.queueId);
     const found = findCandidates(cached.offers, jobClass, options);
     if (!found.isEnough) source.loadMore(jobClass.queueId);
@@ -75,7 +79,7 @@ export const pickJobs = (source: Pick<Offers, 'of' | 'loadMore'>, options: PickO
 
 const findCandidates = (
   offers: readonly Offer[],
-  { queueId, queue, capacity, isShared }: PickOptions['classes'][number],
+  { queueId, queue, capacity, isShared, shareOfKind }: PickOptions['classes'][number],
   { max, capacityOfKind, assignment, nowMs }: PickOptions,
 ) => {
   const candidates: Candidate[] = [];
@@ -85,7 +89,7 @@ const findCandidates = (
   let hasDeferred = false;
   for (const offer of offers) {
     const { entry } = offer;
-    if (offer.isBusy || capacityOfKind(entry.kind) <= 0) continue;
+    if (offer.isBusy || capacityOfKind(entry.kind) <= 0 || shareOfKind?.(entry.kind) === 0) continue;
     const isAssigned = !isShared || getPageCounter(entry.id) % assignment.workerCount === assignment.workerIndex;
     const isEarly = !isAssigned && nowMs - offer.sinceMs < HEAD_START_MS;
     hasDeferred ||= isEarly;
@@ -104,7 +108,8 @@ const findCandidates = (
 
 /**
  * Takes candidates up to the limits. Entries of this worker and of other workers are never mixed, so that a contested
- * entry cannot fail an otherwise safe claim.
+ * entry cannot fail an otherwise safe claim. The jobs of a project are claimed alone, because its share depends on what
+ * the other projects run.
  */
 const takeWithinLimits = (
   candidates: readonly Candidate[],
@@ -114,10 +119,15 @@ const takeWithinLimits = (
   const byQueue = new Map(classes.map(({ queue, capacity }) => [queue, capacity]));
   const byKind = new Map<string, number>();
   const used = new Set<string>();
-  let remaining = Math.min(max, JOBS_MAX);
+  const projectClasses = new Map(
+    classes.flatMap((entry) => (entry.share === undefined ? [] : [[entry.queueId, entry]])),
+  );
+  const project = projectClasses.get(candidates[0]?.queueId ?? '');
+  let remaining = Math.min(max, JOBS_MAX, project?.share ?? JOBS_MAX);
   for (const { offer, entry, queueId, queue, isAssigned } of candidates) {
+    if (projectClasses.get(queueId) !== project) break;
     const queueCapacity = byQueue.get(queue) ?? 0;
-    const kindCapacity = byKind.get(entry.kind) ?? capacityOfKind(entry.kind);
+    const kindCapacity = byKind.get(entry.kind) ?? (project?.shareOfKind ?? capacityOfKind)(entry.kind);
     const count = Math.min(remaining, queueCapacity, kindCapacity, countSlots(entry.slots));
     if (count <= 0) continue;
     if (

@@ -16,7 +16,13 @@ import { createLimits } from './limits';
 import { createOpenOffers } from './offers';
 
 const RETRY_DELAY_MS = 200;
-const EMPTY_ROSTER: WorkerRoster = { workers: [], external: new Map(), kinds: new Set(), revision: 0n };
+const EMPTY_ROSTER: WorkerRoster = {
+  workers: [],
+  longWorkers: [],
+  external: new Map(),
+  kinds: new Set(),
+  revision: 0n,
+};
 
 type QueueCacheDeps = {
   readonly etcd: JobsEtcd;

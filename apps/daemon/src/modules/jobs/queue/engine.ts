@@ -3,6 +3,9 @@
  * the built-in worker, which it restarts whenever a worker session ends.
  */
 
+import type { BudgetedProject } from '@quorate/core/compute/budgets';
+import { builtInRule } from '@quorate/core/jobs/built-in-kinds';
+import type { JobClass } from '@quorate/core/jobs/job-class';
 import { createBackoff } from '@quorate/kit/backoff';
 import type { Clock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
@@ -18,9 +21,12 @@ import { createLane } from '../store/lane';
 import { createLaneMutex } from '../store/lane-mutex';
 import { type PayloadVault, plaintextVault } from '../store/payload-vault';
 import { ensureQueue } from '../store/queues-store';
-import type { JobsEtcd } from '../store/worker-store';
+import { formatWorkerId, type JobsEtcd } from '../store/worker-store';
 import { runWorkerSession, type WorkPass } from '../worker/worker';
 import type { WorkerDeps } from '../worker/worker-deps';
+
+/** The lease of long jobs, as a multiple of the worker's lease. */
+const LONG_LEASE_FACTOR = 6;
 
 export type EngineOptions = {
   readonly replica: string;
@@ -43,6 +49,9 @@ export type EngineDeps = {
   /** The fencing offset as last read. Null or absent means that none is stored. */
   readonly fenceOffset?: () => FenceOffset | null;
   readonly idleMarker?: WorkerDeps['idleMarker'];
+  readonly events?: WorkerDeps['events'];
+  /** Returns a project's budgets from memory. By default, every project has the default budgets. */
+  readonly findProject?: WorkerDeps['findProject'];
   /** Stops the engine immediately when it aborts. */
   readonly signal: AbortSignal;
 };
@@ -53,14 +62,9 @@ export type JobsEngine = {
   /** Adds job kinds. Call it before `work` and `workInternalOnly`. */
   readonly registerKinds: (kinds: readonly AnyJobKind[]) => void;
   readonly vault: PayloadVault;
-  /**
-   * Returns the ID of a job class, and creates its record if needed. A class is a queue, optionally restricted to one
-   * external kind or one replica.
-   */
-  readonly queueId: (
-    queue: string,
-    only?: { readonly kind?: string | null; readonly replica?: string | null },
-  ) => Promise<string>;
+  readonly findProject: WorkerDeps['findProject'];
+  /** Returns the ID of a job class, and creates its record if needed. `only` holds the restrictions of the class. */
+  readonly queueId: (queue: string, only?: Partial<Omit<JobClass, 'queue'>>) => Promise<string>;
   /** Runs the worker until `stop` aborts, then releases its jobs and resolves. Never rejects. */
   readonly work: (stop: WorkPass) => Promise<void>;
   /** Like `work`, but runs only job kinds that access nothing outside the cluster. */
@@ -71,6 +75,53 @@ export type JobsEngine = {
   readonly dependents: Dependents;
   /** Receives the metrics of jobs on this replica, including the jobs of external workers. */
   readonly metrics: JobMetricsSink;
+};
+
+/** Returns a project that overrides no budget. */
+export const withDefaultBudgets = (name: string): BudgetedProject => ({ name, spec: { budgets: {} } });
+
+/**
+ * Creates the function that runs worker sessions one after another, until `stop` aborts. `onSession` receives the ID of
+ * each session for ordinary jobs.
+ */
+const createSessionRunner = (
+  deps: Omit<WorkerDeps, 'kinds' | 'capacities'> & Pick<EngineDeps, 'signal'>,
+  { replica, concurrency, ttlSeconds, commands }: EngineOptions,
+  onSession: (id: string) => void,
+) => {
+  const { clock, logger, random, signal } = deps;
+  const capacities: WorkerDeps['capacities'] = new Set();
+  const running = new Map<boolean, number>();
+  const processId = randomHex(4);
+  let sessionCount = 0;
+  return async (stop: AbortSignal, kinds: JobsEngine['kinds'], isLong: boolean): Promise<void> => {
+    const backoff = createBackoff({ baseMs: 200, maxMs: 5_000, random });
+    const stopSignal = AbortSignal.any([stop, signal]);
+    const setRunning = (count: number): void => {
+      running.set(isLong, count);
+      deps.metrics.running(count + (running.get(!isLong) ?? 0));
+    };
+    const sessionDeps = { ...deps, kinds, capacities, metrics: { ...deps.metrics, running: setRunning } };
+    const lease = { isLong, ttlSeconds: isLong ? LONG_LEASE_FACTOR * ttlSeconds : ttlSeconds };
+    while (!stopSignal.aborted) {
+      const startedAt = clock.monotonic();
+      try {
+        // Worker IDs are never reused, so a worker that was fenced off cannot become valid again.
+        sessionCount += 1;
+        const id = formatWorkerId(replica, processId, sessionCount);
+        if (!isLong) onSession(id);
+        await runWorkerSession(
+          sessionDeps,
+          { id, replica, concurrency, commands, ...lease, shutdownSignal: signal },
+          stop,
+        );
+      } catch (error) {
+        if (!stopSignal.aborted) logger.warn({ err: error }, 'failed to register the job worker');
+      }
+      if (clock.monotonic() - startedAt > 10_000) backoff.reset();
+      if (!stopSignal.aborted) await clock.sleep(backoff.next(), stopSignal).catch(() => undefined);
+    }
+  };
 };
 
 /** Creates the engine. No jobs run until `work` or `workInternalOnly` is called. */
@@ -92,40 +143,14 @@ export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): Jobs
   const queueIds = new Map<string, Promise<string>>();
   const writer = createWriter({ lanes, clock, signal, random, metrics });
 
-  const runWorkerLoop = async (stop: AbortSignal, runnableKinds: JobsEngine['kinds']): Promise<void> => {
-    const backoff = createBackoff({ baseMs: 200, maxMs: 5_000, random });
-    const stopSignal = AbortSignal.any([stop, signal]);
-    while (!stopSignal.aborted) {
-      const startedAt = clock.monotonic();
-      try {
-        // Worker IDs are never reused, so a worker that was fenced off cannot become valid again.
-        workerId = `${replica}-${randomHex(6)}`;
-        const { concurrency, ttlSeconds, commands } = options;
-        await runWorkerSession(
-          {
-            etcd,
-            clock,
-            logger,
-            random,
-            buckets,
-            dependents,
-            vault,
-            queueCache,
-            writer,
-            kinds: runnableKinds,
-            metrics,
-            idleMarker: deps.idleMarker,
-          },
-          { id: workerId, replica, concurrency, ttlSeconds, commands, shutdownSignal: signal },
-          stop,
-        );
-      } catch (error) {
-        if (!stopSignal.aborted) logger.warn({ err: error }, 'failed to register the job worker');
-      }
-      if (clock.monotonic() - startedAt > 10_000) backoff.reset();
-      if (!stopSignal.aborted) await clock.sleep(backoff.next(), stopSignal).catch(() => undefined);
-    }
-  };
+  const { findProject = withDefaultBudgets } = deps;
+  const runSessions = createSessionRunner(
+    { ...deps, buckets, dependents, vault, queueCache, writer, metrics, findProject },
+    options,
+    (id) => {
+      workerId = id;
+    },
+  );
 
   return {
     kinds,
@@ -137,20 +162,25 @@ export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): Jobs
     dependents,
     metrics,
     enqueuer: writer,
-    queueId: (queue, { kind = null, replica: target = null } = {}) => {
-      const key = `${queue}/${kind ?? ''}/${target ?? ''}`;
+    findProject,
+    queueId: (queue, { kind = null, replica: target = null, project, isLong } = {}) => {
+      const key = `${queue}/${kind ?? ''}/${target ?? ''}/${project ?? ''}/${isLong ?? ''}`;
       const cached = queueIds.get(key);
       if (cached !== undefined) return cached;
-      const creating = ensureQueue(etcd, { queue, kind, replica: target }, signal);
+      const creating = ensureQueue(etcd, { queue, kind, replica: target, project, isLong }, signal);
       queueIds.set(key, creating);
       creating.catch(() => queueIds.delete(key));
       return creating;
     },
-    work: (stop) => runWorkerLoop(stop, kinds),
+    work: async (stop) => {
+      const hasLongKinds = [...kinds.keys()].some((kind) => builtInRule(kind)?.isLong);
+      await Promise.all([runSessions(stop, kinds, false), hasLongKinds && runSessions(stop, kinds, true)]);
+    },
     workInternalOnly: (stop) =>
-      runWorkerLoop(
+      runSessions(
         stop,
         new Map([...kinds].map(([name, kind]) => [name, kind.isInternal ? kind : { ...kind, concurrency: 0 }])),
+        false,
       ),
   };
 };

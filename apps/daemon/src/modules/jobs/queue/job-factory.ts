@@ -4,40 +4,90 @@
  */
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import type { BuiltInKind } from '@quorate/core/jobs/built-in-kinds';
+import { getChargedProject } from '@quorate/core/jobs/job-access';
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import type { Compare, Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import type { Guard as BatchGuard } from '../lifecycle/enqueue';
+import { findIdempotencyRecord, findUnique } from '../store/changes-store';
 import type { StoredPayload } from '../store/payload-vault';
 import { findJob } from '../store/read-store';
 import type { JobsEtcd } from '../store/worker-store';
+import { toIdempotencyRecordName } from './accept-jobs';
 import type { JobsEngine } from './engine';
 import type { JobsService } from './jobs-service';
 import { buildNewJob, type JobRequest } from './new-job';
+import { createWaitingBudget } from './waiting-budget';
 
 type JobFactoryDeps = {
-  readonly engine: Pick<JobsEngine, 'enqueuer' | 'kinds' | 'queueId' | 'vault'>;
+  readonly engine: Pick<JobsEngine, 'enqueuer' | 'findProject' | 'kinds' | 'queueId' | 'vault'>;
   readonly service: Pick<JobsService, 'enqueue'>;
   readonly etcd: JobsEtcd;
   readonly clock: Pick<Clock, 'now'>;
 };
 type KindAndPayload = Pick<JobRequest, 'kind' | 'payload' | 'secrets'>;
-type Guard = { readonly compares: readonly Compare[]; readonly ops: (jobId: string) => readonly Op[] };
+type Guard = {
+  readonly compares: readonly Compare[];
+  readonly ops: (jobId: string) => readonly Op[];
+  /** Set for a job that no project member has requested. */
+  readonly ignoresBudget?: boolean;
+};
+
+/** A project can always stop and delete. Each of these jobs locks its resource, which bounds their number. */
+const RELEASING_KINDS: readonly string[] = [
+  'vm.stop',
+  'vm.delete',
+  'vm.delete-disk',
+  'vm.delete-snapshot',
+  'vm.backup-delete',
+  'image.delete',
+] satisfies BuiltInKind[];
+
+/** Creates the operations that write one job, within the budget of the job's project. */
+const createJobWrites = ({ engine, service, etcd, clock }: JobFactoryDeps) => {
+  const withinBudget = createWaitingBudget(etcd, engine.findProject);
+  return {
+    /**
+     * Validates a job, and throws the same errors as enqueueing. The returned `enqueue` writes the job and returns its
+     * ID, or null if the guard failed and nothing was written. It throws `QUOTA_EXCEEDED` if the job's project has too
+     * many waiting jobs, unless the guard has `ignoresBudget`, or the job stops or deletes something.
+     */
+    prepare: async (input: JobRequest, actorName: string) => {
+      const job = await buildNewJob({ engine, clock }, input, actorName);
+      const { payload, ciphertext } = job.record;
+      return {
+        storedPayload: { payload, ...(ciphertext === undefined ? {} : { ciphertext }) },
+        enqueue: ({ compares, ops, ignoresBudget }: Guard): Promise<string | null> =>
+          withinBudget(
+            ignoresBudget || RELEASING_KINDS.includes(input.kind) ? null : getChargedProject(job.record),
+            async () => (await engine.enqueuer.enqueue([job], { compares, ops: ([id = '']) => ops(id) }))?.[0] ?? null,
+          ),
+      };
+    },
+    /** Enqueues a job immediately. The same idempotency key creates only one job. Throws `QUOTA_EXCEEDED`. */
+    enqueue: async (
+      input: JobRequest,
+      { by: actorName, idempotencyKey, signal }: { by: string; idempotencyKey: string; signal: AbortSignal },
+    ) => {
+      const write = () => service.enqueue([input], { by: actorName, identity: actorName, idempotencyKey, signal });
+      const exists = async (): Promise<boolean> =>
+        (await findIdempotencyRecord(etcd, toIdempotencyRecordName(actorName, idempotencyKey), signal)) !== null ||
+        (input.uniqueKey !== undefined && (await findUnique(etcd, input, signal)) !== null);
+      const [accepted] = await withinBudget(getChargedProject(input), write).catch(async (error: unknown) => {
+        // A request for a job that already exists adds nothing.
+        if (isAppError(error, 'QUOTA_EXCEEDED') && (await exists())) return write();
+        throw error;
+      });
+      if (accepted === undefined)
+        throw new AppError('INTERNAL', { message: 'the job queue returned no result for an enqueued job' });
+      return accepted;
+    },
+  };
+};
 
 export const createJobFactory = ({ engine, service, etcd, clock }: JobFactoryDeps) => ({
-  /**
-   * Validates a job, and throws the same errors as enqueueing. The returned `enqueue` writes the job and returns its
-   * ID, or null if the guard failed and nothing was written.
-   */
-  prepare: async (input: JobRequest, actorName: string) => {
-    const job = await buildNewJob({ engine, clock }, input, actorName);
-    const { payload, ciphertext } = job.record;
-    return {
-      storedPayload: { payload, ...(ciphertext === undefined ? {} : { ciphertext }) },
-      enqueue: async ({ compares, ops }: Guard): Promise<string | null> =>
-        (await engine.enqueuer.enqueue([job], { compares, ops: ([id = '']) => ops(id) }))?.[0] ?? null,
-    };
-  },
+  ...createJobWrites({ engine, service, etcd, clock }),
   /** Like `prepare`, for several jobs that are written in one transaction. `enqueue` returns their IDs in order. */
   prepareAll: async (inputs: readonly JobRequest[], actorName: string) => {
     const jobs = await Promise.all(inputs.map((input) => buildNewJob({ engine, clock }, input, actorName)));
@@ -73,16 +123,6 @@ export const createJobFactory = ({ engine, service, etcd, clock }: JobFactoryDep
       if (isAppError(error, 'DECRYPTION_FAILED')) return false;
       throw error;
     }
-  },
-  /** Enqueues a job immediately. The same idempotency key creates only one job. */
-  enqueue: async (
-    input: JobRequest,
-    { by: actorName, idempotencyKey, signal }: { by: string; idempotencyKey: string; signal: AbortSignal },
-  ) => {
-    const [accepted] = await service.enqueue([input], { by: actorName, identity: actorName, idempotencyKey, signal });
-    if (accepted === undefined)
-      throw new AppError('INTERNAL', { message: 'the job queue returned no result for an enqueued job' });
-    return accepted;
   },
   /** Returns true if the job is finished, quarantined or deleted. */
   isFinished: async (id: string, signal: AbortSignal): Promise<boolean> => {

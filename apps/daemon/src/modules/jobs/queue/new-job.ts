@@ -2,7 +2,8 @@
 
 import { type EnqueueJob, JOB_PAYLOAD_MAX_BYTES } from '@quorate/core/api/jobs';
 import { AppError } from '@quorate/core/errors/app-error';
-import { effectiveQueue } from '@quorate/core/jobs/built-in-kinds';
+import { builtInRule, effectiveQueue } from '@quorate/core/jobs/built-in-kinds';
+import { getChargedProject } from '@quorate/core/jobs/job-access';
 import { isBuiltInKind } from '@quorate/core/jobs/job-class';
 import { RETRY_DEFAULTS } from '@quorate/core/jobs/retry';
 import { formatBytes } from '@quorate/core/text/format';
@@ -56,8 +57,10 @@ export const buildNewJob = async (
   const runAtMs = input.runAt === undefined ? nowMs + (input.delay ?? 0) : Date.parse(input.runAt);
   const { attempts, firstMs: first, factor, capMs: cap } = RETRY_DEFAULTS;
   const queue = effectiveQueue(input);
+  const project = getChargedProject({ kind: input.kind, payload: input.payload, queue }) ?? undefined;
+  const builtInClass = { replica: input.replica ?? null, project, isLong: builtInRule(input.kind)?.isLong };
   return {
-    queueId: await engine.queueId(queue, kind === null ? { kind: input.kind } : { replica: input.replica ?? null }),
+    queueId: await engine.queueId(queue, kind === null ? { kind: input.kind } : builtInClass),
     priority: input.priority,
     record: {
       v: 1,

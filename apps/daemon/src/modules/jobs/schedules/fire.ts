@@ -101,7 +101,11 @@ const runStep = async (
   };
   const guard = (jobId: string) =>
     deps.store.buildGuard(stored.modRevision, { ...advanced, last: { tickMs: step.toMs, jobId } });
-  const created = await job.enqueue({ compares: [guard('').compare], ops: (jobId) => [guard(jobId).op] });
+  const created = await job.enqueue({
+    compares: [guard('').compare],
+    ops: (jobId) => [guard(jobId).op],
+    ignoresBudget: true,
+  });
   return created === null ? 'lost' : 'created';
 };
 

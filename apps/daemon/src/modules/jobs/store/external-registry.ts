@@ -14,7 +14,14 @@ import type { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
 import { readOrNull, workerCodec } from './records';
-import { changeWorker, type JobsEtcd, type Registration, readClaims, registerWorker } from './worker-store';
+import {
+  changeWorker,
+  getWorkerProcess,
+  type JobsEtcd,
+  type Registration,
+  readClaims,
+  registerWorker,
+} from './worker-store';
 
 /** The maximum number of job kinds that are stored per worker. The most recently requested kinds are kept. */
 const KINDS_MAX = 256;
@@ -106,7 +113,9 @@ export const createExternalRegistry = ({
   list: async ({ limit, cursor = '', search }, signal) => {
     const { claims } = await readClaims(etcd, {}, signal);
     const running = new Map<string, number>();
-    for (const { worker, jobs } of claims) running.set(worker, (running.get(worker) ?? 0) + jobs.length);
+    // A replica is listed once, and its count includes its long jobs.
+    for (const { worker, jobs } of claims)
+      running.set(getWorkerProcess(worker), (running.get(getWorkerProcess(worker)) ?? 0) + jobs.length);
     const workers: Worker[] = [];
     let total = 0;
     // Only live workers have a record, so it is cheap to read and count all of them.
@@ -181,13 +190,13 @@ const parseExternalWorker = (kv: KeyValue): ExternalWorker | null => {
 
 const toWorkerViews = (kv: KeyValue, running: ReadonlyMap<string, number>): Worker[] => {
   const record = readOrNull(kv, workerCodec.decode);
-  if (record === null) return [];
+  if (record === null || record.isLong) return [];
   const { replica, startedAtMs, external, commands = null } = record;
   const view = {
     id: workerIdFromKey(kv),
     name: replica,
     startedAt: new Date(startedAtMs).toISOString(),
-    running: running.get(workerIdFromKey(kv)) ?? 0,
+    running: running.get(getWorkerProcess(workerIdFromKey(kv))) ?? 0,
   };
   return [
     {

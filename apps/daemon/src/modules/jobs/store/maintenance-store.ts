@@ -35,8 +35,8 @@ export const readLostClaims = async (
   // Read the claims first, so that a worker that registers and claims between the two reads does not appear lost.
   const { claims } = await readClaims(etcd, {}, signal);
   if (claims.length === 0) return { lost: [], workers: [] };
-  const { workers, external } = await readRoster(etcd, signal);
-  const registeredIds = new Set([...workers, ...external.keys()]);
+  const { workers, longWorkers, external } = await readRoster(etcd, signal);
+  const registeredIds = new Set([...workers, ...longWorkers, ...external.keys()]);
   return { lost: claims.filter(({ worker }) => !registeredIds.has(worker)), workers };
 };
 
@@ -47,10 +47,14 @@ export const readLostClaims = async (
 export const recoverClaim = async (
   deps: MaintenanceDeps & OutcomeDeps,
   found: FoundClaim,
-  options: { nowMs: number; wasClusterAway: boolean },
+  options: { nowMs: number; wasClusterAway: boolean; hasSurvived?: (worker: string) => boolean },
 ): Promise<number> => {
   const { etcd, lane, signal } = deps;
-  const end = { kind: 'worker-lost' as const, wasClusterAway: options.wasClusterAway };
+  const end = {
+    kind: 'worker-lost' as const,
+    wasClusterAway: options.wasClusterAway,
+    hasSurvived: options.hasSurvived,
+  };
   let claim = found;
   while (claim.jobs.length > 0) {
     const jobs = claim.jobs.slice(0, BATCH_SIZE);

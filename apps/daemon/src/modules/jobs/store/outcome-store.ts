@@ -3,6 +3,8 @@
  * share one record in `completions/`. Every other job gets its own record.
  */
 import { isTooDeep } from '@quorate/core/api/depth';
+import { builtInRule } from '@quorate/core/jobs/built-in-kinds';
+import { hasCommitPoint } from '@quorate/core/jobs/commit-points';
 import { type AttemptEnd, endAttempt } from '@quorate/core/jobs/end-attempt';
 import { getJobQueueId, getJobSlot, getPageName } from '@quorate/core/jobs/job-id';
 import {
@@ -11,6 +13,7 @@ import {
   type PageResultsRecord,
   toFinishedJobRecord,
 } from '@quorate/core/jobs/job-record';
+import { isReported } from '@quorate/core/jobs/settled-job';
 import { keys } from '../../../platform/store/keys';
 import type { Buckets } from './expiry-buckets';
 import { LANE_BYTES_MAX, type LaneWrite } from './lane';
@@ -18,6 +21,7 @@ import { getStorageKey, type LoadedJob } from './pages';
 import {
   deleteOp,
   encodeJson,
+  getUniqueKey,
   joinWrites,
   putFinished,
   putQuarantined,
@@ -25,6 +29,7 @@ import {
   putWaiting,
   unchanged,
 } from './records';
+import { putUnreported } from './settled-store';
 import { type FoundClaim, getFencingToken, type JobRef, putClaim } from './worker-store';
 
 /** The outcome of one attempt. A job with an unreadable record is quarantined regardless of `end`. */
@@ -34,11 +39,14 @@ export type AttemptOutcome = { readonly job: JobRef & LoadedJob; readonly end: A
 const RESULT_CHARS = 1_024;
 /** The maximum number of bytes that an attempt adds to a record, which stores the error twice. */
 const ATTEMPT_BYTES = 12_000;
+/** The maximum size of the record from which a job's outcome is reported. */
+const REPORT_BYTES = 4_000;
 
 const staysInPage = ({ job, end }: AttemptOutcome): boolean =>
   job.storage === 'page' &&
   job.record !== null &&
   end.kind === 'succeeded' &&
+  !hasCommitPoint(job.record.kind) &&
   (end.result === null || (JSON.stringify(end.result).length <= RESULT_CHARS && !isTooDeep([[[end.result]]])));
 
 /**
@@ -60,6 +68,10 @@ export const fitOutcomes = <T extends AttemptOutcome>(outcomes: readonly T[], bu
     const { job, end } = outcome;
     const isInPage = staysInPage(outcome);
     if (end.kind === 'succeeded' && end.result !== null) budget.bytes -= 3 * JSON.stringify(end.result).length;
+    if (job.record !== null && (end.kind !== 'succeeded' || isReported(job.record, 'succeeded'))) {
+      budget.ops -= 1;
+      budget.bytes -= REPORT_BYTES;
+    }
     if (!isInPage || !job.id.startsWith(page)) {
       chargeBudget(budget, outcome, isInPage);
       if (isInPage) page = getPageName(job.id);
@@ -75,6 +87,7 @@ const chargeBudget = (budget: TxnBudget, { job, end }: AttemptOutcome, isInPage:
   if (!budget.classes.has(getJobQueueId(job.id))) budget.ops -= 5;
   budget.classes.add(getJobQueueId(job.id));
   budget.ops -= isInPage ? 1 : end.kind === 'succeeded' && job.record?.uniqueKey === undefined ? 2 : 4;
+  if (job.record !== null && hasCommitPoint(job.record.kind)) budget.ops -= 1;
   if (!isInPage)
     budget.bytes -= Math.min(job.sizeBytes, LANE_BYTES_MAX / 2) + (end.kind === 'succeeded' ? 0 : ATTEMPT_BYTES);
 };
@@ -109,6 +122,8 @@ export const planOutcomes = async (
       const result: PageResultsRecord['jobs'][number] = [getJobSlot(job.id), endedAtMs - startedAtMs, end.result];
       if (resultsByPage.get(page)?.push(result) === undefined) resultsByPage.set(page, [result]);
       phases.push('succeeded');
+      if (job.record !== null && isReported(job.record, 'succeeded'))
+        steps.push({ ops: putUnreported(job.record, { id: job.id, phase: 'succeeded', endedAtMs }) });
       continue;
     }
     const { step, phase } =
@@ -182,10 +197,9 @@ const planTransition = async (
       toFinishedJobRecord(ended.record, { phase, startedAtMs, endedAtMs, result, fence }),
       await buckets(phase, endedAtMs, signal),
     );
-    return {
-      step: joinWrites([removal, putRecord, { ops: phase === 'cancelled' ? [deleteOp(keys.jobs.cancel(id))] : [] }]),
-      phase,
-    };
+    const ops =
+      phase === 'cancelled' ? [deleteOp(keys.jobs.cancel(id))] : putUnreported(ended.record, { id, phase, endedAtMs });
+    return { step: joinWrites([removal, putRecord, { ops }]), phase };
   }
   if (ended.phase === 'queued')
     return {
@@ -196,9 +210,30 @@ const planTransition = async (
     step: joinWrites([
       removal,
       ended.phase === 'retrying'
-        ? putWaiting(id, ended.record, 'retrying')
-        : putQuarantined(id, encodeJson(ended.record)),
+        ? retryLater(id, { before: record, after: ended.record }, endedAtMs)
+        : quarantine(id, ended.record, endedAtMs),
     ]),
     phase: null,
   };
+};
+
+/** A job of Quorate releases its unique key, which would otherwise block all later backups of a VM, for example. */
+const quarantine = (id: string, record: JobRecord, endedAtMs: number): LaneWrite => {
+  const releasesKey = record.uniqueKey !== undefined && builtInRule(record.kind)?.queue !== undefined;
+  return joinWrites([
+    putQuarantined(id, encodeJson(releasesKey ? { ...record, uniqueKey: undefined } : record)),
+    { ops: releasesKey ? [deleteOp(getUniqueKey(record))] : [] },
+    { ops: putUnreported(record, { id, phase: 'quarantined', endedAtMs }) },
+  ]);
+};
+
+/** A job that is retried beyond its limit may never reach a final state, so it is reported when it passes the limit. */
+const retryLater = (id: string, { before, after }: Record<'before' | 'after', JobRecord>, endedAtMs: number) => {
+  const limit = after.retry.attempts;
+  // An attempt that has lost its worker is queued again without a report, so it can pass the limit unnoticed.
+  const failures = (after.history ?? []).filter(({ outcome, number }) => outcome === 'failed' && number >= limit);
+  const isFirstFailure = failures.length === 1 && failures[0] === after.history?.at(-1);
+  const isStuck = after.attempts >= limit && (before.attempts < limit || isFirstFailure);
+  const ops = isStuck ? putUnreported(after, { id, phase: 'stuck', endedAtMs }) : [];
+  return joinWrites([putWaiting(id, after, 'retrying'), { ops }]);
 };

@@ -1,10 +1,10 @@
 /**
- * Stores one record per queue and per job class. A class is a queue, optionally restricted to one external job kind or
- * one replica. The first job of a class creates its record.
+ * Stores one record per queue and per job class. A class is a queue with optional restrictions (see `JobClass`).
+ * The first job of a class creates its record.
  */
 import { createHash } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
-import { isSameClass, type JobClass } from '@quorate/core/jobs/job-class';
+import { isDefaultClass, isSameClass, type JobClass } from '@quorate/core/jobs/job-class';
 import { digestToQueueId } from '@quorate/core/jobs/job-id';
 import type { QueueRecord } from '@quorate/core/jobs/job-record';
 import type { Compare, KeyValue } from '@quorate/etcd/api';
@@ -20,15 +20,19 @@ export const queueIdOfName = (name: string): string => digestToQueueId(sha256(na
 /**
  * Returns the ID of a job class. The ID is part of job IDs and keys, so caches, counters and lists are kept per class.
  */
-export const queueIdOfClass = ({ queue, kind, replica }: JobClass): string =>
-  kind === null && replica === null
-    ? queueIdOfName(queue)
-    : digestToQueueId(sha256(JSON.stringify([queue, kind, replica])));
+export const queueIdOfClass = (jobClass: JobClass): string => {
+  const { queue, kind, replica, project, isLong } = jobClass;
+  if (isDefaultClass(jobClass)) return queueIdOfName(queue);
+  const rest = project === undefined && isLong === undefined ? [] : [project, isLong];
+  return digestToQueueId(sha256(JSON.stringify([queue, kind, replica, ...rest])));
+};
 
-export const toJobClass = ({ name, kind, replica }: QueueRecord): JobClass => ({
+export const toJobClass = ({ name, kind, replica, project, isLong }: QueueRecord): JobClass => ({
   queue: name,
   kind: kind ?? null,
   replica: replica ?? null,
+  project,
+  isLong,
 });
 
 /** The rules of a new queue. */
@@ -47,12 +51,12 @@ export const ensureQueue = async (
   jobClass: JobClass,
   signal: AbortSignal,
 ): Promise<string> => {
-  const { queue, kind, replica } = jobClass;
+  const { queue, kind, replica, project, isLong } = jobClass;
   const queueId = queueIdOfClass(jobClass);
-  if (kind !== null || replica !== null) await ensureQueue(etcd, { queue, kind: null, replica: null }, signal);
+  if (!isDefaultClass(jobClass)) await ensureQueue(etcd, { queue, kind: null, replica: null }, signal);
   const key = keys.jobs.queue(queueId);
   const restriction = { ...(kind === null ? {} : { kind }), ...(replica === null ? {} : { replica }) };
-  const record: QueueRecord = { v: 1, name: queue, ...restriction, ...DEFAULT_RULES };
+  const record: QueueRecord = { v: 1, name: queue, ...restriction, project, isLong, ...DEFAULT_RULES };
   const result = await commit(
     { etcd },
     { compares: [absent(key)], then: [{ kind: 'put', key, value: queueCodec.encode(record) }], reads: [key] },

@@ -1,8 +1,11 @@
 /** Looks up jobs by ID and reads the job counts per queue. All reads are bounded and never scan the jobs. */
 
+import { hasCommitPoint } from '@quorate/core/jobs/commit-points';
 import { endAttempt } from '@quorate/core/jobs/end-attempt';
+import { isDefaultClass } from '@quorate/core/jobs/job-class';
 import { getJobSlot, getPageName, idInPage } from '@quorate/core/jobs/job-id';
 import {
+  type DecisionRecord,
   type FinishedJobRecord,
   type JobRecord,
   type PageResultsRecord,
@@ -19,6 +22,7 @@ import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
 import { createMirror } from '../../../platform/store/mirror';
+import { readDecisions } from './decision-store';
 import { parseOpenEntry } from './open-store';
 import { createLoader, type LoadedJob } from './pages';
 import {
@@ -56,6 +60,8 @@ export type FoundJob = Pick<JobLocation, 'id' | 'kv' | 'storage'> & {
   readonly over: FinishedJobRecord | null;
   /** The claim of a running job, or null. */
   readonly claim: FoundClaim | null;
+  /** Set once an unfinished job has passed its commit point or must be undone. */
+  readonly decision?: DecisionRecord | undefined;
 };
 
 type ReadEtcd = Pick<JobsEtcd, 'txn' | 'status' | 'range'>;
@@ -134,12 +140,15 @@ export const loadJobsAt = async (
 ): Promise<FoundJob[]> => {
   const jobs = locations.flatMap(({ id, storage }) => (storage === undefined ? [] : [{ id, storage }]));
   const load = createLoader(await readJobValues(etcd, { jobs, revision }, signal));
-  return locations.flatMap((location) => {
+  const found = locations.flatMap((location) => {
     const loaded = location.storage === undefined ? null : load({ id: location.id, storage: location.storage });
     return revision === undefined && loaded?.record === null && loaded.rest === null
       ? []
       : [toFoundJob(location, loaded)];
   });
+  const ids = found.flatMap(({ id, record, over }) => (over === null && hasCommitPoint(record.kind) ? [id] : []));
+  const decisions = await readDecisions(etcd, { ids, revision }, signal);
+  return decisions.size === 0 ? found : found.map((job) => ({ ...job, decision: decisions.get(job.id) }));
 };
 
 const toFoundJob = ({ id, place, kv, storage, claim, ends }: JobLocation, loaded: LoadedJob | null): FoundJob => {
@@ -269,7 +278,7 @@ const sumCounts = (counters: readonly Counter[]): ReadonlyMap<string, Omit<Count
 export const sumClasses = (queues: readonly QueueCounts[]): readonly QueueCounts[] => {
   const sums = new Map<string, QueueCounts>();
   for (const queue of queues) {
-    const { name, kind, replica } = queue.record;
+    const { name } = queue.record;
     const sum = sums.get(name);
     if (sum === undefined) {
       sums.set(name, queue);
@@ -278,8 +287,7 @@ export const sumClasses = (queues: readonly QueueCounts[]): readonly QueueCounts
     const counts = Object.fromEntries(
       JOB_PHASES.map((phase) => [phase, sum.counts[phase] + queue.counts[phase]]),
     ) as Record<JobPhase, number>;
-    const isDefaultClass = kind === undefined && replica === undefined;
-    sums.set(name, { ...(isDefaultClass ? queue : sum), counts });
+    sums.set(name, { ...(isDefaultClass(queue.record) ? queue : sum), counts });
   }
   return [...sums.values()];
 };

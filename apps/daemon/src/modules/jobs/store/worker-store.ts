@@ -42,6 +42,27 @@ export const registerWorker = async (
   return { id: worker.id, lease, fence: result.ok ? result.revision : (result.reads[0]?.createRevision ?? 0n) };
 };
 
+/**
+ * Builds the ID of a built-in worker's session.
+ *
+ * @param processId - Eight hexadecimal digits that are chosen at random when the replica starts.
+ */
+export const formatWorkerId = (replica: string, processId: string, session: number): string =>
+  `${replica}-${processId}${session.toString(16).padStart(4, '0')}`;
+
+/** Returns the part of a worker's ID that all sessions of its process share. */
+export const getWorkerProcess = (id: string): string => id.slice(0, id.lastIndexOf('-') + 9);
+
+/**
+ * Unregisters the earlier sessions under which a replica ran long jobs. They have ended, because a replica has one
+ * process, so a restarted replica does not have to wait for their long leases.
+ */
+export const unregisterLongWorkers = async (etcd: JobsEtcd, replica: string, signal: AbortSignal): Promise<void> => {
+  const { kvs } = await etcd.range({ prefix: keys.jobs.worker(`${replica}-`) }, { signal });
+  for (const { kv, record } of kvs.map(parseWorkerEntry))
+    if (record?.isLong && record.replica === replica) await etcd.leaseRevoke(kv.lease, { signal });
+};
+
 /** Rewrites a registration if it still has `modRevision`. Returns the new revision, or null on a conflict. */
 export const changeWorker = async (
   etcd: JobsEtcd,
@@ -77,6 +98,8 @@ export type WorkerRoster = {
    * tasks.
    */
   readonly workers: readonly string[];
+  /** The registrations under which the replicas run long jobs. */
+  readonly longWorkers: readonly string[];
   /** The external workers and unreadable registrations, each with its mod revision. */
   readonly external: ReadonlyMap<string, bigint>;
   /** The job kinds that external workers have requested. */
@@ -97,7 +120,8 @@ const buildRoster = (entries: readonly WorkerEntry[], revision: bigint): WorkerR
   const others = all.filter(({ record }) => record === null || record.external !== undefined);
   const kinds = new Set(others.flatMap(({ record }) => record?.external?.kinds ?? []));
   return {
-    workers: builtIn.map(({ id }) => id),
+    workers: builtIn.flatMap(({ id, record }) => (record?.isLong ? [] : [id])),
+    longWorkers: builtIn.flatMap(({ id, record }) => (record?.isLong ? [id] : [])),
     external: new Map(others.map(({ id, kv }) => [id, kv.modRevision])),
     kinds,
     revision,

@@ -2,7 +2,9 @@
  * Feeds jobs to a built-in worker. The intake claims queued jobs, and lets the writer claim new jobs in the transaction
  * that creates them.
  */
+import { getBudget } from '@quorate/core/compute/budgets';
 import { isAppError } from '@quorate/core/errors/app-error';
+import { hasReservedCapacity } from '@quorate/core/jobs/built-in-kinds';
 import { isLocalClass } from '@quorate/core/jobs/job-class';
 import { createClaim, type LoadedClaim, newClaim } from '../lifecycle/claim';
 import type { LocalWorker } from '../lifecycle/enqueue';
@@ -10,9 +12,9 @@ import { HEAD_START_MS, type Picked, type PickOptions, pickJobs } from '../lifec
 import { createBatcher } from '../store/batcher';
 import { createLane, type Lane } from '../store/lane';
 import { toJobClass } from '../store/queues-store';
-import { registered } from '../store/worker-store';
-import type { WorkerCapacity } from './capacity';
-import type { WorkerDeps, WorkerSession } from './worker-deps';
+import { getWorkerProcess, registered } from '../store/worker-store';
+import { toJobType, type WorkerCapacity } from './capacity';
+import { getLaneName, type WorkerDeps, type WorkerSession } from './worker-deps';
 
 /** The delay between tries while the etcd database is full. */
 const NO_SPACE_DELAY_MS = 1_000;
@@ -26,6 +28,30 @@ type IntakeHooks = {
    */
   readonly startJobs: (claimed: LoadedClaim | null) => void;
 };
+
+/** Returns the job classes that a session may run, each with its free capacity. */
+const listRunnableClasses = (
+  { queueCache, capacities, findProject }: WorkerDeps,
+  { replica, concurrency, isLong }: WorkerSession['options'],
+  capacity: WorkerCapacity,
+): PickOptions['classes'] =>
+  [...queueCache.classes()].flatMap(([queueId, record]) => {
+    if ((record.isLong === true) !== isLong || !isLocalClass(toJobClass(record), replica)) return [];
+    const { name: queue, project } = record;
+    const { limits } = queueCache;
+    let replicaCapacity = limits.getRules(queueId)?.replicaLimit ?? Number.POSITIVE_INFINITY;
+    for (const session of capacities) replicaCapacity -= session.usedBy(queue);
+    if (hasReservedCapacity(queue)) replicaCapacity = Math.min(replicaCapacity, concurrency - capacity.usedBy(queue));
+    const jobClass = {
+      queueId,
+      queue,
+      capacity: Math.min(replicaCapacity, limits.claimableCount(queueId)),
+      isShared: record.replica === undefined,
+    };
+    if (project === undefined) return [jobClass];
+    const budget = getBudget(findProject(project), isLong ? 'runningLongJobs' : 'runningJobs');
+    return [{ ...jobClass, ...capacity.ofProject(project, budget) }];
+  });
 
 /**
  * Creates the intake for one worker session. `wake` triggers a claim of queued jobs, and `propose` is called by the
@@ -43,26 +69,12 @@ export const createIntake = (
   const claim = createClaim({ etcd, queueCache, clock, random, signal });
   let isRetryScheduled = false;
 
-  /** Returns the job classes that this worker may run, each with its free capacity. */
-  const getRunnableClasses = (): PickOptions['classes'] =>
-    [...queueCache.classes()].flatMap(([queueId, record]) => {
-      if (!isLocalClass(toJobClass(record), replica)) return [];
-      const replicaCapacity =
-        (limits.getRules(queueId)?.replicaLimit ?? Number.POSITIVE_INFINITY) - capacity.usedBy(record.name);
-      return [
-        {
-          queueId,
-          queue: record.name,
-          capacity: Math.min(replicaCapacity, limits.claimableCount(queueId)),
-          isShared: record.replica === undefined,
-        },
-      ];
-    });
+  const getRunnableClasses = () => listRunnableClasses(deps, options, capacity);
 
   const pick = (classes: PickOptions['classes'], max: number) => {
     const { workers } = queueCache.roster();
     const assignment = {
-      workerIndex: Math.max(0, workers.indexOf(worker.id)),
+      workerIndex: Math.max(0, workers.map(getWorkerProcess).indexOf(getWorkerProcess(worker.id))),
       workerCount: Math.max(1, workers.length),
     };
     return pickJobs(queueCache.open, {
@@ -78,10 +90,15 @@ export const createIntake = (
     isRetryScheduled = false;
     wake();
   };
-  const next = (isLimited: boolean): readonly Picked[] | null => {
-    if (!isOpen() || capacity.free() <= 0) return null;
-    const classes = getRunnableClasses().filter(({ queueId }) => limits.isLimited(queueId) === isLimited);
-    const { picked, hasDeferred } = pick(classes, capacity.free());
+  const getLaneGroup = ({ queueId, queue }: PickOptions['classes'][number]) => {
+    if (hasReservedCapacity(queue)) return 'reserved';
+    return limits.isLimited(queueId) ? 'limited' : 'unlimited';
+  };
+  const next = (group: ReturnType<typeof getLaneGroup>): readonly Picked[] | null => {
+    const max = group === 'reserved' ? concurrency : capacity.free();
+    if (!isOpen() || max <= 0) return null;
+    const classes = getRunnableClasses().filter((jobClass) => getLaneGroup(jobClass) === group);
+    const { picked, hasDeferred } = pick(classes, max);
     // The timer is canceled when the worker stops.
     if (hasDeferred && !isRetryScheduled)
       void clock.sleep(HEAD_START_MS, signal).then(retryAfterHeadStart, () => undefined);
@@ -90,8 +107,11 @@ export const createIntake = (
   };
 
   const send = async (lane: Lane, picked: readonly Picked[]): Promise<void> => {
+    // All jobs of a claim belong to the same project, or to none.
+    const project = queueCache.classes().get(picked[0]?.queueId ?? '')?.project ?? null;
     const reserve = (sign: number): void => {
-      for (const { queue, entry, count } of picked) capacity.reserve({ queue, kind: entry.kind }, sign * count);
+      for (const { queue, entry, count } of picked)
+        capacity.reserve({ queue, kind: entry.kind, project }, sign * count);
     };
     reserve(1);
     const claimed = await claim(lane, picked, claimant).catch(async (error: unknown) => {
@@ -103,11 +123,12 @@ export const createIntake = (
     startJobs(claimed);
   };
 
-  const createLanes = (...names: string[]) => names.map((name) => createLane(etcd, `${replica}-${name}`));
-  // Queues with a cluster-wide limit use a separate lane, so that their claims do not delay other queues.
+  const createLanes = (...names: string[]) => names.map((name) => createLane(etcd, getLaneName(options, name)));
+  // Queues with a cluster-wide limit or reserved capacity have their own lanes, so that no group delays another.
   const batchers = [
-    createBatcher(createLanes('c0', 'c2'), { next: () => next(false), send }),
-    createBatcher(createLanes('c1'), { next: () => next(true), send }),
+    createBatcher(createLanes('c0', 'c2'), { next: () => next('unlimited'), send }),
+    createBatcher(createLanes('c1'), { next: () => next('limited'), send }),
+    createBatcher(createLanes('c3'), { next: () => next('reserved'), send }),
   ];
   const wake = (): void => {
     for (const batcher of batchers) batcher.wake();
@@ -123,17 +144,19 @@ export const createIntake = (
     const guard = limits.guardIfUnlimited(desired.map(({ queueId }) => queueId));
     if (!isOpen() || guard === null || count > Math.min(share, capacity.free())) return null;
     const classes = getRunnableClasses();
-    const hasCapacity = ({ queueId, record }: (typeof desired)[number]): boolean =>
-      count <=
-      Math.min(capacity.capacityOfKind(record.kind), classes.find((group) => group.queueId === queueId)?.capacity ?? 0);
+    const hasCapacity = ({ queueId, record }: (typeof desired)[number]): boolean => {
+      const jobClass = classes.find((group) => group.queueId === queueId);
+      const ofKind = (jobClass?.shareOfKind ?? capacity.capacityOfKind)(record.kind);
+      return count <= Math.min(ofKind, jobClass?.capacity ?? 0, jobClass?.share ?? count);
+    };
     const queued = desired.every(hasCapacity) ? pick(classes, 1) : null;
     if (queued === null || queued.picked.length > 0 || !queued.isComplete) return null;
     const pendingClaim = newClaim(deps, { ...claimant, compares: [...claimant.compares, ...guard.compares] }, jobs());
     const finishClaim = (claimed: LoadedClaim | null): void => {
-      for (const group of desired) capacity.reserve(group.record, -group.count);
+      for (const group of desired) capacity.reserve(toJobType(group.record), -group.count);
       startJobs(claimed);
     };
-    for (const group of desired) capacity.reserve(group.record, group.count);
+    for (const group of desired) capacity.reserve(toJobType(group.record), group.count);
     // If the result of the claim is unknown, the worker session must end, so that other workers recover the claim.
     return {
       write: pendingClaim.write,

@@ -1,21 +1,22 @@
 /**
  * The maintenance loops of a built-in worker. Every worker recovers the jobs of lost workers. The primary
- * (longest-registered) worker also releases due jobs, applies cancel requests, checks dependencies and deletes unused
- * pages.
+ * (longest-registered) worker also releases due jobs, applies cancel requests, checks dependencies, reports outcomes
+ * and deletes unused pages.
  */
 import { PHASES_BY_JOB_ACTION } from '@quorate/core/jobs/phase';
 import { chooseByWeight } from '@quorate/core/jobs/rendezvous';
 import { type Loop, runLoop } from '@quorate/kit/loop';
 import { withBoundedRanges } from '../../../platform/store/bounded-ranges';
 import { keys } from '../../../platform/store/keys';
-import { cancelInactiveJob } from '../store/changes-store';
+import { prepareCancellation } from '../lifecycle/cancel-inactive';
 import { isExternalId } from '../store/external-registry';
 import { createLane, type Lane, type LaneWrite } from '../store/lane';
 import { createLaneMutex } from '../store/lane-mutex';
 import { readLostClaims, recoverClaim, releaseDue, sweepPages, watchDueTimes } from '../store/maintenance-store';
 import { findJob } from '../store/read-store';
 import { deleteOp, joinWrites, unchanged } from '../store/records';
-import { readClaims } from '../store/worker-store';
+import { getWorkerProcess, readClaims } from '../store/worker-store';
+import { reportOutcomes, watchUnreported } from './report-outcomes';
 import type { WorkerDeps, WorkerSession } from './worker-deps';
 
 /** `withLane` runs a function with exclusive use of the maintenance lane. */
@@ -78,14 +79,24 @@ export const startMaintenance = (workerDeps: WorkerDeps, session: WorkerSession)
   const sweepLoop = runOnPrimary('job storage cleanup', SWEEP_EVERY_MS, () =>
     sweepPages(etcd, { beforeMs: clock.now() - PAGE_AGE_MS, write }, signal),
   );
+  const reportLoop = runLoop({
+    ...common,
+    name: 'job outcomes',
+    everyMs: POLL_INTERVAL_MS,
+    idleMarker: calm,
+    wake: watchUnreported(workerDeps, signal),
+    run: () => isPrimary() && reportOutcomes(workerDeps, signal),
+  });
   let roster = queueCache.roster();
   let wasPrimary = isPrimary();
   let cancelRequestCount = 0;
   const unsubscribe = queueCache.listen(() => {
     const latest = queueCache.roster();
-    const isGone = (id: string): boolean => !latest.external.has(id) && !latest.workers.includes(id);
-    if (latest !== roster && [...roster.workers, ...roster.external.keys()].some(isGone)) recoveryLoop.wake();
-    if (isPrimary() && !wasPrimary) for (const loop of [dueLoop, cancelLoop, sweepLoop]) loop.wake();
+    const isGone = (id: string): boolean =>
+      !latest.external.has(id) && !latest.workers.includes(id) && !latest.longWorkers.includes(id);
+    if (latest !== roster && [...roster.workers, ...roster.longWorkers, ...roster.external.keys()].some(isGone))
+      recoveryLoop.wake();
+    if (isPrimary() && !wasPrimary) for (const loop of [dueLoop, cancelLoop, sweepLoop, reportLoop]) loop.wake();
     if (queueCache.cancelRequests().size > cancelRequestCount) cancelLoop.wake();
     roster = latest;
     wasPrimary = isPrimary();
@@ -99,7 +110,7 @@ export const startMaintenance = (workerDeps: WorkerDeps, session: WorkerSession)
     idleMarker: () => (workerDeps.dependents.isAnyWaiting() ? null : calm()),
     run: () => isPrimary() && workerDeps.dependents.sweep(signal),
   });
-  return [recoveryLoop, dueLoop, cancelLoop, sweepLoop, dependencyLoop];
+  return [recoveryLoop, dueLoop, cancelLoop, sweepLoop, reportLoop, dependencyLoop];
 };
 
 /**
@@ -107,19 +118,18 @@ export const startMaintenance = (workerDeps: WorkerDeps, session: WorkerSession)
  * running job is aborted by its own worker.
  */
 const applyCancelRequests = async (
-  { etcd, queueCache, buckets, clock, dependents, signal }: MaintenanceDeps,
+  { etcd, queueCache, buckets, clock, dependents, kinds, signal }: MaintenanceDeps,
   write: (change: LaneWrite) => Promise<unknown>,
 ): Promise<void> => {
   if (queueCache.cancelRequests().size === 0) return;
   const running = new Set((await readClaims(etcd, {}, signal)).claims.flatMap(({ jobs }) => jobs.map(({ id }) => id)));
   for (const [id, modRevision] of [...queueCache.cancelRequests()].filter(([jobId]) => !running.has(jobId))) {
     const job = await findJob(etcd, id, signal);
-    const nowMs = clock.now();
     const key = keys.jobs.cancel(id);
     if (job?.phase === 'running') continue;
     const isCancelable = job !== null && PHASES_BY_JOB_ACTION.cancel.some((phase) => phase === job.phase);
     const step = isCancelable
-      ? cancelInactiveJob(job, { nowMs, bucket: await buckets('cancelled', nowMs, signal) })
+      ? await prepareCancellation({ kinds, buckets, clock }, job, signal)
       : { ops: [deleteOp(key)] };
     await write(joinWrites([{ compares: [unchanged({ key, modRevision })] }, step]));
     dependents.notifyFinished([id]);
@@ -153,6 +163,8 @@ const createRecovery = ({
   const runOnce = async (signal: AbortSignal): Promise<void> => {
     const { lost, workers } = await readLostClaims(etcd, signal);
     timesSeen = new Map(lost.map(({ key }) => [key, (timesSeen.get(key) ?? 0) + 1]));
+    const processes = new Set(workers.map(getWorkerProcess));
+    const hasSurvived = (lostWorker: string): boolean => processes.has(getWorkerProcess(lostWorker));
     for (const claim of lost) {
       if (
         chooseByWeight(claim.worker, workers) !== worker.id &&
@@ -162,7 +174,11 @@ const createRecovery = ({
       // After an outage, an external worker was probably healthy and only unable to reach the cluster.
       const wasClusterAway = isExternalId(claim.worker) && mayHaveMissed(claim.createRevision, OUTAGE_GRACE_MS);
       const recovered = await withLane((lane) =>
-        recoverClaim({ etcd, lane, buckets, random, signal }, claim, { nowMs: clock.now(), wasClusterAway }),
+        recoverClaim({ etcd, lane, buckets, random, signal }, claim, {
+          nowMs: clock.now(),
+          wasClusterAway,
+          hasSurvived,
+        }),
       );
       if (recovered > 0)
         logger.info({ worker: claim.worker, jobs: recovered }, 'released the jobs of a worker whose lease expired');

@@ -36,7 +36,8 @@ export const STOP = {
    * The cluster is unreachable and the lease may have expired. The job is released later if the lease is still valid.
    */
   disconnected: new AppError('STOPPING', { message: 'the worker cannot reach the cluster' }),
-  lost: new AppError('CANCELLED', { message: 'the worker has lost its lease' }),
+  /** This code tells a node to continue a named operation, to which the next attempt attaches. */
+  lost: new AppError('JOB_LEASE_LOST', { message: 'the worker has lost its lease' }),
 } as const;
 
 type RunDeps = {

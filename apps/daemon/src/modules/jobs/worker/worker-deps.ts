@@ -1,6 +1,8 @@
 /** The types that the parts of a built-in worker share. */
+import type { BudgetedProject } from '@quorate/core/compute/budgets';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
+import type { EventLog } from '../../../platform/events/event-log';
 import type { AnyJobKind } from '../job-kind';
 import type { Dependents } from '../lifecycle/dependents';
 import type { Writer } from '../lifecycle/enqueue';
@@ -9,6 +11,7 @@ import type { QueueCache } from '../lifecycle/queue-cache';
 import type { Buckets } from '../store/expiry-buckets';
 import type { PayloadVault } from '../store/payload-vault';
 import type { JobsEtcd, Registration } from '../store/worker-store';
+import type { WorkerCapacity } from './capacity';
 
 export type WorkerDeps = {
   readonly etcd: JobsEtcd;
@@ -22,6 +25,11 @@ export type WorkerDeps = {
   readonly queueCache: QueueCache;
   readonly metrics: JobMetricsSink;
   readonly writer: Pick<Writer, 'setWorker' | 'wake'>;
+  readonly findProject: (name: string) => BudgetedProject;
+  /** The capacity trackers of this replica's current sessions, which share the per-replica limits of queues. */
+  readonly capacities: Set<WorkerCapacity>;
+  /** Receives the events about failed jobs. Without it, no events are recorded. */
+  readonly events?: Pick<EventLog, 'toPut'> | undefined;
   /** Returns a value that stays the same while nothing is written to etcd, so that loops can skip idle iterations. */
   readonly idleMarker?: (() => bigint | null) | undefined;
 };
@@ -37,11 +45,17 @@ export type WorkerOptions = {
   readonly replica: string;
   readonly concurrency: number;
   readonly ttlSeconds: number;
+  /** True for the session that runs only long jobs. It does no maintenance and makes no immediate claims. */
+  readonly isLong: boolean;
   /** The commands that `command.run` may run on this replica. They are published in the worker's registration. */
   readonly commands?: readonly string[] | undefined;
   /** Stops the worker immediately, without releasing its jobs. */
   readonly shutdownSignal: AbortSignal;
 };
+
+/** Returns the name of one of a session's lanes. The two sessions of a replica must not share a lane. */
+export const getLaneName = ({ replica, isLong }: WorkerOptions, name: string): string =>
+  `${replica}-${name}${isLong ? 'l' : ''}`;
 
 /**
  * One worker session, which lasts for one registration and lease. Calling `lost` aborts `signal` and ends the session.

@@ -3,22 +3,26 @@
  * to the outcome writer.
  */
 
+import { builtInRule } from '@quorate/core/jobs/built-in-kinds';
+import { hasCommitPoint } from '@quorate/core/jobs/commit-points';
 import { getPageName } from '@quorate/core/jobs/job-id';
+import type { AnyJobKind } from '../job-kind';
 import type { LoadedClaim } from '../lifecycle/claim';
-import type { LocalWorker } from '../lifecycle/enqueue';
+import { ENQUEUE_OPS_MAX, type LocalWorker } from '../lifecycle/enqueue';
 import { readySinceMs } from '../lifecycle/job-metrics';
 import { type ActiveClaim, createOutcomeWriter } from '../lifecycle/outcome-writer';
-import { createLane, type Lane } from '../store/lane';
-import type { AttemptOutcome } from '../store/outcome-store';
+import { createLane } from '../store/lane';
+import { type AttemptOutcome, createBudget } from '../store/outcome-store';
 import { getFencingToken } from '../store/worker-store';
-import { createCapacity } from './capacity';
+import { createCapacity, toJobType } from './capacity';
 import { startExternalMonitor } from './external-monitor';
 import { createIntake } from './intake';
 import { startMaintenance } from './maintenance';
 import { createReporter } from './report';
-import { runAttempt, STOP } from './run-attempt';
+import { type RunningJob, runAttempt, STOP } from './run-attempt';
+import { runCommittingAttempt } from './run-committing';
 import { createStopper, type Stopper } from './stopper';
-import type { WorkerDeps, WorkerSession } from './worker-deps';
+import { getLaneName, type WorkerDeps, type WorkerSession } from './worker-deps';
 
 export type WorkerPool = ReturnType<typeof startWorkerPool>;
 
@@ -31,31 +35,38 @@ const logCorruptJobs = (logger: WorkerDeps['logger'], claimed: LoadedClaim): voi
     );
 };
 
-/** Starts claiming jobs and starts the maintenance loops. Everything stops when the session's signal aborts. */
-export const startWorkerPool = (deps: WorkerDeps, session: WorkerSession) => {
-  const { etcd, clock, logger, random, buckets, kinds, metrics, queueCache } = deps;
-  const { options, worker, lost, signal } = session;
-  const lane = (name: string): Lane => createLane(etcd, `${options.replica}-${name}`);
-  const capacity = createCapacity(options.concurrency, kinds);
-  const running = new Map<string, Stopper>();
-  const reporter = createReporter({ etcd, lane: lane('l0'), worker, buckets, clock, logger }, signal);
-  const runDeps = { reporter, vault: deps.vault };
-  /** Set during a graceful shutdown, and called when no jobs are left. Null while the worker is running normally. */
-  let whenIdle: (() => void) | null = null;
+/** Returns the function that runs an attempt, and the stopper that aborts it. A cancellation never aborts an undo. */
+const prepareAttempt = (kind: AnyJobKind | undefined, { id, record, number, fence }: Omit<RunningJob, 'stopper'>) => {
+  type RunDeps = Parameters<typeof runCommittingAttempt>[2];
+  const job = { id, record, number, fence, stopper: createStopper() };
+  if (!hasCommitPoint(record.kind))
+    return { stopper: job.stopper, run: (deps: RunDeps) => runAttempt(kind, job, deps) };
+  const undoStopper = createStopper();
+  const abort = (reason: Error): void => {
+    job.stopper.abort(reason);
+    if (reason !== STOP.cancelled) undoStopper.abort(reason);
+  };
+  return { stopper: { abort }, run: (deps: RunDeps) => runCommittingAttempt(kind, { ...job, undoStopper }, deps) };
+};
 
-  const onChange = (): void => {
-    metrics.running(signal.aborted ? 0 : running.size);
-    if (capacity.held() === 0) whenIdle?.();
-    intake.wake();
-  };
-  const onOutcomesWritten = (outcomes: readonly AttemptOutcome[]): void => {
-    for (const { job } of outcomes) if (job.record !== null) capacity.written(job.record);
-    deps.dependents.notifyFinished(outcomes.map(({ job }) => job.id));
-    onChange();
-  };
+/** Creates a session's capacity tracker, which counts toward the replica's limits until the session ends. */
+const trackCapacity = ({ kinds, capacities }: WorkerDeps, { options, signal }: WorkerSession) => {
+  const capacity = createCapacity(options.concurrency, kinds);
+  capacities.add(capacity);
+  signal.addEventListener('abort', () => capacities.delete(capacity), { once: true });
+  return capacity;
+};
+
+/** Creates a session's outcome writer. The outcomes of long jobs are rare, and share no transaction with new jobs. */
+const createSessionOutcomes = (
+  { etcd, clock, random, buckets, metrics, queueCache, writer }: WorkerDeps,
+  { options, worker, lost, signal }: WorkerSession,
+  onOutcomesWritten: (outcomes: readonly AttemptOutcome[]) => void,
+) => {
+  const writeAlone = (): void => outcomeWriter.take(createBudget(ENQUEUE_OPS_MAX))?.writeSeparately();
   const outcomeWriter = createOutcomeWriter({
     etcd,
-    lane: lane('s0'),
+    lane: createLane(etcd, getLaneName(options, 's0')),
     worker,
     buckets,
     clock,
@@ -65,8 +76,38 @@ export const startWorkerPool = (deps: WorkerDeps, session: WorkerSession) => {
     onOutcomesWritten,
     metrics,
     limits: queueCache.limits,
-    wake: deps.writer.wake,
+    wake: options.isLong ? writeAlone : writer.wake,
   });
+  return outcomeWriter;
+};
+
+/** Starts claiming jobs and starts the maintenance loops. Everything stops when the session's signal aborts. */
+export const startWorkerPool = (deps: WorkerDeps, session: WorkerSession) => {
+  const { etcd, clock, logger, buckets, kinds, metrics, queueCache } = deps;
+  const { options, worker, signal } = session;
+  const capacity = trackCapacity(deps, session);
+  const running = new Map<string, Pick<Stopper, 'abort'>>();
+  const reporter = createReporter(
+    { etcd, lane: createLane(etcd, getLaneName(options, 'l0')), worker, buckets, clock, logger },
+    signal,
+  );
+  const runDeps = { reporter, vault: deps.vault, etcd, worker, signal };
+  /** Set during a graceful shutdown, and called when no jobs are left. Null while the worker is running normally. */
+  let whenIdle: (() => void) | null = null;
+
+  const onChange = (): void => {
+    metrics.running(signal.aborted ? 0 : running.size);
+    if (capacity.held() === 0) whenIdle?.();
+    intake.wake();
+  };
+  const onOutcomesWritten = (outcomes: readonly AttemptOutcome[]): void => {
+    for (const { job } of outcomes) if (job.record !== null) capacity.written(toJobType(job.record));
+    deps.dependents.notifyFinished(outcomes.map(({ job }) => job.id));
+    onChange();
+    // The replica's other session may be waiting for the limit of a system queue.
+    if (outcomes.some(({ job }) => builtInRule(job.record?.kind ?? '')?.queue)) queueCache.changed();
+  };
+  const outcomeWriter = createSessionOutcomes(deps, session, onOutcomesWritten);
 
   const run = (
     activeClaim: ActiveClaim,
@@ -78,18 +119,22 @@ export const startWorkerPool = (deps: WorkerDeps, session: WorkerSession) => {
       outcomeWriter.add(activeClaim, { job, end: { kind: 'released' }, endedAtMs: timing.nowMs });
       return;
     }
-    const stopper = createStopper();
+    const { stopper, run: runJob } = prepareAttempt(kinds.get(record.kind), {
+      id,
+      record,
+      number: attempt,
+      fence: timing.fence,
+    });
     const sinceMs = readySinceMs(record);
-    capacity.reserve(record, 1);
+    capacity.reserve(toJobType(record), 1);
     running.set(id, stopper);
     if (sinceMs !== null) metrics.recordPickup(Math.max(0, timing.nowMs - sinceMs));
     if (queueCache.cancelRequests().has(id)) stopper.abort(STOP.cancelled);
     if (whenIdle !== null) stopper.abort(STOP.stopping);
-    const runningJob = { id, record, number: attempt, fence: timing.fence, stopper };
-    // `runAttempt` never rejects.
-    void runAttempt(kinds.get(record.kind), runningJob, runDeps).then((end) => {
+    // `runJob` never rejects.
+    void runJob(runDeps).then((end) => {
       running.delete(id);
-      capacity.onJobFinished();
+      capacity.onJobFinished(record.queue);
       if (end !== null && !signal.aborted) outcomeWriter.add(activeClaim, { job, end, endedAtMs: clock.now() });
       intake.wake();
     });
@@ -124,7 +169,7 @@ export const startWorkerPool = (deps: WorkerDeps, session: WorkerSession) => {
   };
   return {
     localWorker: { propose: intake.propose, outcomes: outcomeWriter.take } satisfies LocalWorker,
-    loops: [...startMaintenance(deps, session), startExternalMonitor(deps, session)],
+    loops: options.isLong ? [] : [...startMaintenance(deps, session), startExternalMonitor(deps, session)],
     /** Returns the number of jobs that are running or whose outcome is not written yet. */
     held: (): number => running.size + capacity.held() - capacity.active(),
     end,

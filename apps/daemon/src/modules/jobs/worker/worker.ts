@@ -7,7 +7,7 @@
 import { setMaxListeners } from 'node:events';
 import { raceAbort, untilAborted } from '@quorate/kit/abort';
 import type { ExternalPass } from '@quorate/kit/external-gate';
-import { registerWorker, unregisterWorker } from '../store/worker-store';
+import { registerWorker, unregisterLongWorkers, unregisterWorker } from '../store/worker-store';
 import { keepLeaseAlive } from './lease-renewal';
 import { STOP } from './run-attempt';
 import type { WorkerDeps, WorkerOptions, WorkerSession } from './worker-deps';
@@ -30,15 +30,18 @@ const LEADER_POLL_MS = 100;
  */
 export const runWorkerSession = async (deps: WorkerDeps, options: WorkerOptions, stop: AbortSignal): Promise<void> => {
   const { etcd, clock, logger } = deps;
-  const { replica, commands } = options;
+  const { replica, commands, isLong } = options;
   const record = {
     v: 1 as const,
     replica,
     startedAtMs: clock.now(),
     ...(commands === undefined ? {} : { commands: [...commands] }),
+    ...(isLong && { isLong }),
   };
   const registration = { id: options.id, ttlSeconds: options.ttlSeconds, record };
-  const worker = await registerWorker(etcd, registration, AbortSignal.any([stop, options.shutdownSignal]));
+  const startSignal = AbortSignal.any([stop, options.shutdownSignal]);
+  if (isLong) await unregisterLongWorkers(etcd, replica, startSignal);
+  const worker = await registerWorker(etcd, registration, startSignal);
   const session = new AbortController();
   // Every watch and loop adds a listener to this signal.
   setMaxListeners(0, session.signal);
@@ -73,7 +76,7 @@ export const runWorkerSession = async (deps: WorkerDeps, options: WorkerOptions,
     { etcd, clock, worker, ttlMs: options.ttlSeconds * 1_000, changed },
     session.signal,
   ).then(() => lost(STOP.lost));
-  deps.writer.setWorker(pool.localWorker);
+  if (!isLong) deps.writer.setWorker(pool.localWorker);
   await Promise.race([untilAborted(stop), untilAborted(session.signal)]);
   const stopWaiting = new AbortController();
   if (stop.aborted) void waitUntilIdleWithoutLeader(deps, pool, stopWaiting.signal).then(() => stopWaiting.abort());
@@ -82,7 +85,7 @@ export const runWorkerSession = async (deps: WorkerDeps, options: WorkerOptions,
       pool.releaseAll(),
       AbortSignal.any([session.signal, stopWaiting.signal, AbortSignal.timeout(RELEASE_TIMEOUT_MS)]),
     ).catch(() => undefined);
-  deps.writer.setWorker(null);
+  if (!isLong) deps.writer.setWorker(null);
   pool.end(STOP.lost);
   session.abort(STOP.lost);
   await renewal;

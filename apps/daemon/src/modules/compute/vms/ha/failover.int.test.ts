@@ -5,14 +5,17 @@
 import { randomUUID } from 'node:crypto';
 import { MAX_CLAIMS_PER_RENEWAL, RESTART_LIMIT } from '@quorate/core/compute/claims';
 import type { VmSpec } from '@quorate/core/compute/vm';
+import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { AppError } from '@quorate/core/errors/app-error';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { createLatch } from '@quorate/kit/abort';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { createEventsStore } from '../../../../platform/events/store';
 import { createResources } from '../../../../platform/resources/resource-store';
+import { changeQueue, ensureQueue, findQueue } from '../../../jobs/store/queues-store';
 import { createVmsStore, type VmRecord } from '../../definitions/vm';
 import { createClaimsStore } from '../leases/claims-store';
-import { type FakeNode, fakeNode, LEASE_SECONDS, SHARED_POOL, startReplica } from '../testing/fake-nodes';
+import { type FakeNode, fakeNode, LEASE_SECONDS, runSignedVm, SHARED_POOL, startReplica } from '../testing/fake-nodes';
 
 const { signal } = new AbortController();
 const POLL_OPTIONS = { timeout: 45_000 };
@@ -123,12 +126,15 @@ describe('a snapshot revert without a result', () => {
   /** Cancels a revert, and lets the node fail that many milliseconds later. */
   const failAfterRevert = async (delayMs: number) => {
     const spec = await recordVm({}, { snapshots: [{ name: 'before', createdAt: '', hasMemory: false, disks: [] }] });
+    const error = new AppError('NODE_UNREACHABLE', { message: 'n1 did not finish', data: { isFinal: true } });
+    n1.registerHandlers = ({ handle }) => handle(vmCalls.revert, () => Promise.reject(error));
     const replica = startReplica(server.client, { nodes });
     await replica.hold('n1', firstRun(spec));
     await expect.poll(() => getStatus(replica, spec.name), POLL_OPTIONS).toMatchObject({ state: 'running' });
     const { jobId } = await replica.vms.revert({ name: spec.name, snapshot: 'before' }, REQUEST_CONTEXT);
-    await replica.jobs.cancel(jobId, signal);
-    await expect.poll(async () => (await replica.jobs.show(jobId, signal)).phase, POLL_OPTIONS).toBe('cancelled');
+    await expect
+      .poll(() => replica.jobs.show(jobId, signal), POLL_OPTIONS)
+      .toMatchObject({ phase: 'failed', error: { message: expect.stringContaining('may be partly reverted') } });
     Object.assign(n1, { isAlive: false, since: new Date(Date.now() + delayMs).toISOString() });
     await expireLease(spec);
     return { spec, replica };
@@ -150,7 +156,8 @@ describe('a snapshot revert without a result', () => {
     const replica = startReplica(server.client, { nodes });
     await replica.hold('n1', firstRun(spec));
     await expect.poll(() => getStatus(replica, spec.name), POLL_OPTIONS).toMatchObject({ state: 'running' });
-    await replica.vms.revert({ name: spec.name, snapshot: 'before' }, REQUEST_CONTEXT);
+    const { jobId } = await replica.vms.revert({ name: spec.name, snapshot: 'before' }, REQUEST_CONTEXT);
+    await expect.poll(() => replica.jobs.show(jobId, signal), POLL_OPTIONS).toMatchObject({ isCancelable: false });
     n1.isAlive = false;
     await expireLease(spec);
     await expect
@@ -343,6 +350,58 @@ describe('failover', () => {
     expect(holdersOfDb).toEqual([undefined, 'n2']);
   });
 
+  it("does not wait for another project's VMs with a lower start order", async () => {
+    const noisy = await recordVm({}, { name: 'db.noisy', project: 'noisy', startOrder: 1 });
+    const precondition = vms().unchanged(noisy.name, (await vms().get(noisy.name, signal))?.modRevision ?? 0n);
+    await claims().take({ id: noisy.id, node: 'n1', run: 'first', ttlSeconds: 600, precondition }, signal);
+    const web = await recordVm({}, { startOrder: 2 });
+    n1.isAlive = false;
+    startReplica(server.client, { nodes });
+    await untilRestartedOn('n2', web);
+  });
+
+  it('restarts a VM although another replica commits a guarded change during every plan', async () => {
+    const spec = await recordVm();
+    n1.isAlive = false;
+    const commitGuardedChange = async () => {
+      const inventory = await vms()
+        .inventory(AbortSignal.timeout(1_000))
+        .catch(() => null);
+      if (inventory !== null) await server.client.txn(inventory.allocationGuard, { signal });
+    };
+    startReplica(server.client, { nodes, beforeCommit: commitGuardedChange });
+    await untilRestartedOn('n2', spec);
+  });
+
+  it('cancels the waiting job of a crashed VM, and restarts the VM while the queue of VM jobs is paused', async () => {
+    const { spec, replica } = await runVm();
+    await ensureQueue(server.client, { queue: 'vms', kind: null, replica: null }, signal);
+    const queue = (await findQueue(server.client, 'vms', signal)) ?? expect.fail('the queue does not exist');
+    await changeQueue(server.client, { queue, rules: { isPaused: true } }, signal);
+    const { jobId } = await replica.vms.pause({ name: spec.name }, REQUEST_CONTEXT);
+    n1.vms.set(spec.id, { spec, fence: '1', state: 'crashed' });
+    await replica.release('n1', firstRun(spec));
+    await untilRestartedOn('n1', spec);
+    expect((await replica.jobs.show(jobId, signal)).phase).toBe('cancelled');
+  });
+
+  it('restarts a crashed VM whose committed job keeps failing, and the job then finishes', async () => {
+    let isBroken = true;
+    n1.beforeResize = () => {
+      if (isBroken) throw new AppError('TIMEOUT', { message: 'the pool does not respond' });
+    };
+    const { spec, replica } = await runVm();
+    const { jobId } = await replica.vms.resize({ name: spec.name, disk: 0, sizeBytes: 2 ** 31 }, REQUEST_CONTEXT);
+    const show = () => replica.jobs.show(jobId, signal);
+    await expect.poll(show, POLL_OPTIONS).toMatchObject({ isCancelable: false, error: { code: 'TIMEOUT' } });
+    n1.vms.set(spec.id, { spec, fence: '1', state: 'crashed' });
+    await replica.release('n1', firstRun(spec));
+    await expect.poll(() => n1.vms.get(spec.id)?.state, POLL_OPTIONS).toBe('running');
+    isBroken = false;
+    await expect.poll(show, POLL_OPTIONS).toMatchObject({ phase: 'succeeded' });
+    expect(await readRecord(spec)).toMatchObject({ spec: { disks: [{ sizeBytes: 2 ** 31 }] } });
+  });
+
   it('does not let an operator start the VM elsewhere while the lost node holds its lease', async () => {
     const { spec, replica } = await runVm();
     n1.isAlive = false;
@@ -496,7 +555,7 @@ describe('after a restore of the cluster, which contains no leases', () => {
   it('a stale record follows the VM to the node that runs it, and the VM is not started a second time', async () => {
     const spec = await recordVm();
     n1.vms.clear();
-    n2.vms.set(spec.id, { spec, fence: '1000000', state: 'running' });
+    runSignedVm(n2, spec);
     const replica = startReplica(server.client, { nodes, generation: 2 });
     await expect.poll(() => readRecord(spec), POLL_OPTIONS).toMatchObject({ node: 'n2', generation: 2 });
     await expect(replica.hold('n1', firstRun(spec, true))).rejects.toMatchObject({ code: 'JOB_LEASE_LOST' });

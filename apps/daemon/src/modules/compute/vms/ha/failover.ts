@@ -8,6 +8,7 @@ import { decideRestart, RESTART_LIMIT, type UnclaimedVm } from '@quorate/core/co
 import type { NodeInfo } from '@quorate/core/compute/node';
 import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
 import { isAppError } from '@quorate/core/errors/app-error';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { runLoop } from '@quorate/kit/loop';
 import type { Txn } from '../../../../platform/store/txn';
 import type { VmRecord, VmResource } from '../../definitions/vm';
@@ -18,6 +19,7 @@ import type { VmsDeps } from '../state/deps';
 import { isBootDiskMissing } from '../state/disk-use';
 import { fetchVmStatuses } from '../state/queries';
 import { getPendingJob, isJobActive } from '../state/tasks';
+import { cancelWaitingTask, canYieldToRestart, isWaitingTask } from '../state/waiting-task';
 import { type Restart, restartVms, updateUnclaimedVm } from './restart-vms';
 import {
   GIVEN_UP_TEXTS,
@@ -32,6 +34,7 @@ const LONG_DELAY_MS = 3_000;
 /** The interval when there is nothing to do. The watch wakes the loop earlier. */
 const IDLE_DELAY_MS = 3_600_000;
 const MAX_CONCURRENT_CHECKS = 50;
+const DOWN_STATES: readonly UnclaimedVm['state'][] = ['crashed', 'stopped', 'absent'];
 /** The reason for each decision that leaves a VM stopped. A start is refused only after an interrupted revert. */
 const GIVEN_UP_REASONS = { drop: undefined, 'give-up': 'RestartLimitReached', start: 'RevertInterrupted' } as const;
 
@@ -43,7 +46,9 @@ type CheckResult = { readonly nextCheckMs: number; readonly blocksLaterVms?: boo
 /** The state that the loop keeps between iterations. */
 type Failover = {
   readonly unclaimed: UnclaimedVms;
-  /** When each stranded VM is placed again, in monotonic milliseconds, so that other events do not repeat the search. */
+  /**
+   * When each stranded VM is placed again, in monotonic milliseconds, so that other events do not repeat the search.
+   */
   readonly retryAtMs: WeakMap<VmResource, number>;
 };
 /** What one iteration knows about the nodes. Each node is queried at most once. */
@@ -75,8 +80,8 @@ export const startFailoverLoop = (deps: VmsDeps): void => {
 };
 
 /**
- * Checks the unclaimed VMs in start order. The VMs with the same start order are restarted together. Returns the delay
- * until the next check, in milliseconds.
+ * Checks the unclaimed VMs in start order. The VMs with the same start order are restarted together. A VM waits
+ * only for the VMs of its own project and of `default`. Returns the delay until the next check, in milliseconds.
  */
 const checkUnclaimedVms = async (
   deps: VmsDeps,
@@ -94,25 +99,34 @@ const checkUnclaimedVms = async (
     signal,
   );
   // The claim of a VM on a lost node is about to expire, so later VMs wait for that VM.
-  const maxStartOrder = nodes
+  const expiring = nodes
     .flatMap(({ name, isAlive }) => (isAlive ? [] : cache.find('node', name)))
-    .filter(({ name, value }) => needsClaim(value) && !view.isAlive(value.node) && !unclaimed.has(name))
-    .reduce((lowest, { value }) => Math.min(lowest, value.spec.startOrder), Number.POSITIVE_INFINITY);
+    .filter(({ name, value }) => needsClaim(value) && !view.isAlive(value.node) && !unclaimed.has(name));
+  const maxStartOrders = new Map<string, number>();
+  const getMaxStartOrder = (project: string) => maxStartOrders.get(project) ?? Number.POSITIVE_INFINITY;
+  const holdLaterVms = ({ value: { spec } }: VmResource) =>
+    maxStartOrders.set(spec.project, Math.min(spec.startOrder, getMaxStartOrder(spec.project)));
+  for (const vm of expiring) holdLaterVms(vm);
   const check = async (vm: VmResource): Promise<CheckResult> => {
     const waitMs = (retryAtMs.get(vm) ?? 0) - deps.clock.monotonic();
     return waitMs > 0 ? { nextCheckMs: waitMs } : checkVm(deps, { stored: vm, view }, signal);
   };
 
   let nextCheckMs = IDLE_DELAY_MS;
-  for (const [startOrder, group] of groupByStartOrder(unclaimed.list())) {
-    if (startOrder > maxStartOrder) return SHORT_DELAY_MS;
+  for (const [startOrder, all] of groupByStartOrder(unclaimed.list())) {
+    if (startOrder > getMaxStartOrder(DEFAULT_PROJECT)) return SHORT_DELAY_MS;
+    const group = all.filter(({ value }) => startOrder <= getMaxStartOrder(value.spec.project));
     const results: CheckResult[] = [];
     for (let offset = 0; offset < group.length; offset += MAX_CONCURRENT_CHECKS)
       results.push(...(await Promise.all(group.slice(offset, offset + MAX_CONCURRENT_CHECKS).map(check))));
     const restarts = results.flatMap(({ restart }) => restart ?? []);
     const stranded = await restartVms(deps, restarts, signal);
     for (const vm of group) if (stranded.has(vm.name)) retryAtMs.set(vm, deps.clock.monotonic() + LONG_DELAY_MS);
-    if (restarts.length > stranded.size || results.some(({ blocksLaterVms }) => blocksLaterVms)) return SHORT_DELAY_MS;
+    const blocking = group.filter(
+      ({ name }, index) => results[index]?.blocksLaterVms || (results[index]?.restart && !stranded.has(name)),
+    );
+    for (const vm of blocking) holdLaterVms(vm);
+    if (blocking.length > 0 || group.length < all.length) nextCheckMs = SHORT_DELAY_MS;
     nextCheckMs = results.reduce((lowest, result) => Math.min(lowest, result.nextCheckMs), nextCheckMs);
   }
   return nextCheckMs;
@@ -146,21 +160,35 @@ const createNodeView = (deps: VmsDeps, nodes: readonly NodeInfo[], signal: Abort
   };
 };
 
+/** A pending start is left to its node while that node is alive. A pending stop needs no node (see converge.ts). */
+const isLeftToChange = (deps: VmsDeps, record: VmRecord, view: NodeView): boolean => {
+  const requested = isConfirmed(deps, record) ? getOpenChange(record)?.power?.state : undefined;
+  return requested === 'stopped' || (requested === 'running' && view.isAlive(record.node));
+};
+
+const isDownOnLiveNode = async (record: VmRecord, view: NodeView): Promise<boolean> =>
+  view.isAlive(record.node) && DOWN_STATES.includes(await view.fetchState(record));
+
+/** A job that keeps failing, for example because the node has lost the pool, must not keep a crashed VM down. */
+const isWorking = async (job: Job | null, record: VmRecord, view: NodeView): Promise<boolean> =>
+  isJobActive(job) && !(canYieldToRestart(job) && (await isDownOnLiveNode(record, view)));
+
 const checkVm = async (
   deps: VmsDeps,
   { stored, view }: { readonly stored: VmResource; readonly view: NodeView },
   signal: AbortSignal,
 ): Promise<CheckResult> => {
   const { value: record } = stored;
-  // A pending start is left to its node while that node is alive. A pending stop needs no node (see converge.ts).
-  const requested = isConfirmed(deps, record) ? getOpenChange(record)?.power?.state : undefined;
-  if (requested === 'stopped' || (requested === 'running' && view.isAlive(record.node)))
-    return { nextCheckMs: SHORT_DELAY_MS };
+  if (isLeftToChange(deps, record, view)) return { nextCheckMs: SHORT_DELAY_MS };
   const job = await getPendingJob(deps, record, signal);
+  if (isWaitingTask(deps, job) && (await isDownOnLiveNode(record, view))) {
+    await cancelWaitingTask(deps, job, signal);
+    return { nextCheckMs: SHORT_DELAY_MS };
+  }
   const openTask = record.task?.isDone === false && record.task.generation === deps.generation ? record.task : null;
   const task: UnclaimedVm['task'] = openTask && {
     kind: openTask.kind,
-    job: job?.phase === 'cancelled' ? 'cancelled' : isJobActive(job) ? 'alive' : 'ended',
+    job: (await isWorking(job, record, view)) ? 'alive' : 'ended',
   };
   const nowMs = deps.clock.now();
   // Later VMs wait only for a restart, and for at most one lease period.
@@ -179,9 +207,18 @@ const checkVm = async (
   if (decision === 'start' && mayBeDeleted && (await isBootDiskMissing(deps, record, signal)))
     return { nextCheckMs: LONG_DELAY_MS };
   if (decision === 'start' && !isConfirmed(deps, record)) return confirmBeforeRestart(deps, stored, signal);
-  if (decision === 'start' && !isInterruptedRevert(deps, job, view.getLostAtMs(record.node)))
-    return { nextCheckMs: LONG_DELAY_MS, restart: { stored, state, restartsMs: [...restartsMs, nowMs] } };
+  const committedJob = openTask?.isCommitted ? job : null;
+  if (decision === 'start' && !isInterruptedRevert(deps, committedJob, view.getLostAtMs(record.node))) {
+    const interrupted = openTask === null ? undefined : findInterruptedTask(openTask, job);
+    return { nextCheckMs: LONG_DELAY_MS, restart: { stored, state, restartsMs: [...restartsMs, nowMs], interrupted } };
+  }
   return leaveStopped(deps, { stored, givenUpReason: GIVEN_UP_REASONS[decision] }, signal);
+};
+
+/** Returns the task that must finish or be undone after a restart. An earlier restart passes its task on. */
+const findInterruptedTask = (task: NonNullable<VmRecord['task']>, job: Job | null): Restart['interrupted'] => {
+  const continues = hasTaskTrait(task.kind, 'survivesPowerOff') || hasTaskTrait(task.kind, 'createsVm');
+  return task.interrupted ?? (continues && isJobActive(job) ? task : undefined);
 };
 
 /** The step ends with a write of the VM's record, so a restart that is based on an older record cannot commit. */
@@ -202,12 +239,12 @@ const leaveStopped = async (
 };
 
 /**
- * Returns true if the job is a snapshot revert whose result the lost node never reported, so that only some of the disks
- * may be reverted. A node that outlived the job has reported such a VM as powered off.
+ * Returns true if the job is a snapshot revert whose result the lost node never reported, so that only some of the
+ * disks may be reverted. A node that outlived the job has reported such a VM as powered off.
  */
 const isInterruptedRevert = ({ config }: VmsDeps, job: Job | null, lostAtMs: number | undefined): boolean => {
   if (job?.kind !== 'vm.revert' || job.endedAt === null || lostAtMs === undefined) return false;
-  const hasNoResult = job.phase === 'cancelled' || ['NODE_UNREACHABLE', 'TIMEOUT'].includes(job.error?.code ?? '');
+  const hasNoResult = ['NODE_UNREACHABLE', 'TIMEOUT'].includes(job.error?.code ?? '');
   return hasNoResult && Date.parse(job.endedAt) >= lostAtMs - config.node.lease;
 };
 

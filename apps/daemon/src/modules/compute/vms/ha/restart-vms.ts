@@ -1,13 +1,16 @@
 /** Places several unclaimed HA VMs in one plan, and starts their jobs in one transaction. */
+import { isDeepStrictEqual } from 'node:util';
 import type { UnclaimedVm } from '@quorate/core/compute/claims';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
-import { commit } from '../../../../platform/store/txn';
+import { FAILOVER_QUEUE } from '@quorate/core/jobs/built-in-kinds';
+import { commit, grantLease } from '../../../../platform/store/txn';
 import type { StoredVm, VmRecord } from '../../definitions/vm';
 import { buildTaskJob } from '../../vm-job';
 import { getRequirements, type PlacementState, readPlacementState } from '../placement/placement-state';
 import { withoutOpenChange } from '../state/change-state';
 import type { VmsDeps } from '../state/deps';
+import { withLastFence } from '../state/record-order';
 import { reportStrandedVms } from './unclaimed-vms';
 
 /** A VM to restart. `restartsMs` includes the time of this restart. */
@@ -15,11 +18,15 @@ export type Restart = {
   readonly stored: StoredVm;
   readonly state: UnclaimedVm['state'];
   readonly restartsMs: number[];
+  /** The task that gets the VM back after the restart. */
+  readonly interrupted?: NonNullable<VmRecord['task']>['interrupted'];
 };
 type PlacedRestart = Restart & { readonly record: VmRecord };
 
 /** A restart writes a record, an event and a job, and the job queue writes at most `LANE_OPS_MAX` operations. */
 const MAX_RESTARTS_PER_TRANSACTION = 25;
+/** How long a replica that dies during a failover can keep other changes waiting. */
+const RESERVATION_SECONDS = 5;
 const SYSTEM_ACTOR = 'quorate';
 const PLACEMENT_ERROR_CODES = [
   'NODE_UNSCHEDULABLE',
@@ -31,7 +38,7 @@ const PLACEMENT_ERROR_CODES = [
 ];
 
 /**
- * Restarts the VMs in the given order, and reports those that no node can take. It stops at the first conflict, which
+ * Restarts the VMs in the given order, and reports those that no node can take. It stops when a VM has changed, which
  * usually means that another replica has committed the same plan. Throws on etcd errors.
  *
  * @returns The names of the VMs that no node can take.
@@ -44,12 +51,10 @@ export const restartVms = async (
   const strandedNames = new Set<string>();
   for (let offset = 0; offset < restarts.length; offset += MAX_RESTARTS_PER_TRANSACTION) {
     const batch = restarts.slice(offset, offset + MAX_RESTARTS_PER_TRANSACTION);
-    // Without its own turn, the plan would lose the allocation guard to each VM that users create in the meantime.
-    const stranded = await deps.allocations.enqueue(() => restartBatch(deps, batch, signal), {
-      isUrgent: true,
-      signal,
-    });
-    if (stranded === null) break;
+    let stranded = await restartBatch(deps, batch, signal);
+    if (stranded === 'outpaced')
+      stranded = await withReservedGuard(deps, () => restartBatch(deps, batch, signal), signal);
+    if (typeof stranded === 'string') break;
     for (const { stored, message } of stranded) {
       strandedNames.add(stored.value.spec.name);
       const failure = `cannot be restarted until a suitable node is available: ${message}`;
@@ -65,13 +70,33 @@ export const restartVms = async (
   return strandedNames;
 };
 
-/** Plans and commits the restarts. Returns the VMs that no node can take, or null after a conflict. */
+/**
+ * Plans and commits the restarts. Returns the VMs that no node can take, `changed` if a VM has changed or has a claim,
+ * or `outpaced` if the plan lost the allocation guard to an unrelated change.
+ */
 const restartBatch = async (deps: VmsDeps, batch: readonly Restart[], signal: AbortSignal) => {
-  const cluster = await readPlacementState(deps, signal);
-  if (batch.some(({ stored }) => deps.store.cache.get(stored.value.spec.name)?.modRevision !== stored.modRevision))
-    return null;
+  const { store } = deps;
+  const hasChanged = () =>
+    batch.some(({ stored }) => store.cache.get(stored.value.spec.name)?.modRevision !== stored.modRevision);
+  const cluster = await readPlacementState(deps, signal, { isFailover: true });
+  if (hasChanged()) return 'changed' as const;
   const { placed, stranded } = await planRestarts(cluster, batch);
-  return placed.length === 0 || (await commitRestarts(deps, { placed, cluster }, signal)) ? stranded : null;
+  if (placed.length === 0 || (await commitRestarts(deps, { placed, cluster }, signal))) return stranded;
+  const { allocationGuard } = await store.inventory(signal, { isFailover: true });
+  const isSameGuard = isDeepStrictEqual(allocationGuard.compares, cluster.inventory.allocationGuard.compares);
+  return isSameGuard || hasChanged() ? ('changed' as const) : ('outpaced' as const);
+};
+
+/** Runs `work` while the guarded changes of users wait on all replicas, so that they cannot outpace it again. */
+const withReservedGuard = async <T>(deps: VmsDeps, work: () => Promise<T>, signal: AbortSignal): Promise<T> => {
+  const lease = await grantLease(deps, RESERVATION_SECONDS, { signal });
+  try {
+    await deps.etcd.txn({ compares: [], then: deps.store.reserveGuard(lease) }, { signal });
+    return await work();
+  } finally {
+    // If this fails, the lease expires.
+    await deps.etcd.leaseRevoke(lease, { signal }).catch(() => undefined);
+  }
 };
 
 type RecordUpdate = { readonly stored: StoredVm; readonly change: Partial<VmRecord>; readonly failure: string | null };
@@ -97,7 +122,7 @@ export const updateUnclaimedVm = async (
     deps,
     {
       compares: [store.unchanged(name, modRevision), claims.unclaimed(id)],
-      then: [...event, store.put({ ...value, ...change })],
+      then: [...event, store.put({ ...(await withLastFence(deps, { value, modRevision }, signal)), ...change })],
     },
     { signal },
   );
@@ -139,7 +164,9 @@ const planRestarts = async (cluster: PlacementState, restarts: readonly Restart[
   return { placed, stranded };
 };
 
-/** Writes the records, events and jobs. Returns false if a VM has changed or has a claim, or if the plan is outdated. */
+/**
+ * Writes the records, events and jobs. Returns false if a VM has changed or has a claim, or if the plan is outdated.
+ */
 const commitRestarts = async (
   { claims, events, generation, queue, store }: VmsDeps,
   { placed, cluster }: { readonly placed: readonly PlacedRestart[]; readonly cluster: PlacementState },
@@ -159,7 +186,7 @@ const commitRestarts = async (
       return events.toPut({ type: 'vm.restarted', ...toVmSubject(spec), detail }, signal);
     }),
   );
-  const jobs = placed.map(({ record }) => buildTaskJob('vm.start', record.spec));
+  const jobs = placed.map(({ record }) => ({ ...buildTaskJob('vm.start', record.spec), queue: FAILOVER_QUEUE }));
   const { enqueue } = await queue.jobFactory.prepareAll(jobs, SYSTEM_ACTOR);
   const compares = placed.flatMap(({ stored, record: { spec } }) => [
     store.unchanged(spec.name, stored.modRevision),
@@ -168,9 +195,14 @@ const commitRestarts = async (
   const jobIds = await enqueue({
     compares: [...compares, ...allocationGuard.compares],
     ops: (ids) => {
-      const puts = placed.map(({ record }, index) => {
+      const puts = placed.map(({ record, interrupted }, index) => {
         const task = { jobId: ids[index] ?? '', kind: 'vm.start', isDone: false, requestId: '', generation };
-        return store.put({ ...withoutOpenChange(record), generation, task });
+        return store.put({
+          ...withoutOpenChange(record),
+          provisional: undefined,
+          generation,
+          task: { ...task, interrupted },
+        });
       });
       return [...puts, ...allocationGuard.then, ...eventPuts];
     },

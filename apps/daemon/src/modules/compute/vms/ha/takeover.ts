@@ -19,7 +19,7 @@ const HEALTH_TIMEOUT_MS = 15_000;
 export const checkTakeover = async (deps: VmsDeps, ids: readonly string[], { node, signal }: Requester) => {
   const response = { ids: [] as string[], waitMs: WAIT_LEASES * deps.config.node.lease };
   if (!deps.gate.isOpen()) return response;
-  const cluster = await readPlacementState(deps, signal);
+  const cluster = await readPlacementState(deps, signal, { isFailover: true });
   const lostPools = cluster.nodes.find(({ name }) => name === node)?.lostPools ?? [];
   const checks = new Map<string, Promise<boolean>>();
   const isResponding = (pool: PoolLocation, target: string): Promise<boolean> => {

@@ -13,11 +13,11 @@ import { createLoadBalancersStore } from '../../definitions/load-balancer';
 import type { VmRecord, VmResource } from '../../definitions/vm';
 import { requireUnchanged } from '../../resources/writer';
 import { getOpenChange } from '../state/change-state';
-import { confirmRecord, isConfirmed, withLastFence } from '../state/confirm-restored-records';
+import { confirmRecord, isConfirmed } from '../state/confirm-restored-records';
 import type { VmsDeps } from '../state/deps';
 import { toAuditedVm } from '../state/describe';
-import { signMove } from '../state/move-signature';
 import { requireNotLost } from '../state/operation';
+import { withLastFence } from '../state/record-order';
 import { findVm, getRequestId, type RequestContext, requireNoActiveJob, throwVmNotFound } from '../state/tasks';
 import type { ChangeHooks } from './changes';
 import { getMovedName, planMove, requireUsableName } from './plan-move';
@@ -41,7 +41,7 @@ export const createRenameOperations = (deps: VmsDeps, { sendNow }: ChangeHooks) 
     for (; found !== null && !isConfirmed(deps, found.value); found = await deps.store.get(request.name, signal))
       await confirmRecord(deps, found, signal);
     const write = () => writeNewName(deps, request, context);
-    const change = await deps.allocations.enqueue(write, { isUrgent: false, signal });
+    const change = await deps.allocations.enqueue(write, { caller: context.actor.name, isUrgent: false, signal });
     sendNow(change.node);
     return change;
   };
@@ -100,9 +100,8 @@ const requireMove = async (
     ...toVmSubject(spec),
     detail: `VM ${spec.name} was moved ${direction} another project by ${actor.name}`,
   });
-  const spec = signMove(deps, record.spec, request.vm.modRevision + 1n + (await deps.fencing.raiseAbove(0n)));
-  const events = [toEvent(request.vm.value.spec, 'to'), toEvent(spec, 'here from')];
-  return { record: { ...record, spec }, guard, events };
+  const events = [toEvent(request.vm.value.spec, 'to'), toEvent(record.spec, 'here from')];
+  return { record, guard, events };
 };
 
 /** Writes the record under its new name, with a change that sends the new spec to the node. */
@@ -132,9 +131,10 @@ const writeNewName = async (
     const power = getOpenChange(vm.value)?.power ?? null;
     response = { name: newName, node: record.node, generation, jobId: null };
     if (warnings.length > 0) response.warnings = [...warnings];
+    const change = { id, generation, power, state: 'pending', error: null } as const;
     const eventPuts = await Promise.all(planned.map((event) => events.toPut(event, signal)));
     return {
-      record: { ...record, change: { id, generation, power, state: 'pending', error: null } as const, task: null },
+      record: { ...record, change, task: null, provisional: undefined },
       compares: guard.compares,
       then: [...guard.then, ...eventPuts],
     };

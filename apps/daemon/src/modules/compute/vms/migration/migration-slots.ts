@@ -8,6 +8,8 @@ import type { JobRun } from '../../../jobs/job-kind';
 type SlotRequest = {
   readonly from: string;
   readonly to: string;
+  /** The projects take turns for a node's slots. */
+  readonly project?: string;
   /** The bandwidth limit that the user has requested. */
   readonly bytesPerSecond?: number | undefined;
   /** Called every second while the migration waits. If it throws, the migration fails with that error. */
@@ -25,7 +27,7 @@ const CHECK_INTERVAL_MS = 1_000;
  */
 export const withMigrationSlots = async <T>(
   links: NodeLinks,
-  { from, to, run, bytesPerSecond: requestedRate, checkWhileWaiting }: SlotRequest,
+  { from, to, project, run, bytesPerSecond: requestedRate, checkWhileWaiting }: SlotRequest,
   use: (bytesPerSecond: number) => Promise<T>,
 ): Promise<T> => {
   const released = new AbortController();
@@ -37,7 +39,7 @@ export const withMigrationSlots = async <T>(
       const { isFull, bytesPerSecond } = await links.call({ node, call: migrationCalls.limits }, {}, { signal });
       if (bytesPerSecond > 0) rates.push(bytesPerSecond);
       if (isFull) run.progress({ percent: null, message: `waiting for other migrations on node ${node}` });
-      const opening = links.open({ node, stream: migrationStreams.slot }, {}, signal);
+      const opening = links.open({ node, stream: migrationStreams.slot }, { project }, signal);
       while ((await Promise.race([opening, setTimeout(CHECK_INTERVAL_MS, null)])) === null) checkWhileWaiting?.();
       const slot = await opening;
       // A broken link releases the slot, so the job must not continue when it gets the other slot.

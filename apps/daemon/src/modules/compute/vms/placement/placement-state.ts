@@ -6,6 +6,7 @@
 import type { NicRequest } from '@quorate/core/api/vm-spec';
 import { getRequiredCapabilities } from '@quorate/core/compute/capabilities';
 import { createClusterLoad, type PlacementVm } from '@quorate/core/compute/cluster-load';
+import { ipv4ToNumber } from '@quorate/core/compute/network';
 import { findBridgeProblem } from '@quorate/core/compute/nic-options';
 import type { NodeInfo } from '@quorate/core/compute/node';
 import {
@@ -33,6 +34,7 @@ import { isAllowed } from '@quorate/core/compute/project-limits';
 import type { VmNic, VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Labels } from '@quorate/core/resources/metadata';
+import { createHoldStore } from '../../definitions/hold';
 import { createSecurityGroupsStore } from '../../definitions/security-group';
 import type { KnownPool } from '../../pools/deps';
 import type { VmsDeps } from '../state/deps';
@@ -58,6 +60,8 @@ type VmRequirements = Omit<PlacementRequest, 'vm'> &
 type NicsRequest = Pick<VmSpec, 'name' | 'project'> & {
   readonly requests: readonly (NicRequest & { readonly slot?: number })[];
   readonly currentNics?: readonly VmNic[];
+  /** Addresses that the VM must not get, even if they are free. */
+  readonly avoided?: readonly { readonly network: string; readonly address: string }[];
   /** The VM's node. Without it, `place` checks the port forwards against each candidate node. */
   readonly node?: string;
 };
@@ -71,15 +75,19 @@ const BRIDGES_MAX_AGE_MS = 3_000;
  * Reads what is needed to place VMs. The result serves one plan, which must be written with
  * `inventory.allocationGuard`. To plan several VMs, call `reserve` after each `place`.
  */
-export const readPlacementState = async (deps: VmsDeps, signal: AbortSignal) => {
+export const readPlacementState = async (deps: VmsDeps, signal: AbortSignal, { isFailover = false } = {}) => {
   const { allocations, config, store } = deps;
   const groups = createSecurityGroupsStore(deps.resources);
   // The VMs are read first. If a node or pool is removed after this read, the allocation guard fails.
-  const [inventory] = await Promise.all([store.inventory(signal), groups.read(signal)]);
+  const [inventory, hold] = await Promise.all([
+    store.inventory(signal, { isFailover }),
+    createHoldStore(deps.resources).read(signal),
+    groups.read(signal),
+  ]);
   const [nodes, pools] = await Promise.all([deps.nodes(signal), deps.pools.known(signal)]);
   const cluster: PlacementCluster = {
     nodes,
-    securityGroups: groups.definitions(),
+    securityGroups: [...groups.definitions(), ...(hold?.groups.values() ?? [])].filter((group) => group !== null),
     load: createClusterLoad(allocations.load),
     poolNodes: new Map(pools.map((entry) => [entry.place.name, new Set(entry.nodes)])),
     overcommit: { memory: config.vms.memory_overcommit_ratio, cpu: config.vms.cpu_overcommit_ratio },
@@ -118,9 +126,16 @@ export const readPlacementState = async (deps: VmsDeps, signal: AbortSignal) => 
         signal,
       ),
     /** Assigns addresses to a VM's NICs. Throws `NOT_FOUND`, `INVALID_INPUT`, `IN_USE` or `QUOTA_EXCEEDED`. */
-    planNics: ({ name, project, requests, currentNics = [], node = '' }: NicsRequest): Promise<VmNic[]> => {
+    planNics: ({
+      name,
+      project,
+      requests,
+      currentNics = [],
+      node = '',
+      avoided = [],
+    }: NicsRequest): Promise<VmNic[]> => {
       const neighbors = [...cluster.load.on(node).vms.values()].filter((vm) => vm.name !== name);
-      const { addresses } = allocations;
+      const addresses = withAvoidedAddresses(allocations.addresses, { project, avoided });
       return deps.networks.planNics({ name, project, requests, currentNics, node, neighbors, addresses }, signal);
     },
     /** Chooses a node and returns its name. Throws `NOT_FOUND` for an unknown pool, or a `toPlacementError`. */
@@ -185,6 +200,20 @@ export const planPlacementRules = (
     ...placement,
     spread: spread?.map((name) => toSpreadEntry(name, project, store.cache)),
   });
+
+const withAvoidedAddresses = (
+  addresses: VmsDeps['allocations']['addresses'],
+  { project, avoided }: Required<Pick<NicsRequest, 'project' | 'avoided'>>,
+): Parameters<VmsDeps['networks']['planNics']>[0]['addresses'] => ({
+  hasMac: addresses.hasMac,
+  getHolders: (network) => {
+    const holders = addresses.getHolders(network);
+    const numbers = avoided.filter((entry) => entry.network === network).map(({ address }) => ipv4ToNumber(address));
+    return {
+      get: (address) => (numbers.includes(address) ? [{ name: 'the original VM', project }] : holders?.get(address)),
+    };
+  },
+});
 
 const toVm = ({ store }: VmsDeps, requirements: VmRequirements): PlacementVm => {
   const { name, project, cpus, memoryBytes, pools, nics, placement } = requirements;

@@ -5,6 +5,7 @@
 import { createClusterLoad, toPlacementVm } from '@quorate/core/compute/cluster-load';
 import { createAddressIndex } from '@quorate/core/compute/network';
 import { raceAbort } from '@quorate/kit/abort';
+import { createFairQueue } from '@quorate/kit/fair-queue';
 import { getAllocatedNodes, type VmResource, type VmsStore } from '../../definitions/vm';
 
 /** How long one plan can keep the others waiting, for example while it calls a node that does not respond. */
@@ -38,26 +39,21 @@ export type Allocations = ReturnType<typeof createAllocations>;
  * guard. The queue avoids the retries that concurrent plans would cause, so a slow plan may safely lose its turn.
  */
 const createPlanQueue = () => {
-  const urgent: (() => void)[] = [];
-  const normal: (() => void)[] = [];
-  let isBusy = false;
-  const startNext = (): void => {
-    const start = urgent.shift() ?? normal.shift();
-    isBusy = start !== undefined;
-    start?.();
-  };
-  /** Runs `planAndCommit` when it is its turn. Urgent plans go first. Rejects if the signal aborts before that. */
+  const queue = createFairQueue(1);
+  /**
+   * Runs `planAndCommit` when it is its turn. Urgent plans go first, and callers take turns. Rejects if the signal
+   * aborts before that.
+   */
   return async <T>(
     planAndCommit: () => Promise<T>,
-    { isUrgent, signal }: { readonly isUrgent: boolean; readonly signal: AbortSignal },
+    options: { readonly caller?: string | undefined; readonly isUrgent: boolean; readonly signal: AbortSignal },
   ): Promise<T> => {
-    const turn = new Promise<void>((start) => (isUrgent ? urgent : normal).push(start));
-    if (!isBusy) startNext();
-    const result = raceAbort(turn, signal).then(planAndCommit);
-    void turn
-      .then(() => raceAbort(result, AbortSignal.timeout(MAX_TURN_MS)))
-      .catch(() => undefined)
-      .then(startNext);
+    const turn = queue.acquire(options.caller ?? '', options);
+    const result = turn.then(() => planAndCommit());
+    void turn.then(
+      (release) => raceAbort(result, AbortSignal.timeout(MAX_TURN_MS)).then(release, release),
+      () => undefined,
+    );
     return result;
   };
 };

@@ -13,6 +13,8 @@ import type { VmRecord, VmResource } from '../../definitions/vm';
 import { requireSameIdentity, requireUnchanged } from '../../resources/writer';
 import type { VmsDeps } from './deps';
 import {
+  getPendingJob,
+  isJobActive,
   type RequestContext,
   requireIdle,
   requireNoActiveJob,
@@ -21,6 +23,7 @@ import {
   type TaskPlan,
   throwVmNotFound,
 } from './tasks';
+import { canAbandonJob, cancelWaitingTask, isWaitingTask } from './waiting-task';
 
 /** The input of an operation. An update has its preconditions in `metadata`, and a deletion in `resourceVersion`. */
 export type Named = {
@@ -32,6 +35,13 @@ export type Named = {
 /** The task that an operation records. If `record` is absent, the task is added to the current record. */
 export type Plan = Omit<TaskPlan, 'records'> & { readonly record?: VmRecord };
 
+type AvailabilityCheck = {
+  readonly vm: VmResource;
+  readonly input: Named;
+  readonly replacesChange: boolean;
+  readonly isDeletion?: boolean;
+};
+
 /**
  * Checks that a request may change a VM now. A forced stop may replace an interruptible task. With `replacesChange`,
  * the request does not wait for a pending start, stop or edit. The caller must first rule out a retry of an applied
@@ -42,7 +52,7 @@ export type Plan = Omit<TaskPlan, 'records'> & { readonly record?: VmRecord };
  */
 export const requireAvailable = async (
   deps: VmsDeps,
-  { vm, input, replacesChange }: { readonly vm: VmResource; readonly input: Named; readonly replacesChange: boolean },
+  { vm, input, replacesChange, isDeletion = false }: AvailabilityCheck,
   signal: AbortSignal,
 ): Promise<void> => {
   const record = vm.value;
@@ -55,7 +65,34 @@ export const requireAvailable = async (
   requireSameIdentity(vm, input.metadata);
   const isForced = 'force' in input && input.force === true;
   if (isForced && hasTaskTrait(record.task?.kind, 'interruptible')) return;
-  await (replacesChange ? requireNoActiveJob : requireIdle)(deps, record, signal);
+  const job = isForced && replacesChange ? await getPendingJob(deps, record, signal) : null;
+  if (isWaitingTask(deps, job)) await cancelWaitingTask(deps, job, signal);
+  if (isForced && (await outlastsForcedStop(deps, record, signal))) return;
+  await (replacesChange ? requireNoActiveJob : requireIdle)(deps, record, signal).catch(async (error: unknown) => {
+    if (!(await replacesStuckJob(deps, { record, isDeletion }, signal))) throw error;
+  });
+};
+
+/** A job that never ends must not prevent a deletion, and must not tie an HA VM to a lost node. */
+const replacesStuckJob = async (
+  deps: VmsDeps,
+  { record, isDeletion }: { readonly record: VmRecord; readonly isDeletion: boolean },
+  signal: AbortSignal,
+): Promise<boolean> => {
+  const job = await getPendingJob(deps, record, signal);
+  if (!isJobActive(job) || !canAbandonJob(job)) return false;
+  if (isDeletion) return true;
+  return record.spec.ha && !(await deps.nodes(signal)).some(({ name, isAlive }) => name === record.node && isAlive);
+};
+
+/**
+ * Returns true if the VM's job continues after a forced stop. A user cannot cancel that job, so it must not keep a
+ * guest from being powered off.
+ */
+export const outlastsForcedStop = async (deps: VmsDeps, record: VmRecord, signal: AbortSignal): Promise<boolean> => {
+  if (!hasTaskTrait(record.task?.kind, 'survivesPowerOff')) return false;
+  const job = await getPendingJob(deps, record, signal);
+  return isJobActive(job) && !job.isCancelable;
 };
 
 /** Throws `VM_STATE` for a VM that waits for a site restore, because a change would define it without its volumes. */
@@ -83,7 +120,7 @@ export const createOperationFactory =
       const vm = found ?? throwVmNotFound(input.name);
       const { value, modRevision } = vm;
       const replacesChange = hasTaskTrait(kind, 'stopsVm');
-      await requireAvailable(deps, { vm, input, replacesChange }, context.signal);
+      await requireAvailable(deps, { vm, input, replacesChange, isDeletion: kind === 'vm.delete' }, context.signal);
       const { record = value, ...rest } = await plan(value, input, context.signal);
       return { ...rest, records: [{ value: record, modRevision }] };
     };

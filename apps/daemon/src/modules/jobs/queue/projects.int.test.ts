@@ -1,0 +1,233 @@
+/** Tests the job slots of projects, the lease of long jobs and the reports of final states, against real etcd. */
+import { randomUUID } from 'node:crypto';
+import { setMaxListeners } from 'node:events';
+import { EnqueueJobSchema } from '@quorate/core/api/jobs';
+import type { BudgetOverrides } from '@quorate/core/compute/budgets';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { SettledJob } from '@quorate/core/jobs/settled-job';
+import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { createLatch, untilAborted } from '@quorate/kit/abort';
+import { systemClock as clock } from '@quorate/kit/clock';
+import { silentLogger as logger } from '@quorate/kit/logger';
+import { createTestPass } from '@quorate/kit/testing/test-pass';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { z } from 'zod';
+import { createEventLog } from '../../../platform/events/event-log';
+import { createEventsStore } from '../../../platform/events/store';
+import { keys } from '../../../platform/store/keys';
+import { type CommittingRun, defineJobKind, type JobKind } from '../job-kind';
+import { readFailures } from '../store/settled-store';
+import { createJobsEngine } from './engine';
+import { createJobFactory } from './job-factory';
+import { createJobsService } from './jobs-service';
+
+const { signal } = new AbortController();
+const POLL = { timeout: 45_000, interval: 20 };
+const KINDS = ['vm.snapshot', 'vm.start', 'vm.backup', 'vm.backup-verify', 'maintenance.compact', 'http.request'];
+
+let server: TestEtcd;
+beforeAll(async () => {
+  server = await startTestEtcd({ address: '127.0.42.162' });
+});
+afterAll(() => server?.stop());
+beforeEach(() => server.clear());
+
+const hang: JobKind['run'] = async (_, run) => {
+  await untilAborted(run.signal);
+  throw run.signal.reason;
+};
+
+type ReplicaOptions = Pick<Partial<JobKind>, 'run' | 'onSettled'> & {
+  readonly budgets?: BudgetOverrides;
+  readonly ttlSeconds?: number;
+};
+
+/** Starts a replica with eight slots. `kill` stops it without releasing its jobs or its leases. */
+const startReplica = (
+  replica: string,
+  { run = hang, onSettled, budgets = {}, ttlSeconds = 60 }: ReplicaOptions = {},
+) => {
+  const etcd = server.client;
+  const shutdown = new AbortController();
+  setMaxListeners(0, shutdown.signal);
+  const background = { clock, logger, signal: shutdown.signal };
+  const events = createEventLog({ ...background, store: createEventsStore(etcd), memberName: replica });
+  const kinds = KINDS.map((kind) => defineJobKind({ kind, schema: z.unknown(), run, onSettled }));
+  const engine = createJobsEngine(
+    { ...background, etcd, random: Math.random, events, findProject: (name) => ({ name, spec: { budgets } }) },
+    { replica, concurrency: 8, ttlSeconds, kinds },
+  );
+  const jobs = createJobsService({ etcd, clock, engine, replica });
+  const factory = createJobFactory({ engine, service: jobs, etcd, clock });
+  const working = engine.work(createTestPass(shutdown.signal));
+  const kill = async (): Promise<void> => {
+    shutdown.abort();
+    await working;
+  };
+  onTestFinished(kill);
+  const enqueue = async (job: object, { by = 'ada', key = randomUUID() }: { by?: string; key?: string } = {}) =>
+    (await factory.enqueue(EnqueueJobSchema.parse(job), { by, idempotencyKey: key, signal })).job.id;
+  const show = (id: string) => jobs.show(id, signal);
+  const waitFor = (id: string, expected: object) => expect.poll(() => show(id), POLL).toMatchObject(expected);
+  const readPhases = (ids: string[]) => Promise.all(ids.map(async (id) => (await show(id)).phase));
+  return { jobs, enqueue, show, waitFor, readPhases, kill };
+};
+type Replica = ReturnType<typeof startReplica>;
+
+const inProject = (kind: string, project: string) => ({ kind, payload: { project, vm: 'web', vmId: 'id' } });
+const enqueueMany = async (replica: Replica, count: number, job: object): Promise<string[]> => {
+  const ids = [];
+  for (let index = 0; index < count; index += 1) ids.push(await replica.enqueue(job));
+  return ids;
+};
+const countRunning = async (replica: Replica, ids: string[]) =>
+  (await replica.readPhases(ids)).filter((phase) => phase === 'running').length;
+const readEvents = async () => (await createEventsStore(server.client).page({ limit: 100 })).events;
+const waitForReports = () =>
+  expect.poll(async () => (await server.client.range({ prefix: keys.jobs.unreportedPrefix })).kvs, POLL).toEqual([]);
+/** Ends the leases of the ordinary or the long worker sessions, as if they had expired. */
+const expireLeases = async ({ isLong }: { isLong: boolean }): Promise<void> => {
+  for (const { value, lease } of (await server.client.range({ prefix: keys.jobs.workers })).kvs)
+    if (Buffer.from(value).toString().includes('isLong') === isLong) await server.client.leaseRevoke(lease);
+};
+
+describe('job slots', () => {
+  it('leaves slots for other projects, however long the backlog of one project is', async () => {
+    const replica = startReplica('n1');
+    const backlog = await enqueueMany(replica, 12, inProject('vm.snapshot', 'noisy'));
+    await expect.poll(() => countRunning(replica, backlog), POLL).toBe(4);
+    await replica.waitFor(await replica.enqueue(inProject('vm.snapshot', 'shop')), { phase: 'running' });
+    await replica.waitFor(await replica.enqueue(inProject('vm.backup', 'noisy')), { phase: 'running' });
+    expect(await countRunning(replica, backlog)).toBe(4);
+  });
+
+  it("runs a failover and the cluster's own jobs while all other slots are taken", async () => {
+    const replica = startReplica('n1');
+    const backlog = await enqueueMany(replica, 9, { kind: 'http.request' });
+    await expect.poll(() => countRunning(replica, backlog), POLL).toBe(8);
+    const start = await replica.enqueue(inProject('vm.start', 'shop'));
+    const failover = await replica.enqueue({ ...inProject('vm.start', 'shop'), queue: 'failover' });
+    await replica.waitFor(failover, { phase: 'running', queue: 'failover' });
+    await replica.waitFor(await replica.enqueue({ kind: 'maintenance.compact' }), { phase: 'running' });
+    expect(await replica.readPhases([start])).toEqual(['queued']);
+  });
+
+  it("rejects jobs beyond a project's budget, even in a burst, but still accepts a repeated request", async () => {
+    const replica = startReplica('n1', { budgets: { runningJobs: 1, waitingJobs: 3 } });
+    const job = inProject('vm.snapshot', 'noisy');
+    const first = await replica.enqueue(job, { key: 'first' });
+    await replica.waitFor(first, { phase: 'running' });
+    const results = await Promise.allSettled(Array.from({ length: 10 }, () => replica.enqueue(job)));
+    const accepted = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
+    expect(await replica.readPhases(accepted)).toEqual(['queued', 'queued', 'queued']);
+    await expect(replica.enqueue(job)).rejects.toMatchObject({
+      code: 'QUOTA_EXCEEDED',
+      data: { budget: 'waitingJobs' },
+    });
+    expect(await replica.enqueue(job, { key: 'first' })).toBe(first);
+    await replica.waitFor(await replica.enqueue(inProject('vm.snapshot', 'shop')), { phase: 'running' });
+  });
+});
+
+describe('a slow replica', () => {
+  it('keeps its long jobs, and its other jobs are not quarantined', async () => {
+    const finish = createLatch<null>();
+    const replica = startReplica('n1', { run: (_, run) => finish.wait(run.signal), ttlSeconds: 3 });
+    const backup = await replica.enqueue(inProject('vm.backup', 'shop'));
+    const snapshot = await replica.enqueue(inProject('vm.snapshot', 'shop'));
+    await replica.waitFor(backup, { phase: 'running' });
+    for (let attempts = 1; attempts <= 3; attempts += 1) {
+      await replica.waitFor(snapshot, { phase: 'running', attempts });
+      await expireLeases({ isLong: false });
+    }
+    await replica.waitFor(snapshot, { phase: 'running', attempts: 4 });
+    finish.resolve(null);
+    await replica.waitFor(backup, { phase: 'succeeded', attempts: 1 });
+  });
+});
+
+describe('the final state of a job', () => {
+  it('raises one event for a timeout, even if the replica dies before it has reported the job', async () => {
+    const reporting = createLatch<true>();
+    const dying = startReplica('n1', {
+      onSettled: async (_, abortSignal) => {
+        reporting.resolve(true);
+        await untilAborted(abortSignal);
+        abortSignal.throwIfAborted();
+      },
+    });
+    const id = await dying.enqueue({ ...inProject('vm.backup', 'shop'), timeout: '1s', retry: { attempts: 1 } });
+    await reporting.wait(signal);
+    await dying.kill();
+    await expireLeases({ isLong: false });
+    expect(await readEvents()).toEqual([]);
+
+    const settled: SettledJob[] = [];
+    for (const name of ['n2', 'n3']) startReplica(name, { onSettled: async (job) => void settled.push(job) });
+    await waitForReports();
+    expect(settled[0]).toMatchObject({ id, phase: 'failed', code: 'TIMEOUT' });
+    expect(await readEvents()).toMatchObject([{ type: 'vm.backup-failed', subjectId: 'id', project: 'shop' }]);
+  });
+
+  it('raises an event for a quarantined job, which does not block the next job with its unique key', async () => {
+    let replica = startReplica('n1');
+    const job = { ...inProject('vm.backup-verify', 'shop'), uniqueKey: 'nightly' };
+    const id = await replica.enqueue(job);
+    for (let attempts = 1; attempts <= 3; attempts += 1) {
+      await replica.waitFor(id, { phase: 'running', attempts });
+      await replica.kill();
+      await expireLeases({ isLong: false });
+      // The long lease has not expired, so the restarted replica must revoke it.
+      replica = startReplica('n1');
+    }
+    await replica.waitFor(id, { phase: 'quarantined' });
+    await waitForReports();
+    expect(await readEvents()).toMatchObject([{ type: 'vm.backup-failed', detail: expect.stringContaining(id) }]);
+    expect(await replica.enqueue(job)).not.toBe(id);
+  });
+
+  it('reports a committed job that keeps failing, until it has finished', async () => {
+    let isBroken = true;
+    const replica = startReplica('n1', {
+      run: async (_, run) => {
+        await (run as CommittingRun).commit();
+        if (isBroken) throw new AppError('NODE_UNREACHABLE', { message: 'node n9 is not connected' });
+        return null;
+      },
+    });
+    const id = await replica.enqueue({ ...inProject('vm.snapshot', 'shop'), retry: { attempts: 1 } });
+    await expect.poll(() => readFailures(server.client, signal), POLL).toMatchObject([{ id, phase: 'stuck' }]);
+    isBroken = false;
+    await replica.jobs.retry(id, signal);
+    await replica.waitFor(id, { phase: 'succeeded' });
+    expect([await readFailures(server.client, signal), await readEvents()]).toMatchObject([
+      [],
+      [{ type: 'job.stuck' }],
+    ]);
+  });
+
+  it("reports a schedule's failure until its next success, and no failure of an application's job", async () => {
+    const replica = startReplica('n1', {
+      run: (payload) => {
+        if (JSON.stringify(payload) === '{}') return null;
+        throw new AppError('TIMEOUT', { message: 'secret.example.net did not respond', data: { isFinal: true } });
+      },
+    });
+    const runJob = async (phase: string, by: string): Promise<string> => {
+      const id = await replica.enqueue({ kind: 'http.request', payload: phase === 'failed' ? { n: 1 } : {} }, { by });
+      await replica.waitFor(id, { phase });
+      await waitForReports();
+      return id;
+    };
+    await runJob('failed', 'ada');
+    const id = await runJob('failed', 'schedule:nightly');
+    expect(await readFailures(server.client, signal)).toMatchObject([{ id, reason: 'TIMEOUT' }]);
+    expect(await readEvents()).toMatchObject([
+      { type: 'job.failed', detail: `Job ${id} (http.request) failed: TIMEOUT` },
+    ]);
+    await runJob('succeeded', 'schedule:nightly');
+    expect(await readFailures(server.client, signal)).toEqual([]);
+    await replica.jobs.remove(await runJob('failed', 'schedule:nightly'), signal);
+    expect(await readFailures(server.client, signal)).toEqual([]);
+  });
+});
