@@ -153,13 +153,14 @@ describe.skipIf(!hasQemu())('VM migration', () => {
     ['transferred', false],
     ['decided', true],
   ])(
-    'is resolved by the nodes alone when its job is canceled after a crash at "%s"',
+    'can be canceled after a crash at "%s" only if the VM has not moved',
     { tags: ['extended'] },
     async (point, isMigrated) => {
       const { node } = await getVmStatus();
       const jobId = await crashMigrationAt(point, otherNode(node));
-      await runCli(`job cancel ${jobId}`);
-      // The restarted replica finishes the canceled job without running it.
+      if (isMigrated) expect((await replicaAt(0).quorate(['job', 'cancel', jobId])).stderr).toContain('JOB_COMMITTED');
+      else await runCli(`job cancel ${jobId}`);
+      // The restarted replica finishes the job or undoes it.
       await restartJobRunner();
       await expectVmIntact(isMigrated ? otherNode(node) : node);
     },

@@ -236,6 +236,8 @@ export type JobState = {
     | 'failed'
     | 'cancelled'
     | 'quarantined';
+  /** False once the job has finished, or once a built-in job has passed its commit point. */
+  readonly isCancelable: boolean;
   /** The stored payload, with its secrets redacted. */
   readonly payload: Readonly<Record<string, Json>>;
   readonly attempts: number;

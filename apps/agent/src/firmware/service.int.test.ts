@@ -1,5 +1,6 @@
 // Tests UEFI and the TPM with real QEMU and swtpm processes. A TPM counts the boots of its guest, which shows which
 // state a VM has.
+import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { firmwareCalls, listMissingFirmwareKinds, nameFirmwareVolumes } from '@quorate/core/compute/firmware';
@@ -20,8 +21,8 @@ const UEFI = { firmware: 'uefi', memoryBytes: 128 * 2 ** 20 } as const;
 const SETVAR = 'setvar Marker -guid 7c1f5a52-3d0e-4b7a-9c41-52b6e0a8d913';
 const launcher = await createTestLauncher();
 
-const setUp = async (settings: Partial<VmSpec>) => {
-  const node = await openTestNode({ launcher });
+const setUp = async (settings: Partial<VmSpec>, beforeLaunch = (): void => undefined) => {
+  const node = await openTestNode({ launcher, updateSeed: async () => beforeLaunch() });
   const created = node.createVm({ hardwareVersion: 2, ...settings });
   const volumes = nameFirmwareVolumes(created.spec, listMissingFirmwareKinds(created.spec));
   await node.call(firmwareCalls.create, { arch: settings.arch, volumes });
@@ -87,6 +88,21 @@ describe.skipIf(installedQemu === null || !hasSwtpm)('TPM', () => {
     await node.call(vmCalls.revert, { ...vm, name: 'live', hasMemory: true });
     await expectBootCount(1);
     await node.call(vmCalls.reset, vm);
+    await expectBootCount(2);
+  });
+
+  it('keeps its state if the disk cannot be reverted', EXTENDED, async () => {
+    let beforeLaunch = (): void => undefined;
+    const { node, vm, boot, stop, expectBootCount } = await setUp({ tpm: true }, () => beforeLaunch());
+    await boot();
+    const saved = await node.call(vmCalls.snapshot, { ...vm, name: 'live' });
+    await stop();
+    // With memory that this node cannot load, the disk is reverted before the VM starts.
+    await boot(TINY_GREETING, { snapshots: [{ ...saved, memory: saved.memory && { ...saved.memory, accel: 'kvm' } }] });
+    await expectBootCount(2);
+    // The trial start is the last step before the first change.
+    beforeLaunch = () => void execFileSync(installedQemu?.img ?? '', ['snapshot', '-d', 'live', vm.disk]);
+    await expect(node.call(vmCalls.revert, { ...vm, ...saved })).rejects.toThrow('partly reverted');
     await expectBootCount(2);
   });
 

@@ -131,9 +131,16 @@ describe.skipIf(installedQemu === null)('VM snapshots', () => {
     const vm = await node.boot();
     const saved = await node.call(vmCalls.snapshot, { ...vm, name: 'before' });
     await node.call(vmCalls.define, { ...vm, spec: { ...vm.spec, snapshots: [saved] } });
-    await expect(node.call(vmCalls.revert, { ...vm, ...saved })).rejects.toThrow('partly reverted');
+    const request = { ...vm, ...saved, requestId: 'job1' };
+    await expect(node.call(vmCalls.revert, request)).rejects.toMatchObject({
+      message: expect.stringContaining('partly reverted'),
+      data: { isPartlyReverted: true, isFinal: false },
+    });
     expect(await node.status(vm)).toMatchObject({ state: 'powered-off', detail: expect.stringContaining('repeat') });
-    expect(await node.call(vmCalls.revert, { ...vm, ...saved })).toMatchObject({ state: 'running' });
+    const { state, pid } = await node.call(vmCalls.revert, request);
+    expect(state).toBe('running');
+    // A job that has missed the response must not discard what the guest has written since.
+    expect(await node.call(vmCalls.revert, request)).toMatchObject({ state, pid });
   });
 
   it('reverts memory and disk, or only the disk, and does not shrink a disk that was resized since', async () => {

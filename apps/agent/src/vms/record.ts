@@ -6,6 +6,7 @@ import { mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { MigrationMarkSchema } from '@quorate/core/compute/migration-calls';
 import { NetworkBackendSchema } from '@quorate/core/compute/network-backend';
+import { SignedVmSchema } from '@quorate/core/compute/signed-vm';
 import { ChangeResultSchema, PROCESS_STATES, VmIdSchema, VmIsoSchema, VmSpecSchema } from '@quorate/core/compute/vm';
 import { FencedSchema } from '@quorate/core/compute/vm-calls';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
@@ -22,10 +23,14 @@ const MAX_DELETED_FENCES = 500;
 const RecordSchema = z.object({
   v: z.literal(1),
   spec: VmSpecSchema,
+  /** The cluster's signed copy of the VM's record. The agent only stores and returns it. */
+  signed: SignedVmSchema.optional(),
   /** The highest fencing token of any job attempt or desired state that has changed the VM. */
   fence: FenceSchema,
   /** The result of the last attempt to apply a desired state. It prevents a change from being applied twice. */
   change: ChangeResultSchema.optional(),
+  /** The `requestId` of the last snapshot revert that has completed. */
+  lastRevertId: z.string().optional(),
   /**
    * The current run. It is written before a process starts, and cleared when the process is known to have exited.
    * `boot` is the host's boot ID at the start. `spec` describes the process. `bootIso` is in the first CD drive instead

@@ -18,7 +18,7 @@ import type { ManagedVm } from './managed-vm';
 import { acquireExclusiveUse, fencePreviousRuns, launch, requireQemu } from './power';
 import { loadSnapshotWithMemory } from './snapshot-memory';
 
-type RevertRequest = { readonly name: string; readonly hasMemory: boolean };
+type RevertRequest = { readonly name: string; readonly hasMemory: boolean; readonly requestId?: string | undefined };
 /** The process that runs after a revert. `machineType` and `memoryBytes` are set if it loads the saved memory. */
 type NewProcess = { readonly spec: VmSpec; readonly machineType?: string; readonly memoryBytes?: number };
 type RevertPlan = {
@@ -42,26 +42,42 @@ const MIB = 2 ** 20;
  *   `POOL_FULL`, or an error of `launch`. If the VM was stopped or changed, the message says so.
  */
 export const revertToSnapshot = async (vm: ManagedVm, request: RevertRequest, signal: AbortSignal): Promise<void> => {
+  const { requestId } = request;
+  // The job has sent its spec again, which has the disks from before the revert.
+  if (requestId !== undefined && vm.record.lastRevertId === requestId)
+    return vm.save({ spec: getRevertedSpec(vm.record.spec, request.name) });
   const plan = await prepareRevert(vm, request, signal);
   const { name } = plan.spec;
   signal.throwIfAborted();
+  const before = { state: vm.record.state, detail: vm.record.detail };
   await vm.terminate({ state: 'stopped' });
-  await checkStoppedVm(vm, plan, signal).catch(rethrowWith(`VM ${name} is stopped and was not reverted`));
+  await checkStoppedVm(vm, plan, signal).catch(async (error: unknown) => {
+    // An earlier attempt may have partly reverted the VM, and the trial start must not hide that.
+    if (before.state === 'powered-off' && vm.activeRun === null) await vm.setState(before);
+    rethrowWith(`VM ${name} is stopped and was not reverted`)(error);
+  });
   try {
     await applyRevert(vm, plan, signal);
   } catch (error) {
     const detail = `VM ${name} is stopped and may be partly reverted, so repeat the revert before you start the VM`;
     // High availability restarts a stopped VM, but not one that is powered off.
     if (vm.activeRun === null) await vm.setState({ state: 'powered-off', detail });
-    rethrowWith(detail)(error);
+    // A revert can be repeated from any step, so its job tries again.
+    rethrowWith(detail, { isPartlyReverted: true, isFinal: false })(error);
   }
+  await vm.trySave({ lastRevertId: requestId });
+};
+
+const getRevertedSpec = (spec: VmSpec, name: string): VmSpec => {
+  const saved = spec.snapshots.find((entry) => entry.name === name);
+  return saved === undefined ? spec : withSnapshotDisks(spec, saved);
 };
 
 const rethrowWith =
-  (outcome: string) =>
+  (outcome: string, addedData: AppError['data'] = {}) =>
   (error: unknown): never => {
     const { code, message, hint, data, cause } = toAppError(error);
-    throw new AppError(code, { message: `${outcome}: ${message}`, hint, data, cause });
+    throw new AppError(code, { message: `${outcome}: ${message}`, hint, data: { ...data, ...addedData }, cause });
   };
 
 /** Runs the checks that are possible while the guest keeps running. */
@@ -72,7 +88,7 @@ const prepareRevert = async (
 ): Promise<RevertPlan> => {
   const { context, record } = vm;
   const saved = record.spec.snapshots.find((entry) => entry.name === name);
-  const spec = saved === undefined ? record.spec : withSnapshotDisks(record.spec, saved);
+  const spec = getRevertedSpec(record.spec, name);
   const images = [];
   for (const disk of getAttachedDisks(spec)) images.push((await openDisk(vm, disk)).image);
   if (images.length === 0 || images.some((image) => image === undefined || findSnapshot(image, name) === undefined))
@@ -96,7 +112,12 @@ const planProcess = async (
 ): Promise<{ readonly process: NewProcess; readonly bootReason: string | null }> => {
   if (memory === undefined) return { process: { spec, memoryBytes: spec.memoryBytes }, bootReason: null };
   // The memory needs the hardware version and the settings that it was saved with. The VM then shows a pending change.
-  const savedSpec = { ...spec, ...getVmSettings(memory.settings), startOrder: spec.startOrder };
+  const savedSpec = {
+    ...spec,
+    ...getVmSettings(memory.settings),
+    startOrder: spec.startOrder,
+    isolated: spec.isolated,
+  };
   const bootReason = await findBootReason(context, { spec: savedSpec, memory }, signal);
   if (bootReason !== null) return { process: { spec }, bootReason };
   requireSameSize(spec, name, memory);
@@ -166,7 +187,6 @@ const checkStoppedVm = async (vm: ManagedVm, { spec, process }: RevertPlan, sign
 const applyRevert = async (vm: ManagedVm, plan: RevertPlan, signal: AbortSignal): Promise<void> => {
   const { name, spec, process, bootReason } = plan;
   await vm.trySave({ spec });
-  for (const device of DEVICE_SNAPSHOTS) await withPoolFullError(vm, () => device.revert(vm, name));
   if (process !== null && bootReason === null) {
     const failure = await loadMemory(vm, { ...plan, process }, signal);
     // QEMU reverts the disks before it validates the memory, so the revert can only be completed without the memory.
@@ -174,6 +194,7 @@ const applyRevert = async (vm: ManagedVm, plan: RevertPlan, signal: AbortSignal)
     return;
   }
   await revertOffline(vm, name, spec.disks);
+  await revertDevices(vm, name);
   vm.setTransientState(null);
   await vm.setState({ state: 'stopped' }, { run: null });
   if (process === null) return;
@@ -183,7 +204,9 @@ const applyRevert = async (vm: ManagedVm, plan: RevertPlan, signal: AbortSignal)
   });
 };
 
-/** Reverts the disks, and continues the guest in a new process. Returns QEMU's reason if that fails, and otherwise null. */
+/**
+ * Reverts the disks, and continues the guest in a new process. Returns QEMU's reason if that fails, and otherwise null.
+ */
 const loadMemory = async (
   vm: ManagedVm,
   { name, spec, process }: RevertPlan & { readonly process: NewProcess },
@@ -194,6 +217,7 @@ const loadMemory = async (
     ({ volume }) => vm.context.getDriver(volume.pool).capabilities.hasNativeSnapshots,
   );
   await revertOffline(vm, name, nativeDisks);
+  await revertDevices(vm, name);
   const onStarted = async (qmp: Qmp): Promise<void> => {
     // Reverting writes to the disks, so an HA VM needs its claim first.
     await acquireExclusiveUse(vm, signal);
@@ -210,6 +234,14 @@ const loadMemory = async (
   } finally {
     await vm.trySave({ spec });
   }
+};
+
+/**
+ * Reverts the TPM and the UEFI variables, as late as possible. If the first disk cannot be reverted, the guest then
+ * still has the keys for its current disks. Only the disks that QEMU reverts together with the memory follow later.
+ */
+const revertDevices = async (vm: ManagedVm, name: string): Promise<void> => {
+  for (const device of DEVICE_SNAPSHOTS) await withPoolFullError(vm, () => device.revert(vm, name));
 };
 
 const revertOffline = async (vm: ManagedVm, name: string, specs: readonly VmDisk[]): Promise<void> => {

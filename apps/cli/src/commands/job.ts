@@ -61,7 +61,7 @@ const applyToJobs = async (session: Session, ids: readonly string[], { request, 
 const jobCancelCommand: CommandFactory = (run) =>
   defineCommand(
     'cancel',
-    'Cancel jobs. Waiting jobs are canceled immediately, and running jobs may take a moment to stop. Requires the operator role.',
+    'Cancel jobs. A built-in operation is undone, or fails with JOB_COMMITTED if it has passed its commit point. Running jobs may take a moment to stop. Requires the operator role.',
     [
       'quorate job cancel 1k2j3h4g5f0a5m9x8c7v6b0001a2b3',
       `quorate job list --queue mail --phase queued --all --json | jq -r '.jobs[].id' | xargs quorate job cancel`,
@@ -73,7 +73,9 @@ const jobCancelCommand: CommandFactory = (run) =>
         applyToJobs(session, ids, {
           request: (api, id, callOptions) => api.jobs.cancel.mutate({ id }, callOptions),
           text: (job) =>
-            job.phase === 'running' ? `requested cancellation of ${job.id}` : `${job.id} is ${job.phase}`,
+            job.phase === 'running' || job.isUndoing
+              ? `requested cancellation of ${job.id}`
+              : `${job.id} is ${job.phase}`,
         }),
       ),
     );

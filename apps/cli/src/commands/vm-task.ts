@@ -73,6 +73,8 @@ export const followTask = async (
     }
   } finally {
     display.end();
+    if (session.signal.aborted && !session.isJson)
+      session.terminal.err(`${prefix}${describeAfterCtrlC(jobId, last)}\n`);
   }
   if (last?.phase === 'succeeded') return last;
   const code = last?.phase === 'cancelled' ? 'JOB_CANCELLED' : (last?.error?.code ?? '');
@@ -84,7 +86,16 @@ export const followTask = async (
   });
 };
 
-const describeProgress = ({ phase, progress, error, waitsFor }: Job): Progress | null => {
+/** Ctrl-C only ends the wait, so that a closed terminal never cancels an operation. */
+const describeAfterCtrlC = (id: string, job: Job | null): string => {
+  const wait = `Follow it with "quorate job wait ${id}".`;
+  if (job?.isUndoing) return `Job ${id} is still being undone. ${wait}`;
+  if (job?.isCancelable === false) return `Job ${id} continues, and can no longer be canceled. ${wait}`;
+  return `Job ${id} continues. To cancel it, run "quorate job cancel ${id}".`;
+};
+
+const describeProgress = ({ phase, progress, error, waitsFor, isUndoing }: Job): Progress | null => {
+  if (isUndoing && phase === 'running') return { message: 'undoing the changes', percent: null };
   if (phase === 'retrying') return { message: `retrying after an error: ${error?.message}`, percent: null };
   if (phase === 'running') return progress?.message ? progress : null;
   return waitsFor === null ? null : { message: `waiting for ${waitsFor}`, percent: null };

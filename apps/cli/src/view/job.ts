@@ -1,6 +1,7 @@
 /** Formats the details of one job for `quorate job show`. */
 
 import type { Job } from '@quorate/core/api/jobs';
+import { isJobFinished } from '@quorate/core/jobs/phase';
 import { formatTime } from '@quorate/core/text/format';
 import { formatSeconds, formatTimestamp } from './format';
 import { formatJobProgress } from './jobs';
@@ -15,6 +16,7 @@ export const formatJob = (job: Job, nowMs: number): string => {
     ['queue', `${job.queue}, priority ${job.priority}`],
     ['project', job.project],
     ['phase', job.phase],
+    ['cancelable', describeCancelability(job)],
     ['progress', formatJobProgress(job) || null],
     ['attempts', `${job.attempts} of ${job.maxAttempts}`],
     ['enqueued', `${formatTimestamp(job.createdAt, nowMs)} by ${job.createdBy}`],
@@ -31,6 +33,12 @@ export const formatJob = (job: Job, nowMs: number): string => {
     ['result', job.result === null ? null : JSON.stringify(job.result)],
   ]);
   return job.history.length === 0 ? details : `${details}\n${formatAttempts(job.history, nowMs)}`;
+};
+
+const describeCancelability = ({ phase, isCancelable, isUndoing }: Job): string | null => {
+  if (isJobFinished(phase)) return null;
+  if (isCancelable) return 'yes';
+  return isUndoing ? 'no, its changes are being undone' : 'no, it has passed its commit point';
 };
 
 const formatAttempts = (history: Job['history'], nowMs: number): string =>

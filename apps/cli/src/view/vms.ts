@@ -34,6 +34,8 @@ const ACTIVITIES: Readonly<Record<string, string>> = {
   'vm.edit': 'updating',
   'vm.resize': 'resizing',
   'vm.add-disk': 'adding disk',
+  'vm.replace': 'replacing',
+  'vm.replace-disk': 'replacing disk',
   'vm.delete-disk': 'deleting disk',
   'vm.snapshot': 'creating snapshot',
   'vm.recover': 'restoring',
@@ -197,6 +199,12 @@ export const formatVm = (vm: Vm, nowMs: number): string => {
     ['State', formatStateLine(status, nowMs)],
     ...getUnmetSpecLines(status),
     ['Not restarted', findRestartProblem(status)],
+    [
+      'Traffic',
+      spec.isolated
+        ? `none from load balancers or bridge networks (to allow it, run "quorate vm set ${metadata.fullName} --no-isolated")`
+        : null,
+    ],
     ['Usage', status.usage && formatUsage(status.usage)],
     [
       'Pending changes',

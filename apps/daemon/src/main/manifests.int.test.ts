@@ -321,15 +321,19 @@ describe.skipIf(installedQemu === null)('manifests', () => {
     await admin.apply(documents, DELETE);
   });
 
-  it('deletes no VM while another VM that must be replaced is busy', EXTENDED, async () => {
+  it('replaces a busy VM once it is idle, without holding back another replacement', EXTENDED, async () => {
     const image = toDocument('Image', 'blank', { url: `${getServerUrl()}disk.raw`, sha256 });
     await admin.apply([image, vm('idle', { image: 'blank' }), vm('busy', { image: 'blank', powerState: 'running' })]);
     // A VM without an operating system ignores the request to shut down.
     await replica.call('mutation', 'vms.stop', { name: 'busy' });
     const documents = [vm('idle'), vm('busy')];
-    expect(await admin.runRound(documents, { allowDataLoss: true })).toMatchObject({ state: 'waiting', submitted: [] });
+    const round = await admin.runRound(documents, { allowDataLoss: true });
+    expect(round).toMatchObject({ state: 'waiting', submitted: [{ resource: 'VM idle' }] });
+    const replacement = { id: round.submitted[0]?.jobId };
+    const showReplacement = () => replica.call('query', 'jobs.show', replacement);
+    await expect.poll(showReplacement, { timeout: 30_000 }).toMatchObject({ phase: 'succeeded' });
     await replica.call('mutation', 'vms.stop', { name: 'busy', force: true });
-    expect(await admin.apply(documents, { allowDataLoss: true })).toEqual(['replace VM busy', 'replace VM idle']);
+    expect(await admin.apply(documents, { allowDataLoss: true })).toEqual(['replace VM busy']);
     await admin.apply([image, ...documents], DELETE);
   });
 

@@ -18,6 +18,7 @@ import { Notice } from '../ui/notice';
 import { ProgressBar } from '../ui/progress-bar';
 import { ActionsHead, Head } from '../ui/table';
 import { FailureDetails, FailureNotice } from './failure-notice';
+import { getUncancelableReason } from './jobs/uncancelable-reason';
 import { usePageContext } from './page-context';
 import { PageLink } from './page-link';
 
@@ -149,7 +150,7 @@ export const JobNotice = ({ jobId, title, renderSuccess, hideFailure = false }: 
     <Button
       size="small"
       aria-label={`Cancel: ${title}`}
-      disabledReason={disabledReason}
+      disabledReason={disabledReason ?? (job === undefined ? null : getUncancelableReason(job))}
       busy={cancel.isPending}
       onClick={() => cancel.mutate(undefined)}
     >
@@ -159,7 +160,7 @@ export const JobNotice = ({ jobId, title, renderSuccess, hideFailure = false }: 
   return (
     <Notice tone="info" icon={LoaderCircle} role="status" title={title} actions={cancelButton}>
       <p className="wrap-anywhere">
-        {cancel.isSuccess ? 'Cancellation requested.' : capitalizeSentence(describeProgress(job))}
+        {cancel.isSuccess && !job?.isUndoing ? 'Cancellation requested.' : capitalizeSentence(describeProgress(job))}
       </p>
       <ProgressBar label={title} percent={job?.progress?.percent ?? null} />
       <ComputeFailure failure={cancel.failure} errorTitle="Failed to cancel the job" />
@@ -169,6 +170,7 @@ export const JobNotice = ({ jobId, title, renderSuccess, hideFailure = false }: 
 
 const describeProgress = (job: Job | undefined): string => {
   if (job?.phase === 'retrying' && job.error) return `${job.error.message}; retrying`;
+  if (job?.isUndoing) return 'undoing the changes';
   if (job?.phase === 'running') return job.progress?.message ?? 'in progress';
   return job?.waitsFor ? `waiting for ${job.waitsFor}` : 'queued';
 };

@@ -40,7 +40,8 @@ func checkVM(ctx context.Context, op *operation, change *change[vmModel]) error 
 	if planned == nil {
 		return nil
 	}
-	op.warn("The VM's data will be deleted", "Replacing VM %s deletes all of its disks and snapshots.", op.name)
+	op.warn("The VM's data will be deleted", "Replacing VM %s deletes all of its disks and snapshots. "+
+		"To keep them until the new VM exists, give the new VM another name and set create_before_destroy.", op.name)
 	return checkCatalogImage(ctx, op, deref(planned.Disks[systemSlot].Image))
 }
 

@@ -109,6 +109,13 @@ export const JobSchema = z.object({
     .default(null)
     .describe("The project that the job's resource was in when the job was created. Null for a job of the cluster."),
   phase: JobPhaseSchema,
+  isCancelable: z
+    .boolean()
+    .describe('False once the job has passed its commit point, is being undone, or has finished.'),
+  isUndoing: z
+    .boolean()
+    .optional()
+    .describe('True while the changes of a job that was canceled or has failed are being undone.'),
   priority: z.number().int(),
   /** The payload with each secret replaced by "…". Only the worker that claims the job receives the secrets. */
   payload: z.record(z.string(), JsonSchema),

@@ -68,6 +68,8 @@ export const VmBackupSchema = z.object({
     .describe('Bytes that the backup added to its destination, after deduplication and compression.'),
   cpus: z.number().int(),
   memoryBytes: z.number(),
+  labels: z.record(z.string(), z.string()).describe('The labels that the VM had. A restored VM gets these labels.'),
+  networks: z.array(z.string()).describe('The network of each NIC that the VM had.'),
   disks: z.array(z.object({ virtualBytes: z.number() })),
   /** The result of the boot test, or null if the backup was never tested. */
   verification: VerificationSchema.nullable(),
@@ -105,8 +107,8 @@ export type VmBackupDestination = z.output<typeof VmBackupDestinationSchema>;
 
 const RetentionCountSchema = z.number().int().min(0).max(1_000);
 /**
- * Which backups of each VM to keep. Periods use the time zone of the policy or schedule, or UTC if there is none. Periods
- * without a backup are not counted.
+ * Which backups of each VM to keep. Periods use the time zone of the policy or schedule, or UTC if there is none.
+ * Periods without a backup are not counted.
  */
 export const VmBackupRetentionSchema = z.object({
   newest: RetentionCountSchema.min(1).default(1).describe('Number of newest backups to keep.'),
@@ -149,8 +151,14 @@ export type VmBackupTask = z.infer<typeof VmBackupTaskSchema>;
 /** A request to restore a backup. The response is the same as for creating a VM. */
 export const RestoreVmBackupInputSchema = OneVmBackupSchema.extend({
   as: FullNameSchema.describe(
-    "Name of the restored VM. Under the last name of a deleted original, the VM gets the original's ID, MAC and IP addresses, port forwarding rules, storage pool and HA setting.",
+    "Name of the restored VM. Under the last name of a deleted original, the VM gets the original's ID, MAC and IP addresses, port forwarding rules and HA setting.",
   ),
+  isolated: z
+    .boolean()
+    .optional()
+    .describe(
+      'Keep the VM out of load balancers and bridge networks. Default: true for a copy, and the backed-up setting if the VM replaces the original.',
+    ),
   newIdentity: z.boolean().optional().describe("Create an independent copy even under the original's name."),
   ha: z
     .boolean()
@@ -160,7 +168,7 @@ export const RestoreVmBackupInputSchema = OneVmBackupSchema.extend({
     'Node for the new VM. Default: the node with the smallest share of its memory allocated.',
   ),
   pool: ComputeNameSchema.optional().describe(
-    "Storage pool for the disks. Default: `local`, or the original's pool if the VM replaces the original.",
+    "Storage pool for all disks. Default: each disk's original pool, or the project's default pool if that is unavailable.",
   ),
   nics: z
     .array(NicRequestSchema)
@@ -182,6 +190,12 @@ export const CopyVmBackupInputSchema = OneVmBackupSchema.extend(VmBackupDestinat
 export type CopyVmBackupInput = z.output<typeof CopyVmBackupInputSchema>;
 
 /** The 202 response to a scan request. The job's result has the schema `VmBackupScanResultSchema`. */
+export const ScanVmBackupsInputSchema = z.object({
+  acceptProject: ProjectNameSchema.optional().describe(
+    'Also add the backups of an earlier project with this name. The current project of that name then owns them.',
+  ),
+});
+export type ScanVmBackupsInput = z.output<typeof ScanVmBackupsInputSchema>;
 export const ScanVmBackupsOutputSchema = z.object({ jobId: JobIdSchema });
 export const VmBackupScanResultSchema = z.object({
   found: z.number(),
@@ -195,8 +209,15 @@ export const VmBackupScanResultSchema = z.object({
   errors: z.array(z.string()),
   /** The reason if the object store is among those locations. */
   objectStoreError: z.string().nullable(),
+  /** The projects whose backups were skipped, because the project was deleted or replaced. Absent if there are none. */
+  replacedProjects: z.array(z.string()).optional(),
 });
 export type VmBackupScanResult = z.output<typeof VmBackupScanResultSchema>;
+
+/** Explains an entry of `replacedProjects`, for the job's log and the CLI. */
+export const describeReplacedProject = (name: string): string =>
+  `Skipped the VM backups of another project that was also named ${name}. ` +
+  `To give them to project ${name}, run "quorate vm backup scan --accept-project ${name}".`;
 
 /** Explains the field `unsupported` of a scan's result, for the job's log and the CLI. */
 export const describeUnsupportedBackups = (count: number): string =>

@@ -57,6 +57,11 @@ export const AddVmDiskInputSchema = z.object({
     .max(MAX_DISKS - 1)
     .optional()
     .describe('A free slot for the disk. Default: the lowest free slot.'),
+  replace: z
+    .boolean()
+    .optional()
+    .describe('Replace the data disk in `slot`. The old disk and its data are deleted once the new disk exists.'),
+  confirm: z.string().max(64).optional().describe('The VM name, as confirmation of a replacement.'),
 });
 export type AddVmDiskInput = z.output<typeof AddVmDiskInputSchema>;
 

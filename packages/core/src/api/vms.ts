@@ -13,6 +13,7 @@ import {
   FullNameSchema,
   MAX_NICS,
   NicModelSchema,
+  VmIdSchema,
   VmSampleSchema,
   VmSnapshotSchema,
   VmStateSchema,
@@ -188,7 +189,12 @@ export const VmChangeProgressSchema = z.object({
 });
 export type VmChangeProgress = z.infer<typeof VmChangeProgressSchema>;
 
-export type CreateVmInput = z.output<typeof vmKind.createSchema>;
+export const CreateVmInputSchema = vmKind.createSchema.extend({
+  replaces: VmIdSchema.optional().describe(
+    'The ID of the VM that has this name now. That VM and its disks are deleted once the new VM exists and has started.',
+  ),
+});
+export type CreateVmInput = z.output<typeof CreateVmInputSchema>;
 
 const field = VmRequestSpecSchema.shape;
 const NicSlot = z.number().int().min(0).lt(MAX_NICS);
@@ -263,17 +269,27 @@ export const VmSnapshotInputSchema = NamedVmSchema.extend({
 export type VmSnapshotInput = z.output<typeof VmSnapshotInputSchema>;
 export const CloneVmInputSchema = NamedVmSchema.extend({
   as: FullNameSchema.describe('Name of the new VM.'),
+  isolated: z
+    .boolean()
+    .optional()
+    .describe('Keep the clone out of load balancers and bridge networks until you end its isolation. Default: true.'),
   start: z.boolean().default(false),
 });
 export type CloneVmInput = z.output<typeof CloneVmInputSchema>;
-export const MigrateVmInputSchema = NamedVmSchema.extend({
+export const PlanMigrationInputSchema = NamedVmSchema.extend({
   node: MemberNameSchema.optional().describe(
     'Target node. Default: the node with the smallest share of its memory allocated.',
   ),
   pool: ComputeNameSchema.optional().describe(
     'Target storage pool. Default: the current pool. The disks are copied unless they stay in the same shared pool.',
   ),
-  liveOnly: z.boolean().optional().describe('Fail instead of restarting a running VM that cannot be live-migrated.'),
+});
+export type PlanMigrationInput = z.output<typeof PlanMigrationInputSchema>;
+export const MigrateVmInputSchema = PlanMigrationInputSchema.extend({
+  allowDowntime: z
+    .boolean()
+    .optional()
+    .describe('Restart or pause a running VM if the plan requires that. By default, such a migration is rejected.'),
   bytesPerSecond: z.int().min(1_048_576).optional().describe('Bandwidth limit. A lower limit of either node applies.'),
 });
 export type MigrateVmInput = z.output<typeof MigrateVmInputSchema>;

@@ -24,11 +24,10 @@ describe('decideRestart', () => {
     ['that is being migrated', { state: 'stopped', task: activeTask('vm.migrate') }, 'wait'],
     ['whose job waits for a lost node', { task: activeTask('vm.snapshot') }, 'start'],
     ['that is being stopped', { task: activeTask('vm.stop') }, 'wait'],
-    ['whose start was cancelled', { state: 'stopped', task: { kind: 'vm.start', job: 'cancelled' } }, 'drop'],
     ['whose disks were never created', { task: { kind: 'vm.create', job: 'ended' } }, 'leave'],
     [
-      'whose disks were created by a job that was then canceled',
-      { task: { kind: 'vm.create', job: 'cancelled' }, hasDisks: true },
+      'whose disks were created by a job that then failed',
+      { task: { kind: 'vm.create', job: 'ended' }, hasDisks: true },
       'start',
     ],
     ['19 s after its second restart', { restartsMs: [0, 981_000] }, 'wait'],

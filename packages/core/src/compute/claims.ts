@@ -45,8 +45,8 @@ export const claimRequests = {
     z.object({ renewed: z.array(z.object({ id: VmIdSchema, ttlSeconds: z.number().int().positive() })) }),
   ),
   /**
-   * Asks which of the node's HA VMs, whose pool the node has lost, could run on other nodes now. It changes nothing. The
-   * agent powers off a VM after every response for `waitMs` has included it.
+   * Asks which of the node's HA VMs, whose pool the node has lost, could run on other nodes now. It changes nothing.
+   * The agent powers off a VM after every response for `waitMs` has included it.
    */
   checkTakeover: agentRequest(
     'claim.check-takeover',
@@ -76,10 +76,8 @@ const RESTART_DELAY_MS = 5_000;
 
 /** The state of an HA VM that should be running but has no claim. */
 export type UnclaimedVm = {
-  /**
-   * The VM's unfinished task, or null if there is none. `job` is `ended` if the job has ended without being canceled.
-   */
-  readonly task: { readonly kind: string; readonly job: 'alive' | 'cancelled' | 'ended' } | null;
+  /** The VM's unfinished task, or null if there is none. */
+  readonly task: { readonly kind: string; readonly job: 'alive' | 'ended' } | null;
   /**
    * The state that the VM's node reports. `lost` means that the node sends no heartbeats, `silent` that it sends
    * heartbeats but does not respond, and `absent` that it does not know the VM.
@@ -99,7 +97,7 @@ export type UnclaimedVm = {
  *
  * - `leave`: do nothing until the VM's record changes.
  * - `wait`: check again later.
- * - `drop`: keep the VM stopped, because the guest powered off or its start was canceled.
+ * - `drop`: keep the VM stopped, because the guest powered off.
  * - `give-up`: keep the VM stopped, because it has reached the restart limit.
  * - `start`: restart the VM.
  */
@@ -111,16 +109,12 @@ export const decideRestart = ({
   nowMs,
 }: UnclaimedVm): 'leave' | 'wait' | 'drop' | 'give-up' | 'start' => {
   const isCreating = task !== null && hasTaskTrait(task.kind, 'createsVm');
-  // If the creation fails and the node never learned about the VM, reconciliation deletes the VM.
+  // A creation that fails before the node knows the VM is undone.
   if (isCreating && (!hasDisks || (state === 'absent' && task.job !== 'alive'))) return 'leave';
   // Wait for an active job, unless its node is lost. Some jobs delay failover even then: a stop needs no node, and a
   // snapshot revert may be writing the disks without a claim.
   if (task?.job === 'alive' && (state !== 'lost' || hasTaskTrait(task.kind, 'delaysFailover'))) return 'wait';
-  if (
-    state === 'powered-off' ||
-    (state === 'stopped' && (isCreating || task?.kind === 'vm.start') && task?.job === 'cancelled')
-  )
-    return 'drop';
+  if (state === 'powered-off') return 'drop';
   if (state === 'silent' || (state !== 'lost' && state !== 'absent' && hasProcess(state))) return 'wait';
   if (restartsMs.length >= RESTART_LIMIT.maxRestarts) return 'give-up';
   return nowMs < (restartsMs.at(-1) ?? 0) + RESTART_DELAY_MS * restartsMs.length ** 2 ? 'wait' : 'start';

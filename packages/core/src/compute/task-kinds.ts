@@ -11,7 +11,7 @@ type TaskTrait =
   | 'createsVm'
   /** The task leaves the VM stopped or deletes it. */
   | 'stopsVm'
-  /** The task decides whether the VM runs, so it replaces a start or a stop that has not been applied yet. */
+  /** The task decides whether the VM runs, so its commit replaces a start or a stop that is still open. */
   | 'setsPowerState'
   /** The VM no longer runs on its node after the task, so a drain waits for the task instead of starting another. */
   | 'vacatesNode'
@@ -23,8 +23,11 @@ type TaskTrait =
    * Failover waits for the task even if the node is lost. A stop needs no node, and a revert may be writing the disks.
    */
   | 'delaysFailover'
-  /** By requesting the task, a user accepts the size of an adopted VM, which then counts toward the quota. */
-  | 'acceptsAdoptedVm';
+  /**
+   * The task works on the disks of a running or a stopped VM. It therefore continues after a failover, and a forced
+   * stop does not have to wait for it once it can no longer be canceled.
+   */
+  | 'survivesPowerOff';
 
 const TASK_TRAITS = {
   'vm.create': ['createsVm'],
@@ -32,21 +35,23 @@ const TASK_TRAITS = {
   'vm.restore': ['createsVm'],
   'vm.recover': ['setsPowerState'],
   'vm.import': ['createsVm'],
-  'vm.start': ['setsPowerState', 'interruptible', 'acceptsAdoptedVm'],
+  'vm.replace': ['setsPowerState', 'stopsVm'],
+  'vm.start': ['setsPowerState', 'interruptible'],
   'vm.stop': ['setsPowerState', 'stopsVm', 'vacatesNode', 'interruptible', 'opensNoDisk', 'delaysFailover'],
   'vm.reboot': ['setsPowerState', 'interruptible'],
   'vm.reset': ['interruptible', 'opensNoDisk'],
   'vm.pause': ['interruptible', 'opensNoDisk'],
   'vm.resume': ['interruptible', 'opensNoDisk'],
-  'vm.edit': ['opensNoDisk', 'acceptsAdoptedVm'],
-  'vm.cloud-init': [],
-  'vm.resize': ['acceptsAdoptedVm'],
-  'vm.add-disk': ['acceptsAdoptedVm'],
-  'vm.delete-disk': [],
-  'vm.snapshot': [],
+  'vm.edit': ['opensNoDisk', 'survivesPowerOff'],
+  'vm.cloud-init': ['survivesPowerOff'],
+  'vm.resize': ['survivesPowerOff'],
+  'vm.add-disk': ['survivesPowerOff'],
+  'vm.replace-disk': ['survivesPowerOff'],
+  'vm.delete-disk': ['survivesPowerOff'],
+  'vm.snapshot': ['survivesPowerOff'],
   'vm.revert': ['setsPowerState', 'delaysFailover'],
-  'vm.restore-in-place': ['setsPowerState', 'acceptsAdoptedVm'],
-  'vm.delete-snapshot': [],
+  'vm.restore-in-place': ['setsPowerState'],
+  'vm.delete-snapshot': ['survivesPowerOff'],
   'vm.migrate': ['vacatesNode'],
   'vm.delete': ['setsPowerState', 'stopsVm', 'vacatesNode'],
 } as const satisfies Partial<Record<BuiltInKind, readonly TaskTrait[]>>;

@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import { agentRequest, nodeCall, nodeStream } from './link';
+import { SignedVmSchema } from './signed-vm';
 import {
   ChangeResultSchema,
   ComputeNameSchema,
@@ -22,6 +23,11 @@ const VmInputSchema = z.object({ id: VmIdSchema });
  * token for each VM, and rejects a lower one with `JOB_LEASE_LOST`.
  */
 export const FencedSchema = VmInputSchema.extend({ fence: z.string().regex(/^\d{1,20}$/) });
+/**
+ * The input of a call that stores a spec. The node stores `signed` in the same write. A job's `call` function adds the
+ * field, so its callers omit it.
+ */
+export const SpecInputSchema = FencedSchema.extend({ spec: VmSpecSchema, signed: SignedVmSchema.optional() });
 const SnapshotInputSchema = FencedSchema.extend({ name: ComputeNameSchema });
 
 /** The maximum number of VMs in one announcement of changes. */
@@ -42,8 +48,7 @@ const LatestVmSampleSchema = VmSampleSchema.extend({
 export type LatestVmSample = z.infer<typeof LatestVmSampleSchema>;
 
 /** The desired state of one VM. `fence` is derived from the etcd revision of the VM's record. */
-const DesiredVmSchema = FencedSchema.extend({
-  spec: VmSpecSchema,
+const DesiredVmSchema = SpecInputSchema.extend({
   changeId: ChangeResultSchema.shape.id,
   /** Null leaves the VM running or stopped as it is. */
   power: DesiredPowerSchema.nullable(),
@@ -77,25 +82,32 @@ export const vmCalls = {
           spec: VmSpecSchema,
           status: VmStatusSchema,
           fence: FencedSchema.shape.fence,
+          /** `content` is included only if the request names one VM, so that the list stays small. */
+          signed: SignedVmSchema.partial({ content: true }).optional(),
         }),
       ),
     }),
   ),
+  /**
+   * Stores signed records without waiting for the VMs' locks. `skippedIds` lists the VMs that the node does not have,
+   * and those whose migration is not decided.
+   */
+  storeSigned: nodeCall(
+    'vm.store-signed',
+    z.object({ vms: z.array(VmInputSchema.extend({ signed: SignedVmSchema })).max(MAX_CHANGED_VMS) }),
+    z.object({ skippedIds: VmIdsSchema }),
+  ),
   /** Stores the spec on disk. A running process is not affected. */
-  define: nodeCall('vm.define', FencedSchema.extend({ spec: VmSpecSchema }), VmStatusSchema),
+  define: nodeCall('vm.define', SpecInputSchema, VmStatusSchema),
   /** Stores the spec, and applies to a running process what needs no restart. */
-  apply: nodeCall('vm.apply', FencedSchema.extend({ spec: VmSpecSchema }), VmStatusSchema),
+  apply: nodeCall('vm.apply', SpecInputSchema, VmStatusSchema),
   /** Deletes the VM's spec and console log, and keeps its volumes. Throws `VM_STATE` while the VM has a process. */
   undefine: nodeCall('vm.undefine', FencedSchema, z.object({})),
   /**
    * Stores the spec, starts the VM, and returns when the guest runs. From then on, the node restarts the VM after a
    * power failure. With `bootIso`, the new process boots from that image.
    */
-  start: nodeCall(
-    'vm.start',
-    FencedSchema.extend({ spec: VmSpecSchema, bootIso: VmIsoSchema.optional() }),
-    VmStatusSchema,
-  ),
+  start: nodeCall('vm.start', SpecInputSchema.extend({ bootIso: VmIsoSchema.optional() }), VmStatusSchema),
   /**
    * Presses the ACPI power button and waits up to `waitMs` (0 skips the button). Then kills the process if `isForced`
    * is set, and throws `VM_SHUTDOWN_TIMEOUT` otherwise.
@@ -123,7 +135,15 @@ export const vmCalls = {
    * Reverts to a snapshot. If the snapshot includes memory, the VM continues from that state. Otherwise the VM is
    * stopped.
    */
-  revert: nodeCall('vm.revert', SnapshotInputSchema.extend({ hasMemory: z.boolean() }), VmStatusSchema),
+  revert: nodeCall(
+    'vm.revert',
+    SnapshotInputSchema.extend({
+      hasMemory: z.boolean(),
+      /** A revert that has completed with this ID is not repeated, because the guest may have written data since. */
+      requestId: z.string().optional(),
+    }),
+    VmStatusSchema,
+  ),
   deleteSnapshot: nodeCall('vm.delete-snapshot', SnapshotInputSchema, z.object({})),
   /** Returns the metric samples that the node has kept for one VM, oldest first. */
   samples: nodeCall('vm.samples', VmInputSchema, z.object({ samples: z.array(VmSampleSchema) })),

@@ -34,17 +34,14 @@ describe('getJobError', () => {
     expect([getJobError({ id: 'job1', ...ended }), ended.record.history?.[0]?.error]).toEqual([error, error]);
   });
 
-  it.each(['vm.create', 'vm.clone', 'vm.restore'])(
-    'says that the VM exists when %s is quarantined after lost leases',
-    (kind) => {
-      expect(hintAfterLostWorkers(kind, MAX_LOST_WORKERS)).toMatch(/^The VM web exists.*"quorate job retry job1"/);
-      expect(hintAfterLostWorkers(kind, 1)).toBe('The job will run again automatically.');
-    },
-  );
+  it('recommends a retry of a quarantined job, and promises another attempt of a job with a commit point', () => {
+    expect(hintAfterLostWorkers('vm.backup-check', MAX_LOST_WORKERS)).toContain('"quorate job retry job1"');
+    for (const lost of [1, MAX_LOST_WORKERS])
+      expect(hintAfterLostWorkers('vm.create', lost)).toBe('The job will run again automatically.');
+  });
 
   it('never recommends retrying a destructive job', () => {
-    expect(hintAfterLostWorkers('vm.delete', MAX_LOST_WORKERS)).toContain('run "quorate vm delete" again');
     const record = { ...createRecord('vm.delete'), error: { code: 'CANCELLED', message: 'the job was cancelled' } };
-    expect(getJobError({ id: 'job1', phase: 'cancelled', record })?.hint).toContain('cannot be retried');
+    expect(getJobError({ id: 'job1', phase: 'cancelled', record })?.hint).toContain('run "quorate vm delete" again');
   });
 });

@@ -1,14 +1,14 @@
 /** Adds advice to the errors that the queue itself records, which have no handler that could give a hint. */
 
-import { hasTaskTrait } from '../compute/task-kinds';
 import { builtInRule, canRetryKind } from '../jobs/built-in-kinds';
+import { canRetryJob } from '../jobs/commit-points';
 import type { JobRecord } from '../jobs/job-record';
 import type { JobPhase } from '../jobs/phase';
 
 type JobState = {
   readonly id: string;
   readonly phase: JobPhase;
-  readonly record: Pick<JobRecord, 'kind' | 'payload' | 'error'>;
+  readonly record: Pick<JobRecord, 'kind' | 'error'>;
 };
 
 /** Returns the job's last error with the hint that fits the job's current phase, or null if the job has no error. */
@@ -19,19 +19,14 @@ export const getJobError = (job: JobState): NonNullable<JobRecord['error']> | nu
   return hint === null ? error : { ...error, hint };
 };
 
-const queueHint = ({ id, phase, record: { kind, payload } }: JobState, code: string): string | null => {
+const queueHint = ({ id, phase, record: { kind } }: JobState, code: string): string | null => {
   const repeatCommand = `run "${builtInRule(kind)?.command}" again`;
   if (phase === 'cancelled')
-    return canRetryKind(kind) ? null : `This job cannot be retried. To repeat the operation, ${repeatCommand}.`;
+    return canRetryJob({ kind, phase })
+      ? null
+      : `This job cannot be retried. To repeat the operation, ${repeatCommand}.`;
   if (code !== 'WORKER_LOST') return null;
   if (phase !== 'quarantined') return 'The job will run again automatically.';
   const cause = 'Check whether the replica that ran the job is overloaded or was restarted.';
-  if (!hasTaskTrait(kind, 'createsVm'))
-    return `${cause} Then ${canRetryKind(kind) ? `run "quorate job retry ${id}"` : repeatCommand}.`;
-  const name = String(payload['name']);
-  return [
-    `The VM ${name} exists and may be running, so do not create it again. See "quorate vm show ${name}".`,
-    `Run "quorate job retry ${id}" to finish creating the VM, or "quorate vm delete ${name}" to remove it.`,
-    cause,
-  ].join(' ');
+  return `${cause} Then ${canRetryKind(kind) ? `run "quorate job retry ${id}"` : repeatCommand}.`;
 };

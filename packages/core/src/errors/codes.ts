@@ -294,6 +294,12 @@ export const errorTable = {
     exit: 65,
     remedy: 'The job does not allow this action in its current phase. Check the phase with "quorate job show".',
   },
+  JOB_COMMITTED: {
+    http: 409,
+    trpc: 'CONFLICT',
+    exit: 65,
+    remedy: 'The job has passed its commit point and can no longer be canceled. Wait for it with "quorate job wait".',
+  },
   JOB_FAILED: {
     http: 409,
     trpc: 'CONFLICT',

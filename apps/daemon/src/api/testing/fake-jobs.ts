@@ -12,6 +12,7 @@ export const job = (overrides: Partial<Job> = {}): Job => ({
   kind: 'http.request',
   queue: 'default',
   phase: 'queued',
+  isCancelable: !isJobFinished(overrides.phase ?? 'queued'),
   project: null,
   priority: 5,
   payload: { url: 'https://example.net' },
@@ -76,7 +77,8 @@ export const fakeJobs = ({
   const change = async (verb: keyof typeof PHASES_BY_JOB_ACTION, id: string, phase: JobPhase): Promise<Job> => {
     record(verb, [id]);
     const found = find(id);
-    if ((PHASES_BY_JOB_ACTION[verb] as readonly JobPhase[]).includes(found.phase)) return { ...found, phase };
+    if ((PHASES_BY_JOB_ACTION[verb] as readonly JobPhase[]).includes(found.phase))
+      return { ...found, phase, isCancelable: !isJobFinished(phase) };
     throw new AppError('JOB_NOT_ALLOWED', { message: `job ${id} is ${found.phase}` });
   };
   return {

@@ -11,12 +11,14 @@ export type FieldPath = readonly string[];
 /** Fields that refer to another resource. The services resolve them in the project of the resource that holds them. */
 export const REFERENCE_FIELDS = ['bootIso', 'file', 'image', 'iso', 'network', 'secondIso', 'spread'];
 
-/** Text fields that were reviewed, and that cannot name a resource of another project. An entry is the end of a path. */
+/**
+ * Text fields that were reviewed, and that cannot name a resource of another project. An entry is the end of a path.
+ */
 const NEUTRAL_FIELDS = [
   // Free text, versions and positions.
   ...['confirm', 'cursor', 'description', 'lastEventId', 'resourceVersion', 'search', 'sha256', 'sha512', 'wait'],
-  // The ID is only compared with that of the named VM.
-  'expectedId',
+  // These IDs are only compared with that of the named VM.
+  ...['expectedId', 'replaces'],
   ...['schedule.cron', 'schedule.zone', 'labels.*'],
   // Sizes.
   ...['memory', 'diskSize', 'size', 'bytesPerSecond'],

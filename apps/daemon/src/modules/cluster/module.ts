@@ -17,6 +17,7 @@ import { defineCompactJob } from './database/jobs/maintenance-compact';
 import { defineDefragmentJob } from './database/jobs/maintenance-defragment';
 import { createMaintenanceService } from './database/service';
 import { createDiagnosticsService } from './diagnostics/service';
+import { createHostChecks, type HostChecksDeps } from './duties/hosted-vms';
 import { createDutiesService } from './duties/service';
 import type { startDiskMonitor } from './health/disk-monitor';
 import type { Observer } from './health/observer';
@@ -203,6 +204,7 @@ type StartDeps = Pick<ClusterDeps, 'host' | 'isStopping'> &
     readonly upgradeSnapshots: Parameters<ClusterModule['upgrades']['start']>[0];
     /** Returns the Prometheus metrics of higher modules. */
     readonly moduleMetrics: () => Promise<string>;
+    readonly listHostedVms: HostChecksDeps['listHostedVms'];
   };
 
 /** Starts the module's background loops, and returns its job kinds and API services. */
@@ -210,10 +212,17 @@ export const startClusterModule = (context: ClusterContext, cluster: ClusterModu
   const { clock, etcd, observer } = context;
   const { active, certs, corruption, join, maintenance, membership } = cluster;
   startPendingWorkLoops(context);
-  corruption.startAutoRebuild();
   const upgrade = cluster.upgrades.start(deps.upgradeSnapshots);
   maintenance.startAutoDefragment(deps.queue.enqueueInternal);
   const votes = () => reportDependableQuorum(observer.feed.get().members);
+  const { rebootSafe, requireNoHaVms } = createHostChecks(context, { ...deps, ...cluster.duties });
+  const removeMember: typeof membership.removeMember = (input, actor, signal) =>
+    requireNoHaVms(input.id, signal).then(() => membership.removeMember(input, actor, signal));
+  const rebuildMember: typeof corruption.rebuild = (input, mutation) =>
+    requireNoHaVms(input.id, mutation.signal, { isFenced: true }).then(() => corruption.rebuild(input, mutation));
+  corruption.startAutoRebuild(rebuildMember);
+  const demoteMember: typeof membership.demoteMember = (input, actor, signal) =>
+    requireNoHaVms(input.id, signal).then(() => membership.demoteMember(input, actor, signal));
   return {
     jobKinds: [
       defineCompactJob({ etcd }),
@@ -227,13 +236,15 @@ export const startClusterModule = (context: ClusterContext, cluster: ClusterModu
       cluster: {
         ...membership,
         ...createClusterView(observer),
-        rebuildMember: corruption.rebuild,
+        removeMember,
+        demoteMember,
+        rebuildMember,
         takeOver: context.suspension.takeOver,
       },
       clusterKey: certs.clusterKey,
       database: maintenance,
       diagnostics: cluster.diagnostics,
-      duties: cluster.duties,
+      duties: { ...cluster.duties, rebootSafe },
       health: {
         check: (signal: AbortSignal) =>
           checkReadiness(context, { isStopping: deps.isStopping, isActive: active.isActive }, signal),

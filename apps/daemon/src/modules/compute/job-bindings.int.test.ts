@@ -66,7 +66,12 @@ const startQueue = () => {
   onTestFinished(() => stopping.abort());
   const etcd = server.client;
   const resources = createResources({ etcd, clock, background: { signal: stopping.signal, logger } });
-  const kind = defineJobKind({ kind: 'vm.backup', schema: VmBackupPayloadSchema.strict(), run: () => null });
+  const kind = defineJobKind({
+    kind: 'vm.backup',
+    schema: VmBackupPayloadSchema.strict(),
+    run: () => null,
+    undo: null,
+  });
   const engine = createJobsEngine(
     { etcd, clock, logger, random: Math.random, signal: stopping.signal },
     { replica: 'n1', concurrency: 1, ttlSeconds: 60, kinds: withVmBindings({ etcd, resources }, [kind]) },

@@ -9,7 +9,7 @@ import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import type { BuiltInKind } from '@quorate/core/jobs/built-in-kinds';
 import { z } from 'zod';
-import { type DeclaredJobKind, defineJobKind, type JobKind } from '../jobs/job-kind';
+import { type CommittingRun, type DeclaredJobKind, defineJobKind, type JobKind, type UndoOf } from '../jobs/job-kind';
 import type { VmRecord, VmsStore } from './definitions/vm';
 
 /** Retries for about two minutes, which is long enough for a node to restart. */
@@ -53,13 +53,25 @@ export const isRetryableVmJobError = ({ code, data }: AppError): boolean =>
     : getErrorDefinition(code).http === 503 ||
       ['TIMEOUT', 'HOST_UNREACHABLE', 'FILE_UNAVAILABLE', 'CLONE_SUSPENDED', 'REPOSITORY_LOCKED'].includes(code);
 
+/**
+ * Awaits the work of a job whose permanent errors say what remains to be done. Such an error ends the job even after
+ * its commit point, while a transient error is retried without a limit.
+ */
+export const failOnFinalError = <T>(run: CommittingRun, work: Promise<T>): Promise<T> =>
+  work.catch((error: unknown) => {
+    if (!run.signal.aborted && !isRetryableVmJobError(toAppError(error))) run.allowFailure('keep');
+    throw error;
+  });
+
 /** Declares a job kind with the default retry policy. Errors that are not transient are marked as final. */
-export const defineVmJobKind = <S extends z.ZodType>({ run, ...kind }: JobKind<S, BuiltInKind>): DeclaredJobKind =>
-  defineJobKind({
-    retry: VM_JOB_RETRY,
-    ...kind,
+export const defineVmJobKind = <S extends z.ZodType, K extends BuiltInKind>(
+  kind: JobKind<S, K> & UndoOf<K>,
+): DeclaredJobKind => {
+  const declared = defineJobKind<S, K>({ retry: VM_JOB_RETRY, ...kind });
+  return {
+    ...declared,
     run: (payload, jobRun) =>
-      (async () => run(payload, jobRun))().catch((thrown: unknown) => {
+      declared.run(payload, jobRun).catch((thrown: unknown) => {
         const error = toAppError(thrown);
         if (jobRun.signal.aborted || isRetryableVmJobError(error)) throw error;
         throw new AppError(error.code, {
@@ -69,4 +81,5 @@ export const defineVmJobKind = <S extends z.ZodType>({ run, ...kind }: JobKind<S
           data: { ...error.data, isFinal: true },
         });
       }),
-  });
+  };
+};

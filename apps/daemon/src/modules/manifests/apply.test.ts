@@ -1,4 +1,4 @@
-// Tests the rounds that follow the deletion of a replaced VM, with a fixed plan.
+// Tests the rounds that follow the commit of a VM's replacement, with a fixed plan.
 
 import { expect, it, vi } from 'vitest';
 import { applyRound } from './apply';
@@ -6,32 +6,32 @@ import type { ReadContext, Step } from './kind-handler';
 import { scheduleHandler } from './kinds/schedule';
 
 vi.mock('./plan', async (importOriginal) => {
-  const toItem = (kind: string, action: string, procedure: string) => {
-    const steps = [{ procedure, input: {} }];
+  const toItem = (kind: string, action: string, procedures: readonly string[]) => {
+    const steps = procedures.map((procedure) => ({ procedure, input: {} }));
     return { kind, name: 'web', project: 'default', document: 0, action, changes: [], desired: {}, steps };
   };
-  const items = [toItem('VM', 'create', 'vms.create'), toItem('Schedule', 'update', 'schedules.put')];
+  const items = [toItem('VM', 'none', []), toItem('Schedule', 'update', ['schedules.put'])];
   const planManifest = async () => ({ items, problems: [], getSetName: () => undefined });
   return { ...(await importOriginal<object>()), planManifest };
 });
 
-/** Returns the procedures that a round calls once the old VM's record is gone. */
-const runRound = async (deletionPhase: string): Promise<string[]> => {
+/** Returns the procedures that a round calls once the new VM has the name. */
+const runRound = async (phase: string): Promise<string[]> => {
   const procedures: string[] = [];
   const run = async ({ procedure }: Step) => {
     procedures.push(procedure);
-    return procedure === 'vms.create' ? { jobId: 'creation' } : {};
+    return {};
   };
-  const findJob = async (id: string) => ({ id, kind: 'vm.delete', phase: deletionPhase, payload: { name: 'web' } });
+  const findJob = async (id: string) => ({ id, kind: 'vm.replace', phase, payload: { name: 'web' } });
   const context = { caller: { run }, clock: { monotonic: () => 0 }, failpoint: () => undefined, findJob };
-  const submitted = [{ resource: 'VM web', steps: ['vms.delete'], jobId: 'deletion' }];
+  const submitted = [{ resource: 'VM web', steps: ['vms.create'], jobId: 'replacement' }];
   await applyRound(...([context, { submitted }, {}] as unknown as Parameters<typeof applyRound>));
   return procedures;
 };
 
-it('saves the schedule of a replaced VM only once the new VM has a record', async () => {
+it('saves the schedule of a replaced VM only once the old VM can no longer return', async () => {
   expect(await runRound('running')).toEqual([]);
-  expect(await runRound('succeeded')).toEqual(['vms.create', 'schedules.put']);
+  expect(await runRound('succeeded')).toEqual(['schedules.put']);
 });
 
 it('lists schedules only once the cache of the VMs is current', async () => {

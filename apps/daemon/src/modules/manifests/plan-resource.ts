@@ -65,7 +65,10 @@ export const planDocument = async (parsed: ParsedDocument, context: PlanContext)
   const update = { ...desired, current, changes: specChanges };
   if (handler.needsReplacement?.(update)) {
     const creation = await planCreation(parsed, context);
-    const steps = [...handler.remove(current, context), ...creation.steps];
+    const steps = handler.replace?.(current, creation.steps, context) ?? [
+      ...handler.remove(current, context),
+      ...creation.steps,
+    ];
     // Unlike an update, a replacement keeps no omitted value.
     const lostSecrets = (await handler.listLostSecrets?.(creation.desired, context)) ?? [];
     const replaced = hideSecrets(kind, [

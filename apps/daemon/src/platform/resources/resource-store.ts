@@ -251,6 +251,8 @@ const createRecordAccess = <R extends ResourceRecord, Report, Index extends stri
     put,
     /** Builds the two operations that delete a record and its status. */
     remove,
+    /** Builds the operation that deletes only a status, for a name that passes to another resource. */
+    removeStatus: statuses.remove,
   };
 };
 

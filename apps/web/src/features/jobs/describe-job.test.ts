@@ -10,6 +10,7 @@ const job: Job = {
   kind: 'http.request',
   queue: 'default',
   phase: 'queued',
+  isCancelable: true,
   priority: 5,
   payload: {},
   attempts: 0,
@@ -40,6 +41,12 @@ describe('describeJobStatus', () => {
     expect(describeJobStatus(job, { isQueuePaused: true })).toBe(
       'The job is queued. The queue default is paused, so the job will not start until the queue is resumed.',
     );
+  });
+
+  it('says why a job can no longer be canceled', () => {
+    const running = { ...job, phase: 'running', isCancelable: false } as const;
+    expect(describeJobStatus(running, activeQueue)).toContain('passed its commit point');
+    expect(describeJobStatus({ ...running, isUndoing: true }, activeQueue)).toContain('being undone');
   });
 
   it('names the replica to which the job is pinned', () => {

@@ -3,6 +3,9 @@
  * renders.
  */
 import type { Job } from '@quorate/core/api/jobs';
+import { hasCommitPoint } from '@quorate/core/jobs/commit-points';
+import { isJobSettled } from '@quorate/core/jobs/phase';
+import { getUncancelableReason } from '../../components/jobs/uncancelable-reason';
 import { formatPlural } from '../../lib/format';
 
 export type JobAttempt = Job['history'][number];
@@ -17,6 +20,10 @@ export const describeJobStatus = (job: Job, { isQueuePaused }: { readonly isQueu
     job.waitsFor === null
       ? `The job is queued and will start as soon as ${worker} is available.`
       : `The job is queued and is waiting for ${job.waitsFor}.`;
+  if (!job.isCancelable && !isJobSettled(job.phase)) {
+    const retryNote = job.runAt === null ? '' : ` The next attempt starts at ${job.runAt}.`;
+    return `${getUncancelableReason(job)}${retryNote}${job.phase === 'running' ? '' : pausedNote}`;
+  }
   switch (job.phase) {
     case 'queued':
       return isQueuePaused ? `The job is queued.${pausedNote}` : queuedText;
@@ -32,7 +39,9 @@ export const describeJobStatus = (job: Job, { isQueuePaused }: { readonly isQueu
     case 'failed':
       return `The job failed after ${formatPlural(job.attempts, 'attempt')}. Failed jobs are kept for 30 days and can be retried during that time.`;
     case 'cancelled':
-      return 'The job was canceled and will not run unless you retry it.';
+      return hasCommitPoint(job.kind)
+        ? 'The job was canceled, and its changes were undone.'
+        : 'The job was canceled and will not run unless you retry it.';
     case 'quarantined':
       return 'The job is quarantined because it repeatedly crashed its worker process or its record is corrupt. Retry, cancel or delete the job.';
   }

@@ -2,7 +2,7 @@ import { JOB_PHASES, PHASES_BY_JOB_ACTION } from '@quorate/core/jobs/phase';
 import { describe, expect, it } from 'vitest';
 import { getJobActions, JOB_ACTIONS, planAction } from './job-actions';
 
-const job = { kind: 'command.run', attempts: 1, maxAttempts: 25, history: [] };
+const job = { kind: 'command.run', isCancelable: true, attempts: 1, maxAttempts: 25, history: [] };
 
 describe('job actions', () => {
   it.each(JOB_PHASES)('offers the actions that the API allows for a %s job', (phase) => {
@@ -13,10 +13,16 @@ describe('job actions', () => {
   });
 
   it('does not offer or promise a retry of a destructive job', () => {
-    expect(getJobActions({ kind: 'vm.delete', phase: 'cancelled' })).toEqual(['delete']);
+    expect(getJobActions({ ...job, kind: 'vm.delete', phase: 'cancelled' })).toEqual(['delete']);
     expect(planAction({ ...job, kind: 'vm.delete', phase: 'queued' }, 'cancel').consequences[0]).toContain(
       'cannot be retried',
     );
+  });
+
+  it('offers to undo a job until it has passed its commit point', () => {
+    const resize = { ...job, kind: 'vm.resize', phase: 'running' } as const;
+    expect(planAction(resize, 'cancel').consequences[0]).toContain('its changes will be undone');
+    expect([getJobActions(resize), getJobActions({ ...resize, isCancelable: false })]).toEqual([['cancel'], []]);
   });
 
   it('requires typed confirmation to delete a job or retry a quarantined job', () => {

@@ -1,18 +1,19 @@
 /** The actions that a user can perform on a job in each phase, and the text of their confirmation dialogs. */
 
 import type { Job } from '@quorate/core/api/jobs';
-import { canRetryKind } from '@quorate/core/jobs/built-in-kinds';
+import { canRetryJob, hasCommitPoint } from '@quorate/core/jobs/commit-points';
 import { PHASES_BY_JOB_ACTION } from '@quorate/core/jobs/phase';
 
 export const JOB_ACTIONS = ['retry', 'cancel', 'delete'] as const;
 export type JobAction = (typeof JOB_ACTIONS)[number];
 
-/** The actions that the API accepts for a job of this phase and kind. */
-export const getJobActions = ({ phase, kind }: Pick<Job, 'phase' | 'kind'>): readonly JobAction[] =>
-  JOB_ACTIONS.filter(
-    (action) =>
-      PHASES_BY_JOB_ACTION[action].some((allowed) => allowed === phase) && (action !== 'retry' || canRetryKind(kind)),
+/** The actions that the API accepts for a job. */
+export const getJobActions = (job: Pick<Job, 'phase' | 'kind' | 'isCancelable'>): readonly JobAction[] => {
+  const isAllowed = { retry: canRetryJob(job), cancel: job.isCancelable, delete: true };
+  return JOB_ACTIONS.filter(
+    (action) => isAllowed[action] && PHASES_BY_JOB_ACTION[action].some((allowed) => allowed === job.phase),
   );
+};
 
 /** The content of the confirmation dialog for a job action. */
 export type ActionPlan = {
@@ -53,7 +54,10 @@ export const planAction = (
       confirmationText: null,
       isDanger: true,
       failureTitle: 'Failed to cancel the job',
-      successMessage: job.phase === 'running' ? 'The job is being canceled.' : 'The job was canceled.',
+      successMessage:
+        job.phase === 'running' || (hasCommitPoint(job.kind) && job.history.length > 0)
+          ? 'The job is being canceled.'
+          : 'The job was canceled.',
     };
   const isQuarantined = job.phase === 'quarantined';
   return {
@@ -78,12 +82,18 @@ export const planAction = (
 };
 
 const cancelConsequences = ({ phase, kind }: Pick<Job, 'phase' | 'kind'>): readonly string[] => {
+  const canRetry = canRetryJob({ kind, phase: 'cancelled' });
+  if (hasCommitPoint(kind))
+    return [
+      `The job will be stopped, and its changes will be undone. ${canRetry ? 'You can retry it later.' : 'It cannot be retried.'}`,
+      'If the job passes its commit point first, the cancellation is rejected and the job finishes.',
+    ];
   if (phase === 'running')
     return [
       'The job and any processes that it started will be stopped. The job is shown as running until it has stopped.',
       'Changes that the job has already made are not rolled back.',
     ];
-  if (!canRetryKind(kind)) return ['The job will not run, and it cannot be retried.'];
+  if (!canRetry) return ['The job will not run, and it cannot be retried.'];
   if (phase === 'quarantined') return ['The job will not run again unless you retry it.'];
   return ['The job will not run. You can retry it later.'];
 };

@@ -40,7 +40,7 @@ const bulkActions = ({ jobs }: ApiClient): readonly BulkAction<Job>[] => [
     icon: Ban,
     word: null,
     consequence:
-      'Waiting jobs will not run unless you retry them, and running jobs will be stopped. Jobs that depend on them will also be canceled.',
+      'Waiting jobs will not run, and running jobs will be stopped. Built-in operations are undone, unless they pass their commit point first. Jobs that depend on them will also be canceled.',
     appliesTo: (job) => getJobActions(job).includes('cancel'),
     run: ({ id }, idempotency) => jobs.cancel.mutate({ id }, idempotency),
   },

@@ -78,6 +78,8 @@ const JOB_LABELS: Readonly<Record<string, readonly [inProgress: string, infiniti
   'vm.resume': ['Resuming', 'resume the VM'],
   'vm.resize': ['Resizing a disk', 'resize a disk'],
   'vm.add-disk': ['Adding a disk', 'add a disk'],
+  'vm.replace': ['Replacing', 'replace the VM'],
+  'vm.replace-disk': ['Replacing a disk', 'replace a disk'],
   'vm.delete-disk': ['Deleting a disk', 'delete a disk'],
   'vm.snapshot': ['Creating a snapshot', 'create a snapshot'],
   'vm.recover': ['Restoring after a site loss', 'restore after a site loss'],

@@ -131,13 +131,13 @@ export const createRebuilder = (context: CorruptionContext, { createToken, remov
     return { name, removedId: id, tokenId: created.token.id };
   };
 
-  const rebuildMarkedMembers = async (signal: AbortSignal): Promise<void> => {
+  const rebuildMarkedMembers = async (guardedRebuild: typeof rebuild, signal: AbortSignal): Promise<void> => {
     const { members } = observer.feed.get();
     if (!members.some(({ isSelf, isLeader }) => isSelf && isLeader)) return;
     for (const { memberId } of await store.list({ serializable: true, signal })) {
       if (!members.some(({ id, isSelf }) => id === memberId && !isSelf)) continue;
       const idempotency = { seed: () => randomBytes(32), isRetry: false };
-      await rebuild(
+      await guardedRebuild(
         { id: memberId },
         { actor: { name: 'membership.rebuild_corrupt' }, idempotency, audit: { change: () => undefined }, signal },
       );
@@ -145,7 +145,8 @@ export const createRebuilder = (context: CorruptionContext, { createToken, remov
   };
   return {
     rebuild,
-    startAutoRebuild: (): void => {
+    /** `guardedRebuild` wraps `rebuild` with the checks of higher modules. */
+    startAutoRebuild: (guardedRebuild: typeof rebuild): void => {
       if (context.config.membership.rebuild_corrupt === 'automatic')
         runLoop({
           name: 'rebuild',
@@ -153,7 +154,7 @@ export const createRebuilder = (context: CorruptionContext, { createToken, remov
           idleMarker: observer.idleMarker,
           signal: lifetime,
           logger,
-          run: rebuildMarkedMembers,
+          run: (signal) => rebuildMarkedMembers(guardedRebuild, signal),
         });
     },
   };

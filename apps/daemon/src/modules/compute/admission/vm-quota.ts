@@ -5,7 +5,6 @@ import {
   formatQuotaAmount,
   getVmUsage,
   NO_USAGE,
-  needsMore,
   QUOTA_FIELDS,
   QUOTA_LABELS,
 } from '@quorate/core/compute/project-limits';
@@ -27,18 +26,14 @@ const SETTINGS = {
 export const getRecordedUsage = ({ spec, task }: Pick<VmRecord, 'spec' | 'task'>): Amounts => {
   const usage = getVmUsage(spec);
   if (task?.isDone !== false) return usage;
+  // The successor of a replaced VM has taken over its share.
+  if (task.replaced !== undefined) return NO_USAGE;
   return { ...usage, diskBytes: Math.max(usage.diskBytes, task.reservedDiskBytes ?? 0) };
 };
 
-/**
- * Returns the resources that count toward the quota. Adopted VMs, whose size a node reported, are left out, so that a
- * node cannot use up the quota.
- */
+/** Returns the resources that count toward the quota. */
 export const getUsedAmounts = (records: readonly VmRecord[]): Amounts =>
-  records
-    .filter(({ isAdopted }) => isAdopted !== true)
-    .map(getRecordedUsage)
-    .reduce(addUsage, { ...NO_USAGE });
+  records.map(getRecordedUsage).reduce(addUsage, { ...NO_USAGE });
 
 /** Returns a function that returns `getUsedAmounts` for all cached VMs, from totals that follow each change. */
 export const trackUsedAmounts = (store: Pick<VmsStore, 'cache' | 'subscribe'>): (() => Amounts) => {
@@ -51,10 +46,6 @@ export const trackUsedAmounts = (store: Pick<VmsStore, 'cache' | 'subscribe'>): 
   });
   return () => ({ ...totals });
 };
-
-/** Whether `spec` needs more CPUs, memory or disk space than `recorded`. */
-export const isLarger = (spec: VmSpec, recorded: VmSpec): boolean =>
-  needsMore({ before: getVmUsage(recorded), after: getVmUsage(spec) });
 
 /** Returns the configured quota. A value of 0 means unlimited. */
 export const getQuota = ({ vms }: Pick<Config, 'vms'>): Amounts => ({
@@ -75,7 +66,6 @@ export const requireQuota = (config: Pick<Config, 'vms'>, { vms }: Pick<VmInvent
   // Most clusters only limit the number of VMs, which needs no sum while the cluster is below the limit.
   const hasSizeQuota = quota.cpus > 0 || quota.memoryBytes > 0 || quota.diskBytes > 0;
   if (!hasSizeQuota && (quota.vms === 0 || vms.length < quota.vms)) return;
-  // An adopted VM that is being changed counts on both sides, so that it can always be made smaller.
   const records = vms.map(({ value }) => value);
   const current = records.find((record) => record.spec.id === spec.id);
   const before = current === undefined ? NO_USAGE : getRecordedUsage(current);

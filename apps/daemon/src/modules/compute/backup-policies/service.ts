@@ -1,6 +1,6 @@
 import { createVmsStore } from '../definitions/vm';
 import { createPoliciesStore } from '../definitions/vm-backup-policy';
-import { defineVmJobKind } from '../vm-job';
+import { defineVmJobKind, failOnFinalError } from '../vm-job';
 import { type CoverageRequest, getCoverage } from './coverage';
 import type { PoliciesContext, PoliciesDeps, PoliciesServiceDeps } from './deps';
 import { createPolicies } from './policies';
@@ -24,7 +24,8 @@ export const startVmBackupPoliciesService = (context: PoliciesContext, services:
     kind: defineVmJobKind({
       kind: POLICY_RUN_KIND,
       schema: PolicyRunPayloadSchema,
-      run: (payload, run) => runPolicy(deps, payload, run),
+      run: (payload, run) => failOnFinalError(run, runPolicy(deps, payload, run)),
+      undo: null,
     }),
   };
 };

@@ -6,11 +6,12 @@ import { VmSpecSchema } from '@quorate/core/compute/vm';
 import { toFullName } from '@quorate/core/resources/names';
 import type { Op } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { silentLogger } from '@quorate/kit/logger';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
 import { ALL_PROJECTS } from '../../../platform/rpc/project-scope';
 import { keys } from '../../../platform/store/keys';
-import type { JobRun } from '../../jobs/job-kind';
+import type { CommittingRun } from '../../jobs/job-kind';
 import { getCoverage } from '../backup-policies/coverage';
 import type { PoliciesDeps } from '../backup-policies/deps';
 import { createVmsStore } from '../definitions/vm';
@@ -25,6 +26,8 @@ import { startReplica } from '../vms/testing/fake-nodes';
 import { createVmBackups } from './api';
 import { runBackupJob } from './backup-jobs';
 import type { BackupsDeps } from './deps';
+import { cleanUpBackups } from './maintenance';
+import { onBackupSettled } from './report-outcome';
 import { createRestoreOperations } from './restore';
 import { findExpiredBackups } from './retention';
 import { createBackupRecord } from './testing/backup-record';
@@ -164,11 +167,12 @@ describe('the backups of a moved VM', () => {
   it('get no addition from a job that was enqueued before the move', async () => {
     const original = await createVm('web');
     const moved = await relocate(original, 'secret', 'shop');
-    const run = { id: 'backup000009', attempt: 1, signal } as JobRun;
+    const run = { id: 'backup000009', attempt: 1, signal, allowFailure: () => undefined } as unknown as CommittingRun;
     await expect(runBackupJob(deps, { vm: 'web', ...toSeries(original), verify: false }, run)).rejects.toThrow(
       'VM web no longer exists in project default',
     );
-    expect(deps.events.record).toHaveBeenCalledWith(expect.objectContaining({ subject: 'web', project: 'default' }));
+    const payload = { vm: 'web', ...toSeries(original) };
+    await onBackupSettled(deps, { phase: 'failed', code: 'NOT_FOUND', reason: 'gone', payload } as never, signal);
     expect((await deps.vms.read(signal)).status(moved.name).conditions).toEqual([]);
   });
 });
@@ -236,4 +240,14 @@ describe('the backup that a site restore chooses', () => {
     await backUp({ id, name: 'api.shop', project: 'shop' }, 2);
     expect(await readVms()).toMatchObject([{ name: 'api.shop', state: 'missing', backup: { project: 'shop' } }]);
   });
+});
+
+it('reports once that an incomplete backup cannot be cleaned up', async () => {
+  const record = createBackupRecord(1, { phase: 'deleting', work: { jobId: 'ended' } });
+  await write(deps.store.put(record.id, record));
+  const withoutRepository = { repositories: { get: async () => null }, logger: silentLogger };
+  const queue = { jobFactory: { isFinished: async () => true } };
+  const cleanupDeps = { ...deps, ...withoutRepository, queue } as unknown as BackupsDeps;
+  for (const id of ['first', 'second']) await cleanUpBackups(cleanupDeps, { id, signal } as CommittingRun);
+  expect(vi.mocked(deps.events.record).mock.calls).toMatchObject([[{ type: 'vm.backup-retention-failed' }]]);
 });

@@ -23,8 +23,8 @@ export const BackupDevicesSchema = z.looseObject({
   disks: z.array(DiskOptionsSchema.loose()).max(MAX_DISKS),
   /** In the order of the manifest's `networks`. */
   nics: z.array(NicOptionsSchema.loose()).max(MAX_NICS),
-  /** The pool of the first disk. */
-  pool: ComputeNameSchema.optional(),
+  /** The pool of each disk, in the same order. */
+  pools: z.array(ComputeNameSchema).max(MAX_DISKS).optional(),
   ha: z.boolean(),
   /** What Quorate knows about the accounts in the guest. */
   guest: GuestSchema.loose(),
@@ -35,7 +35,7 @@ export type BackupDevices = z.infer<typeof BackupDevicesSchema>;
 export const toBackupDevices = ({ disks, nics, ha, ...spec }: VmSpec): BackupDevices => ({
   disks: disks.map((disk) => DiskOptionsSchema.parse(disk)),
   nics: nics.map((nic) => NicOptionsSchema.parse(nic)),
-  pool: disks[0]?.volume.pool.name,
+  pools: disks.map(({ volume }) => volume.pool.name),
   ha,
   guest: GuestSchema.parse(spec),
 });

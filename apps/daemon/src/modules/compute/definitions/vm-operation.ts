@@ -8,17 +8,21 @@ import { z } from 'zod';
 import { keysForKind } from '../../../platform/store/keys';
 import { createCodec, createRecords, type RecordsEtcd, readAll, type Stored } from '../../../platform/store/records';
 
-/** The volumes of an in-place restore that are not in the VM's spec, and the node on which the restore ran. */
+/** The volumes of an in-place restore or a replacement that are not in the VM's spec, and the node that wrote them. */
 const RESTORE_VOLUMES = { node: z.string(), volumes: z.array(VolumeSchema) };
 
 const ProgressSchema = z.discriminatedUnion('step', [
   /** The creation of an HA VM has not completed the VM's disks. */
   z.object({ step: z.literal('creating-disks') }),
+  /** The job has not committed, and may have left a volume or a snapshot on the node. */
+  z.object({ step: z.literal('changing-node') }),
+  /** The successor of a replaced VM exists, so the replaced VM can no longer return. */
+  z.object({ step: z.literal('deleting-vm') }),
   /** A reboot has shut down the guest. Later attempts only start the VM. */
   z.object({ step: z.literal('restarting') }),
   /** Only `attempt` may commit the migration. */
   z.object({ step: z.literal('migrating'), attempt: z.string() }),
-  /** An in-place restore may still switch the VM to these volumes. */
+  /** The job may still commit these volumes. */
   z.object({ step: z.literal('writing-volumes'), ...RESTORE_VOLUMES }),
   /** The volumes must be deleted. The deletion is repeated until `untilMs`, in Unix milliseconds. */
   z.object({ step: z.literal('deleting-volumes'), ...RESTORE_VOLUMES, untilMs: z.number() }),

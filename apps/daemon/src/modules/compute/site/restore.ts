@@ -1,6 +1,6 @@
 /**
- * The job `backup.site-restore`. Every step determines what is still missing, so the job can be interrupted and repeated. A
- * file, image or VM that cannot be restored does not stop the others.
+ * The job `backup.site-restore`. Every step determines what is still missing, so the job can be interrupted and
+ * repeated. A file, image or VM that cannot be restored does not stop the others.
  */
 
 import type { EnqueueJob } from '@quorate/core/api/jobs';
@@ -9,7 +9,7 @@ import { VmBackupScanResultSchema } from '@quorate/core/api/vm-backups';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import { pluralize } from '@quorate/core/text/format';
-import type { JobRun } from '../../jobs/job-kind';
+import type { CommittingRun, JobRun } from '../../jobs/job-kind';
 import { createVmsStore } from '../definitions/vm';
 import { formatNames } from '../pools/deps';
 import { toJobMutation } from '../resources/writer';
@@ -47,7 +47,11 @@ export const requireLostNodes = (
 };
 
 /** Runs the job. Throws `SITE_RESTORE_INCOMPLETE` at the end if a file, image or VM could not be restored. */
-export const runSiteRestore = async (deps: SiteDeps, options: Options, run: JobRun): Promise<SiteRestoreResult> => {
+export const runSiteRestore = async (
+  deps: SiteDeps,
+  options: Options,
+  run: CommittingRun,
+): Promise<SiteRestoreResult> => {
   const { signal } = run;
   const report = createReport(run);
   const restore = { options, run, report };
@@ -76,6 +80,7 @@ export const runSiteRestore = async (deps: SiteDeps, options: Options, run: JobR
   const vms = inventory.vms.filter(
     ({ state }) => state === 'missing' || (state === 'deleted' && options.includeDeleted),
   );
+  await run.commit();
   // Otherwise failover would try to start the HA VMs as soon as their empty pools are connected.
   for (const { record } of vms) if (record !== null) await deps.vms.markLost(record, signal);
 

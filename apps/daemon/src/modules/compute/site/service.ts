@@ -7,7 +7,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import type { MutationContext } from '../../../platform/store/txn';
 import { notFoundError } from '../resources/writer';
-import { buildVmJob, defineVmJobKind } from '../vm-job';
+import { buildVmJob, defineVmJobKind, failOnFinalError } from '../vm-job';
 import { withContentBucket } from './content';
 import type { SiteContext, SiteDeps, SiteServiceDeps } from './deps';
 import { readSiteStatus, readVmInventory } from './inventory';
@@ -64,9 +64,11 @@ export const startSiteService = (
         schema: SiteRestoreOptionsSchema.extend({ by: z.string(), generation: z.number() }),
         timeoutMs: JOB_TIMEOUT_MS,
         run: ({ generation, ...options }, run) => {
-          if (generation === deps.generation) return runSiteRestore(deps, options, run);
+          if (generation === deps.generation) return failOnFinalError(run, runSiteRestore(deps, options, run));
+          run.allowFailure('keep');
           throw new AppError('CONFLICT', { message: 'the cluster was restored again after this job was requested' });
         },
+        undo: null,
       }),
     ],
   };

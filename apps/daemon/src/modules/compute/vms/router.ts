@@ -4,16 +4,19 @@ import { CLOUD_INIT_BODY_MAX_BYTES, SetCloudInitInputSchema } from '@quorate/cor
 import {
   ExplainVmOutputSchema,
   PlanRebalanceInputSchema,
+  PlanRebalanceOutputSchema,
   SimulateNodeFailureInputSchema,
 } from '@quorate/core/api/placement';
 import { VmSummarySchema } from '@quorate/core/api/vm-summary';
 import {
   CloneVmInputSchema,
+  CreateVmInputSchema,
   DeleteVmInputSchema,
   ListVmsInputSchema,
   ListVmsOutputSchema,
   MigrateVmInputSchema,
   NamedVmSchema,
+  PlanMigrationInputSchema,
   RebootVmInputSchema,
   ResizeVmInputSchema,
   StartVmInputSchema,
@@ -29,7 +32,8 @@ import {
   WaitForVmInputSchema,
   WatchVmsInputSchema,
 } from '@quorate/core/api/vms';
-import { NodeFailureSchema, RebalancePlanSchema } from '@quorate/core/compute/placement-reports';
+import { PlannedMigrationSchema } from '@quorate/core/compute/downtime';
+import { NodeFailureSchema } from '@quorate/core/compute/placement-reports';
 import { type ProcedureMeta, type RestMeta, t } from '../../../platform/rpc/init';
 import { operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
 import { NEW_NAME } from '../../../platform/rpc/project-access';
@@ -41,6 +45,7 @@ import { createResourceRoutes } from '../resources/routes';
 import { diskRoutes } from './lifecycle/disks-router';
 import { importProcedures } from './lifecycle/import-router';
 import { renameProcedures } from './lifecycle/rename-router';
+import { unmanagedProcedures } from './lifecycle/unmanaged-router';
 import type { VmsService } from './service';
 
 declare module '../../../platform/rpc/services' {
@@ -157,7 +162,7 @@ export const vmsRouter = t.router({
       ),
     )
     .input(PlanRebalanceInputSchema.strict())
-    .output(RebalancePlanSchema)
+    .output(PlanRebalanceOutputSchema)
     .query(({ ctx, input, signal }) => ctx.services.vms.planRebalance(input, signal ?? ctx.closing)),
   simulateFailure: viewerProcedure
     .meta({
@@ -176,7 +181,7 @@ export const vmsRouter = t.router({
 
   create: cloudInitProcedure('POST', '/v1/vms', 'Create a VM and, by default, start it')
     .meta({ project: { names: [NEW_NAME], findRestricted: findRestrictedSettingOfNewVm } })
-    .input(vmKind.createSchema)
+    .input(CreateVmInputSchema)
     .mutation(async ({ ctx, input, signal }) =>
       ctx.services.vms.create(await withAntiSpoofing(input, ctx), toMutationContext(ctx, signal)),
     ),
@@ -186,10 +191,16 @@ export const vmsRouter = t.router({
     .mutation(({ ctx, input, signal }) => ctx.services.vms.clone(input, toMutationContext(ctx, signal))),
   ...importProcedures,
   ...renameProcedures,
+  ...unmanagedProcedures,
+  planMigration: operatorProcedure
+    .meta(readMeta(`${VM_PATH}/migrate/plan`, "Preview a VM's migration: its target, and whether it causes downtime"))
+    .input(PlanMigrationInputSchema.strict())
+    .output(PlannedMigrationSchema)
+    .query(({ ctx, input, signal }) => ctx.services.vms.planMigration(input, signal ?? ctx.closing)),
   migrate: taskProcedure(
     'POST',
     `${VM_PATH}/migrate`,
-    'Migrate a VM to another node or storage pool, using live migration if possible',
+    'Migrate a VM to another node or storage pool, without downtime unless the request allows it',
   )
     .input(MigrateVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.migrate(input, toMutationContext(ctx, signal))),
@@ -214,6 +225,7 @@ export const vmsRouter = t.router({
     .input(StartVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.start(input, toMutationContext(ctx, signal))),
   stop: changeProcedure('POST', `${VM_PATH}/stop`, 'Shut down a VM gracefully (ACPI), or power it off with `force`')
+    .meta({ countsAs: 'release' })
     .input(StopVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.stop(input, toMutationContext(ctx, signal))),
   reboot: taskProcedure(
@@ -236,7 +248,7 @@ export const vmsRouter = t.router({
     .input(ResizeVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.resize(input, toMutationContext(ctx, signal))),
   ...diskRoutes,
-  snapshot: taskProcedure('PUT', SNAPSHOT_PATH, 'Create a VM snapshot, including memory if the VM is running')
+  snapshot: taskProcedure('PUT', SNAPSHOT_PATH, 'Create a VM snapshot, pausing a running VM to save its memory')
     .input(SnapshotInput)
     .mutation(({ ctx, input, signal }) => ctx.services.vms.snapshot(input, toMutationContext(ctx, signal))),
   revert: taskProcedure('POST', `${SNAPSHOT_PATH}/revert`, 'Revert a VM to a snapshot, discarding all later changes')

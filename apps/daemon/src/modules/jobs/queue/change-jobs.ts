@@ -6,11 +6,19 @@
 import type { Job } from '@quorate/core/api/jobs';
 import { AppError } from '@quorate/core/errors/app-error';
 import { builtInRule, canRetryKind } from '@quorate/core/jobs/built-in-kinds';
+import { canRetryJob, hasCommitPoint } from '@quorate/core/jobs/commit-points';
 import { jobNotFoundError } from '@quorate/core/jobs/job-access';
 import { parseJobId } from '@quorate/core/jobs/job-id';
 import { type JobPhase, PHASES_BY_JOB_ACTION } from '@quorate/core/jobs/phase';
 import type { Clock } from '@quorate/kit/clock';
-import { cancelInactiveJob, deleteInactiveJob, putCancelRequest, retryInactiveJob } from '../store/changes-store';
+import { prepareCancellation } from '../lifecycle/cancel-inactive';
+import {
+  cancelInactiveJob,
+  deleteInactiveJob,
+  putCancelRequest,
+  requestUndo,
+  retryInactiveJob,
+} from '../store/changes-store';
 import type { Buckets } from '../store/expiry-buckets';
 import { createLane, LANE_OPS_MAX, type LaneWrite } from '../store/lane';
 import { createLaneMutex } from '../store/lane-mutex';
@@ -19,7 +27,7 @@ import { type FoundJob, findJob } from '../store/read-store';
 import { joinWrites, unchanged } from '../store/records';
 import type { JobsEtcd } from '../store/worker-store';
 import type { JobsEngine } from './engine';
-import { toJob } from './job-view';
+import { toJob, waitsForReplica } from './job-view';
 
 type ChangeDeps = {
   readonly etcd: JobsEtcd;
@@ -46,7 +54,8 @@ type Write = (write: LaneWrite) => Promise<boolean>;
 
 /**
  * Creates the operations on one job. They throw AppError `NOT_FOUND` for an unknown job, `JOB_NOT_ALLOWED` if the job's
- * phase or kind forbids the action, and `CONFLICT` after repeated conflicts.
+ * phase or kind forbids the action, `JOB_COMMITTED` for a cancellation after the commit point, and `CONFLICT` after
+ * repeated conflicts.
  */
 export const createChangeJobs = ({ etcd, clock, engine, replica, buckets }: ChangeDeps) => {
   const withLane = createLaneMutex(createLane(etcd, `${replica}-a0`));
@@ -82,16 +91,20 @@ export const createChangeJobs = ({ etcd, clock, engine, replica, buckets }: Chan
     throw new AppError('CONFLICT', { message: `could not update job ${id} because of repeated concurrent changes` });
   };
 
+  /** Cancels a job whose undo is decided, unless a worker must undo it. After a conflict, the primary worker does. */
+  const cancelIfInactive = async (id: string, signal: AbortSignal): Promise<void> => {
+    const job = await findJob(etcd, id, signal);
+    if (job?.decision === undefined || job.phase === 'running') return;
+    const write = await prepareCancellation({ kinds: engine.kinds, buckets, clock }, job, signal);
+    await withLane((lane) => lane.write(write, { signal, retryUntilKnown: false }));
+  };
+
   const cancel = async (id: string, signal: AbortSignal): Promise<Job> => {
     const before = await change({ id, action: 'cancel', signal }, async (job, write, tries) => {
       const nowMs = clock.now();
-      const cancelOptions = { nowMs, bucket: await buckets('cancelled', nowMs, signal) };
-      return write(
-        job.phase === 'running' || (job.phase === 'queued' && tries >= CANCEL_TRIES)
-          ? putCancelRequest(id, cancelOptions)
-          : cancelInactiveJob(job, cancelOptions),
-      );
+      return write(planCancel(job, { nowMs, bucket: await buckets('cancelled', nowMs, signal), tries }));
     });
+    if (hasCommitPoint(before.record.kind)) await cancelIfInactive(id, signal);
     const deadline = clock.monotonic() + CANCEL_WAIT_MS;
     let current = await findJob(etcd, id, signal);
     while (PHASES_BY_JOB_ACTION.cancel.some((phase) => phase === current?.phase) && clock.monotonic() < deadline) {
@@ -134,10 +147,27 @@ export const createChangeJobs = ({ etcd, clock, engine, replica, buckets }: Chan
   return { find, cancel, retry, remove };
 };
 
-const requireRetryable = ({ id, record: { kind } }: FoundJob): void => {
-  if (canRetryKind(kind)) return;
+/** Throws `JOB_COMMITTED`. An unreadable job cannot finish, so it can always be canceled. */
+const planCancel = (job: FoundJob, options: Parameters<typeof requestUndo>[1] & { readonly tries: number }) => {
+  const { id, phase, record, decision } = job;
+  if (hasCommitPoint(record.kind) && job.isReadable) {
+    if (decision?.action !== 'finish' || waitsForReplica(job)) return requestUndo(job, options);
+    throw new AppError('JOB_COMMITTED', {
+      message: `job ${id} (${record.kind}) can no longer be canceled, because it has passed its commit point`,
+      hint: `The job continues until it has finished. Follow it with "quorate job wait ${id}".`,
+      data: { phase },
+    });
+  }
+  return phase === 'running' || (phase === 'queued' && options.tries >= CANCEL_TRIES)
+    ? putCancelRequest(id, options)
+    : cancelInactiveJob(job, options);
+};
+
+const requireRetryable = ({ id, phase, record: { kind } }: FoundJob): void => {
+  if (canRetryJob({ kind, phase })) return;
+  const reason = canRetryKind(kind) ? 'its request was undone when it was canceled' : `${kind} jobs are destructive`;
   throw new AppError('JOB_NOT_ALLOWED', {
-    message: `job ${id} cannot be retried, because ${kind} jobs are destructive`,
+    message: `job ${id} cannot be retried, because ${reason}`,
     hint: `If you still want this change, run "${builtInRule(kind)?.command}" again.`,
     data: { kind },
   });

@@ -3,6 +3,7 @@ import { setMaxListeners } from 'node:events';
 import { SCOPES, type Scope } from '@quorate/core/access/role';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
 import { BUILT_IN_KINDS, type KindRule, SYSTEM_QUEUES } from '@quorate/core/jobs/built-in-kinds';
+import { hasCommitPoint } from '@quorate/core/jobs/commit-points';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { systemClock as clock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
@@ -148,12 +149,14 @@ describe.each(KINDS)('the job kind $kind', ({ kind, role, scope, queue, command,
     await expectErrors('FORBIDDEN', { cancel: () => viewer.jobs.cancel({ id }) });
   });
 
-  it(isDestructive ? 'is never retried after it was cancelled' : 'can be retried after it was cancelled', async () => {
+  // The cancellation has undone the request that a command wrote together with the job.
+  const isRetryable = !isDestructive && !(command !== undefined && hasCommitPoint(kind));
+  it(isRetryable ? 'can be retried after it was cancelled' : 'is never retried after it was cancelled', async () => {
     const id = await createJob(kind);
     await allowed().jobs.cancel({ id });
-    if (isDestructive) await expectErrors('JOB_NOT_ALLOWED', { retry: () => apiAs({}).jobs.retry({ id }) });
+    if (!isRetryable) await expectErrors('JOB_NOT_ALLOWED', { retry: () => apiAs({}).jobs.retry({ id }) });
     else await allowed().jobs.retry({ id });
-    expect((await allowed().jobs.show({ id })).phase).toBe(isDestructive ? 'cancelled' : 'queued');
+    expect((await allowed().jobs.show({ id })).phase).toBe(isRetryable ? 'queued' : 'cancelled');
   });
 
   it('cannot be claimed or completed by an external worker', async () => {

@@ -5,25 +5,37 @@ import { getJobError } from '@quorate/core/descriptions/job-error';
 import { getJobProject } from '@quorate/core/jobs/job-access';
 import { parseJobId } from '@quorate/core/jobs/job-id';
 import { redactPayload } from '@quorate/core/jobs/payload-secrets';
+import { isJobFinished } from '@quorate/core/jobs/phase';
 import type { Progress } from '../store/progress-store';
 import type { FoundJob } from '../store/read-store';
 
 const timeOrNull = (ms: number | null | undefined): string | null => (ms == null ? null : new Date(ms).toISOString());
 
 /**
+ * Returns true for a queued job that only one replica may run. That replica may never return, so the job can be
+ * canceled even after its commit point. None of the kinds that can be bound leaves anything partly done.
+ */
+export const waitsForReplica = ({ phase, record }: Pick<FoundJob, 'phase' | 'record'>): boolean =>
+  phase === 'queued' && record.replica !== undefined;
+
+/**
  * Converts a stored job to an API job, without progress or wait reason. A running attempt is included in the attempt
  * count and the history.
  */
-export const toJob = ({ id, phase, record, over, claim }: Omit<FoundJob, 'kv' | 'isReadable'>): Job => ({
+export const toJob = ({ id, phase, record, over, claim, decision }: Omit<FoundJob, 'kv' | 'isReadable'>): Job => ({
   id,
   kind: record.kind,
   queue: record.queue,
   project: getJobProject(record),
   phase,
+  isCancelable:
+    !isJobFinished(phase) && (decision === undefined || phase === 'quarantined' || waitsForReplica({ phase, record })),
+  ...(decision?.action === 'undo' && { isUndoing: true }),
   priority: Number(parseJobId(id)?.rank[0] ?? 0),
   payload: redactPayload(record),
   attempts: record.attempts + (phase === 'running' ? 1 : 0),
-  maxAttempts: record.retry.attempts,
+  // A job that must finish or be undone is retried beyond its limit.
+  maxAttempts: Math.max(record.retry.attempts, record.attempts + (decision === undefined ? 0 : 1)),
   createdAt: new Date(record.createdAtMs).toISOString(),
   createdBy: record.createdBy,
   runAt: timeOrNull(record.runAtMs),

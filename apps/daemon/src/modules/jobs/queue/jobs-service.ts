@@ -59,7 +59,7 @@ export type JobsService = {
   readonly watch: (id: string, signal: AbortSignal) => AsyncIterable<Job>;
   readonly wait: WaitForJobs;
   readonly list: (input: ListInput, signal: AbortSignal) => Promise<z.output<typeof ListJobsOutputSchema>>;
-  /** Cancels a job. A running job is asked to stop, and may still be running in the response. */
+  /** Cancels a job, which may still be stopping or being undone in the response. Throws `JOB_COMMITTED`. */
   readonly cancel: (id: string, signal: AbortSignal) => Promise<Job>;
   readonly retry: (id: string, signal: AbortSignal) => Promise<Job>;
   readonly remove: (id: string, signal: AbortSignal) => Promise<Job>;

@@ -52,12 +52,13 @@ const requireChangeJob = async (
 const cancelJob = operatorProcedure
   .meta({
     project: {},
+    countsAs: 'release',
     rest: {
       method: 'POST',
       path: '/v1/jobs/{id}/cancel',
       aliases: ['/v1/tasks/{id}/cancel'],
       status: 202,
-      summary: 'Cancel a job',
+      summary: 'Cancel a job that has not passed its commit point',
       tag: 'jobs',
     },
   })

@@ -9,6 +9,7 @@ import type { Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { createCodec } from '../../../platform/store/records';
+import { CANCELED, putDecision } from './decision-store';
 import { bucketName } from './expiry-buckets';
 import type { Bucket, LaneWrite } from './lane';
 import { parseOpenEntry, takeFromEntries } from './open-store';
@@ -69,6 +70,26 @@ export const cancelInactiveJob = (job: FoundJob, options: { nowMs: number; bucke
   ]);
 
 /**
+ * Builds the write that decides to undo a job with a commit point, and stores a cancel request. The write fails if the
+ * job has committed or has moved since it was read. A job that is already being undone keeps its decision. Pass a
+ * committed job only if it is not running, because its decision is replaced.
+ */
+export const requestUndo = (job: FoundJob, options: { nowMs: number; bucket: Bucket }): LaneWrite => {
+  const { id, claim, kv, decision } = job;
+  return joinWrites([
+    { compares: [unchanged(claim ?? kv), ...(decision === undefined ? [absent(keys.jobs.decision(id))] : [])] },
+    { ops: decision?.action === 'undo' ? [] : [putDecision(id, CANCELED)] },
+    putCancelRequest(id, options),
+  ]);
+};
+
+/** Builds the write that queues a waiting job now, and keeps its attempts. */
+export const skipDelay = (job: FoundJob): LaneWrite => {
+  const { runAtMs: _runAtMs, awaits: _awaits, ...record } = job.record;
+  return joinWrites([removeFromLocation(job), putReady(job.id, record)]);
+};
+
+/**
  * Builds the write that queues a job again with zero attempts and its history intact. For a finished job, the write
  * fails if another unfinished job has the same unique key.
  */
@@ -97,10 +118,13 @@ export const deleteInactiveJob = async (
     ops: job.over === null && job.record.uniqueKey !== undefined ? [deleteOp(getUniqueKey(job.record))] : [],
   };
   const page = await etcd.get(keys.jobs.page(getPageName(job.id)), { signal });
-  if (page === null) return joinWrites([removeFromLocation(job), unique]);
+  // Only an unreadable job can be quarantined with a decision.
+  const decision = { ops: job.over === null ? [deleteOp(keys.jobs.decision(job.id))] : [] };
+  if (page === null) return joinWrites([removeFromLocation(job), unique, decision]);
   const value = pageWithout(page.value, getJobSlot(job.id));
   return joinWrites([
     removeFromLocation(job),
+    decision,
     { compares: [unchanged(page)], ops: [value === null ? deleteOp(page.key) : { kind: 'put', key: page.key, value }] },
   ]);
 };

@@ -26,6 +26,7 @@ export const watchJobKeys = async (
     keys.jobs.quarantined(id),
     ...FINISHED_JOB_PHASES.map((phase) => keys.jobs.finished(phase, id)),
     keys.jobs.progress(id),
+    keys.jobs.decision(id),
   ];
   return { revision, sources: prefixes.map((prefix) => etcd.watch({ prefix, fromRevision: revision + 1n, signal })) };
 };

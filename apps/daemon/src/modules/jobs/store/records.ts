@@ -5,6 +5,7 @@
 import { createHash } from 'node:crypto';
 import { isTooDeep } from '@quorate/core/api/depth';
 import { isAppError } from '@quorate/core/errors/app-error';
+import { hasCommitPoint } from '@quorate/core/jobs/commit-points';
 import { getEnqueueTimeMs, getJobQueueId } from '@quorate/core/jobs/job-id';
 import {
   type ClaimableRecord,
@@ -203,11 +204,12 @@ export const dropWaiting = (id: string, record: JobRecord): Step => ({
   counts: [{ queueId: getJobQueueId(id), phase: waitingPhase(record), by: -1 }],
 });
 
-/** Builds the step that stores a finished job on its bucket's lease and releases its unique key. */
+/** Builds the step that stores a finished job on its bucket's lease, and deletes its unique key and decision. */
 export const putFinished = (id: string, finished: FinishedJobRecord, bucket: Bucket): Step => ({
   ops: [
     { kind: 'put', key: keys.jobs.finished(finished.phase, id), value: encodeJson(finished), lease: bucket.lease },
     ...(finished.uniqueKey === undefined ? [] : [{ kind: 'delete' as const, key: getUniqueKey(finished) }]),
+    ...(hasCommitPoint(finished.kind) ? [deleteOp(keys.jobs.decision(id))] : []),
   ],
   counts: [{ queueId: getJobQueueId(id), phase: finished.phase, by: 1, bucket }],
 });

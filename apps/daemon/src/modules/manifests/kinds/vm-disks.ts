@@ -94,6 +94,10 @@ export const compareDisks = (current: Spec, spec: Spec): FieldChange[] => {
   return [...listed, ...removed.map((from) => ({ path: ['spec', 'disks'], from, destroysData: true }))];
 };
 
+/** Returns the slot of the disk that a step deletes or replaces, or undefined. */
+export const findDestroyedSlot = ({ input, destroysData }: Step): number | undefined =>
+  destroysData && (input.disk ?? input.slot) !== undefined ? Number(input.disk ?? input.slot) : undefined;
+
 /**
  * Returns the steps that turn `currentDisks` into the disks of the spec. A disk with another image is replaced.
  *
@@ -113,7 +117,7 @@ export const planDiskSteps = (
     spec.disks?.some((disk) => disk.slot === slot && disk.image === image),
   );
   const steps: Step[] = [];
-  for (const { slot, detached } of currentDisks.filter((disk) => !kept.includes(disk))) {
+  for (const { slot, detached } of currentDisks.filter((disk) => !findDisk(spec.disks, disk.slot))) {
     if (!detached) steps.push(step('detachDisk', slot));
     steps.push({ ...step('deleteDisk', slot, { confirm: name }), destroysData: true });
   }
@@ -121,8 +125,11 @@ export const planDiskSteps = (
     const { slot, size = '0B', detached } = disk;
     const request = toDiskRequest({ ...disk, image: toShortImageName(disk.image, project, context) });
     const existing = findDisk(kept, slot) ?? { ...disk, detached: undefined };
-    if (!kept.includes(existing))
-      steps.push({ procedure: 'vms.addDisk', input: { name, slot, ...request }, path: ['spec', 'disks', index] });
+    if (!kept.includes(existing)) {
+      const destroysData = findDisk(currentDisks, slot) !== undefined;
+      const input = { name, slot, ...request, ...(destroysData && { replace: true, confirm: name }) };
+      steps.push({ procedure: 'vms.addDisk', input, path: ['spec', 'disks', index], destroysData });
+    }
     if (disk.pool !== existing.pool)
       throw fieldError(
         getDiskPath(spec, index, 'pool'),

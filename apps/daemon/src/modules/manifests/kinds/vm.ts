@@ -104,7 +104,9 @@ export const vmHandler: KindHandler<'VM'> = {
     const vms = await readWithActiveJobs(context, store, ({ value: { task } }) =>
       task?.isDone === false ? task.jobId : undefined,
     );
-    return vms.map(({ resource, jobId }) => ({
+    // A replaced VM is about to be deleted, and must not count as a user of its images and networks.
+    const listed = vms.filter(({ resource, jobId }) => jobId === undefined || !resource.value.task?.replaced);
+    return listed.map(({ resource, jobId }) => ({
       spec: { ...describeVm(resource.value), spread: describeSpread(resource.value.spec, store.cache) },
       jobId,
       change: describeChange(resource.value),
@@ -128,6 +130,13 @@ export const vmHandler: KindHandler<'VM'> = {
   ],
   compare: ({ spec, current }) => compareVms(current.spec, spec),
   needsReplacement: ({ spec, current }) => spec.disks?.[0]?.image !== current.spec.disks?.[0]?.image,
+  replace: (current, steps, { resources }) => {
+    requireUnprotected(current);
+    const replaces = createVmsStore(resources).cache.get(current.name)?.metadata.id;
+    return steps.map((step) =>
+      step.procedure === 'vms.create' ? { ...step, input: { ...step.input, replaces }, destroysData: true } : step,
+    );
+  },
   listLostSecrets,
   create: planCreate,
   update: planUpdate,

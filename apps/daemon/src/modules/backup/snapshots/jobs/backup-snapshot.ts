@@ -17,6 +17,7 @@ type SnapshotKindDeps = {
     readonly origin: Manifest['origin'];
     readonly requestedAtMs: number;
     readonly onProgress: (progress: { readonly bytes: number; readonly ofBytes: number }) => void;
+    readonly beforePublish: () => Promise<unknown>;
     readonly signal: AbortSignal;
   }) => Promise<Manifest>;
 };
@@ -33,7 +34,10 @@ export const backupSnapshotKind = ({ take }: SnapshotKindDeps): DeclaredJobKind 
     timeoutMs: TIMEOUT_MS,
     // A few attempts are enough, because the next backup is due soon and the user sees the failure.
     retry: { attempts: 3, first: 5_000, factor: 4, cap: 60_000 },
-    run: async ({ origin }, { id, signal, progress, log }) => {
+    undo: null,
+    run: async ({ origin }, { id, signal, progress, log, commit, allowFailure }) => {
+      // A rename publishes the backup, so a failed attempt leaves no partial backup.
+      allowFailure('keep');
       progress({ percent: null, message: 'waiting for other backups to finish' });
       const onProgress = ({ bytes, ofBytes }: { bytes: number; ofBytes: number }) =>
         progress({
@@ -45,7 +49,7 @@ export const backupSnapshotKind = ({ take }: SnapshotKindDeps): DeclaredJobKind 
         sizeBytes: bytes,
         durationMs: ms,
         sha256,
-      } = await take({ origin, requestedAtMs: getEnqueueTimeMs(id), onProgress, signal });
+      } = await take({ origin, requestedAtMs: getEnqueueTimeMs(id), onProgress, beforePublish: commit, signal });
       log(`created ${name} (${formatBytes(bytes)}) in ${formatElapsed(ms)}`, 'note');
       return { name, bytes, ms, sha256 };
     },

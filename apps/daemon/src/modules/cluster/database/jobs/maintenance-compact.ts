@@ -35,7 +35,9 @@ export const defineCompactJob = ({
     schema: CompactSchema,
     concurrency: 1,
     timeoutMs: TIMEOUT_MS,
-    run: async ({ keep }, { signal, log }) => {
+    undo: null,
+    run: async ({ keep }, { signal, log, commit, allowFailure }) => {
+      allowFailure('keep');
       const before = await etcd.status({ signal });
       const upTo = before.revision - BigInt(keep);
       if (upTo <= 0n) {
@@ -50,6 +52,7 @@ export const defineCompactJob = ({
           bytesBefore: toByteSizes(before),
         };
       }
+      await commit();
       await etcd.compact(upTo, { signal, timeoutMs: TIMEOUT_MS });
       const after = await etcd.status({ signal });
       log(

@@ -41,10 +41,13 @@ export const defineDefragmentJob = (deps: DefragmentDeps): DeclaredJobKind =>
     schema: z.strictObject({}),
     concurrency: 1,
     timeoutMs: TIMEOUT_MS,
+    undo: null,
     run: async (_, run) => {
+      run.allowFailure('keep');
       const lock = await acquireLock(deps, run);
       try {
         requireSpareVoter(deps.votes());
+        await run.commit();
         return await defragment(deps, run);
       } finally {
         await lock.release();

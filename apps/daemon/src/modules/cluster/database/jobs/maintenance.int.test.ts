@@ -5,7 +5,7 @@ import { bytes } from '@quorate/etcd/testing/bytes';
 import { startTestCluster, type TestCluster } from '@quorate/etcd/testing/test-cluster';
 import { systemClock } from '@quorate/kit/clock';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { JobRun } from '../../../jobs/job-kind';
+import type { CommittingRun, JobRun } from '../../../jobs/job-kind';
 import { createMaintenanceStore } from '../store';
 import { defineCompactJob } from './maintenance-compact';
 import { defineDefragmentJob, type Votes } from './maintenance-defragment';
@@ -25,7 +25,7 @@ const memberAt = (index: number): EtcdClient => {
   if (found === undefined) throw new Error(`no member ${index}`);
   return found.client;
 };
-const fakeJobRun = (id: string, overrides: Partial<JobRun> = {}): JobRun => ({
+const fakeJobRun = (id: string, overrides: Partial<JobRun> = {}): CommittingRun => ({
   ...{
     id,
     fence: '41',
@@ -33,6 +33,9 @@ const fakeJobRun = (id: string, overrides: Partial<JobRun> = {}): JobRun => ({
     signal: new AbortController().signal,
     progress: () => undefined,
     log: () => undefined,
+    commit: async () => true,
+    isCommitted: () => false,
+    allowFailure: () => undefined,
   },
   ...overrides,
 });

@@ -4,7 +4,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import type { VmChange, VmTask } from '@quorate/core/api/vms';
-import { hasTaskTrait, type TaskKindName } from '@quorate/core/compute/task-kinds';
+import type { TaskKindName } from '@quorate/core/compute/task-kinds';
 import type { DesiredPower } from '@quorate/core/compute/vm';
 import { commit } from '../../../../platform/store/txn';
 import type { SpecChange, VmRecord } from '../../definitions/vm';
@@ -13,7 +13,13 @@ import { getOpenChange } from '../state/change-state';
 import { confirmRecord, isConfirmed } from '../state/confirm-restored-records';
 import type { VmsDeps } from '../state/deps';
 import { toAuditedVm } from '../state/describe';
-import { createOperationFactory, type Named, type Plan, requireAvailable } from '../state/operation';
+import {
+  createOperationFactory,
+  type Named,
+  outlastsForcedStop,
+  type Plan,
+  requireAvailable,
+} from '../state/operation';
 import { findVm, getRequestId, type RequestContext, takeTurn } from '../state/tasks';
 
 /** A plan without `power` keeps the power state, or the start or stop that is still open. */
@@ -86,9 +92,10 @@ const writeChange = async <Input extends Named>(
   const generation = metadata.generation + 1;
   const desiredPower = power ?? getOpenChange(current)?.power ?? null;
   const change: SpecChange = { id, generation, power: desiredPower, state: 'pending', error: null };
-  const accepted = hasTaskTrait(kind, 'acceptsAdoptedVm') ? { isAdopted: undefined } : {};
-  // Removing the task also ends a job that a forced stop takes over.
-  const put = store.put({ ...record, ...accepted, change, task: null });
+  // Removing the task also ends a job that the request takes over.
+  const isForced = power?.state === 'stopped' && power.isForced;
+  const task = isForced && (await outlastsForcedStop(deps, current, signal)) ? current.task : null;
+  const put = store.put({ ...record, provisional: undefined, change, task });
   const compares = [store.unchanged(name, modRevision), ...guard.compares];
   if (!(await commit(deps, { compares, then: [put, ...guard.then] }, { signal })).ok) return 'retry';
   return { name, node: record.node, generation, jobId: null, ...(warnings?.length ? { warnings } : {}) };

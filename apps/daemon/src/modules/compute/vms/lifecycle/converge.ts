@@ -3,6 +3,7 @@
  * reports to the records. Every replica does this, and duplicates are harmless. See "Desired state" in DESIGN.md.
  */
 import { toChangeError } from '@quorate/core/compute/change-result';
+import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
 import type { ChangeResult } from '@quorate/core/compute/vm';
 import { type DesiredVm, MAX_CHANGED_VMS, vmCalls } from '@quorate/core/compute/vm-calls';
 import { isAppError } from '@quorate/core/errors/app-error';
@@ -17,6 +18,7 @@ import { findNewResult, getOpenChange, withResult } from '../state/change-state'
 import { isConfirmed } from '../state/confirm-restored-records';
 import type { VmsDeps } from '../state/deps';
 import { requireNotRunningElsewhere } from '../state/running-elsewhere';
+import { readSigner } from '../state/signed-records';
 
 const MAX_CONCURRENT_NODES = 16;
 const CALL_TIMEOUT_MS = 5_000;
@@ -90,13 +92,15 @@ export const startConverging = (deps: VmsDeps): ((node: string) => void) => {
 
 /**
  * Returns the cached VMs of a node that have an open change. A restored record must never start or stop a VM, and a VM
- * with an unfinished task belongs to that task.
+ * with an unfinished task belongs to that task, except for a forced stop that the task survives.
  */
 const findOpenVms = (deps: VmsDeps, node: string): OpenVm[] =>
   deps.store.cache.find('node', node).flatMap((vm) => {
     const { value: record } = vm;
     const change = getOpenChange(record);
-    const isEligible = record.node === node && isConfirmed(deps, record) && record.task?.isDone !== false;
+    const isForced = change?.power?.state === 'stopped' && change.power.isForced;
+    const isFree = record.task?.isDone !== false || (isForced && hasTaskTrait(record.task.kind, 'survivesPowerOff'));
+    const isEligible = record.node === node && isConfirmed(deps, record) && isFree;
     return change !== null && isEligible ? [{ vm, change }] : [];
   });
 
@@ -104,18 +108,17 @@ type Batch = { readonly node: string; readonly changeIds: ReadonlySet<string> };
 
 /** Sends changes to a node, and then stores the statuses of those VMs. */
 const sendChanges = async (deps: VmsDeps, { node, changeIds }: Batch, signal: AbortSignal): Promise<void> => {
-  const { fencing, links, logger, statuses, store } = deps;
+  const { fencing, links, logger, statuses } = deps;
   const findSelected = () => findOpenVms(deps, node).filter(({ change }) => changeIds.has(change.id));
   await Promise.all(findSelected().map((open) => stopIfNodeIsLost(deps, open, signal)));
   if (!links.connectedNodes().includes(node)) return;
 
   // A token is ordered correctly only with the offset that applied when its record was read.
-  const offset = await fencing.raiseAbove(0n);
-  await store.read(signal);
+  const signer = await readSigner(deps, signal);
   const selected = findSelected();
-  if ((await fencing.raiseAbove(0n)) !== offset) return;
+  if ((await fencing.raiseAbove(0n)) !== signer.offset) return;
   const verdicts = await Promise.all(selected.map((open) => maySend(deps, open, signal)));
-  const desired = selected.filter((_, index) => verdicts[index]).map((open) => toDesiredVm(open, offset));
+  const desired = selected.filter((_, index) => verdicts[index]).map((open) => toDesiredVm(open, signer));
 
   for (let start = 0; start < desired.length; start += MAX_CHANGED_VMS) {
     const vms = desired.slice(start, start + MAX_CHANGED_VMS);
@@ -126,10 +129,11 @@ const sendChanges = async (deps: VmsDeps, { node, changeIds }: Batch, signal: Ab
   }
 };
 
-const toDesiredVm = ({ vm: { value, modRevision }, change }: OpenVm, offset: bigint): DesiredVm => ({
-  id: value.spec.id,
-  fence: String(modRevision + offset),
-  spec: value.spec,
+const toDesiredVm = ({ vm, change }: OpenVm, { offset, sign }: Awaited<ReturnType<typeof readSigner>>): DesiredVm => ({
+  id: vm.value.spec.id,
+  fence: String(vm.modRevision + offset),
+  spec: vm.value.spec,
+  signed: sign(vm),
   changeId: change.id,
   power: change.power,
 });

@@ -1,22 +1,34 @@
-/** Deletes a VM, either for a `vm.delete` job or to roll back a failed creation. */
+/** Deletes a VM, for a `vm.delete` job, for a replacement, or to undo a creation. */
 import type { DeleteVmInput } from '@quorate/core/api/vms';
 import { requireUnprotected } from '@quorate/core/compute/deletion-protection';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
-import { getOwnedVolumes } from '@quorate/core/compute/vm';
+import { getOwnedVolumes, hasProcess } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
-import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
+import { commit } from '../../../../platform/store/txn';
 import type { VmRecord, VmResource } from '../../definitions/vm';
-import { isRetryableVmJobError } from '../../vm-job';
 import { hasLostItsNode, planOnAnotherNode } from '../ha/failover';
+import { markDeleted } from '../state/adopt-signed';
 import type { VmsDeps } from '../state/deps';
 import { toAuditedVm } from '../state/describe';
 import { requireClosedDisks } from '../state/disk-use';
-import { createOperationFactory } from '../state/operation';
+import { createOperationFactory, type Plan } from '../state/operation';
 import { requireNotRunningElsewhere } from '../state/running-elsewhere';
-import { defineTaskHandler, type RequestContext, type TaskContext, type TaskHandler } from '../state/tasks';
+import { defineTaskHandler, type TaskHandler } from '../state/task-handler';
+import { createTaskContext, findVm, type RequestContext, supersededError, type TaskContext } from '../state/tasks';
 import { requireAbsentIfUnreported } from '../state/unreported-vms';
 import { removeRestoreVolumes } from './restore-cleanup';
+
+/** Assigns an HA VM whose node is lost to another node. Nothing else changes before the deletion commits. */
+export const planDeletion = async (
+  deps: VmsDeps,
+  record: VmRecord,
+  signal: AbortSignal,
+): Promise<Plan & { readonly record: VmRecord }> =>
+  (await hasLostItsNode(deps, record, signal))
+    ? planOnAnotherNode(deps, { record, memoryBytes: 0 }, signal)
+    : { record };
 
 export const createDeleteOperation = (deps: VmsDeps) => {
   const defineOperation = createOperationFactory(deps);
@@ -27,9 +39,7 @@ export const createDeleteOperation = (deps: VmsDeps) => {
         message: `deleting VM ${name} destroys its disks and snapshots, and requires confirmation`,
         hint: `Send the request again with confirm=${name}.`,
       });
-    const record: VmRecord = { ...found, desired: 'stopped' };
-    const isNodeLost = await hasLostItsNode(deps, record, signal);
-    const plan = isNodeLost ? await planOnAnotherNode(deps, { record, memoryBytes: 0 }, signal) : { record };
+    const plan = await planDeletion(deps, found, signal);
     return { ...plan, audited: { before: toAuditedVm(found), after: null } };
   });
   return {
@@ -41,67 +51,116 @@ export const createDeleteOperation = (deps: VmsDeps) => {
 };
 
 export const createDeleteHandler = (deps: VmsDeps): TaskHandler =>
-  defineTaskHandler(deps, { kind: 'vm.delete', shape: {}, work: (_, task) => deleteVm(deps, task) });
+  defineTaskHandler(deps, {
+    kind: 'vm.delete',
+    shape: {},
+    work: async (_, task) => {
+      if (!task.isResumed) await requireDeletable(deps, task);
+      await task.commit((record) => ({ ...record, desired: 'stopped' }));
+      return deleteVm(deps, task.isResumed ? await withLiveNode(deps, task) : task);
+    },
+  });
+
+const findStatus = async ({ record, call }: TaskContext) =>
+  (await call(vmCalls.list, {})).vms.find(({ id }) => id === record.spec.id);
+
+export const isDefinedOnNode = async (task: TaskContext): Promise<boolean> => (await findStatus(task)) !== undefined;
+
+/** Returns an error handler that ignores an unusable pool if the VM was never created. */
+const readPoolErrorHandler = async ({ store }: VmsDeps, { record: { spec }, run }: TaskContext, isDefined: boolean) => {
+  const operations = await store.operations.listForVm(spec.id, run.signal);
+  // An HA VM can be assigned to a node that has never defined it, and still have disks.
+  const isCreated = isDefined || (spec.ha && !operations.some(({ value }) => value.progress.step === 'creating-disks'));
+  return (error: unknown) => (!isCreated && isAppError(error, 'POOL_UNUSABLE') ? undefined : Promise.reject(error));
+};
 
 /**
- * Stops the process, then deletes the volumes, the node's definition and finally the record. With this order, a partly
- * deleted VM stays listed until nothing is left of it.
+ * Runs the checks of a deletion that are possible while the guest keeps running.
+ *
+ * @throws AppError `NODE_UNREACHABLE`, `POOL_UNUSABLE`, `IN_USE`, or `VM_STATE` if another node runs the VM.
  */
-const deleteVm = async (deps: VmsDeps, task: TaskContext): Promise<'removed'> => {
-  const { store } = deps;
+export const requireDeletable = async (deps: VmsDeps, task: TaskContext): Promise<void> => {
+  const { record, run } = task;
+  await requireNotRunningElsewhere(deps, record, run.signal);
+  const status = await findStatus(task);
+  const handlePoolError = await readPoolErrorHandler(deps, task, status !== undefined);
+  const acceptsOpenDisks = hasProcess(status?.state ?? 'stopped');
+  await requireClosedDisks(deps, { record, acceptsOpenDisks }, run.signal).catch(handlePoolError);
+};
+
+/** Returns the task on another node if it belongs to an HA VM whose node is lost. Throws as `planOnAnotherNode`. */
+export const withLiveNode = async (deps: VmsDeps, task: TaskContext): Promise<TaskContext> => {
+  const { run } = task;
+  const { name } = task.record.spec;
+  for (;;) {
+    const { value: current, modRevision } = await findVm(deps, name, run.signal);
+    if (current.task?.jobId !== run.id) throw supersededError(name);
+    const { record, allocationGuard: guard } = await planDeletion(deps, current, run.signal);
+    if (guard === undefined) return createTaskContext(deps, record, run);
+    const compares = [deps.store.unchanged(name, modRevision), ...guard.compares];
+    await commit(deps, { compares, then: [deps.store.put(record), ...guard.then] }, { signal: run.signal });
+  }
+};
+
+/**
+ * Stops the process, and then deletes the volumes and the node's definition. The record stays.
+ *
+ * @returns False if the node did not know the VM.
+ */
+export const destroyOnNode = async (deps: VmsDeps, task: TaskContext): Promise<boolean> => {
   const { record, run, fenced, call } = task;
-  const { spec } = record;
-  await requireNotRunningElsewhere(deps, task.record, task.run.signal);
+  await requireNotRunningElsewhere(deps, record, run.signal);
   const isDefined = await isDefinedOnNode(task);
   if (isDefined) await call(vmCalls.stop, { ...fenced, waitMs: 0, isForced: true });
-  const steps = (await store.operations.listForVm(spec.id, run.signal)).map(({ value }) => value.progress);
-  // An HA VM can be assigned to a node that has never defined it, and still have disks.
-  const isCreated = isDefined || (spec.ha && !steps.some(({ step }) => step === 'creating-disks'));
-  // An unusable pool must not block the deletion of a VM that was never created.
-  const ignoreIfNeverCreated = (error: unknown) =>
-    !isCreated && isAppError(error, 'POOL_UNUSABLE') ? undefined : Promise.reject(error);
-  await requireClosedDisks(deps, { record }, run.signal).catch(ignoreIfNeverCreated);
-  for (const volume of getOwnedVolumes(spec)) await call(volumeCalls.remove, { volume }).catch(ignoreIfNeverCreated);
-  for (const progress of steps)
-    if ('volumes' in progress) await removeRestoreVolumes(deps, { record, progress }, run.signal);
+  await removeVolumes(deps, task, isDefined);
   if (isDefined) await call(vmCalls.undefine, fenced);
-  const isShared = spec.disks.some(({ volume }) => volume.pool.path !== null);
-  let hasRecord = false;
-  const planRemoval = async (found: VmResource | null) => {
-    hasRecord = found?.value.spec.id === spec.id;
-    if (found === null || !hasRecord) return null;
-    const { compares, then } = (await store.inventory(run.signal)).allocationGuard;
-    const tombstone = isShared || found.value.lastMigration !== undefined ? [store.putDeleted(spec)] : [];
-    return { record: null, compares, then: [...then, store.operations.removeForVm(spec.id), ...tombstone] };
-  };
-  await store.modify(spec.name, planRemoval, { signal: run.signal, acceptsUnreadable: true });
-  if (hasRecord && isDefined)
+  return isDefined;
+};
+
+/** Deletes the volumes that the VM's record and operations name. `isDefined` is true if the node knows this VM. */
+export const removeVolumes = async (deps: VmsDeps, task: TaskContext, isDefined: boolean): Promise<void> => {
+  const { record, run, call } = task;
+  const { spec } = record;
+  const handlePoolError = await readPoolErrorHandler(deps, task, isDefined);
+  await requireClosedDisks(deps, { record }, run.signal).catch(handlePoolError);
+  for (const volume of getOwnedVolumes(spec)) await call(volumeCalls.remove, { volume }).catch(handlePoolError);
+  for (const { progress } of (await deps.store.operations.listForVm(spec.id, run.signal)).map(({ value }) => value))
+    if ('volumes' in progress) await removeRestoreVolumes(deps, { record, progress }, run.signal);
+};
+
+/** Deletes the record last, so that a partly deleted VM stays listed until nothing is left of it. */
+export const deleteVm = async (deps: VmsDeps, task: TaskContext): Promise<'removed'> => {
+  const { spec, node } = task.record;
+  const wasDefined = await destroyOnNode(deps, task);
+  if ((await removeRecord(deps, task, { wasOnNode: wasDefined })) && wasDefined)
     deps.events.record({
       type: 'vm.deleted',
       ...toVmSubject(spec),
-      detail: `VM ${spec.name} was deleted from node ${record.node}`,
+      detail: `VM ${spec.name} was deleted from node ${node}`,
     });
   return 'removed';
 };
 
 /**
- * Runs `create`. If it fails permanently before the node knows the VM, the VM is deleted before the job fails, so that
- * its name is free again.
+ * Deletes the VM's record and operations. Without `mark`, no node may ever have defined the VM.
+ *
+ * @returns False if the record was already gone.
  */
-export const createOrRollBack = async (
+export const removeRecord = async (
   deps: VmsDeps,
-  task: TaskContext,
-  create: () => Promise<void>,
-): Promise<undefined> => {
-  try {
-    return void (await create());
-  } catch (error) {
-    const undo = async () => !(await isDefinedOnNode(task)) && deleteVm(deps, task);
-    // If the rollback fails, reconciliation deletes the VM after the job has ended.
-    if (!task.run.signal.aborted && !isRetryableVmJobError(toAppError(error))) await undo().catch(() => undefined);
-    throw error;
-  }
+  { record: { spec }, run: { signal } }: TaskContext,
+  mark?: { readonly wasOnNode: boolean },
+): Promise<boolean> => {
+  const { store } = deps;
+  let hasRecord = false;
+  const planRemoval = async (found: VmResource | null) => {
+    hasRecord = found?.value.spec.id === spec.id;
+    if (found === null || !hasRecord) return null;
+    const { allocationGuard, revision } = await store.inventory(signal);
+    const marks = mark ? [await markDeleted(deps, { ...mark, record: found.value, revision }, signal)] : [];
+    const then = [...allocationGuard.then, store.operations.removeForVm(spec.id), ...marks];
+    return { record: null, compares: allocationGuard.compares, then };
+  };
+  await store.modify(spec.name, planRemoval, { signal, acceptsUnreadable: true });
+  return hasRecord;
 };
-
-export const isDefinedOnNode = async ({ record, call }: TaskContext): Promise<boolean> =>
-  (await call(vmCalls.list, {})).vms.some(({ id }) => id === record.spec.id);

@@ -1,12 +1,10 @@
 /**
- * Adds, detaches, attaches, edits and deletes the disks of a VM. Adding and deleting are jobs, because they create or
- * remove a volume. The others are changes of the spec. See "Disks and CDs" in DESIGN.md.
+ * Adds, detaches, attaches, edits and deletes the disks of a VM. Adding, replacing and deleting are jobs
+ * (`disk-tasks.ts`). The others are changes of the spec. See "Disks and CDs" in DESIGN.md.
  */
 import type { AddVmDiskInput, DeleteVmDiskInput, EditVmDiskInput, VmDiskInput } from '@quorate/core/api/vm-disks';
 import { requireUnprotected } from '@quorate/core/compute/deletion-protection';
-import { volumeCalls } from '@quorate/core/compute/pool-calls';
-import { getVolumePrefix, includesVolume, MAX_DISKS, SlottedDiskSchema, type VmSpec } from '@quorate/core/compute/vm';
-import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { getVolumePrefix, MAX_DISKS, type VmSpec } from '@quorate/core/compute/vm';
 import {
   FIRST_DISK_SLOT,
   findDisk,
@@ -22,15 +20,8 @@ import { randomHex } from '@quorate/kit/ids';
 import type { VmRecord } from '../../definitions/vm';
 import { getRequirements, readPlacementState } from '../placement/placement-state';
 import type { VmsDeps } from '../state/deps';
-import { requireClosedDisks } from '../state/disk-use';
 import { createOperationFactory, type Plan } from '../state/operation';
-import {
-  defineTaskHandler,
-  type TaskContext,
-  type TaskHandler,
-  updateTaskRecord,
-  withReservedDiskSpace,
-} from '../state/tasks';
+import type { RequestContext } from '../state/tasks';
 import { type ChangeHooks, type ChangePlan, createChangeFactory } from './changes';
 import { normalizeLimits, planDisk, validateDisks } from './plan-disks';
 
@@ -49,8 +40,17 @@ const toChange = (record: VmRecord, spec: VmSpec): ChangePlan => ({
   payload: { iso: null },
 });
 
-const withAddedDisk = (spec: VmSpec, disk: SlottedDisk): VmSpec =>
-  withDisks(spec, [...getAllDisks(spec), disk], [...getAttachedSlots(spec), disk.slot]);
+/** Returns the spec without the disk in a slot. */
+export const withoutDisk = (spec: VmSpec, slot: number): VmSpec =>
+  withDisks(
+    spec,
+    getAllDisks(spec).filter((disk) => disk.slot !== slot),
+    getAttachedSlots(spec),
+  );
+
+/** Returns the spec with the disk attached, in place of any disk in its slot. */
+export const withAddedDisk = (spec: VmSpec, disk: SlottedDisk): VmSpec =>
+  withDisks(spec, [...getAllDisks(withoutDisk(spec, disk.slot)), disk], [...getAttachedSlots(spec), disk.slot]);
 
 /** Creates the API methods for a VM's disks. All of them throw `NOT_FOUND` and `VM_BUSY`. */
 export const createDiskOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
@@ -58,9 +58,10 @@ export const createDiskOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
   const defineChange = createChangeFactory(deps, hooks);
   return {
     /** Also throws `INVALID_INPUT`, `IMAGE_INVALID`, `QUOTA_EXCEEDED` and placement errors. */
-    addDisk: defineOperation('vm.add-disk', (record, input: AddVmDiskInput, signal) =>
-      planAdd(deps, { record, input }, signal),
-    ),
+    addDisk: (input: AddVmDiskInput, context: RequestContext) =>
+      defineOperation(input.replace ? 'vm.replace-disk' : 'vm.add-disk', (record, _, signal) =>
+        planAdd(deps, { record, input }, signal),
+      )(input, context),
     attachDisk: defineChange('vm.edit', (record, { disk }: VmDiskInput) => {
       const { spec } = record;
       const attachedSlots = [...getAttachedSlots(spec), requireDisk(spec, disk).slot];
@@ -93,7 +94,8 @@ const planAdd = async (
   { record: { spec, node }, input }: { readonly record: VmRecord; readonly input: AddVmDiskInput },
   signal: AbortSignal,
 ): Promise<Plan> => {
-  if (input.slot !== undefined && findDisk(spec, input.slot) !== undefined)
+  if (input.replace) requireReplaceable(spec, input);
+  else if (input.slot !== undefined && findDisk(spec, input.slot) !== undefined)
     throw new AppError('IN_USE', {
       message: `VM ${spec.name} already has a disk in slot ${input.slot}`,
       hint: 'Choose a different slot, or omit the slot.',
@@ -114,7 +116,16 @@ const planAdd = async (
   // The random part keeps a new disk from taking over a file that an earlier disk in this slot has left behind.
   const name = `${getVolumePrefix(spec)}-disk${slot}-${randomHex(4)}.qcow2`;
   const disk: SlottedDisk = { ...planned, slot, volume: { pool, name, format: 'qcow2' } };
-  return { payload: { disk }, plannedSpec: withAddedDisk(spec, disk) };
+  const replaced = findDisk(spec, slot);
+  return { payload: { disk, ...(replaced && { replaced }) }, plannedSpec: withAddedDisk(spec, disk) };
+};
+
+const requireReplaceable = (spec: VmSpec, { slot, confirm }: AddVmDiskInput): void => {
+  if (slot === undefined || slot === FIRST_DISK_SLOT)
+    throw new AppError('INVALID_INPUT', { message: 'replacing a disk requires the slot of a data disk' });
+  requireUnprotected(spec, `replace disk ${slot} of`);
+  requireDisk(spec, slot);
+  requireDestroyable(spec, slot, confirm);
 };
 
 const planDelete = ({ spec }: VmRecord, { name, disk: slot, confirm }: DeleteVmDiskInput): Plan => {
@@ -125,6 +136,13 @@ const planDelete = ({ spec }: VmRecord, { name, disk: slot, confirm }: DeleteVmD
       message: `disk ${slot} of VM ${name} is attached`,
       hint: `Detach the disk first with "quorate vm disk detach ${name} ${slot}".`,
     });
+  requireDestroyable(spec, slot, confirm);
+  return { payload: { disk } };
+};
+
+/** Throws `IN_USE` if a snapshot contains the disk, or `CONFIRMATION_REQUIRED`. */
+const requireDestroyable = (spec: VmSpec, slot: number, confirm: string | undefined): void => {
+  const { name } = spec;
   const snapshots = spec.snapshots.filter((snapshot) => getSnapshotSlots(snapshot).includes(slot));
   if (snapshots.length > 0)
     throw new AppError('IN_USE', {
@@ -136,59 +154,4 @@ const planDelete = ({ spec }: VmRecord, { name, disk: slot, confirm }: DeleteVmD
       message: `deleting disk ${slot} of VM ${name} destroys its data, and requires confirmation`,
       hint: `Send the request again with confirm=${name}.`,
     });
-  return { payload: { disk } };
-};
-
-const hasVolume = (spec: VmSpec, { volume }: SlottedDisk): boolean =>
-  includesVolume(
-    getAllDisks(spec).map((disk) => disk.volume),
-    volume,
-  );
-
-const recordSpec = (deps: VmsDeps, { run }: TaskContext, spec: VmSpec): Promise<void> =>
-  updateTaskRecord(deps, { name: spec.name, run }, (current) => ({ ...current, spec }));
-
-/** The volume exists before the record names it, and the record names it before the guest can write to it. */
-const addDisk = async (deps: VmsDeps, disk: SlottedDisk, task: TaskContext): Promise<undefined> => {
-  const { record, run, call, fenced } = task;
-  const { volume, sizeBytes, image } = disk;
-  let { spec } = record;
-  if (!hasVolume(spec, disk)) {
-    spec = withAddedDisk(spec, disk);
-    await withReservedDiskSpace(deps, { ...task, plannedSpec: spec }, async () => {
-      const base =
-        image === null ? null : await deps.pools.provideImage({ image, node: record.node, pool: volume.pool }, run);
-      await call(volumeCalls.create, { volume, sizeBytes, base });
-    });
-    await recordSpec(deps, task, spec);
-  }
-  return void (await call(vmCalls.apply, { ...fenced, spec }));
-};
-
-/** The record forgets the volume before it is removed, so that no spec ever names a missing file. */
-const deleteDisk = async (deps: VmsDeps, disk: SlottedDisk, task: TaskContext): Promise<undefined> => {
-  const { record, call, fenced } = task;
-  let { spec } = record;
-  if (hasVolume(spec, disk)) {
-    const { pendingDiskSlots } = await call(vmCalls.apply, { ...fenced, spec });
-    if (pendingDiskSlots?.includes(disk.slot))
-      throw new AppError('IN_USE', {
-        message: `the guest of VM ${spec.name} has not released disk ${disk.slot} yet`,
-        hint: `Unmount the disk in the guest, or run "quorate vm reboot ${spec.name}". Then delete the disk again.`,
-      });
-    await requireClosedDisks(deps, { record, disks: [disk] }, task.run.signal);
-    const others = getAllDisks(spec).filter(({ slot }) => slot !== disk.slot);
-    spec = withDisks(spec, others, getAttachedSlots(spec));
-    await recordSpec(deps, task, spec);
-  }
-  await call(vmCalls.define, { ...fenced, spec });
-  return void (await call(volumeCalls.remove, { volume: disk.volume }));
-};
-
-export const createDiskHandlers = (deps: VmsDeps): readonly TaskHandler[] => {
-  const shape = { disk: SlottedDiskSchema };
-  return [
-    defineTaskHandler(deps, { kind: 'vm.add-disk', shape, work: ({ disk }, task) => addDisk(deps, disk, task) }),
-    defineTaskHandler(deps, { kind: 'vm.delete-disk', shape, work: ({ disk }, task) => deleteDisk(deps, disk, task) }),
-  ];
 };

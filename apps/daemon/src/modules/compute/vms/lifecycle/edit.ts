@@ -1,7 +1,8 @@
 /** Edits a VM's settings (CPUs, memory, NICs, ISO image, high availability and start order) and resizes its disks. */
 
-import type { ResizeVmInput, UpdateVmInput } from '@quorate/core/api/vms';
+import { type ResizeVmInput, type UpdateVmInput, UpdateVmInputSchema } from '@quorate/core/api/vms';
 import { listMissingFirmwareKinds } from '@quorate/core/compute/firmware';
+import type { VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { getAllDisks, withChangedDisk } from '@quorate/core/compute/vm-disks';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -11,16 +12,25 @@ import { z } from 'zod';
 import type { VmRecord } from '../../definitions/vm';
 import { withMetadata } from '../../resources/writer';
 import { getRequirements, planPlacementRules, readPlacementState } from '../placement/placement-state';
+import { admitVm } from '../state/admission';
 import type { VmsDeps } from '../state/deps';
-import { toAuditedVm } from '../state/describe';
+import { type IsoNames, toAuditedVm } from '../state/describe';
 import { createOperationFactory, defineOnNode } from '../state/operation';
 import { requireStopped } from '../state/queries';
-import { defineTaskHandler, type TaskHandler, updateTaskRecord, withReservedDiskSpace } from '../state/tasks';
+import {
+  type CommittingTask,
+  commitIfReachable,
+  defineTaskHandler,
+  failIfRejected,
+  markTaskCommitted,
+  type TaskHandler,
+} from '../state/task-handler';
+import { findVm, reserveDiskSpace, supersededError } from '../state/tasks';
 import { type ChangeHooks, type ChangePlan, createChangeFactory } from './changes';
 import { getCustomNetworkWarnings } from './cloud-init';
 import { requireDisk } from './disks';
 import { planEditedNics } from './edit-nics';
-import { provideFirmwareForEdit } from './firmware';
+import { provideFirmwareForEdit, removeFirmwareOfEdit } from './firmware';
 import { planEditedSettings } from './hardware';
 import { resolveIsos, withInsertedIsos } from './isos';
 import { validateDisks } from './plan-disks';
@@ -29,9 +39,13 @@ export const createEditOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
   const defineOperation = createOperationFactory(deps);
   const defineChange = createChangeFactory(deps, hooks);
   return {
-    update: defineChange('vm.edit', (record, input: UpdateVmInput, signal) =>
-      planEdit(deps, { record, input }, signal),
-    ),
+    update: defineChange('vm.edit', async (record, input: UpdateVmInput, signal) => {
+      const plan = await planEdit(deps, { record, input }, signal);
+      if (!plan.needsJob) return plan;
+      // An edit releases addresses and quota that another VM can take, so a job writes nothing before it commits.
+      await admitVm(deps, { before: record, after: plan.record }, signal);
+      return { ...plan, record, payload: { input: JSON.parse(JSON.stringify(input)) } };
+    }),
     resize: defineOperation('vm.resize', ({ spec }, { disk, sizeBytes }: ResizeVmInput) => {
       const currentBytes = requireDisk(spec, disk).sizeBytes;
       if (sizeBytes <= currentBytes)
@@ -45,14 +59,14 @@ export const createEditOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
 };
 
 /**
- * Plans an edit. The new spec is recorded immediately, so that no other VM gets its addresses. Attaching an ISO
- * image needs a job, because the image may have to be copied into the VM's pool.
+ * Plans an edit. Attaching an ISO image needs a job, because the image may have to be copied into the VM's pool. A new
+ * firmware volume needs a job too.
  */
 const planEdit = async (
   deps: VmsDeps,
   { record, input }: { readonly record: VmRecord; readonly input: UpdateVmInput },
   signal: AbortSignal,
-): Promise<ChangePlan> => {
+): Promise<ChangePlan & { readonly record: VmRecord; readonly isos: IsoNames }> => {
   const { node, spec: current } = record;
   const { cpus = current.cpus, ha = current.ha, iso, secondIso } = input.spec;
   const memoryBytes = toBytes(input.spec.memory) ?? current.memoryBytes;
@@ -88,32 +102,53 @@ const planEdit = async (
   return {
     record: updated,
     audited: { before: toAuditedVm(record), after: toAuditedVm(updated, isos) },
-    payload: isos,
+    isos,
     needsJob: typeof iso === 'string' || typeof secondIso === 'string' || listMissingFirmwareKinds(spec).length > 0,
     warnings: nics === current.nics ? [] : getCustomNetworkWarnings(spec),
     allocationGuard: inventory.allocationGuard,
   };
 };
 
+/** Provides the volumes that an edit needs, and then plans and writes the edit as the commit. Returns the new spec. */
+const commitEdit = async (deps: VmsDeps, task: CommittingTask, input: UpdateVmInput): Promise<VmSpec> => {
+  const { store } = deps;
+  const { run } = task;
+  const { name } = task.record.spec;
+  const { record, isos } = await planEdit(deps, { record: task.record, input }, run.signal);
+  const { iso, secondIso } = await withInsertedIsos(deps, { record, run }, isos);
+  const firmware = await provideFirmwareForEdit(task, record.spec);
+  for (;;) {
+    const { value: before, modRevision } = await findVm(deps, name, run.signal);
+    if (before.task?.jobId !== run.id) throw supersededError(name);
+    const { record: edited, allocationGuard } = await planEdit(deps, { record: before, input }, run.signal);
+    // The image is recorded before the guest gets it, so that it cannot be deleted while it is in the drive.
+    const after = markTaskCommitted({ ...edited, spec: { ...edited.spec, ...firmware, iso, secondIso } });
+    const { record: admitted, guard } = await admitVm(deps, { before, after, allocationGuard }, run.signal);
+    const compares = [store.unchanged(name, modRevision), ...guard.compares];
+    if (await run.commit({ compares, then: [store.put(admitted), ...guard.then] })) return admitted.spec;
+  }
+};
+
 export const createEditHandlers = (deps: VmsDeps): readonly TaskHandler[] => [
   defineTaskHandler(deps, {
     kind: 'vm.edit',
-    shape: { iso: z.string().nullable(), secondIso: z.string().optional() },
-    work: async (images, task) => {
-      const spec = await provideFirmwareForEdit(task, await withInsertedIsos(deps, task, images));
-      // The image is recorded before the guest gets it, so that it cannot be deleted while it is in the drive.
-      await updateTaskRecord(deps, { name: spec.name, run: task.run }, (record) => ({ ...record, spec }));
-      return void (await task.call(vmCalls.apply, { ...task.fenced, spec }));
+    shape: { input: UpdateVmInputSchema },
+    work: async ({ input }, task) => {
+      const spec = task.isResumed ? task.record.spec : await commitEdit(deps, task, input);
+      const outcome = `the edit was saved, and takes effect at the next start of VM ${spec.name}`;
+      await failIfRejected(task, { then: 'keep', outcome }, task.call(vmCalls.apply, { ...task.fenced, spec }));
+      return undefined;
     },
+    undo: (_, task) => removeFirmwareOfEdit(task),
   }),
   defineTaskHandler(deps, {
     kind: 'vm.resize',
     shape: { disk: z.number(), sizeBytes: z.number() },
     work: async (resize, task) => {
       const plannedSpec = withChangedDisk(task.record.spec, resize.disk, { sizeBytes: resize.sizeBytes });
-      await withReservedDiskSpace(deps, { ...task, plannedSpec }, () =>
-        task.call(vmCalls.resizeDisk, { ...task.fenced, ...resize }),
-      );
+      await reserveDiskSpace(deps, task, plannedSpec);
+      await commitIfReachable(task);
+      await failIfRejected(task, { then: 'undo' }, task.call(vmCalls.resizeDisk, { ...task.fenced, ...resize }));
       return defineOnNode(task, plannedSpec);
     },
   }),

@@ -1,16 +1,24 @@
 /** Creates the volumes for a VM's UEFI variables and TPM state, in the jobs that create or edit the VM. */
 import {
+  FirmwareVolumeKindSchema,
   type FirmwareVolumes,
   firmwareCalls,
   listFirmwareKinds,
   listMissingFirmwareKinds,
   nameFirmwareVolumes,
 } from '@quorate/core/compute/firmware';
+import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import type { VmsDeps } from '../state/deps';
+import { type CommittingTask, changeNode, hasChangedNode } from '../state/task-handler';
 import { type TaskContext, updateTaskRecord } from '../state/tasks';
 
-const createVolumes = async ({ call }: TaskContext, { arch }: VmSpec, volumes: FirmwareVolumes): Promise<void> => {
+/** Creates the volumes that do not exist yet. */
+export const createFirmwareVolumes = async (
+  { call }: TaskContext,
+  { arch }: VmSpec,
+  volumes: FirmwareVolumes,
+): Promise<void> => {
   if (listFirmwareKinds(volumes).length > 0) await call(firmwareCalls.create, { arch, volumes });
 };
 
@@ -23,15 +31,25 @@ export const provideFirmwareForNewVm = async (deps: VmsDeps, task: TaskContext, 
   const spec = { ...planned, ...added };
   if (listFirmwareKinds(added).length > 0)
     await updateTaskRecord(deps, { name: spec.name, run: task.run }, (current) => ({ ...current, spec }));
-  await createVolumes(task, spec, { firmwareVars: spec.firmwareVars, tpmState: spec.tpmState });
+  await createFirmwareVolumes(task, spec, { firmwareVars: spec.firmwareVars, tpmState: spec.tpmState });
   return spec;
 };
 
-/** Creates the firmware volumes that an edited VM needs for the first time, and returns the spec that names them. */
-export const provideFirmwareForEdit = async (task: TaskContext, spec: VmSpec): Promise<VmSpec> => {
-  const added = nameFirmwareVolumes(spec, listMissingFirmwareKinds(spec));
-  await createVolumes(task, spec, added);
-  return { ...spec, ...added };
+/** Creates the firmware volumes that an edited VM needs for the first time, and returns them. */
+export const provideFirmwareForEdit = async (task: CommittingTask, spec: VmSpec): Promise<FirmwareVolumes> => {
+  const kinds = listMissingFirmwareKinds(spec);
+  for (const kind of kinds)
+    await changeNode(task, () => createFirmwareVolumes(task, spec, nameFirmwareVolumes(spec, [kind])));
+  return nameFirmwareVolumes(spec, kinds);
+};
+
+/** Undoes `provideFirmwareForEdit`. */
+export const removeFirmwareOfEdit = async (task: TaskContext): Promise<undefined> => {
+  if (!(await hasChangedNode(task))) return;
+  const { spec } = task.record;
+  const kinds = FirmwareVolumeKindSchema.options.filter((kind) => spec[kind] === undefined);
+  for (const volume of Object.values(nameFirmwareVolumes(spec, kinds)))
+    if (volume !== undefined) await task.call(volumeCalls.remove, { volume });
 };
 
 /** Copies the original's UEFI variables and TPM state to the volumes of the task's VM, which is its clone. */

@@ -68,22 +68,20 @@ export const applyImageDefaults = async (deps: VmsDeps, vm: NewVm, signal: Abort
 };
 
 /**
- * Downloads the catalog image of a new VM if the plan found no build, and stores the build's name in the VM's record.
+ * Downloads the catalog image of a new VM if the plan found no build.
  *
  * @param hasDefaultSize - True if the request had no disk size. The disk is then enlarged if the image needs that.
- * @returns The task with the updated record.
+ * @returns The VM's disks with the build's name, or null if the plan needs no download.
  * @throws The errors of a download, and AppError `INVALID_INPUT` if the requested disk is smaller than the image.
  */
-export const withDownloadedImage = async (
+export const downloadImage = async (
   deps: VmsDeps,
-  task: TaskContext,
+  { record, run }: TaskContext,
   hasDefaultSize: boolean,
-): Promise<TaskContext> => {
-  const { store } = deps;
-  const { record, run } = task;
+): Promise<VmSpec['disks'] | null> => {
   const { spec, node } = record;
   const [disk, ...otherDisks] = spec.disks;
-  if (!disk?.image || !isCatalogImageName(disk.image)) return task;
+  if (!disk?.image || !isCatalogImageName(disk.image)) return null;
   const { arch, firmware } = getVmSettings(spec);
   const request = { image: disk.image, arch, by: spec.createdBy, node, pool: disk.volume.pool.name };
   const name = await deps.catalogs.provideBuild(request, run);
@@ -96,7 +94,20 @@ export const withDownloadedImage = async (
     });
   const sizeBytes = hasDefaultSize ? Math.max(disk.sizeBytes, getMinDiskBytes(image)) : disk.sizeBytes;
   requireDiskFits(sizeBytes, image);
-  const disks: VmSpec['disks'] = [{ ...disk, image: name, sizeBytes }, ...otherDisks];
+  return [{ ...disk, image: name, sizeBytes }, ...otherDisks];
+};
+
+/** Like `downloadImage`, but stores the disks in the VM's record, and returns the task with that record. */
+export const withDownloadedImage = async (
+  deps: VmsDeps,
+  task: TaskContext,
+  hasDefaultSize: boolean,
+): Promise<TaskContext> => {
+  const { store } = deps;
+  const { run } = task;
+  const { spec } = task.record;
+  const disks = await downloadImage(deps, task, hasDefaultSize);
+  if (disks === null) return task;
   const planWrite = async (found: VmResource | null) => {
     if (found?.value.task?.jobId !== run.id) throw supersededError(spec.name);
     const after = { ...found.value, spec: { ...found.value.spec, disks } };

@@ -218,7 +218,7 @@ describe('an in-place restore', () => {
     await untilSteps('writing-volumes');
     await replica.jobs.cancel(jobId, signal);
     await expect.poll(() => removedVolumes.length, POLL).toBeGreaterThan(0);
-    expect(await readSteps()).toEqual(['deleting-volumes']);
+    await untilSteps('deleting-volumes');
     replica.skipTime(90_000);
     await untilSteps();
     expect(removedVolumes).not.toContain(DISK.name);

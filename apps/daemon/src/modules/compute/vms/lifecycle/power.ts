@@ -14,7 +14,15 @@ import type { VmsDeps } from '../state/deps';
 import { createOperationFactory, type Named, requireNotLost } from '../state/operation';
 import { requireStopped } from '../state/queries';
 import { requireNotRunningElsewhere } from '../state/running-elsewhere';
-import { defineTaskHandler, storeStatus, type TaskContext, type TaskHandler } from '../state/tasks';
+import {
+  commitIfReachable,
+  defineTaskHandler,
+  failIfRejected,
+  isRejection,
+  type TaskHandler,
+  withOutcome,
+} from '../state/task-handler';
+import { storeStatus, type TaskContext } from '../state/tasks';
 import { type ChangeHooks, type ChangePlan, createChangeFactory } from './changes';
 import { provideIso, resolveIsos } from './isos';
 import { requireRebootable } from './reboot';
@@ -69,7 +77,7 @@ export const createPowerOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
     stop: defineChange('vm.stop', planStop),
     reboot: defineOperation('vm.reboot', async (record, { wait = SHUTDOWN_TIMEOUT_MS }: RebootVmInput, signal) => {
       await requireRebootable(deps, record, signal);
-      return { record: { ...record, desired: 'running' }, payload: { waitMs: wait } };
+      return { payload: { waitMs: wait } };
     }),
     reset: defineOperation<Named>('vm.reset'),
     pause: defineOperation<Named>('vm.pause'),
@@ -90,17 +98,36 @@ export const createPowerHandlers = (deps: VmsDeps): readonly TaskHandler[] => {
     });
   };
   const simpleHandler = (kind: TaskKindName, call: typeof vmCalls.reset) =>
-    defineTaskHandler(deps, { kind, shape: {}, work: async (_, task) => void (await task.call(call, task.fenced)) });
+    defineTaskHandler(deps, {
+      kind,
+      shape: {},
+      work: async (_, task) => {
+        await commitIfReachable(task);
+        // One call cannot be partly done, and a guest must not be reset or paused days after the request.
+        task.run.allowFailure('keep');
+        await task.call(call, task.fenced).catch((error: unknown) => {
+          throw isRejection(task, error) ? error : withOutcome('the node may have applied the request', error);
+        });
+        return undefined;
+      },
+    });
   return [
     defineTaskHandler(deps, {
       kind: 'vm.start',
       shape: { bootIso: z.string().optional() },
       work: async ({ bootIso: image }, task) => {
         const bootIso = image === undefined ? undefined : await provideIso(deps, task, image);
-        await requireNotRunningElsewhere(deps, task.record, task.run.signal);
-        await task.call(vmCalls.start, { ...task.fenced, spec: task.record.spec, bootIso });
+        const start = async () => {
+          await requireNotRunningElsewhere(deps, task.record, task.run.signal);
+          await commitIfReachable(task, (record) => ({ ...record, desired: 'running' }));
+          await task.call(vmCalls.start, { ...task.fenced, spec: task.record.spec, bootIso });
+        };
+        await failIfRejected(task, { then: 'keep' }, start());
         return void (await recordEvent('vm.started', task, bootIso && ` from ISO image ${image}`));
       },
+      // Failover would immediately repeat a restart that a user has canceled.
+      undo: async ({ bootIso }, { run }) =>
+        bootIso === undefined && run.cause === 'canceled' ? (record) => ({ ...record, desired: 'stopped' }) : undefined,
     }),
     defineTaskHandler(deps, {
       kind: 'vm.stop',
@@ -110,8 +137,12 @@ export const createPowerHandlers = (deps: VmsDeps): readonly TaskHandler[] => {
         // Once the claim has expired, the watchdog on the lost node has killed the process.
         if (await hasLostItsNode(deps, task.record, task.run.signal)) {
           await deps.claims.requireUnclaimed(task.record, { exceptNode: null, signal: task.run.signal });
+          await task.commit();
           await deps.statuses.storeStopped(task.record, task.run.signal);
-        } else await task.call(vmCalls.stop, { ...task.fenced, ...options });
+        } else {
+          await commitIfReachable(task);
+          await failIfRejected(task, { then: 'undo' }, task.call(vmCalls.stop, { ...task.fenced, ...options }));
+        }
         await recordEvent('vm.stopped', task, options.isForced ? ' (forced power-off)' : '');
         return (record) => ({ ...record, desired: 'stopped' });
       },

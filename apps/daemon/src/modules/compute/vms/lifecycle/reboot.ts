@@ -10,7 +10,7 @@ import { z } from 'zod';
 import type { VmRecord } from '../../definitions/vm';
 import type { VmsDeps } from '../state/deps';
 import { requireNotRunningElsewhere } from '../state/running-elsewhere';
-import { defineTaskHandler, type TaskHandler } from '../state/tasks';
+import { commitIfReachable, defineTaskHandler, failIfRejected, type TaskHandler } from '../state/task-handler';
 
 /**
  * Checks that a VM can be rebooted.
@@ -40,17 +40,21 @@ export const createRebootHandler = (deps: VmsDeps): TaskHandler =>
     work: async ({ waitMs }, task) => {
       const { record, run, fenced, call } = task;
       const { name } = record.spec;
+      await commitIfReachable(task, (current) => ({ ...current, desired: 'running' }));
       // The shutdown is recorded before the start. Otherwise a retry after a replica crash would reboot the guest
       // twice.
       if ((await task.readProgress())?.step !== 'restarting') {
         run.progress({ percent: null, message: 'waiting for the guest to shut down' });
-        await call(vmCalls.stop, { ...fenced, waitMs, isForced: false });
+        await failIfRejected(task, { then: 'undo' }, call(vmCalls.stop, { ...fenced, waitMs, isForced: false }));
         await task.updateProgress(() => ({ step: 'restarting' }));
       }
       deps.failpoint('reboot.stopped');
       run.progress({ percent: null, message: 'starting the VM' });
-      await requireNotRunningElsewhere(deps, task.record, task.run.signal);
-      await call(vmCalls.start, { ...fenced, spec: record.spec });
+      const start = async () => {
+        await requireNotRunningElsewhere(deps, task.record, task.run.signal);
+        await call(vmCalls.start, { ...fenced, spec: record.spec });
+      };
+      await failIfRejected(task, { then: 'keep', outcome: `VM ${name} was shut down, but has not started` }, start());
       deps.failpoint('reboot.started');
       deps.events.record({
         type: 'vm.rebooted',

@@ -1,18 +1,22 @@
 /**
  * Deletes the volumes that an in-place restore leaves behind: the old volumes after a success, and the new volumes
- * after a failure or a cancellation. See "Restore in place" in DESIGN.md.
+ * after a failure or a cancellation. A replacement's new volumes are deleted in the same way. See "Restore in place" in
+ * DESIGN.md.
  */
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import { getOwnedVolumes, includesVolume, type VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { withTimeout } from '@quorate/kit/abort';
 import type { VmRecord } from '../../definitions/vm';
 import type { Progress } from '../../definitions/vm-operation';
 import type { VmsDeps } from '../state/deps';
+import type { TaskContext } from '../state/tasks';
 
 type Restore = { readonly record: VmRecord; readonly progress: Extract<Progress, { volumes: unknown }> };
 
 /** A node continues an operation for a minute without its caller, so a volume can appear after the job has ended. */
 const LATE_VOLUME_MS = 90_000;
+const DISCARD_TIMEOUT_MS = 10_000;
 
 /** Deletes the volumes of a restore, except those whose pool or node was removed. Throws the errors of the node. */
 export const removeRestoreVolumes = async (
@@ -28,6 +32,17 @@ export const removeRestoreVolumes = async (
     if (pool !== undefined && nodes.some(({ name }) => name === node))
       await deps.links.call({ node, call: volumeCalls.remove }, { volume }, { signal });
   }
+};
+
+/**
+ * Deletes the volumes that a job has written before its commit, if their node responds. The cleanup repeats that after
+ * the job has ended, so the undo does not have to wait for the node.
+ */
+export const discardWrittenVolumes = async (deps: VmsDeps, task: TaskContext): Promise<undefined> => {
+  const progress = await task.readProgress();
+  if (progress?.step !== 'writing-volumes') return;
+  const signal = withTimeout(task.run.signal, DISCARD_TIMEOUT_MS);
+  await removeRestoreVolumes(deps, { record: task.record, progress }, signal).catch(() => undefined);
 };
 
 /** Performs the next step of a restore's cleanup. Returns the progress to store, or null if the cleanup is complete. */

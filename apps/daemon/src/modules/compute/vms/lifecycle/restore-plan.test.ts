@@ -9,7 +9,11 @@ import type { PlacementState } from '../placement/placement-state';
 import type { VmsDeps } from '../state/deps';
 import { planRestoredVm } from './restore-plan';
 
-const POOLS = ['local', 'nas'].map((name) => ({ place: { name, type: 'dir', path: null }, isShared: name === 'nas' }));
+const POOLS = ['local', 'nas'].map((name) => ({
+  place: { name, type: 'dir', path: null },
+  isShared: name === 'nas',
+  nodes: ['n1'],
+}));
 const toNetwork = (name: string) =>
   ({ name, project: 'default', type: 'bridge', bridge: name, cidr: null, gateway: null }) as const;
 const DISK_OPTIONS = { slot: 3, bus: 'sata', serial: 'DATA', limits: { iops: 100 } };
@@ -34,7 +38,7 @@ const spec = VmSpecSchema.parse({
 const devices = toBackupDevices(spec);
 
 /** `idsOnNode` are the VMs that the only node reports. */
-const plan = (request: object, { idsOnNode = [] as string[], hasMoved = false } = {}) => {
+const plan = (request: object, { idsOnNode = [] as string[], hasMoved = false, pools = ['nas'] } = {}) => {
   const addresses = createAddressIndex();
   const deps = {
     allocations: { addresses },
@@ -44,6 +48,7 @@ const plan = (request: object, { idsOnNode = [] as string[], hasMoved = false } 
   const others = { currentNics: [], node: '', neighbors: [], addresses, newMac: () => NEW_MAC };
   const cluster = {
     pools: POOLS,
+    nodes: [{ name: 'n1', isAlive: true }],
     pool: (name: string) => POOLS.find(({ place }) => place.name === name),
     planNics: async ({ name, project, requests }: Parameters<PlacementState['planNics']>[0]) => {
       const resolved = requests.map((nic) => ({ ...nic, network: { ...toNetwork(nic.network), range: null } }));
@@ -55,7 +60,13 @@ const plan = (request: object, { idsOnNode = [] as string[], hasMoved = false } 
     project: 'default',
   };
   const owner = { id: spec.id, name: spec.name, isOrphaned: true, hasMoved };
-  const template = { ...createBackupRecord(1).vm, ...owner, networks: ['lan'], disks: [], devices };
+  const template = {
+    ...createBackupRecord(1).vm,
+    ...owner,
+    networks: ['lan'],
+    disks: [],
+    devices: { ...devices, pools, disks: pools.map(() => ({})) },
+  };
   const restore = { input, template, cluster: cluster as unknown as PlacementState, limits: UNRESTRICTED_PROJECT_SPEC };
   return planRestoredVm(deps as unknown as VmsDeps, restore, new AbortController().signal);
 };
@@ -68,9 +79,15 @@ describe('planning a restore', () => {
 
   it.each([{ as: 'copy' }, { newIdentity: true }])('gives a copy only the device layout (%j)', async (request) => {
     const copy = await plan(request);
-    expect(copy).toMatchObject({ nics: [{ ...NIC_OPTIONS, mac: NEW_MAC }], pool: { name: 'local' }, ha: false });
+    expect(copy).toMatchObject({ nics: [{ ...NIC_OPTIONS, mac: NEW_MAC }], pool: { name: 'nas' }, ha: false });
     expect(copy.identity).not.toHaveProperty('id');
     expect(getDiskOptions(devices, 0)).toEqual(DISK_OPTIONS);
+  });
+
+  it('isolates a copy unless the request says otherwise, and does not isolate the original', async () => {
+    const requests = [{ as: 'copy' }, { newIdentity: true }, { as: 'copy', isolated: false }, {}];
+    const plans = await Promise.all(requests.map((request) => plan(request)));
+    expect(plans.map(({ isolated }) => isolated)).toEqual([true, true, false, false]);
   });
 
   it('restores a copy under the old name of a VM that has moved to another project', async () => {
@@ -83,6 +100,16 @@ describe('planning a restore', () => {
     const { nics } = await plan({ nics: [{ network: 'dmz' }, { network: 'lan', mac: '52:54:00:00:00:03' }] });
     expect(nics).toMatchObject([{ slot: 2, model: 'e1000', mac: MAC }, { slot: 0 }]);
     expect(nics[0]).not.toHaveProperty('vlan');
+  });
+
+  it.each([
+    ['its own pool', {}, ['nas', 'local'], ['nas', 'local']],
+    ['the requested pool', { pool: 'local' }, ['nas', 'local'], ['local', 'local']],
+    ["the first disk's pool if its own pool is gone", {}, ['nas', 'deleted'], ['nas', 'nas']],
+    ['the default pool if the requested node lacks its own pool', { node: 'n2' }, ['nas'], ['local']],
+  ])('restores each disk to %s', async (_, request, pools, expected) => {
+    const { diskPools } = await plan({ ...request, ha: false }, { pools });
+    expect(diskPools.map(({ name }) => name)).toEqual(expected);
   });
 
   it('does not drop HA unless the request says so', async () => {

@@ -3,10 +3,12 @@
  * guest boots. A VM that is restored under the original's last name also gets the original's identity: its ID, which is
  * the guest's system UUID and part of its cloud-init instance ID, its MAC and IP addresses, its port forwards, and HA.
  * The identity of a VM that has moved belongs to its new project, so its earlier backups are always restored as copies.
+ * A copy is isolated by default, and does not get the original's IP addresses even if they are free.
  */
 
 import type { RestoreVmBackupInput } from '@quorate/core/api/vm-backups';
 import type { ProjectSpec } from '@quorate/core/compute/project';
+import { isAllowed } from '@quorate/core/compute/project-limits';
 import { getSlot, MAX_NICS, type PoolLocation, type VmNic } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
@@ -64,8 +66,13 @@ const planRestoredNics = async (deps: VmsDeps, restore: Restore, keepsIdentity: 
       // A backup that is restored into another project gets that project's networks of the same names.
       return { network: getLocalName(network), address: address ?? undefined, forwards };
     });
+  const avoided = networks.flatMap((network, index) => {
+    const address = originals[index]?.address;
+    const isRequested = requests.some((request) => request.address === address);
+    return keepsIdentity || !address || isRequested ? [] : [{ network, address }];
+  });
   const planned = await cluster
-    .planNics({ name: input.as, project: input.project, requests })
+    .planNics({ name: input.as, project: input.project, requests, avoided })
     .catch((error: unknown) => {
       if (!keepsIdentity || input.nics !== undefined || !isAppError(error, 'IN_USE')) throw error;
       const hint = 'Free the address, or keep the VM and MAC addresses but choose other IP addresses with --network.';
@@ -96,9 +103,19 @@ const planRestoredNics = async (deps: VmsDeps, restore: Restore, keepsIdentity: 
   });
 };
 
-const choosePool = ({ input, cluster, limits }: Restore, preferred: string | undefined, ha: boolean): PoolLocation => {
-  const existing = cluster.pools.find(({ place }) => place.name === preferred)?.place.name;
-  const { place, isShared } = cluster.pool(input.pool ?? existing ?? getDefaultPool(limits));
+/** Returns the name of a disk's original pool, unless the project or the VM's node cannot use that pool any longer. */
+const findOriginalPool = ({ input, template, cluster, limits }: Restore, index: number): string | undefined => {
+  const name = template.devices.pools?.[index];
+  const pool = cluster.pools.find(({ place }) => place.name === name);
+  const isUsable = (node: string): boolean =>
+    node === (input.node ?? node) && cluster.nodes.some((info) => info.name === node && info.isAlive);
+  return pool?.nodes.some(isUsable) && isAllowed(limits.pools, pool.place.name) ? name : undefined;
+};
+
+const choosePool = (restore: Restore, index: number, ha: boolean): PoolLocation => {
+  const { input, cluster, limits } = restore;
+  const original = findOriginalPool(restore, index) ?? findOriginalPool(restore, 0);
+  const { place, isShared } = cluster.pool(input.pool ?? original ?? getDefaultPool(limits));
   if (isShared || !ha) return place;
   throw new AppError('INVALID_INPUT', {
     message: `high availability requires a shared storage pool, but pool ${place.name} is not shared`,
@@ -107,7 +124,8 @@ const choosePool = ({ input, cluster, limits }: Restore, preferred: string | und
 };
 
 /**
- * Plans the identity, NICs, pool and HA setting of a restored VM. `identity` has no `id` if the VM gets a new ID.
+ * Plans the identity, NICs, pools, HA and isolation of a restored VM. `identity` has no `id` if the VM gets a new ID.
+ * `pool` is the pool of the first disk.
  *
  * @throws AppError `CONFLICT` if the original still exists, `IN_USE` if another VM has taken one of its addresses,
  *   `INVALID_INPUT` or `NOT_FOUND`.
@@ -121,7 +139,10 @@ export const planRestoredVm = async (deps: VmsDeps, restore: Restore, signal: Ab
   return {
     identity: { ...getGuestFields(devices), ...(keepsIdentity && { id: template.id }) },
     nics: await planRestoredNics(deps, restore, keepsIdentity),
-    pool: choosePool(restore, keepsIdentity ? devices.pool : undefined, ha),
+    pool: choosePool(restore, 0, ha),
+    diskPools: devices.disks.map((_, index) => choosePool(restore, index, ha)),
     ha,
+    isCopy: !keepsIdentity,
+    isolated: input.isolated ?? (!keepsIdentity || template.settings.isolated === true),
   };
 };

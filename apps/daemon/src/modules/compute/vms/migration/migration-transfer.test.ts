@@ -2,21 +2,21 @@
 
 import type { NodeLinks } from '@quorate/agent/client/links';
 import { describe, expect, it } from 'vitest';
-import type { TaskContext } from '../state/tasks';
+import type { CommittingTask } from '../state/task-handler';
 import { markNodes } from './migration-transfer';
 
 const SIZE = 16 * 2 ** 20;
 const PROCESS = { machineType: 'pc-q35-7.2', memoryBytes: SIZE + 8_192 };
 
 type Scenario = {
-  readonly liveOnly?: boolean;
+  readonly acceptedDowntime?: 'pause' | 'restart';
   readonly isRestartNeeded?: boolean;
   /** Why the target cannot open the KVM device. */
   readonly kvmProblem?: string;
 };
 
 /** Marks a running VM on two fake nodes. */
-const mark = ({ liveOnly, isRestartNeeded = false, kvmProblem }: Scenario) => {
+const mark = ({ acceptedDowntime, isRestartNeeded = false, kvmProblem }: Scenario) => {
   const spec = { id: 'id', name: 'web', memoryBytes: SIZE, snapshots: [] };
   const call = async ({ node, call: { name } }: { node: string; call: { name: string } }) => {
     if (name === 'vm.specs') return { vms: [{ spec, status: { state: 'running', isRestartNeeded } }] };
@@ -28,8 +28,8 @@ const mark = ({ liveOnly, isRestartNeeded = false, kvmProblem }: Scenario) => {
   const plan = { spec, copies: [{ disk: 0, from: {}, to: { pool: {} } }] };
   return markNodes(
     { links: { call } as unknown as NodeLinks, generation: 1 },
-    { from: 'a', to: 'b', pool: null, attempt: '', liveOnly, plan: plan as never },
-    { run, fenced: {} } as unknown as TaskContext,
+    { from: 'a', to: 'b', pool: null, attempt: '', acceptedDowntime, plan: plan as never },
+    { run, fenced: {}, commit: async () => undefined } as unknown as CommittingTask,
   );
 };
 
@@ -40,12 +40,14 @@ it('rejects a target that has lost its KVM device', async () => {
   });
 });
 
-describe('a live-only migration', () => {
+describe('a migration that was planned without a restart', () => {
   it('fails instead of restarting the VM', async () => {
-    expect(await mark({ liveOnly: true })).toMatchObject({
+    expect(await mark({})).toMatchObject({
       eventSuffix: ' (live migration)',
       handover: { process: PROCESS },
     });
-    await expect(mark({ liveOnly: true, isRestartNeeded: true })).rejects.toThrow('cannot be live-migrated');
+    await expect(mark({ isRestartNeeded: true })).rejects.toThrow('cannot be live-migrated');
+    await expect(mark({ acceptedDowntime: 'pause', isRestartNeeded: true })).rejects.toThrow('requires a restart');
+    await expect(mark({ acceptedDowntime: 'restart', isRestartNeeded: true })).resolves.toBeDefined();
   });
 });

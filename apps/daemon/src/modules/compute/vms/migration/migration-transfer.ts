@@ -5,18 +5,16 @@
 
 import type { NodeLinks } from '@quorate/agent/client/links';
 import { withNodeChannel } from '@quorate/agent/client/node-channel';
+import { type Downtime, downtimeError, isMethodAccepted } from '@quorate/core/compute/downtime';
 import { FIRMWARE_VARS_SLOT } from '@quorate/core/compute/firmware';
+import { MIGRATION_PAUSE_REASON } from '@quorate/core/compute/guest-memory';
+import { type MigrationMark, migrationCalls, migrationStreams } from '@quorate/core/compute/migration-calls';
 import {
-  type MigrationHost,
-  type MigrationMark,
-  migrationCalls,
-  migrationStreams,
-} from '@quorate/core/compute/migration-calls';
-import {
-  findLiveMigrationBlocker,
+  chooseMigrationMethod,
   findMemoryMigrationBlocker,
   type MigrationPlan,
   planMigration,
+  type SourceProcess,
 } from '@quorate/core/compute/migration-plan';
 import { hasOverlayNic } from '@quorate/core/compute/network-backend';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
@@ -26,7 +24,6 @@ import {
   isPausedByDisk,
   type VmIso,
   type VmSpec,
-  type VmStatus,
   type Volume,
 } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
@@ -36,6 +33,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { provideIso, withInsertedIsos } from '../lifecycle/isos';
 import { readPlacementState } from '../placement/placement-state';
 import type { VmsDeps } from '../state/deps';
+import type { CommittingTask } from '../state/task-handler';
 import type { TaskContext } from '../state/tasks';
 import { type TransferMeasurements, transferLive } from './live-transfer';
 import { planConversions, requireSameBases } from './migration-bases';
@@ -49,8 +47,8 @@ export type MigrationAttempt = {
   readonly to: string;
   readonly pool: string | null;
   readonly attempt: string;
-  /** Fails the migration instead of restarting the VM. */
-  readonly liveOnly?: boolean | undefined;
+  /** The downtime that the user has accepted. An attempt that needs more fails, and the guest keeps running. */
+  readonly acceptedDowntime?: Downtime | undefined;
   /** The bandwidth limit. Default: no limit. */
   readonly bytesPerSecond?: number | undefined;
 };
@@ -60,19 +58,12 @@ export type MigrationAttempt = {
  */
 export type TransferResult = TransferMeasurements & { readonly spec: VmSpec; readonly eventSuffix: string };
 
-/** The VM's process on the source node. `hosts` are the source and the target. */
-type SourceProcess = {
-  readonly status: VmStatus;
-  readonly hosts: readonly [MigrationHost, MigrationHost];
-};
 /** `provideBootIso` copies an image to the target. */
 type MarkingDeps = Pick<VmsDeps, 'generation' | 'links'> & {
   readonly provideBootIso?: (image: string) => Promise<VmIso>;
 };
 
 const SHUTDOWN_TIMEOUT_MS = 120_000;
-const PAUSE_REASON =
-  'QEMU versions before 9.0 can lose memory writes during a live migration; stop and start the VM to avoid this pause next time';
 
 /**
  * Performs all steps of a migration before the commit. Afterwards the target has the complete VM, and the guest is not
@@ -81,7 +72,7 @@ const PAUSE_REASON =
 export const transferVm = async (
   deps: VmsDeps,
   migration: MigrationAttempt,
-  task: TaskContext,
+  task: CommittingTask,
 ): Promise<TransferResult> => {
   const { links, pools } = deps;
   const { from, to, pool: poolName, attempt, bytesPerSecond = 0 } = migration;
@@ -166,8 +157,8 @@ const createNodeCaller =
  */
 export const markNodes = async (
   deps: MarkingDeps,
-  { from, to, attempt, liveOnly, plan }: MigrationAttempt & { readonly plan: MigrationPlan },
-  task: TaskContext,
+  { from, to, attempt, acceptedDowntime, plan }: MigrationAttempt & { readonly plan: MigrationPlan },
+  task: CommittingTask,
 ) => {
   const { run, fenced } = task;
   const { spec, copies } = plan;
@@ -177,16 +168,9 @@ export const markNodes = async (
   const process = await observeProcess(spec.id, source, target);
   const savedMemory =
     process !== null && isPausedByDisk(process.status.state) ? planSavedMemory(plan, process, attempt) : undefined;
-  const blocker =
-    process === null || savedMemory !== undefined
-      ? null
-      : findLiveMigrationBlocker({ ...plan, ...process.status, hosts: process.hosts, isSameNode });
-  if (liveOnly && blocker !== null)
-    throw new AppError('VM_STATE', {
-      message: `VM ${spec.name} cannot be live-migrated: ${blocker}`,
-      hint: `To migrate the VM with a restart, run "quorate vm migrate ${spec.name} ${to}".`,
-      data: { isFinal: true },
-    });
+  const { method, reason } = chooseMigrationMethod(plan, { process, isSameNode });
+  if (!isMethodAccepted(method, acceptedDowntime)) throw downtimeError([{ name: spec.name, method, reason }]);
+  const blocker = method === 'restart' ? reason : null;
   const live = blocker === null ? process : null;
 
   const oldVolumes = copies.map((copy) => copy.from);
@@ -200,6 +184,8 @@ export const markNodes = async (
       mark: { ...mark, role: 'target', peer: from, volumes: newVolumes, savedMemory },
     });
   if (blocker !== null) {
+    // A guest that has been asked to shut down cannot be stopped from doing so.
+    await task.commit();
     run.log(`VM ${spec.name} will be shut down and restarted after the migration: ${blocker}`, 'note');
     run.progress({ percent: null, message: `shutting down the VM because ${blocker}` });
   }
@@ -210,6 +196,7 @@ export const markNodes = async (
     ...fenced,
     mark: sourceMark,
     isLive: live !== null,
+    acceptedDowntime,
     waitMs: SHUTDOWN_TIMEOUT_MS,
   });
 
@@ -222,20 +209,24 @@ export const markNodes = async (
     };
   if (savedMemory !== undefined) return { ...marked, eventSuffix: ' (including its memory and pending disk writes)' };
   if (!sourceState.pausesGuest) return { ...marked, eventSuffix: ' (live migration)' };
-  run.log(`VM ${spec.name} is paused while its memory is copied: ${PAUSE_REASON}`, 'note');
-  run.progress({ percent: null, message: `pausing the VM while its memory is copied: ${PAUSE_REASON}` });
-  return { ...marked, eventSuffix: ` (paused while its memory was copied: ${PAUSE_REASON})` };
+  run.log(`VM ${spec.name} is paused while its memory is copied: ${MIGRATION_PAUSE_REASON}`, 'note');
+  run.progress({ percent: null, message: `pausing the VM while its memory is copied: ${MIGRATION_PAUSE_REASON}` });
+  return { ...marked, eventSuffix: ` (paused while its memory was copied: ${MIGRATION_PAUSE_REASON})` };
 };
 
-/** Resolves to null if the VM has no process. */
-const observeProcess = async (
+/**
+ * Resolves to null if the VM has no process.
+ *
+ * @throws AppError `NODE_UNSCHEDULABLE` if the target could not start the VM now.
+ */
+export const observeProcess = async (
   id: string,
   source: TaskContext['call'],
   target: TaskContext['call'],
 ): Promise<SourceProcess | null> => {
   const found = (await source(vmCalls.specs, { id })).vms.find(({ spec }) => spec.id === id);
   if (found === undefined || !hasProcess(found.status.state)) return null;
-  const hosts = await Promise.all([source(migrationCalls.host, {}), target(migrationCalls.host, {})]);
+  const hosts = await Promise.all([source(migrationCalls.host, { id }), target(migrationCalls.host, {})]);
   // Without this check, an offline migration would shut down a guest that the target cannot start.
   const problem = hosts[1].networkProblem;
   if (problem !== undefined && hasOverlayNic(found.spec))

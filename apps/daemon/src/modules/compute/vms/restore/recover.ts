@@ -19,14 +19,15 @@ import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error
 import { z } from 'zod';
 import { commit } from '../../../../platform/store/txn';
 import type { StoredVm, VmRecord } from '../../definitions/vm';
-import { isRetryableVmJobError } from '../../vm-job';
 import { writeNewSeed } from '../lifecycle/cloud-init';
+import { provideFirmwareForNewVm } from '../lifecycle/firmware';
 import { withInsertedIsos } from '../lifecycle/isos';
-import { defineAndStart } from '../lifecycle/provision';
+import { defineAndStart } from '../lifecycle/provision-tasks';
 import { getRequirements, type PlacementState, readPlacementState } from '../placement/placement-state';
 import type { VmsDeps } from '../state/deps';
+import { readKnownOrder } from '../state/record-order';
+import { defineTaskHandler, failIfRejected, type TaskHandler } from '../state/task-handler';
 import {
-  defineTaskHandler,
   findVm,
   getPendingJob,
   isJobActive,
@@ -34,10 +35,8 @@ import {
   requireNoActiveJob,
   startTask,
   type TaskContext,
-  type TaskHandler,
   type TaskPlan,
   throwVmNotFound,
-  updateTaskRecord,
 } from '../state/tasks';
 import { planRestoredSpec } from './restore-in-place-plan';
 
@@ -57,7 +56,15 @@ export const createLostVmOperations = (deps: VmsDeps) => ({
     const record = found.value;
     if (record.task?.generation === generation && isJobActive(await getPendingJob(deps, record, signal))) return;
     const lost = record.lost ?? { wasRunning: record.desired === 'running' || record.givenUpReason !== undefined };
-    const marked: VmRecord = { ...record, ...WITHOUT_PENDING_WORK, desired: 'stopped', generation, lost };
+    // If the node returns after all, its signed copy can still be newer than a restored record.
+    const order = await readKnownOrder(deps, found, signal);
+    const state = {
+      generation,
+      lost,
+      validUpToFence: undefined,
+      provisional: order === null ? undefined : { order: String(order) },
+    };
+    const marked: VmRecord = { ...record, ...WITHOUT_PENDING_WORK, desired: 'stopped', ...state };
     const compares = [store.unchanged(name, found.modRevision), claims.unclaimed(id)];
     await commit(deps, { compares, then: [store.put(marked), store.operations.removeForVm(id)] }, { signal });
   },
@@ -141,7 +148,6 @@ const planFromBackup = async (deps: VmsDeps, current: VmSpec, planning: Planning
   const template = await deps.backups.getVmTemplate(backup, signal);
   if (template.id !== current.id || template.project !== current.project)
     throw new AppError('VM_BUSY', { message: 'the VM was replaced or moved during the site restore' });
-  // A repeated recovery from the same backup gets the same names, and keeps the volumes that are already complete.
   const suffix = `g${deps.generation}-${backup.slice(-6)}`;
   const restored = planRestoredSpec(current, template, suffix);
   const fallbacks = await findFallbackPools(deps, current, planning);
@@ -195,17 +201,24 @@ export const createRecoverHandler = (deps: VmsDeps): TaskHandler =>
     kind: 'vm.recover',
     shape: { source: SourceSchema.nullable() },
     work: async ({ source }, task) => {
-      const { record, run } = task;
-      const update = (fields: Partial<VmRecord>) =>
-        updateTaskRecord(deps, { name: record.spec.name, run }, (current) => ({ ...current, ...fields }));
       // An earlier attempt may have started the guest, so its volumes must not be written again.
-      if (record.lost === undefined) return void (await defineAndStart(deps, task, record.spec));
-      const spec = await provideVolumes(deps, task, source).catch(async (error: unknown) => {
-        if (!isRetryableVmJobError(toAppError(error))) await update({ desired: 'stopped' });
-        throw error;
-      });
-      await update({ spec, lost: undefined });
-      return void (await defineAndStart(deps, task, spec));
+      const spec = task.isResumed
+        ? task.record.spec
+        : await provideFirmwareForNewVm(deps, task, await provideVolumes(deps, task, source));
+      await task.commit((current) => ({ ...current, spec, lost: undefined }));
+      const outcome = `VM ${spec.name} was restored, but has not started`;
+      return void (await failIfRejected(task, { then: 'keep', outcome }, defineAndStart(deps, task, spec)));
+    },
+    undo: async (_, { record: { spec, task, node }, run, call }) => {
+      // Waiting for a node that has failed too would block the recovery on another node.
+      if (!(await deps.nodes(run.signal)).some(({ name, isAlive }) => name === node && isAlive)) return undefined;
+      const kept = getOwnedVolumes(task?.before?.spec ?? spec);
+      const written = run.hasRun ? getOwnedVolumes(spec).filter((volume) => !includesVolume(kept, volume)) : [];
+      // An unusable pool is a common reason for the failure, and must not block the next attempt with another pool.
+      const ignoreUnusablePool = (error: unknown) =>
+        isAppError(error, 'POOL_UNUSABLE') ? undefined : Promise.reject(error);
+      for (const volume of written) await call(volumeCalls.remove, { volume }).catch(ignoreUnusablePool);
+      return undefined;
     },
   });
 

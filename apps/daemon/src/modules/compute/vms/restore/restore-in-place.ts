@@ -19,29 +19,21 @@ import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
 import { randomHex } from '@quorate/kit/ids';
 import { z } from 'zod';
-import { commit } from '../../../../platform/store/txn';
-import type { JobRun } from '../../../jobs/job-kind';
+import type { CommittingRun, JobRun } from '../../../jobs/job-kind';
 import type { VmRecord } from '../../definitions/vm';
 import type { Progress } from '../../definitions/vm-operation';
 import { findTaskVm } from '../../vm-job';
 import { hasLostItsNode, planOnAnotherNode } from '../ha/failover';
 import { writeNewSeed } from '../lifecycle/cloud-init';
 import { validateDisks } from '../lifecycle/plan-disks';
+import { discardWrittenVolumes } from '../lifecycle/restore-cleanup';
 import { getRequirements, readPlacementState } from '../placement/placement-state';
 import type { VmsDeps } from '../state/deps';
 import { createOperationFactory, type Plan } from '../state/operation';
 import { requireStopped } from '../state/queries';
 import { requireNotRunningElsewhere } from '../state/running-elsewhere';
-import {
-  defineTaskHandler,
-  findVm,
-  type RequestContext,
-  supersededError,
-  type TaskContext,
-  type TaskHandler,
-  throwVmNotFound,
-  withReservedDiskSpace,
-} from '../state/tasks';
+import { type CommittingTask, defineTaskHandler, type TaskHandler } from '../state/task-handler';
+import { findVm, type RequestContext, reserveDiskSpace, supersededError, throwVmNotFound } from '../state/tasks';
 import { waitForChange } from '../state/wait-for-change';
 import { planRestoredSpec } from './restore-in-place-plan';
 
@@ -92,14 +84,18 @@ export const createRestoreInPlaceHandler = (deps: VmsDeps, startVm: StartVm): Ta
     kind: KIND,
     shape: PayloadSchema.shape,
     work: (payload, context) => restoreAndSwitch(deps, payload, context),
+    undo: (_, context) => discardWrittenVolumes(deps, context),
   });
   return {
-    kind: KIND,
+    ...task,
     run: async (payload, run) => {
+      // The node gets the restored disks as a change, so a job that fails after the switch leaves nothing partly done.
+      if (run.isCommitted()) run.allowFailure('keep');
       // The task is done after the switch, so the VM can have another name when the job is retried.
       const { spec } = (await findTaskVm(deps.store, payload, run.signal)) ?? throwVmNotFound(payload.name);
       const { name, revertedBy } = spec;
       if (revertedBy !== run.id) await task.run(payload, run);
+      run.allowFailure('keep');
       deps.failpoint('restore-in-place.switched');
       await finishRestore(deps, { name, startVm: PayloadSchema.parse(payload).start ? startVm : null }, run);
     },
@@ -195,7 +191,7 @@ const planSeed = async (
 const restoreAndSwitch = async (
   deps: VmsDeps,
   payload: z.output<typeof PayloadSchema>,
-  task: TaskContext,
+  task: CommittingTask,
 ): Promise<'done'> => {
   const { record, run, call, fenced } = task;
   const { node } = record;
@@ -206,9 +202,8 @@ const restoreAndSwitch = async (
   const volumes = [...planned.volumes, ...(seed === null ? [] : [seed])];
   await task.updateProgress((current) => current ?? { step: 'writing-volumes', node, volumes });
   deps.failpoint('restore-in-place.recorded');
-  await withReservedDiskSpace(deps, { ...task, plannedSpec: spec }, () =>
-    deps.backups.restoreDisks({ id: payload.backup, node, volumes }, run),
-  );
+  await reserveDiskSpace(deps, task, spec);
+  await deps.backups.restoreDisks({ id: payload.backup, node, volumes }, run);
   if (seed !== null && !template.includesSeed) await writeNewSeed({ ...task, record: { ...record, spec } });
   deps.failpoint('restore-in-place.written');
   await requireNotRunningElsewhere(deps, record, run.signal);
@@ -223,7 +218,7 @@ const restoreAndSwitch = async (
 const switchVolumes = async (
   deps: VmsDeps,
   { spec, backup }: { readonly spec: VmSpec; readonly backup: string },
-  { id: jobId, signal }: JobRun,
+  { id: jobId, signal, commit }: CommittingRun,
 ): Promise<void> => {
   const { events, store } = deps;
   const { name } = spec;
@@ -241,7 +236,7 @@ const switchVolumes = async (
       ...current,
       spec,
       lost: undefined,
-      task: { ...task, isDone: true },
+      task: { ...task, isDone: true, before: undefined },
       change: { id: jobId, generation: metadata.generation + 1, power: null, state: 'pending', error: null },
     });
     const cleanup: Progress = { ...operation.value.progress, step: 'deleting-volumes', volumes: replaced, untilMs: 0 };
@@ -256,7 +251,7 @@ const switchVolumes = async (
       ],
       then: [put, store.operations.write(operation.value, cleanup), event, ...then],
     };
-    if ((await commit(deps, txn, { signal })).ok) return;
+    if (await commit(txn)) return;
   }
 };
 

@@ -5,6 +5,7 @@
 import type { EtcdClient } from '@quorate/etcd/api';
 import { createResources } from '../../../../platform/resources/resource-store';
 import { commit } from '../../../../platform/store/txn';
+import { requestAutomaticScans } from '../../backups/automatic-scan';
 import { createVmsStore, type VmRecord } from '../../definitions/vm';
 import { readUnsettledRecovery, type UndoneRecoveryContext } from '../../recovery/undone-recovery-effects';
 import { createClaimsStore } from '../leases/claims-store';
@@ -48,6 +49,7 @@ export const unconfirmVmRecords = async (
 ): Promise<void> => {
   const store = createVmsStore(createResources({ etcd }));
   await createClaimsStore(etcd).close(claimSeconds, signal);
+  await requestAutomaticScans(etcd, generation, signal);
   // The recovered cluster issued fencing tokens that start at its start time in microseconds.
   const validUpToFence = String(BigInt(Math.floor(recoveredAtMs)) * 1_000n);
   // Another replica can rename a VM in the meantime.
@@ -62,7 +64,7 @@ export const unconfirmVmRecords = async (
       found?.value.generation === generation;
       found = await findCurrent(value)
     ) {
-      const task = found.value.task && { ...found.value.task, generation: NO_GENERATION };
+      const task = found.value.task && { ...found.value.task, generation: NO_GENERATION, interrupted: undefined };
       const record: VmRecord = { ...found.value, generation: NO_GENERATION, task, validUpToFence };
       if (
         (

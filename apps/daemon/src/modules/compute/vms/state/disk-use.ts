@@ -18,6 +18,8 @@ type DiskCheck = {
   readonly disks?: readonly { readonly volume: Volume }[];
   /** Also rejects a disk that exists in a directory whose locks are not known to work between hosts. */
   readonly requiresLocks?: boolean;
+  /** Only checks that the pools respond, for a VM whose own process has the disks open. */
+  readonly acceptsOpenDisks?: boolean;
 };
 
 /**
@@ -27,7 +29,7 @@ type DiskCheck = {
  */
 export const requireClosedDisks = async (
   deps: VmsDeps,
-  { record: { node, spec }, disks = getAllDisks(spec), requiresLocks = false }: DiskCheck,
+  { record: { node, spec }, disks = getAllDisks(spec), requiresLocks = false, acceptsOpenDisks = false }: DiskCheck,
   signal: AbortSignal,
 ): Promise<void> => {
   const pools = await deps.pools.known(signal);
@@ -37,7 +39,7 @@ export const requireClosedDisks = async (
     const { use } = await deps.links.call({ node, call: volumeCalls.checkUse }, { volume }, { signal });
     const usesFileLocks = getPoolCapabilities(volume.pool).fencing === 'file-locks';
     const subject = `volume ${volume.name} in storage pool ${volume.pool.name}`;
-    if (use === 'open')
+    if (use === 'open' && !acceptsOpenDisks)
       throw new AppError('IN_USE', {
         message: `no disk of VM ${spec.name} was deleted, because a process has ${subject} open`,
         hint: 'The VM may be running on a host that is disconnected, or that "quorate node list" does not show. Reconnect that host, or stop the process there. If the host has failed, retry in two minutes.',

@@ -1,56 +1,57 @@
 /**
- * Updates VM records to match what nodes report. A VM without a record is adopted, and a restored record follows the VM
- * to its actual node. Reconciliation never stops a process or deletes the disks of a VM that a node knows. It runs when
- * a node connects and after a job fails.
+ * Updates VM records to match what nodes report. A signed VM without a record is adopted, and a restored record follows
+ * the VM's newest signed copy. Reconciliation never stops a process or deletes the disks of a VM that a node knows. It
+ * runs when a node connects and after a job fails.
  */
 
+import type { UnmanagedReason, UnmanagedVm } from '@quorate/core/api/unmanaged-vms';
 import type { VmTask } from '@quorate/core/api/vms';
-import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
 import { hasProcess, type VmSpec, type VmStatus } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
-import { isFullNameIn } from '@quorate/core/resources/names';
 import { maxRevision } from '@quorate/core/restore/revision-bump';
 import { withTimeout } from '@quorate/kit/abort';
 import { startReconciler } from '../../../../platform/resources/reconciler';
-import { commit, type Txn } from '../../../../platform/store/txn';
-import type { StoredVm, VmRecord, VmsStore } from '../../definitions/vm';
+import { commit } from '../../../../platform/store/txn';
+import type { StoredVm, VmRecord } from '../../definitions/vm';
+import { adoptSignedVm } from './adopt-signed';
 import { getOpenChange } from './change-state';
-import {
-  confirmRecord,
-  getFallbackName,
-  getLastFenceBefore,
-  isConfirmed,
-  mayBeNewerThanRecord,
-  toDesiredState,
-} from './confirm-restored-records';
+import { confirmRecord, isConfirmed, isNewerThanRecord, toDesiredState } from './confirm-restored-records';
 import type { VmsDeps } from './deps';
+import { fetchCopies } from './node-copies';
 import { fetchVmStatuses } from './queries';
-import { getPendingJob, isJobActive, startTask } from './tasks';
+import { readKnownOrder, withLastFence } from './record-order';
+import { deliverRecords, readSigner } from './signed-records';
+import { getPendingJob, isJobActive } from './tasks';
+import { toUnmanagedVm } from './unmanaged-vms';
 import { markIfMissing } from './unreported-vms';
 
 const RETRY_DELAY_MS = 2_000;
-/** The interval of the search for a VM that may be on a node that does not respond. */
+/** The interval of the search for a VM that may be on a node that does not respond, and for unmanaged VMs. */
 const SEARCH_INTERVAL_MS = 5_000;
 const MAX_TRIES = 30;
 /** All nodes connect to a restarted replica within seconds, so their reconciliations are queued. */
 const MAX_CONCURRENT_NODES = 16;
 const CALL_TIMEOUT_MS = 15_000;
-/** The maximum number of records for one node, however many VMs the node reports. */
+/** The maximum number of VMs that are examined, however many a node reports. */
 const MAX_VMS_PER_NODE = 1_000;
-const SYSTEM_ACTOR = { name: 'quorate' };
 
-type ReportedVm = { readonly node: string; readonly spec: VmSpec; readonly status: VmStatus; readonly fence: string };
+type ReportedVm = {
+  readonly node: string;
+  readonly spec: VmSpec;
+  readonly status: VmStatus;
+  /** The order that the node reports for its signed copy, which is not verified. 0 if the node has no copy. */
+  readonly order: bigint;
+  /** True if the node's signed copy has the same content as the record. */
+  readonly isCurrent: boolean;
+};
 /**
- * The action for one reported VM: write a record, `forget` a leftover copy of a VM that is now elsewhere or deleted, or
- * nothing (null). `confirmed` means that a restored record was just confirmed.
+ * What follows for one reported VM: `forget` a leftover copy of a VM that is now elsewhere or deleted, `deliver` the
+ * signed record, `wait` and try again later, list the VM as unmanaged, or nothing (null). `changed` means that records
+ * may have been written, and `outdated` that the report is older than the record.
  */
-type Step =
-  | { readonly record: VmRecord; readonly modRevision: bigint; readonly eventDetail?: string }
-  | 'forget'
-  | 'confirmed'
-  | null;
+type Step = 'forget' | 'deliver' | 'wait' | 'changed' | 'outdated' | { readonly reason: UnmanagedReason } | null;
 
 /** Creates the reconciler. `scheduleReconcile` reconciles a node in the background, with retries. */
 export const createReconciler = (deps: VmsDeps) => {
@@ -64,6 +65,7 @@ export const createReconciler = (deps: VmsDeps) => {
     let isComplete = true;
     try {
       if (links.connectedNodes().includes(node)) isComplete = await reconcile(deps, node);
+      else deps.unmanaged.set(node, []);
     } catch (error) {
       signal.throwIfAborted();
       // A conflict means that another writer made progress, so it does not count as a failed try.
@@ -80,13 +82,13 @@ export const createReconciler = (deps: VmsDeps) => {
     concurrency: MAX_CONCURRENT_NODES,
     reconcile: tryReconcile,
   });
-  /** Reconciles the task's node if the job fails or is canceled. */
+  /** Reconciles the task's node if the job fails. */
   const watch = ({ jobId, node }: VmTask): void => {
     const follow = async (): Promise<void> => {
       // Most jobs finish within a second, and this delay keeps the watch's reads from slowing them down.
       await deps.clock.sleep(1_000, signal);
       for await (const { phase } of deps.queue.jobs.watch(jobId, signal))
-        if (phase === 'failed' || phase === 'cancelled') return scheduleReconcile(node);
+        if (phase === 'failed') return scheduleReconcile(node);
     };
     void follow().catch(() => undefined);
   };
@@ -96,150 +98,122 @@ export const createReconciler = (deps: VmsDeps) => {
 /**
  * Compares one node's VMs with the records, and takes at most one action for each VM.
  *
- * @returns False if it is not known yet whether a VM that the node does not have is missing.
+ * @returns False if the node must be compared again: it has unmanaged VMs, or the fate of a VM is not known yet.
  * @throws AppError `CONFLICT` if a record changed concurrently. The caller must then retry.
  */
 export const reconcile = async (deps: VmsDeps, node: string): Promise<boolean> => {
   const { links, signal, store } = deps;
   const callOptions = () => ({ signal: withTimeout(signal, CALL_TIMEOUT_MS) });
-  // Read before the records, so that the token below is lower than that of any job that is claimed later.
-  const offset = await deps.fencing.raiseAbove(0n);
-  // Read the records before querying the node. If a VM is created or deleted in between, the allocation guard fails.
-  const inventory = await store.inventory(signal);
-  let allocationGuard = inventory.allocationGuard;
-  // The cache changes during every await, so the node's records are copied now.
+  // The offset is read before the records, so that the token below is lower than that of any job that is claimed later.
+  const { offset, sign } = await readSigner(deps, signal);
+  // The cache changes during every await, so the node's records are copied before the node is queried.
   const records = new Map(store.cache.find('node', node).map((stored) => [stored.value.spec.id, stored]));
   const readAt = store.cache.revision();
-  /** Returns a VM's record as it was before the node was queried. A newer record cannot be compared with the report. */
-  const findRecord = ({ id, name }: VmSpec): StoredVm | undefined => {
-    if (records.has(id)) return records.get(id);
-    const [found] = store.cache.find('id', id);
-    if (found !== undefined && found.modRevision > readAt) throw conflictError(name);
-    return found;
-  };
   const { vms } = await links.call({ node, call: vmCalls.specs }, {}, callOptions());
-  // After a restore, a node can hold higher fencing tokens than the restored data knows.
-  await deps.fencing.raiseAbove(maxRevision(vms.map(({ fence }) => BigInt(fence))));
-  let isAnyConfirmed = false;
-  for (const reported of vms.slice(0, MAX_VMS_PER_NODE)) {
-    const step = await planStep(deps, findRecord(reported.spec), { ...reported, node });
-    if (step === 'confirmed') isAnyConfirmed = true;
+  // After a restore, a node can hold higher tokens than the restored data knows.
+  const tokens = vms.flatMap(({ fence, signed }) => [BigInt(fence), BigInt(signed?.order ?? 0)]);
+  await deps.fencing.raiseAbove(maxRevision(tokens));
+
+  const takeStep = async ({ spec, status, signed }: (typeof vms)[number]): Promise<Step> => {
+    const found = records.get(spec.id) ?? store.cache.find('id', spec.id)[0];
+    // A record that is newer than the query cannot be compared with the report.
+    if (found !== undefined && found.modRevision > readAt) return 'outdated';
+    const isCurrent = found?.value.node === node && sign(found).digest === signed?.digest;
+    const reported = { node, spec, status, isCurrent, order: BigInt(signed?.order ?? 0) };
+    // The node requests the outcome of the migration on its own.
+    if (status.state === 'migrating') return found !== undefined && isConfirmed(deps, found.value) ? null : 'wait';
+    const step = found === undefined ? handleUnknownVm(deps, reported) : handleRecordedVm(deps, found, reported);
+    // One VM must not delay the others.
+    const ifBusy: Step = found !== undefined && isConfirmed(deps, found.value) ? { reason: 'duplicate' } : 'wait';
+    return step.catch((error: unknown) => (isAppError(error, 'VM_BUSY') ? ifBusy : Promise.reject(error)));
+  };
+  const steps = new Set<Step>();
+  const undeliveredIds: string[] = [];
+  const unmanaged: UnmanagedVm[] = [];
+  for (const vm of vms.slice(0, MAX_VMS_PER_NODE)) {
+    const { id } = vm.spec;
+    const step = await takeStep(vm);
+    steps.add(step);
+    if (step === 'deliver') undeliveredIds.push(id);
     else if (step === 'forget')
-      await links.call(
-        { node, call: vmCalls.undefine },
-        { id: reported.spec.id, fence: String(inventory.revision + offset) },
-        callOptions(),
-      );
-    else if (step !== null) allocationGuard = await applyStep(deps, allocationGuard, step);
+      await links.call({ node, call: vmCalls.undefine }, { id, fence: String(readAt + offset) }, callOptions());
+    else if (step !== null && typeof step === 'object') unmanaged.push(toUnmanagedVm({ ...vm, node }, step.reason));
   }
-  // Start over, to compare the newly confirmed records in their current state.
-  if (isAnyConfirmed) return reconcile(deps, node);
+  // Start over, to compare the new records in their current state.
+  if (steps.has('changed')) return reconcile(deps, node);
+  if (steps.has('outdated')) throw conflictError(`on node ${node}`);
+  deps.unmanaged.set(node, unmanaged);
   const reportedIds = new Set(vms.map(({ spec }) => spec.id));
-  let isComplete = true;
+  let isComplete = unmanaged.length === 0 && !steps.has('wait');
   for (const [id, stored] of records) {
     if (stored.value.node !== node || reportedIds.has(id)) continue;
-    await deleteIfCreationFailed(deps, stored);
     if (!(await markIfMissing(deps, stored))) isComplete = false;
   }
+  await deliverRecords(deps, { node, ids: undeliveredIds }, signal);
   return isComplete;
 };
 
 const conflictError = (name: string): AppError =>
   new AppError('CONFLICT', { message: `VM ${name} was modified concurrently` });
 
-const planStep = async (deps: VmsDeps, found: StoredVm | undefined, reported: ReportedVm): Promise<Step> => {
-  const { generation, signal, store } = deps;
+const handleUnknownVm = async (deps: VmsDeps, { node, spec, status, order }: ReportedVm): Promise<Step> => {
+  const { signal, store } = deps;
+  if (store.cache.unreadable().includes(spec.name)) return null;
+  if (!hasProcess(status.state) && (await store.wasDeleted(spec, signal))) return 'forget';
+  const reason = order === 0n ? 'unsigned' : await adoptSignedVm(deps, { id: spec.id, node }, signal);
+  return reason === null ? 'changed' : { reason };
+};
+
+const handleRecordedVm = async (deps: VmsDeps, found: StoredVm, reported: ReportedVm): Promise<Step> => {
+  const { signal } = deps;
   const { node, spec, status } = reported;
-  // The node requests the outcome of the migration on its own.
-  if (status.state === 'migrating') return null;
+  const { value: record } = found;
+  if (await followIfNewer(deps, found, reported)) return 'changed';
   const isRunning = hasProcess(status.state);
-  if (found === undefined) {
-    if (store.cache.unreadable().includes(spec.name)) return null;
-    return !isRunning && (await store.wasDeleted(spec, signal))
-      ? 'forget'
-      : planAdoption(store.cache, reported, generation);
-  }
-  const { value: record, modRevision } = found;
-  if (!isConfirmed(deps, record))
-    return mayBeNewerThanRecord(record, reported, await getLastFenceBefore(deps, found, signal))
-      ? confirmRecord(deps, found, signal).then(() => 'confirmed')
-      : null;
-  // A node that was declared lost has returned before its VM was restored elsewhere.
-  if (record.lost !== undefined && record.node === node && record.task === null)
-    return { record: { ...record, lost: undefined, desired: toDesiredState(status) }, modRevision };
-  if (isRunning || isJobActive(await getPendingJob(deps, record, signal))) return null;
-  // If the VM failed to start, mark it as stopped to release its memory allocation.
-  if (record.node === node)
-    return record.desired === 'running' && record.task?.isDone === false && !record.spec.ha
-      ? { record: { ...record, desired: 'stopped' }, modRevision }
-      : null;
+  // A stopped copy is removed once the record is confirmed.
+  if (!isConfirmed(deps, record)) return isRunning ? { reason: 'duplicate' } : null;
+  if (record.node === node) return updateFromOwnNode(deps, found, reported);
+  if (isJobActive(await getPendingJob(deps, record, signal))) return null;
+  if (isRunning) return { reason: 'duplicate' };
   return record.spec.ha || (await fetchVmStatuses(deps, [record.node], signal)).get(record.node)?.has(spec.id)
     ? 'forget'
-    : null;
+    : { reason: 'duplicate' };
 };
 
-const planAdoption = (cache: VmsStore['cache'], { node, spec, status }: ReportedVm, generation: number): Step => {
-  // Otherwise, one project could address a VM that counts as another project's.
-  if (!isFullNameIn(spec.name, spec.project)) return null;
-  const isTaken = cache.get(spec.name) !== undefined;
-  const name = isTaken ? getFallbackName(spec) : spec.name;
-  if (cache.find('node', node).length >= MAX_VMS_PER_NODE) return null;
-  if (cache.unreadable().includes(name) || cache.get(name) !== undefined) return null;
-  // The cluster cannot verify who created the VM, so the record names the node that reported it.
-  const record: VmRecord = {
-    v: 1,
-    spec: { ...spec, name, createdBy: `node:${node}` },
-    node,
-    desired: toDesiredState(status),
-    task: null,
-    generation,
-    isAdopted: true,
-  };
-  return {
-    record,
-    modRevision: 0n,
-    eventDetail: `Adopted VM ${spec.name}, which was found on node ${node} but was unknown to the cluster${isTaken ? `. The VM was renamed to ${name} because its name is in use` : ''}`,
-  };
+/** Confirms a restored record that names this node, and any record that is older than this node's signed copy. */
+const followIfNewer = async (deps: VmsDeps, found: StoredVm, reported: ReportedVm): Promise<boolean> => {
+  const { signal } = deps;
+  const { value: record } = found;
+  const { node, spec } = reported;
+  const isOwnRestored = !isConfirmed(deps, record) && record.node === node;
+  if (!isOwnRestored && reported.isCurrent) return false;
+  const knownOrder = await readKnownOrder(deps, found, signal);
+  if (knownOrder === null || (!isOwnRestored && reported.order <= knownOrder)) return false;
+  const [seen] = (await fetchCopies(deps, { id: spec.id, nodes: [node] }, signal)).copies;
+  if (seen === undefined) throw conflictError(spec.name);
+  if (!isOwnRestored && !isNewerThanRecord(deps, { record, knownOrder }, seen)) return false;
+  await confirmRecord(deps, { ...found, seen }, signal);
+  return true;
 };
 
-/** Writes a record, waits until the cache includes it, and returns the allocation guard as of that write. */
-const applyStep = async (
-  deps: VmsDeps,
-  allocationGuard: Txn,
-  { record, modRevision, eventDetail }: Exclude<Step, string | null>,
-): Promise<Txn> => {
-  const { events, signal, store } = deps;
-  const { name } = record.spec;
-  const event =
-    eventDetail === undefined
-      ? []
-      : [await events.toPut({ type: 'vm.adopted', ...toVmSubject(record.spec), detail: eventDetail }, signal)];
-  const written = await commit(
-    deps,
-    {
-      compares: [...allocationGuard.compares, store.unchanged(name, modRevision)],
-      then: [...allocationGuard.then, store.put(record), ...event],
-    },
-    { signal },
-  );
-  if (!written.ok) throw conflictError(name);
-  await store.read(signal);
-  return store.allocationGuardAt(written.revision);
-};
-
-/** Deletes a VM and its partial disks if its creation failed before the node knew the VM. */
-const deleteIfCreationFailed = async (deps: VmsDeps, stored: StoredVm): Promise<void> => {
-  const { generation, signal } = deps;
-  const { task, spec } = stored.value;
-  if (task === null || task.isDone || task.generation !== generation || !hasTaskTrait(task.kind, 'createsVm')) return;
-  const job = await getPendingJob(deps, stored.value, signal);
-  // Compare the name, because the original of a clone has the same task as the clone.
-  if (job?.payload['vmId'] !== spec.id || isJobActive(job)) return;
-  const plan = async (found: StoredVm | null) => {
-    if (found?.modRevision !== stored.modRevision) throw conflictError(spec.name);
-    return { records: [{ ...found, value: { ...found.value, desired: 'stopped' } }] } as const;
+const updateFromOwnNode = async (deps: VmsDeps, found: StoredVm, { status, isCurrent }: ReportedVm): Promise<Step> => {
+  const { signal, store } = deps;
+  const { value: record, modRevision } = found;
+  const write = async (changes: Partial<VmRecord>): Promise<Step> => {
+    const { compares, then } = (await store.inventory(signal)).allocationGuard;
+    const unchanged = store.unchanged(record.spec.name, modRevision);
+    const txn = { compares: [...compares, unchanged], then: [...then, store.put({ ...record, ...changes })] };
+    await commit(deps, txn, { signal });
+    return 'changed';
   };
-  await startTask(deps, { name: spec.name, kind: 'vm.delete', plan }, { actor: SYSTEM_ACTOR, signal });
+  // A node that was declared lost has returned before its VM was restored elsewhere.
+  if (record.lost !== undefined && record.task === null)
+    return write({ lost: undefined, desired: toDesiredState(status) });
+  // If the VM failed to start, mark it as stopped to release its memory allocation.
+  const mayHaveFailed =
+    !hasProcess(status.state) && record.desired === 'running' && record.task?.isDone === false && !record.spec.ha;
+  if (mayHaveFailed && !isJobActive(await getPendingJob(deps, record, signal))) return write({ desired: 'stopped' });
+  return isCurrent ? null : 'deliver';
 };
 
 const EVENTS_BY_STATE: Partial<
@@ -272,7 +246,7 @@ export const handleStatusReport = async (
     const desiredState = isBusy || (ha && status.state === 'crashed') ? record.desired : toDesiredState(status);
     const detail = `VM ${name} on node ${node} ${message}${status.detail === null ? '' : `: ${status.detail.slice(0, 300)}`}`;
     const then = [
-      store.put({ ...record, desired: desiredState, reportedSince: status.since }),
+      store.put({ ...(await withLastFence(deps, found, signal)), desired: desiredState, reportedSince: status.since }),
       await events.toPut({ type, ...toVmSubject(record.spec), detail }, signal),
     ];
     if ((await commit(deps, { compares: [store.unchanged(name, modRevision)], then }, { signal })).ok) break;

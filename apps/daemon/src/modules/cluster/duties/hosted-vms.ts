@@ -1,0 +1,56 @@
+/**
+ * Extends the checks of a replica to the VMs on its host. The safety checks in `safe-restart.ts` consider only the
+ * quorum, because a restart of the daemon leaves VMs running.
+ */
+import type { RebootSafeInput } from '@quorate/core/api/member-operations';
+import { isUp } from '@quorate/core/cluster/member';
+import { AppError } from '@quorate/core/errors/app-error';
+import { formatHostedVms, type HostedVm, type RebootSafety, withHostedVms } from '@quorate/core/health/safety';
+import { withTimeout } from '@quorate/kit/abort';
+import type { ServiceContext } from '../../../platform/context';
+import type { DutiesService } from './service';
+
+export type HostChecksDeps = {
+  /** Lists the VMs that may be running on the node with this name. Requires quorum. */
+  readonly listHostedVms: (host: string, signal: AbortSignal) => Promise<readonly HostedVm[]>;
+};
+
+/** The check must also respond without quorum. */
+const READ_TIMEOUT_MS = 3_000;
+
+export const createHostChecks = (
+  { observer }: Pick<ServiceContext, 'observer'>,
+  { listHostedVms, checkRestart }: HostChecksDeps & Pick<DutiesService, 'checkRestart'>,
+) => ({
+  /**
+   * Checks whether a replica's host can be rebooted without losing quorum and without stopping a VM.
+   * @throws AppError `MEMBER_NOT_FOUND`.
+   */
+  rebootSafe: async ({ daemonOnly, ...input }: RebootSafeInput, signal: AbortSignal): Promise<RebootSafety> => {
+    const safety = await checkRestart(input, signal);
+    if (daemonOnly || safety.member === null) return withHostedVms(safety, []);
+    const vms = await listHostedVms(safety.member.name, withTimeout(signal, READ_TIMEOUT_MS)).catch(() => null);
+    signal.throwIfAborted();
+    return withHostedVms(safety, vms);
+  },
+
+  /**
+   * Guards an operation that takes a member out of the cluster. The replica's node then cannot renew its lease, so its
+   * watchdog would power off the HA VMs.
+   * @param options.isFenced - True for a corrupt member, whose etcd is down while its node keeps running.
+   * @throws AppError `DOWNTIME_NOT_ALLOWED`.
+   */
+  requireNoHaVms: async (id: string, signal: AbortSignal, { isFenced = false } = {}): Promise<void> => {
+    const { members, quorum } = observer.feed.get();
+    const member = members.find((candidate) => candidate.id === id);
+    // A member that is down must always be removable, and its HA VMs fail over anyway.
+    if (member === undefined || !(isFenced || isUp(member)) || !quorum.hasQuorum) return;
+    const vms = (await listHostedVms(member.name, signal)).filter(({ ha, isStale }) => ha && !isStale);
+    if (vms.length > 0)
+      throw new AppError('DOWNTIME_NOT_ALLOWED', {
+        message: `${member.name} runs ${formatHostedVms(vms)} with high availability, which would be powered off when the replica leaves the cluster`,
+        hint: `Run "quorate node drain ${member.name}" first.`,
+      });
+  },
+});
+export type HostChecks = ReturnType<typeof createHostChecks>;
