@@ -136,7 +136,7 @@ const measureMigration = async ({ cluster, nodes }: Site, guest: NamedGuest) => 
   };
   const before = readCpuMs((await vmStatus(name)).pid);
   const startMs = performance.now();
-  const { jobId } = VmTaskSchema.parse(await replica.mutate('vms.migrate', { name, node: 'target', liveOnly: true }));
+  const { jobId } = VmTaskSchema.parse(await replica.mutate('vms.migrate', { name, node: 'target' }));
   // Frequent polling would add to the replica's CPU time.
   const hasFinished = async () =>
     WaitForJobsOutputSchema.parse(await replica.mutate('jobs.wait', { ids: [jobId], wait: 4 })).jobs.length > 0;

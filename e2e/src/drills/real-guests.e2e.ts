@@ -119,7 +119,7 @@ describe.runIf(canRun)('a Debian guest', { timeout: 2 * STEP_MS }, () => {
 
     step('keeps its variables and TPM in a clone, which follows a network change', async () => {
       const address = `${OFFICE_PREFIX}.52`;
-      await quorate('vm clone secure secure-clone');
+      await quorate('vm clone secure secure-clone --no-isolated');
       await quorate(`vm set secure-clone --network office=${address}`);
       await quorate('vm start secure-clone');
       const guest = connect(`ada@${address}`);
@@ -138,7 +138,7 @@ describe.runIf(canRun)('a Debian guest', { timeout: 2 * STEP_MS }, () => {
       const user = `--user ada --password-stdin --ssh-key ${file('restricted.pub')}`;
       await quorate(`vm create template --image debian/12 ${hardware} ${user} --no-start`, 'first password\n');
       await quorate('vm clone template unbooted');
-      await quorate(`vm backup restore ${(await backUp(cluster, 'unbooted')).id} --name desktop --start`);
+      await quorate(`vm backup restore ${(await backUp(cluster, 'unbooted')).id} --name desktop --no-isolated --start`);
       address = await cluster.waitForLease('desktop');
       const guest = connect(`ada@${address}`);
       const { accounts, hostname } = await guest.waitForBoot();
@@ -224,7 +224,7 @@ describe.runIf(canRun)('a Debian guest', { timeout: 2 * STEP_MS }, () => {
 
     step('keeps its accounts in a clone of a clone, which gets its own identity and DHCP address', async () => {
       await quorate('vm clone web between');
-      await quorate('vm clone between clone --start');
+      await quorate('vm clone between clone --no-isolated --start');
       const lease = await cluster.waitForLease('clone');
       expect(lease).not.toBe(originalLease);
       const guest = connect(`debian@${lease}`, 'new-key');
@@ -238,7 +238,9 @@ describe.runIf(canRun)('a Debian guest', { timeout: 2 * STEP_MS }, () => {
 
     step('is restored from a frozen backup as a copy, and configures an additional NIC', async () => {
       const address = `${OFFICE_PREFIX}.51`;
-      await quorate(`vm backup restore ${backupId} --name restored --network lan --network office=${address} --start`);
+      await quorate(`vm backup restore ${backupId} --name restored --network lan --network office=${address}`);
+      await quorate('vm set restored --no-isolated');
+      await quorate('vm start restored');
       const guest = connect(`debian@${address}`, 'new-key');
       expectCopyOf(cloned, await guest.waitForBoot(), 'restored');
       await DISK_STATE.expectWord(guest, 'kept');

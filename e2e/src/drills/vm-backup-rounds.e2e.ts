@@ -16,13 +16,12 @@ import {
   VmBackupTaskSchema,
 } from '@quorate/core/api/vm-backups';
 import { afterAll, describe, expect, it } from 'vitest';
-import { z } from 'zod';
 import { createNodeHosts, createVmHelpers, type NodeHost } from '../harness/node-host';
 import { childEnv } from '../harness/paths';
 import { sendSignal } from '../harness/processes';
 import { repetitions } from '../harness/repetitions';
 import { useCluster } from '../harness/test-cluster';
-import { findNodeProcesses, hasQemu, type RunQmp, withSpareMonitor } from '../harness/vm-processes';
+import { findBlockDevice, findNodeProcesses, hasQemu, runDiskCommand, withSpareMonitor } from '../harness/vm-processes';
 import { runVmRequest, TINY_GUEST, waitForJob } from '../harness/vm-requests';
 
 const SEED = process.env['DRILL_SEED'] ?? '1';
@@ -36,9 +35,6 @@ const POLL = { timeout: 90_000, interval: 50 };
 const NODES = ['one', 'other'];
 const DESTINATIONS = ['first', 'second'];
 const VM = { name: 'web' };
-const BlocksSchema = z.array(
-  z.object({ qdev: z.string().optional(), inserted: z.object({ 'node-name': z.string() }).optional() }),
-);
 
 /** A request that leaves the byte `value` in a range of a disk. `command` is for qemu-io. */
 type Write = { slot: number; command: string; value: number; offset: number; length: number };
@@ -57,16 +53,6 @@ const areEqual = (a: readonly Buffer[], b: readonly Buffer[]): boolean =>
   a.length === b.length && a.every((disk, slot) => b[slot]?.equals(disk));
 const applyWrite = (disks: readonly Buffer[], { slot, value, offset, length }: Write) =>
   disks[slot]?.fill(value, offset, offset + length);
-
-const findDevice = async (run: RunQmp, nodeSuffix: string) =>
-  BlocksSchema.parse(await run('query-block')).find(({ inserted }) => inserted?.['node-name'].endsWith(nodeSuffix))
-    ?.qdev;
-
-/** Sends a request through the guest's device, so that it takes the same path as the guest's own requests. */
-const runDiskCommand = async (run: RunQmp, slot: number, command: string): Promise<void> => {
-  const line = `qemu-io -d ${await findDevice(run, `disk${slot}`)} "${command}"`;
-  expect(await run('human-monitor-command', { 'command-line': line })).toBe('');
-};
 
 describe.runIf(hasQemu())(`random rounds of VM backups with seed ${SEED}`, () => {
   const config = { workers: { backup: { enabled: false, retention: 100 } } };
@@ -130,7 +116,7 @@ describe.runIf(hasQemu())(`random rounds of VM backups with seed ${SEED}`, () =>
     });
     finished.catch(() => undefined);
     await withSpareMonitor(findQemu().dir, async (run) => {
-      while (!isFinished && (await findDevice(run, 'switch-disk1')) === undefined) await delay(2);
+      while (!isFinished && (await findBlockDevice(run, 'switch-disk1')) === undefined) await delay(2);
     });
     return { id, jobId, finished };
   };
@@ -180,7 +166,7 @@ describe.runIf(hasQemu())(`random rounds of VM backups with seed ${SEED}`, () =>
       // Without snapshots, the disks are mirrored while the guest runs.
       await vmApi().task('deleteSnapshot', { ...VM, snapshot: 'saved' });
       snapshotModel = [];
-      await vmApi().task('migrate', { ...VM, liveOnly: true });
+      await vmApi().task('migrate', { ...VM });
       await takeSnapshot();
     },
     'QEMU crashes': () => (random(2) === 0 ? crashQemu() : crashDuringBackup(crashQemu)),

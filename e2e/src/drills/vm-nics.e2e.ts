@@ -31,7 +31,7 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('overlay NICs', 
   const guest = (name: string) => openGuestShell(getCluster().dir, name);
   const runCli = async (line: string, ...more: string[]) =>
     expectSuccess(line, await replica().quorate([...line.split(' '), ...more], { timeoutMs: 90_000 })).stdout;
-  const migrate = (node: string) => vms().task('migrate', { name: 'web', node, liveOnly: true });
+  const migrate = (node: string) => vms().task('migrate', { name: 'web', node });
   const fetchPage = async (port: number) => {
     const options = { headers: { connection: 'close' }, signal: AbortSignal.timeout(5_000) };
     return (await fetch(`http://${replica().address.clientHost}:${port}/`, options)).text();

@@ -368,6 +368,7 @@ test.describe('the VM and node pages', () => {
         });
       await showPage(page, '/vm-backups');
       await page.getByRole('button', { name: /^Restore backup of gone/ }).click();
+      await expect(page.getByRole('list', { name: 'Matching selectors' })).toContainText('shop (app=web)');
       await vmsPage.press('Restore');
       await expect(page.getByRole('heading', { level: 1, name: 'gone-restored' })).toBeVisible();
       expect(recordedInputs.at(-1)).toEqual({

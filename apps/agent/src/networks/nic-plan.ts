@@ -52,7 +52,11 @@ export const planNic = (vm: VmSpec, nic: SlottedNic, options: NicPlanOptions): N
   const vhost = options.hasVhost === true && getNicModel(vm, nic) === 'virtio';
   // QEMU enables checksum and segmentation offloads on every TAP device.
   const tapNetdev = { type: 'tap', id, ifname: name, script: 'no', downscript: 'no', vhost };
-  if (bridge !== null) return { netdev: tapNetdev, tap: { name, bridge, vlan: getVlan(nic), mtu, rateLimitMbps } };
+  if (bridge !== null) {
+    // The guest of a copy can have the static address of its original, and no filter on a bridge knows that address.
+    const tap = { name, bridge: vm.isolated ? null : bridge, vlan: getVlan(nic), mtu, rateLimitMbps };
+    return { netdev: tapNetdev, tap };
+  }
   if (cidr === null || address === null)
     throw new AppError('INVALID_INPUT', { message: `VM ${vm.name} has no IP address in network ${network.name}` });
   if (hasUserStack(nic, options.backend)) {

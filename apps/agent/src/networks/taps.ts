@@ -30,7 +30,7 @@ type Link = z.infer<typeof LinksSchema>[number];
 
 /**
  * A TAP device. `bridge` is null in an overlay network, into which the network service moves the device, and for a
- * disconnected NIC. `mtu` is the MTU of the guest, which the bridge must allow.
+ * disconnected NIC, such as one of an isolated VM. `mtu` is the MTU of the guest, which the bridge must allow.
  */
 export const TapSchema = z.object({
   name: z.string(),
@@ -134,13 +134,13 @@ export const createTapManager = (dir: string, runTool: RunNetworkTool, defaultUi
       await run(commands, signal);
     },
     /**
-     * Changes the VLAN or the rate limit of a TAP device that is in use. If the VLAN cannot be set, the device is left
-     * detached from its bridge. Throws `NODE_UNSCHEDULABLE`.
+     * Changes the bridge and the VLAN (`link`) or the rate limit of a TAP device that is in use. If the VLAN cannot be
+     * set, the device is left detached from its bridge. Throws `NODE_UNSCHEDULABLE`.
      */
-    update: async (tap: Tap, changes: { readonly vlan: boolean; readonly rateLimit: boolean }, signal: AbortSignal) => {
-      if (changes.vlan) {
+    update: async (tap: Tap, changes: { readonly link: boolean; readonly rateLimit: boolean }, signal: AbortSignal) => {
+      if (changes.link) {
         await run([detachCommand(tap)], signal);
-        await run(attachCommands(tap, requireBridge(tap, await listLinks(signal))), signal);
+        if (tap.bridge !== null) await run(attachCommands(tap, requireBridge(tap, await listLinks(signal))), signal);
       }
       if (!changes.rateLimit) return;
       // The deletion fails if the device has no limit.

@@ -115,11 +115,11 @@ describe.runIf(canRun)('TAP devices on a VLAN-aware bridge', { timeout: WAIT.tim
   });
 
   it('leave their old VLAN when the tag is changed or removed', async () => {
-    await taps.update({ ...red, vlan: 20 }, { vlan: true, rateLimit: false }, signal);
+    await taps.update({ ...red, vlan: 20 }, { link: true, rateLimit: false }, signal);
     expect(await broadcast('red')).toEqual({ blue: 1, 'uplink.20': 1 });
-    await taps.update({ ...red, vlan: undefined }, { vlan: true, rateLimit: false }, signal);
+    await taps.update({ ...red, vlan: undefined }, { link: true, rateLimit: false }, signal);
     expect(await broadcast('red')).toEqual({ plain: 1, uplink: 1 });
-    await taps.update(red, { vlan: true, rateLimit: false }, signal);
+    await taps.update(red, { link: true, rateLimit: false }, signal);
   });
 
   it('are rejected or detached while the bridge does not filter VLANs', async () => {
@@ -141,7 +141,7 @@ describe.runIf(canRun)('TAP devices on a VLAN-aware bridge', { timeout: WAIT.tim
     // These frames fit into a TAP device's queue, and are ten times the burst that the limit allows.
     const count = 900;
     for (const rateLimitMbps of [100, 1]) {
-      await taps.update({ ...red, rateLimitMbps }, { vlan: false, rateLimit: true }, signal);
+      await taps.update({ ...red, rateLimitMbps }, { link: false, rateLimit: true }, signal);
       const limits = await shell('tc qdisc show dev red; tc filter show dev red ingress');
       expect(limits).toMatch(new RegExp(`tbf .* rate ${rateLimitMbps}Mbit.*police .*rate ${rateLimitMbps}Mbit`, 's'));
     }
@@ -153,7 +153,7 @@ describe.runIf(canRun)('TAP devices on a VLAN-aware bridge', { timeout: WAIT.tim
       expect(arrived).toBeGreaterThan(0);
       expect(arrived).toBeLessThan(count);
     }
-    await taps.update(red, { vlan: false, rateLimit: true }, signal);
+    await taps.update(red, { link: false, rateLimit: true }, signal);
     expect(await broadcast('red', { count })).toMatchObject({ red2: count });
     expect(await broadcast('red2', { count })).toMatchObject({ red: count });
   });

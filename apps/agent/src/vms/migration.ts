@@ -9,6 +9,8 @@
 import { rmSync } from 'node:fs';
 import { cpus } from 'node:os';
 import { join } from 'node:path';
+import { downtimeError, isMethodAccepted } from '@quorate/core/compute/downtime';
+import { MIGRATION_PAUSE_REASON } from '@quorate/core/compute/guest-memory';
 import {
   type MigrationMark,
   type MigrationVerdict,
@@ -33,7 +35,7 @@ import type { ManagedVm } from './managed-vm';
 import { acquireClaim, launch, requireQemu, stop } from './power';
 import type { LocalVmRecord } from './record';
 import { loadSavedMemory } from './saved-memory';
-import type { VmTable } from './table';
+import { acceptSigned, type VmTable } from './table';
 
 const VERDICT_POLL_MS = 3_000;
 const VERDICT_TIMEOUT_MS = 10_000;
@@ -52,7 +54,8 @@ export const registerMigrationCalls = (
   table: VmTable,
 ): void => {
   const { find, change } = table;
-  handle(migrationCalls.host, async (_, { signal }) => {
+  handle(migrationCalls.host, async ({ id }, { signal }) => {
+    const vm = id === undefined ? undefined : find(id);
     const { accel, version } = requireQemu(context);
     const problem = await context.networks.requireOverlays(signal).then(() => undefined, toAppError);
     return {
@@ -62,6 +65,7 @@ export const registerMigrationCalls = (
       networkBackend: context.networks.backend,
       networkProblem: problem && { message: problem.message, hint: problem.hint },
       kvmProblem: (accel === 'kvm' ? await findKvmDeviceProblem() : null) ?? undefined,
+      pausesGuest: vm && (await wouldPauseGuest(vm)),
     };
   });
   handle(migrationCalls.expect, (input, call) =>
@@ -87,16 +91,26 @@ export const registerMigrationCalls = (
   });
 };
 
+const wouldPauseGuest = async (vm: ManagedVm): Promise<boolean> =>
+  vm.status().state === 'running' && mustPauseGuest(requireMigrationMonitor(vm), vm.processMemoryBytes());
+
 /** Marks the VM on the source node, and shuts the guest down unless its memory is migrated. */
 const prepareSource = async (
   vm: ManagedVm,
-  { mark, isLive, waitMs }: z.output<typeof migrationCalls.leave.input>,
+  { mark, isLive, acceptedDowntime, waitMs }: z.output<typeof migrationCalls.leave.input>,
   signal: AbortSignal,
 ) => {
   const { state } = vm.status();
   const isRunning = vm.activeRun !== null;
   if (isRunning && state !== 'running' && state !== 'paused' && !(isLive && isPausedByDisk(state)))
     vm.throwInvalidState('only a running, paused or stopped VM can be migrated');
+  // Only this check holds the VM's lock. The VM may have started since the replica has chosen the method.
+  const pausesGuest = isLive && (await wouldPauseGuest(vm));
+  const { name } = vm.record.spec;
+  if (isRunning && !isLive && !isMethodAccepted('restart', acceptedDowntime))
+    throw downtimeError([{ name, method: 'restart', reason: 'the VM has only just started' }]);
+  if (pausesGuest && !isMethodAccepted('pause', acceptedDowntime))
+    throw downtimeError([{ name, method: 'pause', reason: MIGRATION_PAUSE_REASON }]);
   // The last flush of a migration would wait until a full Ceph cluster has space.
   if (isRunning) await vm.context.activation.requireNotFull(vm.record.spec);
   const process =
@@ -114,10 +128,6 @@ const prepareSource = async (
       AbortSignal.any([signal, requireActiveMigration(vm, mark.attempt)]),
     );
   if (!isPausedByDisk(state)) for (const device of DEVICES) await device.beforeMigration?.(vm, isRunning);
-  const pausesGuest =
-    process !== undefined &&
-    state === 'running' &&
-    (await mustPauseGuest(requireMigrationMonitor(vm), process.memoryBytes));
   return {
     isRunning,
     isPaused,
@@ -216,12 +226,13 @@ const removeVolumes = async ({ context }: ManagedVm, volumes: readonly Volume[])
  */
 const keepOnThisNode = async (
   vm: ManagedVm,
-  { spec, isStale }: Extract<MigrationVerdict, { kind: 'keep' }>,
+  { spec, isStale, signed }: Extract<MigrationVerdict, { kind: 'keep' }>,
   signal: AbortSignal,
 ): Promise<void> => {
   const { migration, state } = vm.record;
   if (migration === null) return;
-  if (spec !== null) await vm.save({ spec });
+  acceptSigned(vm, signed);
+  await (spec === null ? vm.trySave() : vm.save({ spec }));
   let failure: unknown = null;
   const recordCrash = (error: unknown): Promise<void> => {
     if (vm.context.signal.aborted) throw error;

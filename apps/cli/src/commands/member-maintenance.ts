@@ -16,7 +16,7 @@ import { isUp, LEADERSHIPS, type Leadership, type Member } from '@quorate/core/c
 import { memberActions } from '@quorate/core/cluster/member-actions';
 import { describeReplacementPolicy, previewDemotion } from '@quorate/core/cluster/standby';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
-import { type Safety, SafetySchema } from '@quorate/core/health/safety';
+import { describeHostedVms, RebootSafetySchema, type Safety, SafetySchema } from '@quorate/core/health/safety';
 import { parseDurationMs } from '@quorate/core/text/duration';
 import { formatTime } from '@quorate/core/text/format';
 import { Option } from 'commander';
@@ -162,7 +162,7 @@ export const memberDemoteCommand: CommandFactory = (run) =>
 export const memberDrainCommand: CommandFactory = (run) =>
   defineCommand(
     'drain',
-    'Put a replica in maintenance mode for a limited time. Moves leadership and jobs to other replicas and suppresses warnings about the replica.',
+    'Put a replica in maintenance mode for a limited time. Moves leadership and jobs to other replicas and suppresses warnings about the replica. To migrate the VMs of its host, use "quorate node drain".',
     [
       'quorate cluster member drain quorate-2 --for 2h --reason "new disk"',
       'quorate cluster member drain quorate-2 --json',
@@ -182,12 +182,21 @@ export const memberDrainCommand: CommandFactory = (run) =>
         const updated = await client.request(MemberOutputSchema, (api, callOptions) =>
           api.cluster.beginMaintenance.mutate(input, callOptions),
         );
+        // Maintenance mode has started, so a failed check must not fail the command.
+        const host = await client
+          .request(RebootSafetySchema, (api, callOptions) =>
+            api.cluster.rebootSafe.query({ id: member.id }, callOptions),
+          )
+          .catch(() => null);
+        const consequences = [
+          ...describeMaintenance(members, member),
+          ...describeHostedVms(member.name, host?.vms ?? []),
+        ];
         const until = formatTime(updated.member.maintenance?.until ?? session.terminal.now());
         printResult(
           session,
           updated,
-          () =>
-            `${member.name} is in maintenance mode until ${until}\n${formatConsequences(describeMaintenance(members, member))}`,
+          () => `${member.name} is in maintenance mode until ${until}\n${formatConsequences(consequences)}`,
         );
       }),
     );
@@ -228,7 +237,7 @@ export const memberRestartCommand: CommandFactory = (run) =>
           const { id, name } = member;
           if (!yes) {
             const safety = await client.request(SafetySchema, (api, callOptions) =>
-              api.cluster.rebootSafe.query({ id }, callOptions),
+              api.cluster.rebootSafe.query({ id, daemonOnly: true }, callOptions),
             );
             session.terminal[session.isJson ? 'err' : 'out'](formatSafety(safety));
             if (!force) assertSafe(safety);
@@ -323,11 +332,11 @@ export const failoverSafeCommand: CommandFactory = (run) =>
       }),
     );
 
-/** `quorate cluster reboot-safe`: checks whether the cluster keeps its quorum without a replica. */
+/** `quorate cluster reboot-safe`: checks that the reboot of a replica's host keeps the quorum and stops no VM. */
 export const rebootSafeCommand: CommandFactory = (run) =>
   defineCommand(
     'reboot-safe',
-    'Check whether a replica can be rebooted without losing quorum. Exits with status 0 if it is safe, or 75 if not.',
+    "Check whether a replica's host can be rebooted without losing quorum and without stopping a VM. Exits with status 0 if it is safe, or 75 if not.",
     [
       'quorate cluster reboot-safe quorate-2',
       'quorate cluster reboot-safe --wait 10m           # check the replica on this host',
@@ -335,12 +344,13 @@ export const rebootSafeCommand: CommandFactory = (run) =>
   )
     .argument('[member]', `${MEMBER_HELP} (default: the connected replica)`)
     .option(...WAIT_OPTION)
+    .option('--daemon-only', "check a restart of only the daemon, which leaves the host's VMs running")
     .action(
-      run(async (session, { wait }: { wait: string }, [idOrName]) => {
+      run(async (session, { wait, daemonOnly }: { wait: string; daemonOnly?: boolean }, [idOrName]) => {
         const { client, member } = await connectAndFindMember(session, idOrName);
         return runSafetyCheck(session, wait, () =>
-          client.request(SafetySchema, (api, callOptions) =>
-            api.cluster.rebootSafe.query({ id: member.id }, callOptions),
+          client.request(RebootSafetySchema, (api, callOptions) =>
+            api.cluster.rebootSafe.query({ id: member.id, daemonOnly }, callOptions),
           ),
         );
       }),

@@ -1,19 +1,12 @@
 // Implements `quorate node`, which manages the hosts that run VMs.
 
-import {
-  type DrainNodeOutput,
-  DrainNodeOutputSchema,
-  type Node,
-  nodeKind,
-  RemoveNodeOutputSchema,
-} from '@quorate/core/api/nodes';
+import { type Node, nodeKind, RemoveNodeOutputSchema } from '@quorate/core/api/nodes';
 import type { Session } from '../session';
 import { count, formatBytes, formatTimestamp } from '../view/format';
 import { getLabelLines, LABELS_COLUMN, NAME_COLUMN } from '../view/labels';
 import { formatKeyValues, formatTable } from '../view/table';
 import {
   type CommandFactory,
-  confirm,
   defineCommand,
   defineCommandGroup,
   parseWholeNumber,
@@ -22,9 +15,9 @@ import {
 } from './command';
 import { defineDeleteCommand } from './declared-commands';
 import { createJoinToken } from './join-token';
+import { nodeDrainCommand } from './node-drain';
 import { searchOption } from './paging';
 import { defineResourceCommand } from './resource-commands';
-import { YES_OPTION } from './vm-task';
 
 const NAME_ARGUMENT = ['<node>', 'name of the node'] as const;
 
@@ -84,6 +77,7 @@ const formatNode = (node: Node, nowMs: number): string => {
       'VMs',
       `${status.used.vms} (${count(status.used.cpus, 'vCPU')} and ${formatBytes(status.used.memoryBytes)} of memory allocated)`,
     ],
+    ['Unmanaged VMs', status.unmanagedVms ? `${status.unmanagedVms} (run "quorate vm unmanaged list")` : null],
     ['CPUs', `${status.cpus} (${status.arch})`],
     ['Memory', formatBytes(status.memoryBytes)],
     ['Free memory', formatFreeBytes(status.freeMemoryBytes)],
@@ -104,43 +98,6 @@ const formatNode = (node: Node, nowMs: number): string => {
     ['Joined', formatTimestamp(status.joinedAt, nowMs)],
   ]);
 };
-
-const formatDrain = ({ node, tasks }: DrainNodeOutput): string => {
-  const heading = `Node ${node.metadata.fullName} is in maintenance mode.\n`;
-  if (tasks.length === 0) return heading;
-  const jobs = tasks.map(({ name, jobId }) => `  ${name}: job ${jobId}\n`).join('');
-  return `${heading}${jobs}To wait until these VMs are migrated or shut down, run "quorate job wait ${tasks.map(({ jobId }) => jobId).join(' ')}".\n`;
-};
-
-const drainCommand: CommandFactory = (run) =>
-  defineCommand(
-    'drain',
-    'Put a node into maintenance mode and migrate its VMs to other nodes. A running VM that no other node can accept is shut down. The command prints the job IDs and does not wait for the jobs.',
-    ['quorate node drain rack-4 --yes'],
-  )
-    .argument(...NAME_ARGUMENT)
-    .option(...YES_OPTION)
-    .action(
-      run(async (session, { yes }: { readonly yes?: boolean }, [name = '']) => {
-        const input = validateInput(nodeKind.namedSchema, { name }, 'node drain');
-        const client = await session.connect();
-        const { status } = await client.request(nodeKind.resourceSchema, (api, callOptions) =>
-          api.nodes.get.query(input, callOptions),
-        );
-        const action = `migrate or shut down ${count(status.used.vms, 'VM')} on this node`;
-        if (!yes && status.used.vms > 0)
-          await confirm(session, {
-            expected: name,
-            operation: `draining node ${name}`,
-            action,
-            pastParticiple: 'changed',
-          });
-        const drained = await client.request(DrainNodeOutputSchema, (api, callOptions) =>
-          api.nodes.drain.mutate(input, callOptions),
-        );
-        printResult(session, drained, () => formatDrain(drained));
-      }),
-    );
 
 const cordonCommand: CommandFactory = (run) =>
   defineCommand(
@@ -192,7 +149,7 @@ const deleteCommand = defineDeleteCommand({
   options: [
     [
       '--force',
-      'delete the node even if it has VMs or VM backups; the VMs are removed from the cluster and the backups become inaccessible',
+      'delete the node even if it has VMs or VM backups; the VMs are removed from the cluster, HA VMs are powered off, and the backups become inaccessible',
     ],
   ],
   confirmation: ({ name, force }) => ({
@@ -248,7 +205,7 @@ export const nodeCommand = defineResourceCommand(nodeKind, {
     label,
     cordonCommand,
     uncordonCommand,
-    drainCommand,
+    nodeDrainCommand,
     deleteCommand,
   ],
 });

@@ -1,7 +1,12 @@
 /** `quorate vm explain`, `quorate cluster rebalance`, and the placement options of `vm create` and `vm set`. */
-import { ExplainVmOutputSchema, PlanRebalanceInputSchema } from '@quorate/core/api/placement';
+import {
+  ExplainVmOutputSchema,
+  PlanRebalanceInputSchema,
+  type PlanRebalanceOutput,
+  PlanRebalanceOutputSchema,
+} from '@quorate/core/api/placement';
 import { NamedVmSchema, VmTaskSchema } from '@quorate/core/api/vms';
-import { type RebalancePlan, RebalancePlanSchema } from '@quorate/core/compute/placement-reports';
+import { isDowntime } from '@quorate/core/compute/downtime';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import type { Command } from 'commander';
 import type { Session } from '../session';
@@ -18,10 +23,11 @@ type RebalanceOptions = {
   readonly maxMigrations: string;
   readonly parallel: string;
   readonly includeLocalDisks?: boolean;
+  readonly allowDowntime?: boolean;
   readonly dryRun?: boolean;
   readonly yes?: boolean;
 };
-type Migration = RebalancePlan['migrations'][number];
+type Migration = PlanRebalanceOutput['migrations'][number];
 
 const MAX_PARALLEL_MIGRATIONS = 16;
 const PLACEMENT_OPTIONS = [
@@ -80,6 +86,7 @@ export const rebalanceCommand: CommandFactory = (run) =>
     .option('--max-migrations <n>', 'maximum number of migrations', '20')
     .option('--parallel <n>', 'number of migrations that run concurrently', '2')
     .option('--include-local-disks', 'also migrate VMs whose disks must be copied')
+    .option('--allow-downtime', 'also migrate VMs that must be restarted or paused')
     .option(...YES_OPTION)
     .action(run(rebalance));
 
@@ -90,8 +97,9 @@ const rebalance = async (session: Session, options: RebalanceOptions): Promise<v
   const input = validateInput(PlanRebalanceInputSchema, {
     maxMigrations: parseWholeNumber('--max-migrations', options.maxMigrations),
     includeLocalDisks: options.includeLocalDisks ?? false,
+    allowDowntime: options.allowDowntime,
   });
-  const plan = await (await session.connect()).request(RebalancePlanSchema, (api, callOptions) =>
+  const plan = await (await session.connect()).request(PlanRebalanceOutputSchema, (api, callOptions) =>
     api.vms.planRebalance.query(input, callOptions),
   );
   printResult(session, plan, () => formatRebalancePlan(plan, session.terminal));
@@ -120,11 +128,11 @@ const runMigrations = async (session: Session, migrations: readonly Migration[],
   const report = (line: string): void => {
     if (!session.isJson) session.terminal.err(`${sanitizeLine(line)}\n`);
   };
-  const migrate = async ({ name, from, to }: Migration): Promise<string> => {
+  const migrate = async ({ name, from, to, method }: Migration): Promise<string> => {
     report(`Migrating VM ${name} from ${from} to ${to}.`);
     try {
       const { jobId } = await client.request(VmTaskSchema, (api, callOptions) =>
-        api.vms.migrate.mutate({ name, node: to, liveOnly: true }, callOptions),
+        api.vms.migrate.mutate({ name, node: to, allowDowntime: isDowntime(method) }, callOptions),
       );
       await followTask(session, client, { jobId, prefix: `${name}: ` });
       return `Migrated VM ${name} to ${to}.`;

@@ -2,11 +2,13 @@
 
 import {
   CopyVmBackupInputSchema,
+  describeReplacedProject,
   describeUnsupportedBackups,
   ListVmBackupsInputSchema,
   ListVmBackupsOutputSchema,
   OneVmBackupSchema,
   RestoreVmBackupInputSchema,
+  ScanVmBackupsInputSchema,
   ScanVmBackupsOutputSchema,
   TakeVmBackupInputSchema,
   type VmBackup,
@@ -208,6 +210,7 @@ type RestoreOptions = PlacementOptions &
   InPlaceOptions & {
     readonly name?: string;
     readonly newIdentity?: boolean;
+    readonly isolated?: boolean;
     readonly ha?: boolean;
     readonly start?: boolean;
     /** False for `--no-network`. */
@@ -223,7 +226,7 @@ const restoreCommand: CommandFactory = (run) =>
   withNoWaitOption(
     defineCommand(
       'restore',
-      'Restore a VM backup. Under the name of a deleted original, the VM keeps its ID, addresses, port forwarding rules and HA setting. Under another name, the VM is an independent copy. With --in-place, the backup replaces the disks of the existing VM.',
+      'Restore a VM backup. Under the name of a deleted original, the VM keeps its ID, addresses, port forwarding rules and HA setting. Under another name, the VM is an independent copy, which is isolated from load balancers and bridge networks. With --in-place, the backup replaces the disks of the existing VM.',
       [
         'quorate vm backup restore "$ID" --start',
         'quorate vm backup restore "$ID" --name web2 --start',
@@ -248,18 +251,20 @@ const restoreCommand: CommandFactory = (run) =>
       (value, before: readonly string[] | false | undefined) => [...(before || []), value],
     )
     .option('--no-network', 'create the VM without NICs')
+    .option('--isolated', 'keep the VM out of load balancers and bridge networks (default for a copy)')
+    .option('--no-isolated', 'let a copy join the load balancers that select it, and connect it to bridge networks')
     .option('--no-ha', 'restore the VM without high availability')
     .option('--start', 'start the VM after the restore')
     .action(
       run(async (session, options: RestoreOptions, [id = '']) => {
         validateInput(OneVmBackupSchema, { id }, 'vm backup restore');
         if (options.inPlace || options.deleteSnapshots) return restoreInPlace(session, id, options);
-        const { wait, name, node, pool, network, newIdentity, ha, start = false } = options;
+        const { wait, name, node, pool, network, newIdentity, isolated, ha, start = false } = options;
         const newName = name ?? (await getBackup(await session.connect(), id)).vm;
         const nics = network === false ? [] : network?.map(parseNicOption);
         const input = validateInput(
           RestoreVmBackupInputSchema,
-          { id, as: newName, node, pool, start, nics, newIdentity, ha: ha ? undefined : false },
+          { id, as: newName, node, pool, start, nics, newIdentity, isolated, ha: ha ? undefined : false },
           'vm backup restore',
         );
         const formatSuccess = (task: { readonly node: string }) =>
@@ -275,22 +280,29 @@ const restoreCommand: CommandFactory = (run) =>
 const scanCommand: CommandFactory = (run) =>
   defineCommand(
     'scan',
-    'Scan the storage pools and the object store for VM backups. The scan adds unknown backups to the list and removes the entries of missing backups. Run it after you restore the cluster.',
+    'Scan the storage pools and the object store for VM backups. The scan adds unknown backups to the list and removes the entries of missing backups. A scan runs automatically after a cluster restore or a recovery.',
     ['quorate vm backup scan'],
-  ).action(
-    run(async (session) => {
-      const client = await session.connect();
-      const { jobId } = await client.request(ScanVmBackupsOutputSchema, (api, callOptions) =>
-        api.vmBackups.scan.mutate(undefined, callOptions),
-      );
-      const result = VmBackupScanResultSchema.parse((await followTask(session, client, jobId)).result);
-      const lines = [`VM backups: ${result.found} found, ${result.missing} missing`];
-      if (result.unsupported > 0) lines.push(describeUnsupportedBackups(result.unsupported));
-      if (result.ignored > 0) lines.push(`Ignored restic snapshots without a valid manifest: ${result.ignored}`);
-      lines.push(...result.errors.map((reason) => `Not scanned: ${sanitizeLine(reason)}`));
-      printResult(session, result, () => `${lines.join('\n')}\n`);
-    }),
-  );
+  )
+    .option(
+      '--accept-project <project>',
+      'also add the backups of an earlier project with this name to the current project of that name',
+    )
+    .action(
+      run(async (session, { acceptProject }: { readonly acceptProject?: string }) => {
+        const input = validateInput(ScanVmBackupsInputSchema, { acceptProject });
+        const client = await session.connect();
+        const { jobId } = await client.request(ScanVmBackupsOutputSchema, (api, callOptions) =>
+          api.vmBackups.scan.mutate(input, callOptions),
+        );
+        const result = VmBackupScanResultSchema.parse((await followTask(session, client, jobId)).result);
+        const lines = [`VM backups: ${result.found} found, ${result.missing} missing`];
+        if (result.unsupported > 0) lines.push(describeUnsupportedBackups(result.unsupported));
+        if (result.ignored > 0) lines.push(`Ignored restic snapshots without a valid manifest: ${result.ignored}`);
+        lines.push(...(result.replacedProjects ?? []).map(describeReplacedProject));
+        lines.push(...result.errors.map((reason) => `Not scanned: ${sanitizeLine(reason)}`));
+        printResult(session, result, () => `${lines.join('\n')}\n`);
+      }),
+    );
 
 const deleteCommand: CommandFactory = (run) =>
   withNoWaitOption(defineCommand('delete', 'Delete a VM backup.', ['quorate vm backup delete "$ID"']))

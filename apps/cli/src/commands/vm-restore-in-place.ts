@@ -21,7 +21,7 @@ export const createInPlaceOption = (): Option =>
   new Option(
     '--in-place',
     'replace the disks of the stopped original VM, which keeps its identity, labels and settings',
-  ).conflicts(['name', 'newIdentity', 'node', 'pool', 'network', 'ha']);
+  ).conflicts(['name', 'newIdentity', 'isolated', 'node', 'pool', 'network', 'ha']);
 
 /** Shows what the restore changes, asks for confirmation, and runs the restore. */
 export const restoreInPlace = async (session: Session, id: string, options: InPlaceOptions): Promise<void> => {

@@ -17,7 +17,7 @@ const defaultName = (nowMs: number): string =>
 const createCommand: CommandFactory = (run) =>
   defineVmTaskCommand(
     'create',
-    "Create a snapshot of a VM. If the VM is running, the snapshot includes its memory. Snapshots are stored in the VM's disks, so they do not replace backups.",
+    "Create a snapshot of a VM. A running VM is paused while its memory is saved in the snapshot. Snapshots are stored in the VM's disks, so they do not replace backups.",
     ['quorate vm snapshot create web1 before-upgrade'],
   )
     .argument('[snapshot]', 'name of the snapshot (default: "snap-" followed by the UTC date and time)')

@@ -1,23 +1,13 @@
-// Implements `quorate vm`. This file defines the `list`, `resize`, `clone`, `migrate` and `delete` subcommands,
+// Implements `quorate vm`. This file defines the `list`, `resize`, `clone` and `delete` subcommands,
 // and imports the others from the vm-*.ts files.
 
-import {
-  CloneVmInputSchema,
-  ListVmsOutputSchema,
-  MigrateVmInputSchema,
-  ResizeVmInputSchema,
-  vmKind,
-} from '@quorate/core/api/vms';
+import { CloneVmInputSchema, ListVmsOutputSchema, ResizeVmInputSchema, vmKind } from '@quorate/core/api/vms';
 import { requireUnprotected } from '@quorate/core/compute/deletion-protection';
-import { describeRelay } from '@quorate/core/compute/migration-report';
 import { type VmState, VmStateSchema } from '@quorate/core/compute/vm';
 import { listVmDisks } from '@quorate/core/descriptions/vm-disks';
-import { AppError } from '@quorate/core/errors/app-error';
-import { formatElapsed } from '@quorate/core/text/format';
 import { Option } from 'commander';
 import { formatBytes } from '../view/format';
 import { formatSelected } from '../view/labels';
-import { sanitizeLine } from '../view/table';
 import { formatVm, formatVms } from '../view/vms';
 import { type CommandFactory, confirm, defineCommand, parseWholeNumber, validateInput } from './command';
 import { SELECTOR_OPTION, type SelectorOptions } from './labels';
@@ -32,11 +22,13 @@ import { vmCreateCommand, vmSetCommand } from './vm-config';
 import { consoleCommand, logsCommand } from './vm-console';
 import { vmDiskCommand } from './vm-disk';
 import { vmImportCommand } from './vm-import';
+import { vmMigrateCommand } from './vm-migrate';
 import { vmMoveCommand, vmRenameCommand } from './vm-move';
 import { vmNicCommand } from './vm-nic';
 import { POWER_COMMANDS } from './vm-power';
 import { vmSnapshotCommand } from './vm-snapshot';
 import { defineVmTaskCommand, parseSize, runTask, type TaskOptions, YES_OPTION } from './vm-task';
+import { vmUnmanagedCommand } from './vm-unmanaged';
 
 type ListVmsOptions = ListOptions & SelectorOptions & { readonly node?: string; readonly state?: VmState };
 
@@ -98,76 +90,24 @@ const resizeCommand: CommandFactory = (run) =>
       }),
     );
 
+type CloneOptions = TaskOptions & { readonly start?: boolean; readonly isolated: boolean };
+
 const cloneCommand: CommandFactory = (run) =>
-  defineVmTaskCommand('clone', 'Clone a stopped VM. The clone gets new MAC and IP addresses.', [
-    'quorate vm clone web1 web2 --start',
-  ])
+  defineVmTaskCommand(
+    'clone',
+    'Clone a stopped VM. The clone gets new MAC and IP addresses. It is isolated, so it receives no traffic from load balancers or bridge networks.',
+    ['quorate vm clone web1 web2 --start', 'quorate vm clone web1 web2 --start --no-isolated'],
+  )
     .argument('<new-name>', 'name of the clone')
     .option('--start', 'start the clone')
+    .option('--no-isolated', 'let the clone join the load balancers that select it, and connect it to bridge networks')
     .action(
-      run((session, { wait, start }: TaskOptions & { readonly start?: boolean }, [name = '', cloneName = '']) => {
-        const input = validateInput(CloneVmInputSchema, { name, as: cloneName, start }, 'vm clone');
+      run((session, { wait, start, isolated }: CloneOptions, [name = '', cloneName = '']) => {
+        const input = validateInput(CloneVmInputSchema, { name, as: cloneName, start, isolated }, 'vm clone');
         return runTask(session, {
           wait,
           request: (api, callOptions) => api.vms.clone.mutate(input, callOptions),
           formatSuccess: ({ node }) => `Cloned VM ${name} to ${cloneName} on node ${node}.`,
-        });
-      }),
-    );
-
-type MigrateOptions = TaskOptions &
-  Partial<Record<'node' | 'target' | 'to' | 'pool' | 'bandwidth', string>> & { readonly liveOnly?: boolean };
-
-/**
- * Returns the target node, which can be an argument (as in Proxmox's qm), `--target` (as in Incus), `--to` or `--node`.
- * @throws AppError `INVALID_INPUT` if these name different nodes.
- */
-const resolveTargetNode = ({ node, target, to }: MigrateOptions, argument: string | undefined): string | undefined => {
-  const names = [...new Set([argument, node, target, to])].filter((name) => name !== undefined);
-  if (names.length <= 1) return names[0];
-  throw new AppError('INVALID_INPUT', {
-    message: `more than one target node was specified: ${names.join(', ')}`,
-    hint: 'Specify only one target node.',
-  });
-};
-
-const migrateCommand: CommandFactory = (run) =>
-  defineVmTaskCommand(
-    'migrate',
-    'Migrate a VM to another node or storage pool. A running VM is live-migrated if possible. Otherwise, the VM is shut down and started again after the migration.',
-    [
-      'quorate vm migrate web1 n2',
-      'quorate vm migrate web1                      # choose the target node automatically',
-      'quorate vm migrate web1 n2 --pool nas',
-    ],
-  )
-    .argument('[node]', 'target node (default: the node with the smallest share of its memory allocated)')
-    .option('--node <node>', 'target node, as an alternative to the argument (also --target or --to)')
-    .addOption(new Option('--target <node>').hideHelp())
-    .addOption(new Option('--to <node>').hideHelp())
-    .option('--pool <pool>', "target storage pool for the VM's disks (default: the current pool)")
-    .option('--bandwidth <size>', 'bandwidth limit per second, such as 100M (a lower limit of either node applies)')
-    .option('--live-only', 'fail instead of restarting a running VM that cannot be live-migrated')
-    .action(
-      run((session, options: MigrateOptions, [name = '', node]) => {
-        const { wait, pool, liveOnly, bandwidth } = options;
-        const bytesPerSecond = bandwidth === undefined ? undefined : parseSize('--bandwidth', bandwidth);
-        const input = validateInput(
-          MigrateVmInputSchema,
-          { name, node: resolveTargetNode(options, node), pool, liveOnly, bytesPerSecond },
-          'vm migrate',
-        );
-        return runTask(session, {
-          wait,
-          request: (api, callOptions) => api.vms.migrate.mutate(input, callOptions),
-          formatSuccess: async (task) => {
-            const { lastMigration } = (await getResource(session, vmKind, name)).status;
-            const report = lastMigration?.jobId === task.jobId ? lastMigration : undefined;
-            if (report?.relayReason)
-              session.terminal.err(`Warning: ${sanitizeLine(describeRelay(report.relayReason))}\n`);
-            const pause = report?.pauseMs ? ` The guest was paused for ${formatElapsed(report.pauseMs)}.` : '';
-            return `Migrated VM ${name} to node ${task.node}${pool ? `, storage pool ${pool}` : ''}.${pause}`;
-          },
         });
       }),
     );
@@ -232,7 +172,7 @@ export const vmCommand = defineResourceCommand(vmKind, {
     consoleCommand,
     logsCommand,
     resizeCommand,
-    migrateCommand,
+    vmMigrateCommand,
     vmExplainCommand,
     cloneCommand,
     vmRenameCommand,
@@ -241,5 +181,6 @@ export const vmCommand = defineResourceCommand(vmKind, {
     vmNicCommand,
     vmSnapshotCommand,
     vmBackupCommand,
+    vmUnmanagedCommand,
   ],
 });

@@ -1,6 +1,7 @@
-/** Formats the output of `vm explain`, `cluster rebalance` and `cluster simulate`. */
-import type { ExplainVmOutput, NodeVerdict } from '@quorate/core/api/placement';
-import type { NodeFailure, RebalancePlan, VmFailureOutcome } from '@quorate/core/compute/placement-reports';
+/** Formats the output of `vm explain`, `node drain`, `cluster rebalance` and `cluster simulate`. */
+import type { ExplainVmOutput, NodeVerdict, PlanRebalanceOutput } from '@quorate/core/api/placement';
+import type { PlannedMigration } from '@quorate/core/compute/downtime';
+import type { NodeFailure, VmFailureOutcome } from '@quorate/core/compute/placement-reports';
 import { formatBytes } from './format';
 import { type DisplayOptions, formatTable, sanitizeLine } from './table';
 
@@ -17,20 +18,39 @@ export const formatExplanation = ({ name, node, nodes }: ExplainVmOutput): strin
   return `VM ${name} is on node ${node}.\n\n${lines.join('\n')}\n`;
 };
 
+/** Formats the target and the method of each VM. The reasons follow the table, which would truncate them. */
+export const formatMigrationPlan = (vms: readonly PlannedMigration[], display: DisplayOptions): string => {
+  const table = formatTable<PlannedMigration>(
+    [
+      { title: 'VM', cell: ({ name }) => name },
+      { title: 'METHOD', cell: ({ method }) => method },
+      { title: 'TO', cell: ({ to }) => to ?? '-' },
+    ],
+    vms,
+    display,
+  );
+  const reasons = formatReasons(vms);
+  return reasons === '' ? table : `${table}\n${reasons}`;
+};
+
+const formatReasons = (vms: readonly Pick<PlannedMigration, 'name' | 'method' | 'reason'>[]): string =>
+  vms.map(({ name, method, reason }) => (reason ? `${name} (${method}): ${sanitizeLine(reason)}\n` : '')).join('');
+
 /** Formats the migrations of a plan, their effect on the nodes, and the rule violations that remain. */
-export const formatRebalancePlan = (plan: RebalancePlan, display: DisplayOptions): string => {
-  const migrations = formatTable<RebalancePlan['migrations'][number]>(
+export const formatRebalancePlan = (plan: PlanRebalanceOutput, display: DisplayOptions): string => {
+  const migrations = formatTable<PlanRebalanceOutput['migrations'][number]>(
     [
       { title: 'VM', cell: ({ name }) => name },
       { title: 'FROM', cell: ({ from }) => from },
       { title: 'TO', cell: ({ to }) => to },
+      { title: 'METHOD', cell: ({ method }) => method },
       { title: 'MEMORY', cell: ({ memoryBytes }) => formatBytes(memoryBytes), align: 'right' },
       { title: 'REASON', cell: ({ reason }) => reason },
     ],
     plan.migrations,
     display,
   );
-  const nodes = formatTable<RebalancePlan['nodes'][number]>(
+  const nodes = formatTable<PlanRebalanceOutput['nodes'][number]>(
     [
       { title: 'NODE', cell: ({ node }) => node },
       { title: 'MEMORY BEFORE', cell: ({ beforePercent }) => `${beforePercent}%`, align: 'right' },
@@ -41,6 +61,12 @@ export const formatRebalancePlan = (plan: RebalancePlan, display: DisplayOptions
   );
   const sections =
     plan.migrations.length === 0 ? ['No migration would improve the placement of the VMs.\n'] : [migrations, nodes];
+  const reasons = formatReasons(plan.migrations.map((migration) => ({ ...migration, reason: migration.methodReason })));
+  if (reasons !== '') sections.push(reasons);
+  if (plan.skipped.length > 0)
+    sections.push(
+      `The plan leaves out these VMs. To accept downtime, use --allow-downtime.\n${formatReasons(plan.skipped)}`,
+    );
   const violations = plan.unresolved.map(
     ({ name, reason }) => `VM ${name} violates a rule: ${sanitizeLine(reason)}.\n`,
   );

@@ -213,6 +213,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
     });
     const copy = await restoreAndDelete({ newIdentity: true });
     expect(copy.metadata.id).not.toBe(original.metadata.id);
+    expect([restored.spec.isolated, copy.spec.isolated]).toEqual([false, true]);
     expect(copy.status.nics[0]?.mac).not.toBe(original.status.nics[0]?.mac);
     await expectJobSucceeds('vms.delete', { name: 'successor', confirm: 'successor' });
     await expectJobSucceeds('vmBackups.delete', { id, confirm: 'lost' });

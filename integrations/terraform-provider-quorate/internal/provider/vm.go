@@ -44,6 +44,7 @@ func createVM(ctx context.Context, op *operation, planned vmModel) error {
 		PowerState:         planned.PowerState,
 		Ha:                 planned.HA,
 		DeletionProtection: planned.DeletionProtection,
+		Isolated:           planned.Isolated,
 		OnPanic:            planned.OnPanic,
 		StartOrder:         planned.StartOrder,
 		Node:               planned.Node,
@@ -123,6 +124,7 @@ func readVM(ctx context.Context, op *operation, prior vmModel) (vmModel, error) 
 	current.SecondISO = imageNames.toReference(prior.SecondISO, vm.Spec.SecondIso)
 	current.HA = &vm.Spec.Ha
 	current.DeletionProtection = new(deref(vm.Spec.DeletionProtection))
+	current.Isolated = new(deref(vm.Spec.Isolated))
 	current.OnPanic = vm.Spec.OnPanic
 	current.StartOrder = &vm.Spec.StartOrder
 	current.CurrentNode = &vm.Status.Node

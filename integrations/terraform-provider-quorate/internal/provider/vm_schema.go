@@ -18,6 +18,7 @@ type vmModel struct {
 	PowerState         *string              `tfsdk:"power_state"`
 	HA                 *bool                `tfsdk:"ha"`
 	DeletionProtection *bool                `tfsdk:"deletion_protection"`
+	Isolated           *bool                `tfsdk:"isolated"`
 	OnPanic            *string              `tfsdk:"on_panic"`
 	StartOrder         *int64               `tfsdk:"start_order"`
 	Node               *string              `tfsdk:"node"`
@@ -86,6 +87,7 @@ func vmAttributes() attributes {
 		"power_state":         withDefault(running, optional.enum("Power state. A paused VM counts as running.", running, stopped)),
 		"ha":                  boolWithDefault(false, "Whether the VM restarts on another node if its node fails."),
 		"deletion_protection": automatic.bool("Whether Quorate rejects the deletion of the VM."),
+		"isolated":            automatic.bool("Whether the VM is kept out of load balancers and bridge networks."),
 		"on_panic":            automatic.enum("Action after a kernel panic in the guest.", "restart", "pause"),
 		"start_order":         automatic.int("VMs with lower numbers start first and stop last."),
 		"node":                optional.string("Node of the VM. An apply migrates the VM to this node. Omit it to allow any node."),

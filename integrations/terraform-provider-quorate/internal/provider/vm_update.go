@@ -71,7 +71,7 @@ func (u vmUpdate) migrate(ctx context.Context) error {
 	if pool == nil && ifChanged(u.prior.CurrentNode, u.planned.Node) == nil {
 		return nil
 	}
-	body := api.VmsMigrateJSONRequestBody{Node: u.planned.Node, Pool: pool, LiveOnly: new(!deref(u.planned.AllowRestart))}
+	body := api.VmsMigrateJSONRequestBody{Node: u.planned.Node, Pool: pool, AllowDowntime: u.planned.AllowRestart}
 	response, err := u.VmsMigrateWithResponse(ctx, u.name, nil, body)
 	if err != nil {
 		return err
@@ -98,6 +98,7 @@ func (u vmUpdate) edit(ctx context.Context) error {
 		SecondIso:          nullableIfChanged(prior.SecondISO, planned.SecondISO),
 		Ha:                 ifChanged(prior.HA, planned.HA),
 		DeletionProtection: ifChanged(prior.DeletionProtection, planned.DeletionProtection),
+		Isolated:           ifChanged(prior.Isolated, planned.Isolated),
 		OnPanic:            ifChanged(prior.OnPanic, planned.OnPanic),
 		StartOrder:         ifChanged(prior.StartOrder, planned.StartOrder),
 		Placement:          placementChange(prior.Placement, planned.Placement),

@@ -25,14 +25,17 @@ export const loadBalancerKind = defineKind({
     state: z.enum(['pending', 'healthy', 'degraded', 'unavailable']),
     /** Why the load balancer is not healthy, or an empty string. */
     message: z.string(),
-    /** The VMs that the selector matches. `detail` is the reason for a failed health check. */
+    /**
+     * The VMs that the selector matches. `detail` is the reason for a failed health check. A VM whose health is
+     * `isolated` receives no connections, and does not count toward the state.
+     */
     backends: z.array(
       z.object({
         vm: z.string(),
         node: z.string(),
         address: z.string(),
         port: z.number(),
-        health: BackendHealthSchema,
+        health: z.enum([...BackendHealthSchema.options, 'isolated']),
         detail: z.string(),
       }),
     ),
@@ -41,3 +44,9 @@ export const loadBalancerKind = defineKind({
   },
 });
 export type LoadBalancer = ResourceOf<typeof loadBalancerKind>;
+
+/** Counts the backends that are up, and all that are not isolated. */
+export const countBackends = (backends: LoadBalancer['status']['backends']): { up: number; total: number } => ({
+  up: backends.filter(({ health }) => health === 'up').length,
+  total: backends.filter(({ health }) => health !== 'isolated').length,
+});

@@ -51,7 +51,16 @@ export const FailoverSafeInputSchema = z.object({
     .optional()
     .describe('How long to wait for the check to pass, at most "5s".'),
 });
-export const RebootSafeInputSchema = NamedMemberInputSchema.extend(FailoverSafeInputSchema.shape);
+export const RebootSafeInputSchema = NamedMemberInputSchema.extend({
+  ...FailoverSafeInputSchema.shape,
+  daemonOnly: z
+    .boolean()
+    .optional()
+    .describe(
+      "Check a restart of only the daemon, which leaves the host's VMs running. Default: a reboot of the host.",
+    ),
+});
+export type RebootSafeInput = z.output<typeof RebootSafeInputSchema>;
 
 export const RestartMemberInputSchema = NamedMemberInputSchema.extend({
   force: z

@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
+import { DowntimeConsentSchema, PlannedMigrationSchema } from '../compute/downtime';
 import { NetworkModeSchema } from '../compute/network-report';
 import { NodeInfoSchema } from '../compute/node';
 import { defineKind, type ResourceOf } from './resources';
@@ -18,6 +19,8 @@ const NodeStatusSchema = NodeInfoSchema.omit({ name: true, labels: true, descrip
   freeMemoryBytes: z.number().nullable(),
   /** The total resources of the VMs assigned to the node, whether or not they are running. */
   used: z.object({ vms: z.number(), cpus: z.number(), memoryBytes: z.number() }),
+  /** The number of VMs that the node has but the cluster has not adopted. Absent if there are none. */
+  unmanagedVms: z.number().int().optional(),
   pools: z.array(z.string()),
   networks: z.array(z.string()),
   /** How the node connects VMs to overlay networks, what it lacks and what fails. Absent if it has not reported. */
@@ -42,8 +45,38 @@ export const nodeKind = defineKind({
 });
 export type Node = ResourceOf<typeof nodeKind>;
 
-/** `tasks` lists the jobs that migrate or stop the node's VMs. */
-export const DrainNodeOutputSchema = z.object({ node: nodeKind.resourceSchema, tasks: z.array(VmTaskSchema) });
+const DrainedVmSchema = PlannedMigrationSchema.extend({
+  isRunning: z.boolean().describe('True if the VM runs, may be running or should run.'),
+  isBusy: z
+    .boolean()
+    .describe('True if another job or change is in progress. Drain the node again when the VM is no longer busy.'),
+});
+export type DrainedVm = z.infer<typeof DrainedVmSchema>;
+/** What a drain would do with each VM that is on a node, or that is being migrated to the node. */
+export const DrainPlanSchema = z.object({ vms: z.array(DrainedVmSchema) });
+export type DrainPlan = z.infer<typeof DrainPlanSchema>;
+
+export const DrainNodeInputSchema = nodeKind.namedSchema.extend({
+  allowDowntime: z
+    .boolean()
+    .optional()
+    .describe('Accept every pause, restart and stop that the plan contains at the time of the request.'),
+  confirmed: z
+    .array(DowntimeConsentSchema)
+    .max(2_000)
+    .optional()
+    .describe('The VMs whose downtime is accepted, each with its `method` from the plan.'),
+  liveOnly: z
+    .boolean()
+    .optional()
+    .describe('Leave a VM running on the node if its downtime is not accepted. By default, the request is rejected.'),
+});
+export type DrainNodeInput = z.output<typeof DrainNodeInputSchema>;
+/** `tasks` lists the jobs that migrate or stop VMs. The node is empty only when a new plan has no VMs. */
+export const DrainNodeOutputSchema = DrainPlanSchema.extend({
+  node: nodeKind.resourceSchema,
+  tasks: z.array(VmTaskSchema),
+});
 export type DrainNodeOutput = z.infer<typeof DrainNodeOutputSchema>;
 
 export const RemoveNodeInputSchema = nodeKind.deleteSchema.extend({
@@ -51,7 +84,7 @@ export const RemoveNodeInputSchema = nodeKind.deleteSchema.extend({
     .boolean()
     .default(false)
     .describe(
-      'Delete the node even if it has VMs or VM backups. The VMs are removed from the cluster and the backups become inaccessible. No files are deleted.',
+      'Delete the node even if it has VMs or VM backups. The VMs are removed from the cluster, HA VMs are powered off, and the backups become inaccessible. No files are deleted.',
     ),
   confirm: z.string().max(64).optional().describe('The node name, as confirmation. Required with `force`.'),
 });

@@ -1,6 +1,8 @@
 /** API schemas for explaining a VM's placement, planning a rebalance and simulating node failures. */
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
+import { PlannedMigrationSchema } from '../compute/downtime';
+import { RebalancePlanSchema } from '../compute/placement-reports';
 
 const NodeVerdictSchema = z.object({
   node: z.string(),
@@ -23,8 +25,22 @@ export type ExplainVmOutput = z.infer<typeof ExplainVmOutputSchema>;
 export const PlanRebalanceInputSchema = z.object({
   maxMigrations: z.number().int().min(1).max(200).default(20).describe('Maximum number of migrations in the plan.'),
   includeLocalDisks: z.boolean().default(false).describe('Also migrate VMs whose disks must be copied.'),
+  allowDowntime: z.boolean().optional().describe('Also plan migrations that restart or pause a VM.'),
 });
 export type PlanRebalanceInput = z.output<typeof PlanRebalanceInputSchema>;
+
+export const PlanRebalanceOutputSchema = RebalancePlanSchema.extend({
+  /** `reason` says why a VM is migrated, and `methodReason` why its migration is not simply live. */
+  migrations: z.array(
+    RebalancePlanSchema.shape.migrations.element.extend({
+      method: PlannedMigrationSchema.shape.method,
+      methodReason: z.string().nullable(),
+    }),
+  ),
+  /** The migrations that were left out, because they would cause downtime or would fail. */
+  skipped: z.array(PlannedMigrationSchema),
+});
+export type PlanRebalanceOutput = z.infer<typeof PlanRebalanceOutputSchema>;
 
 export const SimulateNodeFailureInputSchema = z.object({
   nodes: z.array(MemberNameSchema).max(64).default([]).describe('Names of the nodes to simulate as down.'),

@@ -18,6 +18,10 @@ const FAST_PATH_ALIGNMENT_BYTES = 64 * 4_096;
 /** QEMU rounds the memory size up to a multiple of 8 KiB, so this is the smallest possible padding. */
 const PADDING_BYTES = 8 * 1_024;
 
+/** Why a guest is paused while its memory is copied, for users. */
+export const MIGRATION_PAUSE_REASON =
+  'QEMU before 9.0 can lose memory writes during a live migration without KVM; a stop and a start avoid this pause, except with Secure Boot';
+
 /** Whether a QEMU process with this much guest memory must be paused before its memory is migrated. */
 export const mustPauseToMigrate = ({ accel, version }: Emulator, memoryBytes: number): boolean =>
   accel === 'tcg' && compareNatural(version, FIRST_FIXED_VERSION) < 0 && memoryBytes % FAST_PATH_ALIGNMENT_BYTES === 0;

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { compileSelector, isSatisfiable, LabelSelectorSchema } from '../resources/label-selector';
 import type { Metadata } from '../resources/metadata';
 import { BackendCheckSchema, type ResolvedBalancer } from './network-state';
-import { FullNameSchema, type VmNic } from './vm';
+import { FullNameSchema, type VmNic, type VmSpec } from './vm';
 
 const PortSchema = z.number().int().min(1).max(65_535);
 
@@ -58,22 +58,48 @@ export type BalancerResource = {
 export type BackendVm = {
   readonly name: string;
   readonly metadata: Pick<Metadata, 'labels' | 'project'>;
-  readonly value: { readonly node: string; readonly spec: { readonly nics: readonly VmNic[] } };
+  readonly value: {
+    readonly node: string;
+    readonly spec: Pick<VmSpec, 'isolated'> & { readonly nics: readonly VmNic[] };
+  };
 };
 
 /**
  * Lists the VMs of the same project that match the selector, each with its first address in the network. Stopped VMs
- * are included, so that health checks alone decide where connections go, even while the control plane is down.
+ * are included, so that health checks alone decide where connections go, even while the control plane is down. Isolated
+ * VMs are not included.
  */
-export const listBackends = ({ metadata, value: { spec } }: BalancerResource, vms: readonly BackendVm[]) => {
+export const listBackends = (balancer: BalancerResource, vms: readonly BackendVm[]) =>
+  listSelected(balancer, vms, false);
+
+/** Lists the VMs that would be backends if they were not isolated. */
+export const listIsolatedBackends = (balancer: BalancerResource, vms: readonly BackendVm[]) =>
+  listSelected(balancer, vms, true);
+
+const listSelected = (
+  { metadata, value: { spec } }: BalancerResource,
+  vms: readonly BackendVm[],
+  isolated: boolean,
+) => {
   const matches = compileSelector(spec.selector);
   return vms
     .filter((vm) => vm.metadata.project === metadata.project && matches(vm.metadata.labels))
+    .filter(({ value }) => (value.spec.isolated ?? false) === isolated)
     .flatMap(({ name, value }) => {
       const address = value.spec.nics.find(({ network }) => network.name === spec.network)?.address;
       return address ? [{ vm: name, node: value.node, address, port: spec.targetPort ?? spec.port }] : [];
     });
 };
+
+/**
+ * Returns the VM that has the load balancer's address, which can happen only after a cluster restore. Nodes do not
+ * serve such a load balancer, because it would take the VM's traffic.
+ */
+export const findAddressHolder = (
+  { value: { spec, address } }: BalancerResource,
+  vms: readonly BackendVm[],
+): BackendVm | undefined =>
+  vms.find(({ value }) => value.spec.nics.some((nic) => nic.address === address && nic.network.name === spec.network));
 
 type ResolveInput = {
   readonly vms: readonly BackendVm[];

@@ -127,6 +127,15 @@ export const VM_SETTINGS = {
     defaultText: '100',
     needsRestart: false,
   }),
+  isolated: defineSetting({
+    schema: z.boolean(),
+    fallback: false,
+    label: 'Isolated',
+    description:
+      'Keep production traffic away from the VM. Load balancers send it no connections, and its NICs in bridge networks are disconnected. Its security groups still apply.',
+    defaultText: 'off, but on for a clone and a restored copy',
+    needsRestart: false,
+  }),
   deletionProtection: defineSetting({
     schema: z.boolean(),
     fallback: false,

@@ -269,7 +269,7 @@ export const clusterErrors = {
     trpc: 'CONFLICT',
     exit: 75,
     remedy:
-      'Start the voters that are down, or wait for running operations to finish. Then check again with "quorate cluster reboot-safe NAME --wait 5m".',
+      'Start the voters that are down, drain a node that runs VMs, or wait for running operations to finish. Then check again with "quorate cluster reboot-safe NAME --wait 5m".',
   },
   MEMBERSHIP_NOT_STABLE: {
     http: 503,

@@ -25,6 +25,16 @@ export const computeErrors = {
     remedy:
       'Review the change with "quorate diff". To accept the loss, pass --allow-data-loss (allowDataLoss in the API).',
   },
+  DOWNTIME_NOT_ALLOWED: {
+    ...conflict,
+    remedy:
+      'No guest was interrupted. Remove the cause, or accept the downtime with --allow-downtime (allowDowntime in the API, allow_restart in OpenTofu).',
+  },
+  DRAIN_INCOMPLETE: {
+    ...conflict,
+    remedy:
+      'Do not reboot the host yet. Review the remaining VMs with "quorate node drain NAME --dry-run", and drain the node again.',
+  },
   QEMU_MISSING: { ...conflict, remedy: 'Run "sudo quorated node enable" on that host. The command installs QEMU.' },
   QEMU_FAILED: {
     http: 502,

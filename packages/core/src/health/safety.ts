@@ -22,6 +22,15 @@ export const SafetySchema = z.object({
 });
 export type Safety = z.infer<typeof SafetySchema>;
 
+/** A VM that runs on a host, or may be running there. `isStale` means that the host's node is not responding. */
+const HostedVmSchema = z.object({ name: z.string(), ha: z.boolean(), isStale: z.boolean() });
+export type HostedVm = z.infer<typeof HostedVmSchema>;
+/** `vms` lists the VMs that a reboot would stop. It is empty for a restart of only the daemon. */
+export const RebootSafetySchema = SafetySchema.extend({ vms: z.array(HostedVmSchema) });
+export type RebootSafety = z.infer<typeof RebootSafetySchema>;
+
+const MAX_NAMED_VMS = 10;
+
 /** The response of `GET /v1/replica/fitness`: a replica's current readiness and latency. */
 export const FitnessSchema = z.object({
   memberId: z.string(),
@@ -87,6 +96,31 @@ export const evaluateShutdownSafety = (view: SafetyView, target: Member | null):
     before,
     after,
   };
+};
+
+/** Counts and names VMs, such as "2 VMs (db, web)". */
+export const formatHostedVms = (vms: readonly HostedVm[]): string => {
+  const names = vms.slice(0, MAX_NAMED_VMS).map(({ name }) => name);
+  return `${pluralize(vms.length, 'VM')} (${names.join(', ')}${vms.length > names.length ? ', …' : ''})`;
+};
+
+/** Says what a reboot does to the VMs of a host, and what to run first. Returns no sentence for a host without VMs. */
+export const describeHostedVms = (host: string, vms: readonly HostedVm[]): string[] => {
+  if (vms.length === 0) return [];
+  const haNote = vms.some(({ ha }) => ha) ? ' An HA VM also crashes, and then boots on another node.' : '';
+  return [`A reboot of ${host} would stop ${formatHostedVms(vms)}.${haNote} Run "quorate node drain ${host}" first.`];
+};
+
+/**
+ * Extends the check of a member to its host, whose reboot is safe only if no VM runs there.
+ *
+ * @param vms - Null if the VMs could not be read.
+ */
+export const withHostedVms = (safety: Safety, vms: readonly HostedVm[] | null): RebootSafety => {
+  const host = safety.member?.name ?? '';
+  const problems = vms === null ? [`It cannot be confirmed that ${host} runs no VMs.`] : describeHostedVms(host, vms);
+  const reasons = [...safety.reasons, ...problems];
+  return { ...safety, isSafe: reasons.length === 0, reasons, vms: [...(vms ?? [])] };
 };
 
 /** Returns the reason why a member cannot be counted toward the quorum, or null if it can. */

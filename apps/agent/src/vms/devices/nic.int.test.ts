@@ -147,6 +147,16 @@ describe.skipIf(installedQemu === null)('the NICs of a running VM', () => {
     await (await node.serial(vm)).type('C', 'count 2');
   });
 
+  it.runIf(canHotPlugTaps)('are connected to their bridge only while the VM is not isolated', async () => {
+    const { node, setNics, listLinks } = await setUp({ hasBridge: true });
+    const vm = await node.boot({ nics: [BRIDGED_NIC], isolated: true });
+    expect(listLinks()).not.toContain('master br0');
+    for (const isolated of [false, true]) {
+      expect(await setNics({ spec: { ...vm.spec, isolated } }, [BRIDGED_NIC])).toEqual(APPLIED);
+      expect(listLinks().includes('master br0')).toBe(!isolated);
+    }
+  });
+
   it('wait for a restart if the sandbox of the process does not allow their network', async () => {
     const { node, setNics } = await setUp({ getNetworkAccess: () => 'tap' });
     expect(await setNics(await node.boot(), [natNic(0)])).toEqual(RESTART_NEEDED);

@@ -5,7 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { findBackendMismatch, hasOverlayNic } from '@quorate/core/compute/network-backend';
 import { getNicModel } from '@quorate/core/compute/nic-options';
-import { type Forward, getNicAddresses, type VmNic } from '@quorate/core/compute/vm';
+import { type Forward, getNicAddresses, type VmSpec } from '@quorate/core/compute/vm';
 import { buildNicDevice, nicDeviceId } from '@quorate/qemu/hardware/devices';
 import { removeDevice } from '@quorate/qemu/hot-plug';
 import type { Qmp } from '@quorate/qemu/qmp';
@@ -73,9 +73,12 @@ const applyNics = async (vm: DeviceVm, signal: AbortSignal, releaseWaitMs = RELE
   if (canHotPlug) await detachNics(session, releaseWaitMs);
   await updateNics(session);
   if (canHotPlug) await attachNics(session);
+  const { isolated } = vm.record.spec;
+  if (activeRun.run.spec.isolated !== isolated)
+    await saveRunSpec(vm, activeRun, { nics: activeRun.run.spec.nics, isolated });
   // The spec can list the same NICs in another order, or without their slots.
   if (isSameNics(listSlottedNics(activeRun.run.spec), session.desired))
-    await saveRunNics(vm, activeRun, vm.record.spec.nics);
+    await saveRunSpec(vm, activeRun, { nics: vm.record.spec.nics });
 };
 
 /** Like `applyNics`, but only logs a failure, which must not fail a job that changes something else. */
@@ -91,14 +94,15 @@ const tryApplyNics = (vm: DeviceVm, signal: AbortSignal, releaseWaitMs = RELEASE
 const retryNicsInBackground = (vm: DeviceVm): void => {
   const { activeRun, context, record } = vm;
   if (activeRun === null || !vm.isIdle || record.migration !== null) return;
-  if (isDeepStrictEqual(activeRun.run.spec.nics, record.spec.nics)) return;
+  const { nics, isolated = false } = activeRun.run.spec;
+  if (isDeepStrictEqual(nics, record.spec.nics) && isolated === (record.spec.isolated ?? false)) return;
   void vm.withLock(null, context.signal, (signal) => tryApplyNics(vm, signal, 0)).catch(() => undefined);
 };
 
-const saveRunNics = async (vm: DeviceVm, activeRun: ActiveRun, nics: VmNic[]): Promise<void> => {
+const saveRunSpec = async (vm: DeviceVm, activeRun: ActiveRun, changes: Pick<VmSpec, 'nics' | 'isolated'>) => {
   if (vm.activeRun !== activeRun || activeRun.exitHandled !== null) vm.throwInvalidState('the QEMU process has exited');
-  if (JSON.stringify(activeRun.run.spec.nics) === JSON.stringify(nics)) return;
-  const run = { ...activeRun.run, spec: { ...activeRun.run.spec, nics } };
+  const run = { ...activeRun.run, spec: { ...activeRun.run.spec, ...changes } };
+  if (JSON.stringify(activeRun.run.spec) === JSON.stringify(run.spec)) return;
   await vm.save({ run });
   activeRun.run = run;
 };
@@ -111,14 +115,15 @@ const openSession = (
   desired: listSlottedNics(vm.record.spec),
   running: () => ({
     ...activeRun.run,
-    spec: withBootIso(activeRun.run.spec, activeRun.run.bootIso),
+    // The NICs are connected as the VM's isolation requires now.
+    spec: { ...withBootIso(activeRun.run.spec, activeRun.run.bootIso), isolated: vm.record.spec.isolated },
     dir: vm.dir,
     qmp,
     signal,
   }),
   record: (slot, nic) => {
     const others = listSlottedNics(activeRun.run.spec).filter((entry) => entry.slot !== slot);
-    return saveRunNics(vm, activeRun, listSlottedNics({ nics: nic === null ? others : [...others, nic] }));
+    return saveRunSpec(vm, activeRun, { nics: listSlottedNics({ nics: nic === null ? others : [...others, nic] }) });
   },
 });
 

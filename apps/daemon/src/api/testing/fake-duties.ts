@@ -1,7 +1,7 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { type Duties, getMemberDuties, NO_DUTIES, withLeadership, withMaintenance } from '@quorate/core/cluster/duties';
 import { withStandby } from '@quorate/core/cluster/standby';
-import { evaluateShutdownSafety } from '@quorate/core/health/safety';
+import { evaluateShutdownSafety, type HostedVm, withHostedVms } from '@quorate/core/health/safety';
 import { findMember } from '../../modules/cluster/duties/safe-restart';
 import type { ApiServices } from '../../platform/rpc/services';
 
@@ -12,6 +12,7 @@ import type { ApiServices } from '../../platform/rpc/services';
 export const fakeDuties = (
   status: () => ClusterStatus,
   onChange: (duties: Duties) => void = () => undefined,
+  listHostedVms: (host: string) => Promise<HostedVm[]> = async () => [],
 ): ApiServices['duties'] => {
   let duties = NO_DUTIES;
   const change = async (id: string, next: (name: string) => Duties) => {
@@ -41,7 +42,11 @@ export const fakeDuties = (
     beginMaintenance: ({ id, for: forMs, reason = '' }, { actor }) =>
       change(id, (name) => withMaintenance(duties, name, { untilMs: Date.now() + forMs, reason, by: actor.name })),
     endMaintenance: ({ id }) => change(id, (name) => withMaintenance(duties, name, null)),
-    rebootSafe: evaluateSafety,
+    rebootSafe: async ({ id, daemonOnly }) =>
+      withHostedVms(
+        await evaluateSafety({ id }),
+        daemonOnly ? [] : await listHostedVms(findMember(status().members, id).name),
+      ),
     restartMember: evaluateSafety,
     failoverSafe: () => evaluateSafety({ id: status().leaderId ?? '' }),
   };

@@ -1,7 +1,9 @@
 import { type Node, nodeKind } from '@quorate/core/api/nodes';
+import { downtimeError, listDowntime, listUnconfirmed } from '@quorate/core/compute/downtime';
 import { AppError } from '@quorate/core/errors/app-error';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import type { ApiServices } from '../../platform/rpc/services';
+import { listFakeVmsOn, planFakeMigration } from './fake-placement';
 import { buildResource, createFakeResources } from './fake-resources';
 
 const GIB = 1024 ** 3;
@@ -37,8 +39,9 @@ const buildNode = (name: string, overrides: Partial<Node['status']> = {}): Node 
 
 /**
  * Creates an in-memory nodes service with three replicas. `hasSampleData` adds VM usage and an unreachable fourth node.
+ * A drain migrates the VMs of `vms`.
  */
-export const fakeNodes = (hasSampleData = false): ApiServices['nodes'] => {
+export const fakeNodes = (hasSampleData = false, vms?: ApiServices['vms']): ApiServices['nodes'] => {
   const used = hasSampleData ? { used: { vms: 2, cpus: 3, memoryBytes: 6 * GIB } } : {};
   const unreachable = {
     state: 'not-ready',
@@ -60,9 +63,27 @@ export const fakeNodes = (hasSampleData = false): ApiServices['nodes'] => {
     set(name, { ...node, status: { ...node.status, state: getState(node.status) } });
     return get(name);
   };
+  const planDrain = async (name: string) => ({
+    vms: (vms ? await listFakeVmsOn(vms, name) : []).map((vm) => ({
+      ...planFakeMigration(vm),
+      isRunning: vm.status.pid !== null,
+      isBusy: false,
+    })),
+  });
   return {
     ...service,
-    drain: async (name) => ({ node: setState(name, () => 'maintenance'), tasks: [] }),
+    planDrain,
+    drain: async ({ name, allowDowntime, liveOnly, confirmed = [] }, mutation) => {
+      const plan = (await planDrain(name)).vms;
+      const unconfirmed = listUnconfirmed(plan, allowDowntime ? listDowntime(plan) : confirmed);
+      if (unconfirmed.length > 0 && !liveOnly) throw downtimeError(unconfirmed);
+      const moving = plan.filter((vm) => !unconfirmed.includes(vm));
+      const tasks = await Promise.all(
+        moving.flatMap((vm) => vms?.migrate({ name: vm.name, node: vm.to, allowDowntime: true }, mutation) ?? []),
+      );
+      const staying = unconfirmed.map((vm) => ({ ...vm, to: null, method: 'stay' as const }));
+      return { node: setState(name, () => 'maintenance'), tasks, vms: [...moving, ...staying] };
+    },
     cordon: async (name) => setState(name, ({ state }) => (state === 'ready' ? 'cordoned' : state)),
     uncordon: async (name) => setState(name, ({ isAlive }) => (isAlive ? 'ready' : 'not-ready')),
     delete: async (input, mutation) => {

@@ -200,6 +200,8 @@ export const fakeVmBackups = (hasSampleData = false, job = defaultJob): ApiServi
       sizeBytes: GIB / 2,
       cpus: 1,
       memoryBytes: GIB / 4,
+      labels: { app: 'web' },
+      networks: ['default'],
       disks,
     };
     backups.set(id, {

@@ -9,6 +9,7 @@ import {
   type VmTask,
   vmKind,
 } from '@quorate/core/api/vms';
+import { downtimeError, isDowntime } from '@quorate/core/compute/downtime';
 import { AppError } from '@quorate/core/errors/app-error';
 import { compileSelector } from '@quorate/core/resources/label-selector';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
@@ -18,11 +19,11 @@ import { alreadyExistsError, requireUnchanged } from '../../modules/compute/reso
 import { omitEmptyLists } from '../../modules/compute/vms/state/describe';
 import type { ApiServices } from '../../platform/rpc/services';
 import { fakeNetworks } from './fake-networks';
-import { fakePlacement } from './fake-placement';
+import { fakePlacement, planFakeMigration } from './fake-placement';
 import { buildResource, createFakeResources } from './fake-resources';
 import { fakeDiskOperations } from './fake-vm-disks';
 import { editVm, type VmChanges, withChanges } from './fake-vm-edit';
-import { fakeRenameOperations } from './fake-vm-move';
+import { FAKE_UNMANAGED_OPERATIONS, fakeRenameOperations } from './fake-vm-move';
 
 const MIB = 2 ** 20;
 const JOB_ID = '1k2j3h4g5f0a5m9x8c7v6b0001a';
@@ -233,20 +234,24 @@ export const fakeVms = (hasSampleData = false, networks = fakeNetworks(hasSample
       return { name, node: 'n1', pool, cpus, memoryBytes, disks: [], nics: [], notes: [] };
     },
     import: async ({ name, project, start }) => add({ name, project }, start),
-    restore: async ({ as, project, start }) => add({ name: as, project }, start),
+    restore: async ({ as, project, start, isolated = true }) => add({ name: as, project }, start, { isolated }),
     planRestoreInPlace: async () => planRestoreInPlace(get('web1')),
     restoreInPlace: async ({ start }) =>
       put(withChanges(withChanges(get('web1'), { status: { snapshots: [] } }), start ? RUNNING : STOPPED)),
-    clone: async ({ name, as, start }) =>
-      add({ name: as, project: get(name).metadata.project }, start, { cpus: get(name).spec.cpus }),
+    clone: async ({ name, as, start, isolated = true }) =>
+      add({ name: as, project: get(name).metadata.project }, start, { cpus: get(name).spec.cpus, isolated }),
     update: async (input, { signal }) => {
       const vm = get(input.name);
       requireUnchanged(vmKind, { name: input.name, metadata: vm.metadata }, input.metadata);
       return put(await editVm(vm, input, (name) => networks.get(name, signal)));
     },
-    migrate: change(({ status }, { node = status.node === 'quorate-1' ? 'quorate-2' : 'quorate-1', pool }) => ({
-      status: { node, disks: status.disks.map((disk) => ({ ...disk, pool: pool ?? disk.pool })) },
-    })),
+    migrate: change((vm, { node, pool, allowDowntime }) => {
+      const plan = planFakeMigration(vm, node);
+      if (isDowntime(plan.method) && !allowDowntime) throw downtimeError([plan]);
+      return {
+        status: { node: plan.to, disks: vm.status.disks.map((disk) => ({ ...disk, pool: pool ?? disk.pool })) },
+      };
+    }),
     start: change(() => RUNNING),
     stop: change(() => STOPPED),
     reboot: change(() => ({ ...RUNNING, status: { ...RUNNING.status, isRestartNeeded: false } })),
@@ -259,6 +264,7 @@ export const fakeVms = (hasSampleData = false, networks = fakeNetworks(hasSample
     })),
     ...fakeDiskOperations(change),
     ...fakeRenameOperations({ all, get, put, set }),
+    ...FAKE_UNMANAGED_OPERATIONS,
     snapshot: change(({ status: { snapshots, pid } }, { snapshot: name }) => ({
       status: {
         snapshots: [...snapshots, { name, createdAt: new Date().toISOString(), hasMemory: pid !== null, disks: [] }],

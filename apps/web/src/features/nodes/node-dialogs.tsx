@@ -1,11 +1,11 @@
 'use client';
 
-// The dialogs of the Nodes page, which add, drain and delete a node.
+// The dialogs of the Nodes page, which add and delete a node.
 
 import type { CreateJoinTokenOutput } from '@quorate/core/api/join-tokens';
 import type { Node } from '@quorate/core/api/nodes';
 import { findBackupsOnlyOnNode } from '@quorate/core/api/vm-backups';
-import { KeyRound, Trash2, Wrench } from 'lucide-react';
+import { KeyRound, Trash2 } from 'lucide-react';
 import { useState } from 'react';
 import { useForm } from 'react-hook-form';
 import { Code, ENABLE_NODE_COMMAND } from '../../components/compute-components';
@@ -93,38 +93,6 @@ const JoinCommandDialog = ({
 
 type Props = { readonly node: Node; readonly onClose: () => void };
 
-/** Confirms draining a node, which cordons the node and migrates its VMs. */
-export const DrainNodeDialog = ({ node, onClose }: Props) => {
-  const { name } = node.metadata;
-  const { used } = node.status;
-  const api = useApi();
-  const drain = useComputeMutation({
-    run: (_input: undefined, idempotency) => api.nodes.drain.mutate({ name }, idempotency),
-    onSuccess: onClose,
-  });
-  return (
-    <ConfirmDialog
-      title={`Drain ${name}?`}
-      name={null}
-      verb="Drain node"
-      icon={Wrench}
-      variant="primary"
-      disabledReason={usePageContext().disabledReasonFor('operator')}
-      busy={drain.isPending}
-      failure={drain.failure}
-      errorTitle="Failed to drain the node"
-      onConfirm={() => drain.mutate(undefined)}
-      onClose={onClose}
-    >
-      <p>
-        No new VMs are placed on the node until you uncordon it.
-        {used.vms > 0 &&
-          ` The node has ${formatPlural(used.vms, 'VM')}. Each VM will be migrated to another node, or shut down if it cannot be migrated.`}
-      </p>
-    </ConfirmDialog>
-  );
-};
-
 /**
  * Confirms deleting a node. If the node still has VMs or the only copy of a VM backup, the dialog shows a warning and
  * forces the deletion.
@@ -164,8 +132,8 @@ export const DeleteNodeDialog = ({ node, onClose }: Props) => {
       {used.vms > 0 && (
         <Notice tone="warning" title={`The node still has ${formatPlural(used.vms, 'VM')}`}>
           <p>
-            The VMs on this node will be unregistered from the cluster, but will not be stopped. To keep them in the
-            cluster, drain the node first.
+            The VMs on this node will be unregistered from the cluster. HA VMs are powered off, and other VMs keep
+            running. To keep the VMs in the cluster, drain the node first.
           </p>
         </Notice>
       )}

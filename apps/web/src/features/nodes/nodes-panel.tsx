@@ -20,6 +20,7 @@ import { useYamlView } from '../../components/yaml-view';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation, useNodes } from '../../lib/compute-queries';
 import { capitalizeSentence, formatBytes, formatPlural } from '../../lib/format';
+import { useRoles } from '../../lib/project-context';
 import { useOpenDialog } from '../../lib/use-query-params';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
@@ -29,7 +30,9 @@ import { StatusLabel } from '../../ui/status-label';
 import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
 import type { Tone } from '../../ui/tone';
 import { WarningText } from '../../ui/warning-text';
-import { AddNodeDialog, DeleteNodeDialog, DrainNodeDialog } from './node-dialogs';
+import { DrainNodeDialog } from './drain-node-dialog';
+import { AddNodeDialog, DeleteNodeDialog } from './node-dialogs';
+import { UnmanagedVmsPanel } from './unmanaged-vms-panel';
 
 const STATES = {
   ready: ['ready', 'ok'],
@@ -46,6 +49,7 @@ type OpenDialog = { readonly action: 'add' } | { readonly action: NodeAction; re
 export const NodesPanel = () => {
   const api = useApi();
   const disabledReason = usePageContext().disabledReasonFor('admission');
+  const isAdmin = useRoles().role === 'admin';
   const query = useNodes();
   const [openDialog, setOpenDialog] = useOpenDialog<OpenDialog>({ action: 'add' });
   const cordon = useComputeMutation({
@@ -107,6 +111,7 @@ export const NodesPanel = () => {
           </Table>
         </ListState>
       </Panel>
+      {isAdmin && nodes.some(({ status }) => status.unmanagedVms) && <UnmanagedVmsPanel />}
       {openDialog?.action === 'add' && <AddNodeDialog onClose={onClose} />}
       {openDialog?.action === 'drain' && <DrainNodeDialog node={openDialog.node} onClose={onClose} />}
       {openDialog?.action === 'remove' && <DeleteNodeDialog node={openDialog.node} onClose={onClose} />}
@@ -139,6 +144,11 @@ const NodeRow = ({ node, onAction }: { readonly node: Node; readonly onAction: (
               <StatusLabel tone="critical">lost pool {pool}</StatusLabel>
             </div>
           ))}
+        {status.unmanagedVms !== undefined && (
+          <div>
+            <StatusLabel tone="warning">{formatPlural(status.unmanagedVms, 'unmanaged VM')}</StatusLabel>
+          </div>
+        )}
         {!status.isAlive && (
           <span className="block text-xs whitespace-nowrap text-soft">
             last seen <RelativeTime at={status.since} />

@@ -20,10 +20,14 @@ export const leadershipPreviewQuery = (trpc: Trpc, memberId: string) =>
 export const memberEventsQuery = (trpc: Trpc, name: string) =>
   trpc.events.list.queryOptions({ limit: EVENT_LIMIT, subject: name });
 
+/** Queries whether the member's host can be rebooted, which includes the VMs that run there. */
+export const rebootSafetyQuery = (trpc: Trpc, memberId: string) =>
+  trpc.cluster.rebootSafe.queryOptions({ id: memberId }, { ...ABORT_ON_UNMOUNT, gcTime: 0 });
+
 /** Polls whether the cluster can tolerate a restart of the member now. */
 export const restartSafetyQuery = (trpc: Trpc, memberId: string) =>
   trpc.cluster.rebootSafe.queryOptions(
-    { id: memberId },
+    { id: memberId, daemonOnly: true },
     {
       ...ABORT_ON_UNMOUNT,
       refetchInterval: 3_000,

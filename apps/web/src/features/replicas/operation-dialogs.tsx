@@ -4,6 +4,7 @@
 import { StartMaintenanceInputSchema } from '@quorate/core/api/member-operations';
 import { describeMaintenance, findWitnessBlocker } from '@quorate/core/cluster/duties';
 import { LEADERSHIPS, type Leadership } from '@quorate/core/cluster/member';
+import { describeHostedVms } from '@quorate/core/health/safety';
 import { useQuery } from '@tanstack/react-query';
 import { RotateCw, Wrench } from 'lucide-react';
 import { useState } from 'react';
@@ -24,7 +25,7 @@ import { Notice } from '../../ui/notice';
 import { SelectField } from '../../ui/select-field';
 import { Skeleton } from '../../ui/skeleton';
 import type { MemberDialogProps } from './member-dialog-props';
-import { restartSafetyQuery } from './member-queries';
+import { rebootSafetyQuery, restartSafetyQuery } from './member-queries';
 import { Consequences, QuorumChange } from './quorum-change';
 import { ReplacementPolicyDialog } from './standby-dialogs';
 
@@ -120,6 +121,7 @@ export const DrainDialog = ({ member, disabledReason, onClose, onDone }: MemberD
   const api = useApi();
   const { members } = usePageContext().status;
   const { id, name, maintenance } = member;
+  const hostedVms = useQuery(rebootSafetyQuery(useTRPC(), id)).data?.vms ?? [];
   const { form, control } = useApiForm({
     schema: StartMaintenanceInputSchema,
     defaultValues: { span: '1h', reason: maintenance?.reason ?? '' },
@@ -179,6 +181,13 @@ export const DrainDialog = ({ member, disabledReason, onClose, onDone }: MemberD
         maxLength={80}
       />
       <Consequences lines={describeMaintenance(members, member)} />
+      {hostedVms.length > 0 && (
+        <Notice tone="warning" title="This does not migrate the VMs on the host">
+          <p className="wrap-anywhere">
+            {describeHostedVms(name, hostedVms)} You can also drain the node on the Nodes page.
+          </p>
+        </Notice>
+      )}
       {failure && <FailureNotice failure={failure} errorTitle="Failed to change maintenance mode" />}
     </Dialog>
   );

@@ -25,6 +25,7 @@ import { TimeText } from '../../components/time-text';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation } from '../../lib/compute-queries';
 import { navigate } from '../../lib/navigate';
+import { CopyFields } from './copy-fields';
 import { DestinationField, useBackupDestination } from './use-backup-destination';
 import { PlacementFields } from './vm-fields';
 
@@ -134,22 +135,28 @@ export const ScheduleBackupsDialog = ({ vm, onClose }: VmProps) => {
 type Props = { readonly backup: VmBackup; readonly onClose: () => void };
 
 /** A dialog that restores a backup, and then opens the page of that VM. */
-export const RestoreBackupDialog = ({ backup: { id, vm, project }, onClose }: Props) => {
+export const RestoreBackupDialog = ({ backup, onClose }: Props) => {
+  const { id, vm, project } = backup;
   const api = useApi();
-  const { form, control } = useApiForm({
+  const { form, control, values } = useApiForm({
     schema: RestoreVmBackupInputSchema,
     defaultValues: {
       as: `${getLocalName(vm).slice(0, 31)}-restored`,
       node: '',
       pool: '',
       start: false,
+      isolated: true,
+      hasNoNetwork: false,
     },
-    toInput: ({ as, node, pool, start }) => ({
+    toInput: ({ as, node, pool, start, isolated, hasNoNetwork }) => ({
       id,
       as,
       start,
       node: toOptional(node),
       pool: toOptional(pool),
+      // By default, only a copy is isolated.
+      isolated: isolated ? undefined : false,
+      nics: hasNoNetwork ? [] : undefined,
     }),
   });
   const restore = useComputeMutation({
@@ -171,6 +178,18 @@ export const RestoreBackupDialog = ({ backup: { id, vm, project }, onClose }: Pr
     >
       <NameField control={control} name="as" label="Name of the new VM" />
       <PlacementFields defaultPoolLabel="Default (local, or the original's pool)" />
+      <FormCheckbox control={control} name="hasNoNetwork">
+        Restore without NICs, so that the guest cannot reach any service
+      </FormCheckbox>
+      {toFullName(values.as, project) !== vm && (
+        <CopyFields
+          name={toFullName(values.as, project)}
+          project={project}
+          originalName={vm}
+          labels={backup.labels}
+          networks={values.hasNoNetwork ? [] : backup.networks}
+        />
+      )}
       <FormCheckbox control={control} name="start">
         Start the new VM
       </FormCheckbox>

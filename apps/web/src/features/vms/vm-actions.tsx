@@ -16,6 +16,7 @@ import {
   Pause,
   Pencil,
   Play,
+  Plug,
   Power,
   PowerOff,
   RotateCcw,
@@ -33,8 +34,9 @@ import { ProjectScope, useIsMember, useProjects } from '../../lib/project-contex
 import type { MenuAction } from '../../ui/action-menu';
 import { CloudInitDialog } from './cloud-init-dialog';
 import { getBlockedReason, isOff } from './describe-vm';
+import { MigrateDialog } from './migrate-dialog';
 import { SaveImageDialog } from './save-image-dialog';
-import { CloneDialog, DeleteDialog, EditDialog, MigrateDialog, ResizeDiskDialog } from './vm-dialogs';
+import { CloneDialog, DeleteDialog, EditDialog, ResizeDiskDialog } from './vm-dialogs';
 import { MoveDialog, RenameDialog } from './vm-move-dialogs';
 import { PowerOffDialog, RebootDialog, ResetDialog, ShutdownDialog } from './vm-power-dialogs';
 
@@ -55,7 +57,7 @@ const DIALOGS = {
 } as const;
 
 type ConfirmedAction = keyof typeof DIALOGS;
-type ImmediateAction = 'start' | 'pause' | 'resume' | 'protect' | 'unprotect';
+type ImmediateAction = 'start' | 'pause' | 'resume' | 'protect' | 'unprotect' | 'endIsolation';
 type VmAction = ConfirmedAction | ImmediateAction;
 
 const ACTION_DISPLAY: Readonly<Record<VmAction, { readonly label: string; readonly icon: LucideIcon }>> = {
@@ -76,10 +78,18 @@ const ACTION_DISPLAY: Readonly<Record<VmAction, { readonly label: string; readon
   stop: { label: 'Power off…', icon: PowerOff },
   protect: { label: 'Protect from deletion', icon: Lock },
   unprotect: { label: 'Remove deletion protection', icon: LockOpen },
+  endIsolation: { label: 'End isolation', icon: Plug },
   delete: { label: 'Delete…', icon: Trash2 },
 };
 
-const changesProtection = (action: VmAction) => action === 'protect' || action === 'unprotect';
+/** The actions that only change a setting. */
+const SETTING_CHANGES = {
+  protect: { deletionProtection: true },
+  unprotect: { deletionProtection: false },
+  endIsolation: { isolated: false },
+} as const;
+
+const changesSetting = (action: VmAction): action is keyof typeof SETTING_CHANGES => action in SETTING_CHANGES;
 const needsDialog = (action: VmAction): action is ConfirmedAction => action in DIALOGS;
 
 /** The actions to offer, most common first. The first action is the one that changes the VM's current power state. */
@@ -118,15 +128,15 @@ export const useVmActions = (vms: readonly Vm[]) => {
   const [open, setOpen] = useState<{ readonly action: ConfirmedAction; readonly vm: Vm } | null>(null);
   const mutation = useComputeMutation({
     run: ({ action, name }: { action: ImmediateAction; name: string }, idempotency): Promise<unknown> =>
-      changesProtection(action)
-        ? api.vms.update.mutate({ name, spec: { deletionProtection: action === 'protect' } }, idempotency)
+      changesSetting(action)
+        ? api.vms.update.mutate({ name, spec: SETTING_CHANGES[action] }, idempotency)
         : api.vms[action].mutate({ name }, idempotency),
   });
   const getAction = (vm: Vm, action: VmAction): MenuAction & { readonly isBusy: boolean } => ({
     ...ACTION_DISPLAY[action],
     disabledReason:
       disabledReasonFor(action === 'move' ? 'admin' : 'developer', vm.metadata.project) ??
-      getBlockedReason(vm, changesProtection(action) ? 'edit' : action),
+      getBlockedReason(vm, changesSetting(action) ? 'edit' : action),
     isDanger: action === 'delete',
     isBusy:
       mutation.isPending && mutation.variables?.action === action && mutation.variables.name === vm.metadata.fullName,
@@ -157,7 +167,7 @@ export const useVmActions = (vms: readonly Vm[]) => {
     failure: (
       <ComputeFailure
         failure={mutation.failure}
-        errorTitle={`Failed to ${mutation.variables?.action} VM ${mutation.variables?.name}`}
+        errorTitle={`Failed to ${mutation.variables?.action.replace('endIsolation', 'end the isolation of')} VM ${mutation.variables?.name}`}
       />
     ),
   };

@@ -3,17 +3,12 @@
 // The dialogs that confirm an action on one VM or ask for its options. Each dialog submits the request itself.
 
 import type { Vm } from '@quorate/core/api/vms';
-import {
-  CloneVmInputSchema,
-  MigrateVmInputSchema,
-  ResizeVmInputSchema,
-  UpdateVmInputSchema,
-} from '@quorate/core/api/vms';
+import { CloneVmInputSchema, ResizeVmInputSchema, UpdateVmInputSchema } from '@quorate/core/api/vms';
 import { ComputeNameSchema } from '@quorate/core/compute/vm';
 import { listVmDisks } from '@quorate/core/descriptions/vm-disks';
 import { toFullName } from '@quorate/core/resources/names';
 import { toBytes, toSize } from '@quorate/core/resources/size';
-import { ArrowRightLeft, Camera, Copy, HardDrive, Save, Trash2 } from 'lucide-react';
+import { Camera, Copy, HardDrive, Save, Trash2 } from 'lucide-react';
 import { useState } from 'react';
 import { z } from 'zod';
 import { vmPagePath } from '../../components/compute-components';
@@ -21,14 +16,15 @@ import { ConfirmDialog } from '../../components/confirm-dialog';
 import { AdvancedOptions } from '../../components/form/advanced-options';
 import { FormCheckbox, FormSelect, FormText } from '../../components/form/fields';
 import { FormDialog, NameField } from '../../components/form/form-dialog';
-import { pickDirty, toNumber, toOptional } from '../../components/form/form-rules';
+import { pickDirty, toNumber } from '../../components/form/form-rules';
 import { useApiForm } from '../../components/form/use-api-form';
 import { usePageContext } from '../../components/page-context';
 import { useApi } from '../../lib/api-context';
-import { useComputeMutation, useIsoImages, useNodes, usePools } from '../../lib/compute-queries';
+import { useComputeMutation, useIsoImages, usePools } from '../../lib/compute-queries';
 import { formatBytes, formatPlural } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
 import { findResource, toNameOption, toUpdateInput } from '../../lib/resources';
+import { CopyFields } from './copy-fields';
 import { isOff } from './describe-vm';
 import {
   DISK_MESSAGE,
@@ -43,7 +39,7 @@ import {
   toSettingRequests,
   validateNics,
 } from './vm-draft';
-import { canRunVms, HaField, NicFields, PlacementFields, SizeFields } from './vm-fields';
+import { HaField, NicFields, SizeFields } from './vm-fields';
 import { SettingFields } from './vm-setting-fields';
 
 type Props = { readonly vm: Vm; readonly onClose: () => void };
@@ -131,13 +127,13 @@ export const EditDialog = ({ vm, onClose }: Props) => {
 export const CloneDialog = ({ vm, onClose }: Props) => {
   const name = vm.metadata.fullName;
   const api = useApi();
-  const { form, control } = useApiForm({
+  const { form, control, values } = useApiForm({
     schema: CloneVmInputSchema,
-    defaultValues: { as: `${vm.metadata.name.slice(0, 35)}-copy`, start: false },
+    defaultValues: { as: `${vm.metadata.name.slice(0, 35)}-copy`, start: false, isolated: true },
     toInput: (options) => ({ name, ...options }),
   });
   const clone = useComputeMutation({
-    run: (input: { as: string; start: boolean }, idempotency) => api.vms.clone.mutate({ name, ...input }, idempotency),
+    run: (input: z.input<typeof CloneVmInputSchema>, idempotency) => api.vms.clone.mutate(input, idempotency),
     onSuccess: (_task, { as }) => navigate(vmPagePath(toFullName(as, vm.metadata.project))),
   });
   return (
@@ -153,70 +149,16 @@ export const CloneDialog = ({ vm, onClose }: Props) => {
       onClose={onClose}
     >
       <NameField control={control} name="as" label="Name of the new VM" />
+      <CopyFields
+        name={toFullName(values.as, vm.metadata.project)}
+        project={vm.metadata.project}
+        originalName={name}
+        labels={vm.metadata.labels}
+        networks={vm.status.nics.map(({ network }) => network)}
+      />
       <FormCheckbox control={control} name="start">
         Start the new VM
       </FormCheckbox>
-    </FormDialog>
-  );
-};
-
-/** Migrates a VM to another node, and explains whether the disks are copied and whether the VM keeps running. */
-export const MigrateDialog = ({ vm, onClose }: Props) => {
-  const api = useApi();
-  const { form, control, values } = useApiForm({
-    schema: MigrateVmInputSchema,
-    defaultValues: { node: '', pool: '', mibPerSecond: '' },
-    toInput: ({ node, pool, mibPerSecond }) => ({
-      name: vm.metadata.fullName,
-      node: toOptional(node),
-      pool: toOptional(pool),
-      bytesPerSecond: mibPerSecond === '' ? undefined : Math.round(Number(mibPerSecond) * 2 ** 20),
-    }),
-    fields: { bytesPerSecond: 'mibPerSecond' },
-    messages: { mibPerSecond: 'Enter at least 1 MiB/s, or leave the field empty.' },
-  });
-  const currentPool = vm.status.disks[0]?.pool ?? '';
-  const staysOnSharedPool =
-    findResource(usePools().data?.items, currentPool)?.spec.shared === true && [currentPool, ''].includes(values.pool);
-  const hasNoTargetNode =
-    useNodes().data?.items.every((node) => node.metadata.name === vm.status.node || !canRunVms(node)) === true;
-  const migrate = useComputeMutation({
-    run: (input: z.input<typeof MigrateVmInputSchema>, idempotency) => api.vms.migrate.mutate(input, idempotency),
-    onSuccess: onClose,
-  });
-  return (
-    <FormDialog
-      form={form}
-      title={`Migrate ${vm.metadata.fullName} from ${vm.status.node}`}
-      verb="Migrate"
-      icon={ArrowRightLeft}
-      incompleteReason={hasNoTargetNode ? 'No other node is ready.' : null}
-      mutation={migrate}
-      errorTitle="Failed to migrate the VM"
-      onSubmit={(input) => migrate.mutate(input)}
-      onClose={onClose}
-    >
-      <PlacementFields from={vm.status.node} defaultPoolLabel={`Current pool (${currentPool})`} />
-      <FormText
-        control={control}
-        name="mibPerSecond"
-        label="Bandwidth limit (MiB/s)"
-        placeholder="Node default"
-        inputMode="decimal"
-      />
-      <p className="text-soft">
-        {hasNoTargetNode && 'No other node is ready to run VMs. '}
-        {staysOnSharedPool
-          ? "The VM's disks are on shared storage and do not need to be copied."
-          : "The VM's disks will be copied to the target node."}
-      </p>
-      {!isOff(vm) && (
-        <p className="text-soft">
-          {vm.status.isRestartNeeded || (!staysOnSharedPool && vm.status.snapshots.length > 0)
-            ? `The VM will be shut down and restarted on the target node. Live migration is not possible because ${vm.status.isRestartNeeded ? 'the VM has pending changes' : 'its disks have snapshots'}.`
-            : 'The VM keeps running during live migration, with a brief pause at the end. If the nodes differ in CPU, KVM support or QEMU version, the VM is shut down and started on the target node instead.'}
-        </p>
-      )}
     </FormDialog>
   );
 };

@@ -259,6 +259,17 @@ const Notices = ({ vm, actions }: ActionProps) => {
           )}
         </JobFailure>
       )}
+      {vm.spec.isolated && (
+        <Notice tone="info" title="This VM is isolated">
+          <p>
+            Load balancers send it no connections, and its NICs in bridge networks are disconnected. Its security groups
+            apply.
+          </p>
+          <div>
+            <ActionButton size="small" action={actions.getAction(vm, 'endIsolation')} />
+          </div>
+        </Notice>
+      )}
       {vm.status.placementProblem && (
         <Notice tone="warning" title="This VM violates a placement rule">
           <p className="wrap-anywhere">{vm.status.placementProblem}</p>

@@ -18,6 +18,7 @@ import { fakeDiagnostics, fakeKv } from '../fake-kv-diagnostics';
 import { fakeLoadBalancers } from '../fake-load-balancers';
 import { fakeNetworks } from '../fake-networks';
 import { fakeNodes } from '../fake-nodes';
+import { listFakeHostedVms } from '../fake-placement';
 import { fakeServices } from '../fake-services';
 import { fakeBackupRepositories, fakeImages, fakePools, fakeVmBackups } from '../fake-storage';
 import { upgradeStatus } from '../fake-upgrade';
@@ -130,9 +131,9 @@ export const startFakeReplica = async (options: FakeReplicaOptions): Promise<Fak
     vmBackups: fakeVmBackups(hasSampleData),
     vms,
     consoles: fakeConsoles(findVmId),
-    nodes: fakeNodes(hasSampleData),
+    nodes: fakeNodes(hasSampleData, vms),
     vmBackupPolicies: fakeVmBackupPolicies(hasSampleData),
-    duties: fakeDuties(status, (duties) => cluster.setFacts({ duties })),
+    duties: fakeDuties(status, (duties) => cluster.setFacts({ duties }), listFakeHostedVms(vms)),
     ...records.ports,
     ...users.ports,
     ...createFakeInstallation(status),

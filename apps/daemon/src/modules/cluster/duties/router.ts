@@ -13,16 +13,18 @@ import {
   SetMemberInputSchema,
   StartMaintenanceInputSchema,
 } from '@quorate/core/api/member-operations';
-import { SafetySchema } from '@quorate/core/health/safety';
+import { RebootSafetySchema, SafetySchema } from '@quorate/core/health/safety';
 import { operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
+import type { HostChecks } from './hosted-vms';
 import type { DutiesService } from './service';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
     readonly duties: Pick<
       DutiesService,
-      'beginMaintenance' | 'endMaintenance' | 'failoverSafe' | 'rebootSafe' | 'restartMember' | 'setMember'
-    >;
+      'beginMaintenance' | 'endMaintenance' | 'failoverSafe' | 'restartMember' | 'setMember'
+    > &
+      Pick<HostChecks, 'rebootSafe'>;
   }
 }
 
@@ -115,11 +117,11 @@ export const dutiesProcedures = {
         ...rest,
         method: 'GET',
         path: '/v1/cluster/members/{id}/reboot-safe',
-        summary: 'Check whether a member can be stopped without losing quorum',
+        summary: "Check whether a member's host can be rebooted without losing quorum or stopping a VM",
       },
     })
     .input(RebootSafeInputSchema.strict())
-    .output(SafetySchema)
+    .output(RebootSafetySchema)
     .query(({ ctx, input, signal }) => ctx.services.duties.rebootSafe(input, signal ?? ctx.closing)),
 
   failoverSafe: viewerProcedure

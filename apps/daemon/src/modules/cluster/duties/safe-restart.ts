@@ -126,7 +126,7 @@ export const createSafetyChecks = (context: SafetyContext, { fitness, mayRestart
      * Checks whether the cluster would keep working if this member stopped now.
      * @throws AppError `MEMBER_NOT_FOUND`.
      */
-    rebootSafe: (
+    checkRestart: (
       { id, wait = 0 }: { readonly id: string; readonly wait?: number | undefined },
       signal: AbortSignal,
     ): Promise<Safety> => checkSafety({ id, waitMs: wait }, signal),

@@ -1,6 +1,12 @@
 /** Derives the status and the metrics of load balancers from their records and reports. */
 import type { LoadBalancer } from '@quorate/core/api/load-balancers';
-import { BackendHealthSchema, type BackendVm, listBackends } from '@quorate/core/compute/load-balancer';
+import {
+  BackendHealthSchema,
+  type BackendVm,
+  findAddressHolder,
+  listBackends,
+  listIsolatedBackends,
+} from '@quorate/core/compute/load-balancer';
 import type { NodeInfo } from '@quorate/core/compute/node';
 import { Gauge, Registry } from 'prom-client';
 import type { Resource } from '../../../platform/resources/resource-store';
@@ -19,11 +25,14 @@ const MAX_ENDPOINTS = 16;
 
 const summarize = (
   { owner, spec }: LoadBalancerRecord,
-  backends: Status['backends'],
+  selected: Status['backends'],
   report: LoadBalancerReport | null,
 ): Pick<Status, 'message' | 'state'> => {
+  const backends = selected.filter(({ health }) => health !== 'isolated');
   const count = (health: string): number => backends.filter((backend) => backend.health === health).length;
   if (owner === null) return { state: 'unavailable', message: 'No ready node supports overlay networks.' };
+  if (backends.length === 0 && selected.length > 0)
+    return { state: 'unavailable', message: `All VMs that match ${spec.selector} are isolated.` };
   if (backends.length === 0)
     return { state: 'unavailable', message: `No VM in network ${spec.network} matches ${spec.selector}.` };
   if (count('down') === backends.length) return { state: 'unavailable', message: 'All backends are down.' };
@@ -34,6 +43,11 @@ const summarize = (
   if (count('up') === 0) return { state: 'pending', message: 'The backends have not been checked yet.' };
   return { state: 'healthy', message: '' };
 };
+
+const summarizeConflict = (address: string, vm: BackendVm): Pick<Status, 'message' | 'state'> => ({
+  state: 'unavailable',
+  message: `VM ${vm.name} has the address ${address}. Give the load balancer another address, or delete it.`,
+});
 
 const listEndpoints = (port: number, { nodes, virtualIps }: ClusterView): string[] => {
   const serving = nodes.filter(canServe);
@@ -52,14 +66,21 @@ export const describeLoadBalancer = (
 ): Status => {
   const { spec, address, owner } = balancer.value;
   const reported = new Map(report?.backends.map((backend) => [`${backend.address}:${backend.port}`, backend]));
-  const backends = listBackends(balancer, cluster.vms).map((backend) => ({
+  const serving = listBackends(balancer, cluster.vms).map((backend) => ({
     ...backend,
     ...(reported.get(`${backend.address}:${backend.port}`) ?? { health: 'unknown' as const, detail: '' }),
   }));
+  const isolated = listIsolatedBackends(balancer, cluster.vms).map((backend) => ({
+    ...backend,
+    health: 'isolated' as const,
+    detail: 'Receives no connections',
+  }));
+  const backends = [...serving, ...isolated];
+  const holder = findAddressHolder(balancer, cluster.vms);
   return {
     address,
     node: owner,
-    ...summarize(balancer.value, backends, report),
+    ...(holder === undefined ? summarize(balancer.value, backends, report) : summarizeConflict(address, holder)),
     backends,
     endpoints: spec.published === null ? [] : listEndpoints(spec.published.port, cluster),
   };
@@ -72,12 +93,12 @@ export const renderLoadBalancerMetrics = async (
   const registry = new Registry();
   const gauge = new Gauge({
     name: 'quorate_load_balancer_backends',
-    help: 'Number of backends of the load balancer, by health: up, down or unknown.',
+    help: 'Number of backends of the load balancer, by health: up, down, unknown or isolated.',
     labelNames: ['load_balancer', 'health'],
     registers: [registry],
   });
   for (const { name, backends } of balancers)
-    for (const health of BackendHealthSchema.options)
+    for (const health of [...BackendHealthSchema.options, 'isolated'])
       gauge.labels(name, health).set(backends.filter((backend) => backend.health === health).length);
   return `\n${await registry.metrics()}`;
 };

@@ -2,7 +2,9 @@
 
 import type { NodeLinks } from '@quorate/agent/client/links';
 import {
+  type DrainNodeInput,
   type DrainNodeOutput,
+  type DrainPlan,
   type Node,
   nodeKind,
   type RemoveNodeInput,
@@ -28,7 +30,8 @@ import { createBasicResourceService, type Description } from '../resources/servi
 import { notFoundError, type ResourceWriter, requireReadable } from '../resources/writer';
 import type { VmsService } from '../vms/service';
 
-type OtherServices = Pick<VmsService, 'drain'> &
+type OtherServices = Pick<VmsService, 'countUnmanagedVms'> &
+  Pick<VmsService['drains'], 'drain' | 'planDrain' | 'requireDrainConsent'> &
   Pick<PoolsService, 'getPoolsByNode' | 'imagesOnlyOn'> &
   Pick<NetworksService, 'getNetworksByNode' | 'describeNodeNetwork'> &
   Pick<VmBackupsService, 'backupsOn'>;
@@ -72,19 +75,22 @@ export const createNodesApi = (deps: Deps) => {
       if (changed === null) return null;
       const { record, type } = changed;
       audit.change({ before: { state: toNodeInfo(current.value).state }, after: { state: toNodeInfo(record).state } });
-      return {
-        record,
-        then: [await events.toPut({ type, subject: name, detail: `Requested by ${actor.name}` }, signal)],
-      };
+      const event = await events.toPut({ type, subject: name, detail: `Requested by ${actor.name}` }, signal);
+      // A request that has already chosen this node for a VM fails the guard, and is planned again.
+      return { record, then: [event, ...createVmsStore(deps.resources).allocationGuardAt(0n).then] };
     };
     await store.modify(name, plan, { signal });
   };
   return {
     ...service,
-    drain: async (name: string, mutation: AuditedMutationContext): Promise<DrainNodeOutput> => {
-      await setScheduling(name, markDrained, mutation);
-      const tasks = [...(await deps.drain(name, mutation))];
-      return { node: await service.get(name, mutation.signal), tasks };
+    planDrain: (name: string, signal: AbortSignal): Promise<DrainPlan> =>
+      service.get(name, signal).then(() => deps.planDrain(name, signal)),
+    /** Puts a node into maintenance mode and moves its VMs. Throws `DOWNTIME_NOT_ALLOWED` before anything changes. */
+    drain: async (input: DrainNodeInput, mutation: AuditedMutationContext): Promise<DrainNodeOutput> => {
+      await deps.requireDrainConsent(input, mutation.signal);
+      await setScheduling(input.name, markDrained, mutation);
+      const started = await deps.drain(input, mutation);
+      return { ...started, node: await service.get(input.name, mutation.signal) };
     },
     /** Stops placing new VMs on a node, without migrating its VMs. */
     cordon: (name: string, mutation: AuditedMutationContext): Promise<Node> =>
@@ -132,6 +138,7 @@ const createNodeDescriber = (deps: Deps) => {
         freeDiskBytes: free?.diskBytes ?? null,
         freeMemoryBytes: free?.memoryBytes ?? null,
         used,
+        unmanagedVms: deps.countUnmanagedVms(name) || undefined,
         pools: [...pools(name)],
         networks: [...networks(name)],
         network: deps.describeNodeNetwork(record),
@@ -190,7 +197,7 @@ const deleteNode = async (
   const { actor, audit, signal } = mutation;
   if (force && confirm !== name)
     throw new AppError('CONFIRMATION_REQUIRED', {
-      message: `force-deleting node ${name} removes its VMs from the cluster, and requires confirmation`,
+      message: `force-deleting node ${name} removes its VMs from the cluster, powers off its HA VMs, and requires confirmation`,
       hint: 'Send the request again with "confirm" set to the name of the node.',
     });
   const vmsStore = createVmsStore(deps.resources);
@@ -218,6 +225,8 @@ const deleteNode = async (
       const detail = `Deleted by ${actor.name}, along with the records of ${pluralize(removedVms.length, 'VM')}`;
       then.push(
         store.removeLiveness(name),
+        // The VMs of the node are adopted if the node joins again.
+        vmsStore.deletedUpTo.remove(name),
         ...(await buildRevokeOps(etcd, { serials, atMs: clock.now() }, { signal })),
       );
       then.push(await events.toPut({ type: 'node.removed', subject: name, detail }, signal));

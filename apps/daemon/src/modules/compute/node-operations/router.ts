@@ -1,13 +1,20 @@
 // The tRPC and REST routes for nodes.
 
 import {
+  DrainNodeInputSchema,
   DrainNodeOutputSchema,
+  DrainPlanSchema,
   nodeKind,
   RemoveNodeInputSchema,
   RemoveNodeOutputSchema,
 } from '@quorate/core/api/nodes';
 import { t } from '../../../platform/rpc/init';
-import { adminProcedure, operatorProcedure, toMutationContext } from '../../../platform/rpc/procedures';
+import {
+  adminProcedure,
+  operatorProcedure,
+  toMutationContext,
+  viewerProcedure,
+} from '../../../platform/rpc/procedures';
 import { createResourceRoutes } from '../resources/routes';
 import type { NodesApi } from './api';
 
@@ -30,6 +37,20 @@ export const nodesRouter = t.router({
   watch,
   setMetadata,
 
+  planDrain: viewerProcedure
+    .meta({
+      project: 'cluster-only',
+      rest: {
+        ...rest,
+        method: 'GET',
+        path: '/v1/nodes/{name}/drain/plan',
+        summary: 'Preview a drain: whether each VM is live-migrated, restarted or stopped',
+      },
+    })
+    .input(nodeKind.namedSchema)
+    .output(DrainPlanSchema)
+    .query(({ ctx, input, signal }) => ctx.services.nodes.planDrain(input.name, signal ?? ctx.closing)),
+
   drain: operatorProcedure
     .meta({
       project: 'cluster-only',
@@ -37,12 +58,13 @@ export const nodesRouter = t.router({
         ...rest,
         method: 'POST',
         path: '/v1/nodes/{name}/drain',
-        summary: 'Drain a node by marking it unschedulable and migrating or stopping its VMs',
+        summary:
+          'Drain a node by marking it unschedulable and migrating its VMs, without downtime unless it is accepted',
       },
     })
-    .input(nodeKind.namedSchema)
+    .input(DrainNodeInputSchema.strict())
     .output(DrainNodeOutputSchema)
-    .mutation(({ ctx, input, signal }) => ctx.services.nodes.drain(input.name, toMutationContext(ctx, signal))),
+    .mutation(({ ctx, input, signal }) => ctx.services.nodes.drain(input, toMutationContext(ctx, signal))),
 
   cordon: operatorProcedure
     .meta({

@@ -43,22 +43,6 @@ export const createPlacementQueries = (deps: VmsDeps) => ({
     return { name, node, nodes: [...chosen, ...verdicts.filter((entry) => entry.node !== node)] };
   },
 
-  planRebalance: async (input: PlanRebalanceInput, signal: AbortSignal): Promise<RebalancePlan> => {
-    const state = await readPlacementState(deps, signal);
-    const { cluster, getPinReason } = await addNetworkChecks(deps, state, signal);
-    const sharedPools = new Set(state.pools.flatMap(({ place, isShared }) => (isShared ? [place.name] : [])));
-    const findBlocker = (vm: PlacementVm): string | null => {
-      if (deps.store.cache.get(vm.name)?.value.task?.isDone === false)
-        return 'the latest task of the VM is still running or has failed';
-      if (vm.nics.some(({ forwards }) => forwards.length > 0))
-        return 'a migration would change the address of its forwarded ports';
-      if (!input.includeLocalDisks && !vm.pools.every((pool) => sharedPools.has(pool)))
-        return 'its disks are not in a shared pool';
-      return getPinReason(vm.name);
-    };
-    return planRebalance(cluster, { maxMigrations: input.maxMigrations, findBlocker });
-  },
-
   /** Predicts which VMs would stop and where the HA VMs would restart. Throws `NOT_FOUND` for an unknown node. */
   simulateFailure: async (input: SimulateNodeFailureInput, signal: AbortSignal): Promise<NodeFailure> => {
     const state = await readPlacementState(deps, signal);
@@ -83,6 +67,33 @@ export const createPlacementQueries = (deps: VmsDeps) => ({
     return { nodes, vms, canRestartAllHaVms: vms.every(({ problem }) => problem === null) };
   },
 });
+
+/**
+ * Returns a function that plans a rebalance of the cluster in `state`. Its argument returns a further reason not to
+ * migrate a VM, or null.
+ */
+export const createRebalancePlanner = async (
+  deps: VmsDeps,
+  { state, input }: { readonly state: PlacementState; readonly input: PlanRebalanceInput },
+  signal: AbortSignal,
+) => {
+  const { cluster, getPinReason } = await addNetworkChecks(deps, state, signal);
+  const sharedPools = new Set(state.pools.flatMap(({ place, isShared }) => (isShared ? [place.name] : [])));
+  const findBlocker = (vm: PlacementVm): string | null => {
+    if (deps.store.cache.get(vm.name)?.value.task?.isDone === false)
+      return 'the latest task of the VM is still running or has failed';
+    if (vm.nics.some(({ forwards }) => forwards.length > 0))
+      return 'a migration would change the address of its forwarded ports';
+    if (!input.includeLocalDisks && !vm.pools.every((pool) => sharedPools.has(pool)))
+      return 'its disks are not in a shared pool';
+    return getPinReason(vm.name);
+  };
+  return (findOtherBlocker: (name: string) => string | null): RebalancePlan =>
+    planRebalance(cluster, {
+      maxMigrations: input.maxMigrations,
+      findBlocker: (vm) => findBlocker(vm) ?? findOtherBlocker(vm.name),
+    });
+};
 
 const toSuitableVerdict = (evaluation: NodeEvaluation, index: number): NodeVerdict => ({
   node: evaluation.node,

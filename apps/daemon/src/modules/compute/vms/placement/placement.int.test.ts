@@ -135,7 +135,8 @@ describe('placement rules', () => {
 
   it('hold when a node is drained', async () => {
     const { replica } = await startCluster();
-    expect(await replica.drain('n1', requestWithKey('drain'))).toMatchObject([{ name: 'db1', node: 'n4' }]);
+    const { tasks } = await replica.drain({ name: 'n1' }, requestWithKey('drain'));
+    expect(tasks).toMatchObject([{ name: 'db1', node: 'n4' }]);
   });
 
   it('hold at failover, as the simulation predicts', async () => {

@@ -1,0 +1,63 @@
+/** Tests how `vm migrate` and `node drain` ask for consent and report their result, against an API with fake VMs. */
+import { OPERATOR_TOKEN } from '@quorate/daemon/api/testing/fake-access';
+import { fakeNodes } from '@quorate/daemon/api/testing/fake-nodes';
+import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
+import { fakeVms } from '@quorate/daemon/api/testing/fake-vms';
+import { servePublic } from '@quorate/daemon/api/testing/serve-public';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { runCommand } from './testing/run-command';
+
+/** The node quorate-0 has db1, which can be live-migrated, and web1, which has pending changes. */
+const connect = async () => {
+  const vms = fakeVms(true);
+  const nodes = fakeNodes(true, vms);
+  // The fake has already finished its jobs, and cannot show them.
+  const drain: typeof nodes.drain = async (...request) => ({ ...(await nodes.drain(...request)), tasks: [] });
+  const { url, close } = await servePublic({ fake: fakeServices({ vms, nodes: { ...nodes, drain } }) });
+  onTestFinished(close);
+  const quorate = (line: string, answer?: string) =>
+    runCommand([...line.split(' '), '--endpoint', url], {
+      env: { QUORATE_TOKEN: OPERATOR_TOKEN },
+      ...(answer !== undefined && { answer }),
+    });
+  await quorate('vm set web1 --cpus 2 --no-wait');
+  const listOnNode = async (): Promise<string[]> =>
+    (await nodes.planDrain('quorate-0', new AbortController().signal)).vms.map(({ name }) => name);
+  return { quorate, listOnNode };
+};
+
+describe('quorate vm migrate', () => {
+  it('restarts a VM only after a confirmation', async () => {
+    const { quorate, listOnNode } = await connect();
+    expect((await quorate('vm migrate web1 --dry-run')).out).toContain('web1 is shut down and restarted');
+    expect((await quorate('vm migrate web1 --no-wait')).err).toContain('DOWNTIME_NOT_ALLOWED');
+    expect((await quorate('vm migrate web1 --no-wait', 'no')).err).toContain('CONFIRMATION_REQUIRED');
+    expect(await listOnNode()).toEqual(['db1', 'web1']);
+    expect((await quorate('vm migrate web1 --no-wait', 'web1')).status).toBe(0);
+    expect(await listOnNode()).toEqual(['db1']);
+  });
+});
+
+describe('quorate node drain', () => {
+  it('shows the plan, and does not take --yes as consent to downtime', async () => {
+    const { quorate, listOnNode } = await connect();
+    const { out, err } = await quorate('node drain quorate-0 --yes');
+    expect(out).toMatch(/db1 +live .*\nweb1 +restart/);
+    expect(err).toContain('DOWNTIME_NOT_ALLOWED');
+    expect(await listOnNode()).toEqual(['db1', 'web1']);
+  });
+
+  it('fails and names the VMs that remain, and succeeds once their downtime is accepted', async () => {
+    const { quorate, listOnNode } = await connect();
+    expect(await quorate('node drain quorate-0 --yes --live-only')).toMatchObject({
+      status: 65,
+      err: expect.stringMatching(/DRAIN_INCOMPLETE.*remain on node quorate-0: web1/),
+    });
+    expect(await listOnNode()).toEqual(['web1']);
+    expect(await quorate('node drain quorate-0', 'quorate-0')).toMatchObject({
+      status: 0,
+      questions: [expect.stringContaining('with downtime for 1 VM')],
+    });
+    expect(await listOnNode()).toEqual([]);
+  });
+});

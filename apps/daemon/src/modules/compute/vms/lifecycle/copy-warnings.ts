@@ -1,0 +1,33 @@
+import type { Warning } from '@quorate/core/api/warnings';
+import type { VmSpec } from '@quorate/core/compute/vm';
+import { listCopyWarnings } from '@quorate/core/descriptions/copy-warnings';
+import type { Labels } from '@quorate/core/resources/metadata';
+import { createLoadBalancersStore } from '../../definitions/load-balancer';
+import { createSecurityGroupsStore } from '../../definitions/security-group';
+import { createPoliciesStore } from '../../definitions/vm-backup-policy';
+import type { VmsDeps } from '../state/deps';
+
+type PlannedCopy = { readonly spec: VmSpec; readonly labels: Labels | undefined; readonly originalName: string };
+
+/** Returns the warnings for a new clone or restored copy, which name the selectors that match its labels. */
+export const readCopyWarnings = async (
+  { resources }: VmsDeps,
+  { spec, labels = {}, originalName }: PlannedCopy,
+  signal: AbortSignal,
+): Promise<Warning[]> => {
+  const [balancers, groups, policies] = await Promise.all([
+    createLoadBalancersStore(resources).read(signal),
+    createSecurityGroupsStore(resources).read(signal),
+    createPoliciesStore(resources).read(signal),
+  ]);
+  const { name, project, nics, isolated = false } = spec;
+  const networks = nics.map(({ network }) => network);
+  return listCopyWarnings(
+    { name, project, labels, networks, isolated, originalName },
+    {
+      loadBalancers: balancers.all().map(({ value }) => value),
+      securityGroups: groups.all().map(({ value }) => value),
+      backupPolicies: policies.all().map(({ value }) => value),
+    },
+  );
+};

@@ -1,0 +1,93 @@
+'use client';
+
+import { MigrateVmInputSchema, type Vm } from '@quorate/core/api/vms';
+import { type Downtime, isDowntime, isMethodAccepted } from '@quorate/core/compute/downtime';
+import { useQuery } from '@tanstack/react-query';
+import { ArrowRightLeft } from 'lucide-react';
+import { useState } from 'react';
+import type { z } from 'zod';
+import { FailureNotice } from '../../components/failure-notice';
+import { FormText } from '../../components/form/fields';
+import { FormDialog } from '../../components/form/form-dialog';
+import { toOptional } from '../../components/form/form-rules';
+import { useApiForm } from '../../components/form/use-api-form';
+import { MigrationPlan } from '../../components/migration-plan';
+import { useApi, useTRPC } from '../../lib/api-context';
+import { toApiFailure } from '../../lib/api-failure';
+import { POLL_MS, useComputeMutation, usePools } from '../../lib/compute-queries';
+import { findResource } from '../../lib/resources';
+import { Checkbox } from '../../ui/checkbox';
+import { PlacementFields } from './vm-fields';
+
+/** Migrates a VM. The dialog shows the cluster's plan, and requires consent if the plan restarts or pauses the guest. */
+export const MigrateDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onClose: () => void }) => {
+  const api = useApi();
+  const toTarget = ({ node, pool }: { readonly node: string; readonly pool: string }) => ({
+    name: vm.metadata.fullName,
+    node: toOptional(node),
+    pool: toOptional(pool),
+  });
+  const { form, control, values } = useApiForm({
+    schema: MigrateVmInputSchema,
+    defaultValues: { node: '', pool: '', mibPerSecond: '' },
+    toInput: ({ mibPerSecond, ...target }) => ({
+      ...toTarget(target),
+      bytesPerSecond: mibPerSecond === '' ? undefined : Math.round(Number(mibPerSecond) * 2 ** 20),
+    }),
+    fields: { bytesPerSecond: 'mibPerSecond' },
+    messages: { mibPerSecond: 'Enter at least 1 MiB/s, or leave the field empty.' },
+  });
+  const migrate = useComputeMutation({
+    run: (input: z.input<typeof MigrateVmInputSchema>, idempotency) => api.vms.migrate.mutate(input, idempotency),
+    onSuccess: onClose,
+  });
+  const { data: plan, error } = useQuery(
+    useTRPC().vms.planMigration.queryOptions(toTarget(values), {
+      enabled: !migrate.isPending,
+      refetchInterval: POLL_MS,
+      retry: false,
+      gcTime: 0,
+    }),
+  );
+  const [accepted, setAccepted] = useState<Downtime>();
+  const downtime = plan !== undefined && isDowntime(plan.method) ? plan.method : null;
+  const isAccepted = downtime === null || isMethodAccepted(downtime, accepted);
+  const consent = downtime === null ? {} : { node: plan?.to ?? undefined, allowDowntime: true };
+  const currentPool = vm.status.disks[0]?.pool ?? '';
+  const staysOnSharedPool =
+    findResource(usePools().data?.items, currentPool)?.spec.shared === true && [currentPool, ''].includes(values.pool);
+  return (
+    <FormDialog
+      form={form}
+      title={`Migrate ${vm.metadata.fullName} from ${vm.status.node}`}
+      verb="Migrate"
+      icon={ArrowRightLeft}
+      incompleteReason={isAccepted ? null : 'Accept the downtime, or choose another target.'}
+      mutation={migrate}
+      errorTitle="Failed to migrate the VM"
+      onSubmit={(input) => migrate.mutate({ ...input, ...consent })}
+      onClose={onClose}
+    >
+      <PlacementFields from={vm.status.node} defaultPoolLabel={`Current pool (${currentPool})`} />
+      <FormText
+        control={control}
+        name="mibPerSecond"
+        label="Bandwidth limit (MiB/s)"
+        placeholder="Node default"
+        inputMode="decimal"
+      />
+      <p className="text-soft">
+        {staysOnSharedPool
+          ? "The VM's disks are on shared storage and do not need to be copied."
+          : "The VM's disks will be copied to the target node."}
+      </p>
+      {error && <FailureNotice failure={toApiFailure(error)} errorTitle="The VM cannot be migrated now" />}
+      {plan && !error && <MigrationPlan vms={[plan]} />}
+      {downtime !== null && (
+        <Checkbox checked={isAccepted} onChange={(checked) => setAccepted(checked ? downtime : undefined)}>
+          <span className="font-medium">Accept the downtime</span>
+        </Checkbox>
+      )}
+    </FormDialog>
+  );
+};
