@@ -40,6 +40,9 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('projects', { 
   const runIn = async (project: string, line: string) => expectSuccess(line, await tryIn(project, line)).stdout;
   const createProject = async (name: string, tokenName = name): Promise<void> => {
     await replica().mutate('projects.create', { metadata: { name } });
+    await createToken(name, tokenName);
+  };
+  const createToken = async (name: string, tokenName = name): Promise<void> => {
     const token = await replica().mutate('access.tokens.create', {
       name: tokenName,
       role: 'member',
@@ -168,13 +171,15 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('projects', { 
   it('keep their VMs and backups after a cluster restore, even if the project is newer than the backup', async () => {
     const name = `${LONG.name}.${LONG.project}`;
     const { pid } = await vms().vmStatus(name);
-    await asAdmin(`restore apply ${JSON.parse(await asAdmin('backup list --json')).snapshots[0].name} --yes`);
+    await asAdmin(`restore apply ${JSON.parse(await asAdmin('backup list --json')).snapshots[0].name} --yes --accept`);
     await expect.poll(() => vms().vmStatus(name), POLL).toMatchObject({ pid, state: 'running' });
     await expectIsolation();
     expect(await runIn('reused', 'cluster events --json')).not.toContain('earlier.reused');
-    await asAdmin('vm backup scan');
+    await expect.poll(() => findBackup(name), POLL).toBeDefined();
     const backup = await findBackup(name);
-    await createProject(LONG.project);
+    // The project has returned with its VM, so no new project can take its name.
+    await expect(createProject(LONG.project)).rejects.toThrow(/already exists/);
+    await createToken(LONG.project);
     await runIn(LONG.project, `vm backup restore ${backup} --name third`);
     expect((await vms().vmStatus(`third.${LONG.project}`)).nics).toMatchObject([
       { network: `default.${LONG.project}` },

@@ -69,6 +69,7 @@ describe.skipIf(!hasQemu())('VMs', () => {
     await runCli(1, 'backup create --replica quorate-1 --wait');
     await apiAt(1).createVm('late', SMALL_VM);
     await runCli(1, 'vm set late --require-node !retired');
+    await runCli(1, 'vm label late tier=db');
     await runTask(1, 'vms.snapshot', { name: 'a', snapshot: 'late' });
     await runTask(1, 'vms.delete', { name: 'b', confirm: 'b' });
     await apiAt(1).createVm('b', { ...SMALL_VM, powerState: 'stopped' });
@@ -87,19 +88,23 @@ describe.skipIf(!hasQemu())('VMs', () => {
       )
       .toEqual([
         ['a', 'running', 1],
-        ['b', 'missing', 0],
-        ['b-…', 'stopped', 0],
+        ['b', 'stopped', 0],
+        ['b-…', 'missing', 0],
         ['c', 'running', 0],
         ['cut0', 'running', 0],
         ['late', 'running', 0],
       ]);
     expect([qemuPids(), await pids(0)]).toEqual([before, before]);
-    expect((await listVms(2)).at(-1)).toMatchObject({ spec: { placement: { requiredNodeSelectors: ['!retired'] } } });
+    expect((await listVms(2)).at(-1)).toMatchObject({
+      metadata: { labels: { tier: 'db' } },
+      spec: { placement: { requiredNodeSelectors: ['!retired'] } },
+    });
     // The deletion asks every node for the VM. A node reports its free memory once it has connected to this replica.
     await expect
       .poll(() => apiAt(0).listNodes(), POLL)
       .toMatchObject(Array(3).fill({ status: { freeMemoryBytes: expect.any(Number) } }));
-    await runTask(0, 'vms.delete', { name: 'b', confirm: 'b' });
+    const missing = (await listVms(0)).find(({ metadata }) => metadata.name.startsWith('b-'))?.metadata.name ?? '';
+    await runTask(0, 'vms.delete', { name: missing, confirm: missing });
     await runTask(0, 'vms.stop', { name: 'late' });
     expect(await runCli(0, 'cluster events --json')).toContain('vm.adopted');
   });
@@ -118,8 +123,6 @@ describe.skipIf(!hasQemu())('VMs', () => {
     const removed = await replicaAt(0).mutate('nodes.delete', { name: 'quorate-2', force: true, confirm: 'quorate-2' });
     expect(removed).toMatchObject({ removedVms: vmsOnNode.map(({ name }) => name) });
     replicaAt(2).start();
-    // A VM that was renamed after the restore gets its original name back, because that name is free again.
-    const expected = vmsOnNode.map(({ name, pid }) => ({ name: name.replace(/-.{8}$/, ''), pid }));
-    await expect.poll(listVmsOnNode, POLL).toEqual(expected);
+    await expect.poll(listVmsOnNode, POLL).toEqual(vmsOnNode);
   });
 });

@@ -1,6 +1,7 @@
 /** The VMs of a simulated node. They start instantly and have no QEMU, but HA VMs hold claims like real ones. */
 import { randomUUID } from 'node:crypto';
 import { toChangeError } from '@quorate/core/compute/change-result';
+import { chooseSignedVm, type SignedVm } from '@quorate/core/compute/signed-vm';
 import { type ChangeResult, hasProcess, type ProcessState, type VmSpec, type VmStatus } from '@quorate/core/compute/vm';
 import { type DesiredVm, vmCalls, vmRequests } from '@quorate/core/compute/vm-calls';
 import type { Launcher } from '@quorate/qemu/launcher';
@@ -16,6 +17,7 @@ type SimulatedVm = {
   since: string;
   run: string;
   change?: ChangeResult;
+  signed?: SignedVm | undefined;
 };
 type Context = Pick<AgentContext, 'callReplica' | 'clock' | 'dir' | 'handle' | 'logger' | 'signal'>;
 /** The times say when a replica last read the specs or the statuses of all VMs, by the monotonic clock. */
@@ -33,6 +35,25 @@ const toStatus = ({ spec, state, since, change }: SimulatedVm): VmStatus => ({
   isRestartNeeded: false,
   change,
 });
+
+const registerRecordCalls = ({ clock, handle }: Context, vms: Map<string, SimulatedVm>, counters: VmCounters): void => {
+  handle(vmCalls.specs, async ({ id }) => {
+    if (id === undefined) counters.specsReadAtMs = clock.monotonic();
+    const selected = [...vms.values()].filter(({ spec }) => spec.id === (id ?? spec.id));
+    const getSigned = ({ signed }: SimulatedVm) =>
+      signed && { ...signed, ...(id === undefined && { content: undefined }) };
+    return {
+      vms: selected.map((vm) => ({ spec: vm.spec, status: toStatus(vm), fence: vm.fence, signed: getSigned(vm) })),
+    };
+  });
+  handle(vmCalls.storeSigned, async (input) => {
+    for (const { id, signed } of input.vms) {
+      const vm = vms.get(id);
+      if (vm !== undefined) vm.signed = chooseSignedVm(vm.signed, signed);
+    }
+    return { skippedIds: input.vms.flatMap(({ id }) => (vms.has(id) ? [] : [id])) };
+  });
+};
 
 /** Registers the handlers of the VM calls that creation, convergence, reconciliation and failover use. */
 export const startSimulatedVms = (context: Context, counters: VmCounters) => {
@@ -59,9 +80,15 @@ export const startSimulatedVms = (context: Context, counters: VmCounters) => {
     },
   };
   const claims = createClaimService(context, launcher);
-  const define = (spec: VmSpec, fence: string): SimulatedVm => {
-    const vm = vms.get(spec.id) ?? { spec, fence, state: 'stopped', since: new Date().toISOString(), run: '' };
-    vms.set(spec.id, Object.assign(vm, { spec, fence }));
+  const define = ({ spec, fence, signed }: Pick<SimulatedVm, 'spec' | 'fence' | 'signed'>): SimulatedVm => {
+    const vm: SimulatedVm = vms.get(spec.id) ?? {
+      spec,
+      fence,
+      state: 'stopped',
+      since: new Date().toISOString(),
+      run: '',
+    };
+    vms.set(spec.id, Object.assign(vm, { spec, fence, signed: chooseSignedVm(vm.signed, signed) }));
     return vm;
   };
   const boot = async (vm: SimulatedVm): Promise<void> => {
@@ -74,8 +101,8 @@ export const startSimulatedVms = (context: Context, counters: VmCounters) => {
     }
     setState(vm, 'running');
   };
-  const converge = async ({ spec, fence, changeId: id, power }: DesiredVm): Promise<void> => {
-    const vm = define(spec, fence);
+  const converge = async ({ changeId: id, power, ...input }: DesiredVm): Promise<void> => {
+    const vm = define(input);
     if (vm.change?.id === id || vm.state === 'starting') return;
     try {
       if (power?.state === 'stopped') setState(vm, 'stopped');
@@ -91,9 +118,9 @@ export const startSimulatedVms = (context: Context, counters: VmCounters) => {
   };
   const listRunning = () => [...vms.values()].filter(({ state }) => state === 'running').map(({ spec }) => spec);
 
-  handle(vmCalls.define, async ({ spec, fence }) => toStatus(define(spec, fence)));
-  handle(vmCalls.start, async ({ spec, fence }) => {
-    const vm = define(spec, fence);
+  handle(vmCalls.define, async (input) => toStatus(define(input)));
+  handle(vmCalls.start, async (input) => {
+    const vm = define(input);
     if (hasProcess(vm.state)) return toStatus(vm);
     setState(vm, 'starting');
     await boot(vm);
@@ -111,11 +138,7 @@ export const startSimulatedVms = (context: Context, counters: VmCounters) => {
     if (ids === undefined) counters.statusReadAtMs = clock.monotonic();
     return reporter.list({ ids });
   });
-  handle(vmCalls.specs, async ({ id }) => {
-    if (id === undefined) counters.specsReadAtMs = clock.monotonic();
-    const selected = [...vms.values()].filter(({ spec }) => spec.id === (id ?? spec.id));
-    return { vms: selected.map((vm) => ({ spec: vm.spec, status: toStatus(vm), fence: vm.fence })) };
-  });
+  registerRecordCalls(context, vms, counters);
   handle(vmCalls.counters, async () => ({
     vms: listRunning().map(({ id, memoryBytes }) => ({
       id,
@@ -129,7 +152,7 @@ export const startSimulatedVms = (context: Context, counters: VmCounters) => {
     listRunning,
     /** Adds VMs in the state `starting`. Call the returned function to start them once their records exist. */
     prepareVms: (specs: readonly VmSpec[]): (() => Promise<unknown>) => {
-      const added = specs.map((spec) => define(spec, '1'));
+      const added = specs.map((spec) => define({ spec, fence: '1' }));
       for (const vm of added) setState(vm, 'starting');
       return () => Promise.all(added.map(boot));
     },

@@ -2,6 +2,7 @@
 // serial console: C counts, W writes the count to disk, P panics, O powers off, and I ignores the power button.
 
 import { execFileSync, spawnSync } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import {
   appendFileSync,
@@ -68,6 +69,25 @@ describe.skipIf(installedQemu === null)('VM lifecycle', () => {
     await node.restart();
     await expect(node.call(vmCalls.start, { ...vm, fence: '6' })).rejects.toMatchObject({ code: 'JOB_LEASE_LOST' });
     expect(await node.status(vm)).toBeUndefined();
+  });
+
+  it('keeps the newest signed record across a restart, and returns its content only for one VM', async () => {
+    const node = await openTestNode();
+    const vm = node.createVm();
+    const { id } = vm;
+    const sign = (order: string) => ({ order, digest: '0'.repeat(64), content: order, signature: order.repeat(64) });
+    const readSigned = async (input: { id?: string }) => (await node.call(vmCalls.specs, input)).vms[0]?.signed;
+    await node.call(vmCalls.define, { ...vm, signed: sign('2') });
+    await node.restart();
+    expect(await readSigned({ id })).toEqual(sign('2'));
+
+    const unknownId = randomUUID();
+    const vms = [id, unknownId].map((vmId) => ({ id: vmId, signed: sign('4') }));
+    expect(await node.call(vmCalls.storeSigned, { vms })).toEqual({ skippedIds: [unknownId] });
+    await node.restart();
+    await node.call(vmCalls.define, { ...vm, signed: sign('3') });
+    expect(await readSigned({ id })).toEqual(sign('4'));
+    expect(await readSigned({})).toEqual({ ...sign('4'), content: undefined });
   });
 
   it('announces every status change, whether or not a call caused it', async () => {

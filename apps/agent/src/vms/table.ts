@@ -1,4 +1,5 @@
 /** Looks up a node's VMs by ID, and runs changes under each VM's lock. */
+import { chooseSignedVm, type SignedVm } from '@quorate/core/compute/signed-vm';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { withQemuOutput } from './active-run';
@@ -13,6 +14,12 @@ export type Fenced = { readonly id: string; readonly fence: string };
  */
 export type MaybeFenced = { readonly id: string; readonly fence: string | null };
 export type VmTable = ReturnType<typeof createVmTable>;
+
+/** Puts a signed copy into the VM's record, unless the record has a newer one. The next write of the record stores it. */
+export const acceptSigned = (vm: ManagedVm, received: SignedVm | undefined): void => {
+  const signed = chooseSignedVm(vm.record.signed, received);
+  if (signed !== vm.record.signed) vm.record = { ...vm.record, signed };
+};
 
 /**
  * Creates the table of VMs.
@@ -37,7 +44,7 @@ export const createVmTable = (
    * `JOB_LEASE_LOST`, or `VM_BUSY` during a migration.
    */
   const change = async <T>(
-    { id, fence, spec }: MaybeFenced & { readonly spec?: VmSpec },
+    { id, fence, spec, signed }: MaybeFenced & { readonly spec?: VmSpec; readonly signed?: SignedVm | undefined },
     signal: AbortSignal,
     work: (vm: ManagedVm, signal: AbortSignal) => Promise<T>,
   ) => {
@@ -73,6 +80,7 @@ export const createVmTable = (
             message: `the migration of VM ${vm.record.spec.name} has not finished yet`,
             data: { isFinal: false },
           });
+        acceptSigned(vm, signed);
         return withQemuOutput(vm, () => work(vm, lockSignal));
       });
     } finally {

@@ -41,7 +41,14 @@ export const vmRenameCommand: CommandFactory = (run) =>
       }),
     );
 
-const parseNic = (text: string) => {
+export const NIC_MAPPING_OPTION = [
+  '--nic <slot=network>',
+  'new network of the NIC in this slot; repeat the option for each NIC (default: the network with the same name)',
+  (value: string, before: readonly string[] = []) => [...before, value],
+] as const;
+
+/** Parses a value of `NIC_MAPPING_OPTION`. Throws `INVALID_INPUT`. */
+export const parseNicMapping = (text: string) => {
   const [, slot, network] = /^(\d+)=(.+)$/.exec(text) ?? [];
   if (network !== undefined) return { slot: Number(slot), network };
   throw new AppError('INVALID_INPUT', {
@@ -80,16 +87,12 @@ export const vmMoveCommand: CommandFactory = (run) =>
   )
     .requiredOption('--to-project <project>', 'project to which the VM is moved')
     .option('--name <name>', 'name of the VM in that project (default: its current name)')
-    .option(
-      '--nic <slot=network>',
-      'new network of the NIC in this slot; repeat the option for each NIC (default: the network with the same name)',
-      (value: string, before: readonly string[] = []) => [...before, value],
-    )
+    .option(...NIC_MAPPING_OPTION)
     .option('--dry-run', 'show the preview without moving the VM, and fail if the move is blocked')
     .option(...YES_OPTION)
     .action(
       run(async (session, { toProject, name: newName, nic, dryRun, yes, wait }: MoveOptions, [name = '']) => {
-        const request = { name, toProject, newName, nics: nic?.map(parseNic) };
+        const request = { name, toProject, newName, nics: nic?.map(parseNicMapping) };
         const input = validateInput(PlanVmMoveInputSchema, request, 'vm move');
         const client = await session.connect();
         const plan = await client.request(VmMovePlanSchema, (api, callOptions) =>

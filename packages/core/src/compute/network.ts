@@ -88,7 +88,7 @@ type PlanNicsInput = {
 /** Returns the name of the VM that has an address, given as a number, or undefined if the address is free. */
 type FindHolder = (address: number) => string | undefined;
 
-/** Creates an index of the MAC and IP addresses that VMs hold. Adopted VMs can hold the same address. */
+/** Creates an index of the MAC and IP addresses that VMs hold. */
 export const createAddressIndex = () => {
   const macs = new Map<string, readonly Holder[]>();
   const byNetwork = new Map<string, Map<number, readonly Holder[]>>();

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { nodeCall } from './link';
 import { VmSpecSchema, VmStatusSchema } from './vm';
-import { FencedSchema } from './vm-calls';
+import { SpecInputSchema } from './vm-calls';
 
 /** The virtual size of a seed volume: a 1.44 MB floppy disk. */
 export const SEED_BYTES = 1_474_560;
@@ -43,9 +43,5 @@ export const seedCalls = {
   /** Adapts a seed that was copied from another VM to this VM, and keeps its settings. */
   update: nodeCall('seed.update', SeedVmSchema, z.object({})),
   /** Changes the settings in the seed of `spec`, and then stores `spec`. */
-  change: nodeCall(
-    'seed.change',
-    FencedSchema.extend({ spec: VmSpecSchema, change: SeedChangeSchema }),
-    VmStatusSchema,
-  ),
+  change: nodeCall('seed.change', SpecInputSchema.extend({ change: SeedChangeSchema }), VmStatusSchema),
 };

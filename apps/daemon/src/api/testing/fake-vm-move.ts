@@ -80,3 +80,13 @@ export const fakeRenameOperations = ({
     },
   };
 };
+
+const rejectUnknownVm = ({ node, id }: { readonly node: string; readonly id: string }) =>
+  Promise.reject(new AppError('NOT_FOUND', { message: `node ${node} has no VM with the ID ${id}` }));
+
+/** The operations of a cluster that has no unmanaged VMs. */
+export const FAKE_UNMANAGED_OPERATIONS: Pick<ApiServices['vms'], `${'list' | 'adopt' | 'discard'}Unmanaged`> = {
+  listUnmanaged: async () => ({ items: [] }),
+  adoptUnmanaged: rejectUnknownVm,
+  discardUnmanaged: rejectUnknownVm,
+};

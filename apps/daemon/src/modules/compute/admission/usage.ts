@@ -45,7 +45,6 @@ export const getImageUsage = (image: ImageRecord): Partial<ProjectUsage> => ({
 
 /**
  * Returns a function that gives a project's usage, which includes every write that was acknowledged before the call.
- * Adopted VMs are left out, so that a node cannot use up a quota.
  */
 export const readUsage = async (resources: Resources, signal: AbortSignal, excludedVm?: string) => {
   const [vms, images] = await Promise.all([
@@ -57,7 +56,7 @@ export const readUsage = async (resources: Resources, signal: AbortSignal, exclu
   const add = ({ project = DEFAULT_PROJECT }: Metadata, usage: Partial<ProjectUsage>) =>
     totals.set(project, addUsage(getUsage(project), usage));
   for (const { name, metadata, value } of vms.all())
-    if (name !== excludedVm && value.isAdopted !== true) add(metadata, getCountedUsage(value, vms));
+    if (name !== excludedVm) add(metadata, getCountedUsage(value, vms));
   for (const { metadata, value } of images.all()) add(metadata, getImageUsage(value));
   return getUsage;
 };

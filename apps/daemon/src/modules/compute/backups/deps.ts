@@ -15,7 +15,17 @@ import type { NodeQueue } from './node-queue';
 
 export type VmBackupsContext = Pick<
   ServiceContext,
-  'ca' | 'clock' | 'failpoint' | 'clusterKey' | 'etcd' | 'resources' | 'events' | 'gate' | 'logger'
+  | 'ca'
+  | 'clock'
+  | 'failpoint'
+  | 'clusterKey'
+  | 'etcd'
+  | 'resources'
+  | 'events'
+  | 'gate'
+  | 'logger'
+  | 'generation'
+  | 'signal'
 > &
   Pick<SnapshotContext, 'suspension'> &
   WithJobsStores;

@@ -12,6 +12,7 @@ import {
   OneBackupRepositorySchema,
   OneVmBackupSchema,
   RestoreVmBackupInputSchema,
+  ScanVmBackupsInputSchema,
   ScanVmBackupsOutputSchema,
   TakeVmBackupInputSchema,
   type VmBackup,
@@ -82,8 +83,9 @@ export const vmBackupsRouter = t.router({
     'Scan storage pools and the object store for VM backups and update the backup list',
   )
     .meta({ project: 'cluster-only' })
+    .input(ScanVmBackupsInputSchema.strict())
     .output(ScanVmBackupsOutputSchema)
-    .mutation(({ ctx, signal }) => ctx.services.vmBackups.scan(toMutationContext(ctx, signal))),
+    .mutation(({ ctx, input, signal }) => ctx.services.vmBackups.scan(input, toMutationContext(ctx, signal))),
   verify: taskProcedure(
     'POST',
     `${BACKUP_PATH}/verify`,

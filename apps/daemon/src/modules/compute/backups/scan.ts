@@ -2,16 +2,24 @@
  * The job `vm.backup-scan`, which updates the records to match the backups in all pools and in the object store, for
  * example after a cluster restore. It needs only the cluster key.
  */
-import { describeUnsupportedBackups, type VmBackupScanResult } from '@quorate/core/api/vm-backups';
+import {
+  describeReplacedProject,
+  describeUnsupportedBackups,
+  ScanVmBackupsInputSchema,
+  type VmBackupScanResult,
+} from '@quorate/core/api/vm-backups';
 import { getLocationLineage } from '@quorate/core/backup/off-site-location';
 import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import { repositoryCalls } from '@quorate/core/compute/repository-calls';
-import { toAppError } from '@quorate/core/errors/app-error';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { ProjectNameSchema } from '@quorate/core/resources/names';
+import { z } from 'zod';
 import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
 import { type BackupLocation, hasSnapshot, type VmBackupRecord } from '../definitions/vm-backup';
+import { readDeletionTime } from '../projects/deletions';
+import { provideProject } from '../projects/lost-projects';
 import type { BackupsDeps } from './deps';
 import { describeLocation, locationExists } from './locations';
 import { cleanUpBackups, updateBackupRecord } from './maintenance';
@@ -27,7 +35,12 @@ import {
   updateRepository,
 } from './repositories';
 
+/** An automatic scan has `nodes`. It is retried until it has read the object store and the pools of those nodes. */
+export const ScanPayloadSchema = ScanVmBackupsInputSchema.extend({ nodes: z.array(z.string()).optional() });
+
 type Scan = {
+  readonly acceptProject: string | undefined;
+  readonly replacedProjects: Set<string>;
   /** Read before any location is listed, so that a backup that is created or deleted meanwhile is left alone. */
   readonly records: ReadonlyMap<string, { readonly value: VmBackupRecord; readonly modRevision: bigint }>;
   readonly result: VmBackupScanResult;
@@ -43,9 +56,29 @@ type ScannedLocation = {
 const canReplace = async (deps: BackupsDeps, known: VmBackupRecord, signal: AbortSignal): Promise<boolean> =>
   known.work === null && !(await locationExists(deps, known.place, signal));
 
-const addRecord = async (deps: BackupsDeps, record: VmBackupRecord, { records, signal }: Scan): Promise<boolean> => {
+/** Returns false for a backup of a deleted project, or of a project whose name another project has now. */
+export const belongsToProject = async (
+  deps: BackupsDeps,
+  { vm, takenAtMs }: VmBackupRecord,
+  scan: Pick<Scan, 'acceptProject' | 'signal'>,
+): Promise<boolean> => {
+  const { signal } = scan;
+  const { project: name, projectId: id = null } = vm;
+  const isAccepted = name === scan.acceptProject;
+  const wasDeleted = takenAtMs < (await readDeletionTime(deps.etcd, name, signal));
+  if ((isAccepted || !wasDeleted) && (await provideProject(deps, { name, id }, signal))) return true;
+  // An administrator may have adopted the VM into the current project.
+  return isAccepted || (await deps.vms.read(signal)).find('id', vm.id)[0]?.value.spec.project === name;
+};
+
+const addRecord = async (deps: BackupsDeps, record: VmBackupRecord, scan: Scan): Promise<boolean> => {
+  const { records, signal } = scan;
   const known = records.get(record.id);
   if (known !== undefined && !(await canReplace(deps, known.value, signal))) return false;
+  if (known === undefined && !(await belongsToProject(deps, record, scan))) {
+    scan.replacedProjects.add(record.vm.project);
+    return false;
+  }
   const compares = [deps.store.unchanged(record.id, known?.modRevision ?? 0n)];
   return (await commit(deps, { compares, then: [deps.store.put(record.id, record)] }, { signal })).ok;
 };
@@ -137,21 +170,29 @@ const listLocations = async (deps: BackupsDeps, signal: AbortSignal): Promise<Sc
 };
 
 /** Scans the repositories of this lineage and of its ancestors. */
-export const scanBackups = async (deps: BackupsDeps, run: JobRun): Promise<VmBackupScanResult> => {
+export const scanBackups = async (
+  deps: BackupsDeps,
+  { acceptProject, nodes }: z.output<typeof ScanPayloadSchema>,
+  run: JobRun,
+): Promise<VmBackupScanResult> => {
   const { signal } = run;
   await cleanUpBackups(deps, run);
   const records = new Map((await deps.store.all(signal)).map((stored) => [stored.value.id, stored]));
   const scan: Scan = {
+    acceptProject,
+    replacedProjects: new Set(),
     records,
     signal,
     result: { found: 0, unsupported: 0, ignored: 0, missing: 0, errors: [], objectStoreError: null },
   };
   const failures = new Set<string>();
+  let isIncomplete = false;
   const attempt = (place: BackupLocation, step: Promise<void>): Promise<unknown> => {
     run.progress({ percent: null, message: `scanning ${describeLocation(place)}` });
     return step.catch((error: unknown) => {
       signal.throwIfAborted();
       if (place.kind === 'object-store') scan.result.objectStoreError = toAppError(error).message;
+      isIncomplete ||= nodes !== undefined && (place.kind === 'object-store' || nodes.includes(place.node));
       failures.add(`${describeLocation(place)}: ${toAppError(error).message}`);
     });
   };
@@ -164,5 +205,13 @@ export const scanBackups = async (deps: BackupsDeps, run: JobRun): Promise<VmBac
   for (const location of locations) await attempt(location.place, scanRepositories(location));
   const { unsupported } = scan.result;
   if (unsupported > 0) run.log(describeUnsupportedBackups(unsupported), 'note');
-  return { ...scan.result, errors: [...failures] };
+  const replacedProjects = [...scan.replacedProjects];
+  for (const name of replacedProjects) run.log(describeReplacedProject(name), 'note');
+  if (isIncomplete)
+    throw new AppError('POOL_UNUSABLE', {
+      message: `the scan for VM backups is incomplete: ${[...failures].join('; ')}`,
+      hint: 'Fix the cause, and run "quorate vm backup scan".',
+      data: { isFinal: false },
+    });
+  return { ...scan.result, errors: [...failures], ...(replacedProjects.length > 0 && { replacedProjects }) };
 };

@@ -13,6 +13,7 @@ export const createProjectsStore = (resources: Resources) => resources.of(projec
 
 /**
  * Reads a project's spec. A transaction that includes `unchanged` fails if the project was changed or deleted since.
+ * `id` is undefined while the project `default` has no record.
  *
  * @throws AppError `NOT_FOUND` or `RECORD_UNREADABLE`.
  */
@@ -20,7 +21,7 @@ export const requireProject = async (
   resources: Resources,
   name: string,
   signal: AbortSignal,
-): Promise<{ readonly spec: ProjectSpec; readonly unchanged: Compare }> => {
+): Promise<{ readonly id: string | undefined; readonly spec: ProjectSpec; readonly unchanged: Compare }> => {
   const store = createProjectsStore(resources);
   const found = await store.get(name, signal);
   if (found === null && name !== DEFAULT_PROJECT)
@@ -29,6 +30,7 @@ export const requireProject = async (
       hint: `Run "quorate project list" to list the projects. An administrator can run "quorate project create ${name}".`,
     });
   return {
+    id: found?.metadata.id,
     spec: found?.value.spec ?? UNRESTRICTED_PROJECT_SPEC,
     unchanged: store.unchanged(name, found?.modRevision ?? 0n),
   };

@@ -15,7 +15,7 @@ import type { Wire } from '@quorate/kit/wire';
 import type { ServiceContext } from '../../../platform/context';
 import type { CaRotationService } from '../../cluster/certificates/ca-rotation-service';
 import { createNodesStore } from '../definitions/node';
-import { getUndoneGeneration, type UndoneRecoveryContext } from '../recovery/undone-recovery-effects';
+import { getUndoneGeneration, hasUnsettledUndo, type UndoneRecoveryContext } from '../recovery/undone-recovery-effects';
 import {
   type AdmissionContext,
   type ClientCertificate,
@@ -80,7 +80,12 @@ const createClusterInfoSender = (context: NodesContext, deps: NodesServiceDeps) 
 const reportGeneration = async (context: NodesContext): Promise<NodeGeneration> => {
   const isInCharge = context.gate.isOpen() && context.observer.feed.get().quorum.hasQuorum;
   const undoneGeneration = isInCharge ? await getUndoneGeneration(context) : null;
-  return { generation: context.generation, undoneGeneration, quorateVersion: QUORATE_VERSION };
+  return {
+    generation: context.generation,
+    undoneGeneration,
+    hasUnsettledUndo: await hasUnsettledUndo(context),
+    quorateVersion: QUORATE_VERSION,
+  };
 };
 
 /** Creates the node service. Other services use `links` and `all`, and the replica listener uses `endpoints`. */

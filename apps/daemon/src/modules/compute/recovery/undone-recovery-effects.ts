@@ -27,6 +27,10 @@ const isSettled = ({ recoveryJournal }: UndoneRecoveryContext): boolean =>
 export const readUnsettledRecovery = async (context: UndoneRecoveryContext): Promise<RecoveryState | null> =>
   isSettled(context) ? null : readUndoneRecovery(context);
 
+/** Returns true until this replica has applied the effects of a recovery that it has undone. */
+export const hasUnsettledUndo = async (context: UndoneRecoveryContext): Promise<boolean> =>
+  (await readUnsettledRecovery(context)) !== null;
+
 /**
  * Returns the generation that nodes no longer have to follow because this replica undid its recovery, or null if there
  * is none.

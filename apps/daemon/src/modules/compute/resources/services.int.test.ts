@@ -22,7 +22,7 @@ import { importImage } from '../pools/image-jobs';
 import { createImages } from '../pools/images';
 import { createPools } from '../pools/pools';
 import { createProjectsService } from '../projects/service';
-import { getLastFenceBefore } from '../vms/state/confirm-restored-records';
+import { readKnownOrder } from '../vms/state/record-order';
 import { fakeNode, startReplica } from '../vms/testing/fake-nodes';
 
 const { signal } = new AbortController();
@@ -164,6 +164,7 @@ describe('a node', () => {
       getPoolsByNode: async () => () => [],
       getNetworksByNode: async () => () => [],
       describeNodeNetwork: () => undefined,
+      countUnmanagedVms: () => 0,
     } as unknown as Parameters<typeof createNodesApi>[0]);
     const node = await service.setMetadata({ name: 'n1', labels: { zone: 'a' } }, mutation);
     expect(node.status.conditions).toMatchObject([{ type: 'Ready', status: 'false', reason: 'HeartbeatMissed' }]);
@@ -198,7 +199,11 @@ describe('a label update', () => {
     const { vms } = open();
     const restored = startReplica(server.client, { nodes: [], generation: 2 });
     const readLastFence = async () =>
-      getLastFenceBefore({ etcd: server.client }, (await vms.get('web', signal)) ?? expect.unreachable(), signal);
+      readKnownOrder(
+        { etcd: server.client, generation: 2 },
+        (await vms.get('web', signal)) ?? expect.unreachable(),
+        signal,
+      );
     const before = await readLastFence();
     const { metadata } = await restored.vms.setMetadata({ name: 'web', labels: { env: 'prod' } }, mutation);
     expect([metadata.labels, await readLastFence()]).toEqual([{ app: 'web', env: 'prod' }, before]);

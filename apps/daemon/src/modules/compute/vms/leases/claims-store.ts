@@ -3,7 +3,7 @@
  * by VM ID, and each starts with its own etcd lease. `node-lease.ts` renews them and moves them to a shared lease.
  */
 import { randomUUID } from 'node:crypto';
-import type { Compare, EtcdClient } from '@quorate/etcd/api';
+import type { Compare, EtcdClient, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { confirmedRead } from '../../../../platform/store/confirmed-read';
 import { keysForKind } from '../../../../platform/store/keys';
@@ -59,6 +59,12 @@ export const createClaimsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
     },
     /** Returns a comparison that succeeds if the VM has no claim. */
     unclaimed: (id: string): Compare => absent(CLAIMS.getKey(id)),
+    /** Returns a comparison that succeeds if the VM has no claim, or still has the claim that `node` holds now. */
+    unclaimedByOthers: async (id: string, node: string, signal: AbortSignal): Promise<Compare> => {
+      const key = CLAIMS.getKey(id);
+      const found = await records.get(id, { signal });
+      return found?.value.node === node ? { kind: 'mod-revision', key, equals: found.modRevision } : absent(key);
+    },
 
     /** Returns true if `open` has recorded that the claims of all earlier generations have expired. */
     isOpen: async (generation: number, signal: AbortSignal): Promise<boolean> =>
@@ -72,15 +78,23 @@ export const createClaimsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
       );
     },
 
-    /** Prevents new processes from acquiring a claim for this many seconds. */
+    /**
+     * Prevents new processes from acquiring a claim for this many seconds, and deletes all claims. They may name
+     * processes that no longer exist, and a process that is within its deadline acquires its claim again.
+     */
     close: async (seconds: number, signal: AbortSignal): Promise<void> => {
       const lease = await grantLease({ etcd }, seconds, { signal });
       const value = Buffer.from(JSON.stringify({ v: 1, by: randomUUID() }));
-      await commit(
-        { etcd },
-        { compares: [absent(CLOSED)], then: [{ kind: 'put', key: CLOSED, value, lease }] },
-        { signal },
-      );
+      const then: Op[] = [
+        { kind: 'put', key: CLOSED, value, lease },
+        // VM IDs are ASCII, so they sort before this character.
+        { kind: 'delete', key: CLAIMS.prefix, through: `${CLAIMS.prefix}\uffff` },
+      ];
+      for (let isClosed = false; !isClosed; ) {
+        const equals = (await confirmedRead(etcd, () => etcd.get(CLOSED, { signal })))?.modRevision ?? 0n;
+        const compares: Compare[] = [{ kind: 'mod-revision', key: CLOSED, equals }];
+        isClosed = (await commit({ etcd }, { compares, then }, { signal })).ok;
+      }
     },
     isClosed: async (signal: AbortSignal): Promise<boolean> =>
       (await confirmedRead(etcd, () => etcd.get(CLOSED, { signal }))) !== null,

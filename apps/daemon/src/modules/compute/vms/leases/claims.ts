@@ -13,6 +13,10 @@ import { createNodeLeases, type Requester } from './node-lease';
 
 type Deps = Pick<ServiceContext, 'clock' | 'config' | 'etcd' | 'gate' | 'generation' | 'logger' | 'signal'> & {
   readonly store: VmsStore;
+  /** Returns false while the claims of an undone recovery may be in use without this cluster knowing it. */
+  readonly mayGrantClaims: (signal: AbortSignal) => Promise<boolean>;
+  /** Returns true if the node has a valid signed copy of an HA VM that was not deleted. */
+  readonly awaitsAdoption: (id: string, requester: Requester) => Promise<boolean>;
 };
 
 export const createClaims = (deps: Deps) => {
@@ -35,7 +39,8 @@ export const createClaims = (deps: Deps) => {
    */
   const havePreviousClaimsExpired = async (signal: AbortSignal): Promise<boolean> => {
     // An undone recovery returns to a generation that has already waited, so it blocks claims with a separate key.
-    if (await claims.isClosed(signal)) return false;
+    // The guard is asked first, because it passes as soon as the recovered replica has written that key.
+    if (!(await deps.mayGrantClaims(signal)) || (await claims.isClosed(signal))) return false;
     isOpen ||= await claims.isOpen(generation, signal);
     if (isOpen || clock.monotonic() - gateOpenedAtMs < config.node.lease) return isOpen;
     await claims.open(generation, signal);
@@ -45,8 +50,23 @@ export const createClaims = (deps: Deps) => {
   const requirePreviousClaimsExpired = async (name: string, signal: AbortSignal): Promise<void> => {
     if (!(await havePreviousClaimsExpired(signal)))
       throw vmBusyError(
-        `the cluster was restored or recovered, so VM ${name} may still be running on another node for up to ${ttlSeconds} s`,
+        `the cluster was restored, recovered or unavailable, so VM ${name} may still be running on another node for up to ${ttlSeconds} s`,
       );
+  };
+
+  /** Checks that a node may acquire a VM's claim, and returns the comparison that keeps this true. */
+  const requireAssigned = async ({ id, isHeld }: { id: string; isHeld: boolean }, { node, signal }: Requester) => {
+    const stored = (await store.read(signal)).find('id', id)[0];
+    // After a restore, the adoption can take longer than the lease, or wait for an administrator.
+    if (stored === undefined && isHeld && (await deps.awaitsAdoption(id, { node, signal })))
+      return claims.unclaimed(id);
+    if (stored?.value.node !== node || (!isHeld && mustStayStopped(stored.value)))
+      throw new AppError('JOB_LEASE_LOST', {
+        message: `this VM must remain stopped or is not assigned to node ${node}`,
+      });
+    // A process that is still within its deadline is itself the previous holder, so it does not have to wait.
+    if (!isHeld) await requirePreviousClaimsExpired(stored.name, signal);
+    return store.unchanged(stored.name, stored.modRevision);
   };
 
   /** Acquires or renews one claim. */
@@ -63,21 +83,8 @@ export const createClaims = (deps: Deps) => {
         if (renewedSeconds !== null) return { ttlSeconds: renewedSeconds };
         throw new AppError('JOB_LEASE_LOST', { message: "the VM's HA lease has expired" });
       }
-      const stored = (await store.read(signal)).find('id', id)[0];
-      if (stored?.value.node !== node || (!isHeld && mustStayStopped(stored.value)))
-        throw new AppError('JOB_LEASE_LOST', {
-          message: `this VM must remain stopped or is not assigned to node ${node}`,
-        });
-      const { name } = stored.value.spec;
-      // A process that is still within its deadline is itself the previous holder, so it does not have to wait.
-      if (!isHeld) await requirePreviousClaimsExpired(name, signal);
-      if (
-        await claims.take(
-          { id, node, run, ttlSeconds, precondition: store.unchanged(name, stored.modRevision) },
-          signal,
-        )
-      )
-        return { ttlSeconds };
+      const precondition = await requireAssigned({ id, isHeld }, { node, signal });
+      if (await claims.take({ id, node, run, ttlSeconds, precondition }, signal)) return { ttlSeconds };
     }
   };
   const release = async ({ id, run }: ProcessRef, { node, signal }: Requester): Promise<Record<string, never>> => {
@@ -112,6 +119,8 @@ export const createClaims = (deps: Deps) => {
     requireUnclaimed,
     list: claims.list,
     unclaimed: claims.unclaimed,
+    unclaimedByOthers: claims.unclaimedByOthers,
+    isClaimed: async (id: string, signal: AbortSignal): Promise<boolean> => (await claims.get(id, signal)) !== null,
     changesAfter: claims.changesAfter,
   };
 };

@@ -12,14 +12,20 @@ import { createResources } from '../../../../platform/resources/resource-store';
 import { createProjectsStore } from '../../definitions/project';
 import { createVmsStore, type VmRecord } from '../../definitions/vm';
 import { createClaimsStore } from '../leases/claims-store';
-import { signMove, wasMovedAfter } from '../state/move-signature';
-import { FAKE_CLUSTER_KEY, type FakeNode, fakeNode, SHARED_POOL, startReplica } from '../testing/fake-nodes';
+import { verifyVm } from '../state/vm-signature';
+import {
+  FAKE_CLUSTER_KEY,
+  type FakeNode,
+  fakeNode,
+  runSignedVm,
+  SHARED_POOL,
+  startReplica,
+} from '../testing/fake-nodes';
 
 const { signal } = new AbortController();
 const POLL_OPTIONS = { timeout: 45_000, interval: 20 };
 const TO_API = { name: 'web', newName: 'api' };
 const TO_SHOP = { name: 'web', toProject: 'shop' };
-const KEY_DEPS = { clusterKey: () => FAKE_CLUSTER_KEY };
 type Replica = ReturnType<typeof startReplica>;
 
 let server: TestEtcd;
@@ -205,9 +211,11 @@ describe('a move', () => {
       undefined,
     ]);
     expect(n1.vms.get(id)?.spec).toMatchObject({ name: 'front.shop', project: 'shop' });
-    const onNode = n1.vms.get(id)?.spec ?? buildSpec();
-    expect(wasMovedAfter(KEY_DEPS, onNode, revisionBefore)).toBe(true);
-    expect(wasMovedAfter(KEY_DEPS, onNode, await readRevision('front.shop'))).toBe(false);
+    const onNode = verifyVm(FAKE_CLUSTER_KEY, { id, node: 'n1', signed: n1.vms.get(id)?.signed });
+    expect(onNode).toMatchObject({
+      spec: { project: 'shop' },
+      order: expect.toSatisfy((order) => order > revisionBefore),
+    });
     const details = Object.fromEntries((await readEvents()).map(({ project, detail }) => [project, detail]));
     expect(details).toEqual({
       default: 'VM web was moved to another project by ada',
@@ -217,7 +225,6 @@ describe('a move', () => {
 });
 
 describe('a restored record', () => {
-  const NEWER = '1000000';
   const restore = async (expected: Record<string, string>) => {
     start({ generation: 2 });
     const readIds = async () =>
@@ -228,30 +235,28 @@ describe('a restored record', () => {
     expect(await listNames()).toHaveLength(Object.keys(expected).length);
     expect([...n1.vms.values()].map(({ state }) => state)).toEqual(Object.keys(expected).map(() => 'running'));
   };
-  const moveToShop = (spec: VmSpec, fence: bigint) =>
-    signMove(KEY_DEPS, { ...spec, name: `${spec.name}.shop`, project: 'shop' }, fence);
-  const setOnNode = (spec: VmSpec, fence: string) => n1.vms.set(spec.id, { spec, fence, state: 'running' });
+  const moveToShop = (spec: VmSpec) => ({ ...spec, name: `${spec.name}.shop`, project: 'shop' });
 
   it('follows a later rename, next to a VM that was created later', async () => {
     const web = await recordVm('running');
     const later = buildSpec({ name: 'later' });
-    setOnNode({ ...web, name: 'api' }, NEWER);
-    setOnNode(later, NEWER);
+    runSignedVm(n1, { ...web, name: 'api' });
+    runSignedVm(n1, later);
     await restore({ api: web.id, later: later.id });
   });
 
-  it('keeps its name if two VMs have swapped their names', async () => {
+  it('follows two VMs that have swapped their names', async () => {
     const web = await recordVm('running');
     const db = await recordVm('running', { name: 'db' });
-    setOnNode({ ...web, name: 'db' }, NEWER);
-    setOnNode({ ...db, name: 'web' }, NEWER);
-    await restore({ web: web.id, db: db.id });
+    runSignedVm(n1, { ...web, name: 'db' });
+    runSignedVm(n1, { ...db, name: 'web' });
+    await restore({ db: web.id, web: db.id });
   });
 
-  it('follows a later move, even if the name is taken in that project', async () => {
+  it('follows a later move, even if a newer VM has the name in that project', async () => {
     const web = await recordVm('running');
-    const other = await recordVm('running', { name: 'web.shop', project: 'shop' });
-    setOnNode(moveToShop(web, BigInt(NEWER)), NEWER);
+    const other = await recordVm('running', { name: 'web.shop', project: 'shop' }, { generation: 2 });
+    runSignedVm(n1, moveToShop(web));
     await restore({ [`web-${web.id.slice(0, 8)}.shop`]: web.id, 'web.shop': other.id });
   });
 
@@ -260,18 +265,20 @@ describe('a restored record', () => {
     const earlier = await recordVm('running', { name: 'earlier' });
     const borrowed = await recordVm('running', { name: 'borrowed' });
     const redirected = await recordVm('running', { name: 'redirected' });
-    setOnNode({ ...unsigned, name: 'unsigned.shop', project: 'shop' }, NEWER);
-    setOnNode(moveToShop(earlier, 1n), NEWER);
-    setOnNode({ ...moveToShop({ ...borrowed, id: unsigned.id }, BigInt(NEWER)), id: borrowed.id }, NEWER);
-    setOnNode({ ...moveToShop(redirected, BigInt(NEWER)), name: 'redirected.blog', project: 'blog' }, NEWER);
+    n1.vms.set(unsigned.id, { spec: moveToShop(unsigned), fence: '1000000', state: 'running' });
+    runSignedVm(n1, moveToShop(earlier), { order: 1n });
+    const { signed } = runSignedVm(fakeNode('n1'), moveToShop(unsigned));
+    n1.vms.set(borrowed.id, { spec: moveToShop(borrowed), fence: '1000000', state: 'running', signed });
+    const forged = runSignedVm(n1, moveToShop(redirected));
+    forged.signed = forged.signed && { ...forged.signed, content: forged.signed.content.replaceAll('shop', 'blog') };
     await restore({ unsigned: unsigned.id, earlier: earlier.id, borrowed: borrowed.id, redirected: redirected.id });
   });
 
   it('keeps a name and a project that the node has not received', async () => {
     const api = await recordVm('running', { name: 'api' });
     const db = await recordVm('running', { name: 'db.shop', project: 'shop' });
-    setOnNode({ ...api, name: 'web' }, '1');
-    setOnNode({ ...db, name: 'db', project: 'default' }, '1');
+    runSignedVm(n1, { ...api, name: 'web' }, { order: 1n });
+    runSignedVm(n1, { ...db, name: 'db', project: 'default' }, { order: 1n });
     await restore({ api: api.id, 'db.shop': db.id });
   });
 });

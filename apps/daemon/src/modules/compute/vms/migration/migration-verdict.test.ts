@@ -22,9 +22,10 @@ type Scenario = {
   readonly isPeerRemoved?: true;
   readonly isDeleted?: true;
   readonly generation?: number;
+  readonly role?: MigrationMark['role'];
 };
 
-const getVerdict = ({ record, peer, isPeerRemoved, isDeleted, generation = 1 }: Scenario) => {
+const getVerdict = ({ record, peer, isPeerRemoved, isDeleted, generation = 1, role = 'source' }: Scenario) => {
   const deps = {
     generation,
     store: {
@@ -38,8 +39,16 @@ const getVerdict = ({ record, peer, isPeerRemoved, isDeleted, generation = 1 }: 
     },
     nodes: async () => (isPeerRemoved ? [] : [{ name: 'b' }]),
   };
-  return getMigrationVerdict(deps as unknown as VmsDeps, { id: 'vm', mark, node: 'a', signal });
+  return getMigrationVerdict(deps as unknown as VmsDeps, { id: 'vm', mark: { ...mark, role }, node: 'a', signal });
 };
+
+it('finishes a migration between the pools of one node only if the restored record includes its commit', async () => {
+  const record = { ...migrated, node: 'a' };
+  const restored = { role: 'both', peer: null, generation: 2 } as const;
+  expect(await getVerdict({ ...restored, record })).toEqual({ kind: 'keep', spec: migrated.spec });
+  const earlier = { ...record, lastMigration: undefined };
+  expect(await getVerdict({ ...restored, record: earlier })).toEqual({ kind: 'keep', spec: null });
+});
 
 describe('the verdict for the source of a migration', () => {
   const before = { spec: { ...migrated.spec, disks: [{ volume: OLD }] }, node: 'a' };

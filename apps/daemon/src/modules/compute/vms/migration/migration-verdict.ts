@@ -8,6 +8,7 @@ import { commit } from '../../../../platform/store/txn';
 import type { VmRecord } from '../../definitions/vm';
 import type { VmsDeps } from '../state/deps';
 import { fetchVmStatuses } from '../state/queries';
+import { withLastFence } from '../state/record-order';
 import { getPendingJob, isJobActive } from '../state/tasks';
 
 type VerdictRequest = {
@@ -52,7 +53,7 @@ export const abandonMigration = async (deps: VmsDeps, attemptId: AttemptId, sign
     const { found } = await findVmById(deps, attemptId.id, signal);
     if (found?.value.task?.jobId === operation.value.jobId) {
       compares.push(store.unchanged(found.value.spec.name, found.modRevision));
-      then.push(store.put(withTargetNode(found.value, undefined)));
+      then.push(store.put(withTargetNode(await withLastFence(deps, found, signal), undefined)));
     }
     if ((await commit(deps, { compares, then }, { signal })).ok) return;
   }
@@ -90,7 +91,9 @@ const elsewhere = ({ volumes }: MigrationMark, record: VmRecord | undefined): Mi
 
 const VERDICT_BY_ROLE = {
   both: ({ generation }, { mark, node }, record) => {
-    if (mark.generation !== generation || record === undefined) return STAYS_HERE;
+    // A restored record that includes the commit names the new volumes, and is newer than the node's signed copy.
+    const isCurrent = mark.generation === generation || record?.lastMigration?.attempt === mark.attempt;
+    if (!isCurrent || record === undefined) return STAYS_HERE;
     return record.node === node ? { kind: 'keep', spec: record.spec } : elsewhere(mark, record);
   },
   target: (_, { mark, node }, record) => {

@@ -1,23 +1,38 @@
 /**
  * Confirms VM records after a restore or a recovery. Such a record can be outdated, because the VM may have different
- * disks or a different node by now. No task starts on a VM until its record has been compared with what the nodes
- * report.
+ * disks, labels or a different node by now. No task starts on a VM until its record has been compared with the signed
+ * copies on the nodes.
  */
 
-import { hasProcess, type VmSpec, type VmStatus } from '@quorate/core/compute/vm';
-import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { isDeepStrictEqual } from 'node:util';
+import { assignSlots } from '@quorate/core/compute/nic-options';
+import { getSlot, hasProcess, type VmSpec, type VmStatus } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
-import { getLocalName, isFullNameIn, toFullName } from '@quorate/core/resources/names';
-import { withTimeout } from '@quorate/kit/abort';
-import { commit } from '../../../../platform/store/txn';
-import { createFenceOffsetStore } from '../../../jobs/fencing/store';
-import { isLarger } from '../../admission/vm-quota';
+import { commit, type Txn } from '../../../../platform/store/txn';
+import { createHoldStore } from '../../definitions/hold';
 import type { StoredVm, VmRecord } from '../../definitions/vm';
+import { provideProject } from '../../projects/lost-projects';
 import { failRestoredChange } from './change-state';
 import type { VmsDeps } from './deps';
-import { LOCATE_TIMEOUT_MS } from './locator';
-import { wasMovedAfter } from './move-signature';
+import {
+  chooseNewest,
+  fetchCopies,
+  isTrusted,
+  locateOnAllNodes,
+  type NodeCopy,
+  requireNotMigrating,
+  type TrustedCopy,
+} from './node-copies';
+import { readKnownOrder } from './record-order';
+import { resolveConflicts, withoutOldName } from './signed-conflicts';
+
+type Confirmation = {
+  readonly stored: StoredVm;
+  readonly confirmed: VmRecord;
+  readonly guard?: Txn;
+  readonly notes?: readonly string[];
+};
 
 /** Returns the desired state that matches a VM's actual status. */
 export const toDesiredState = ({ state }: VmStatus): VmRecord['desired'] => (hasProcess(state) ? 'running' : 'stopped');
@@ -26,40 +41,18 @@ export const toDesiredState = ({ state }: VmStatus): VmRecord['desired'] => (has
 export const isConfirmed = ({ generation }: Pick<VmsDeps, 'generation'>, record: VmRecord): boolean =>
   record.generation === generation;
 
-/** Returns the highest fencing token that the cluster can have issued before an unconfirmed record was written. */
-export const getLastFenceBefore = async (
-  { etcd }: Pick<VmsDeps, 'etcd'>,
-  { value, modRevision }: StoredVm,
-  signal: AbortSignal,
-): Promise<bigint> => {
-  if (value.validUpToFence !== undefined) return BigInt(value.validUpToFence);
-  const { byGeneration } = await createFenceOffsetStore(etcd).read(signal);
-  return modRevision + (byGeneration.get(value.generation ?? 1) ?? 0n);
-};
-
-/**
- * Returns the record for a write that does not confirm it. The revision of a restored record shows which copies of the
- * VM are newer than the record. A write changes that revision, so it must store the bound.
- */
-export const withLastFence = async (deps: VmsDeps, vm: StoredVm, signal: AbortSignal): Promise<VmRecord> =>
-  isConfirmed(deps, vm.value)
-    ? vm.value
-    : { ...vm.value, validUpToFence: String(await getLastFenceBefore(deps, vm, signal)) };
-
-/**
- * Returns true if a node's copy of the VM may be newer than the record. A stopped copy on another node is a leftover if
- * its fencing token is not above `lastFence`, which comes from `getLastFenceBefore`.
- */
-export const mayBeNewerThanRecord = (
-  record: VmRecord,
-  { node, status, fence }: { node: string; status: VmStatus; fence: string },
-  lastFence: bigint,
-): boolean => node === record.node || hasProcess(status.state) || BigInt(fence) > lastFence;
-
-/** Returns the nodes that have a copy of the VM, and the nodes that do not respond. */
-export const locateOnAllNodes = async (deps: VmsDeps, { node, spec }: VmRecord, signal: AbortSignal) => {
-  const knownNodes = (await deps.nodes(signal)).map(({ name }) => name);
-  return deps.locateVm(spec.id, [...new Set([node, ...deps.links.connectedNodes(), ...knownNodes])]);
+/** Returns true if the cluster signed the copy after the state that the record shows. See `readKnownOrder`. */
+export const isNewerThanRecord = (
+  deps: Pick<VmsDeps, 'generation'>,
+  { record, knownOrder }: { readonly record: VmRecord; readonly knownOrder: bigint },
+  copy: NodeCopy,
+): copy is TrustedCopy => {
+  if (!isTrusted(copy)) return false;
+  const { order, generation } = copy.verified;
+  // A copy of the current generation was signed from this very record.
+  if (isConfirmed(deps, record)) return order > knownOrder && generation !== deps.generation;
+  // A job sends its result to the node before it writes the record, so that copy has the record's own order.
+  return record.task?.isDone === false ? order >= knownOrder : order > knownOrder;
 };
 
 /** Builds the error for a restored record whose VM may be on one of the `unreachable` nodes. */
@@ -68,101 +61,117 @@ export const notLocatedError = (name: string, unreachable: readonly string[]): A
     message: `cannot locate VM ${name} after the cluster was restored or recovered, because these nodes have not reported their VMs yet: ${unreachable.join(', ')}`,
   });
 
-/** Returns the name for a VM that a node has reported under a name that is taken. */
-export const getFallbackName = ({ id, name, project }: VmSpec): string =>
-  toFullName(`${getLocalName(name).slice(0, 30)}-${id.slice(0, 8)}`, project);
-
 /**
- * Returns the spec for a restored record. It follows a rename or a move that is newer than the record, because a moved
- * VM may hold data that the members of its old project must not get. An older copy has missed the rename or the move.
- * A move also needs the cluster's signature.
- */
-const mergeSpecs = async (
-  deps: VmsDeps,
-  { recorded, reported, fence, lastFence }: { recorded: VmSpec; reported: VmSpec; fence: bigint; lastFence: bigint },
-  signal: AbortSignal,
-): Promise<VmSpec> => {
-  const { createdAt, createdBy } = recorded;
-  const isMoved = reported.project !== recorded.project;
-  const isNewer = isMoved ? wasMovedAfter(deps, reported, lastFence) : fence > lastFence;
-  if (isNewer && reported.name !== recorded.name && isFullNameIn(reported.name, reported.project)) {
-    const cache = await deps.store.read(signal);
-    const name = [reported.name, ...(isMoved ? [getFallbackName(reported)] : [])].find(
-      (candidate) => cache.get(candidate) === undefined && !cache.unreadable().includes(candidate),
-    );
-    if (name !== undefined) return { ...reported, name, createdAt, createdBy };
-  }
-  return isMoved ? recorded : { ...reported, name: recorded.name, createdAt, createdBy };
-};
-
-/** The failure of an earlier job can name the old project, and a manifest set would prune a VM with a new name. */
-const withoutOldName = ({ metadata, ...record }: VmRecord): VmRecord => ({
-  ...record,
-  metadata: { ...metadata, createdBySet: undefined },
-  change: undefined,
-  task: null,
-});
-
-/**
- * Updates the record with the node and the spec of the copy that has the highest fencing token. Tokens keep increasing
- * across restores. The caller must read the record again, because another replica may have written it first, and
- * because the VM may have another name now.
+ * Updates a restored or provisional record from the newest signed copy that is newer than the record. Without such a
+ * copy, the record keeps its content. The caller must read the record again, because another replica may have written
+ * it first, and because the VM may have another name now.
  *
+ * @param stored - `seen` is a copy that the caller has just fetched.
  * @throws AppError `NODE_UNREACHABLE` if no node has the VM and a node does not respond, or `VM_BUSY` if the VM is
- *   being migrated or is still claimed on its recorded node.
+ *   being migrated, is still claimed on its recorded node, or must wait for the review of the restore.
  */
 export const confirmRecord = async (
   deps: VmsDeps,
-  { value: record, modRevision }: StoredVm,
+  { seen, ...stored }: StoredVm & { readonly seen?: NodeCopy },
   signal: AbortSignal,
 ): Promise<void> => {
-  const { generation, links } = deps;
-  const { id, name } = record.spec;
-  const queryNode = async (node: string) => {
-    const response = await links
-      .call({ node, call: vmCalls.specs }, { id }, { signal: withTimeout(signal, LOCATE_TIMEOUT_MS) })
-      .catch(() => null);
-    return { node, isUnreachable: response === null, copy: response?.vms.find(({ spec }) => spec.id === id) };
-  };
+  const { value: record } = stored;
+  const { id, name, ha } = record.spec;
+  const knownOrder = await readKnownOrder(deps, stored, signal);
+  if (knownOrder === null) return;
   const located = await locateOnAllNodes(deps, record, signal);
-  const responses = await Promise.all(located.holders.map(queryNode));
-  signal.throwIfAborted();
-  const lastFence = await getLastFenceBefore(deps, { value: record, modRevision }, signal);
-  const holders = responses.flatMap(({ node, copy }) =>
-    copy !== undefined && mayBeNewerThanRecord(record, { node, ...copy }, lastFence) ? [{ node, ...copy }] : [],
-  );
-  if (holders.some(({ status }) => status.state === 'migrating'))
-    throw new AppError('VM_BUSY', {
-      message: `VM ${name} is being migrated`,
-      hint: 'Retry when the migration has finished.',
-    });
-  const [newest] = holders.sort((a, b) => Number(BigInt(b.fence) - BigInt(a.fence)));
-  const unreachable = [
-    ...located.unreachable,
-    ...responses.flatMap(({ node, isUnreachable }) => (isUnreachable ? [node] : [])),
-  ];
+  const nodes = located.holders.filter((node) => node !== seen?.node);
+  const fetched = await fetchCopies(deps, { id, nodes }, signal);
+  const copies = [...fetched.copies, ...(seen === undefined ? [] : [seen])];
+  const own = copies.find(({ node }) => node === record.node);
+  if (own !== undefined) requireNotMigrating(own);
+  const newest = chooseNewest(copies.filter((copy) => isNewerThanRecord(deps, { record, knownOrder }, copy)));
+  const holder = newest ?? own;
+  const unreachable = [...located.unreachable, ...fetched.unreachable];
   // An HA VM must not wait for a lost node, and its claim prevents it from running twice.
-  if (newest === undefined && unreachable.length > 0 && !record.spec.ha) throw notLocatedError(name, unreachable);
+  if (holder === undefined && unreachable.length > 0 && !ha) throw notLocatedError(name, unreachable);
 
-  const isStoppedHaVm = newest?.spec.ha && !hasProcess(newest.status.state);
-  const update = newest && {
-    node: newest.node,
-    spec: await mergeSpecs(
-      deps,
-      { recorded: record.spec, reported: newest.spec, fence: BigInt(newest.fence), lastFence },
-      signal,
-    ),
-    desired: isStoppedHaVm ? record.desired : toDesiredState(newest.status),
+  const isStoppedHaVm = (newest?.verified.spec.ha ?? ha) && holder !== undefined && !hasProcess(holder.status.state);
+  const hasNewerMetadata = isConfirmed(deps, record) ? record.provisional?.hasNewerMetadata : undefined;
+  const confirmed: VmRecord = {
+    ...record,
+    spec:
+      holder === undefined && !isConfirmed(deps, record) ? await readHeldSpec(deps, record.spec, signal) : record.spec,
+    desired: holder === undefined || isStoppedHaVm ? record.desired : toDesiredState(holder.status),
+    change: failRestoredChange(record),
+    generation: deps.generation,
+    validUpToFence: undefined,
+    provisional: { order: String(newest?.verified.order ?? knownOrder), hasNewerMetadata },
   };
-  const adopted = newest !== undefined && isLarger(newest.spec, record.spec) ? { isAdopted: true } : {};
-  const change = failRestoredChange(record);
-  const confirmed = { ...record, ...update, ...adopted, change, generation, validUpToFence: undefined };
-  await writeConfirmedRecord(deps, { stored: { value: record, modRevision }, confirmed }, signal);
+  if (newest === undefined) await writeConfirmedRecord(deps, { stored, confirmed }, signal);
+  else await followCopy(deps, { stored, confirmed, newest }, signal);
+};
+
+/** Without a copy from a node, a failover would open the ports and connect the NICs that the VM had in the backup. */
+const readHeldSpec = async ({ resources }: VmsDeps, spec: VmSpec, signal: AbortSignal): Promise<VmSpec> => {
+  const hold = await createHoldStore(resources).read(signal);
+  if (hold?.isProvisional)
+    throw new AppError('VM_BUSY', {
+      message: `no node has reported VM ${spec.name}, and the restored data has not been reviewed yet`,
+      hint: 'Retry in a few seconds.',
+    });
+  const held = hold?.vmsById.get(spec.id);
+  return held === undefined ? spec : restrictSpec(spec, held.value.spec);
+};
+
+/** Returns a restored spec with only the NICs and port forwards that `newer` also has, and with the filters of both. */
+export const restrictSpec = (spec: VmSpec, newer: VmSpec): VmSpec => {
+  const kept = spec.nics.flatMap((nic, index) => {
+    const other = newer.nics.find(({ mac }) => mac === nic.mac);
+    return other === undefined ? [] : [{ nic, other, slot: getSlot(nic, index) }];
+  });
+  const slots = assignSlots(kept.map(({ slot }) => slot));
+  const nics = kept.map(({ nic, other }, index) => ({
+    ...nic,
+    slot: slots[index]?.slot,
+    forwards: nic.forwards.filter((forward) => other.forwards.some((rule) => isDeepStrictEqual(rule, forward))),
+    securityGroups: nic.securityGroups ?? other.securityGroups,
+    antiSpoofing: nic.antiSpoofing ?? other.antiSpoofing,
+  }));
+  return { ...spec, nics, isolated: newer.isolated || spec.isolated };
+};
+
+const followCopy = async (
+  deps: VmsDeps,
+  { stored, confirmed, newest }: Confirmation & { readonly newest: TrustedCopy },
+  signal: AbortSignal,
+): Promise<void> => {
+  const { verified: signed } = newest;
+  if (!(await provideProject(deps, { name: signed.spec.project, id: signed.projectId }, signal)))
+    return removeRecord(deps, stored, signal);
+  const { spec, guard, notes } = await resolveConflicts(deps, { signed, current: stored.value }, signal);
+  const base = spec.name === stored.value.spec.name ? confirmed : withoutOldName(confirmed);
+  const createdBySet = spec.name === signed.spec.name ? signed.metadata.createdBySet : base.metadata?.createdBySet;
+  const metadata = {
+    ...base.metadata,
+    ...(confirmed.provisional?.hasNewerMetadata ? {} : signed.metadata),
+    createdBySet,
+  };
+  const followed = { ...base, node: signed.node, spec, metadata, seedDigests: signed.seedDigests, lost: undefined };
+  await writeConfirmedRecord(deps, { stored, confirmed: followed, guard, notes }, signal);
+};
+
+/**
+ * Removes the record of a VM that has moved to a project whose name another project has now. The members of neither
+ * project may get the VM, so it becomes an unmanaged VM.
+ */
+const removeRecord = async (deps: VmsDeps, { value, modRevision }: StoredVm, signal: AbortSignal): Promise<void> => {
+  const { events, store } = deps;
+  const { id, name } = value.spec;
+  const detail = `VM ${name} was moved to another project after the cluster backup, and its record was removed`;
+  const event = await events.toPut({ type: 'vm.moved', ...toVmSubject(value.spec), detail }, signal);
+  const then = [event, ...store.remove(name), store.operations.removeForVm(id)];
+  await commit(deps, { compares: [store.unchanged(name, modRevision)], then }, { signal });
 };
 
 const writeConfirmedRecord = async (
   deps: VmsDeps,
-  { stored: { value: record, modRevision }, confirmed }: { readonly stored: StoredVm; readonly confirmed: VmRecord },
+  { stored: { value: record, modRevision }, confirmed, guard, notes = [] }: Confirmation,
   signal: AbortSignal,
 ): Promise<void> => {
   const { claims, events, store } = deps;
@@ -170,22 +179,25 @@ const writeConfirmedRecord = async (
   const newName = confirmed.spec.name;
   const hasChangedNode = confirmed.node !== record.node;
   const isRenamed = newName !== name;
-  const difference = hasChangedNode ? `instead of ${record.node}` : 'with another name or project';
-  const detail = `VM ${newName} was found on node ${confirmed.node} ${difference}, and its record was updated`;
-  const event = { type: 'vm.adopted', ...toVmSubject(confirmed.spec), detail } as const;
+  const difference = hasChangedNode ? `instead of ${record.node}` : 'with another name, project or address';
+  const summary = `VM ${newName} was found on node ${confirmed.node} ${difference}, and its record was updated.`;
+  const event = { type: 'vm.adopted', ...toVmSubject(confirmed.spec), detail: [summary, ...notes].join(' ') } as const;
   const compares = [
     store.unchanged(name, modRevision),
     ...(isRenamed ? [store.unchanged(newName, 0n)] : []),
-    ...(hasChangedNode ? [claims.unclaimed(id)] : []),
+    ...(hasChangedNode ? [await claims.unclaimedByOthers(id, confirmed.node, signal)] : []),
+    ...(guard?.compares ?? []),
   ];
   const then = [
-    ...(isRenamed ? [store.put(withoutOldName(confirmed)), ...store.remove(name)] : [store.put(confirmed)]),
+    store.put(confirmed),
+    ...(isRenamed ? store.remove(name) : []),
     // The operations are outdated too. For example, the VM may use the volumes of an in-place restore by now.
     store.operations.removeForVm(id),
-    ...(hasChangedNode || isRenamed ? [await events.toPut(event, signal)] : []),
+    ...(hasChangedNode || isRenamed || notes.length > 0 ? [await events.toPut(event, signal)] : []),
+    ...(guard?.then ?? []),
   ];
-  const { ok } = await commit(deps, { compares, then }, { signal });
-  if (!ok && hasChangedNode && (await store.get(name, signal))?.modRevision === modRevision)
+  if ((await commit(deps, { compares, then }, { signal })).ok || !hasChangedNode) return;
+  if ((await store.get(name, signal))?.modRevision === modRevision && (await claims.isClaimed(id, signal)))
     throw new AppError('VM_BUSY', {
       message: `VM ${name} is still running under an HA lease held by node ${record.node}`,
     });

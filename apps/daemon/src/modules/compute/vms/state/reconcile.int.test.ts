@@ -4,22 +4,22 @@ import { randomUUID } from 'node:crypto';
 import { getDefaultNetwork } from '@quorate/core/compute/network';
 import { NO_PLACEMENT_RULES } from '@quorate/core/compute/placement-rules';
 import { VmNicSchema, type VmSpec } from '@quorate/core/compute/vm';
-import { ConfigSchema } from '@quorate/core/config/schema';
-import type { Op } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createResources } from '../../../../platform/resources/resource-store';
 import { createFenceOffsetStore } from '../../../jobs/fencing/store';
-import { getUsedAmounts, requireQuota } from '../../admission/vm-quota';
-import { createVmsStore, type StoredVm, type VmRecord } from '../../definitions/vm';
+import { getUsedAmounts } from '../../admission/vm-quota';
+import { createVmsStore, type VmRecord } from '../../definitions/vm';
 import { createClaimsStore } from '../leases/claims-store';
 import { unconfirmVmRecords } from '../restore/unconfirm-vm-records';
+import { FAKE_CLUSTER_KEY, fakeNode, runSignedVm } from '../testing/fake-nodes';
 import { createAllocations } from './allocations';
 import type { VmsDeps } from './deps';
 import { createVmLocator } from './locator';
 import { reconcile } from './reconcile';
-import { type RequestContext, startTask } from './tasks';
+import { startTask } from './tasks';
+import { createUnmanagedVms } from './unmanaged-vms';
 
 const { signal } = new AbortController();
 const GENERATION = 2;
@@ -50,16 +50,29 @@ const storeVm = (spec: VmSpec, node: string, generation: number) => {
   );
 };
 
-const withLocator = (stubs: object): VmsDeps => {
-  const deps = stubs as VmsDeps;
+/** Adds the stores, the key and the locator to the stubs of a test. */
+const buildDeps = (stubs: object): VmsDeps => {
+  const resources = createResources({ etcd: server.client });
+  const store = createVmsStore(resources);
+  const claims = createClaimsStore(server.client);
+  const deps = {
+    ...{ etcd: server.client, resources, store, generation: GENERATION, signal, clock: systemClock },
+    clusterKey: () => FAKE_CLUSTER_KEY,
+    events: { toPut: async () => ({ kind: 'put', key: 'notified', value: Buffer.alloc(0) }) },
+    fencing: { raiseAbove: async () => 0n },
+    claims: { ...claims, isClaimed: async (id: string) => (await claims.get(id, signal)) !== null },
+    allocations: createAllocations(store),
+    unmanaged: createUnmanagedVms(store, () => undefined),
+    nodes: async () => [],
+    ...stubs,
+  } as unknown as VmsDeps;
   const links = { ...deps.links, onConnected: () => undefined };
-  const clock = systemClock as VmsDeps['clock'];
-  return { ...deps, clock, locateVm: createVmLocator({ clock, links }) };
+  return { ...deps, locateVm: createVmLocator({ clock: deps.clock, links }) };
 };
 
 /**
- * Reconciles `node`. `vmsByNode` lists the VMs that each node reports, and unlisted nodes do not respond. Returns "NODE
- * ID" for each `vm.undefine` call.
+ * Reconciles `node`. `vmsByNode` lists the signed VMs of each node, and unlisted nodes do not respond. A copy with more
+ * CPUs is newer. Returns "NODE ID" for each `vm.undefine` call.
  */
 const reconcileNode = async (
   node: string,
@@ -69,27 +82,14 @@ const reconcileNode = async (
   const undefineCalls: string[] = [];
   const call = async (to: { node: string; call: { name: string } }, { id }: { id?: string }) => {
     const reported = vmsByNode[to.node]?.map((spec) => ({
-      spec,
+      ...runSignedVm(fakeNode(to.node), spec, { order: BigInt(1e9 + spec.cpus) }),
       status: { id: spec.id, state },
-      fence: String(1e9 + spec.cpus),
     }));
     if (reported === undefined) throw new Error('silent');
     if (to.call.name === 'vm.undefine') undefineCalls.push(`${to.node} ${id}`);
-    return { vms: to.call.name === 'vm.list' ? reported.map(({ status }) => status) : reported };
+    return { skippedIds: [], vms: to.call.name === 'vm.list' ? reported.map(({ status }) => status) : reported };
   };
-  const events = { toPut: async () => ({ kind: 'put', key: 'notified', value: Buffer.alloc(0) }) };
-  const deps = {
-    etcd: server.client,
-    store: createVmsStore(createResources({ etcd: server.client })),
-    generation: GENERATION,
-    signal,
-    events,
-    fencing: { raiseAbove: async () => 0n },
-    claims: createClaimsStore(server.client),
-    nodes: async () => [],
-    links: { call, connectedNodes: () => Object.keys(vmsByNode) },
-  };
-  await reconcile(withLocator(deps), node);
+  await reconcile(buildDeps({ links: { call, connectedNodes: () => Object.keys(vmsByNode) } }), node);
   return undefineCalls;
 };
 const readNodeName = async (name: string) =>
@@ -118,78 +118,18 @@ describe('VMs that a node reports', () => {
     expect(await readSpec(`twin-${second.id.slice(0, 8)}.shop`)).toMatchObject({ project: 'shop' });
   });
 
-  it('are not adopted if their name does not match their project', async () => {
-    const forged = [buildSpec('forged.shop', 'blog'), buildSpec('forged', 'shop'), buildSpec('forged.default')];
-    await reconcileNode('n21', { n21: [...forged, buildSpec('honest')] });
-    const cache = await createVmsStore(createResources({ etcd: server.client })).read(signal);
-    expect(cache.find('node', 'n21').map(({ name }) => name)).toEqual(['honest']);
-  });
-
-  it('do not give a restored record a name that does not match its project', async () => {
-    const spec = buildSpec('kept.shop', 'shop');
-    await storeVm(spec, 'n22', GENERATION - 1);
-    const nics = [{ network: getDefaultNetwork('blog'), mac: '52:54:00:00:00:01', address: null, forwards: [] }];
-    await reconcileNode('n22', { n22: [{ ...spec, project: 'blog', nics }] });
-    expect(await readSpec('kept.shop')).toMatchObject({ project: 'shop', nics: [] });
-  });
-
-  it('keep their placement rules when they are adopted', async () => {
+  it('keep their placement rules and their creator when they are adopted, and count toward the quota', async () => {
     const placement = { ...NO_PLACEMENT_RULES, requiredAntiAffinity: ['app=db'] };
     await reconcileNode('n9', { n9: [{ ...buildSpec('with-rules'), placement }] });
     const adopted = await createVmsStore(createResources({ etcd: server.client })).get('with-rules', signal);
-    expect(adopted?.value).toMatchObject({ isAdopted: true, spec: { placement } });
+    expect(adopted?.value.spec).toMatchObject({ placement, createdBy: 'ada' });
+    expect(getUsedAmounts(adopted ? [adopted.value] : [])).toMatchObject({ vms: 1, cpus: 1 });
   });
 
-  it('cannot name a user as their creator or use up the quota, whether they are new or restored', async () => {
-    const planted = { ...buildSpec('planted'), cpus: 500 };
-    const restored = buildSpec('inflated');
-    await storeVm(restored, 'n3', GENERATION - 1);
-    await reconcileNode('n3', { n3: [planted, { ...restored, cpus: 500, createdBy: 'grace' }] });
-    const inventory = await createVmsStore(createResources({ etcd: server.client })).inventory(signal);
-    const specs = inventory.vms.filter(({ value }) => value.node === 'n3').map(({ value }) => value.spec);
-    expect(specs).toMatchObject([
-      { name: 'inflated', createdBy: 'ada', cpus: 500 },
-      { name: 'planted', createdBy: 'node:n3', cpus: 500 },
-    ]);
-    const config = ConfigSchema.parse({ vms: { quota_count: 1, quota_cpus: 1 } });
-    const nodeInventory = { ...inventory, vms: inventory.vms.filter(({ value }) => value.node === 'n3') };
-    expect(() => requireQuota(config, nodeInventory, buildSpec('new'))).not.toThrow();
-    expect(() => requireQuota(config, nodeInventory, { ...planted, cpus: 499 })).not.toThrow();
-    expect(() => requireQuota(config, nodeInventory, { ...planted, cpus: 501 })).toThrow(
-      expect.objectContaining({ code: 'QUOTA_EXCEEDED' }),
-    );
-  });
-
-  it('count toward the quota once a user starts them, but not after a failover', async () => {
-    const store = createVmsStore(createResources({ etcd: server.client }));
-    await reconcileNode('n4', { n4: [buildSpec('accepted')] });
-    const enqueue = async ({ ops }: { ops: (id: string) => Op[] }) =>
-      server.client.txn({ compares: [], then: ops('job1') }, { signal }).then(() => 'job1');
-    const queue = { jobFactory: { prepare: async () => ({ enqueue }) } };
-    const deps = {
-      store,
-      generation: GENERATION,
-      queue,
-      allocations: createAllocations(store),
-    } as unknown as VmsDeps;
-    const countAfterStart = async (context: RequestContext) => {
-      await startTask(
-        deps,
-        { name: 'accepted', kind: 'vm.start', plan: async (found) => ({ records: [found as StoredVm] }) },
-        context,
-      );
-      return getUsedAmounts(
-        (await store.inventory(signal)).vms.map(({ value }) => value).filter(({ node }) => node === 'n4'),
-      ).vms;
-    };
-    expect(await countAfterStart({ actor: { name: 'quorate' }, signal })).toBe(0);
-    expect(
-      await countAfterStart({
-        actor: { name: 'ada' },
-        idempotency: { seed: () => Buffer.alloc(32), isRetry: false },
-        signal,
-      }),
-    ).toBe(1);
+  it('are adopted from the node with the newest copy, even if a former node reports first', async () => {
+    const spec = buildSpec('migrated');
+    await reconcileNode('n5', { n5: [spec], n6: [{ ...spec, cpus: 2 }] });
+    expect(await readNodeName('migrated')).toBe('n6');
   });
 
   it('do not take over a confirmed record from another node', async () => {
@@ -199,7 +139,7 @@ describe('VMs that a node reports', () => {
     expect(await readNodeName('theirs')).toBe('n1');
   });
 
-  it('give a restored record the node and spec with the highest fencing token', async () => {
+  it('give a restored record the node and spec of the newest signed copy', async () => {
     const spec = { ...buildSpec('moved'), ha: true };
     await storeVm(spec, 'n1', GENERATION - 1);
     expect(await reconcileNode('n1', { n1: [spec], n2: [{ ...spec, cpus: 2 }] }, 'stopped')).toEqual([`n1 ${spec.id}`]);
@@ -213,19 +153,13 @@ describe('VMs that a node reports', () => {
       connectedNodes: () => ['n1'],
       call: async ({ node }: { node: string }) => (node === 'n1' ? { vms: [] } : Promise.reject(new Error('silent'))),
     };
-    const deps = {
-      etcd: server.client,
-      store: createVmsStore(createResources({ etcd: server.client })),
-      generation: GENERATION,
-      links,
-      nodes: async () => [{ name: 'n2' }],
-    };
+    const deps = buildDeps({ links, nodes: async () => [{ name: 'n2' }] });
     const request = {
       name: 'hidden',
       kind: 'vm.delete',
       plan: () => Promise.reject(new Error('it was planned')),
     } as const;
-    await expect(startTask(withLocator(deps), request, { actor: { name: 'ada' }, signal })).rejects.toThrow(
+    await expect(startTask(deps, request, { actor: { name: 'ada' }, signal })).rejects.toThrow(
       'cannot locate VM hidden after the cluster was restored or recovered, because these nodes have not reported their VMs yet: n2',
     );
   });
@@ -246,12 +180,11 @@ describe('VMs that a node reports', () => {
       await store.read(signal);
       return { vms: [{ spec, status: { id: spec.id, state: 'stopped' }, fence: '1' }] };
     };
-    const deps = { store, generation: GENERATION, signal, fencing: { raiseAbove: async () => 0n }, links: { call } };
-    await expect(reconcile(deps as unknown as VmsDeps, 'n2')).rejects.toMatchObject({ code: 'CONFLICT' });
+    await expect(reconcile(buildDeps({ store, links: { call } }), 'n2')).rejects.toMatchObject({ code: 'CONFLICT' });
     expect(calls).toEqual(['vm.specs']);
   });
 
-  it('do not take over a restored record if their fencing token is older than the record', async () => {
+  it('do not take over a restored record if their signed copy is older than the record', async () => {
     const offsets = createFenceOffsetStore(server.client);
     await offsets.replace(
       await offsets.read(signal),
@@ -272,6 +205,10 @@ describe('VMs that a node reports', () => {
   it('update their record after an undone recovery during which they were migrated', async () => {
     const spec = buildSpec('moved-meanwhile');
     await storeVm(spec, 'n1', GENERATION);
+    // The claim names a process that the migration has replaced.
+    const claims = createClaimsStore(server.client);
+    const precondition = claims.unclaimed(spec.id);
+    await claims.take({ id: spec.id, node: 'n1', run: 'old', ttlSeconds: 60, precondition }, signal);
     await unconfirmVmRecords(server.client, { generation: GENERATION, recoveredAtMs: 1_000, claimSeconds: 60 }, signal);
     await reconcileNode('n2', { n1: [], n2: [spec] }, 'stopped');
     expect(await readNodeName('moved-meanwhile')).toBe('n2');

@@ -9,7 +9,7 @@ import { createResources } from '../../../../platform/resources/resource-store';
 import { keysForResource } from '../../../../platform/store/keys';
 import { buildNodeRecord, createNodesStore } from '../../definitions/node';
 import { createVmsStore } from '../../definitions/vm';
-import { type FakeNode, fakeNode, SHARED_POOL, startReplica } from '../testing/fake-nodes';
+import { type FakeNode, fakeNode, runSignedVm, SHARED_POOL, startReplica } from '../testing/fake-nodes';
 
 const { signal } = new AbortController();
 const BY_ADA = { actor: { name: 'ada' }, signal };
@@ -274,7 +274,7 @@ describe('a restored VM that its recorded node does not have', { timeout: 60_000
     const getState = async () => (await replica.vms.get('web', signal)).status.state;
     expect(await getState()).toBe('unknown');
     other.isAlive = true;
-    const runOnOther = () => other.vms.set(spec.id, { spec, fence: '1000000', state: 'running' });
+    const runOnOther = () => runSignedVm(other, spec);
     return { nodes, other, replica, remove, getState, runOnOther };
   };
 

@@ -112,7 +112,8 @@ export const startVmStatuses = (deps: StatusDeps) => {
     if (after === undefined || before === after) return;
     // A task or a change stores the status when it finishes, but the task of a restored record never finishes.
     const isNewlyConfirmed = before !== undefined && before.value.generation !== after.value.generation;
-    const isBusy = after.value.task?.isDone === false || getOpenChange(after.value) !== null;
+    const { task, generation } = after.value;
+    const isBusy = (task?.isDone === false && task.generation === generation) || getOpenChange(after.value) !== null;
     if (isBusy && !isNewlyConfirmed) return;
     const { report, observedGeneration } = store.cache.status(name);
     if (report?.node !== after.value.node || observedGeneration !== after.metadata.generation)

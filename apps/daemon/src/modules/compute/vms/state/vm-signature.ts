@@ -1,0 +1,70 @@
+/** Signs the copy of a VM's record that its node stores, and verifies the copies that nodes return. Pure. */
+import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
+import { canonicalJson } from '@quorate/core/audit/canonical-json';
+import type { SignedVm } from '@quorate/core/compute/signed-vm';
+import { VmSpecSchema } from '@quorate/core/compute/vm';
+import { memoizeByObject } from '@quorate/kit/memoize';
+import type { ClusterKey } from '@quorate/pki/secret-cipher';
+import { z } from 'zod';
+import { SeedDigestsSchema } from '../../cloud-init/digests';
+import type { VmRecord } from '../../definitions/vm';
+
+const ContentSchema = z.object({
+  /** The only node that may report this copy. */
+  node: z.string(),
+  spec: VmSpecSchema,
+  metadata: z.object({
+    labels: z.record(z.string(), z.string()),
+    description: z.string(),
+    createdBySet: z.string().optional(),
+  }),
+  seedDigests: SeedDigestsSchema.optional(),
+  /** Distinguishes the VM's project from another project with the same name. Null if the project has no record. */
+  projectId: z.string().nullable(),
+  /** The cluster generation that signed the copy. */
+  generation: z.number().int(),
+});
+type SignedContent = z.infer<typeof ContentSchema>;
+/** The content of a copy with a valid signature. */
+export type VerifiedVm = SignedContent & { readonly order: bigint };
+/** Why a node's copy is not trusted. */
+export type SignatureProblem = 'unsigned' | 'invalid-signature' | 'other-node';
+
+const getHmacKey = memoizeByObject((key: ClusterKey) => key.deriveKey('vm record'));
+
+const computeSignature = (key: ClusterKey, { order, content }: Pick<SignedVm, 'order' | 'content'>): Buffer =>
+  createHmac('sha256', getHmacKey(key)).update(`${order}\n${content}`).digest();
+
+/** Returns the part of a record that its node stores. */
+export const getSignedFields = ({ node, spec, metadata = {}, seedDigests }: VmRecord) => {
+  const { labels = {}, description = '', createdBySet } = metadata;
+  return { node, spec, metadata: { labels, description, createdBySet }, seedDigests };
+};
+
+/** Signs a record with HMAC-SHA256 and the current cluster key. */
+export const signVm = (
+  key: ClusterKey,
+  record: VmRecord,
+  { order, projectId, generation }: Pick<VerifiedVm, 'order' | 'projectId' | 'generation'>,
+): SignedVm => {
+  const values = { ...getSignedFields(record), projectId };
+  const signed = { order: String(order), content: JSON.stringify({ ...values, generation }) };
+  // The digest omits the order and the generation, so that a restore does not rewrite every copy.
+  const digest = createHash('sha256').update(key.keyId).update(canonicalJson(values)).digest('hex');
+  return { ...signed, digest, signature: computeSignature(key, signed).toString('hex') };
+};
+
+/** Verifies the copy that `node` has reported for the VM `id`, with the current and all former cluster keys. */
+export const verifyVm = (
+  key: ClusterKey,
+  { id, node, signed }: { readonly id: string; readonly node: string; readonly signed: Partial<SignedVm> | undefined },
+): VerifiedVm | SignatureProblem => {
+  const { order, content, signature } = signed ?? {};
+  if (order === undefined || content === undefined || signature === undefined) return 'unsigned';
+  const isValid = [key, ...(key.former ?? [])].some((candidate) =>
+    timingSafeEqual(computeSignature(candidate, { order, content }), Buffer.from(signature, 'hex')),
+  );
+  const verified = isValid ? ContentSchema.safeParse(JSON.parse(content)).data : undefined;
+  if (verified?.spec.id !== id) return 'invalid-signature';
+  return verified.node === node ? { ...verified, order: BigInt(order) } : 'other-node';
+};
