@@ -4,7 +4,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
-import { RESTORE_ID, restoreStatus } from '@quorate/daemon/api/testing/fake-restore';
+import { lostStateReview, RESTORE_ID, restoreStatus } from '@quorate/daemon/api/testing/fake-restore';
 import { type FakeServices, fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterEach, beforeEach, expect, it } from 'vitest';
@@ -32,7 +32,7 @@ it('"quorate restore undo" requires the restore ID as confirmation and follows t
     ...fake,
     restore: {
       ...fake.restore,
-      status: async () => ({ restore: restoreStatus({ kind: 'undo', replicas }), refused: null }),
+      status: async () => ({ restore: restoreStatus({ kind: 'undo', replicas }), refused: null, review: null }),
     },
   };
   const undo = (options?: CommandOptions) =>
@@ -43,4 +43,18 @@ it('"quorate restore undo" requires the restore ID as confirmation and follows t
   const { status, out } = await undo({ answer: id });
   expect([status, undoRequests()]).toEqual([0, [{ id, confirm: id }]]);
   expect(out).toContain(RESTORE_ID);
+  expect(out).toContain('network lab: changed [OPENS ACCESS]\n    Removes the rule "deny 10.0.0.5".');
+});
+
+it('"quorate restore accept" shows the pending changes and requires the ID as confirmation', async () => {
+  const review = lostStateReview();
+  fake = { ...fake, restore: { ...fake.restore, status: async () => ({ restore: null, refused: null, review }) } };
+  const run = (verb: string, options?: CommandOptions) =>
+    runCommand(['--socket', path.join(directory, 's'), 'restore', verb], options);
+  const acceptances = () => fake.calls.filter(({ name }) => name === 'restoreAccept').map(({ args }) => args[0]);
+  expect((await run('status')).out).toMatch(/The state after the backup is lost.*quorate restore accept 0011/s);
+  expect([(await run('accept')).err, acceptances()]).toEqual([expect.stringContaining('CONFIRMATION_REQUIRED'), []]);
+  const { status, out } = await run('accept', { answer: review.id });
+  expect([status, acceptances()]).toEqual([0, [review.id]]);
+  expect(out).toContain('api-token ci (0123456789abcdef): stays revoked');
 });

@@ -213,6 +213,7 @@ const backups: readonly Step[] = [
   }),
   run(0, 'quorate backup undo-records ID', { after: HAS_NO_SCHEDULES }),
   run(0, ['quorate restore apply', 'quorate restore status'], { after: `${HAS_NIGHTLY}; ${SAVE_RESTORE_ID}` }),
+  run(0, ['quorate restore changes', 'quorate restore accept']),
   run(0, 'quorate restore undo', { after: `${HAS_NO_SCHEDULES}; voters 3` }),
   run(0, 'quorate restore apply', { after: SAVE_RESTORE_ID }),
   ...checkRestoreAndStop,

@@ -79,18 +79,14 @@ describe.runIf(hasQemu())('agent-only nodes', { timeout: 180_000 }, () => {
     host('other').agent().signal('SIGSTOP');
     await runCli(`restore apply ${JSON.parse(await runCli('backup list --json')).snapshots[0].name} --yes`);
 
-    await Promise.all([
-      vmApi().waitForNodeState('late', 'ready'),
-      vmApi().waitForNodeState('gone', 'not-ready'),
-      vmApi().waitForNodeState('other', 'not-ready'),
-    ]);
+    await Promise.all([vmApi().waitForNodeState('late', 'ready'), vmApi().waitForNodeState('other', 'not-ready')]);
     expect(readNodeFile('late').generation).toBe(2);
     await vmApi().waitForEvent('on-other', 'vm.restarted');
     expect(isAlive(leavingVm.pid ?? 0)).toBe(false);
     await vmApi().waitForEvent('on-other', 'vm.started');
     expect([await vmApi().vmStatus('on-one'), await vmApi().getNodeState('gone')]).toMatchObject([
       { pid: stayingVm.pid, state: 'running' },
-      'not-ready',
+      undefined,
     ]);
     await freezeAndResume('late', 'after a restore');
   });

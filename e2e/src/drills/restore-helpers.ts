@@ -71,6 +71,10 @@ export const restoreStatus = async (replica: Replica): Promise<RestoreStatus | n
     })
   ).restore;
 
+/** Accepts the pending changes of the latest restore, if any, so that nodes apply the restored filters. */
+export const acceptRestore = async (replica: Replica): Promise<void> =>
+  void expectSuccess('quorate restore accept', await replica.quorate(['restore', 'accept', '--yes']));
+
 /**
  * Returns the outcome of a restore according to one replica, or null if it is unfinished or unknown to that replica.
  */

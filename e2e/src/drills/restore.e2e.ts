@@ -5,6 +5,7 @@
  */
 import { existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
 import { afterAll, describe, expect, it } from 'vitest';
 import { LOCAL_BINARIES, withEtcd } from '../harness/binaries';
 import { childEnv, testDir } from '../harness/paths';
@@ -73,6 +74,8 @@ describe('restoring three replicas', () => {
   let after: WriteLog;
   let snapshot: string;
   let id = '';
+  /** An API token that the snapshot contains, and that is revoked after it. */
+  let revokedToken: ReturnType<typeof CreateApiTokenOutputSchema.parse>;
   /** The highest etcd revision so far, in any generation. */
   let highestRevision = 0n;
 
@@ -82,11 +85,15 @@ describe('restoring three replicas', () => {
     before = createWriteLog(cluster.adminToken);
     for (let count = 0; count < 10; count += 1)
       expect((await before.write(cluster.replica(count % 3))).kind).toBe('acknowledged');
+    revokedToken = CreateApiTokenOutputSchema.parse(
+      await cluster.replica(0).mutate('access.tokens.create', { name: 'leaked', role: 'viewer' }),
+    );
     expectSuccess(
       'quorate backup create',
       await cluster.replica(1).quorate(['backup', 'create', '--replica', 'quorate-1', '--wait']),
     );
     snapshot = readdirSync(dir).find((item) => item.endsWith('.db')) ?? '';
+    await cluster.replica(0).mutate('access.tokens.revoke', { id: revokedToken.token.id });
     after = createWriteLog(cluster.adminToken);
     for (let count = 0; count < 10; count += 1)
       expect((await after.write(cluster.replica(count % 3))).kind).toBe('acknowledged');
@@ -101,6 +108,7 @@ describe('restoring three replicas', () => {
     process.stderr.write(`${planned.stdout}\n`);
     expect(planned.stdout).toMatch(/quorate-2\s+ok/);
     expect(planned.stdout).not.toContain('FAILED');
+    expect(planned.stdout).toMatch(/api-token leaked \(\w+\): stays revoked/);
   });
 
   it('rejects restoring or browsing a snapshot from a newer etcd, and explains why', {
@@ -137,6 +145,7 @@ describe('restoring three replicas', () => {
       const listed = await cluster.tokens(replica);
       expect(before.missingFrom(listed)).toEqual([]);
       expect(after.missingFrom(listed)).toHaveLength(10);
+      expect((await replica.call({ path: '/v1/restore', token: revokedToken.plaintext })).status).toBe(401);
       expect((await cluster.status(replica)).generation).toBe(2);
       // With the initial corruption check, members that start together would wait seven seconds for each other's hash.
       const [etcd] = findChildrenByName(replica.pid() ?? -1, 'etcd');

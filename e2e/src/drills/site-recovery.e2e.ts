@@ -10,6 +10,7 @@ import { type ObjectStore, startObjectStore } from '../harness/object-store';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { hasQemu } from '../harness/vm-processes';
+import { acceptRestore } from './restore-helpers';
 
 const POLL = { timeout: 60_000, interval: 200 };
 const REGION = '1M 4M';
@@ -128,6 +129,8 @@ describe.skipIf(!hasQemu())('site recovery', { timeout: 300_000 }, () => {
     expectSuccess('quorated restore', await replica().quorated(command.split(' ')));
     replica().start();
     await replica().waitReady();
+    expect(await runCli('restore status')).toContain('The state after the backup is lost');
+    await acceptRestore(replica());
     for (const name of ['new-a', 'new-b']) await hosts.add({ ...getCluster(), replica }, name);
     for (const name of ['new-a', 'new-b']) await helpers().waitForNodeState(name, 'ready');
     mkdirSync(localPath('shared'));

@@ -115,6 +115,9 @@ test.describe('restoring the cluster in the dashboard', () => {
     await expect(confirmation(page).getByRole('table', { name: 'Changes by record type' })).toContainText(
       'join-tokens',
     );
+    await expect(confirmation(page).getByRole('list', { name: 'VMs, rules and credentials' })).toContainText(
+      'Join token',
+    );
     await expect(confirmation(page).getByRole('button', { name: 'Restore', exact: true })).toHaveAccessibleDescription(
       /^Type quorate-/,
     );

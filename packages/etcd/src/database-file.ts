@@ -7,6 +7,7 @@
 import { fromBinary } from '@bufbuild/protobuf';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type FileHandle, open } from '@quorate/kit/isolated-fs';
+import type { KeyValue } from './api';
 import { KeyValueSchema } from './gen/kv_pb';
 
 const MAGIC = 0xed0cdaed;
@@ -87,18 +88,44 @@ export type KeyWrite = { readonly key: string; readonly value: Uint8Array | null
  * Yields the uncompacted writes to keys that match `isWanted`, newest first. Throws the same errors as `readBuckets`.
  */
 export async function* readNewestFirst(file: string, isWanted: (key: string) => boolean): AsyncGenerator<KeyWrite> {
+  for await (const { key, kv } of walkHistory(file, { matches: isWanted, afterRevision: 0n }, LARGE_BLOCK_BYTES))
+    yield { key, value: kv?.value ?? null };
+}
+
+type HistoryFilter = { readonly matches: (key: string) => boolean; readonly afterRevision: bigint };
+
+/**
+ * Returns the latest version of each matching key that was written after `afterRevision`, or null for a key that was
+ * deleted. With revision 0, the function reads the whole file. Throws the same errors as `readBuckets`.
+ */
+export const readLatestWrites = async (file: string, filter: HistoryFilter): Promise<Map<string, KeyValue | null>> => {
+  const latest = new Map<string, KeyValue | null>();
+  const matches = (key: string): boolean => !latest.has(key) && filter.matches(key);
+  // The value is copied, because it would otherwise keep its whole block in memory.
+  for await (const { key, kv } of walkHistory(file, { ...filter, matches }, SMALL_BLOCK_BYTES))
+    latest.set(key, kv && { ...kv, value: Buffer.from(kv.value) });
+  return latest;
+};
+
+async function* walkHistory(
+  file: string,
+  { matches, afterRevision }: HistoryFilter,
+  blockBytes: number,
+): AsyncGenerator<{ readonly key: string; readonly kv: KeyValue | null }> {
   const handle = await open(file, 'r');
-  const read = withBlockCache(createFileReader(handle));
+  const read = withBlockCache(createFileReader(handle), blockBytes);
   try {
     const meta = await readMetaPage(read, file);
     const root = await findBucket(read, meta, HISTORY_BUCKET);
     if (root === null) return;
-    for await (const { key: revision, value } of walk(read, { meta, page: root, isReversed: true })) {
+    for await (const { key: revision, value: record } of walk(read, { meta, page: root, isReversed: true })) {
+      if (afterRevision > 0n && revision.readBigUInt64BE(0) <= afterRevision) return;
       // A restore that bumps the revision leaves an entry without a value.
-      if (value.length === 0) continue;
-      const key = parseRecordKey(value);
-      if (isWanted(key))
-        yield { key, value: revision.length > REVISION_BYTES ? null : fromBinary(KeyValueSchema, value).value };
+      if (record.length === 0) continue;
+      const key = parseRecordKey(record);
+      if (!matches(key)) continue;
+      const { value, createRevision, modRevision, lease } = fromBinary(KeyValueSchema, record);
+      yield { key, kv: revision.length > REVISION_BYTES ? null : { key, value, createRevision, modRevision, lease } };
     }
   } catch (cause) {
     throw cause instanceof RangeError ? corruptFileError(file, 'the database pages are inconsistent', cause) : cause;
@@ -231,25 +258,27 @@ const createFileReader =
     return buffer.subarray(0, bytesRead);
   };
 
-const BLOCK_BYTES = 512 * 1024;
-const MAX_CACHED_BLOCKS = 8;
+const LARGE_BLOCK_BYTES = 512 * 1024;
+/** Old pages are scattered by compactions, so a read of the whole file would waste most of a large block. */
+const SMALL_BLOCK_BYTES = 64 * 1024;
+const CACHE_BYTES = 4 * 1024 * 1024;
 
 /**
  * Caches reads in large blocks, because thousands of single-page reads take seconds and pages that were written
  * together are adjacent. Use this only for a file that is not being modified.
  */
-const withBlockCache = (read: Read): Read => {
+const withBlockCache = (read: Read, blockBytes: number): Read => {
   const blocks = new Map<number, Buffer>();
   const blockAt = async (start: number): Promise<Buffer> => {
-    const block = blocks.get(start) ?? (await read(start, BLOCK_BYTES));
+    const block = blocks.get(start) ?? (await read(start, blockBytes));
     const [oldest] = blocks.keys();
-    if (!blocks.has(start) && blocks.size === MAX_CACHED_BLOCKS && oldest !== undefined) blocks.delete(oldest);
+    if (!blocks.has(start) && blocks.size * blockBytes >= CACHE_BYTES && oldest !== undefined) blocks.delete(oldest);
     blocks.set(start, block);
     return block;
   };
   return async (position, length) => {
-    const from = position % BLOCK_BYTES;
-    if (from + length > BLOCK_BYTES) return read(position, length);
+    const from = position % blockBytes;
+    if (from + length > blockBytes) return read(position, length);
     return (await blockAt(position - from)).subarray(from, from + length);
   };
 };

@@ -5,16 +5,23 @@ import {
   RestorePlanSchema,
   RestoreStartedOutputSchema,
   type RestoreStatus,
+  type RestoreStatusOutput,
   RestoreStatusOutputSchema,
+  UndoPlanSchema,
 } from '@quorate/core/api/restore';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
-import { formatRejectedRestore, formatRestorePlan, formatRestoreStatus } from '../view/restore';
+import { formatRestorePlan, formatRestoreReport, formatRestoreStatus, formatUndoPlan } from '../view/restore';
 import { sanitizeLine } from '../view/table';
 import { type CommandFactory, confirm, defineCommand, isRetryableQueryError, printResult } from './command';
+import { restoreAcceptCommand, restoreChangesCommand } from './restore-review';
 
 const POLL_MS = 200;
+const ACCEPT_HELP = 'accept the changes in advance, so that nodes apply the restored network filters immediately';
+
+type StartOptions = { readonly yes?: boolean; readonly accept?: boolean };
+type Progress = { readonly restore: RestoreStatus; readonly review: RestoreStatusOutput['review'] };
 
 /**
  * Prints each completed step until every replica is serving again or the restore is aborted. Polling continues while
@@ -23,14 +30,15 @@ const POLL_MS = 200;
 const followRestore = async (session: Session, client: QuorateClient, id: string): Promise<void> => {
   let printedSteps = 0;
   for (;;) {
-    const status = await getRestoreStatus(client, id).catch((thrown: unknown) =>
+    const progress = await getRestoreStatus(client, id).catch((thrown: unknown) =>
       ignoreRetryableError(session, id, thrown),
     );
-    if (status !== null) {
+    if (progress !== null) {
+      const { restore: status } = progress;
       for (const { text } of status.steps.slice(printedSteps))
         if (!session.isJson) session.terminal.out(`${sanitizeLine(text)}\n`);
       printedSteps = Math.max(printedSteps, status.steps.length);
-      if (isFinished(status)) return reportOutcome(session, status);
+      if (isFinished(status)) return reportOutcome(session, progress);
     }
     await sleep(POLL_MS, undefined, { signal: session.signal }).catch(() => session.signal.throwIfAborted());
   }
@@ -40,12 +48,12 @@ const followRestore = async (session: Session, client: QuorateClient, id: string
  * Returns the status of a restore, or null if the responding replica does not report this restore.
  * @throws AppError `RESTORE_REFUSED` if the restore was rejected.
  */
-const getRestoreStatus = async (client: QuorateClient, id: string): Promise<RestoreStatus | null> => {
-  const { restore, refused } = await client.request(RestoreStatusOutputSchema, (api, callOptions) =>
+const getRestoreStatus = async (client: QuorateClient, id: string): Promise<Progress | null> => {
+  const { restore, refused, review } = await client.request(RestoreStatusOutputSchema, (api, callOptions) =>
     api.restore.status.query(undefined, callOptions),
   );
   if (refused?.id === id) throw new AppError('RESTORE_REFUSED', { message: refused.reason, data: { id } });
-  return restore?.id === id ? restore : null;
+  return restore?.id === id ? { restore, review } : null;
 };
 
 /** Returns null for a retryable error, so that polling continues. Throws any other error. */
@@ -65,13 +73,14 @@ const ignoreRetryableError = ({ signal }: Session, id: string, thrown: unknown):
 const isFinished = ({ phase, replicas }: RestoreStatus): boolean =>
   phase === 'aborted' || (phase === 'done' && replicas.every((replica) => replica.phase === 'done'));
 
-const reportOutcome = (session: Session, status: RestoreStatus): void => {
+const reportOutcome = (session: Session, progress: Progress): void => {
+  const { restore: status } = progress;
   if (status.phase === 'aborted')
     throw new AppError('RESTORE_REFUSED', {
       message: `the restore was aborted: ${status.reason ?? 'nothing was changed'}`,
       data: { id: status.id },
     });
-  printResult(session, { restore: status }, () => `\n${formatRestoreStatus(status)}`);
+  printResult(session, progress, () => `\n${formatRestoreReport({ ...progress, refused: null })}`);
 };
 
 const restoreAbortCommand: CommandFactory = (run) =>
@@ -102,8 +111,9 @@ const restoreApplyCommand: CommandFactory = (run) =>
   )
     .argument('<backup>', 'backup name, as shown by "quorate backup list"')
     .option('--yes', 'skip the confirmation prompt')
+    .option('--accept', ACCEPT_HELP)
     .action(
-      run(async (session, options: { yes?: boolean }, [name = '']) => {
+      run(async (session, options: StartOptions, [name = '']) => {
         const client = await session.connect();
         const plan = await client.request(RestorePlanSchema, (api, callOptions) =>
           api.restore.plan.query({ name }, callOptions),
@@ -123,7 +133,7 @@ const restoreApplyCommand: CommandFactory = (run) =>
             pastParticiple: 'changed',
           });
         const { id } = await client.request(RestoreStartedOutputSchema, (api, callOptions) =>
-          api.restore.start.mutate({ name, confirm: name }, callOptions),
+          api.restore.start.mutate({ name, confirm: name, ...(options.accept && { accept: true }) }, callOptions),
         );
         await followRestore(session, client, id);
       }),
@@ -147,34 +157,47 @@ const restorePlanCommand: CommandFactory = (run) =>
     );
 
 const restoreStatusCommand: CommandFactory = (run) =>
-  defineCommand('status', 'Show the progress of the latest restore on each replica.', [
-    'quorate restore status',
-    'quorate restore status --json',
-  ]).action(
+  defineCommand(
+    'status',
+    'Show the progress of the latest restore on each replica, and whether its changes are accepted.',
+    ['quorate restore status', 'quorate restore status --json'],
+  ).action(
     run(async (session) => {
       const client = await session.connect();
       const response = await client.request(RestoreStatusOutputSchema, (api, callOptions) =>
         api.restore.status.query(undefined, callOptions),
       );
-      printResult(
-        session,
-        response,
-        () => `${formatRestoreStatus(response.restore)}${formatRejectedRestore(response.refused)}`,
-      );
+      printResult(session, response, () => formatRestoreReport(response));
     }),
   );
 
 const restoreUndoCommand: CommandFactory = (run) =>
   defineCommand(
     'undo',
-    'Undo the latest restore on all replicas. Data written since the restore is moved to the set-aside directory.',
-    ['quorate restore undo 5f0c1d2e3a4b5c6d'],
+    'Undo the latest restore on all replicas. Shows the changes first. Data written since the restore is moved to the set-aside directory.',
+    ['quorate restore undo 5f0c1d2e3a4b5c6d', 'quorate restore undo 5f0c1d2e3a4b5c6d --dry-run'],
   )
     .argument('<id>', 'restore ID, as shown by "quorate restore status"')
+    .option('--dry-run', 'show the plan without undoing the restore')
     .option('--yes', 'skip the confirmation prompt')
+    .option('--accept', ACCEPT_HELP)
     .action(
-      run(async (session, options: { yes?: boolean }, [id = '']) => {
+      run(async (session, options: StartOptions & { readonly dryRun?: boolean }, [id = '']) => {
         const client = await session.connect();
+        const planned = client.request(UndoPlanSchema, (api, callOptions) =>
+          api.restore.planUndo.query({ id }, callOptions),
+        );
+        if (options.dryRun) {
+          const plan = await planned;
+          return printResult(session, plan, () => formatUndoPlan(plan));
+        }
+        // An undo must stay possible when the restored data cannot be read. Its request reports any other problem.
+        const text = await planned.then(
+          formatUndoPlan,
+          (error: unknown) => `The changes cannot be listed: ${sanitizeLine(toAppError(error).message)}\n`,
+        );
+        if (session.isJson) session.terminal.err(options.yes ? '' : text);
+        else session.terminal.out(text);
         if (!options.yes)
           await confirm(session, {
             expected: id,
@@ -183,7 +206,7 @@ const restoreUndoCommand: CommandFactory = (run) =>
             pastParticiple: 'changed',
           });
         const started = await client.request(RestoreStartedOutputSchema, (api, callOptions) =>
-          api.restore.undo.mutate({ id, confirm: id }, callOptions),
+          api.restore.undo.mutate({ id, confirm: id, ...(options.accept && { accept: true }) }, callOptions),
         );
         await followRestore(session, client, started.id);
       }),
@@ -194,5 +217,7 @@ export const restoreCommand: CommandFactory = (run) =>
     .addCommand(restorePlanCommand(run))
     .addCommand(restoreApplyCommand(run))
     .addCommand(restoreStatusCommand(run))
+    .addCommand(restoreChangesCommand(run))
+    .addCommand(restoreAcceptCommand(run))
     .addCommand(restoreUndoCommand(run))
     .addCommand(restoreAbortCommand(run));

@@ -23,7 +23,10 @@ export const formatRecordRestorePlan = ({
   onlyLive,
 }: RecordRestorePlan): string => {
   const lines = records
-    .map((record) => `${SIGNS[record.action]} ${sanitizeLine(record.path)}${formatDetail(record)}\n`)
+    .map(
+      (record) =>
+        `${SIGNS[record.action]} ${sanitizeLine(record.path)}${formatDetail(record)}\n${formatWarning(record)}`,
+    )
     .join('');
   const kinds = rejectedKinds
     .map(
@@ -41,6 +44,9 @@ export const formatRecordRestorePlan = ({
   const body = lines + kinds;
   return `${body === '' ? 'No records need to be restored.\n' : body}\n${totals.join(', ')}\n${snapshot.name} (revision ${snapshot.revision}) → live (revision ${live.revision})\n`;
 };
+
+const formatWarning = ({ warning }: PlannedRecord): string =>
+  warning === undefined ? '' : `    ${sanitizeLine(warning)}\n`;
 
 const formatDetail = ({ action, fields, reason }: PlannedRecord): string => {
   if (reason !== null) return `  ${sanitizeLine(reason)}`;

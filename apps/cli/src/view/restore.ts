@@ -1,7 +1,21 @@
 // Formats the text output of `quorate restore`.
 
-import type { RestoreCheck, RestorePlan, RestoreStatus, RestoreStatusOutput } from '@quorate/core/api/restore';
+import type {
+  RestoreCheck,
+  RestorePlan,
+  RestorePreview,
+  RestoreStatus,
+  RestoreStatusOutput,
+  UndoPlan,
+} from '@quorate/core/api/restore';
 import { describeCounts } from '@quorate/core/restore/counts';
+import type { RestoreChange, RestoreReview } from '@quorate/core/restore/review';
+import {
+  describeChangeCounts,
+  describeReviewState,
+  formatChangeLines,
+  listReviewWarnings,
+} from '@quorate/core/restore/review-text';
 import { formatTime } from '@quorate/core/text/format';
 import { restorePhaseText } from '@quorate/kit/terminal/phase-text';
 import { formatBytes } from './format';
@@ -9,7 +23,7 @@ import { formatKeyValues, formatTable, sanitizeLine } from './table';
 
 const OUTCOME_LABELS = { passed: 'ok', warning: 'note', failed: 'FAILED' } as const;
 
-/** Formats a restore plan: its checks, the changes in record counts, and the consequences. */
+/** Formats a restore plan: its checks, its changes, the record counts, and the consequences. */
 export const formatRestorePlan = (plan: RestorePlan): string => {
   const changes = plan.changes.filter(
     ({ inSnapshot, now, lost, returning }) => inSnapshot !== now || lost !== 0 || returning !== 0,
@@ -24,12 +38,50 @@ export const formatRestorePlan = (plan: RestorePlan): string => {
     ]),
     formatTable(checkColumns, plan.checks),
     plan.checks.map(formatFix).join(''),
+    plan.preview === null ? '' : formatPreview(plan.preview, `quorate restore changes --backup ${plan.name}`),
     changes.length === 0 ? 'The record counts would not change.\n' : formatTable(changeColumns, changes),
     plan.consequences.map((line) => `- ${sanitizeLine(line)}\n`).join(''),
     plan.isAllowed ? '' : 'The restore cannot start. Apply the fix shown for each failed check.\n',
   ];
   return parts.filter((part) => part !== '').join('\n');
 };
+
+/** Formats the changes and the consequences of an undo. */
+export const formatUndoPlan = ({ id, preview, consequences }: UndoPlan): string =>
+  `${formatPreview(preview, `quorate restore changes --undo ${id}`)}\n${formatLines(consequences.map((line) => `- ${line}`))}`;
+
+/** Formats each change with its details. */
+export const formatChanges = (changes: readonly RestoreChange[]): string => formatLines(formatChangeLines(changes));
+
+/** Formats the totals and one page of changes. `command` lists all of them. */
+export const formatPreview = (preview: RestorePreview, command: string): string =>
+  formatLines([
+    describeChangeCounts(preview),
+    ...formatChangeLines(preview.changes),
+    ...(preview.nextCursor === null ? [] : [`To list all changes, run: ${command}`]),
+    ...listReviewWarnings(preview),
+  ]);
+
+/** Formats the review of the latest restore, and the commands that apply to it. */
+export const formatReview = (review: RestoreReview): string =>
+  formatLines([
+    `Review of ${review.id}: ${describeChangeCounts(review)}`,
+    ...listReviewWarnings(review),
+    describeReviewState(review),
+    ...(review.counts.total === 0 ? [] : ['To list the changes, run: quorate restore changes']),
+    ...(review.state === 'pending' ? [`To accept the changes, run: quorate restore accept ${review.id}`] : []),
+  ]);
+
+/** Formats everything that `quorate restore status` reports. A restore on a single host has only a review. */
+export const formatRestoreReport = ({ restore, refused, review }: RestoreStatusOutput): string => {
+  const parts = [
+    ...(restore === null && review !== null ? [] : [formatRestoreStatus(restore)]),
+    ...(review === null ? [] : [formatReview(review)]),
+  ];
+  return `${parts.join('\n')}${formatRejectedRestore(refused)}`;
+};
+
+const formatLines = (lines: readonly string[]): string => lines.map((line) => `${sanitizeLine(line)}\n`).join('');
 
 /** Formats the status of a restore and each replica's phase. `restore` is null if the cluster was never restored. */
 export const formatRestoreStatus = (restore: RestoreStatus | null): string => {
@@ -51,7 +103,7 @@ export const formatRestoreStatus = (restore: RestoreStatus | null): string => {
 };
 
 /** Formats a notice about a later restore request that was rejected. Returns an empty string if there is none. */
-export const formatRejectedRestore = (refused: RestoreStatusOutput['refused']): string =>
+const formatRejectedRestore = (refused: RestoreStatusOutput['refused']): string =>
   refused === null
     ? ''
     : `\n${sanitizeLine(`A later restore, requested by ${refused.by} at ${formatTime(refused.at)}, was rejected: ${refused.reason}`)}\n`;

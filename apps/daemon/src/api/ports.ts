@@ -1,7 +1,7 @@
 /** The interfaces that the replica listener and the admin socket serve in addition to `ApiServices`. */
 import type { BackupReplicaApi } from '../modules/backup/module';
 import type { RecoveryService } from '../modules/backup/recovery/recovery-service';
-import type { RestoreService } from '../modules/backup/restore/restore-service';
+import type { ClusterRestore } from '../modules/backup/restore/service';
 import type { AddressesService } from '../modules/cluster/addresses/service';
 import type { ClusterReplicaApi } from '../modules/cluster/module';
 import type { NodesService } from '../modules/compute/nodes/service';
@@ -13,8 +13,8 @@ export type ReplicaPort = ClusterReplicaApi & DataReplicaApi & BackupReplicaApi;
 export type NodesPort = NodesService['endpoints'];
 /** The operations that replicas call on each other during a cluster restore. */
 export type RestoreReplicaPort = Pick<
-  RestoreService,
-  'applyForwarded' | 'getSnapshotToServe' | 'handleOrder' | 'planLocally' | 'progress' | 'readiness'
+  ClusterRestore,
+  'applyForwarded' | 'getSnapshotToServe' | 'handleOrder' | 'planLocally' | 'previewLocally' | 'progress' | 'readiness'
 >;
 /** The operations that surviving replicas call on each other during a quorum recovery. */
 export type RecoveryReplicaPort = Pick<RecoveryService, 'handleOrder' | 'view'>;

@@ -4,7 +4,13 @@
  */
 
 import { createReadStream } from 'node:fs';
-import { RestorePlanInputSchema, RestorePlanSchema, RestoreStartedOutputSchema } from '@quorate/core/api/restore';
+import {
+  ForwardedPreviewSchema,
+  RestorePlanInputSchema,
+  RestorePlanSchema,
+  RestorePreviewSchema,
+  RestoreStartedOutputSchema,
+} from '@quorate/core/api/restore';
 import { MemberIdSchema } from '@quorate/core/cluster/member';
 import { ProgramsRequestSchema, ProgramsSchema } from '@quorate/core/cluster/programs';
 import { RejoinRequestSchema, RejoinResponseSchema } from '@quorate/core/join/rejoin';
@@ -135,6 +141,10 @@ const addRestoreRoutes = (fastify: FastifyInstance, { port, authenticatePeer }: 
   fastify.get('/v1/replica/restore/plan', { config: { accessRule: 'member' } }, async (request, reply) => {
     const { name } = RestorePlanInputSchema.parse(request.query);
     return reply.send(RestorePlanSchema.parse(await port().planLocally(name, requestSignal(reply))));
+  });
+  fastify.post('/v1/replica/restore/preview', { config: { accessRule: 'member' } }, async (request, reply) => {
+    const query = ForwardedPreviewSchema.parse(request.body);
+    return reply.send(RestorePreviewSchema.parse(await port().previewLocally(query, requestSignal(reply))));
   });
   fastify.post('/v1/replica/restore/requested', { config: { accessRule: 'member' } }, async (request, reply) => {
     return reply

@@ -31,6 +31,8 @@ type Options = ConfigOptions & {
   readonly acceptLoss?: boolean;
 };
 
+const LOST_REVOCATIONS_NOTE =
+  'Lost writes can include revocations and network rules. After the recovery, repeat the latest of those changes, and then run "quorate restore accept".';
 const NEVER_ABORTED = new AbortController().signal;
 
 export const recoverCommand = (): Command => {
@@ -254,7 +256,7 @@ const describePlan = (plan: RecoveryPlan): string =>
     '',
     ...(plan.losses.length === 0
       ? ['No acknowledged writes will be lost.']
-      : ['Possible data loss:', ...plan.losses.map((loss) => `  ${loss}`)]),
+      : ['Possible data loss:', ...plan.losses.map((loss) => `  ${loss}`), LOST_REVOCATIONS_NOTE]),
     '',
     ...plan.blockers.flatMap(({ text, fix }) => [`blocker  ${text}`, `    fix  ${fix}`]),
     ...(plan.blockers.length === 0

@@ -3,8 +3,10 @@
  * even if all replicas are stopped.
  */
 import { join } from 'node:path';
+import type { RestorePreview } from '@quorate/core/api/restore';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { RestoreOperation, RestoreRecord } from '@quorate/core/restore/operation';
+import { describeChangeCounts, formatChangeLines, listReviewWarnings } from '@quorate/core/restore/review-text';
 import { systemClock } from '@quorate/kit/clock';
 import { readEnvironment } from '@quorate/kit/environment';
 import { acquireLock } from '@quorate/kit/file-lock';
@@ -14,11 +16,12 @@ import { type ReplicaPaths, resolvePaths } from '../config/paths';
 import { probeOtherMembers, type RecoverHost } from '../main/recover-host';
 import { openJournal } from '../modules/backup/restore/journal';
 import { commitOfflineUndo, planOfflineUndo } from '../modules/backup/restore/offline-undo';
+import { previewOfflineUndo } from '../modules/backup/restore/previews';
 import { requireConfirmation } from './confirm';
 import { type ConfigOptions, loadConfigForWriting, withConfigOptions } from './options';
 import { runCommand } from './print-error';
 
-type Options = ConfigOptions & { readonly json?: boolean; readonly confirm?: string };
+type Options = ConfigOptions & { readonly json?: boolean; readonly confirm?: string; readonly accept?: boolean };
 
 const subcommand = (name: string, description: string): Command =>
   withConfigOptions(new Command(name).description(description)).option('--json', 'print the result as JSON');
@@ -51,6 +54,7 @@ const undoCommand = (): Command =>
     'Undo a full-cluster restore on this host. Use this command on every host if the restored cluster cannot reach quorum.',
   )
     .option('--confirm <id>', 'ID of the restore to undo (default: prompt for it)')
+    .option('--accept', 'accept the changes in advance, so that nodes apply the previous network filters immediately')
     .addHelpText(
       'after',
       `
@@ -71,14 +75,16 @@ const undo = async (options: Options): Promise<void> => {
     const operation = await planOfflineUndo(journal.current(), {
       etcdDir: host.paths.etcdDataDir,
       nowMs: systemClock.now(),
+      isAccepted: options.accept,
     });
     await requireOthersStopped(host, operation);
-    if (!options.json) process.stdout.write(describeUndo(operation));
+    const preview = await previewOfflineUndo(host.paths.etcdDataDir, operation);
+    if (!options.json) process.stdout.write(`${describeUndo(operation)}${describePreview(preview)}`);
     await requireConfirmation(options.confirm, operation.undoes ?? '');
     await commitOfflineUndo(journal, operation);
     print(
       options,
-      { ok: true, operation },
+      { ok: true, operation, preview },
       `\nthe previous data will be restored the next time quorated starts; run "systemctl start quorated"\n`,
     );
   } finally {
@@ -116,8 +122,15 @@ const describeUndo = ({ undoes, voters, toGeneration }: RestoreOperation): strin
 - The cluster returns to the data from before the restore. Data written since then is moved to the set-aside directory. Events and the audit log are kept.
 - The cluster (${voters.map(({ name }) => name).join(', ')}) becomes available as generation ${toGeneration} after you undo the restore on ${needed} of ${voters.length} voters.
 - Any replica on which you do not undo the restore must rejoin the cluster.
-- All users are signed out.
+- All users are signed out. Credentials that were revoked since the restore stay revoked.
 `;
+};
+
+const describePreview = (preview: RestorePreview | null): string => {
+  if (preview === null)
+    return '\nThe changes cannot be listed on this host. "quorate restore changes" lists them after the undo.\n';
+  const lines = [describeChangeCounts(preview), ...formatChangeLines(preview.changes), ...listReviewWarnings(preview)];
+  return `\n${lines.join('\n')}\n`;
 };
 
 const describeRecord = ({ operation, phase, reason, steps }: RestoreRecord): string => {

@@ -3,6 +3,7 @@
 import { execFileSync } from 'node:child_process';
 import { copyFile, cp, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { RestoreStatusOutputSchema } from '@quorate/core/api/restore';
 import { ClaimJobsOutputSchema, WorkerSchema } from '@quorate/core/api/workers';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { findEtcdTool } from '@quorate/etcd/testing/etcd-binary';
@@ -118,7 +119,14 @@ describe('quorated restore', () => {
       host.configFile,
     );
     expect([code, stderr, stdout]).toEqual([0, '', expect.stringContaining('restored: generation 2')]);
+    expect(stdout).toContain('The state after the backup is lost');
     await start(host);
+    const { review } = RestoreStatusOutputSchema.parse(await host.call('query', 'restore.status'));
+    expect(review).toMatchObject({ state: 'pending', newerState: 'lost' });
+    const listChecks = async () => JSON.stringify(await host.call('query', 'cluster.status'));
+    await expect.poll(listChecks, { timeout: 15_000 }).toContain('RESTORE_REVIEW_PENDING');
+    await host.call('mutation', 'restore.accept', { id: review?.id });
+    await expect.poll(listChecks, { timeout: 15_000 }).not.toContain('RESTORE_REVIEW_PENDING');
     expect(await users(host)).toEqual(['ada']);
     expect(await tokens(host)).toEqual([token]);
     expect(await host.call('query', 'jobs.show', { id: job })).toMatchObject({ id: job, phase: 'scheduled' });
@@ -203,7 +211,12 @@ describe('quorated restore', () => {
     );
     expect([code, JSON.parse(stdout)]).toEqual([
       0,
-      { generation: 2, revision: expect.any(String), setAside: expect.stringContaining('set-aside') },
+      {
+        generation: 2,
+        revision: expect.any(String),
+        setAside: expect.stringContaining('set-aside'),
+        review: expect.objectContaining({ newerState: 'known', state: 'not-required' }),
+      },
     ]);
     await start(first);
     expect(await tokens(first)).toEqual([token]);

@@ -2,6 +2,8 @@ import { mkdir } from 'node:fs/promises';
 import { userInfo } from 'node:os';
 import { join, resolve } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { RestoreReview } from '@quorate/core/restore/review';
+import { describeChangeCounts, describeReviewState, listReviewWarnings } from '@quorate/core/restore/review-text';
 import { formatTime, pluralize } from '@quorate/core/text/format';
 import { reapOrphan } from '@quorate/etcd/orphan';
 import { unitState } from '@quorate/host/systemd';
@@ -15,9 +17,12 @@ import { Command, Option } from 'commander';
 import { resolvePaths } from '../config/paths';
 import { resolveHost } from '../main/host';
 import { requireClusterDown } from '../main/require-cluster-down';
-import { type RestoreOptions as LocalRestoreOptions, restoreOnHost } from '../main/restore-fresh';
+import {
+  type HostRestoreResult,
+  type RestoreOptions as LocalRestoreOptions,
+  restoreOnHost,
+} from '../main/restore-fresh';
 import { type RestoredFromBucket, restoreFromBucket } from '../main/restore-from-bucket';
-import type { FreshRestoreResult } from '../modules/cluster/supervisor/fresh-restore';
 import { withInterruptSignal } from './interrupt';
 import { decryptKitFile, type PassphraseOptions, withPassphraseOptions } from './kit-passphrase';
 import { type ConfigOptions, getConfigPath, loadConfigForWriting, withConfigOptions } from './options';
@@ -33,6 +38,7 @@ type RestoreOptions = ConfigOptions &
     readonly dropEncrypted?: boolean;
     readonly drill?: boolean;
     readonly takeOver?: boolean;
+    readonly accept?: boolean;
     readonly json?: boolean;
   };
 
@@ -69,6 +75,7 @@ export const restoreCommand = (): Command =>
         'restore as a suspended clone, to test a backup while the original cluster is still running',
       ).conflicts('takeOver'),
     )
+    .option('--accept', 'accept the changes in advance, so that nodes apply the restored network filters immediately')
     .option('--json', 'print the result as JSON')
     .addHelpText(
       'after',
@@ -76,6 +83,8 @@ export const restoreCommand = (): Command =>
 The cluster CA and cluster key (cluster-ca.crt, cluster-ca.key, cluster.key) must be at their configured paths.
 Alternatively, use --kit to restore them from a recovery kit.
 After the restore, all users must sign in again, and the replicas of the original cluster must rejoin.
+Revocations and rules that are newer than the backup are lost, unless this host still has newer data. Nodes keep their
+last network filters until you run "quorate restore accept".
 
 Without --take-over, the command asks whether the restored cluster replaces the original. If it does not, the cluster is
 suspended: you can read and change its data, but it runs no jobs or schedules, sends no outbound requests and does not write
@@ -118,7 +127,7 @@ const restore = async (options: RestoreOptions): Promise<void> => {
     const takesOver = options.takeOver ?? (options.drill !== true && options.json !== true && (await promptTakeOver()));
     await reapOrphan(paths.etcdDataDir);
     await mkdir(paths.etcdDataDir, { recursive: true, mode: 0o700 });
-    const restored = await withInterruptSignal(async (signal): Promise<FreshRestoreResult | RestoredFromBucket> => {
+    const restored = await withInterruptSignal(async (signal): Promise<HostRestoreResult | RestoredFromBucket> => {
       const restoreOptions: Omit<LocalRestoreOptions, 'file'> = {
         config,
         paths,
@@ -129,7 +138,8 @@ const restore = async (options: RestoreOptions): Promise<void> => {
         force: options.force === true,
         dropsEncrypted: options.dropEncrypted === true,
         kit,
-        takeoverConfirmedBy: takesOver ? `${userInfo().username} with quorated restore` : null,
+        takeoverConfirmedBy: takesOver ? getRequester() : null,
+        acceptedBy: options.accept ? getRequester() : null,
         report: print,
         onCheck: ({ check, outcome, detail }) => print(`  ${check.padEnd(10)} ${outcome.padEnd(8)} ${detail}`),
       };
@@ -138,6 +148,7 @@ const restore = async (options: RestoreOptions): Promise<void> => {
         : restoreOnHost({ ...restoreOptions, file: resolve(from ?? '') }, signal);
     });
     if ('changes' in restored) print(describeReplay(restored));
+    for (const line of describeReview(restored.review)) print(line);
     if (options.json) process.stdout.write(`${JSON.stringify(restored)}\n`);
     if (!takesOver)
       print('jobs, schedules, alerts and uploads are suspended until you run "quorate cluster take-over"');
@@ -148,6 +159,16 @@ const restore = async (options: RestoreOptions): Promise<void> => {
     await lock.release();
   }
 };
+
+const getRequester = (): string => `${userInfo().username} with quorated restore`;
+
+const describeReview = (review: RestoreReview): readonly string[] => [
+  ...(review.counts.total === 0
+    ? []
+    : [`${describeChangeCounts(review)} To list them, run "quorate restore changes".`]),
+  ...listReviewWarnings(review),
+  ...(review.state === 'pending' ? [`${describeReviewState(review)} Run "quorate restore accept ${review.id}".`] : []),
+];
 
 const describeReplay = ({
   snapshot,

@@ -7,7 +7,9 @@ import { JOINED_STEPS, WAITING_FOR_ETCD_STEP } from '@quorate/core/cluster/start
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { systemClock } from '@quorate/kit/clock';
 import { saveCaKey } from '@quorate/pki/ca-files';
+import { reviewLossyRecovery, reviewUndoneRecovery } from '../modules/backup/recovery/review-recovery';
 import { auditRecoveryAtStartup, findRecoveryOfGeneration } from '../modules/backup/recovery/service';
+import { reviewRestoreAtStartup } from '../modules/backup/restore/review-at-startup';
 import { finalizeRestoreAtStartup, isRestoredInPlace, markRestoreDone } from '../modules/backup/restore/service';
 import { isLocalFailure } from '../modules/cluster/join/failed-join';
 import { readJoinerState, removeJoinerState, writeJoinerState } from '../modules/cluster/join/joiner-state';
@@ -16,6 +18,7 @@ import { type FollowDeps, fetchCaKey, fetchClusterKey, followJoin } from '../mod
 import { writeLocalReplicaRecord } from '../modules/cluster/membership/local-replica-record';
 import { writeIdentity } from '../modules/cluster/supervisor/identity';
 import { startSuspensionService } from '../modules/cluster/suspension/service';
+import { readUnsettledRecovery } from '../modules/compute/recovery/undone-recovery-effects';
 import { settleUndoneRecovery } from '../modules/compute/vms/restore/unconfirm-vm-records';
 import { recordPushedJoinSuccess } from './pushed-join-options';
 import { reconcileLocalCa, resolveClusterKey, saveReceivedClusterKey } from './reconcile-keys';
@@ -42,7 +45,7 @@ export const completeStartup = async (deps: ServeDeps): Promise<void> => {
     await finishJoin(deps, pendingJoin.joinId);
   runLog.step(WAITING_FOR_ETCD_STEP);
   await supervisor.ready(signal);
-  const { retry, retryOrDefer } = createStartupRetry({
+  const { retry, retryOrDefer, retryOrDeferAlways } = createStartupRetry({
     signal,
     background: context.signal,
     logger,
@@ -78,11 +81,24 @@ export const completeStartup = async (deps: ServeDeps): Promise<void> => {
     ),
   );
   await retryOrDefer('clean up the restored data', () => finalizeRestoreAtStartup(context, signal));
-  await retryOrDefer('create the setup secret', () => context.access.ensureSetup(signal));
   await retryOrDefer('register this replica', () => writeLocalReplicaRecord(context, status.version, signal));
   await context.observer.poll(signal);
+  if (context.access.isAwaitingRestore()) {
+    // The leases of HA VMs are running out, so nodes are served during the review. They then reject the previous
+    // generation, which is why an error must no longer roll the restore back.
+    context.startBackgroundWork();
+    await retryOrDeferAlways('apply the revocations to the restored data', async () => {
+      await reviewRestoreAtStartup(context, signal);
+      context.access.start(context.signal);
+      await context.access.catchUp(signal);
+    });
+  }
+  await retryOrDefer('create the setup secret', () => context.access.ensureSetup(signal));
   await retryOrDefer('finish a pending restore', () => markRestoreDone(context));
   await retryOrDefer('finish a pending recovery', async () => {
+    await reviewLossyRecovery(context, signal);
+    const undone = await readUnsettledRecovery(context);
+    if (undone !== null) await reviewUndoneRecovery(context, undone, signal);
     await settleUndoneRecovery(context, signal);
     await auditRecoveryAtStartup(context, (entry) =>
       context.auditLog.append(entry, undefined, { signal: context.signal }),

@@ -13,6 +13,7 @@ import type { LocalPort, NodesPort, RecoveryReplicaPort, ReplicaPort, RestoreRep
 import type { PeerCheck } from '../api/replica-access';
 import type { LifecyclePorts } from '../api/replica-lifecycle-routes';
 import { createReplicaServer } from '../api/replica-server';
+import { isUnfinalized } from '../modules/backup/restore/journal-status';
 import type { AddressesService } from '../modules/cluster/addresses/service';
 import { type PublicTls, readServerCertificate } from '../modules/cluster/certificates/public-tls';
 import type { PreparedMember } from '../modules/cluster/supervisor/prepare-member';
@@ -73,6 +74,7 @@ export const openListeners = async (
   const replicaServer = await openReplicaListener(deps, {
     ...recoveryHandlers,
     pkiDir: prepared.pkiDir,
+    admitsNodes: () => !isUnfinalized(context.journal.current()),
     ca: context.ca,
     trustPem: prepared.trust.pem,
     generation: prepared.identity.generation,
@@ -117,6 +119,8 @@ const openReplicaListener = async (
   { options, handlers, closer, signal }: ListenerDeps,
   replicaOptions: Pick<LifecyclePorts, 'describeGeneration' | 'describeMember'> & {
     pkiDir: string;
+    /** Nodes must not receive the filters of restored data before its review exists. */
+    admitsNodes: () => boolean;
     ca: () => ClusterCa;
     trustPem: string;
     generation: number;
@@ -126,7 +130,7 @@ const openReplicaListener = async (
 ): Promise<TcpServer> => {
   const server = await createReplicaServer({
     replica: () => handlers.replica,
-    nodes: () => handlers.nodes ?? null,
+    nodes: () => (replicaOptions.admitsNodes() ? (handlers.nodes ?? null) : null),
     restore: () => handlers.restore,
     recovery: () => handlers.recovery,
     logger: options.logger.child({ component: 'replica-listener' }),

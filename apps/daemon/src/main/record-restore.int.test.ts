@@ -156,9 +156,9 @@ describe('restoring records from a snapshot', () => {
     expect(await listScheduleNames()).toEqual([]);
   });
 
-  it('restores a deleted user, who must change the old password after signing in, and can undo that', async () => {
-    const signIn = async () => {
-      const body = JSON.stringify({ userName: 'grace', password: PASSWORD });
+  it('restores a deleted user, whose old password stays invalid, and can undo that', async () => {
+    const signIn = async (password = PASSWORD) => {
+      const body = JSON.stringify({ userName: 'grace', password });
       const response = await fetch(`http://${ADDRESS}:8080/trpc/session.signIn`, {
         method: 'POST',
         headers: { 'content-type': 'application/json' },
@@ -174,17 +174,23 @@ describe('restoring records from a snapshot', () => {
     await replica.call('mutation', 'access.users.remove', { id: graceId });
     expect((await signIn())[0]).toBe(401);
     const input = { name: NAME, paths: [`access/users/${graceId}`] };
-    const { live } = RecordRestorePlanSchema.parse(await replica.call('mutation', 'recordRestore.plan', input));
+    const { live, records } = RecordRestorePlanSchema.parse(
+      await replica.call('mutation', 'recordRestore.plan', input),
+    );
+    expect(records[0]?.warning).toContain('opens access: recreates the deleted user grace with the admin role');
     const applied = ApplyRecordRestoreOutputSchema.parse(
       await replica.call('mutation', 'recordRestore.start', { ...input, revision: live.revision }),
     );
     // Failed sign-ins are throttled, so wait until the replica has loaded the user.
     await expect.poll(() => listUserNames(), { timeout: 20_000 }).toContain('grace');
-    expect(await signIn()).toEqual([200, true]);
+    expect((await signIn())[0]).toBe(401);
+    const reset = await replica.call('mutation', 'access.users.resetPassword', { id: graceId });
+    const password = CreateUserOutputSchema.parse(reset).password ?? '';
+    expect(await signIn(password)).toEqual([200, true]);
     expect(JSON.stringify(await listAuditEntries('recordRestore'))).not.toContain('scrypt');
     await replica.call('mutation', 'recordRestore.undo', { id: applied.restore?.id });
     await expect.poll(() => listUserNames(), { timeout: 20_000 }).not.toContain('grace');
-    expect((await signIn())[0]).toBe(401);
+    expect((await signIn(password))[0]).toBe(401);
   });
 
   it("rejects the list of administrators and the cluster's own records", async () => {

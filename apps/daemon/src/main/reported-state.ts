@@ -13,6 +13,7 @@ type ReportedState = {
   sharedUserNodes: ClusterFacts['sharedUserNodes'];
   unresponsiveNodes: ClusterFacts['unresponsiveNodes'];
   virtual: ClusterFacts['virtual'];
+  pendingReview: ClusterFacts['pendingReview'];
   versions: Pick<ClusterFacts, 'incompatibleEtcd' | 'etcdData'>;
 };
 
@@ -30,6 +31,7 @@ export const createReportedState = (memberId: string) => {
     sharedUserNodes: [],
     unresponsiveNodes: [],
     virtual: null,
+    pendingReview: null,
     versions: { incompatibleEtcd: null, etcdData: null },
   };
   return {
@@ -45,6 +47,7 @@ export const createReportedState = (memberId: string) => {
       sharedUserNodes: state.sharedUserNodes,
       unresponsiveNodes: state.unresponsiveNodes,
       virtual: state.virtual,
+      pendingReview: state.pendingReview,
       ...state.versions,
     }),
     accessors: {
@@ -82,6 +85,9 @@ export const createReportedState = (memberId: string) => {
       },
       setVirtual: (virtual: ReportedState['virtual']) => {
         state.virtual = virtual;
+      },
+      setPendingReview: (review: ReportedState['pendingReview']) => {
+        state.pendingReview = review;
       },
       setEtcdVersions: (versions: ReportedState['versions']) => {
         state.versions = versions;

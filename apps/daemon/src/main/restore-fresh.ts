@@ -8,17 +8,25 @@ import { parseSnapshotTime } from '@quorate/core/backup/snapshot-name';
 import { isVerified, type Verification } from '@quorate/core/backup/verification';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { RecoveryKitContent } from '@quorate/core/recovery/kit';
+import type { RestoreReview } from '@quorate/core/restore/review';
+import { listReviewWarnings } from '@quorate/core/restore/review-text';
 import { maxRevision } from '@quorate/core/restore/revision-bump';
 import { formatTime } from '@quorate/core/text/format';
+import { readRevision } from '@quorate/etcd/database-file';
+import { databaseFilePath } from '@quorate/etcd/etcd-data';
 import { readSnapshotFormat } from '@quorate/etcd/snapshot-codec';
 import { findEtcdutl } from '@quorate/host/executable';
+import { createLatch } from '@quorate/kit/abort';
 import { systemClock } from '@quorate/kit/clock';
+import { randomHex } from '@quorate/kit/ids';
 import { listKeyIds, parseClusterKey, readClusterKey, type StoredClusterKey } from '@quorate/pki/cluster-key';
 import { checkKit } from '@quorate/pki/recovery-kit';
+import { reviewDataSwitch } from '../modules/backup/review/apply-review';
 import { createSnapshotAccess } from '../modules/backup/snapshots/context';
 import { readManifestFile } from '../modules/backup/snapshots/snapshot-dir';
 import { requireSupportedManifest } from '../modules/backup/snapshots/supported-version';
 import { type CheckResult, verifySnapshot } from '../modules/backup/snapshots/verify-snapshot';
+import { readMemberCache } from '../modules/cluster/health/member-cache';
 import {
   checkRestoreTarget,
   type FreshRestoreDeps,
@@ -28,6 +36,7 @@ import {
   hasData,
   type RestorePaths,
   restoreFresh,
+  type StagedData,
 } from '../modules/cluster/supervisor/fresh-restore';
 import { readIdentity, writeIdentity } from '../modules/cluster/supervisor/identity';
 import { kitMismatchError } from '../modules/cluster/supervisor/kit-keys';
@@ -55,10 +64,17 @@ export type RestoreOptions = Pick<RunOptions, 'config' | 'paths' | 'searchPath' 
    * What is known about the time after the snapshot: the highest generation and revision that the original cluster
    * reached, and a function that replays the later changes.
    */
-  readonly afterSnapshot?: Pick<FreshRestoreOptions, 'generation' | 'reached' | 'replay'>;
+  readonly afterSnapshot?: Pick<FreshRestoreOptions, 'generation' | 'reached' | 'replay'> & {
+    /** Returns the last revision that the replay has applied, as the original cluster numbered it. */
+    readonly getReplayedRevision: () => bigint;
+  };
+  /** The user who accepts the changes in advance. Without one, an administrator must accept them afterward. */
+  readonly acceptedBy?: string | null;
   readonly report: (line: string) => void;
   readonly onCheck?: (result: CheckResult) => void;
 };
+
+export type HostRestoreResult = FreshRestoreResult & { readonly review: RestoreReview };
 
 /** Returns the paths that a restore writes to. */
 export const toRestorePaths = (paths: RunOptions['paths']): RestorePaths => {
@@ -71,7 +87,7 @@ export const toRestorePaths = (paths: RunOptions['paths']): RestorePaths => {
  *
  * @throws AppError `SNAPSHOT_CORRUPT` if the snapshot fails a check, and any error of `restoreFresh`.
  */
-export const restoreOnHost = async (options: RestoreOptions, signal: AbortSignal): Promise<FreshRestoreResult> => {
+export const restoreOnHost = async (options: RestoreOptions, signal: AbortSignal): Promise<HostRestoreResult> => {
   const { config, host, file, kit, paths } = options;
   await requireSupportedManifest(file);
   if (kit !== null) checkKit(kit);
@@ -114,7 +130,41 @@ export const restoreOnHost = async (options: RestoreOptions, signal: AbortSignal
   const verification = await verifyBeforeRestore(options, signal);
   requireVerified(verification, file);
   const reached = maxRevision([options.afterSnapshot?.reached ?? 0n, await readReachedRevision(options.paths.dataDir)]);
-  return restoreFresh(deps, { ...restoreOptions, reached, revision: verification.found?.revision ?? null }, signal);
+  const reviewed = createLatch<RestoreReview>();
+  const review = async (staged: StagedData) => reviewed.resolve(await reviewStagedData(options, staged, signal));
+  const revision = verification.found?.revision ?? null;
+  const restored = await restoreFresh(deps, { ...restoreOptions, reached, revision, review }, signal);
+  return { ...restored, review: await reviewed.wait(signal) };
+};
+
+/**
+ * Reviews the restored data against this host's existing data, if that data is of the same cluster and not older
+ * than the backup. Otherwise, the state after the backup is lost.
+ */
+const reviewStagedData = async (
+  { paths, logger, afterSnapshot, acceptedBy = null }: RestoreOptions,
+  staged: StagedData,
+  signal: AbortSignal,
+): Promise<RestoreReview> => {
+  const targetRevision = maxRevision([staged.snapshotRevision, afterSnapshot?.getReplayedRevision() ?? 0n]);
+  const database = databaseFilePath(paths.etcdDataDir);
+  const identity = await readIdentity(paths.dataDir);
+  const localRevision = await readRevision(database).catch(() => 0n);
+  const isNewer =
+    identity?.clusterId === staged.clusterId &&
+    (identity.generation === staged.generation
+      ? localRevision >= targetRevision
+      : identity.generation > staged.generation);
+  const known = isNewer && identity.generation === staged.generation ? localRevision : targetRevision;
+  const dataSwitch = {
+    id: randomHex(8),
+    previousDatabase: isNewer ? database : null,
+    isPartial: (await readMemberCache(paths.dataDir)).length > 1,
+    lostRevisions: { from: known, to: staged.firstRevision },
+    targetRevision,
+    acceptedBy,
+  };
+  return reviewDataSwitch({ etcd: staged.etcd, clock: systemClock, logger }, dataSwitch, signal);
 };
 
 /**
@@ -129,13 +179,14 @@ export const restoreAtBoot = async (
   await finishRestore({ paths: restorePaths, failpoint: options.failpoint, report: options.report });
   const file = options.config.etcd.restore_from;
   if (file === undefined || (await hasData(restorePaths))) return;
-  const { generation, revision } = await restoreOnHost(
+  const { generation, revision, review } = await restoreOnHost(
     { ...options, file, force: false, kit: null, takeoverConfirmedBy: null },
     signal,
   );
   options.report(
     `restored ${file} (generation ${generation}, revision ${revision}); jobs, schedules, alerts and S3 uploads are suspended until you run "quorate cluster take-over"`,
   );
+  for (const warning of listReviewWarnings(review)) options.report(warning);
 };
 
 /**

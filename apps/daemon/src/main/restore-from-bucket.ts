@@ -15,12 +15,8 @@ import type { ObjectStore } from '@quorate/host/object-store';
 import { parseClusterKey } from '@quorate/pki/cluster-key';
 import { connectToBucket } from '../modules/backup/snapshots/follow-ups';
 import { listBucketSnapshots, type ReplayResult, replaySegments } from '../modules/backup/snapshots/segments';
-import {
-  checkRestoreTarget,
-  type FreshRestoreOptions,
-  type FreshRestoreResult,
-} from '../modules/cluster/supervisor/fresh-restore';
-import { type RestoreOptions, restoreOnHost, toRestorePaths } from './restore-fresh';
+import { checkRestoreTarget, type FreshRestoreOptions } from '../modules/cluster/supervisor/fresh-restore';
+import { type HostRestoreResult, type RestoreOptions, restoreOnHost, toRestorePaths } from './restore-fresh';
 import type { RunOptions } from './run-options';
 
 type Options = Omit<RestoreOptions, 'file' | 'afterSnapshot'> &
@@ -28,7 +24,7 @@ type Options = Omit<RestoreOptions, 'file' | 'afterSnapshot'> &
     /** The name of the snapshot to restore, or null for the newest one. */ readonly name: string | null;
   };
 /** The result of the restore, with the snapshot's name and the changes that were replayed. */
-export type RestoredFromBucket = FreshRestoreResult & { readonly snapshot: string; readonly changes: ReplayResult };
+export type RestoredFromBucket = HostRestoreResult & { readonly snapshot: string; readonly changes: ReplayResult };
 type Candidate = {
   readonly folder: string;
   readonly name: string;
@@ -84,7 +80,7 @@ export const restoreFromBucket = async (options: Options, signal: AbortSignal): 
           {
             ...options,
             file: await downloadSnapshot(objects, { ...candidate, scratch }, signal),
-            afterSnapshot: { ...highest, replay },
+            afterSnapshot: { ...highest, replay, getReplayedRevision: () => BigInt(changes.upToRevision) },
           },
           signal,
         );

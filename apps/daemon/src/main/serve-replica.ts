@@ -60,13 +60,15 @@ export const serveReplica = async (deps: ServeDeps): Promise<void> => {
   const ensureModulesStarted = (): void => {
     handlers.services ??= startModules(context, modules, { host, handlers, isStopping: () => signal.aborted });
   };
-  access.start(backgroundSignal);
+  // After a restore, `completeStartup` starts the access service. The admin socket must work before that.
+  if (!access.isAwaitingRestore()) access.start(backgroundSignal);
+  const canStartModules = () => access.authenticate.isKnown() || access.isAwaitingRestore();
   const startedAtMs = systemClock.monotonic();
   const observe = async (callSignal: AbortSignal): Promise<void> => {
     await context.observer.poll(callSignal);
     const expectsPromotion =
       deps.runLog.stage() === 'joining' && systemClock.monotonic() - startedAtMs < PROMOTION_WAIT_MS;
-    if (access.authenticate.isKnown() && !expectsPromotion) ensureModulesStarted();
+    if (canStartModules() && !expectsPromotion) ensureModulesStarted();
   };
   runLoop({
     name: 'metrics',
@@ -100,7 +102,7 @@ export const serveReplica = async (deps: ServeDeps): Promise<void> => {
   handlers.recovery = recovery;
   // Until users, sessions and tokens are loaded, every request would be rejected as unauthenticated. The API reports
   // that the replica is starting instead.
-  if (access.authenticate.isKnown()) ensureModulesStarted();
+  if (canStartModules()) ensureModulesStarted();
   const stopped = waitUntilStopped(supervisor, signal);
   try {
     const startup = completeStartup(deps);

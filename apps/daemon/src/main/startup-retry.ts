@@ -34,6 +34,8 @@ export type StartupRetry = {
    * must finish starting first, because only a serving replica can free up space.
    */
   readonly retryOrDefer: <T>(description: string, step: () => Promise<T>) => Promise<T | null>;
+  /** Like `retryOrDefer`, but defers the step after any error, which the background loop then logs. */
+  readonly retryOrDeferAlways: (description: string, step: () => Promise<void>) => Promise<void>;
 };
 
 /** Creates the retry functions for one start of a replica. */
@@ -77,5 +79,11 @@ export const createStartupRetry = ({ signal, background, logger, report }: Start
         return null;
       }
     },
+    retryOrDeferAlways: (description, step) =>
+      retry(description, step).catch((error: unknown) => {
+        signal.throwIfAborted();
+        report(`cannot ${description}: ${errorChain(error)[0]}; retrying in the background`);
+        retryInBackground(description, step);
+      }),
   };
 };

@@ -104,7 +104,10 @@ export type ServiceContext = {
   };
   /** Returns true from the end of startup until the replica stops. */
   readonly isServing: () => boolean;
-  /** Resolves when `isServing` becomes true. Rejects with the signal's reason if the signal aborts first. */
+  /**
+   * Resolves when `isServing` becomes true. After a cluster restore, it resolves earlier, while the restored data is
+   * still being reviewed. Rejects with the signal's reason if the signal aborts first.
+   */
   readonly untilServing: (signal: AbortSignal) => Promise<void>;
   /**
    * Stops the replica and starts it again. The exit reason determines whether it restarts in a new process. `afterMs`

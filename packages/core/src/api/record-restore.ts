@@ -56,6 +56,8 @@ export const PlannedRecordSchema = z.object({
   action: RecordActionSchema,
   /** The reason why the record cannot be restored, or null if it can. */
   reason: z.string().nullable(),
+  /** Present if restoring the record gives back access that was removed after the backup. */
+  warning: z.string().optional(),
   /** The fields that differ, if the action is `change`. */
   fields: z.array(z.string()),
   /** The record's modification revision in the backup, or null if the backup does not contain it. */

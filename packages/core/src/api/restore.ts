@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { RestoreCountsSchema } from '../restore/counts';
 import { OperationIdSchema, RestorePhaseSchema } from '../restore/operation';
+import { ChangeKindSchema, ChangeSummarySchema, RestoreChangeSchema, RestoreReviewSchema } from '../restore/review';
 import { SnapshotNameSchema } from './backups';
 
 export const RestorePlanInputSchema = z.object({
@@ -18,6 +19,37 @@ export const RestoreCheckSchema = z.object({
   fix: z.string().nullable(),
 });
 export type RestoreCheck = z.output<typeof RestoreCheckSchema>;
+
+/** The number of changes that a plan includes. */
+export const PLAN_PAGE_SIZE = 200;
+
+export const RestoreChangesQuerySchema = z.object({
+  name: SnapshotNameSchema.optional().describe('List the changes that restoring this cluster backup would cause.'),
+  undo: OperationIdSchema.optional().describe('List the changes that undoing this restore would cause.'),
+  kind: ChangeKindSchema.optional().describe('List only the changes of this kind.'),
+  opensAccess: z.boolean().optional().describe('List only the changes that can open access, or only the others.'),
+  limit: z.number().int().min(1).max(1_000).default(PLAN_PAGE_SIZE),
+  cursor: z.string().max(255).optional().describe('The `nextCursor` value from the previous page.'),
+});
+export type RestoreChangesQuery = z.output<typeof RestoreChangesQuerySchema>;
+
+/** A query that a replica without a copy of the backup forwards to a replica that has one. */
+export const ForwardedPreviewSchema = RestoreChangesQuerySchema.extend({
+  name: SnapshotNameSchema,
+  showsCredentials: z.boolean(),
+});
+export type ForwardedPreview = z.output<typeof ForwardedPreviewSchema>;
+
+export const RestoreChangesPageSchema = z.object({
+  /** The changes that can open access come first. Credentials are listed only for administrators. */
+  changes: z.array(RestoreChangeSchema),
+  nextCursor: z.string().nullable(),
+});
+export type RestoreChangesPage = z.output<typeof RestoreChangesPageSchema>;
+
+/** The VMs, rules and credentials that an operation would change: the totals and one page of the list. */
+export const RestorePreviewSchema = ChangeSummarySchema.extend(RestoreChangesPageSchema.shape);
+export type RestorePreview = z.output<typeof RestorePreviewSchema>;
 
 export const RestorePlanSchema = z.object({
   name: z.string(),
@@ -39,20 +71,42 @@ export const RestorePlanSchema = z.object({
       returning: z.number().nullable(),
     }),
   ),
+  /** Null if the backup could not be compared with the current data. The check `changes` then gives the reason. */
+  preview: RestorePreviewSchema.nullable().default(null),
   /** The effects of the restore, one sentence each. */
   consequences: z.array(z.string()),
   isAllowed: z.boolean(),
 });
 export type RestorePlan = z.output<typeof RestorePlanSchema>;
 
+export const UndoPlanInputSchema = z.object({ id: OperationIdSchema.describe('ID of the restore to undo.') });
+export const UndoPlanSchema = z.object({
+  id: OperationIdSchema,
+  preview: RestorePreviewSchema,
+  /** The effects of the undo, one sentence each. */
+  consequences: z.array(z.string()),
+});
+export type UndoPlan = z.output<typeof UndoPlanSchema>;
+
+const accept = z
+  .boolean()
+  .optional()
+  .describe('Accept the changes in advance, so that nodes apply the restored network filters immediately.');
+
 export const ApplyRestoreInputSchema = z.object({
   name: SnapshotNameSchema.describe('Name of the cluster backup.'),
   confirm: z.string().max(255).describe('The backup name, as confirmation.'),
+  accept,
 });
 export const UndoRestoreInputSchema = z.object({
   id: OperationIdSchema.describe('ID of the restore to undo.'),
   confirm: z.string().max(255).describe('The restore ID, as confirmation.'),
+  accept,
 });
+export const AcceptRestoreInputSchema = z.object({
+  id: OperationIdSchema.describe('ID of the restore or undo whose changes you have reviewed.'),
+});
+export const AcceptRestoreOutputSchema = z.object({ review: RestoreReviewSchema });
 export const AbortRestoreInputSchema = z.object({ id: OperationIdSchema.describe('ID of the restore to abort.') });
 
 /** The latest restore or undo, as the responding replica knows it. */
@@ -90,6 +144,8 @@ export const RestoreStatusOutputSchema = z.object({
     .object({ id: OperationIdSchema, name: z.string().nullable(), by: z.string(), at: z.string(), reason: z.string() })
     .nullable()
     .default(null),
+  /** The review of the latest restore or undo, including a restore on a single host. Null if there was none. */
+  review: RestoreReviewSchema.nullable().default(null),
 });
 export type RestoreStatusOutput = z.output<typeof RestoreStatusOutputSchema>;
 export const RestoreStartedOutputSchema = z.object({ id: OperationIdSchema });

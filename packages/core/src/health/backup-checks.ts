@@ -4,11 +4,12 @@ import type { HealthCheck } from './health-check';
 import type { HealthView } from './health-view';
 import { buildHealthCheck } from './message-catalog';
 
-/** Reports a running restore. */
-export const evaluateRestore = ({ restore, nowMs }: HealthView): HealthCheck[] => {
-  if (restore === null) return [];
+/** Reports a running restore, and one whose changes are waiting for acceptance. */
+export const evaluateRestore = ({ restore, pendingReview, nowMs }: HealthView): HealthCheck[] => {
+  const review = pendingReview ? [buildHealthCheck('RESTORE_REVIEW_PENDING', pendingReview)] : [];
+  if (restore === null) return review;
   const { startedAtMs, ...facts } = restore;
-  return [buildHealthCheck('RESTORE_RUNNING', { ...facts, agoMs: Math.max(0, nowMs - startedAtMs) })];
+  return [buildHealthCheck('RESTORE_RUNNING', { ...facts, agoMs: Math.max(0, nowMs - startedAtMs) }), ...review];
 };
 
 /** Reports that the cluster is suspended, and that another cluster uses the same backup location. */

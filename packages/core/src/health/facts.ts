@@ -1,6 +1,7 @@
 // The values that the `*-checks.ts` files pass to `message-catalog.ts` to fill in the messages of a failing check.
 import type { Maintenance } from '../cluster/member';
 import type { RestorePhase } from '../restore/operation';
+import type { ChangeSummary } from '../restore/review';
 import type { AddressFacts } from './address-messages';
 import type { BackupFacts } from './backup-messages';
 import type { ComputeFacts } from './compute-messages';
@@ -97,6 +98,7 @@ export type HealthCheckFacts = AddressFacts &
       readonly hasOther: boolean;
     };
     RECORD_UNREADABLE: { readonly keys: readonly string[] };
+    RESTORE_REVIEW_PENDING: ChangeSummary & { readonly id: string };
     /** `name` is the name of the backup, or null if an earlier restore is being undone. */
     RESTORE_RUNNING: {
       readonly id: string;

@@ -5,6 +5,7 @@
  * A code does not compile unless it has an entry here and its facts are declared.
  */
 
+import { describeChangeCounts, listReviewWarnings } from '../restore/review-text';
 import { formatBytes, formatTime } from '../text/format';
 import { addressMessages } from './address-messages';
 import { backupMessages } from './backup-messages';
@@ -301,6 +302,17 @@ const replicaMessages = {
 } satisfies Partial<{ [Code in HealthCheckCode]: Entry<Code> }>;
 
 const restoreMessages = {
+  RESTORE_REVIEW_PENDING: ({ id, ...summary }) => ({
+    severity: 'warning',
+    title: 'The changes of a cluster restore or recovery are waiting for acceptance.',
+    impact: [
+      'Nodes keep their last network filters until an administrator accepts the changes.',
+      ...listReviewWarnings(summary),
+    ].join(' '),
+    evidence: `Restore ${id}. ${describeChangeCounts(summary)}`,
+    remedy: `Review the list with "quorate restore changes" or on the Cluster backups page, and correct what must not change. Then run "quorate restore accept ${id}".`,
+    subject: null,
+  }),
   RESTORE_RUNNING: ({ id, name, phase, coordinator, agoMs }) => {
     const isOverdue = agoMs >= RESTORE_OVERDUE_MS;
     const operation = name === null ? 'The rollback of a cluster restore' : 'A cluster restore';

@@ -62,6 +62,10 @@ export const RestoreOperationSchema = z.object({
     .string()
     .regex(/^\d{1,19}$/)
     .optional(),
+  /** True if the requester has accepted the changes in advance. */
+  isAccepted: z.boolean().optional(),
+  /** In an undo on a stopped host, true if that host has never reviewed the restore that is undone. */
+  undoesUnreviewed: z.boolean().optional(),
 });
 export type RestoreOperation = z.output<typeof RestoreOperationSchema>;
 
@@ -102,6 +106,8 @@ export const RestoreRecordSchema = z.object({
   steps: z.array(z.object({ atMs: z.number(), text: z.string() })).max(200),
   /** Whether the outcome has been written to the audit log and the event log of the data now being served. */
   isReported: z.boolean().default(true),
+  /** True from the report of the outcome until this replica has applied the revocations of its previous data. */
+  awaitsReview: z.boolean().optional(),
   /** The user who aborted the operation manually, or null if none did. */
   endedBy: RestoreRequesterSchema.nullable().default(null),
   /** The restored records, counted before the first write. Null if nothing was restored or counted. */

@@ -46,6 +46,7 @@ export const ForwardedRestoreSchema = z.object({
   id: OperationIdSchema,
   name: z.string().max(255),
   by: RestoreRequesterSchema,
+  isAccepted: z.boolean().optional(),
 });
 export type ForwardedRestore = z.output<typeof ForwardedRestoreSchema>;
 
@@ -55,5 +56,7 @@ export const RestoreProgressSchema = z.object({
   id: OperationIdSchema,
   phase: RestorePhaseSchema.nullable(),
   reason: z.string().nullable(),
+  /** True once the replica has carried the revocations in its previous data over to the restored data. */
+  isReviewed: z.boolean().optional(),
 });
 export type RestoreProgress = z.output<typeof RestoreProgressSchema>;

@@ -1,11 +1,38 @@
 /** Fake cluster restore services and fixtures for API tests. */
-import type { RestorePlan, RestoreStatus } from '@quorate/core/api/restore';
+import type { RestorePlan, RestorePreview, RestoreStatus } from '@quorate/core/api/restore';
 import type { RestoreProgress, RestoreReadiness } from '@quorate/core/restore/wire';
+import { restoreReview } from '../../modules/backup/review/testing/reviews';
 import type { ApiServices } from '../../platform/rpc/services';
 import type { RestoreReplicaPort } from '../ports';
 
 export const RESTORE_ID = '00112233445566aa';
 export const RESTORE_SNAPSHOT = 'quorate-20260606T031500Z.db';
+
+/** The changes of the fake restore: one rule that opens access, and one revocation. */
+const RESTORE_PREVIEW: RestorePreview = {
+  newerState: 'known',
+  counts: { total: 2, opensAccess: 1, changesFilters: 1, revoked: 1 },
+  hasAdministrator: true,
+  changes: [
+    {
+      kind: 'network',
+      name: 'lab',
+      action: 'changed',
+      details: ['Removes the rule "deny 10.0.0.5".'],
+      opensAccess: true,
+      changesFilters: true,
+    },
+    {
+      kind: 'api-token',
+      name: 'ci (0123456789abcdef)',
+      action: 'revoked',
+      details: ['Stays revoked: the token.'],
+      opensAccess: false,
+      changesFilters: false,
+    },
+  ],
+  nextCursor: null,
+};
 
 /** Builds a restore plan. By default, all checks pass. */
 export const restorePlan = (overrides: Partial<RestorePlan> = {}): RestorePlan => ({
@@ -25,6 +52,7 @@ export const restorePlan = (overrides: Partial<RestorePlan> = {}): RestorePlan =
     { check: 'replica', replica: 'n2', outcome: 'passed', detail: 'reachable', fix: null },
   ],
   changes: [{ kind: 'jobs', inSnapshot: 3, now: 5, lost: 4, returning: 2 }],
+  preview: RESTORE_PREVIEW,
   consequences: ['All users are signed out.'],
   isAllowed: true,
   ...overrides,
@@ -53,13 +81,20 @@ export const restoreStatus = (overrides: Partial<RestoreStatus> = {}): RestoreSt
   ...overrides,
 });
 
+/** Builds the pending review of a restore after the loss of the site. */
+export const lostStateReview = () => restoreReview({ id: RESTORE_ID, newerState: 'lost' });
+
 /** Creates the fake restore service of the public API. `record` logs a call and returns its result. */
 export const fakeRestore = (record: <T>(name: string, args: unknown[], result: T) => T): ApiServices['restore'] => ({
   plan: async (name) => record('restorePlan', [name], restorePlan()),
   apply: async (input, request) => record('restoreApply', [input, request], { id: RESTORE_ID }),
   undo: async (input, request) => record('restoreUndo', [input, request], { id: RESTORE_ID }),
   abort: async (id, by) => record('restoreAbort', [id, by], undefined),
-  status: async () => ({ restore: restoreStatus(), refused: null }),
+  planUndo: async (id) => ({ id, preview: RESTORE_PREVIEW, consequences: ['All users are signed out.'] }),
+  changes: async (query) => record('restoreChanges', [query], { changes: RESTORE_PREVIEW.changes, nextCursor: null }),
+  accept: async (id, { actor }) =>
+    record('restoreAccept', [id], { review: restoreReview({ id, state: 'accepted', acceptedBy: actor.name }) }),
+  status: async () => ({ restore: restoreStatus(), refused: null, review: null }),
 });
 
 /** Creates the fake restore operations of the replica listener. */
@@ -82,6 +117,7 @@ export const fakeRestoreReplica = (overrides: Partial<RestoreReplicaPort> = {}):
   progress: (id) => ({ name: 'n1', id, phase: null, reason: null }),
   getSnapshotToServe: () => '/nowhere',
   planLocally: async () => restorePlan(),
+  previewLocally: async () => RESTORE_PREVIEW,
   applyForwarded: async ({ id }) => ({ id }),
   ...overrides,
 });

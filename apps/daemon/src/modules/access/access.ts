@@ -55,6 +55,11 @@ export type AccessDeps = {
   readonly announceSetup: (notice: { readonly secret: string; readonly file: string }) => void;
   /** The time at which a restore replaced this replica's data, in Unix milliseconds, if there was a restore. */
   readonly dataSinceMs?: number | undefined;
+  /**
+   * True if this replica has just switched to restored data, which may still contain revoked credentials. No credential
+   * is then accepted until `start` has been called and the view has been loaded from etcd.
+   */
+  readonly awaitsRestore?: boolean | undefined;
   /** The lifetime of an access token. Defaults to `ACCESS_TOKEN_MS`. Tests use a shorter one. */
   readonly accessTokenMs?: number | undefined;
   /** Replaces the password hasher. Tests use a cheaper one. */
@@ -79,9 +84,13 @@ export const createAccessService = (deps: AccessDeps) => {
   });
   const checkRoles = createRoleCheck(stores.projectMembers);
   let watchLoop: ReturnType<typeof view.start> | null = null;
+  const isAwaitingRestore = (): boolean => deps.awaitsRestore === true && view.revision() === 0n;
+  const isKnown = (): boolean => view.isKnown() && !isAwaitingRestore();
   return {
+    /** Returns true until the credentials of restored data can be trusted. */
+    isAwaitingRestore,
     authenticate: createAuthenticator({
-      view,
+      view: { ...view, isKnown },
       key,
       clock,
       sessions,
@@ -104,8 +113,9 @@ export const createAccessService = (deps: AccessDeps) => {
     projectMembers: createProjectMembersService({ view, stores, clock, checkRoles }),
     /** Loads the view from the cache file, so that callers can be authenticated before etcd is available. */
     loadCache: cache.load,
-    /** Starts watching etcd, updating the cache file and saving last-used times, until `signal` aborts. */
+    /** Starts watching etcd, updating the cache file and saving last-used times, until `signal` aborts. Idempotent. */
     start: (signal: AbortSignal): void => {
+      if (watchLoop !== null) return;
       watchLoop = view.start(signal);
       cache.start(signal);
       lastUsed.start(signal);
@@ -116,10 +126,11 @@ export const createAccessService = (deps: AccessDeps) => {
      * the cache file, and at most 30 seconds if the view is still empty.
      */
     catchUp: async (signal: AbortSignal): Promise<void> => {
-      watchLoop?.wake();
+      if (watchLoop === null) return;
+      watchLoop.wake();
       await view.waitForRevision(1n, signal);
       // Reading tens of thousands of records takes several seconds.
-      for (let waited = 1; waited < MAX_INITIAL_LOAD_SECONDS && !view.isKnown() && !signal.aborted; waited += 1)
+      for (let waited = 1; waited < MAX_INITIAL_LOAD_SECONDS && !isKnown() && !signal.aborted; waited += 1)
         await view.waitForRevision(1n, signal);
     },
     /** Creates the setup secret if the cluster has no administrator yet. Must be called on a voter. */

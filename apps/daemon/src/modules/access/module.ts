@@ -11,7 +11,7 @@ export const createAccessModule = (
     ServiceContext,
     'clock' | 'clusterKey' | 'config' | 'etcd' | 'events' | 'logger' | 'observer' | 'paths' | 'proxySettings' | 'self'
   >,
-  options: Pick<AccessDeps, 'accessTokenMs' | 'announceSetup' | 'dataSinceMs' | 'hasher'>,
+  options: Pick<AccessDeps, 'accessTokenMs' | 'announceSetup' | 'awaitsRestore' | 'dataSinceMs' | 'hasher'>,
 ): AccessService =>
   createAccessService({
     ...options,

@@ -64,6 +64,7 @@ export const startBackupModule = (
   { recovery, restore }: BackupModule,
   { validateRecord: formProblemOf, queue }: StartDeps,
 ) => {
+  restore.review.start();
   const snapshots = startSnapshotService(
     { ...context, validateRecord: formProblemOf, isRestoring: restore.isInProgress },
     queue,

@@ -1,11 +1,14 @@
 import { BackupPolicyRecordSchema, BackupStateSchema, CatalogRecordSchema } from '@quorate/core/backup/catalog';
 import { createDecoder, type RecordDecoders } from '../../platform/store/record-decoders';
 import { OutcomeRecordSchema } from './restore/store';
+import { changeCodec, reviewCodec } from './review/store';
 import { DeletionSchema } from './snapshots/store';
 
 /** The decoders of the records that the backup module stores, by record kind. */
 export const backupRecords = {
   restored: createDecoder(OutcomeRecordSchema),
+  'restore-review/state': reviewCodec.decode,
+  'restore-review/changes': changeCodec.decode,
   'backups/snapshots': createDecoder(CatalogRecordSchema),
   'backups/policy': createDecoder(BackupPolicyRecordSchema),
   'backups/deletions': createDecoder(DeletionSchema),

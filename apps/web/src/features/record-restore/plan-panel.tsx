@@ -1,5 +1,5 @@
 import type { PlannedRecord, RecordRestorePlan } from '@quorate/core/api/record-restore';
-import { formatCount, formatPlural } from '../../lib/format';
+import { capitalize, formatCount, formatPlural } from '../../lib/format';
 import { TONE_STYLES } from '../../ui/tone';
 import { actionStyles, describePlan, describePlannedRecord } from './describe-plan';
 
@@ -51,6 +51,9 @@ const RecordRow = ({ record }: { readonly record: PlannedRecord }) => {
       <span className="flex min-w-0 flex-col">
         <span className="font-mono text-xs leading-5 wrap-anywhere">{record.path}</span>
         {detail !== null && <span className="text-xs text-soft wrap-anywhere">{detail}</span>}
+        {record.warning !== undefined && (
+          <span className={`text-xs wrap-anywhere ${TONE_STYLES.warning.text}`}>{capitalize(record.warning)}.</span>
+        )}
       </span>
       <span className={`text-xs leading-5 ${TONE_STYLES[tone].text}`}>{label}</span>
     </li>

@@ -164,7 +164,7 @@ const RestoreUserDialog = ({ snapshot, time, userName, onClose, onDone }: Restor
       {plan.data && (
         <p>
           {plan.data.disabledReason ??
-            `The user will be restored as of ${time}, with the ${plan.data.role} role and the same sign-in methods.${plan.data.isDisabled ? ' The account will remain disabled.' : ''} The old password must be changed at the first sign-in. Sessions and recovery codes are not restored.`}
+            `The user will be restored as of ${time}, with the ${plan.data.role} role.${plan.data.isDisabled ? ' The account will remain disabled.' : ''} The old password, passkeys, recovery codes and API tokens stay invalid, so reset the password afterward.`}
         </p>
       )}
     </ConfirmDialog>

@@ -109,6 +109,7 @@ const checkNames: Readonly<Record<string, string>> = {
   ca: 'Cluster CA',
   quorum: 'Quorum',
   joins: 'Joins',
+  changes: 'List of changes',
 };
 
 /** Returns the label of a check: the replica's name for a per-replica check, or the check's subject. */

@@ -14,6 +14,7 @@ import { restoreStatusQuery } from './restore-queries';
 
 const dialog = createLazyDialog(() => import('./restore-dialog').then((file) => file.RestoreDialog));
 const panel = createLazyDialog(() => import('./restore-panel').then((file) => file.RestorePanel));
+const reviewPanel = createLazyDialog(() => import('./review-panel').then((file) => file.ReviewPanel));
 
 /**
  * A restore that the user has requested. `previousRestoreId` identifies the latest restore at that time, so that the
@@ -36,10 +37,11 @@ const MARKER_RETENTION_MS = 10_000;
 export const RestoreArea = () => {
   const [searchParams, updateSearchParams] = useQueryParams();
   const [request, setRequest] = useState<RestoreRequest | null>(null);
-  usePreloadDialogs(dialog, panel);
+  usePreloadDialogs(dialog, panel, reviewPanel);
   const query = useQuery(restoreStatusQuery(useTRPC()));
   const restore = query.data?.restore ?? null;
   const rejection = query.data?.refused ?? null;
+  const review = query.data?.review ?? null;
   const isRunning = restore !== null && !isRestoreFinished(restore);
   const runningRestoreId = isRunning ? restore.id : null;
   const name = restore?.name ?? null;
@@ -78,6 +80,7 @@ export const RestoreArea = () => {
       {restore !== null && (
         <panel.Component restore={restore} isUnreachable={query.isError || query.failureCount > 0} />
       )}
+      {review !== null && !isRunning && <reviewPanel.Component review={review} />}
       {dialogBackupName !== null && (
         <dialog.Component key={dialogBackupName} name={dialogBackupName} onClose={close} onRequested={onRequested} />
       )}

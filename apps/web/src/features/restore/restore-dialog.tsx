@@ -15,6 +15,7 @@ import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
 import { Skeleton } from '../../ui/skeleton';
 import { TextField } from '../../ui/text-field';
+import { AcceptInAdvance } from './change-list';
 import { RestorePlanView } from './restore-plan-view';
 import { invalidateRestoreStatus, restorePlanQuery } from './restore-queries';
 
@@ -32,10 +33,11 @@ export const RestoreDialog = ({ name, onClose, onRequested }: RestoreDialogProps
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const [typed, setTyped] = useState('');
+  const [accept, setAccept] = useState(false);
   const planQuery = useQuery(restorePlanQuery(trpc, name));
   const plan = planQuery.isFetching || planQuery.isError ? null : (planQuery.data ?? null);
   const mutation = useApiMutation({
-    run: (input: { readonly name: string; readonly confirm: string }, idempotency) =>
+    run: (input: { readonly name: string; readonly confirm: string; readonly accept?: boolean }, idempotency) =>
       api.restore.start.mutate(input, idempotency),
     onSuccess: ({ id }) => {
       restoreMarkerStorage.write({ id, name });
@@ -46,7 +48,7 @@ export const RestoreDialog = ({ name, onClose, onRequested }: RestoreDialogProps
   const reason = disabledReasonFor('admin') ?? getStartDisabledReason(plan, typed.trim() === name, name);
   const startRestore = (): void => {
     onRequested();
-    mutation.mutate({ name, confirm: name });
+    mutation.mutate({ name, confirm: name, ...(accept && { accept }) });
   };
   return (
     <Dialog
@@ -75,19 +77,10 @@ export const RestoreDialog = ({ name, onClose, onRequested }: RestoreDialogProps
     >
       <ol aria-label="Steps" className="flex flex-col gap-6">
         <WizardStep number={1} title="Review the restore plan" state={plan?.isAllowed ? 'done' : 'active'}>
-          {planQuery.error ? (
-            <FailureNotice
-              tone="warning"
-              failure={toApiFailure(planQuery.error)}
-              errorTitle="Failed to create the restore plan"
-            />
-          ) : plan === null ? (
-            <PlanSkeleton />
-          ) : (
-            <RestorePlanView plan={plan} />
-          )}
+          <PlanStep plan={plan} error={planQuery.error} />
         </WizardStep>
         <WizardStep number={2} title="Confirm" state={plan?.isAllowed ? 'active' : 'waiting'}>
+          {plan?.isAllowed && <AcceptInAdvance preview={plan.preview} checked={accept} onChange={setAccept} />}
           {plan?.isAllowed && (
             <form
               onSubmit={(event) => {
@@ -124,6 +117,14 @@ const getStartDisabledReason = (plan: RestorePlan | null, isConfirmed: boolean, 
   if (plan === null) return 'The restore plan is not available yet.';
   if (!plan.isAllowed) return 'Apply the fix shown with each failed check, then check again.';
   return isConfirmed ? null : `Type ${name} to confirm.`;
+};
+
+const PlanStep = ({ plan, error }: { readonly plan: RestorePlan | null; readonly error: unknown }) => {
+  if (error)
+    return (
+      <FailureNotice tone="warning" failure={toApiFailure(error)} errorTitle="Failed to create the restore plan" />
+    );
+  return plan === null ? <PlanSkeleton /> : <RestorePlanView plan={plan} />;
 };
 
 const PlanSkeleton = () => (

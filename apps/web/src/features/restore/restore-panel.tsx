@@ -1,21 +1,25 @@
 'use client';
 
 import type { RestoreStatus } from '@quorate/core/api/restore';
-import { useQueryClient } from '@tanstack/react-query';
+import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { Ban, Undo2 } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
+import { FailureNotice } from '../../components/failure-notice';
 import { usePageContext } from '../../components/page-context';
 import { RelativeTime, TimeText } from '../../components/time-text';
 import { WizardStep } from '../../components/wizard-step';
 import { useApi, useTRPC } from '../../lib/api-context';
+import { toApiFailure } from '../../lib/api-failure';
 import { capitalize } from '../../lib/format';
 import { restoreMarkerStorage } from '../../lib/restore-marker';
 import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
+import { Skeleton } from '../../ui/skeleton';
 import { StatusLabel } from '../../ui/status-label';
+import { AcceptInAdvance, ChangeList } from './change-list';
 import {
   describeReplica,
   formatRestoreDuration,
@@ -23,7 +27,7 @@ import {
   getRestoreTitle,
   type RestoreStage,
 } from './describe-restore';
-import { invalidateRestoreStatus } from './restore-queries';
+import { invalidateRestoreStatus, undoPlanQuery } from './restore-queries';
 import { RestoreReport } from './restore-report';
 
 type RestorePanelProps = {
@@ -221,8 +225,10 @@ const UndoDialog = ({ restore, onClose }: { readonly restore: RestoreStatus; rea
   const { disabledReasonFor } = usePageContext();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
+  const [accept, setAccept] = useState(false);
+  const { data: plan, error } = useQuery(undoPlanQuery(trpc, restore.id));
   const mutation = useApiMutation({
-    run: (input: { readonly id: string; readonly confirm: string }, idempotency) =>
+    run: (input: { readonly id: string; readonly confirm: string; readonly accept?: boolean }, idempotency) =>
       api.restore.undo.mutate(input, idempotency),
     onSuccess: ({ id }) => {
       restoreMarkerStorage.write({ id, name: null });
@@ -239,7 +245,9 @@ const UndoDialog = ({ restore, onClose }: { readonly restore: RestoreStatus; rea
       busy={mutation.isPending}
       failure={mutation.failure}
       errorTitle="Failed to undo the restore"
-      onConfirm={() => mutation.mutate({ id: restore.id, confirm: restore.id }, { onSuccess: onClose })}
+      onConfirm={() =>
+        mutation.mutate({ id: restore.id, confirm: restore.id, ...(accept && { accept }) }, { onSuccess: onClose })
+      }
       onClose={onClose}
     >
       <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-5">
@@ -250,9 +258,13 @@ const UndoDialog = ({ restore, onClose }: { readonly restore: RestoreStatus; rea
         <li>
           Any newer data is moved to the set-aside directory. You can switch back to that data until the next restore.
         </li>
-        <li>All sessions are revoked. Users must sign in with the passwords stored in the previous data.</li>
+        <li>All sessions are revoked. Current passwords stay valid, and revoked credentials stay revoked.</li>
         <li>Writes are unavailable for a few seconds while the replicas restart.</li>
       </ul>
+      {error && <FailureNotice tone="warning" failure={toApiFailure(error)} errorTitle="Failed to list the changes" />}
+      {!error && plan === undefined && <Skeleton className="h-16" />}
+      {plan && <ChangeList summary={plan.preview} source={{ undo: restore.id }} firstPage={plan.preview} />}
+      <AcceptInAdvance preview={plan?.preview ?? null} checked={accept} onChange={setAccept} />
     </ConfirmDialog>
   );
 };

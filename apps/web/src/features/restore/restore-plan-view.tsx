@@ -5,6 +5,7 @@ import { capitalize, formatBytes, formatCount, formatList, formatPlural } from '
 import { Notice } from '../../ui/notice';
 import { Cell, Head, RowHead, Table } from '../../ui/table';
 import { TONE_STYLES, type Tone } from '../../ui/tone';
+import { ChangeList } from './change-list';
 import { getChangedKinds, getCheckLabel, sortRestoreChecks } from './describe-restore';
 
 /** Shows the plan of a cluster restore: the preflight checks, the records that would be lost and the consequences. */
@@ -21,6 +22,9 @@ export const RestorePlanView = ({ plan }: { readonly plan: RestorePlan }) => (
       {formatPlural(plan.replicas.length, 'replica')}).
     </p>
     <RestoreChecks checks={plan.checks} />
+    {plan.preview !== null && (
+      <ChangeList summary={plan.preview} source={{ name: plan.name }} firstPage={plan.preview} />
+    )}
     <RestoreChanges plan={plan} />
     <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-5">
       {plan.consequences.map((consequence) => (

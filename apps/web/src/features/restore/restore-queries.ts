@@ -30,6 +30,10 @@ export const restorePlanQuery = (trpc: Trpc, name: string) =>
     },
   );
 
+/** Lists the changes that undoing the restore `id` would cause. */
+export const undoPlanQuery = (trpc: Trpc, id: string) =>
+  trpc.restore.planUndo.queryOptions({ id }, { ...ABORT_ON_UNMOUNT, staleTime: Number.POSITIVE_INFINITY, gcTime: 0 });
+
 /** Refetches the restore status. */
 export const invalidateRestoreStatus = (queryClient: QueryClient, trpc: Trpc): void =>
   void queryClient.invalidateQueries(trpc.restore.status.queryFilter());

@@ -34,10 +34,7 @@ export const RestoreReport = ({
               'The restored records were not checked, because the backup does not include record counts.'}
           </li>
         )}
-        <li>
-          All sessions were revoked. Users must sign in with the credentials that were valid{' '}
-          {restore.kind === 'undo' ? 'before the restore' : 'when the backup was created'}.
-        </li>
+        <li>All sessions were revoked. Users sign in with their current passwords.</li>
         <li>
           {restore.canUndo
             ? 'Every replica keeps its previous data until the next restore, so you can undo this operation.'

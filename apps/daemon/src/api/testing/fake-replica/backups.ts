@@ -82,7 +82,7 @@ export const createFakeBackups = (base: BackupServices, status: () => ClusterSta
           checks: REPLICAS.map(passedReplicaCheck),
         });
       },
-      status: async () => ({ restore: null, refused: null }),
+      status: async () => ({ restore: null, refused: null, review: null }),
     },
     recovery: {
       ...base.recovery,

@@ -9,6 +9,7 @@ import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys, keysForResource } from '../../../platform/store/keys';
 import { createCodec, type RecordsEtcd, type Stored } from '../../../platform/store/records';
 import { type CommitOptions, type CommitResult, commit } from '../../../platform/store/txn';
+import { keyToPath } from '../../../platform/store/walk-records';
 
 /** An OIDC group that has at least one project role. `name` is a value of the role claim. */
 export const GroupRecordSchema = z.object({
@@ -40,9 +41,11 @@ export const createProjectMembersStore = (etcd: RecordsEtcd) => {
       const key = keys.group(record.id);
       const isEmpty = Object.keys(record.projectRoles).length === 0;
       const op: Op = isEmpty ? { kind: 'delete', key } : { kind: 'put', key, value: groupCodec.encode(record) };
+      // Otherwise, the undo of a cluster restore could return a role that was granted again and then revoked.
+      const forgetWithheld: Op[] = isEmpty ? [{ kind: 'delete', key: keys.withheldGrants(keyToPath(key)) }] : [];
       return commit(
         { etcd },
-        { compares: [{ kind: 'mod-revision', key, equals: stored?.modRevision ?? 0n }], then: [op] },
+        { compares: [{ kind: 'mod-revision', key, equals: stored?.modRevision ?? 0n }], then: [op, ...forgetWithheld] },
         options,
       );
     },

@@ -10,6 +10,7 @@ import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys, keysForKind } from '../../../platform/store/keys';
 import { createCodec, type RecordsEtcd, type Stored } from '../../../platform/store/records';
 import { type CommitOptions, type CommitResult, commit } from '../../../platform/store/txn';
+import { keyToPath } from '../../../platform/store/walk-records';
 import { type SessionRecord, sessionCodec } from './session';
 
 /**
@@ -32,6 +33,8 @@ export const UserRecordSchema = z.object({
    * The time at which an existing user linked the OIDC identity. Absent for a user who was created by an OIDC sign-in.
    */
   linkedAtMs: z.number().int().optional(),
+  /** The time at which the deleted user was restored from a backup. The user's earlier API tokens stay invalid. */
+  restoredAtMs: z.number().int().optional(),
   createdAtMs: z.number().int(),
   createdBy: z.string(),
 });
@@ -245,13 +248,11 @@ const createUserWrites = (etcd: UsersEtcd) => {
     ): Promise<CommitResult> => {
       const { id } = stored.value;
       const admins = changeAdmins(change.admins);
-      const sshKeys = keysForKind('compute/ssh-keys').getKey(id);
-      const removedKeys = [keys.user(id), keys.credentials(id), sshKeys, ...getIndexKeys(stored.value)];
       return commit(
         { etcd },
         {
           compares: [modRevision(keys.user(id), stored.modRevision), ...admins.compares],
-          then: [...removedKeys.map(remove), ...admins.then],
+          then: [...listUserKeys(stored.value).map(remove), ...admins.then],
         },
         options,
       );
@@ -259,6 +260,16 @@ const createUserWrites = (etcd: UsersEtcd) => {
   };
 };
 export type UsersStore = ReturnType<typeof createUsersStore>;
+
+/** Returns all keys that are deleted with a user. */
+const listUserKeys = (user: UserRecord): string[] => [
+  keys.user(user.id),
+  keys.credentials(user.id),
+  keysForKind('compute/ssh-keys').getKey(user.id),
+  // Otherwise, the undo of a cluster restore could return a user who was created again and then deleted.
+  keys.withheldGrants(keyToPath(keys.user(user.id))),
+  ...getIndexKeys(user),
+];
 
 /** Returns the unique index keys of a user: one for the username and one for the OIDC subject, if any. */
 export const getIndexKeys = ({ userName, oidcSubject }: UserRecord): string[] => [

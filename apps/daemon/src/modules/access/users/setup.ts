@@ -60,7 +60,7 @@ export const createSetup = (deps: SetupDeps) => ({
       { user, credentials, admins: { stored: null, ids: [user.id] }, setup: secretRecord },
       { signal },
     );
-    if (!result.ok) throw setupDoneError();
+    if (!result.ok) throw await explainFailedSetup(deps, input.userName, signal);
     await deps.view.waitForRevision(result.revision, signal);
     const stored = await deps.users.get(user.id, signal);
     const signedIn =
@@ -107,8 +107,8 @@ export const createSetup = (deps: SetupDeps) => ({
         return id;
       }
     }
-    if ((await deps.users.get(id, signal)) === null) throw setupDoneError();
-    return id;
+    if ((await deps.users.get(id, signal)) !== null) return id;
+    throw await explainFailedSetup(deps, input.userName, signal);
   },
 });
 
@@ -131,6 +131,15 @@ const buildFirstAdmin = (
   createdAtMs: fields.nowMs,
   createdBy: fields.createdBy,
 });
+
+/** A restore can leave users but no administrator, so the name can be taken although the setup is open. */
+const explainFailedSetup = async ({ users }: SetupDeps, userName: string, signal: AbortSignal): Promise<AppError> =>
+  (await users.admins(signal)) === null && (await users.byName(userName, signal)) !== null
+    ? new AppError('USER_NAME_TAKEN', {
+        message: `user ${userName} already exists, and is not an enabled administrator`,
+        hint: 'Choose a different name for the new administrator, who can then change the existing user.',
+      })
+    : setupDoneError();
 
 const setupDoneError = (): AppError =>
   new AppError('SETUP_DONE', { message: 'this cluster already has an administrator' });

@@ -24,6 +24,8 @@ export type WriteEvaluation = {
   readonly action: 'create' | 'change';
   /** The fields that change. Empty if the record is created. */
   readonly fields: readonly string[];
+  /** Set if the writes give back access that was removed. */
+  readonly warning?: string;
   /** The writes, starting with the record's own key. */
   readonly writes: readonly KeyWrite[];
   readonly admin: AdminChange | null;

@@ -161,6 +161,7 @@ const toPlannedRecord = ({ path, snapshot, live }: SelectedPair, evaluation: Rec
   kind: getRecordKind(path),
   action: evaluation.action,
   reason: evaluation.action === 'refused' ? evaluation.reason : null,
+  ...('warning' in evaluation ? { warning: evaluation.warning } : {}),
   fields: 'fields' in evaluation ? [...evaluation.fields] : [],
   snapshotRevision: snapshot && String(snapshot.modRevision),
   liveRevision: live && String(live.modRevision),

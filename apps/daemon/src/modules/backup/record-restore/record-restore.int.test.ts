@@ -294,7 +294,7 @@ describe('users', () => {
     const restored = await store().byName('name-bob', signal);
     expect(restored?.user.value).toMatchObject({ displayName: 'Bob', role: 'admin' });
     expect(restored?.credentials.value).toMatchObject({
-      mustChangePassword: true,
+      password: null,
       epoch: 4,
       twoFactor: { recovery: [] },
     });

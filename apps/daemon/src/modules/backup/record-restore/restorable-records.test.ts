@@ -160,7 +160,7 @@ describe('undoing the creation of a record', () => {
 });
 
 describe('restoring a user', () => {
-  it('recreates a deleted user, requires a new password, and invalidates old sessions, recovery codes and resets', async () => {
+  it('recreates a deleted user, and invalidates the old password, sessions, recovery codes and resets', async () => {
     const snapshot = [user('u1', { oidcSubject: 'https://id sub', role: 'operator' }), credentials('u1')];
     const evaluation = expectWrite(
       await evaluate(user('u1', { oidcSubject: 'https://id sub', role: 'operator' }), null, createContext(snapshot)),
@@ -174,12 +174,17 @@ describe('restoring a user', () => {
     ]);
     expect(evaluation.writes.every(({ expected, before }) => expected === 0n && before === null)).toBe(true);
     expect(json(evaluation.writes[1]?.value)).toMatchObject({
-      mustChangePassword: true,
+      password: null,
       epoch: 4,
       twoFactor: { ciphertext: 'qs1.x', recovery: [] },
       pending: null,
       resetTag: null,
     });
+  });
+
+  it('warns that a higher role opens access', async () => {
+    const evaluation = expectWrite(await evaluate(user('u1', { role: 'admin' }), user('u1'), createContext([])));
+    expect(evaluation.warning).toBe('opens access: raises the role of name-u1 from viewer to admin');
   });
 
   it('does not require a password change for a user without a password', async () => {

@@ -1,8 +1,9 @@
 /**
- * Decides how a user is restored from a backup. A deleted user is recreated with credentials. For an existing user,
+ * Decides how a user is restored from a backup. A deleted user is recreated without a password. For an existing user,
  * only the display name and the role are restored. Sign-in settings are never reverted, because they were changed for a
  * reason.
  */
+import { roleAllows } from '@quorate/core/access/role-allows';
 import { compareFields } from '@quorate/core/browse/compare-fields';
 import type { KeyValue } from '@quorate/etcd/api';
 import { keys } from '../../../platform/store/keys';
@@ -44,13 +45,16 @@ const evaluateExistingUser = (fromBackup: UserRecord, live: KeyValue): RecordEva
     action: 'change',
     fields,
     writes: [{ key: live.key, expected: live.modRevision, value: userCodec.encode(restored), before: live.value }],
+    ...(roleAllows(current.role, restored.role)
+      ? {}
+      : { warning: `opens access: raises the role of ${current.userName} from ${current.role} to ${restored.role}` }),
     admin: isAdmin(current) === isAdmin(restored) ? null : { id: restored.id, isAdmin: isAdmin(restored) },
   };
 };
 
 const evaluateDeletedUser = async (
   fromBackup: UserRecord,
-  { inSnapshot, inLive }: EvaluationContext,
+  { inSnapshot, inLive, nowMs }: EvaluationContext,
 ): Promise<RecordEvaluation> => {
   const credentials = await inSnapshot(keys.credentials(fromBackup.id));
   if (credentials === null) return { action: 'refused', reason: 'has no credentials in the backup' };
@@ -65,11 +69,12 @@ const evaluateDeletedUser = async (
   return {
     action: 'create',
     fields: [],
+    warning: `opens access: recreates the deleted user ${fromBackup.userName} with the ${fromBackup.role} role; the old password, passkeys and API tokens stay invalid`,
     writes: [
       // Project roles are not restored, because a project name may now belong to another team.
       createKey(
         keys.user(fromBackup.id),
-        userCodec.encode({ ...fromBackup, projectRoles: undefined, groups: undefined }),
+        userCodec.encode({ ...fromBackup, projectRoles: undefined, groups: undefined, restoredAtMs: nowMs }),
       ),
       createKey(
         keys.credentials(fromBackup.id),
@@ -82,12 +87,13 @@ const evaluateDeletedUser = async (
 };
 
 /**
- * Prepares credentials from a backup for reuse. The old password works only for choosing a new one. Old sessions,
- * recovery codes (which may have been used) and passkeys (which may have been lost) become invalid.
+ * Prepares credentials from a backup for reuse. The password (which may have been changed), old sessions, recovery
+ * codes (which may have been used) and passkeys (which may have been lost) become invalid.
  */
 const resetCredentials = (restored: CredentialsRecord): CredentialsRecord => ({
   ...restored,
-  mustChangePassword: restored.password !== null,
+  password: null,
+  mustChangePassword: false,
   epoch: restored.epoch + 1,
   twoFactor: restored.twoFactor && { ...restored.twoFactor, recovery: [] },
   pending: null,

@@ -70,7 +70,13 @@ export const undoRecovery = async (deps: RecoverDeps): Promise<RecoveryState> =>
   const returning = await beginUndo(deps, existing);
   if (returning.folder !== null) await restoreSetAside(listGenerationFiles(deps), returning.folder);
   deps.failpoint('recover:returned');
-  const undone = await writeRecoveryState(dataDir, { ...returning, phase: 'undone', folder: null, summary: null });
+  const undone = await writeRecoveryState(dataDir, {
+    ...returning,
+    phase: 'undone',
+    folder: null,
+    summary: null,
+    replayedRevision: returning.summary?.revision,
+  });
   await rm(workDirPath(deps), { recursive: true, force: true });
   return undone;
 };

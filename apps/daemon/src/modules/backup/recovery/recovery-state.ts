@@ -31,6 +31,8 @@ const RecoveryStateSchema = z.object({
     .string()
     .regex(/^\d{1,19}$/)
     .optional(),
+  /** After an undo, the last revision that the old and the recovered data had in common. */
+  replayedRevision: z.string().optional(),
   /** The folder in `set-aside/` that holds the data of the old generation. */
   folder: z.string().nullable(),
   /** The folder in `set-aside/` to which an undo moved the data of the new generation. */

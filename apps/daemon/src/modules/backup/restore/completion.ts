@@ -52,9 +52,10 @@ export const buildRestoreCompletion = (record: RestoreRecord, details: Completio
       replica,
       ...toAuditAction(record, outcome),
       target: source?.name ?? undoes ?? id,
-      input: JSON.stringify(
-        source === null ? { id: undoes } : { name: source.name, sha256: source.sha256, revision: source.revision },
-      ),
+      input: JSON.stringify({
+        ...(source === null ? { id: undoes } : { name: source.name, sha256: source.sha256, revision: source.revision }),
+        accept: operation.isAccepted,
+      }),
       before: null,
       after: JSON.stringify(after),
     },

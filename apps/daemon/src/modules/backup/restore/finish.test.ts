@@ -10,6 +10,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { RestoreCompletion } from './completion';
 import { type FinishDeps, finalizeRestoredData, finishRestore } from './finish';
 import { openJournal } from './journal';
+import { isUnfinalized, isUnreviewed } from './journal-status';
 import type { OutcomeRecord } from './store';
 import { RESTORE_ID, restoreOperation } from './testing/records';
 
@@ -53,6 +54,7 @@ const setUpSwitchedReplica = async (
       preserveHistory: async () => ({ entries: 2, events: 3 }),
     },
     register,
+    beginReview: async () => undefined,
     waitForLeaderToFinalize: async () => false,
     etcdDir: dataDir,
     selfName: 'n1',
@@ -181,8 +183,26 @@ describe('the first startup with restored data', () => {
     expect(reported).toEqual([`restore ${RESTORE_ID} completed`]);
   });
 
+  it('finalizes a restore that was completed while the database was full', async () => {
+    const { deps, journal, completions } = await setUpSwitchedReplica({});
+    await finishRestore(deps);
+    await finalizeRestoredData(deps, SIGNAL);
+    expect([completions.length, journal.current()?.isReported]).toEqual([1, true]);
+  });
+
+  it('stores a provisional review before the outcome, and then admits nodes but no credentials', async () => {
+    const { deps, journal, completions } = await setUpSwitchedReplica({});
+    const outcomesAtBegin: number[] = [];
+    const beginReview = async () => void outcomesAtBegin.push(completions.length);
+    await finalizeRestoredData({ ...deps, beginReview }, SIGNAL);
+    await finishRestore(deps);
+    expect(outcomesAtBegin).toEqual([0]);
+    expect([isUnfinalized(journal.current()), isUnreviewed(journal.current())]).toEqual([false, true]);
+  });
+
   it('does nothing if the restore has already completed', async () => {
     const { deps, journal, completions } = await setUpSwitchedReplica({});
+    await journal.markRecorded(RESTORE_ID, {});
     await journal.advance(RESTORE_ID, 'done', { text: 'done' });
     await finalizeRestoredData(deps, SIGNAL);
     await finishRestore(deps);

@@ -1,12 +1,12 @@
 /**
  * Completes a restore when a replica first starts with the restored data. It preserves recent events and audit entries,
  * deletes records that must not be restored, records the outcome, and marks the restore as done in the journal.
+ * `review-at-startup.ts` runs before that last step.
  */
 import { stat } from 'node:fs/promises';
-import { join } from 'node:path';
 import { errorChain } from '@quorate/core/errors/app-error';
 import { compareCounts, describeCounts, type RestoreCounts } from '@quorate/core/restore/counts';
-import type { RestoreRecord } from '@quorate/core/restore/operation';
+import type { RestoreOperation, RestoreRecord } from '@quorate/core/restore/operation';
 import { pluralize } from '@quorate/core/text/format';
 import { readNewestFirst } from '@quorate/etcd/database-file';
 import type { Clock } from '@quorate/kit/clock';
@@ -14,16 +14,19 @@ import type { Logger } from '@quorate/kit/logger';
 import { OTHER_FAMILY } from '../../../platform/store/key-families';
 import { buildRestoreCompletion } from './completion';
 import type { Journal } from './journal';
+import { mustCompleteRestore } from './journal-status';
 import type { OutcomeRegister } from './outcome-register';
 import { isRetryableRestoreError } from './participant';
 import { isHistoryKey } from './preserve-history';
 import type { RestoreStore } from './store';
-import { discardEarlier, setAsideDirPath } from './swap';
+import { discardEarlier, memberDatabasePath, setAsideDirPath } from './swap';
 
 export type FinishDeps = {
   readonly journal: Journal;
   readonly store: Pick<RestoreStore, 'count' | 'countUpTo' | 'preserveHistory'>;
   readonly register: Pick<OutcomeRegister, 'close'>;
+  /** Stores the provisional review, with which nodes keep their filters. */
+  readonly beginReview: (operation: RestoreOperation, signal: AbortSignal) => Promise<void>;
   /**
    * Waits briefly for the etcd leader to finalize the restore. Returns true if the outcome has already been recorded.
    */
@@ -41,21 +44,33 @@ export type FinishDeps = {
  */
 export const finalizeRestoredData = async (deps: FinishDeps, signal: AbortSignal): Promise<void> => {
   const record = deps.journal.current();
-  if (record?.phase !== 'switched') return;
+  if (record === null || !mustCompleteRestore(record)) return;
   const { id, kind } = record.operation;
   const outcome = kind === 'undo' ? 'undone' : 'restored';
   const isAlreadyRecorded = await deps.waitForLeaderToFinalize(id, signal);
   const counts = kind === 'restore' && !isAlreadyRecorded ? await countRestored(deps, record, signal) : null;
   // If the data is already in use, the history that only this replica has is added below, after it has started serving.
-  if (!isAlreadyRecorded) await preserveSetAsideHistory(deps, id, signal);
+  if (!isAlreadyRecorded) {
+    await preserveSetAsideHistory(deps, id, signal);
+    await deps.beginReview(record.operation, signal);
+  }
   const current = await deps.register.close(
     buildRestoreCompletion(record, { outcome, replica: deps.selfName, atMs: deps.clock.now(), counts }),
     signal,
   );
   const recordedCounts = current?.counts ?? null;
-  await deps.journal.markRecorded(id, { counts: recordedCounts });
+  await deps.journal.markRecorded(id, { counts: recordedCounts, awaitsReview: true });
   if (isAlreadyRecorded) await preserveSetAsideHistory(deps, id, signal);
   if (recordedCounts !== null) await deps.journal.note(id, describeCounts(recordedCounts));
+};
+
+/** Returns the database file of the data that an operation has replaced, or null if this host has none. */
+export const findSetAsideDatabase = (etcdDir: string, id: string): Promise<string | null> => {
+  const database = memberDatabasePath(setAsideDirPath(etcdDir, id));
+  return stat(database).then(
+    () => database,
+    () => null,
+  );
 };
 
 /**
@@ -67,12 +82,8 @@ const preserveSetAsideHistory = async (
   id: string,
   signal: AbortSignal,
 ): Promise<void> => {
-  const database = join(setAsideDirPath(etcdDir, id), 'snap', 'db');
-  const exists = await stat(database).then(
-    () => true,
-    () => false,
-  );
-  if (!exists) return;
+  const database = await findSetAsideDatabase(etcdDir, id);
+  if (database === null) return;
   try {
     const { entries, events } = await store.preserveHistory(id, () => readNewestFirst(database, isHistoryKey), {
       signal,

@@ -1,7 +1,7 @@
 // Pure functions that derive status information from the record in the restore journal.
 
 import type { HealthCheckFacts } from '@quorate/core/health/facts';
-import { isRestoreInProgress, type RestoreRecord } from '@quorate/core/restore/operation';
+import { isCommitted, isRestoreInProgress, type RestoreRecord } from '@quorate/core/restore/operation';
 
 type RunningRestore = Omit<HealthCheckFacts['RESTORE_RUNNING'], 'agoMs'> & { readonly startedAtMs: number };
 
@@ -19,6 +19,20 @@ export const getDataSwitchTime = (record: RestoreRecord | null): number => {
  */
 export const isSwitchingData = (record: RestoreRecord | null): boolean =>
   record?.phase === 'committed' || record?.phase === 'returning';
+
+const hasSwitched = ({ phase }: RestoreRecord): boolean => isCommitted(phase) && phase !== 'committed';
+
+/** Returns whether this replica has switched to restored data that may have neither an outcome nor a review yet. */
+export const isUnfinalized = (record: RestoreRecord | null): boolean =>
+  record !== null && hasSwitched(record) && !record.isReported;
+
+/** Returns whether this replica has switched to restored data, and has not yet applied its revocations to that data. */
+export const isUnreviewed = (record: RestoreRecord | null): boolean =>
+  record !== null && hasSwitched(record) && (!record.isReported || record.awaitsReview === true);
+
+/** Returns whether the replica must complete a restore at this start before it accepts any credential. */
+export const mustCompleteRestore = (record: RestoreRecord | null): boolean =>
+  record?.phase === 'switched' || isUnreviewed(record);
 
 /** Returns the facts for the `RESTORE_RUNNING` health check, or null if no restore is in progress on this replica. */
 export const describeRunningRestore = (record: RestoreRecord | null): RunningRestore | null => {

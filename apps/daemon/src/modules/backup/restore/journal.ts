@@ -35,7 +35,7 @@ export type Journal = {
    * Sets the `isReported` field, which means that the outcome has been recorded in the etcd data that is now being
    * served.
    */
-  readonly markRecorded: (id: string, fields: Partial<Pick<RestoreRecord, 'counts'>>) => Promise<void>;
+  readonly markRecorded: (id: string, fields: Partial<Pick<RestoreRecord, 'awaitsReview' | 'counts'>>) => Promise<void>;
 };
 
 type Step = {

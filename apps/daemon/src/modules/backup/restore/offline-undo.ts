@@ -6,6 +6,7 @@ import { createHash } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { RestoreOperation, RestoreRecord, RestoreRequester } from '@quorate/core/restore/operation';
 import type { Journal } from './journal';
+import { isUnreviewed } from './journal-status';
 import { hasPreviousData } from './swap';
 
 const ROOT_REQUESTER: RestoreRequester = {
@@ -21,7 +22,7 @@ const ROOT_REQUESTER: RestoreRequester = {
  */
 export const planOfflineUndo = async (
   record: RestoreRecord | null,
-  options: { readonly etcdDir: string; readonly nowMs: number },
+  options: { readonly etcdDir: string; readonly nowMs: number; readonly isAccepted?: boolean | undefined },
 ): Promise<RestoreOperation> => {
   if (record === null)
     throw new AppError('NOT_FOUND', {
@@ -52,6 +53,8 @@ export const planOfflineUndo = async (
     source: null,
     fromGeneration: operation.toGeneration,
     toGeneration: operation.toGeneration + 1,
+    isAccepted: options.isAccepted,
+    undoesUnreviewed: phase === 'prepared' || phase === 'committed' || isUnreviewed(record),
   };
 };
 

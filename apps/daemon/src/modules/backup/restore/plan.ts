@@ -105,6 +105,7 @@ export const planRestore = async (
       replicas: voters.map((voter) => voter.name),
       checks,
       changes: [...changes],
+      preview: null,
       consequences: CONSEQUENCES,
       isAllowed: checks.every(({ outcome }) => outcome !== 'failed'),
     },
@@ -120,7 +121,8 @@ const estimateWorkBytes = ({ sizeBytes, encoding }: Pick<StoredSnapshot, 'sizeBy
 
 const CONSEQUENCES = [
   'All changes made after the backup are removed from the cluster. Each replica keeps the current data until the next restore, so you can revert with "quorate restore undo". Events and the audit log are preserved.',
-  'All users are signed out and must sign in with the passwords and two-factor settings stored in the backup. Users and API tokens created after the backup are removed. Users and API tokens deleted after the backup become valid again.',
+  'All users are signed out and must sign in with their current passwords and two-factor settings. Users, roles, tokens and keys that were added after the backup are removed. Those that were deleted or revoked after the backup stay revoked.',
+  'If network filters change, nodes keep their current filters until an administrator runs "quorate restore accept".',
   'Jobs that were running when the backup was created count as lost attempts and are retried according to their retry settings. Replica joins and removals that were in progress are discarded.',
   'Writes are unavailable for a few seconds while the replicas switch to the restored data.',
 ];

@@ -35,7 +35,12 @@ export type RestoreServiceDeps = ParticipantDeps &
  * A request for a restore or an undo. `id` becomes the operation's ID. A retried request has the same ID on every
  * replica.
  */
-export type RestoreRequest = { readonly id: string; readonly by: RestoreRequester };
+export type RestoreRequest = {
+  readonly id: string;
+  readonly by: RestoreRequester;
+  /** True if the requester accepts the changes in advance. */
+  readonly isAccepted?: boolean | undefined;
+};
 
 /** The dependencies and the in-memory state of the restore service. */
 export type RestoreContext = RestoreServiceDeps & {

@@ -12,7 +12,7 @@ import {
 } from '@quorate/core/restore/operation';
 import type { ForwardedRestore, RestoreOrder, RestoreProgress } from '@quorate/core/restore/wire';
 import { createFeed } from '@quorate/kit/feed';
-import { isSwitchingData } from './journal-status';
+import { isSwitchingData, isUnreviewed } from './journal-status';
 import { createParticipant } from './participant';
 import { createFollower, fetchPeerStates, tryAbortInEtcd } from './resolve-outcome';
 import {
@@ -51,6 +51,8 @@ export const createRestoreService = (deps: RestoreServiceDeps) => {
     readiness: () => getLocalReadiness(deps),
     progress: (id: string): RestoreProgress => {
       const local = participant.progress(id);
+      if (local.phase !== null && isCommitted(local.phase) && !isUnreviewed(journal.current()))
+        return { ...local, isReviewed: local.phase !== 'committed' };
       return local.phase === null && isHandling(context, id) ? { ...local, phase: 'preparing' } : local;
     },
     handleOrder: (order: RestoreOrder, from: { readonly memberName: string }) => handleOrder(context, order, from),
@@ -88,7 +90,7 @@ export const createRestoreService = (deps: RestoreServiceDeps) => {
       startUndo(context, input, request),
     abort: (id: string, requester: RestoreRequester, signal: AbortSignal) =>
       abort(context, { id, by: requester }, signal),
-    status: async (signal: AbortSignal): Promise<RestoreStatusOutput> => {
+    status: async (signal: AbortSignal): Promise<Omit<RestoreStatusOutput, 'review'>> => {
       const pending = await findUnjournaledRequest(context, signal);
       const isRejected = pending?.phase === 'aborted';
       const isRecentRejection = isRejected && deps.clock.now() - pending.operation.startedAtMs < REJECTION_VISIBLE_MS;

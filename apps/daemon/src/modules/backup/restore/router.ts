@@ -1,29 +1,38 @@
 /**
- * The API procedures for restoring the whole cluster. They bypass the usual idempotency and audit records, because
- * those are stored in the data that a restore replaces. The restore service deduplicates requests itself and writes the
- * outcome to the audit log.
+ * The API procedures for restoring the whole cluster. Those that start or abort a restore bypass the usual idempotency
+ * and audit records, because those are stored in the data that a restore replaces. The restore service deduplicates
+ * requests itself and writes the outcome to the audit log.
  */
 import { createHash, randomBytes } from 'node:crypto';
 import {
   AbortRestoreInputSchema,
+  AcceptRestoreInputSchema,
+  AcceptRestoreOutputSchema,
   ApplyRestoreInputSchema,
+  RestoreChangesPageSchema,
+  RestoreChangesQuerySchema,
   RestorePlanInputSchema,
   RestorePlanSchema,
   RestoreStartedOutputSchema,
   RestoreStatusOutputSchema,
+  UndoPlanInputSchema,
+  UndoPlanSchema,
   UndoRestoreInputSchema,
 } from '@quorate/core/api/restore';
 import type { RestoreRequester } from '@quorate/core/restore/operation';
 import type { Actor } from '../../../platform/rpc/actor';
 import { t } from '../../../platform/rpc/init';
 import { getCallerIdentity } from '../../../platform/rpc/mutation-middleware';
-import { adminProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
+import { adminProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
 import type { RestoreRequest } from './restore-context';
-import type { RestoreService } from './restore-service';
+import type { ClusterRestore } from './service';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly restore: Pick<RestoreService, 'abort' | 'apply' | 'plan' | 'status' | 'undo'>;
+    readonly restore: Pick<
+      ClusterRestore,
+      'abort' | 'accept' | 'apply' | 'changes' | 'plan' | 'planUndo' | 'status' | 'undo'
+    >;
   }
 }
 
@@ -41,7 +50,7 @@ const toRequester = ({ actor: { kind, name, id, role }, from, requestId }: Calle
  */
 const toRestoreRequest = (
   ctx: CallerContext & { readonly idempotencyKey: string | null },
-  input: object,
+  input: { readonly confirm: string; readonly accept?: boolean | undefined },
 ): RestoreRequest => {
   const { idempotencyKey: key } = ctx;
   const id =
@@ -50,8 +59,17 @@ const toRestoreRequest = (
       : createHash('sha256')
           .update(JSON.stringify([getCallerIdentity(ctx), key, input]))
           .digest('hex');
-  return { id: id.slice(0, 16), by: toRequester(ctx) };
+  return { id: id.slice(0, 16), by: toRequester(ctx), ...(input.accept === true ? { isAccepted: true } : {}) };
 };
+
+/** Only administrators can list users and tokens, so only they see credentials among the changes. */
+const toReadOptions = (
+  { actor, closing }: { actor: Actor; closing: AbortSignal },
+  signal: AbortSignal | undefined,
+) => ({
+  showsCredentials: actor.role === 'admin',
+  signal: signal ?? closing,
+});
 
 const plan = viewerProcedure
   .meta({
@@ -65,7 +83,50 @@ const plan = viewerProcedure
   })
   .input(RestorePlanInputSchema.strict())
   .output(RestorePlanSchema)
-  .query(({ ctx, input, signal }) => ctx.services.restore.plan(input.name, signal ?? ctx.closing));
+  .query(({ ctx, input, signal }) => ctx.services.restore.plan(input.name, toReadOptions(ctx, signal)));
+
+const planUndo = viewerProcedure
+  .meta({
+    rest: {
+      method: 'GET',
+      path: '/v1/restore/{id}/undo-plan',
+      status: 200,
+      summary: 'Preview the undo of a cluster restore',
+      tag: 'backups',
+    },
+  })
+  .input(UndoPlanInputSchema.strict())
+  .output(UndoPlanSchema)
+  .query(({ ctx, input, signal }) => ctx.services.restore.planUndo(input.id, toReadOptions(ctx, signal)));
+
+const changes = viewerProcedure
+  .meta({
+    rest: {
+      method: 'GET',
+      path: '/v1/restore/changes',
+      status: 200,
+      summary:
+        'List the VMs, rules and credentials that the latest restore changed, or that a planned one would change',
+      tag: 'backups',
+    },
+  })
+  .input(RestoreChangesQuerySchema.strict())
+  .output(RestoreChangesPageSchema)
+  .query(({ ctx, input, signal }) => ctx.services.restore.changes(input, toReadOptions(ctx, signal)));
+
+const accept = adminProcedure
+  .meta({
+    rest: {
+      method: 'POST',
+      path: '/v1/restore/{id}/accept',
+      status: 200,
+      summary: 'Accept the changes of a cluster restore, so that nodes apply the restored network filters',
+      tag: 'backups',
+    },
+  })
+  .input(AcceptRestoreInputSchema.strict())
+  .output(AcceptRestoreOutputSchema)
+  .mutation(({ ctx, input, signal }) => ctx.services.restore.accept(input.id, toMutationContext(ctx, signal)));
 
 const start = adminProcedure
   .meta({
@@ -133,4 +194,4 @@ const status = viewerProcedure
   .output(RestoreStatusOutputSchema)
   .query(({ ctx, signal }) => ctx.services.restore.status(signal ?? ctx.closing));
 
-export const restoreRouter = t.router({ plan, start, undo, abort, status });
+export const restoreRouter = t.router({ plan, planUndo, changes, start, undo, abort, accept, status });

@@ -4,7 +4,7 @@
  */
 
 import { dirname, join, resolve } from 'node:path';
-import { RestorePlanSchema, RestoreStartedOutputSchema } from '@quorate/core/api/restore';
+import { RestorePlanSchema, RestorePreviewSchema, RestoreStartedOutputSchema } from '@quorate/core/api/restore';
 import { isUp } from '@quorate/core/cluster/member';
 import { errorChain } from '@quorate/core/errors/app-error';
 import { RestoreProgressSchema, type RestoreReadiness, RestoreReadinessSchema } from '@quorate/core/restore/wire';
@@ -21,26 +21,28 @@ import { memoizeByFile } from '@quorate/kit/file-stamp';
 import { stat } from '@quorate/kit/isolated-fs';
 import { runLoop } from '@quorate/kit/loop';
 import { readFormerCas } from '@quorate/pki/ca-trust';
-import type { ServiceContext } from '../../../platform/context';
+import type { ContextOf, ServiceContext } from '../../../platform/context';
 import type { UpgradeService } from '../../cluster/upgrade/service';
+import { beginReview } from '../review/apply-review';
+import { createReviewService } from '../review/service';
 import { requireSupportedSnapshot } from '../snapshots/supported-version';
 import type { WithBackupStores } from '../stores';
 import { type BootDeps, resumeRestoreAtBoot } from './boot';
-import { finalizeRestoredData, finishRestore } from './finish';
+import { type FinishDeps, finalizeRestoredData, finishRestore } from './finish';
 import { type Journal, openJournal } from './journal';
 import { createOutcomeRegister } from './outcome-register';
 import { readManifest } from './plan';
+import { createPreviews, type PreviewDeps } from './previews';
 import type { RestoreServiceDeps } from './restore-context';
-import { createRestoreService, type RestoreService } from './restore-service';
+import { createRestoreService } from './restore-service';
 import { isPendingOutcome } from './store';
+import { waitForLeader } from './wait-for-leader';
 
 const FOLLOW_INTERVAL_MS = 1_000;
 const PEER_TIMEOUT_MS = 2_000;
 /** The timeout for planning on another replica, which reads the entire snapshot. */
 const PLAN_TIMEOUT_MS = 5 * 60_000;
 const FLUSH_TIMEOUT_MS = 2_000;
-const LEADER_WAIT_MS = 5_000;
-const OUTCOME_POLL_INTERVAL_MS = 50;
 /** The delay that lets the response to an order be sent before the replica restarts. */
 const RESTART_DELAY_MS = 30;
 
@@ -68,6 +70,7 @@ type RestoreModuleContext = Pick<
   | 'clock'
   | 'clusterKey'
   | 'config'
+  | 'etcd'
   | 'events'
   | 'failpoint'
   | 'generation'
@@ -84,7 +87,7 @@ type RestoreModuleContext = Pick<
     /** This replica's state of the latest restore. */
     readonly journal: Journal;
     readonly isReplacingCa: () => boolean;
-  };
+  } & ContextOf<typeof createReviewService>;
 
 type RestoreOptions = Pick<RestoreServiceDeps, 'getEtcdFailure' | 'createSafetyBackup'> & {
   /** Returns whether an upgrade is in progress. An upgrade blocks a restore, because it restarts replicas. */
@@ -101,11 +104,11 @@ type RestoreOptions = Pick<RestoreServiceDeps, 'getEtcdFailure' | 'createSafetyB
  * Creates the restore service and starts the loop that polls for the outcome of an unfinished restore. The loop ends
  * when the replica stops.
  */
-export const startRestoreService = (context: RestoreModuleContext, options: RestoreOptions): RestoreService => {
+export const startRestoreService = (context: RestoreModuleContext, options: RestoreOptions) => {
   const { client, config, journal, observer, paths, searchPath, snapshots, stores } = context;
   const logger = context.logger.child({ component: 'restore' });
   const { backups, restores: store } = stores;
-  const service = createRestoreService({
+  const deps: RestoreServiceDeps & Pick<PreviewDeps, 'fetchPreview'> = {
     journal,
     etcdDir: paths.etcdDataDir,
     selfName: config.etcd.name,
@@ -161,18 +164,35 @@ export const startRestoreService = (context: RestoreModuleContext, options: Rest
         )?.replicaUrl ?? null
       );
     },
-  });
+  };
+  const service = createRestoreService(deps);
   runLoop({ name: 'restore', everyMs: FOLLOW_INTERVAL_MS, signal: context.signal, logger, run: service.follow });
-  return service;
+  const review = createReviewService(context);
+  return {
+    ...service,
+    ...createPreviews({
+      ...deps,
+      etcd: context.etcd,
+      snapshots,
+      planChecks: service.plan,
+      listReviewed: review.changes,
+    }),
+    review,
+    accept: review.accept,
+    status: async (signal: AbortSignal) => ({ ...(await service.status(signal)), review: await review.get(signal) }),
+  };
 };
+/** The restore service, together with the previews and the review of its changes. */
+export type ClusterRestore = ReturnType<typeof startRestoreService>;
 
 type PeerCalls = Pick<
   RestoreServiceDeps,
   'fetchReadiness' | 'fetchProgress' | 'order' | 'fetchPlan' | 'forwardRequest'
->;
+> &
+  Pick<PreviewDeps, 'fetchPreview'>;
 
 /** Creates the functions that call the restore endpoints of other replicas. */
-const createPeerCalls = (client: ServiceContext['client']): PeerCalls => ({
+export const createPeerCalls = (client: ServiceContext['client']): PeerCalls => ({
   fetchReadiness: (url, signal) =>
     client().call({
       url,
@@ -207,6 +227,16 @@ const createPeerCalls = (client: ServiceContext['client']): PeerCalls => ({
       method: 'GET',
       path: `/v1/replica/restore/plan?name=${encodeURIComponent(name)}`,
       schema: RestorePlanSchema,
+      signal,
+      timeoutMs: PLAN_TIMEOUT_MS,
+    }),
+  fetchPreview: (url, body, signal) =>
+    client().call({
+      url,
+      method: 'POST',
+      path: '/v1/replica/restore/preview',
+      body,
+      schema: RestorePreviewSchema,
       signal,
       timeoutMs: PLAN_TIMEOUT_MS,
     }),
@@ -294,37 +324,24 @@ export const stopEtcdForDataSwitch = async (
   await killEtcd();
 };
 
-/**
- * Lets the etcd leader finalize the restore first, because all replicas start at the same time and would conflict. The
- * returned function resolves to true when the outcome has been recorded, or to false if this replica is the leader or
- * the wait times out.
- */
-const createLeaderWait =
-  ({ etcd, stores }: Pick<ServiceContext, 'etcd'> & WithBackupStores) =>
-  async (id: string, signal: AbortSignal): Promise<boolean> => {
-    const isRecorded = async () => {
-      const outcomeRecord = await stores.restores.getLatest({ signal });
-      return outcomeRecord?.id === id && !isPendingOutcome(outcomeRecord.outcome);
-    };
-    const deadline = systemClock.monotonic() + LEADER_WAIT_MS;
-    while (!(await isRecorded())) {
-      const { leaderId, memberId } = await etcd.status({ signal });
-      if (leaderId === memberId || systemClock.monotonic() >= deadline) return false;
-      await systemClock.sleep(OUTCOME_POLL_INTERVAL_MS, signal);
-    }
-    return true;
-  };
-
-type FinishContext = Pick<ServiceContext, 'etcd'> &
-  Pick<RestoreModuleContext, 'clock' | 'events' | 'journal' | 'logger' | 'paths' | 'self' | 'stores'> & {
+export type FinishContext = Pick<ServiceContext, 'etcd'> &
+  Pick<RestoreModuleContext, 'client' | 'clock' | 'events' | 'journal' | 'logger' | 'paths' | 'self' | 'stores'> & {
     readonly report: (line: string) => void;
   };
 
-const createFinishDeps = (context: FinishContext) => ({
+const createFinishDeps = (context: FinishContext): FinishDeps => ({
   journal: context.journal,
   store: context.stores.restores,
   register: createRegisterForReplica(context),
-  waitForLeaderToFinalize: createLeaderWait(context),
+  beginReview: ({ id, by, isAccepted }, signal) =>
+    beginReview(context, { id, acceptedBy: isAccepted === true ? by : null }, signal),
+  waitForLeaderToFinalize: (id, signal) => {
+    const isRecorded = async () => {
+      const outcomeRecord = await context.stores.restores.getLatest({ signal });
+      return outcomeRecord?.id === id && !isPendingOutcome(outcomeRecord.outcome);
+    };
+    return waitForLeader(context.etcd, isRecorded, signal);
+  },
   etcdDir: context.paths.etcdDataDir,
   selfName: context.self().name,
   clock: context.clock,

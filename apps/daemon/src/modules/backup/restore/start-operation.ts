@@ -74,7 +74,7 @@ export const startUndo = async (
     plan: async () => {
       const record = context.journal.current();
       if (record?.operation.id === id && (await canUndoRestore(context, record)))
-        return { ...record.operation, kind: 'undo', undoes: id, source: null };
+        return { ...record.operation, kind: 'undo', undoes: id, source: null, undoesUnreviewed: false };
       throw new AppError('RESTORE_REFUSED', {
         message: `replica ${context.selfName} cannot undo restore ${id}: the previous data is no longer available, or the restore never finished`,
       });
@@ -103,7 +103,7 @@ const startOnce = (
  */
 const startOperation = async (
   context: RestoreContext,
-  { id, by }: RestoreRequest,
+  { id, by, isAccepted }: RestoreRequest,
   { snapshot, plan }: StartOptions,
 ): Promise<{ id: string }> => {
   const { journal, clock, generation, selfName, signal } = context;
@@ -140,6 +140,7 @@ const startOperation = async (
       startedAtMs,
       fromGeneration: generation,
       toGeneration,
+      isAccepted,
     };
     const operation = { ...planned, ...metadata };
     await context.participant

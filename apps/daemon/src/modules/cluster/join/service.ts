@@ -1,15 +1,18 @@
 import { createHash } from 'node:crypto';
 import type { JoinPhase } from '@quorate/core/cluster/join-saga';
 import { findStandbyBlocker } from '@quorate/core/cluster/standby';
+import { AppError } from '@quorate/core/errors/app-error';
 import type { RejoinTicket } from '@quorate/core/join/rejoin';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import type { ServiceContext } from '../../../platform/context';
+import type { AccessService } from '../../access/access';
 import type { WithClusterStores } from '../stores';
 import { createPushedJoinHandler, type PushedJoinHandlerDeps } from './pushed-join-handler';
 import { saveRejoinTicket } from './rejoin-ticket';
 import { createRemoteJoins } from './remote-join';
 import { createReplicaHandlers, type JoinReports, type ReplicaHandlersDeps } from './replica-handlers';
 import { createJoinTokens, verifyJoinToken } from './tokens';
+import type { JoinTokensStore } from './tokens-store';
 import { undoJoin } from './undo-join';
 
 /** The delay before a restart, which gives the response to the join request time to be sent. */
@@ -33,7 +36,7 @@ type JoinContext = Pick<
   | 'self'
   | 'signal'
 > &
-  WithClusterStores;
+  WithClusterStores & { readonly access: Pick<AccessService, 'isAwaitingRestore'> };
 
 type JoinServiceDeps = Pick<ReplicaHandlersDeps, 'clusterKeyText' | 'timers' | 'view'> & {
   /** The parts of this replica's status that other modules provide. */
@@ -51,6 +54,16 @@ type JoinServiceDeps = Pick<ReplicaHandlersDeps, 'clusterKeyText' | 'timers' | '
   readonly wakeMembership: () => void;
 };
 
+/** Restored data may contain join tokens that were revoked or used, until the restore has been finalized. */
+const rejectDuringRestore = (store: JoinTokensStore, access: JoinContext['access']): JoinTokensStore => ({
+  ...store,
+  get: async (id, read) => {
+    if (access.isAwaitingRestore())
+      throw new AppError('STARTING', { message: 'this replica is still finalizing a restore' });
+    return store.get(id, read);
+  },
+});
+
 /**
  * Creates the join service of a replica. The service manages join tokens, admits joining hosts, adopts remote hosts,
  * and handles requests for this host to join another cluster.
@@ -60,10 +73,11 @@ export const createJoinService = (context: JoinContext, deps: JoinServiceDeps) =
   const { timers } = deps;
   const { cluster_token: clusterToken } = config.etcd;
   const logger = context.logger.child({ component: 'join' });
+  const presentedTokens = rejectDuringRestore(stores.tokens, context.access);
   const clusterSideDeps = {
     etcd,
     joins: stores.joins,
-    tokens: stores.tokens,
+    tokens: presentedTokens,
     clock,
     logger,
     recordEvent: context.events.record,
@@ -98,7 +112,7 @@ export const createJoinService = (context: JoinContext, deps: JoinServiceDeps) =
      * Verifies the token that a host presents to become a node. Throws `JOIN_TOKEN_INVALID`, also for a replica token.
      */
     verifyNodeToken: (presented: { readonly plaintext: string; readonly joinId: string }, signal: AbortSignal) =>
-      verifyJoinToken({ store: stores.tokens, clock }, { ...presented, kind: 'node' }, signal),
+      verifyJoinToken({ store: presentedTokens, clock }, { ...presented, kind: 'node' }, signal),
     undo,
     /** Returns the latest progress report of a join, or null if the joining host reports to another replica. */
     getJoinReport: (joinId: string) => reports.get(joinId) ?? null,

@@ -76,6 +76,19 @@ export type FreshRestoreOptions = {
    * the snapshot.
    */
   readonly replay?: (onto: { readonly etcd: EtcdClient; readonly after: bigint }, signal: AbortSignal) => Promise<void>;
+  /** Applies the revocations in this host's existing data to the restored data, and stores the review. */
+  readonly review?: (staged: StagedData, signal: AbortSignal) => Promise<void>;
+};
+
+/** Restored data that no replica has served yet. */
+export type StagedData = {
+  readonly etcd: EtcdClient;
+  readonly clusterId: string;
+  /** The highest generation that a replica has reported in this data. */
+  readonly generation: number;
+  /** The revision of the snapshot, and the revision at which the restored data starts. */
+  readonly snapshotRevision: bigint;
+  readonly firstRevision: bigint;
 };
 
 /** The result of a restore. `setAside` is the directory with the previous data, or null if there was none. */
@@ -120,7 +133,7 @@ export const restoreFresh = async (
     const files = options.keys === null ? paths : await stageKeys(stagedKeysDir(paths), options.keys);
     const { clusterId, generation, revision } = await prepareStagedData(
       deps,
-      { ...options, files, oldIdentity, after },
+      { ...options, files, oldIdentity, after, firstRevision: after + bumpRevision },
       signal,
     );
     const identity: Identity = {
@@ -259,6 +272,7 @@ type StagedRestore = FreshRestoreOptions & {
   readonly files: KeyFiles;
   readonly oldIdentity: Identity | null;
   readonly after: bigint;
+  readonly firstRevision: bigint;
 };
 
 /**
@@ -280,6 +294,17 @@ const prepareStagedData = async (deps: FreshRestoreDeps, options: StagedRestore,
       (error: unknown) => {
         throw keys === null ? error : toKitError(error, { createdAt: keys.createdAt, takenAt });
       },
+    );
+    const { after: snapshotRevision, firstRevision } = options;
+    await options.review?.(
+      {
+        etcd: etcd.client,
+        clusterId,
+        generation: facts.generation || options.generation,
+        snapshotRevision,
+        firstRevision,
+      },
+      signal,
     );
     if (dropsEncrypted) await dropUndecryptableData(deps, { etcd: etcd.client, facts, options }, signal);
     await cleanUpRestoredData(etcd.client, signal);

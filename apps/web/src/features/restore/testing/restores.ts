@@ -50,6 +50,7 @@ export const createRestorePlan = (overrides: Partial<RestorePlan> = {}): Restore
   replicas: ['r1', 'r2', 'r3'],
   checks: [],
   changes: [],
+  preview: null,
   consequences: [],
   isAllowed: true,
   ...overrides,
