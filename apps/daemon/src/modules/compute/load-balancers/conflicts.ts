@@ -14,9 +14,10 @@ import {
 import type { Forward, VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { describeForProject } from '@quorate/core/resources/names';
-import type { LoadBalancersStore } from '../definitions/load-balancer';
+import type { Hold } from '../definitions/hold';
+import { type LoadBalancersStore, loadBalancerResource } from '../definitions/load-balancer';
 
-type Balancers = LoadBalancersStore['cache'];
+type Balancers = Pick<LoadBalancersStore['cache'], 'get' | 'find'>;
 type Addresses = Pick<AddressIndex, 'getHolders' | 'hasMac'>;
 type Cluster = { readonly network: NetworkPlan; readonly vms: readonly VmSpec[]; readonly balancers: Balancers };
 type Request = { readonly name: string; readonly project: string; readonly spec: LoadBalancerSpec };
@@ -32,6 +33,23 @@ const nameInUseError = (user: string, network: string): AppError =>
     message: `${user} already has this name in network ${network}`,
     hint: 'Choose a different name. VMs and load balancers share the DNS names of their network.',
   });
+
+/**
+ * Adds the load balancers that nodes serve until a restore is accepted, to reserve their addresses and ports.
+ *
+ * @param saved - The name of the load balancer that is being saved, which replaces its held version.
+ */
+export const withHeldBalancers = (recorded: Balancers, hold: Hold | null, saved?: string): Balancers => {
+  if (hold === null) return recorded;
+  const held = [...hold.balancers.values()].filter((balancer) => balancer !== null);
+  return {
+    get: (name) => recorded.get(name) ?? hold.balancers.get(name) ?? undefined,
+    find: (index, key) => [
+      ...recorded.find(index, key),
+      ...held.filter(({ name, value }) => name !== saved && loadBalancerResource.indexes[index](value).includes(key)),
+    ],
+  };
+};
 
 /** Returns an address index that also contains the addresses of load balancers. */
 export const withBalancerAddresses = (addresses: Addresses, balancers: Balancers): Addresses => ({

@@ -1,0 +1,212 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { getEntryKey, PEERS_ID, type StateEntry } from '@quorate/core/compute/network-state';
+import { silentLogger } from '@quorate/kit/logger';
+import { openStateCopies } from '@quorate/network/state/copies';
+import { createSnapshot } from '@quorate/network/state/snapshot';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { openHold } from './hold';
+import { mergeKeptFilters } from './kept-filters';
+
+/** Selector IDs are hexadecimal. */
+const DB = 'db';
+const ADMIN = 'ad';
+
+const overlay = (deny: string[] = []): StateEntry => ({
+  type: 'overlay',
+  ...{ vni: 1, name: 'lab', project: 'default', cidr: '10.0.0.0/24', ipv6Cidr: 'fd00::/64' },
+  ...{ mtu: 1_370, domain: 'lab.internal', upstreamDns: [], searchDomains: [], nodeIndexes: [1] },
+  rules: { allow: [], deny },
+});
+const member = (number: number, selectors: string[] = [], address = `10.0.0.${number}`): StateEntry => ({
+  type: 'member',
+  vm: `vm-${number}`,
+  mac: `52:54:00:00:00:0${number}`,
+  address,
+  selectors,
+});
+/** The group admits the VMs with the selector `peer`, or nothing. */
+const group = (id: string, selector: string, peer?: string): StateEntry => ({
+  type: 'group',
+  id,
+  selector,
+  inbound: peer === undefined ? [] : [{ protocol: 'any', ports: [], peers: [], selector: peer }],
+  outbound: null,
+});
+const balancer = (allowedSources: string[] | null): StateEntry => ({
+  type: 'balancer',
+  ...{ id: 'shop', name: 'shop', address: '10.0.0.99', port: 80, ownerIndex: 1 },
+  published: allowedSources && { port: 30_080, allowedSources },
+});
+const backend = (number: number): StateEntry => ({
+  type: 'backend',
+  balancer: 'shop',
+  vm: `vm-${number}`,
+  address: `10.0.0.${number}`,
+  port: 80,
+});
+const hold = (released: string[] = [], selectors: string[] = []): StateEntry => ({ type: 'hold', released, selectors });
+const byKey = (entries: Iterable<StateEntry>) =>
+  Object.fromEntries([...entries].flatMap((entry) => (entry.type === 'hold' ? [] : [[getEntryKey(entry), entry]])));
+
+describe('mergeKeptFilters', () => {
+  it.each([
+    {
+      title: 'keeps rules, groups and labels that the backup lacks',
+      kept: [overlay(['192.0.2.5']), group('db', DB), member(3, [DB])],
+      restored: [overlay(), member(3)],
+      merged: [overlay(['192.0.2.5']), group('db', DB), member(3, [DB])],
+    },
+    {
+      title: 'ignores a deleted group and an old label that would admit more',
+      kept: [group('db', DB, ADMIN), member(3, [DB]), member(4)],
+      restored: [group('db', DB, ADMIN), group('open', DB, DB), member(3, [DB]), member(4, [ADMIN])],
+      merged: [group('db', DB, ADMIN), member(3, [DB]), member(4)],
+    },
+    {
+      title: 'gives an unknown VM its restored labels, and the groups that the node has never seen',
+      kept: [group('db', DB), member(3, [DB])],
+      restored: [group('db', DB, DB), group('admin', ADMIN), member(3, [DB]), member(4, [ADMIN, DB])],
+      merged: [group('db', DB), group('admin', ADMIN), member(3, [DB]), member(4, [ADMIN, DB])],
+    },
+    {
+      title: "does not give a deleted VM's access to the VM that has its address",
+      kept: [group('db', DB, ADMIN), member(3, [DB]), member(4)],
+      restored: [group('db', DB, ADMIN), member(3, [DB]), member(5, [ADMIN], '10.0.0.4')],
+      merged: [group('db', DB, ADMIN), member(3, [DB])],
+    },
+    {
+      title: 'applies a group and rules that a user has changed',
+      kept: [overlay(), member(3)],
+      restored: [overlay(['192.0.2.5']), group('db', DB), member(3, [DB]), hold(['network/lab', 'group/db'])],
+      merged: [overlay(['192.0.2.5']), group('db', DB), member(3, [DB])],
+    },
+    {
+      title: 'applies changed labels, but leaves the VM in a group that the cluster has lost',
+      kept: [group('db', DB), group('admin', ADMIN), member(3, [ADMIN, DB])],
+      restored: [member(3), hold(['vm/vm-3'], [ADMIN])],
+      merged: [group('db', DB), member(3, [DB])],
+    },
+    {
+      title: 'keeps the allowed sources and backends of a load balancer, and adds a new VM',
+      kept: [balancer(['192.0.2.0/24']), backend(3), member(3), member(4)],
+      restored: [balancer([]), backend(4), backend(5), member(3), member(4), member(5)],
+      merged: [balancer(['192.0.2.0/24']), backend(3), backend(5), member(3), member(4), member(5)],
+    },
+    {
+      title: 'keeps serving a load balancer that the backup lacks',
+      kept: [balancer([]), backend(3), member(3)],
+      restored: [member(3)],
+      merged: [balancer([]), backend(3), member(3)],
+    },
+    {
+      title: 'does not serve a deleted load balancer',
+      kept: [member(3)],
+      restored: [balancer([]), backend(3), member(3)],
+      merged: [member(3)],
+    },
+    {
+      title: 'keeps nothing for a new project that has the name of a lost one',
+      kept: [overlay(['192.0.2.5']), balancer([]), group('db', DB), member(3, [DB])],
+      restored: [overlay(), member(4, [DB]), hold(['project/default.shop'])],
+      merged: [overlay(), member(4, [DB])],
+    },
+    {
+      title: 'does not publish a port of an unknown network',
+      kept: [],
+      restored: [overlay(['192.0.2.5']), balancer([])],
+      merged: [overlay(['192.0.2.5']), balancer(null)],
+    },
+  ])('$title', ({ kept, restored, merged }) => {
+    expect(byKey(mergeKeptFilters(kept, restored))).toEqual(byKey(merged));
+  });
+});
+
+describe('openHold', () => {
+  const STRICT = [overlay(['192.0.2.5']), group('db', DB), member(3, [DB])];
+  const RESTORED = [overlay(), member(3)];
+  const PEER: StateEntry = {
+    type: 'peer',
+    ...{ name: 'a', index: 1, publicKey: Buffer.alloc(32).toString('base64') },
+    endpoint: { host: '192.0.2.1', port: 1 },
+  };
+  type Version = { readonly generation: number; readonly revision: string; readonly hold?: string };
+  const BEFORE = { generation: 1, revision: '90' };
+  const HELD = { generation: 2, revision: '10', hold: 'r1' };
+
+  /** Returns the function that starts an agent in one directory. */
+  const setUp = () => {
+    const dir = mkdtempSync(join(tmpdir(), 'quorate-hold-'));
+    onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
+    return async () => {
+      const copies = await openStateCopies(join(dir, 'states'), silentLogger);
+      const receive = await openHold(copies, dir, silentLogger);
+      const send = async (put: StateEntry[], at: Version, network = 'lab') => {
+        const version = { ...at, clusterId: 'c1', nodeIndex: 1, digest: createSnapshot(put).digest };
+        const { problem } = await receive({
+          network,
+          sender: 'r0',
+          base: null,
+          version,
+          put,
+          remove: [],
+          isLast: true,
+        });
+        await copies.open(network).save();
+        return problem;
+      };
+      return { send, read: () => byKey(copies.open('lab').entries.values()) };
+    };
+  };
+
+  it('keeps the filters until acceptance, even if the network is removed and the agent restarts in between', async () => {
+    const start = setUp();
+    const first = await start();
+    await first.send([PEER], BEFORE, PEERS_ID);
+    await first.send(STRICT, BEFORE);
+    await first.send([], HELD);
+    const { send, read } = await start();
+    expect(await send(RESTORED, HELD)).toMatchObject({
+      reason: 'RestorePending',
+      message: expect.stringContaining('"quorate restore accept r1"'),
+    });
+    expect([read(), (await start()).read()]).toEqual([byKey(STRICT), byKey(STRICT)]);
+    expect(await send(STRICT, { ...HELD, revision: '11' })).toBeNull();
+    expect(await send(RESTORED, { generation: 2, revision: '12' })).toBeNull();
+    await send(STRICT, { ...HELD, revision: '11' });
+    expect(read()).toEqual(byKey(RESTORED));
+  });
+
+  it('rejects a restored state from a replica that has not seen the end of the hold', async () => {
+    const { send, read } = await setUp()();
+    await send([PEER], BEFORE, PEERS_ID);
+    await send(STRICT, BEFORE);
+    await send(RESTORED, HELD);
+    await send([overlay()], { generation: 2, revision: '12' }, 'other');
+    await send(RESTORED, { ...HELD, revision: '11' });
+    expect(read()).toEqual(byKey(STRICT));
+  });
+
+  it('keeps a NIC that is newer than the backup, with its groups, until its VM is adopted', async () => {
+    const { send, read } = await setUp()();
+    const all = [...STRICT, member(4)];
+    await send([PEER], BEFORE, PEERS_ID);
+    await send(all, BEFORE);
+    const without = [overlay(['192.0.2.5']), member(4)];
+    for (const [revision, state] of [[], without, all].entries()) {
+      await send(state, { generation: 2, revision: String(revision) });
+      expect(read()).toEqual(byKey(all));
+    }
+    await send(without, { generation: 2, revision: '3' });
+    expect(read()).toEqual(byKey(without));
+  });
+
+  it('uses the restored state on a node that joins after the restore', async () => {
+    const start = setUp();
+    await (await start()).send([PEER], HELD, PEERS_ID);
+    const { send, read } = await start();
+    expect(await send([overlay(), balancer([])], HELD)).toBeNull();
+    expect(read()).toEqual(byKey([overlay(), balancer([])]));
+  });
+});

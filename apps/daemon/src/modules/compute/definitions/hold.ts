@@ -1,0 +1,181 @@
+/**
+ * Reads the hold: the records from before a restore that stay in force until an administrator accepts the restore. A
+ * user's change releases one record. See "Filters after a restore" in ../networks/DESIGN.md.
+ */
+import { canonicalJson } from '@quorate/core/audit/canonical-json';
+import { getDefaultNetwork } from '@quorate/core/compute/network';
+import { type NetworkRules, NO_RULES } from '@quorate/core/compute/network-rules';
+import type { GroupDefinition } from '@quorate/core/compute/security-groups';
+import { AppError } from '@quorate/core/errors/app-error';
+import { parseFullName } from '@quorate/core/resources/names';
+import type { Op } from '@quorate/etcd/api';
+import { memoizeByObject } from '@quorate/kit/memoize';
+import {
+  type Resource,
+  type ResourceDefinition,
+  type ResourceRecord,
+  type Resources,
+  toResource,
+} from '../../../platform/resources/resource-store';
+import { keys, keysForResource } from '../../../platform/store/keys';
+import { createCodec, tryDecode } from '../../../platform/store/records';
+import { keyToPath } from '../../../platform/store/walk-records';
+import { getHeldFiltersCache, type HeldFilters } from '../../backup/review/held-filters';
+import { type LoadBalancerRecord, loadBalancerResource } from './load-balancer';
+import { DENY_ALL, networkResource } from './network';
+import { securityGroupResource, UNREADABLE_GROUP_SPEC } from './security-group';
+import { type VmRecord, type VmResource, vmResource } from './vm';
+
+/** The versions in force, by full name. Null means that the resource did not exist before the restore. */
+type Held<Value> = ReadonlyMap<string, Value | null>;
+export type Hold = Omit<HeldFilters, 'records'> & {
+  readonly groups: Held<GroupDefinition>;
+  readonly rules: Held<NetworkRules>;
+  readonly balancers: Held<Resource<LoadBalancerRecord>>;
+  readonly vms: Held<VmResource>;
+  readonly vmsById: ReadonlyMap<string, VmResource>;
+};
+type Definition<R extends ResourceRecord> = Pick<
+  ResourceDefinition<R, unknown, never>,
+  'kind' | 'schema' | 'getIdentity' | 'getSpec'
+>;
+
+/** The kinds whose spec is a filter, with the names that the network state uses for them. */
+const FILTER_KINDS: Readonly<Record<string, string>> = {
+  'security-groups': 'group',
+  networks: 'network',
+  'load-balancers': 'balancer',
+};
+const MARKER = Buffer.from('{"v":1}');
+
+/** `convert` receives null for an unreadable record, which must stay as restrictive as it was before the restore. */
+const decodeKind = <R extends ResourceRecord, Value>(
+  { records }: HeldFilters,
+  definition: Definition<R>,
+  convert: (resource: Resource<R> | null, name: string) => Value | null,
+): Held<Value> => {
+  const { prefix } = keysForResource(definition.kind.plural);
+  const codec = createCodec(definition.schema);
+  const held = new Map<string, Value | null>();
+  for (const [key, kv] of records) {
+    if (!key.startsWith(prefix)) continue;
+    const name = key.slice(prefix.length);
+    const record = kv && tryDecode(codec, kv);
+    held.set(name, kv && convert(record && toResource(definition, record, kv), name));
+  }
+  return held;
+};
+
+const toHold = memoizeByObject((filters: HeldFilters): Hold => {
+  const vms = decodeKind(filters, vmResource, (vm) => vm);
+  return {
+    ...filters,
+    groups: decodeKind(filters, securityGroupResource, (group, name) => ({
+      name,
+      project: group?.value.project ?? parseFullName(name).project,
+      spec: group?.value.spec ?? UNREADABLE_GROUP_SPEC,
+    })),
+    rules: decodeKind(filters, networkResource, (network) => (network ? (network.value.rules ?? NO_RULES) : DENY_ALL)),
+    balancers: decodeKind(filters, loadBalancerResource, (balancer) => balancer),
+    vms,
+    vmsById: new Map([...vms.values()].filter((vm) => vm !== null).map((vm) => [vm.value.spec.id, vm])),
+  };
+});
+
+/** Returns the cached store of the hold, which is null unless a restore awaits acceptance. `read` is linearizable. */
+export const createHoldStore = (resources: Resources) => {
+  const cache = getHeldFiltersCache(resources);
+  const get = (): Hold | null => {
+    const filters = cache.get();
+    return filters && toHold(filters);
+  };
+  return { get, subscribe: cache.subscribe, read: (signal: AbortSignal) => cache.read(signal).then(get) };
+};
+
+/** Returns true if a resource was created after the restore. */
+export const isNewerThanHold = (hold: Hold, { createdAt }: { readonly createdAt: string | null }): boolean =>
+  createdAt !== null && createdAt >= hold.createdAt;
+
+/** Lists the released groups, networks and load balancers of a project, including the deleted ones. */
+export const listReleased = ({ released }: Hold, project: string): string[] =>
+  [...released].filter((subject) => {
+    const [kind, name = ''] = subject.split('/');
+    return kind !== 'vm' && parseFullName(name).project === project;
+  });
+
+const deleteHeld = ({ id }: Hold, plural: string, name: string): Op => ({
+  kind: 'delete',
+  key: `${keys.reviewFilters(id)}${keyToPath(keysForResource(plural).getKey(name))}`,
+});
+
+/** Only the nodes know an incomplete hold, so a marker makes them drop their version. */
+const writeMarker = ({ id, isComplete }: Hold, subject: string, kind: 'put' | 'delete'): Op[] => {
+  const key = `${keys.reviewReleased(id)}${subject}`;
+  if (isComplete) return [];
+  return [kind === 'put' ? { kind, key, value: MARKER } : { kind, key }];
+};
+
+type Change<R extends ResourceRecord> = {
+  readonly definition: Definition<R>;
+  readonly name: string;
+  /** Null if the record does not exist or is unreadable. */
+  readonly before: R | null;
+  readonly after: R | null;
+};
+
+/**
+ * Returns the operations that put a user's write of a security group, a network or a load balancer into force. They
+ * belong in the transaction of that write. There are none for other kinds, or if the spec stays the same.
+ */
+export const planRelease = async <R extends ResourceRecord>(
+  resources: Resources,
+  { definition, name, before, after }: Change<R>,
+  signal: AbortSignal,
+): Promise<Op[]> => {
+  const { kind, getIdentity, getSpec } = definition;
+  if (FILTER_KINDS[kind.plural] === undefined) return [];
+  if (before !== null && after !== null && canonicalJson(getSpec(before)) === canonicalJson(getSpec(after))) return [];
+  const hold = await createHoldStore(resources).read(signal);
+  if (hold === null) return [];
+  // Otherwise, creating and deleting resources would fill etcd with markers.
+  const isGone = after === null && before !== null && isNewerThanHold(hold, getIdentity(before));
+  const marker = writeMarker(hold, `${FILTER_KINDS[kind.plural]}/${name}`, isGone ? 'delete' : 'put');
+  return [deleteHeld(hold, kind.plural, name), ...marker];
+};
+
+/**
+ * Returns the operations that keep a new project from inheriting the filters of a project that the restore has removed.
+ *
+ * @throws AppError `IN_USE` if the hold has resources of a project with this name.
+ */
+export const planProjectRelease = async (resources: Resources, project: string, signal: AbortSignal): Promise<Op[]> => {
+  const hold = await createHoldStore(resources).read(signal);
+  if (hold === null) return [];
+  if (hold.isProvisional)
+    throw new AppError('STARTING', { message: `the changes of restore ${hold.id} are still being listed` });
+  const held: readonly Held<unknown>[] = [hold.groups, hold.rules, hold.balancers];
+  if (held.some((kind) => [...kind].some(([name, value]) => value !== null && parseFullName(name).project === project)))
+    throw new AppError('IN_USE', {
+      message: `nodes still enforce the filters of an earlier project ${project}, from before the restore`,
+      hint: `Choose another name, or run "quorate restore accept ${hold.id}" first.`,
+    });
+  // The marker has the name of the default network, because `listReleased` finds the project in a full name.
+  return writeMarker(hold, `project/${getDefaultNetwork(project).name}`, 'put');
+};
+
+/** Like `planRelease`, for a write that changes the labels or the isolation of a VM. */
+export const planVmRelease = async (
+  resources: Resources,
+  { before, after }: { readonly before: VmRecord | undefined; readonly after: VmRecord },
+  signal: AbortSignal,
+): Promise<Op[]> => {
+  const format = ({ metadata, spec }: VmRecord) => canonicalJson([metadata?.labels ?? {}, spec.isolated ?? false]);
+  if (before === undefined || format(before) === format(after)) return [];
+  const hold = await createHoldStore(resources).read(signal);
+  if (hold === null) return [];
+  const { id } = before.spec;
+  return [
+    ...[...hold.vms].flatMap(([name, vm]) => (vm?.value.spec.id === id ? deleteHeld(hold, 'vms', name) : [])),
+    ...(isNewerThanHold(hold, before.spec) ? [] : writeMarker(hold, `vm/${id}`, 'put')),
+  ];
+};
