@@ -17,6 +17,7 @@ import {
 import { connect } from 'node:net';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
+import { z } from 'zod';
 import { isAlive, sendSignal } from './processes';
 import { waitFor } from './wait-for';
 
@@ -115,4 +116,20 @@ export const withSpareMonitor = async <T>(dir: string, use: (run: RunQmp) => Pro
     socket.on('error', () => undefined).destroy();
     closeSync(fd);
   }
+};
+
+const BlocksSchema = z.array(
+  z.object({ qdev: z.string().optional(), inserted: z.object({ 'node-name': z.string() }).optional() }),
+);
+
+/** Returns the path of the guest's device whose block node has a name with this suffix, or undefined. */
+export const findBlockDevice = async (run: RunQmp, nodeSuffix: string): Promise<string | undefined> =>
+  BlocksSchema.parse(await run('query-block')).find(({ inserted }) => inserted?.['node-name'].endsWith(nodeSuffix))
+    ?.qdev;
+
+/** Sends a qemu-io command through the guest's device, so that it takes the same path as the guest's own requests. */
+export const runDiskCommand = async (run: RunQmp, slot: number, command: string): Promise<void> => {
+  const line = `qemu-io -d ${await findBlockDevice(run, `disk${slot}`)} "${command}"`;
+  const output = await run('human-monitor-command', { 'command-line': line });
+  if (output !== '') throw new Error(`"${command}" failed on disk ${slot}: ${String(output)}`);
 };

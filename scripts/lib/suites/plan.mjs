@@ -62,6 +62,8 @@ export const testClasses = [
     runsWith: 'pages',
     needsPriority: true,
   },
+  // This drill uses all CPUs, which would disturb the timing of other drills.
+  { ...drill, name: 'noisy-project', pattern: /drills\/noisy-project\.e2e/, workers: 1 },
   { ...releaseDrill, name: 'real-hosts', pattern: /^e2e\/src\/release\//, needs: [...cluster, 'realHosts'] },
   {
     ...releaseDrill,

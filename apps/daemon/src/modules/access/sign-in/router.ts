@@ -134,6 +134,7 @@ const end = selfProcedure
     },
     acceptsCookie: true,
     record: 'audit-only',
+    countsAs: 'release',
   })
   .input(EndSessionInputSchema.strict())
   .output(EndSessionOutputSchema)
