@@ -301,7 +301,7 @@ jobpin01  http.request  default  queued     10 s ago      0/25  pinned to n3
     useJobs([running]);
     const { out } = await quorate(['job', 'show', 'jobrun01']);
     expect(out).toMatch(
-      /phase +running\nprogress +40%, 12 of 30 files\nattempts +2 of 25\nenqueued +2026-01-0\d \d\d:\d\d:05 \S+ \(10 s ago\) by ada/,
+      /phase +running\ncancelable +yes\nprogress +40%, 12 of 30 files\nattempts +2 of 25\nenqueued +2026-01-0\d \d\d:\d\d:05 \S+ \(10 s ago\) by ada/,
     );
     expect(out).toMatch(
       /ATTEMPT +REPLICA[\s\S]*1 +n2 .* 250 ms +failed +HTTP_503: not {2}\[31mnow\n +2 +n1 .* 5 s +running/,

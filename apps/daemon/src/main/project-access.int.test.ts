@@ -246,7 +246,9 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
     for (const route of answeringRoutes.filter(({ type }) => type !== 'mutation')) {
       const { procedure } = route;
       const token = route.projectRole === 'viewer' ? viewer : shop.token;
-      const { text } = await check({ token, procedure, input: toInput(route), transport: 'REST' }, ['OK']);
+      // The cluster has one node, so a migration has no target.
+      const code = procedure === 'vms.planMigration' ? 'NODE_UNSCHEDULABLE' : 'OK';
+      const { text } = await check({ token, procedure, input: toInput(route), transport: 'REST' }, [code]);
       if (isCompute(route) && !withoutNames.includes(procedure)) expect.soft(text, procedure).toMatch(/mine[.@]shop/);
     }
     expect(findLeaks((await call(asDeveloper('vms.list', {}, zebra.token))).text)).toContain(zebra.vm.metadata.id);

@@ -610,6 +610,7 @@ type VmSpec struct {
 	Ha              bool    `json:"ha"`
 	HardwareVersion *int64  `json:"hardwareVersion,omitempty"`
 	Iso             *string `json:"iso,omitempty"`
+	Isolated        *bool   `json:"isolated,omitempty"`
 	Memory          string  `json:"memory"`
 	Nics            []struct {
 		Address      *string `json:"address,omitempty"`
@@ -659,6 +660,7 @@ type VmSpecRequest struct {
 	HardwareVersion    *int64            `json:"hardwareVersion,omitempty"`
 	Image              *string           `json:"image,omitempty"`
 	Iso                *string           `json:"iso,omitempty"`
+	Isolated           *bool             `json:"isolated,omitempty"`
 	Memory             *string           `json:"memory,omitempty"`
 	Nics               *[]NicRequest     `json:"nics,omitempty"`
 	Node               *string           `json:"node,omitempty"`
@@ -686,6 +688,7 @@ type VmSpecUpdate struct {
 	Ha                 *bool                     `json:"ha,omitempty"`
 	HardwareVersion    *int64                    `json:"hardwareVersion,omitempty"`
 	Iso                nullable.Nullable[string] `json:"iso,omitempty"`
+	Isolated           *bool                     `json:"isolated,omitempty"`
 	Memory             *string                   `json:"memory,omitempty"`
 	Nics               *[]NicUpdate              `json:"nics,omitempty"`
 	OnPanic            *string                   `json:"onPanic,omitempty"`
@@ -760,6 +763,7 @@ type VmStatus struct {
 				Emulate            *bool     `json:"emulate,omitempty"`
 				Firmware           *string   `json:"firmware,omitempty"`
 				HardwareVersion    *int64    `json:"hardwareVersion,omitempty"`
+				Isolated           *bool     `json:"isolated,omitempty"`
 				OnPanic            *string   `json:"onPanic,omitempty"`
 				Profile            *string   `json:"profile,omitempty"`
 				SecureBoot         *bool     `json:"secureBoot,omitempty"`
@@ -1013,6 +1017,7 @@ type VmsCreateJSONBody struct {
 	ApiVersion *string                      `json:"apiVersion,omitempty"`
 	Kind       *string                      `json:"kind,omitempty"`
 	Metadata   ProjectScopedMetadataRequest `json:"metadata"`
+	Replaces   *string                      `json:"replaces,omitempty"`
 	Spec       *VmSpecRequest               `json:"spec,omitempty"`
 	Status     any                          `json:"status,omitempty"`
 	Warnings   any                          `json:"warnings,omitempty"`
@@ -1088,9 +1093,11 @@ type VmsSetCloudInitParams struct {
 // VmsAddDiskJSONBody defines body for VmsAddDisk for application/json ContentType.
 type VmsAddDiskJSONBody struct {
 	Bus       *string     `json:"bus,omitempty"`
+	Confirm   *string     `json:"confirm,omitempty"`
 	Image     *string     `json:"image,omitempty"`
 	Limits    *DiskLimits `json:"limits,omitempty"`
 	Pool      *string     `json:"pool,omitempty"`
+	Replace   *bool       `json:"replace,omitempty"`
 	SizeBytes *int64      `json:"sizeBytes,omitempty"`
 	Slot      *int64      `json:"slot,omitempty"`
 }
@@ -1134,8 +1141,8 @@ type VmsSetMetadataParams struct {
 
 // VmsMigrateJSONBody defines body for VmsMigrate for application/json ContentType.
 type VmsMigrateJSONBody struct {
+	AllowDowntime  *bool   `json:"allowDowntime,omitempty"`
 	BytesPerSecond *int64  `json:"bytesPerSecond,omitempty"`
-	LiveOnly       *bool   `json:"liveOnly,omitempty"`
 	Node           *string `json:"node,omitempty"`
 	Pool           *string `json:"pool,omitempty"`
 }

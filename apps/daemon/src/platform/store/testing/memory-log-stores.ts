@@ -29,6 +29,7 @@ export const createMemoryEventsStore = (): EventsStore => {
       return NO_OP;
     },
     toRestorePut: async () => NO_OP,
+    remove: () => Promise.reject(new Error('the in-memory store keeps all events')),
     page: async ({ limit, before }) => {
       const older = events
         .filter(({ id }) => before === undefined || id < before)
