@@ -150,22 +150,31 @@ export const startFlood = async (noisy: NoisyProject, signal: AbortSignal): Prom
   const manifest = createManifest();
   const batch = `/trpc/${Array(CALLS_PER_BATCH).fill('cluster.status').join()}?batch=1&input=%7B%7D`;
   const rejections = new Map<Replica, Reply>();
+  let lastResponse = '';
   const repeat = async (pauseMs: number, replica: Replica, call: HttpRequest): Promise<void> => {
     for (; !signal.aborted; await sleep(pauseMs)) {
       const headers = { [PROJECT_HEADER]: NOISY };
       const response = await replica.call({ ...call, headers, timeoutMs: 60_000 }).catch(() => null);
+      lastResponse = response?.text ?? 'missing';
       if (response?.text.includes('(requestsPerMinute)')) rejections.set(replica, response);
     }
   };
-  for (const replica of noisy.replicas) {
+  for (const replica of noisy.replicas)
     for (const index of range(DEVELOPERS))
       void repeat(PAUSE_MS.batch, replica, { path: batch, token: noisy.developer(index).token });
+  for (const replica of noisy.replicas) {
+    const findRejection = () => {
+      const rejection = rejections.get(replica);
+      if (rejection === undefined) throw new Error(`the last response was ${lastResponse.slice(0, 600)}`);
+      return rejection;
+    };
+    const wait = { timeoutMs: 120_000, description: `${replica.name} to limit the request rate` };
+    await noisy.expectExceeded('requestsPerMinute', await waitFor(findRejection, wait));
+  }
+  // The expensive requests start last, so that they cannot slow the reads down to less than the allowed rate.
+  for (const replica of noisy.replicas) {
     const post = { method: 'POST', token: noisy.developer().token } as const;
     void repeat(PAUSE_MS.update, replica, { ...post, path: '/trpc/securityGroups.update', body: toGroupUpdate(0) });
     void repeat(PAUSE_MS.manifest, replica, { ...post, path: '/trpc/manifests.plan', body: manifest });
-  }
-  for (const replica of noisy.replicas) {
-    const wait = { timeoutMs: 120_000, description: `${replica.name} to limit the request rate` };
-    await noisy.expectExceeded('requestsPerMinute', await waitFor(() => rejections.get(replica), wait));
   }
 };

@@ -28,6 +28,12 @@ const serve = async (budgets: BudgetOverrides): Promise<string> => {
   return url;
 };
 
+it('serves a batch of the largest size', async () => {
+  const url = await serve({});
+  const batch = await fetch(`${url}/trpc/${Array(16).fill('cluster.status').join()}?batch=1&input={}`, { headers });
+  expect(await batch.json()).toEqual(Array(16).fill({ result: expect.anything() }));
+});
+
 it('counts each call of a batch, and then responds with Retry-After', async () => {
   const url = await serve({ requestsPerMinute: 12 });
   const batch = await fetch(`${url}/trpc/${Array(4).fill('projects.list').join()}?batch=1&input={}`, { headers });

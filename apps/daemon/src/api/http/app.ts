@@ -107,6 +107,8 @@ export const createApp = (options: AppOptions): App => {
     },
     logger: false,
     bodyLimit: BODY_LIMIT_BYTES,
+    // A tRPC batch names all of its procedures in one path parameter, which exceeds the default of 100 characters.
+    routerOptions: { maxParamLength: 1_024 },
     exposeHeadRoutes: false,
     return503OnClosing: false,
     trustProxy: options.behindProxy === true && ((address, hop) => hop === 0 && isProxy(address)),
