@@ -14,6 +14,7 @@ import { createTrimmer, toEventHistory } from '../modules/compute/projects/histo
 import { createRequestBudgets } from '../modules/compute/projects/request-budgets';
 import { createResourceService } from '../modules/compute/resources/service';
 import { getBuiltInFields } from '../modules/compute/resources/writer';
+import type { ServiceContext } from '../platform/context';
 import { createEventsStore } from '../platform/events/store';
 import { openItemStore } from '../platform/resources/testing/test-resources';
 import type { Actor } from '../platform/rpc/actor';
@@ -38,7 +39,7 @@ beforeEach(() => server.clear());
 /** Opens a replica whose budgets see a time that is `aheadMs` in the future. */
 const openReplica = (aheadMs = 0) => {
   const { resources, signal, write } = openItemStore(server.client);
-  const clock = { ...systemClock, now: () => Date.now() + aheadMs } as Parameters<typeof createRequestBudgets>[0]['clock'];
+  const clock = { ...systemClock, now: () => Date.now() + aheadMs } as ServiceContext['clock'];
   const budgets = createRequestBudgets({ clock, etcd: server.client, resources, signal });
   const groups = createResourceService({ clock, resources }, defineStandardResource(securityGroupKind), {
     maxCount: 100,
