@@ -41,6 +41,7 @@ describe('quorate vm migrate', () => {
 describe('quorate node drain', () => {
   it('shows the plan, and does not take --yes as consent to downtime', async () => {
     const { quorate, listOnNode } = await connect();
+    expect((await quorate('node drain quorate-0')).err).toContain('again with --allow-downtime');
     const { out, err } = await quorate('node drain quorate-0 --yes');
     expect(out).toMatch(/db1 +live .*\nweb1 +restart/);
     expect(err).toContain('DOWNTIME_NOT_ALLOWED');

@@ -124,6 +124,8 @@ type Confirmation = {
   readonly action: string;
   /** The past participle that completes "nothing was …", such as "removed". */
   readonly pastParticiple: string;
+  /** The option that replaces the prompt. Default: `--yes`. */
+  readonly flag?: string;
 };
 
 /**
@@ -132,12 +134,12 @@ type Confirmation = {
  */
 export const confirm = async (
   { terminal, signal }: Session,
-  { expected, operation, action, pastParticiple }: Confirmation,
+  { expected, operation, action, pastParticiple, flag = '--yes' }: Confirmation,
 ): Promise<void> => {
   if (!terminal.isInteractive)
     throw new AppError('CONFIRMATION_REQUIRED', {
       message: `${operation} requires confirmation, but the terminal is not interactive`,
-      hint: 'To confirm without a prompt, run the command again with --yes.',
+      hint: `To confirm without a prompt, run the command again with ${flag}.`,
     });
   const answer = await terminal.prompt(`\nType ${JSON.stringify(expected)} to ${action}: `, signal);
   if (answer.trim() !== expected)

@@ -62,6 +62,7 @@ const drain = async (session: Session, options: DrainOptions, [name = '']: reado
       operation: `draining node ${name}`,
       action: `drain this node${confirmed.length === 0 ? '' : `, with downtime for ${count(confirmed.length, 'VM')}`}`,
       pastParticiple: 'changed',
+      flag: confirmed.length === 0 ? '--yes' : '--allow-downtime',
     });
   const drained = await requestDrain(session, { name, confirmed, liveOnly });
   if (!options.wait) return printResult(session, drained, () => formatStarted(drained));
