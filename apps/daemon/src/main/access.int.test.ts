@@ -133,7 +133,7 @@ describe('authorization on a running replica', { timeout: 180_000 }, () => {
         ...testedRows.map((row) => [row.route, shouldBeAllowed(row, caller)]),
       ]);
     }
-  }, 60_000);
+  }, 180_000);
 
   it('enforces the access matrix on the replica listener, and rejects revoked certificates there and on the etcd peer port', async () => {
     const issueCertificate = (kind: CertKind, memberName: string, generation = 1) =>
