@@ -23,7 +23,7 @@ export const reviewLossyRecovery = async (
   await reviewDataSwitch(context, dataSwitch, signal);
 };
 
-/** Reviews the old data against the data that the undo has set aside. The function is idempotent. */
+/** Compares the data from before the recovery with the data that the undo replaced. The function is idempotent. */
 export const reviewUndoneRecovery = async (
   context: ReviewDeps & Pick<ServiceContext, 'paths'>,
   { undoneFolder, firstRevision, startedAtMs, replayedRevision: from }: RecoveryState,

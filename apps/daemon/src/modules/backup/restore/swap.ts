@@ -21,7 +21,7 @@ const STAGING_PREFIX = 'restored-';
 const memberDirPath = (etcdDir: string): string => join(etcdDir, 'member');
 /** Returns the directory in which an operation keeps the data that it replaced. */
 export const setAsideDirPath = (etcdDir: string, id: string): string => join(etcdDir, `${SET_ASIDE_PREFIX}${id}`);
-/** Returns etcd's database file in a member directory, such as one that was set aside. */
+/** Returns etcd's database file in a member directory, such as the previous data that a restore keeps. */
 export const memberDatabasePath = (memberDir: string): string => join(memberDir, 'snap', 'db');
 /** Returns the directory in which the restored data is prepared. */
 export const stagingDirPath = (etcdDir: string, id: string): string => join(etcdDir, `${STAGING_PREFIX}${id}`);
