@@ -10,15 +10,16 @@ import { type Duties, NO_DUTIES } from '@quorate/core/cluster/duties';
 import { isJoinLive } from '@quorate/core/cluster/join-saga';
 import { addSample, type ProgressSample } from '@quorate/core/cluster/progress';
 import { type JoinRecord, type PeerView, PeerViewSchema } from '@quorate/core/join/join-record';
-import type { EtcdClient, EtcdMember, EtcdStatus } from '@quorate/etcd/api';
+import type { EtcdClient, EtcdStatus } from '@quorate/etcd/api';
 import type { ReplicaClient } from '@quorate/host/replica-client';
 import type { ClusterClock } from '@quorate/kit/cluster-clock';
 import { createFeed, type Feed } from '@quorate/kit/feed';
 import type { DutiesStore } from '../definitions/duties';
-import { listFormerPublicUrls, type ReplicaRecord, type ReplicasStore } from '../definitions/replica';
+import { listFormerPublicUrls, type ReplicasStore } from '../definitions/replica';
 import type { JoinsStore } from '../join/store';
 import type { ClusterFacts, PeerReport } from './cluster-facts';
 import { buildClusterStatus, UNREACHABLE_MS } from './cluster-status';
+import { describeMember } from './describe-member';
 import { type CachedMember, createMemberSaver } from './member-cache';
 import { createContacts } from './member-poller';
 
@@ -62,6 +63,7 @@ export type ObserverDeps = {
     | 'virtual'
     | 'recovered'
     | 'competingReplicas'
+    | 'awaitedUndoReplica'
     | 'etcdRestarting'
     | 'incompatibleEtcd'
     | 'etcdData'
@@ -168,7 +170,7 @@ export const createObserver = (deps: ObserverDeps, cachedMembers: readonly Cache
     // If etcd has not responded since the previous poll, reading from it would only delay this poll.
     if (etcd === null || etcd === previousStatus) return setMembers(storedMembers);
     if (etcd.isLearner && !deps.isStandby?.()) return readListsFromPeer(signal);
-    const state = interpretStoredState(deps, await readStored(etcd, signal));
+    const state = interpretStoredState(deps, await readStored(etcd, signal), storedMembers);
     ({ duties, joins, unreadableKeys, formerUrls } = state);
     await setMembers(state.members);
   };
@@ -288,11 +290,13 @@ type StoredState = Awaited<ReturnType<ReturnType<typeof createStoredStateReader>
 const interpretStoredState = (
   deps: ObserverDeps,
   [memberList, replicaRecords, joinRecords, storedDuties]: StoredState,
+  previous: readonly CachedMember[],
 ) => {
   const nowMs = deps.clock.now();
   const orderedJoins = joinRecords.records.map(({ value, createRevision }) => ({ value, order: createRevision }));
   const memberIds = memberList.map(({ id }) => id.toString(16));
-  const sources = { self: deps.externalFacts().self, replicaRecords, joins: orderedJoins.map(({ value }) => value) };
+  const joins = orderedJoins.map(({ value }) => value);
+  const sources = { self: deps.externalFacts().self, replicaRecords, joins, previous };
   return {
     duties: storedDuties.duties,
     joins: selectVisibleJoins(orderedJoins, nowMs),
@@ -315,28 +319,6 @@ const isSameLog = (current: EtcdStatus, previous: EtcdStatus | null): boolean =>
   current.raftAppliedIndex === previous?.raftAppliedIndex &&
   current.raftTerm === previous.raftTerm &&
   current.leaderId === previous.leaderId;
-
-type MemberSources = {
-  readonly self: ClusterFacts['self'];
-  readonly replicaRecords: readonly ReplicaRecord[];
-  readonly joins: readonly JoinRecord[];
-};
-
-/** Combines an etcd member with the URLs of its replica. */
-const describeMember = (member: EtcdMember, { self, replicaRecords, joins }: MemberSources): CachedMember => {
-  const id = member.id.toString(16);
-  const replicaRecord = replicaRecords.find((candidate) => candidate.memberId === id);
-  const join = joins.find(({ memberId }) => memberId === id)?.joiner;
-  const local = self.memberId === id ? self : null;
-  return {
-    id,
-    name: member.name || join?.name || '',
-    peerUrls: [...member.peerUrls],
-    role: member.isStandby ? 'standby' : member.isLearner ? 'learner' : 'voter',
-    replicaUrl: local?.replicaUrl ?? replicaRecord?.replicaUrl ?? join?.replicaUrl ?? null,
-    publicUrl: local?.publicUrl ?? replicaRecord?.publicUrl ?? join?.publicUrl ?? null,
-  };
-};
 
 /**
  * Returns the listener URLs of a member. URLs that another member has announced take precedence over its stored record.
