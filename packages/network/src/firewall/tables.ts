@@ -8,7 +8,7 @@ import { renderBalancerArp } from './balancer-arp';
 import { renderConnectionLimit } from './connection-limit';
 import { renderEgress } from './egress';
 import { type LocalGroup, listAddressSets, renderGroups } from './groups';
-import { type Chain, filterHook, matchAny, quoteTap, type Table } from './syntax';
+import { type Chain, filterHook, formatSet, matchAny, quoteTap, type Table } from './syntax';
 import { renderTrackingTables, type Tracking } from './tracking';
 
 /** The start of the names of all filter tables. */
@@ -75,6 +75,12 @@ export const renderNetworkTables = (
       name: 'to_bridge',
       hook: filterHook('input', 0),
       rules: [`${BRIDGE_CONTROL_FRAMES} drop`, `iifname "${vxlan}" drop`],
+    },
+    {
+      // The device of a removed port is still on the bridge when its groups are unloaded.
+      name: 'to_port',
+      hook: filterHook('postrouting', -30),
+      rules: [`oifname != ${formatSet([`"${vxlan}"`, `"${proxyPort}"`, ...ports.map(quoteTap)])} drop`],
     },
     ...renderGroups({ groups, tracking, overlay: { gateway, dns, ipv6Cidr } }),
     {

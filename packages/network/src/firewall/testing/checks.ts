@@ -175,6 +175,21 @@ const checkChanges = async ({ network, web, db, setGroups }: FirewallFixture): P
   network.overlay.members = members;
 };
 
+/** A pass loads the filters of the remaining ports before it takes the device of a removed port off the bridge. */
+const checkUnlistedPort = async ({ network, web, setGroups }: FirewallFixture): Promise<void> => {
+  await setGroups();
+  const host = network.host(1);
+  // The service does not delete a device whose name also exists in the proxy's namespace.
+  const addDevice = `ip link add extra up type veth peer name extra netns ${await host.getPid('network-1')}`;
+  const chain = 'chain count { type filter hook prerouting priority -400; iifname extra ip protocol icmp counter; }';
+  await host.shIn('proxy-1', `${addDevice}; nft 'table ip observer { ${chain}; }'`);
+  await host.shIn('network-1', 'ip link set extra up master br0');
+  await web.sh('ping -b -c 5 -i 0.05 -W 0.05 10.92.255.255 || true');
+  const counters = await host.shIn('proxy-1', 'nft list table ip observer; nft delete table ip observer');
+  await host.shIn('proxy-1', 'ip link delete extra');
+  assert.match(counters, /counter packets 0 /);
+};
+
 const checkLabels = async ({ network, web, db, remote, setGroups }: FirewallFixture): Promise<void> => {
   const group = defineGroup('app=db', { inbound: ['tcp:80 from app=web', 'tcp:81 from app=web'] });
   const listRules = () => network.host(1).shIn('network-1', 'nft --handle list chain bridge quorate_filter inbound_0');
@@ -270,6 +285,7 @@ export const FIREWALL_CHECKS: Readonly<Record<string, (fixture: FirewallFixture)
   'cannot be bypassed with routes': checkRoutes,
   'changes rules without dropping allowed packets, blocks unknown NICs, and forgets the connections of a reused address':
     checkChanges,
+  'sends nothing to a device whose port was removed': checkUnlistedPort,
   'changes only the elements of a set when a VM gets or loses a label': checkLabels,
   'keeps established connections when a guest migrates and returns': checkMigration,
   'restores rules that another program has changed': checkDrift,
