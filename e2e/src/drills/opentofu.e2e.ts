@@ -199,7 +199,7 @@ describe.runIf(hasOpenTofu() && hasQemu() && canRunOverlay())('OpenTofu', { time
   it('migrates the VM to another node, and to a shared pool with HA', async () => {
     const before = await vms().vm('vm');
     const node = NODES.find((name) => name !== before.status.node);
-    await apply({ node });
+    expect((await apply({ node })).output).toContain('The VM may be restarted');
     expect(await vms().vmStatus('vm')).toMatchObject({ node, state: 'running' });
     const dir = path.join(getCluster().dir, 'shared');
     mkdirSync(dir);
@@ -239,6 +239,12 @@ describe.runIf(hasOpenTofu() && hasQemu() && canRunOverlay())('OpenTofu', { time
     await tofu().run('destroy');
     expect(await listNames()).toEqual([]);
     expect(countQemuProcesses()).toBe(0);
+  });
+
+  it('does not record a resource whose creation was undone', async () => {
+    tofu().configure({ resource: { quorate_image: { x: { ...image, sha256: '0'.repeat(64) } } } });
+    expect(await tofu().fail('apply')).toContain('checksum mismatch');
+    expect(await tofu().run('state list')).toBe('');
   });
 
   it('creates each kind once if the replica is killed between the change and its response', async () => {

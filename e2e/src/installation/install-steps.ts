@@ -18,7 +18,7 @@ export const testVirtualIpFailover = async (hosts: Hosts): Promise<string> => {
   for (const host of hosts) {
     const device = (await host.runOrThrow(`ip -oneline address show to ${host.address} | cut -d ' ' -f 2`)).trim();
     await host.runOrThrow(
-      `printf '\\nvirtual: { address: ${address}, interface: ${device} }\\n' >> /etc/quorate/quorate.yaml && systemctl restart quorated`,
+      `printf '\\nvirtual_ip: { address: ${address}, interface: ${device} }\\n' >> /etc/quorate/quorate.yaml && systemctl restart quorated`,
     );
     await waitForVoters(host, 3);
   }

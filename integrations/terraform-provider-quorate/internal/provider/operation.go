@@ -21,7 +21,7 @@ type operation struct {
 	// name is the full name. Outside the project default, it contains the project.
 	name        string
 	diagnostics *diag.Diagnostics
-	// isCreated is set when Quorate has accepted a create. The resource then enters the state even if a later step fails.
+	// isCreated is set when Quorate has accepted a create. The resource then enters the state if it still exists.
 	isCreated bool
 }
 

@@ -79,6 +79,12 @@ func (r *managed[M]) Create(ctx context.Context, req resource.CreateRequest, res
 	limited, cancel := withTimeout(ctx, deref((*planned).metadata().Timeouts).Create)
 	defer cancel()
 	err := r.create(limited, op, *planned)
+	if err != nil && op.isCreated {
+		// Quorate undoes a create that fails before its commit point. With create_before_destroy, OpenTofu returns to the
+		// old resource only if the new resource is not in the state.
+		_, readErr := r.read(ctx, op, *planned)
+		op.isCreated = !transport.HasCode(readErr, "NOT_FOUND")
+	}
 	if err == nil || op.isCreated {
 		resp.Diagnostics.Append(resp.State.Set(ctx, planned)...)
 	}

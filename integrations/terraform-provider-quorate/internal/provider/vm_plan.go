@@ -80,6 +80,10 @@ func checkVMUpdate(ctx context.Context, op *operation, prior, planned vmModel) e
 			op.warnAboutRestart()
 		}
 	}
+	if staysRunning && deref(planned.AllowRestart) && needsMigration(prior, planned) {
+		op.warn("The VM may be restarted", "VM %s will be restarted or paused if it cannot be live-migrated. "+
+			`To fail instead, set "allow_restart = false".`, op.name)
+	}
 	if deref(prior.CloudInit).Password != nil && deref(planned.CloudInit).Password == nil {
 		op.warn("Passwords cannot be removed", "VM %s keeps its password unless you set a new password.", op.name)
 	}
@@ -103,6 +107,11 @@ func checkVMUpdate(ctx context.Context, op *operation, prior, planned vmModel) e
 		}
 	}
 	return checkDisks(existing, planned.Disks)
+}
+
+func needsMigration(prior, planned vmModel) bool {
+	hasNewPool := ifChanged(prior.Disks[systemSlot].Pool, planned.Disks[systemSlot].Pool) != nil
+	return hasNewPool || ifChanged(prior.CurrentNode, planned.Node) != nil
 }
 
 // needsRestart predicts whether a running VM must restart. The VM's node decides that after the update.

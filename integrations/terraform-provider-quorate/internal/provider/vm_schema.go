@@ -97,7 +97,7 @@ func vmAttributes() attributes {
 			"required_anti_affinity":   stringsOrEmpty("Label selectors for VMs that must not share the node."),
 			"preferred_anti_affinity":  stringsOrEmpty("Label selectors for VMs that should not share the node."),
 		}),
-		"allow_restart":    optional.bool("Whether an update restarts the VM if that is needed. Default: `false`."),
+		"allow_restart":    optional.bool("Whether an update may restart the VM, or pause it for a migration. Default: `false`."),
 		"shutdown_timeout": optional.string("How long to wait for the guest to shut down. Default: `2m`.", isDuration),
 		"force_stop":       optional.bool("Whether the VM is powered off after `shutdown_timeout`. Default: `false`."),
 		"current_node":     readOnly.string("Node that the VM is on."),

@@ -67,10 +67,10 @@ func (u vmUpdate) stop(ctx context.Context) error {
 }
 
 func (u vmUpdate) migrate(ctx context.Context) error {
-	pool := ifChanged(u.prior.Disks[systemSlot].Pool, u.planned.Disks[systemSlot].Pool)
-	if pool == nil && ifChanged(u.prior.CurrentNode, u.planned.Node) == nil {
+	if !needsMigration(u.prior, u.planned) {
 		return nil
 	}
+	pool := ifChanged(u.prior.Disks[systemSlot].Pool, u.planned.Disks[systemSlot].Pool)
 	body := api.VmsMigrateJSONRequestBody{Node: u.planned.Node, Pool: pool, AllowDowntime: u.planned.AllowRestart}
 	response, err := u.VmsMigrateWithResponse(ctx, u.name, nil, body)
 	if err != nil {
