@@ -2,7 +2,7 @@
  * Measures the space that a replica's etcd needs, and sizes the reserve file that keeps this space from guests. See
  * "The space that etcd needs" in pools/DESIGN.md. Access is synchronous, so that it never waits for the thread pool.
  */
-import { existsSync, rmSync, statfsSync, statSync, truncateSync } from 'node:fs';
+import { existsSync, readdirSync, rmSync, statfsSync, statSync, truncateSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { AgentContext } from './context';
 
@@ -15,9 +15,12 @@ export type EtcdSpace = {
   /** Null if the agent's directory, which contains the reserve file, is on another file system. */
   readonly file: string | null;
   readonly fileBytes: number;
+  readonly totalBytes: number;
   /** The free space, including that of the reserve file. */
   readonly availableBytes: number;
-  /** The space that etcd needs to restart, and to copy its database. */
+  /** The part of its space that etcd is using for a copy of its database. */
+  readonly copyBytes: number;
+  /** The space that etcd needs to restart, and to copy its database, without `copyBytes`. */
   readonly neededBytes: number;
   /** Guests are paused while less than this is available. */
   readonly pauseBytes: number;
@@ -36,6 +39,12 @@ const HYSTERESIS_BYTES = 64 * MIB;
 const PROJECT_MARGIN_BYTES = 1_024 * MIB;
 /** What other writers, such as concurrent uploads, may write between two of their checks. */
 const SLACK_BYTES = 128 * MIB;
+/** The files that etcd writes next to its database while it defragments, and while it receives a snapshot. */
+const DATABASE_COPY = /^db\.tmp|^tmp|\.snap\.db$/;
+/** A file system can take this long to report a replaced database as free. */
+const COPY_RELEASE_MS = 10_000;
+/** The next check of the free space is due before writes of 8 GiB per second could have used it. */
+export const MAX_BYTES_PER_MS = (8 * 2 ** 30) / 1_000;
 /** The size of the reserve file is a multiple of this. */
 export const RESERVE_CHUNK_BYTES = 4 * MIB;
 
@@ -51,6 +60,11 @@ export const getProjectMarginBytes = (totalBytes: number): number => Math.min(PR
 export const getGuestMarginBytes = (totalBytes: number): number =>
   getProjectMarginBytes(totalBytes) + Math.min(SLACK_BYTES, totalBytes / 16);
 
+const readCopyBytes = (snapDir: string): number =>
+  (existsSync(snapDir) ? readdirSync(snapDir) : [])
+    .filter((name) => DATABASE_COPY.test(name))
+    .reduce((sum, name) => sum + getFileBytes(join(snapDir, name)), 0);
+
 /** Returns null if this host is not a replica, or if the file system cannot be read. */
 export const readEtcdSpace = ({ dir, etcdDir }: EtcdDirectories): EtcdSpace | null => {
   if (etcdDir === undefined) return null;
@@ -61,14 +75,20 @@ export const readEtcdSpace = ({ dir, etcdDir }: EtcdDirectories): EtcdSpace | nu
     const totalBytes = blocks * bsize;
     const file = statSync(dir).dev === statSync(path).dev ? join(dir, 'etcd-reserve') : null;
     const fileBytes = file === null ? 0 : getFileBytes(file);
+    const snapDir = join(etcdDir, 'member', 'snap');
+    const databaseBytes = getFileBytes(join(snapDir, 'db'));
     // The fractions leave more than half of a small file system usable.
-    const neededBytes = Math.min(WAL_BYTES + getFileBytes(join(etcdDir, 'member', 'snap', 'db')), totalBytes / 4);
+    const reservedBytes = Math.min(WAL_BYTES + databaseBytes, totalBytes / 4);
+    const copyBytes = Math.min(readCopyBytes(snapDir), databaseBytes, reservedBytes);
+    const neededBytes = reservedBytes - copyBytes;
     const pauseBytes = neededBytes + Math.min(MARGIN_BYTES, totalBytes / 8);
     return {
       path,
       file,
       fileBytes,
+      totalBytes,
       availableBytes: bavail * bsize + fileBytes,
+      copyBytes,
       neededBytes,
       pauseBytes,
       resumeBytes: pauseBytes + getHysteresisBytes(totalBytes),
@@ -78,6 +98,19 @@ export const readEtcdSpace = ({ dir, etcdDir }: EtcdDirectories): EtcdSpace | nu
     // The health checks of the replica report a data directory that cannot be read.
     return null;
   }
+};
+
+/** Returns a `readEtcdSpace` whose `pauseBytes` stays low for a moment after a copy has replaced the database. */
+export const createEtcdSpaceReader = (agent: EtcdDirectories & Pick<AgentContext, 'clock'>) => {
+  let duringCopy = { atMs: Number.NEGATIVE_INFINITY, pauseBytes: 0 };
+  return (): EtcdSpace | null => {
+    const space = readEtcdSpace(agent);
+    if (space === null) return null;
+    const nowMs = agent.clock.monotonic();
+    if (space.copyBytes > 0) duringCopy = { atMs: nowMs, pauseBytes: space.pauseBytes };
+    if (nowMs - duringCopy.atMs > COPY_RELEASE_MS) return space;
+    return { ...space, pauseBytes: Math.min(space.pauseBytes, duringCopy.pauseBytes) };
+  };
 };
 
 /** Returns the size of the reserve file: what etcd needs, but only as far as the same amount stays free. */

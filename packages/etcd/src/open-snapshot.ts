@@ -118,7 +118,7 @@ const checkSpace = async ({ directory, freeBytes }: OpenerDeps, file: string): P
   const free = await freeBytes(directory);
   if (free >= needed) return;
   throw new AppError('NO_SPACE', {
-    message: `restoring ${file} requires ${formatBytes(needed)} in ${directory}, but only ${formatBytes(free)} is free`,
+    message: `restoring ${file} requires ${formatBytes(needed)} in ${directory}, but only ${formatBytes(free)} is available (excluding reserved space)`,
     hint: 'Free up space on that disk.',
     data: { file, needed, free },
   });

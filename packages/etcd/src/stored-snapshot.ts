@@ -186,7 +186,7 @@ const requireFreeSpace = async (
   const free = await freeBytes(directory);
   if (free >= needed) return;
   throw new AppError('NO_SPACE', {
-    message: `decoding and restoring ${file} requires ${formatBytes(needed)} in ${directory}, but only ${formatBytes(free)} is free`,
+    message: `decoding and restoring ${file} requires ${formatBytes(needed)} in ${directory}, but only ${formatBytes(free)} is available (excluding reserved space)`,
     hint: 'Free up space on that disk.',
     data: { file, needed, free },
   });

@@ -25,6 +25,7 @@ import type { Qmp } from '@quorate/qemu/qmp';
 import type { DiskSource } from '@quorate/restic/snapshot-writer';
 import type { LockedVm } from '../vms/service';
 import { type BackupContext, LOCAL_POOL_LOCATION } from './deps';
+import { type Scratch, withScratchLimit } from './scratch-limit';
 
 export type DiskContent = Omit<DiskSource, 'name' | 'onProgress'>;
 type Context = BackupContext & { readonly signal: AbortSignal };
@@ -38,11 +39,10 @@ type Capture = {
 /** `destination` is a stable name for the repository. */
 type CaptureRequest = { readonly vm: LockedVm; readonly destination: string; readonly isFull: boolean };
 type RunningVm = LockedVm & { readonly qmp: Qmp };
-type LiveDisk = {
+type LiveDisk = Scratch & {
   readonly disk: SlottedDisk;
   readonly node: BlockNode;
   readonly parent: ReturnType<typeof findParent>;
-  readonly scratchBytes: number;
 };
 
 /** The share of the free space that the scratch files of one backup may take. The rest is left to the guests. */
@@ -90,8 +90,8 @@ const captureRunningVm = async (
     // A disk that is attached only after the next restart has no node.
     const node = allNodes.find((entry) => entry['node-name'] === diskNode(disk.slot));
     if (node === undefined) continue;
-    const scratchBytes = await prepareDisk(context, vm, { disk, node });
-    liveDisks.push({ disk, node, scratchBytes, parent: isFull ? undefined : findParent(node, destination) });
+    const scratch = await prepareDisk(context, vm, { disk, node });
+    liveDisks.push({ disk, node, ...scratch, parent: isFull ? undefined : findParent(node, destination) });
   }
   const nodes = liveDisks.map(({ node }) => node);
   // A write between these steps is marked for both this backup and the next. In any other order, it could be missed.
@@ -105,7 +105,11 @@ const captureRunningVm = async (
     wasFrozen: await (vm.guestAgent?.whileFrozen(start, signal) ?? start().then(() => false)),
     withDisk: (disk, use) => {
       const live = liveDisks.find((entry) => entry.disk.slot === disk.slot);
-      return live === undefined ? withIdleDisk(context, disk, use) : withLiveDisk(context, { ...live, vm }, use);
+      const readSpace = (pool: PoolLocation) => context.pools.getDriver(pool).space();
+      return withScratchLimit({ readSpace, signal }, liveDisks, (limitedSignal) => {
+        const limited = { ...context, signal: limitedSignal };
+        return live === undefined ? withIdleDisk(limited, disk, use) : withLiveDisk(limited, { ...live, vm }, use);
+      });
     },
     commit: (snapshotId) =>
       commitTracking(qmp, nodes, { destination, snapshotId }).catch((err: unknown) =>
@@ -114,17 +118,17 @@ const captureRunningVm = async (
   };
 };
 
-/** Prepares a disk with a scratch file in its own pool, or else in the local pool. Returns the file's limit in bytes. */
+/** Prepares a disk with a scratch file in its own pool, or else in the local pool. Returns its pool and limit. */
 const prepareDisk = (
   { pools, signal }: Context,
   vm: RunningVm,
   { disk, node }: Pick<LiveDisk, 'disk' | 'node'>,
-): Promise<number> => {
-  const prepare = async (pool: PoolLocation, path: string): Promise<number> => {
+): Promise<Scratch> => {
+  const prepare = async (pool: PoolLocation, path: string): Promise<Scratch> => {
     const shareBytes = Math.floor((SCRATCH_SHARE * (await pools.freeBytes(pool))) / vm.spec.disks.length);
     const maxBytes = Math.min(shareBytes, 2 * node.image['virtual-size'] + SCRATCH_METADATA_BYTES);
     await preparePointInTime({ ...vm, signal }, node, { path, maxBytes, tool: pools.tool });
-    return maxBytes;
+    return { scratchPool: pool, scratchBytes: maxBytes };
   };
   const prepareIn = (pool: PoolLocation) => pools.getDriver(pool).scratch((path) => prepare(pool, path));
   if (!pools.getDriver(disk.volume.pool).capabilities.storesFiles) return prepareIn(LOCAL_POOL_LOCATION);

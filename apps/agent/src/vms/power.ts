@@ -357,7 +357,7 @@ export const resume = async (vm: ManagedVm, signal: AbortSignal): Promise<void> 
     if (await vm.context.spaceGuard.isLow(disk.volume))
       throw poolFullError(vm, `the remaining space in storage pool ${disk.volume.pool.name} is reserved for etcd`);
   if (vm.record.state !== 'running' && vm.context.spaceGuard.isCrowding(vm.record.spec))
-    throw poolFullError(vm, 'the remaining space in storage pool local is reserved for the VMs of other projects');
+    throw poolFullError(vm, 'the remaining space in the storage pool is reserved for the VMs of other projects');
   const hadDiskError = vm.record.state === 'out-of-space' || vm.record.state === 'io-error';
   await resumeGuest(qmp, signal);
   if (hadDiskError && (await vm.refreshState(signal)) === 'running')

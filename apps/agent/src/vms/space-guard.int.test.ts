@@ -5,26 +5,33 @@ import { appendFileSync, mkdirSync, mkdtempSync, rmSync, statfsSync, writeFileSy
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { createTestMember, testCerts } from '@quorate/etcd/testing/test-member';
 import { untilAborted } from '@quorate/kit/abort';
+import { runDiskCommand, withSpareMonitor } from '@quorate/qemu/testing/guest-writes';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { describe, expect, it, onTestFinished, type TestContext } from 'vitest';
-import { getFileBytes, releaseEtcdReserve } from '../etcd-reserve';
+import { z } from 'zod';
+import { getFileBytes, readEtcdSpace, releaseEtcdReserve } from '../etcd-reserve';
 import { limitWritesForEtcd, readGuestReserveBytes } from '../pools/etcd-space';
 import { openTestNode, signal } from '../testing/test-node';
+import { reserveSpace } from './full-pool';
 
 const MIB = 2 ** 20;
 const POLL = { timeout: 30_000 };
+const EXTENDED = { tags: ['extended'], timeout: 120_000 };
+const StatusSchema = z.object({ running: z.boolean() });
 
-const openReplica = async (skip: TestContext['skip']) => {
+const openReplica = async (skip: TestContext['skip'], size = '64m') => {
   const disk = mkdtempSync(join(tmpdir(), 'quorate-etcd-disk-'));
   onTestFinished(() => rmSync(disk, { recursive: true, force: true }));
-  if (spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=64m', 'tmpfs', disk]).status !== 0)
+  if (spawnSync('mount', ['-t', 'tmpfs', '-o', `size=${size}`, 'tmpfs', disk]).status !== 0)
     skip('mounting a tmpfs requires root');
   onTestFinished(() => void execFileSync('umount', ['--lazy', disk]));
   const node = await openTestNode({}, undefined, join(disk, 'etcd'));
   const filler = join(disk, 'filler');
   return {
     node,
+    disk,
     directories: { dir: node.dir, etcdDir: join(disk, 'etcd') },
     waitForReserve: () => expect.poll(() => getFileBytes(join(node.dir, 'etcd-reserve')), POLL).toBe(16 * MIB),
     getFreeBytes: () => statfsSync(disk).bavail * statfsSync(disk).bsize,
@@ -98,9 +105,72 @@ describe.skipIf(installedQemu === null)('the space that etcd needs', () => {
       limitWritesForEtcd({ ...directories, root: node.dir, pool: 'local', signal }, copy),
     ).rejects.toMatchObject({ code: 'POOL_FULL' });
   });
+
+  it('includes the copy that a defragmentation writes, which therefore pauses no guest', async ({ skip }) => {
+    const { node, directories, waitForReserve, write } = await openReplica(skip);
+    const snapDir = join(directories.etcdDir, 'member', 'snap');
+    mkdirSync(snapDir, { recursive: true });
+    writeFileSync(join(snapDir, 'db'), Buffer.alloc(10 * MIB));
+    const vm = await node.boot();
+    await waitForReserve();
+    const getReserveBytes = () => getFileBytes(join(node.dir, 'etcd-reserve'));
+    write((readEtcdSpace(directories)?.availableBytes ?? 0) - 27 * MIB);
+    await expect.poll(getReserveBytes, POLL).toBe(8 * MIB);
+    writeFileSync(join(snapDir, 'db.tmp.1'), Buffer.alloc(10 * MIB));
+    // The guard resizes the reserve file after it has paused guests.
+    await expect.poll(getReserveBytes, POLL).toBe(4 * MIB);
+    expect(await node.status(vm)).toMatchObject({ state: 'running' });
+  });
+
+  it('lets a real etcd restart and write after a fast guest has filled the file system', EXTENDED, async ({ skip }) => {
+    const { node, disk, getFreeBytes } = await openReplica(skip, '576m');
+    const address = '127.0.0.1';
+    const etcd = await createTestMember({ directory: disk, name: 'etcd', address, certs: testCerts(disk, [address]) });
+    onTestFinished(async () => {
+      etcd.client.close();
+      await etcd.kill();
+    });
+    await etcd.start();
+    const vm = node.createVm({ hardwareVersion: 2, cpuModel: 'x86-64-v2' });
+    execFileSync(installedQemu?.img ?? '', ['resize', '-q', vm.disk, '1G']);
+    await node.call(vmCalls.start, vm);
+    await expect.poll(() => getFileBytes(join(node.dir, 'etcd-reserve')), POLL).toBeGreaterThanOrEqual(128 * MIB);
+
+    await withSpareMonitor(vm.dir, async (qmp) => {
+      const isRunning = async () => StatusSchema.parse(await qmp.run('query-status')).running;
+      for (let offset = MIB; offset < 576 * MIB && (await isRunning()); offset += 8 * MIB)
+        await runDiskCommand(qmp, 0, `write -q -P 7 ${offset} ${8 * MIB}`);
+    });
+    const paused = { state: 'out-of-space', detail: expect.stringContaining('reserved for etcd') };
+    await expect.poll(() => node.status(vm), POLL).toMatchObject(paused);
+    await expect.poll(getFreeBytes, POLL).toBeGreaterThan(100 * MIB);
+
+    await etcd.kill();
+    await etcd.start();
+    const before = await etcd.client.status();
+    await etcd.client.txn({ compares: [], then: [{ kind: 'put', key: 'restarted', value: Buffer.from('yes') }] });
+    expect((await etcd.client.status()).revision).toBe(before.revision + 1n);
+  });
 });
 
 describe.skipIf(installedQemu === null)('a nearly full pool with the VMs of several projects', () => {
+  it('pauses a small project that takes the last space, and not the largest project', async ({ skip }) => {
+    const { node, directories, waitForReserve } = await openReplica(skip);
+    const large = node.createVm({ project: 'shop' });
+    appendFileSync(large.disk, Buffer.alloc(24 * MIB));
+    await node.call(vmCalls.start, large);
+    const small = await node.boot();
+    await waitForReserve();
+    // The agent would otherwise create these files at any time.
+    for (const { dir } of [large, small]) reserveSpace(dir);
+    // This leaves 1.5 MiB of the margin of 2 MiB.
+    const availableBytes = readEtcdSpace(directories)?.availableBytes ?? 0;
+    appendFileSync(small.disk, Buffer.alloc(availableBytes - 25.5 * MIB));
+    const paused = { state: 'out-of-space', detail: expect.stringContaining('other than default') };
+    await expect.poll(() => node.status(small), POLL).toMatchObject(paused);
+    expect(await node.status(large)).toMatchObject({ state: 'running' });
+  });
+
   it('pauses only the project that fills it, and resumes no guest whose write has failed', async ({ skip }) => {
     const node = await openTestNode();
     const pool = join(node.dir, 'local');

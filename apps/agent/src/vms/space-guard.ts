@@ -1,7 +1,7 @@
 /**
  * Pauses the guests whose disks share a file system with etcd before they reach the space that etcd needs, and resumes
- * them when there is space again. It does the same for a project that is about to fill the pool `local`. See "The space
- * that etcd needs" in ../pools/DESIGN.md.
+ * them when there is space again. Earlier, it pauses the guests with which one project takes the last space. See "The
+ * space that etcd needs" in ../pools/DESIGN.md.
  */
 import { randomBytes } from 'node:crypto';
 import { appendFile } from 'node:fs/promises';
@@ -13,8 +13,10 @@ import { type Loop, runLoop } from '@quorate/kit/loop';
 import { z } from 'zod';
 import type { AgentContext } from '../context';
 import {
+  createEtcdSpaceReader,
   type EtcdSpace,
   getFileBytes,
+  MAX_BYTES_PER_MS,
   planReserveBytes,
   RESERVE_CHUNK_BYTES,
   readEtcdSpace,
@@ -22,7 +24,7 @@ import {
 } from '../etcd-reserve';
 import { etcdSpaceError, readSharedEtcdSpace } from '../pools/etcd-space';
 import type { ActiveRun } from './active-run';
-import { isCrowdingVm, isLocal, readCrowding } from './crowding';
+import { createCrowdingReader, isLocal } from './crowding';
 import type { SpaceGuard, VmDeps } from './deps';
 import type { ManagedVm } from './managed-vm';
 import { resume } from './power';
@@ -40,8 +42,6 @@ type ReserveDemand = {
 };
 type ReadSpace = (volume: Volume) => Promise<EtcdSpace | null>;
 
-/** The next check is due before guests that write 8 GiB per second could have used the remaining space. */
-const MAX_BYTES_PER_MS = (8 * 2 ** 30) / 1_000;
 const INTERVAL_MS = { min: 20, whileLow: 1_000, max: 10_000 };
 /** Other programs write too, so the reserve file also exists if guests can come within this distance of the limit. */
 const NEAR_BYTES = 2 ** 30;
@@ -68,40 +68,41 @@ export const createSpaceGuard = (
   const writerFinder = createWriterFinder(readSpace, wake);
   const resizeReserve = createReserveResizer(agent);
   const pauses = createPauses();
+  const measureEtcdSpace = createEtcdSpaceReader(agent);
+  const readCrowding = createCrowdingReader(getPath, writerFinder.etcdPools);
   const findCrowding = (space: EtcdSpace | null) => {
     const vms = [...listVms()];
-    const specs = vms.some(({ activeRun }) => activeRun !== null) ? vms.map(({ record }) => record.spec) : [];
-    return readCrowding(specs, getPath, space);
+    return readCrowding(vms.some(({ activeRun }) => activeRun !== null) ? vms.map(({ record }) => record) : [], space);
   };
 
   const check = async (): Promise<void> => {
     const vms = [...listVms()];
-    const space = readEtcdSpace(agent);
+    const space = measureEtcdSpace();
     const writers = space === null ? [] : vms.flatMap((vm) => writerFinder.find(vm) ?? []);
     const crowding = findCrowding(space);
-    const crowders = vms.filter(({ record }) => isCrowdingVm(record.spec, crowding));
+    const crowders = vms.filter(({ record }) => crowding?.paused.has(record.spec.id));
     const isBelow = (limit: 'keptBytes' | 'pauseBytes' | 'resumeBytes'): boolean =>
       space !== null && space.availableBytes < space[limit];
-    const crowdingDetail = `storage pool local is nearly full, and its remaining space is reserved for projects other than ${crowding?.project}`;
     const stopped = Promise.allSettled([
       ...(isBelow('keptBytes') ? writers : []).map(({ vm }) => stopIncomingMigration(vm)),
       ...(isBelow('pauseBytes') ? writers : []).map(({ vm, pool }) =>
         pauses.pause(vm, `storage pool ${pool} is full, because its remaining space is reserved for etcd`),
       ),
-      ...((crowding?.headroomBytes ?? 0) < 0 ? crowders : []).map((vm) => pauses.pause(vm, crowdingDetail)),
+      ...crowders.map((vm) => pauses.pause(vm, describeCrowding(vm))),
     ]);
     if (isBelow('pauseBytes')) await raceAbort(stopped, withTimeout(signal, PAUSE_WAIT_MS)).catch(() => undefined);
     const held = new Set([...crowders, ...(isBelow('resumeBytes') ? writers : []).map(({ vm }) => vm)]);
     // The pools of a process that was found just now are not known yet, so that process can be a writer too.
     const mayResume = !isBelow('resumeBytes') || !writerFinder.isPending();
-    for (const vm of vms) if (mayResume && !held.has(vm)) pauses.resumeInBackground(vm);
+    for (const vm of vms)
+      if (mayResume && !held.has(vm) && !crowding?.held.has(vm.record.spec.id)) pauses.resumeInBackground(vm);
     const growthBytes = writers.reduce((sum, { bytes }) => sum + bytes, pendingBytes);
     const demand = { growthBytes, isWriting: pendingBytes > 0, isIncomplete: writerFinder.isPending() };
     const current = readEtcdSpace(agent);
     if (current !== null) resizeReserve(current, chooseReserveBytes(current, demand));
     const etcdHeadroomBytes =
       space !== null && writers.length > 0 ? space.availableBytes - space.pauseBytes : undefined;
-    everyMs = Math.min(getIntervalMs(etcdHeadroomBytes), getIntervalMs(crowding?.headroomBytes));
+    everyMs = Math.min(getIntervalMs(etcdHeadroomBytes), getIntervalMs(crowding?.stepBytes));
   };
 
   return {
@@ -109,10 +110,7 @@ export const createSpaceGuard = (
     start: () => {
       loop = runLoop({ name: 'space-guard', everyMs: () => everyMs, clock, logger, signal, run: check });
     },
-    isCrowding: (spec) => {
-      const crowding = findCrowding(readEtcdSpace(agent));
-      return (crowding?.headroomBytes ?? 0) < 0 && isCrowdingVm(spec, crowding);
-    },
+    isCrowding: ({ id }) => findCrowding(measureEtcdSpace())?.paused.has(id) === true,
     isLow: async (volume) => {
       const space = await readSpace(volume);
       return space !== null && space.availableBytes < space.pauseBytes;
@@ -120,7 +118,7 @@ export const createSpaceGuard = (
     withSpace: async (volume, bytes, work) => {
       const space = await readSpace(volume);
       if (space === null) {
-        const headroomBytes = isLocal({ volume }) ? findCrowding(null)?.headroomBytes : undefined;
+        const headroomBytes = isLocal({ volume }) ? findCrowding(measureEtcdSpace())?.headroomBytes : undefined;
         if (headroomBytes === undefined || headroomBytes >= bytes) return work();
         throw new AppError('POOL_FULL', {
           message: "storage pool local has too little free space for the VM's memory",
@@ -136,6 +134,9 @@ export const createSpaceGuard = (
     },
   };
 };
+
+const describeCrowding = ({ record }: ManagedVm): string =>
+  `the storage pool is nearly full, and its remaining space is reserved for projects other than ${record.spec.project}`;
 
 /** `headroomBytes` is undefined if no guest can reach the limit. */
 const getIntervalMs = (headroomBytes: number | undefined): number => {
@@ -155,6 +156,7 @@ const chooseReserveBytes = (space: EtcdSpace, { growthBytes, isWriting, isIncomp
 /** A pool can hang, so each pool of a process is examined once, in the background. `onExamined` follows each result. */
 const createWriterFinder = (readSpace: ReadSpace, onExamined: () => void) => {
   const poolsByRun = new WeakMap<ActiveRun, Map<string, boolean>>();
+  const etcdPools = new Set<string>();
   let pendingCount = 0;
   const isShared = (activeRun: ActiveRun, volume: Volume): boolean => {
     const pools = poolsByRun.get(activeRun) ?? new Map<string, boolean>();
@@ -170,6 +172,8 @@ const createWriterFinder = (readSpace: ReadSpace, onExamined: () => void) => {
       .then(
         (space) => {
           pools.set(name, space !== null);
+          if (space === null) etcdPools.delete(name);
+          else etcdPools.add(name);
           onExamined();
         },
         () => pools.delete(name),
@@ -187,7 +191,7 @@ const createWriterFinder = (readSpace: ReadSpace, onExamined: () => void) => {
     const bytes = [...sizes.values()].reduce((sum, sizeBytes) => sum + sizeBytes, 0);
     return disks[0] === undefined ? null : { vm, pool: disks[0].volume.pool.name, bytes };
   };
-  return { find, isPending: () => pendingCount > 0 };
+  return { find, etcdPools, isPending: () => pendingCount > 0 };
 };
 
 /** Returns a function that shrinks the reserve file immediately, or lets it grow in the background. */

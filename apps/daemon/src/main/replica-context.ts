@@ -10,6 +10,7 @@ import type { Closer } from '@quorate/kit/closer';
 import { createExternalGate } from '@quorate/kit/external-gate';
 import { createAccessModule } from '../modules/access/module';
 import type { RecoveryJournal } from '../modules/backup/recovery/journal';
+import { createUndoGate, type UndoGate, type UnreviewedUndos } from '../modules/backup/recovery/undo-gate';
 import type { Journal } from '../modules/backup/restore/journal';
 import {
   describeRunningRestore,
@@ -40,6 +41,7 @@ import { createEventLog } from '../platform/events/event-log';
 import { createNewestEvent } from '../platform/events/newest-event';
 import { shareEvents } from '../platform/events/share-events';
 import { createResources } from '../platform/resources/resource-store';
+import { readSpareBytes } from '../platform/spare-space';
 import { createAuditIndex, createEventsIndex } from '../platform/store/log-indexes';
 import type { Host } from './host';
 import { createInstrumentedEtcd } from './instrumented-etcd';
@@ -64,15 +66,22 @@ export const createReplicaContext = (options: RunOptions, deps: ReplicaContextDe
   const { clock, self, stores } = base;
   const { exposition, recorder, writeWindow } = instrumented;
   const monitors = createMonitors(options, deps, baseContext);
-  const observer: Observer = createReplicaObserver(options, deps, { ...baseContext, monitors });
+  let undoGate: UndoGate | null = null;
+  const getAwaitedReplica = (): string | null => undoGate?.getAwaitedReplica() ?? null;
+  const observer: Observer = createReplicaObserver(options, deps, { ...baseContext, monitors, getAwaitedReplica });
   const serviceContext = { ...base, observer, ...createUrlGetters(observer, host) } satisfies ServiceContext;
+  const recovery = deps.recoveryJournal.current();
+  const undoneAtMs = recovery?.kind === 'undo' ? (recovery.steps.at(-1)?.atMs ?? 0) : 0;
   const access = createAccessModule(serviceContext, {
     accessTokenMs: options.accessTokenMs,
     announceSetup: (notice) => options.onSetupSecret?.({ ...notice, publicUrl: self().publicUrl }),
     awaitsRestore: mustCompleteRestore(deps.journal.current()),
-    dataSinceMs: getDataSwitchTime(deps.journal.current()),
+    dataSinceMs: Math.max(getDataSwitchTime(deps.journal.current()), undoneAtMs),
     hasher: options.hasher,
   });
+  // After an undo, this host authenticates with the cache file, which must have the last revocation.
+  if (recovery?.kind === 'recover') deps.closer.push('access cache', access.saveCache);
+  undoGate = createUndoGate({ ...serviceContext, access, report: deps.runLog.step }, deps.unreviewedUndos);
   const revokedCertificates = createRevocations({
     ...base,
     store: stores.revocations,
@@ -86,6 +95,7 @@ export const createReplicaContext = (options: RunOptions, deps: ReplicaContextDe
     revokedCertificates,
     ...reported.accessors,
     access,
+    undoGate,
     /** The journals of this host's latest recovery and latest restore. */
     recoveryJournal: deps.recoveryJournal,
     journal: deps.journal,
@@ -127,6 +137,7 @@ type ReplicaContextDeps = {
   /** The journals of this host's latest restore and latest recovery. */
   readonly journal: Journal;
   readonly recoveryJournal: RecoveryJournal;
+  readonly unreviewedUndos: UnreviewedUndos;
   readonly closer: Closer;
   readonly runLog: RunLog;
   readonly restart: ServiceContext['restart'];
@@ -195,7 +206,11 @@ const createBaseContext = (options: RunOptions, deps: ReplicaContextDeps, source
       quorateVersion: QUORATE_VERSION,
     }),
     signal,
-    snapshots: createSnapshotAccess({ ...options, binary: host.binary }),
+    snapshots: createSnapshotAccess({
+      ...options,
+      binary: host.binary,
+      readSpareBytes: (dir) => readSpareBytes(paths, dir),
+    }),
     stores,
     resources: createResources({ etcd, clock, background: { signal, logger } }),
     untilServing: async (waitSignal: AbortSignal): Promise<void> => void (await served.wait(waitSignal)),
@@ -249,7 +264,11 @@ const createReplicaObserver = (
     backupMonitor,
     reported,
     monitors,
-  }: BaseContext & { readonly monitors: ReturnType<typeof createMonitors> },
+    getAwaitedReplica,
+  }: BaseContext & {
+    readonly monitors: ReturnType<typeof createMonitors>;
+    readonly getAwaitedReplica: UndoGate['getAwaitedReplica'];
+  },
 ): Observer => {
   const { config, paths } = options;
   const { publicTls } = deps;
@@ -280,6 +299,7 @@ const createReplicaObserver = (
         boundWork: pendingWork.boundWork(),
         failedJobs: pendingWork.failedJobs(),
         ...deps.lineage(),
+        awaitedUndoReplica: getAwaitedReplica(),
         etcdRestarting: describeRestart(deps.supervisorState()),
         ...reported.getFacts(),
         links: recorder.links(),

@@ -52,7 +52,7 @@ export const checkReplicaReadiness = (
     replica.freeBytes >= requiredBytes
       ? null
       : [
-          `the replica's etcd data directory has ${toMiB(replica.freeBytes)} MiB free, but ${toMiB(requiredBytes)} MiB is required`,
+          `the replica's etcd data directory has ${toMiB(replica.freeBytes)} MiB free (excluding reserved space), but ${toMiB(requiredBytes)} MiB is required`,
           `Free up ${toMiB(requiredBytes - replica.freeBytes)} MiB on ${name}. The previous data is kept alongside the restored data.`,
         ],
     replica.versions.etcd === coordinator.versions.etcd

@@ -14,7 +14,6 @@ import type { StreamSnapshot } from '@quorate/etcd/snapshot-api';
 import { createSnapshotHasher } from '@quorate/etcd/snapshot-hasher';
 import { readStorageVersion, restoreAndCheckVersion } from '@quorate/etcd/snapshot-version';
 import { inspectStoredSnapshot, restoreStoredSnapshot } from '@quorate/etcd/stored-snapshot';
-import { freeBytes } from '@quorate/host/disk';
 import { findEtcdutl } from '@quorate/host/executable';
 import { systemClock } from '@quorate/kit/clock';
 import { memoizeByFile } from '@quorate/kit/file-stamp';
@@ -22,6 +21,7 @@ import { stat } from '@quorate/kit/isolated-fs';
 import { runLoop } from '@quorate/kit/loop';
 import { readFormerCas } from '@quorate/pki/ca-trust';
 import type { ContextOf, ServiceContext } from '../../../platform/context';
+import { readSpareBytes, requireSpareBytes } from '../../../platform/spare-space';
 import type { UpgradeService } from '../../cluster/upgrade/service';
 import { beginReview } from '../review/apply-review';
 import { createReviewService } from '../review/service';
@@ -43,6 +43,8 @@ const PEER_TIMEOUT_MS = 2_000;
 /** The timeout for planning on another replica, which reads the entire snapshot. */
 const PLAN_TIMEOUT_MS = 5 * 60_000;
 const FLUSH_TIMEOUT_MS = 2_000;
+/** What etcd preallocates for the write-ahead logs of the restored data and of its test start. */
+const STAGING_WAL_BYTES = 256 * 2 ** 20;
 /** The delay that lets the response to an order be sent before the replica restarts. */
 const RESTART_DELAY_MS = 30;
 
@@ -129,6 +131,7 @@ export const startRestoreService = (context: RestoreModuleContext, options: Rest
     fetch: ({ replicaUrl, operationId }, signal) =>
       client().stream({ url: replicaUrl, path: `/v1/replica/restore/${operationId}/file`, signal }),
     createMember: async (member, signal) => {
+      await requireStagingSpace(context, member.file);
       // The plan has checked the version in the manifest. Without a manifest, the coordinator checks the data.
       if (dirname(member.file) === resolve(options.snapshotDir()) && (await readManifest(member.file)) === null)
         await requireSupportedSnapshot(snapshots.open, member.file, signal);
@@ -258,6 +261,12 @@ const exists = (file: string): Promise<boolean> =>
     () => false,
   );
 
+/** Checks the space again, because the safety backup and guests have written since the plan. Decoding checks it too. */
+const requireStagingSpace = async ({ paths }: RestoreModuleContext, file: string): Promise<void> => {
+  const bytes = 2 * (await stat(file)).size + STAGING_WAL_BYTES;
+  await requireSpareBytes(paths, { path: paths.etcdDataDir, bytes, action: 'preparing the restore' });
+};
+
 /** Collects this replica's readiness report for a restore. */
 const describeHost = async (context: RestoreModuleContext, options: RestoreOptions) => ({
   name: context.self().name,
@@ -267,7 +276,7 @@ const describeHost = async (context: RestoreModuleContext, options: RestoreOptio
   formerCas: [...(await readFormerCas(context.paths.caCertFile))],
   hasCaKey: context.ca().keyPem !== null,
   clusterKeyId: context.clusterKey()?.keyId ?? null,
-  freeBytes: await freeBytes(context.paths.etcdDataDir),
+  freeBytes: await readSpareBytes(context.paths, context.paths.etcdDataDir),
   versions: { quorate: QUORATE_VERSION, etcd: options.etcdVersion },
   recovered: await options.recovered(),
   problem: await findRestoreBlocker(context, options),

@@ -105,6 +105,8 @@ type Host = Pick<ServiceContext, 'logger' | 'searchPath'> & {
   readonly paths: Pick<ReplicaPaths, 'clusterKeyFile' | 'dataDir'>;
   /** The path of the etcd binary that opens snapshots. */
   readonly binary: string;
+  /** Returns the bytes that temporary copies of a snapshot may use. The default is all free space. */
+  readonly readSpareBytes?: (directory: string) => Promise<number>;
 };
 
 const openedDir = ({ paths }: Pick<Host, 'paths'>): string => join(paths.dataDir, 'opened');
@@ -130,7 +132,7 @@ export const createSnapshotAccess = (
   host: Host,
   extraKey: StoredClusterKey | null = null,
 ): ServiceContext['snapshots'] => {
-  const stored = { keys: createLocalSnapshotKeys(host.paths, extraKey), freeBytes };
+  const stored = { keys: createLocalSnapshotKeys(host.paths, extraKey), freeBytes: host.readSpareBytes ?? freeBytes };
   const opener = createSnapshotOpener({
     directory: openedDir(host),
     tools: async () => ({ etcd: host.binary, etcdutl: await findEtcdutl(host.binary, host.searchPath) }),

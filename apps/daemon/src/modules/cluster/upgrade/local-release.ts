@@ -6,13 +6,14 @@ import { join } from 'node:path';
 import type { Programs } from '@quorate/core/cluster/programs';
 import { AppError } from '@quorate/core/errors/app-error';
 import { QUORATE_VERSION } from '@quorate/core/version';
-import type { RunningRelease } from '@quorate/host/running-release';
+import { type RunningRelease, UPGRADES_DIR } from '@quorate/host/running-release';
 import { INSTALL_UNIT, startUnit, unitState } from '@quorate/host/systemd';
 import type { ServiceContext } from '../../../platform/context';
+import { requireSpareBytes } from '../../../platform/spare-space';
 import { writeInstallRequest } from './install-request';
 import type { LocalUpgradeDeps } from './local-upgrade';
 import { createUploadedPackageStore } from './store';
-import { archivePath, createUploadedPackages, type UploadedPackages } from './uploaded-package';
+import { archivePath, createUploadedPackages, UNPACKED_FACTOR, type UploadedPackages } from './uploaded-package';
 
 type LocalReleaseContext = Pick<ServiceContext, 'client' | 'clock' | 'etcd' | 'observer' | 'paths'> & {
   /** The release that this process runs. */
@@ -32,6 +33,8 @@ export const createLocalUploadedPackages = (context: LocalReleaseContext): Uploa
         .members.flatMap(({ isSelf, replicaUrl }) => (isSelf || replicaUrl === null ? [] : [replicaUrl])),
     stream: (file) => context.client().stream(file),
     clock: context.clock,
+    requireSpace: (bytes) =>
+      requireSpareBytes(context.paths, { path: packageDir(context), bytes, action: 'storing the upgrade package' }),
   });
 
 /**
@@ -71,6 +74,8 @@ export const createInstaller = (
     if (uploaded?.version !== version)
       throw new AppError('NOT_FOUND', { message: `the Quorate ${version} package is no longer on this host` });
     if (requestedAttempt !== attempt) {
+      const bytes = UNPACKED_FACTOR * uploaded.sizeBytes;
+      await requireSpareBytes(context.paths, { path: UPGRADES_DIR, bytes, action: 'installing the upgrade package' });
       await writeInstallRequest({ archive: archivePath(packageDir(context), uploaded), attempt });
       await startUnit(INSTALL_UNIT, { signal });
     }

@@ -17,6 +17,9 @@ import {
 } from './etcd-choice';
 import type { UpgradeStore } from './store';
 
+/** An upper bound on the size of an etcd binary. */
+const ETCD_BINARY_BYTES = 64 * 2 ** 20;
+
 export type LocalUpgradeDeps = {
   readonly store: Pick<UpgradeStore, 'get'>;
   readonly dataDir: string;
@@ -25,6 +28,8 @@ export type LocalUpgradeDeps = {
   readonly etcd: () => { readonly pid: number; readonly version: string } | null;
   readonly quorate: () => { readonly version: string } & Pick<ProgramStatus, 'isQuorateNew'>;
   readonly findEtcdBinaries: (named: readonly string[], signal: AbortSignal) => Promise<readonly FoundEtcd[]>;
+  /** Throws `DISK_FULL` unless this many bytes can be written to `dataDir`. */
+  readonly requireSpace: (bytes: number) => Promise<void>;
   /** Throws if this replica would fail to start again. */
   readonly mayStart: (round: UpgradeRound, file: string | null, signal: AbortSignal) => Promise<void>;
   /**
@@ -125,12 +130,14 @@ const switchVersion = async (
  * and otherwise a saved copy of the running binary.
  */
 const preserveRunningEtcd = async (
-  { dataDir }: LocalUpgradeDeps,
+  { dataDir, requireSpace }: LocalUpgradeDeps,
   { choice, running, found }: Omit<LocalUpgradeStep, 'upgrade' | 'round'> & { readonly found: readonly FoundEtcd[] },
 ): Promise<ChosenEtcd | null> => {
   const isStillInstalled = found.some(
     ({ from, file, version }) =>
       version === running.version && (choice.chosen === null ? from === 'configured' : file === choice.chosen.file),
   );
-  return isStillInstalled ? choice.chosen : saveRunningExecutable(dataDir, running);
+  if (isStillInstalled) return choice.chosen;
+  await requireSpace(ETCD_BINARY_BYTES);
+  return saveRunningExecutable(dataDir, running);
 };

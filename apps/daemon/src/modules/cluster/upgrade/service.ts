@@ -12,7 +12,7 @@ import {
   ProgramsSchema,
 } from '@quorate/core/cluster/programs';
 import { describeUpgradeTarget, isUpgrading, type Upgrade, type UpgradingMember } from '@quorate/core/cluster/upgrade';
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { HealthView } from '@quorate/core/health/health-view';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { readEtcdData } from '@quorate/etcd/etcd-data';
@@ -24,6 +24,7 @@ import { memoizeByFile } from '@quorate/kit/file-stamp';
 import { runLoop } from '@quorate/kit/loop';
 import { createMutex } from '@quorate/kit/mutex';
 import type { ServiceContext } from '../../../platform/context';
+import { requireSpareBytes } from '../../../platform/spare-space';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import { createUpgradeCoordinator, type UpgradeCoordinator, type UpgradeDeps } from './coordinator';
 import {
@@ -330,6 +331,7 @@ const startUpgradeLoop = (context: UpgradeContext, { store, logger, lead, status
     },
     quorate: () => ({ version: QUORATE_VERSION, isQuorateNew: program.onDisk().isNew }),
     findEtcdBinaries: rest.find,
+    requireSpace: (bytes) => requireSpareBytes(context.paths, { path: dataDir, bytes, action: 'copying etcd' }),
     mayStart: rest.mayStart,
     install: createInstaller(context, rest.uploadedPackages),
     restart: (mode) => {
@@ -352,7 +354,10 @@ const startUpgradeLoop = (context: UpgradeContext, { store, logger, lead, status
     }
     if (rest.etcdChoice.trial !== null) await confirmEtcdTrial(dataDir);
     await program.refresh(signal);
-    await rest.uploadedPackages.sync(signal);
+    await rest.uploadedPackages.sync(signal).catch((error: unknown) => {
+      // A lack of space postpones the download. The installation reports it if this replica's turn comes first.
+      if (!isAppError(error, 'DISK_FULL')) throw error;
+    });
     const upgrade = await upgradeIfSelected(localUpgradeDeps, signal);
     isInProgress = isUpgrading(upgrade);
     if (isInProgress) rest.failedUpgrade.now = (await readEtcdChoice(dataDir)).failed;

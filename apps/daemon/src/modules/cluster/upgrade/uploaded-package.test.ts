@@ -4,6 +4,7 @@ import { chmodSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, w
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { UploadedPackage } from '@quorate/core/cluster/programs';
+import { AppError } from '@quorate/core/errors/app-error';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { createUploadedPackages, type UploadedPackages } from './uploaded-package';
 
@@ -48,6 +49,7 @@ const archive = (version: string, { isPackage = false, without = '', node = '' }
  */
 const createReplicas = () => {
   let record: UploadedPackage | null = null;
+  const disk = { isFull: false };
   const store = {
     get: async () => record,
     put: async (next: UploadedPackage) => {
@@ -71,6 +73,9 @@ const createReplicas = () => {
         otherReplicaUrls: () => others,
         stream: (file) => send(file),
         clock: { now: () => 1 },
+        requireSpace: async () => {
+          if (disk.isFull) throw new AppError('DISK_FULL', { message: 'the disk is full' });
+        },
       }),
     };
   };
@@ -85,7 +90,7 @@ const createReplicas = () => {
     else yield await first.readArchive(requestPath.split('/').at(-1) ?? '');
   }
   const first = createReplica('one', []);
-  return { first, second: createReplica('two', ['https://broken', 'https://one']) };
+  return { disk, first, second: createReplica('two', ['https://broken', 'https://one']) };
 };
 
 it('distributes an upload to other replicas, verifies its checksum, and deletes it after removal', async () => {
@@ -107,6 +112,18 @@ it('distributes an upload to other replicas, verifies its checksum, and deletes 
     0,
     0,
   ]);
+});
+
+it('stores no package without enough disk space, and downloads it when space is free', async () => {
+  const { disk, first, second } = createReplicas();
+  const upload = { archive: archive('1.2.3'), sha256: undefined, by };
+  const uploaded = await first.add(upload, signal);
+  disk.isFull = true;
+  await expect(second.add(upload, signal)).rejects.toMatchObject({ code: 'DISK_FULL' });
+  await expect(second.sync(signal)).rejects.toMatchObject({ code: 'DISK_FULL' });
+  await expect(second.readArchive(uploaded.sha256)).rejects.toMatchObject({ code: 'NOT_FOUND' });
+  disk.isFull = false;
+  expect(await second.sync(signal)).toEqual(uploaded);
 });
 
 it('rejects a release that is too old', async () => {

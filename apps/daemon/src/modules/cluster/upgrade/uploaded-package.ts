@@ -30,15 +30,20 @@ export type UploadedPackageDeps = {
     readonly signal: AbortSignal;
   }) => AsyncIterable<Uint8Array>;
   readonly clock: Pick<Clock, 'now'>;
+  /** Throws `DISK_FULL` unless this many bytes can be written to `dir`. */
+  readonly requireSpace: (bytes: number) => Promise<void>;
 };
+
+/** An estimate of the space that a package and its unpacked files take, as a multiple of the package's size. */
+export const UNPACKED_FACTOR = 6;
 
 type Upload = { readonly archive: Buffer; readonly sha256: string | undefined; readonly by: string };
 
-export const createUploadedPackages = ({ store, dir, otherReplicaUrls, stream, clock }: UploadedPackageDeps) => ({
+export const createUploadedPackages = ({ store, dir, otherReplicaUrls, stream, ...deps }: UploadedPackageDeps) => ({
   /**
    * Verifies and stores an uploaded package.
    * @throws AppError `INVALID_INPUT`, without changing anything, if the file is not a Quorate release that runs on this
-   *   host.
+   *   host, or `DISK_FULL`.
    */
   add: async ({ archive, sha256, by }: Upload, signal: AbortSignal): Promise<UploadedPackage> => {
     const actualSha256 = sha256Hex(archive);
@@ -47,6 +52,7 @@ export const createUploadedPackages = ({ store, dir, otherReplicaUrls, stream, c
         message: `checksum mismatch: the uploaded package has SHA-256 ${actualSha256}`,
         hint: 'Upload the package again.',
       });
+    await deps.requireSpace(UNPACKED_FACTOR * archive.length);
     await mkdir(dir, { recursive: true, mode: 0o700 });
     const scratch = await mkdtemp(join(dir, 'check-'));
     try {
@@ -62,7 +68,7 @@ export const createUploadedPackages = ({ store, dir, otherReplicaUrls, stream, c
         version,
         sha256: sha256Hex(stored),
         sizeBytes: stored.length,
-        addedAtMs: clock.now(),
+        addedAtMs: deps.clock.now(),
         addedBy: by,
       };
       await writeFileAtomic(archivePath(dir, uploaded), stored);
@@ -82,6 +88,7 @@ export const createUploadedPackages = ({ store, dir, otherReplicaUrls, stream, c
   /**
    * Downloads the uploaded package if this replica lacks it, and deletes other packages. Returns null if nothing has
    * been uploaded or no replica could provide the file.
+   * @throws AppError `DISK_FULL`.
    */
   sync: async (signal: AbortSignal): Promise<UploadedPackage | null> => {
     const uploaded = await store.get({ signal });
@@ -89,6 +96,7 @@ export const createUploadedPackages = ({ store, dir, otherReplicaUrls, stream, c
     for (const entry of await readdir(dir).catch(() => []))
       if (entry.endsWith(ARCHIVE_SUFFIX) && entry !== name) await rm(join(dir, entry), { force: true });
     if (uploaded === null || existsSync(archivePath(dir, uploaded))) return uploaded;
+    await deps.requireSpace(uploaded.sizeBytes);
     for (const url of otherReplicaUrls()) {
       const archive = await collect(
         stream({ url, path: `/v1/replica/package/${uploaded.sha256}`, signal }),
