@@ -1,7 +1,10 @@
 // Tests authorization, the session cookie, CORS and ETags on a real public listener with fake services.
 
+import { AppError } from '@quorate/core/errors/app-error';
 import { ProblemSchema } from '@quorate/core/errors/problem';
+import type { FastifyRequest } from 'fastify';
 import { afterEach, describe, expect, it } from 'vitest';
+import { lookUpCaller } from './http/authenticate';
 import {
   ACCESS_TOKEN,
   ADMIN_TOKEN,
@@ -120,6 +123,21 @@ describe('roles and scopes on the public listener', () => {
       'STARTING',
     ]);
     expect(await readProblem(await post(`${url}/v1/session`, {}, signInBody))).toEqual([503, 'STARTING']);
+  });
+
+  it('gives requests and open streams the reason why all credentials are blocked', async () => {
+    const reason = new AppError('STARTING', { message: 'waiting for n1' });
+    const base = fakeServices();
+    const fake = {
+      ...base,
+      authenticate: { ...base.authenticate, isKnown: () => false, getBlockReason: () => reason },
+    };
+    const { url } = await serve({ fake });
+    const response = await fetch(`${url}/v1/cluster`, { headers: bearer(OPERATOR_TOKEN) });
+    expect(await response.json()).toMatchObject({ code: 'STARTING', detail: reason.message });
+    // A stream looks its caller up again. Without an error, it would end with `SESSION_EXPIRED`, which is final.
+    const request = { headers: { authorization: `Bearer ${OPERATOR_TOKEN}` } } as FastifyRequest;
+    expect(lookUpCaller(request, fake).error).toBe(reason);
   });
 
   it('returns SESSION_EXPIRED for an ended session without counting a failed authentication', async () => {

@@ -102,7 +102,7 @@ export const createPublicServer = async (deps: PublicServerDeps): Promise<TcpSer
     return {
       services,
       actor: caller.actor,
-      authError: caller.error,
+      authError: caller.error ?? currentServices?.authenticate.getBlockReason() ?? null,
       recheck: () =>
         caller.actor === null ? null : checkStillAuthenticated(lookUpCaller(request, services), caller.actor),
       cookie: createSessionCookie(request, (secret) =>

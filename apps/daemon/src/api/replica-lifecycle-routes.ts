@@ -44,6 +44,7 @@ export type LifecyclePorts = {
     readonly name: string;
     readonly generation: number;
     readonly isCompeting: boolean;
+    readonly undoReviewId: string | undefined;
   }) => GenerationResponse;
   /** Returns what this replica knows about a member that is about to start. */
   readonly describeMember: (memberId: string) => KnownMemberResponse;
@@ -68,10 +69,10 @@ export const addLifecycleRoutes = (fastify: FastifyInstance, deps: LifecycleRout
   // The route does not need etcd.
   fastify.get('/v1/replica/generation', ALLOW_FORMER_MEMBERS, async (request, reply) => {
     const { memberName: name, generation, hasLeft } = authenticatePeer(request);
-    const { isCompeting } = GenerationQuerySchema.parse(request.query);
-    return reply.send(
-      GenerationResponseSchema.parse({ ...deps.describeGeneration({ name, generation, isCompeting }), hasLeft }),
-    );
+    const { isCompeting, undoReviewId } = GenerationQuerySchema.parse(request.query);
+    // A removed replica must not be able to block the credentials of the cluster.
+    const caller = { name, generation, isCompeting, undoReviewId: hasLeft ? undefined : undoReviewId };
+    return reply.send(GenerationResponseSchema.parse({ ...deps.describeGeneration(caller), hasLeft }));
   });
   // A replica calls this before it starts etcd, to detect that its data is stale. The route does not need etcd.
   fastify.get('/v1/replica/known/:id', { config: { accessRule: 'member' } }, async (request, reply) => {

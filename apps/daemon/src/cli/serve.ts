@@ -170,6 +170,7 @@ const createSystemdNotifier = (notifySocket: string | undefined, stop: AbortSign
   };
   return {
     progress: (stage, step) => {
+      if (stage === 'serving' && isWaitingStep(step)) return notify({ ready: true, status: step });
       if (stage === 'serving' || stage === 'joining') return notify({ ready: true, status: stage });
       notify({ status: step });
       // Report readiness after the wait even if other steps were reported since, because systemd kills a unit that

@@ -7,7 +7,7 @@ import { JOINED_STEPS, WAITING_FOR_ETCD_STEP } from '@quorate/core/cluster/start
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { systemClock } from '@quorate/kit/clock';
 import { saveCaKey } from '@quorate/pki/ca-files';
-import { reviewLossyRecovery, reviewUndoneRecovery } from '../modules/backup/recovery/review-recovery';
+import { reviewLossyRecovery } from '../modules/backup/recovery/review-recovery';
 import { auditRecoveryAtStartup, findRecoveryOfGeneration } from '../modules/backup/recovery/service';
 import { reviewRestoreAtStartup } from '../modules/backup/restore/review-at-startup';
 import { finalizeRestoreAtStartup, isRestoredInPlace, markRestoreDone } from '../modules/backup/restore/service';
@@ -18,7 +18,6 @@ import { type FollowDeps, fetchCaKey, fetchClusterKey, followJoin } from '../mod
 import { writeLocalReplicaRecord } from '../modules/cluster/membership/local-replica-record';
 import { writeIdentity } from '../modules/cluster/supervisor/identity';
 import { startSuspensionService } from '../modules/cluster/suspension/service';
-import { readUnsettledRecovery } from '../modules/compute/recovery/undone-recovery-effects';
 import { settleUndoneRecovery } from '../modules/compute/vms/restore/unconfirm-vm-records';
 import { recordPushedJoinSuccess } from './pushed-join-options';
 import { reconcileLocalCa, resolveClusterKey, saveReceivedClusterKey } from './reconcile-keys';
@@ -45,6 +44,7 @@ export const completeStartup = async (deps: ServeDeps): Promise<void> => {
     await finishJoin(deps, pendingJoin.joinId);
   runLog.step(WAITING_FOR_ETCD_STEP);
   await supervisor.ready(signal);
+  context.undoGate.blockUntilOwnReview();
   const { retry, retryOrDefer, retryOrDeferAlways } = createStartupRetry({
     signal,
     background: context.signal,
@@ -95,10 +95,11 @@ export const completeStartup = async (deps: ServeDeps): Promise<void> => {
   }
   await retryOrDefer('create the setup secret', () => context.access.ensureSetup(signal));
   await retryOrDefer('finish a pending restore', () => markRestoreDone(context));
-  await retryOrDefer('finish a pending recovery', async () => {
+  // The other replicas wait for the review of an undo. Root can only intervene if this replica keeps its vote.
+  const retryRecovery = context.undoGate.hasOwnUndo() ? retryOrDeferAlways : retryOrDefer<void>;
+  await retryRecovery('finish a pending recovery', async () => {
+    await context.undoGate.reviewOwnUndo(signal);
     await reviewLossyRecovery(context, signal);
-    const undone = await readUnsettledRecovery(context);
-    if (undone !== null) await reviewUndoneRecovery(context, undone, signal);
     await settleUndoneRecovery(context, signal);
     await auditRecoveryAtStartup(context, (entry) =>
       context.auditLog.append(entry, undefined, { signal: context.signal }),

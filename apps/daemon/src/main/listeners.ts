@@ -74,7 +74,7 @@ export const openListeners = async (
   const replicaServer = await openReplicaListener(deps, {
     ...recoveryHandlers,
     pkiDir: prepared.pkiDir,
-    admitsNodes: () => !isUnfinalized(context.journal.current()),
+    admitsNodes: () => !isUnfinalized(context.journal.current()) && context.undoGate.mayServeNodes(),
     ca: context.ca,
     trustPem: prepared.trust.pem,
     generation: prepared.identity.generation,

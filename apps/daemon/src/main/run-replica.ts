@@ -28,6 +28,7 @@ import { createGenerationMonitor, type GenerationMonitor } from '../modules/back
 import { openRecoveryJournal, type RecoveryJournal } from '../modules/backup/recovery/journal';
 import { assertNoUnfinishedRecovery } from '../modules/backup/recovery/recovery-state';
 import { findRecoveryOfGeneration } from '../modules/backup/recovery/service';
+import { readUnreviewedUndos } from '../modules/backup/recovery/undo-gate';
 import type { Journal } from '../modules/backup/restore/journal';
 import { describeRunningRestore, isSwitchingData } from '../modules/backup/restore/journal-status';
 import { openJournalAndResumeRestore } from '../modules/backup/restore/service';
@@ -276,7 +277,8 @@ const joinAndServe = async (options: RunOptions, run: RunContext, runState: RunS
   const isEtcdFirst = isFirstStart && (await arePortsFree(options.config));
   if (!isEtcdFirst) await listen();
   const replicaUrls = [host.urls.replica, ...cachedMembers.flatMap(({ replicaUrl }) => replicaUrl ?? [])];
-  runState.notifyAgent?.({ pkiDir: prepared.pkiDir, generation: prepared.identity.generation, replicaUrls });
+  const replicaInfo = { pkiDir: prepared.pkiDir, generation: prepared.identity.generation, replicaUrls };
+  context.undoGate.afterFiltersHeld(() => runState.notifyAgent?.(replicaInfo));
   // Both checks contact the other replicas. They run concurrently, so that a replica that is down costs only one
   // timeout.
   let staleDataCheck: Promise<void> | null = staleData.check(signal);
@@ -360,6 +362,7 @@ const createContext = async (
     backupMemory: await readBackupMemory(paths.dataDir),
     journal: runState.journal,
     recoveryJournal: runState.recoveryJournal,
+    unreviewedUndos: await readUnreviewedUndos(paths.dataDir, prepared.identity),
     permissionProblems: runState.permissionProblems,
     ...run,
     supervisorState: () => runState.supervisor?.state.get() ?? null,

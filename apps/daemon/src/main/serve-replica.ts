@@ -60,9 +60,9 @@ export const serveReplica = async (deps: ServeDeps): Promise<void> => {
   const ensureModulesStarted = (): void => {
     handlers.services ??= startModules(context, modules, { host, handlers, isStopping: () => signal.aborted });
   };
-  // After a restore, `completeStartup` starts the access service. The admin socket must work before that.
-  if (!access.isAwaitingRestore()) access.start(backgroundSignal);
-  const canStartModules = () => access.authenticate.isKnown() || access.isAwaitingRestore();
+  // After a restore or an undo, `completeStartup` starts the access service. The admin socket must work before that.
+  if (!access.isAwaitingRestore() && !context.undoGate.hasOwnUndo()) access.start(backgroundSignal);
+  const canStartModules = () => access.authenticate.isKnown() || access.getBlockReason() !== null;
   const startedAtMs = systemClock.monotonic();
   const observe = async (callSignal: AbortSignal): Promise<void> => {
     await context.observer.poll(callSignal);
@@ -166,7 +166,7 @@ const beginServing = async (
   alerts.watch();
   certs.follow(() => renewCertificates(deps));
   context.setServing();
-  runLog.step('ready');
+  runLog.step(context.undoGate.getWaitingStep() ?? 'ready');
   await recordDataVolume(context);
   const { name, memberId, publicUrl } = context.self();
   // An administrator needs the URL and the CA fingerprint to adopt this host into another cluster.

@@ -70,6 +70,8 @@ export type HealthCheckFacts = AddressFacts &
       readonly reason: string;
       readonly remedy: string | null;
     };
+    /** `recoveredReplica` has undone its recovery, and can be the same as `name`. */
+    UNDO_REVOCATIONS_PENDING: { readonly name: string; readonly recoveredReplica: string };
     TLS_FILES_INVALID: { readonly name: string; readonly reason: string };
     CA_KEY_MISSING: { readonly name: string };
     NODE_NOT_READY: { readonly name: string; readonly since: string };

@@ -30,6 +30,8 @@ export const evaluateLocalReplica = (view: HealthView): HealthCheck[] => {
         fromGeneration: view.recovered.fromGeneration,
       }),
     );
+  if (view.awaitedUndoReplica)
+    checks.push(buildHealthCheck('UNDO_REVOCATIONS_PENDING', { name, recoveredReplica: view.awaitedUndoReplica }));
   checks.push(...evaluateAddress(view, name));
   if (view.virtualIpProblem !== null)
     checks.push(buildHealthCheck('VIRTUAL_IP_FAILING', { name, reason: view.virtualIpProblem }));

@@ -5,6 +5,7 @@
  * A code does not compile unless it has an entry here and its facts are declared.
  */
 
+import { describeUndoRemedy } from '../recovery/generation';
 import { describeChangeCounts, listReviewWarnings } from '../restore/review-text';
 import { formatBytes, formatTime } from '../text/format';
 import { addressMessages } from './address-messages';
@@ -163,6 +164,14 @@ const memberMessages = {
     impact: 'The replica is unavailable while its etcd is not running.',
     evidence: `${restarts === 1 ? '1 restart' : `${restarts} restarts`}; last reason: ${reason}`,
     remedy: remedy ?? 'Run "journalctl -u quorated" on that host and check the last lines of the etcd log.',
+    subject: name,
+  }),
+  UNDO_REVOCATIONS_PENDING: ({ name, recoveredReplica }) => ({
+    severity: 'critical',
+    title: `${name} rejects all credentials until the revocations of an undone recovery are applied.`,
+    impact: 'API tokens, sessions and join tokens do not work on this replica. Root can still run commands.',
+    evidence: `${recoveredReplica} has undone a quorum recovery, and has not applied its revocations yet`,
+    remedy: describeUndoRemedy({ name, recoveredReplica }),
     subject: name,
   }),
   NODE_NOT_READY: ({ name, since }) => ({

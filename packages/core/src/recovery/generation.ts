@@ -40,6 +40,8 @@ export const GenerationResponseSchema = z.object({
   revocationList: z.string().max(1_000_000).optional(),
   /** True if the caller's certificate is revoked, which means that its member was removed. */
   hasLeft: z.boolean().optional(),
+  /** The ID of the review that the responder has yet to store for a recovery that it has undone. */
+  undoReviewId: z.string().max(64).optional(),
   /** The newer generations that started while the responder's cluster had quorum. */
   outlived: z.array(GenerationMarkSchema).max(64),
 });
@@ -47,9 +49,18 @@ export type GenerationResponse = z.output<typeof GenerationResponseSchema>;
 
 /**
  * With `isCompeting`, the caller reports that it keeps running next to a newer generation, so both sides know of the
- * conflict.
+ * conflict. `undoReviewId` says about the caller what the response says about the responder.
  */
-export const GenerationQuerySchema = z.object({ isCompeting: z.stringbool().default(false) });
+export const GenerationQuerySchema = z.object({
+  isCompeting: z.stringbool().default(false),
+  undoReviewId: z.string().max(64).optional(),
+});
+
+/** Says what root can do while the replica `name` waits for the revocations of an undone recovery. */
+export const describeUndoRemedy = ({ name, recoveredReplica }: Record<'name' | 'recoveredReplica', string>): string =>
+  name === recoveredReplica
+    ? `Run "quorate cluster status" as root on ${name}, and make sure that the cluster has quorum and its database is not full. The log of ${name} shows any other error.`
+    : `Start ${recoveredReplica}. If it is permanently lost, run "quorate cluster member remove ${recoveredReplica}" as root on ${name}, or "quorate recover plan" if there is no quorum. Then repeat the revocations.`;
 
 type GenerationView = {
   readonly generation: number;

@@ -32,7 +32,9 @@ export const getRequestOrigin = (request: FastifyRequest): Origin => ({
 /** Looks up the request's bearer token in the in-memory cache of sessions and API tokens. */
 export const lookUpCaller = (request: FastifyRequest, services: ApiServices | null): Caller => {
   const secret = BEARER.exec(request.headers.authorization ?? '')?.[1];
-  if (secret === undefined || services === null || !services.authenticate.isKnown()) return UNAUTHENTICATED;
+  if (secret === undefined || services === null) return UNAUTHENTICATED;
+  // An open stream must end with an error after which its client reconnects, because its credentials may be valid.
+  if (!services.authenticate.isKnown()) return { actor: null, error: services.authenticate.getBlockReason() };
   try {
     return { actor: services.authenticate.byBearer(secret, getRequestOrigin(request)), error: null };
   } catch (error) {

@@ -164,6 +164,7 @@ export const fakeAccess = (record: <T>(name: string, args: unknown[], result: T)
       },
       markTicketUsed: async (text) => !usedTickets.has(text) && usedTickets.add(text).has(text),
       isKnown: () => true,
+      getBlockReason: () => null,
       changes: (signal) => version.watch(signal),
       byBearer: (secret, { from }) => {
         if (secret === ENDED_TOKEN || (isEnded && secret === ACCESS_TOKEN)) throw sessionEndedError();

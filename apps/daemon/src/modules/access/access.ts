@@ -20,6 +20,7 @@ import { createApiTokensService } from './api-tokens/api-tokens';
 import { createAccessCache } from './authentication/access-cache';
 import { type AccessView, createAccessView } from './authentication/access-view';
 import { createAuthenticator, isDigestOf, sha256 } from './authentication/authenticate';
+import { createCredentialGate } from './authentication/credential-gate';
 import { createLastUsedTracker } from './authentication/last-used';
 import type { AccessKeyGetter } from './authentication/signed-secrets';
 import type { SetupStore } from './definitions/setup';
@@ -83,19 +84,26 @@ export const createAccessService = (deps: AccessDeps) => {
     announce: deps.announceSetup,
   });
   const checkRoles = createRoleCheck(stores.projectMembers);
-  let watchLoop: ReturnType<typeof view.start> | null = null;
-  const isAwaitingRestore = (): boolean => deps.awaitsRestore === true && view.revision() === 0n;
-  const isKnown = (): boolean => view.isKnown() && !isAwaitingRestore();
+  const gate = createCredentialGate(view, deps);
   return {
     /** Returns true until the credentials of restored data can be trusted. */
-    isAwaitingRestore,
+    isAwaitingRestore: gate.isAwaitingRestore,
+    /** Returns the error with which a restore or `blockCredentials` rejects all credentials, or null. */
+    getBlockReason: gate.getBlockReason,
+    /** Rejects all credentials with the given error until the returned function is called. */
+    blockCredentials: gate.block,
+    /** Resolves when the view has reached a revision that the local etcd member has applied. */
+    reload: gate.reload,
     authenticate: createAuthenticator({
-      view: { ...view, isKnown },
+      view: { ...view, isKnown: () => view.isKnown() && !gate.isBlocked() },
+      getBlockReason: gate.getBlockReason,
       key,
       clock,
       sessions,
       lastUsed,
-      dataSinceMs: deps.dataSinceMs,
+      get dataSinceMs() {
+        return gate.getDataSinceMs();
+      },
       accessTokenMs: deps.accessTokenMs,
     }),
     ...createUserServices({
@@ -113,10 +121,12 @@ export const createAccessService = (deps: AccessDeps) => {
     projectMembers: createProjectMembersService({ view, stores, clock, checkRoles }),
     /** Loads the view from the cache file, so that callers can be authenticated before etcd is available. */
     loadCache: cache.load,
+    /** Writes the latest changes to the cache file without the usual delay. */
+    saveCache: cache.save,
     /** Starts watching etcd, updating the cache file and saving last-used times, until `signal` aborts. Idempotent. */
     start: (signal: AbortSignal): void => {
-      if (watchLoop !== null) return;
-      watchLoop = view.start(signal);
+      if (gate.getWatchLoop() !== null) return;
+      gate.startWatch(signal);
       cache.start(signal);
       lastUsed.start(signal);
       void setupSecret.removeWhenUsed(signal);
@@ -126,11 +136,13 @@ export const createAccessService = (deps: AccessDeps) => {
      * the cache file, and at most 30 seconds if the view is still empty.
      */
     catchUp: async (signal: AbortSignal): Promise<void> => {
+      const watchLoop = gate.getWatchLoop();
       if (watchLoop === null) return;
       watchLoop.wake();
       await view.waitForRevision(1n, signal);
       // Reading tens of thousands of records takes several seconds.
-      for (let waited = 1; waited < MAX_INITIAL_LOAD_SECONDS && !isKnown() && !signal.aborted; waited += 1)
+      const isLoaded = (): boolean => view.isKnown() && !gate.isAwaitingRestore();
+      for (let waited = 1; waited < MAX_INITIAL_LOAD_SECONDS && !isLoaded() && !signal.aborted; waited += 1)
         await view.waitForRevision(1n, signal);
     },
     /** Creates the setup secret if the cluster has no administrator yet. Must be called on a voter. */

@@ -12,6 +12,7 @@ import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { systemClock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { type Loop, runLoop } from '@quorate/kit/loop';
+import { createMutex } from '@quorate/kit/mutex';
 import { z } from 'zod';
 import { ApiTokenRecordSchema } from '../definitions/api-token';
 import { GroupRecordSchema } from '../definitions/group';
@@ -66,9 +67,10 @@ export const createAccessCache = ({ view, dataDir, clusterId, logger }: CacheDep
   let appendBudget = 0;
   const formatLine = ({ revision, ...rest }: AccessSnapshot): string =>
     JSON.stringify({ v: 1, clusterId, revision: revision.toString(), ...rest });
-  const write = async (signal: AbortSignal): Promise<void> => {
+  /** Returns false if the file is up to date. */
+  const write = async (): Promise<boolean> => {
     const version = view.version.get();
-    if (version === writtenVersion || view.revision() === 0n) return;
+    if (version === writtenVersion || view.revision() === 0n) return false;
     const changes = view.takeChanges();
     const previousBudget = appendBudget;
     // If the write fails, the end of the file is unknown, so the next write must rewrite the file.
@@ -81,8 +83,10 @@ export const createAccessCache = ({ view, dataDir, clusterId, logger }: CacheDep
       appendBudget = snapshotLine.length > MAX_SMALL_FILE_LENGTH ? snapshotLine.length : 0;
     }
     writtenVersion = version;
-    await systemClock.sleep(MIN_WRITE_INTERVAL_MS, signal).catch(() => undefined);
+    return true;
   };
+  const withLock = createMutex();
+  const save = (signal: AbortSignal): Promise<boolean> => withLock(write, signal);
   const restore = (text: string): void => {
     const lines = text.split('\n').map(tryParseJson);
     // A crash can leave the last line incomplete. Treat that line as not written.
@@ -107,6 +111,7 @@ export const createAccessCache = ({ view, dataDir, clusterId, logger }: CacheDep
         () => undefined,
       );
     },
+    save,
     /** Updates the file whenever the view changes, until `signal` aborts. */
     start: (signal: AbortSignal): Loop =>
       runLoop({
@@ -115,7 +120,9 @@ export const createAccessCache = ({ view, dataDir, clusterId, logger }: CacheDep
         signal,
         logger,
         wake: view.version.watch(signal),
-        run: write,
+        run: async () => {
+          if (await save(signal)) await systemClock.sleep(MIN_WRITE_INTERVAL_MS, signal).catch(() => undefined);
+        },
       }),
   };
 };

@@ -34,8 +34,10 @@ export type AuthenticatorDeps = {
   readonly clock: Pick<Clock, 'now'>;
   readonly sessions: Pick<SessionsStore, 'markUsed'>;
   readonly lastUsed: Pick<LastUsedTracker, 'touchSession' | 'touchToken' | 'getSessionLastUse'>;
-  /** The time at which a restore replaced this replica's data, in Unix milliseconds. Defaults to 0 (never). */
+  /** When a restore or an undo last replaced the data, in Unix milliseconds. Defaults to 0 (never), and can change. */
   readonly dataSinceMs?: number | undefined;
+  /** Returns why `view.isKnown` is false although the view may be loaded, or null. */
+  readonly getBlockReason?: () => AppError | null;
   /** The lifetime of an access token. Defaults to `ACCESS_TOKEN_MS`. */
   readonly accessTokenMs?: number | undefined;
 };
@@ -46,7 +48,7 @@ export type AuthenticatorDeps = {
  * whose session is no longer valid, and `STARTING` if only etcd can decide that.
  */
 export const createAuthenticator = (deps: AuthenticatorDeps) => {
-  const { view, clock, lastUsed, accessTokenMs = ACCESS_TOKEN_MS, dataSinceMs = 0 } = deps;
+  const { view, clock, lastUsed, accessTokenMs = ACCESS_TOKEN_MS } = deps;
 
   const bySession = (session: SessionRecord, origin: Origin): Actor | null => {
     if (!isSessionActive(deps, session)) return null;
@@ -64,7 +66,7 @@ export const createAuthenticator = (deps: AuthenticatorDeps) => {
     // If the token's revision is ahead of the view, another replica has just created the session. This replica has seen
     // neither the session nor a revocation, so it trusts the signature. This does not apply to tokens from before a
     // restore or its undo, because their revisions refer to different data.
-    const isIssuedSinceRestore = payload.expiresAtMs - accessTokenMs >= dataSinceMs;
+    const isIssuedSinceRestore = payload.expiresAtMs - accessTokenMs >= (deps.dataSinceMs ?? 0);
     if (!session && isIssuedSinceRestore && payload.revision > view.revision())
       return toSessionActor(deps, { id: payload.sessionId, userId: payload.userId }, origin);
     // A replica that switches to restored data late must not end a session that began on another replica in the meantime.
@@ -105,7 +107,8 @@ export const createAuthenticator = (deps: AuthenticatorDeps) => {
     const session = view.sessions().get(sessionId ?? '')?.value;
     if (session) return isSessionActive(deps, session) ? toSessionActor(deps, session, origin) : null;
     // As with access tokens, the session may not have reached this replica's view yet.
-    const isAhead = expiresAtMs - TICKET_MS >= dataSinceMs && expiresAtMs > clock.now() && revision > view.revision();
+    const isIssuedSinceRestore = expiresAtMs - TICKET_MS >= (deps.dataSinceMs ?? 0);
+    const isAhead = isIssuedSinceRestore && expiresAtMs > clock.now() && revision > view.revision();
     return isAhead && sessionId !== null && id !== null
       ? toSessionActor(deps, { id: sessionId, userId: id }, origin)
       : null;
@@ -141,6 +144,7 @@ export const createAuthenticator = (deps: AuthenticatorDeps) => {
     markTicketUsed: (text: string, signal: AbortSignal): Promise<boolean> =>
       deps.sessions.markUsed({ id: ticketId(text), by: randomHex(16), ttlSeconds: USED_TICKET_SECONDS }, { signal }),
     isKnown: view.isKnown,
+    getBlockReason: (): AppError | null => deps.getBlockReason?.() ?? null,
     accessTokenMs,
     changes: (signal: AbortSignal): AsyncIterable<unknown> => view.version.watch(signal),
     byBearer: (secret: string, origin: Origin): Actor | null =>

@@ -54,6 +54,7 @@ const check = (
       urls: [N1_URL, N2_URL],
       isRestoring: () => false,
       onRevocationList: async () => undefined,
+      onUnreviewedUndo: async () => undefined,
       isMember: true,
       quorumHistory: {
         hasQuorum: () => false,
@@ -107,6 +108,16 @@ describe('a replica that was removed while it was offline', () => {
 });
 
 describe('checking the generations of the other replicas', () => {
+  it('reports an unreviewed undo of its own generation while the fence file still exists', async () => {
+    await expect(check({ [N1_URL]: 2 })).rejects.toMatchObject({ code: 'GENERATION_FENCED' });
+    const reports: unknown[] = [];
+    await check(
+      { [N1_URL]: { undoReviewId: 'r1' }, [N2_URL]: 1 },
+      { onUnreviewedUndo: async (url, id) => void reports.push([url, id, await files()]) },
+    );
+    expect([reports, await files()]).toEqual([[[N1_URL, 'r1', ['newer-generation.json']]], []]);
+  });
+
   it('passes if no replica responds, or none has a newer generation', async () => {
     await check({});
     await check({ [N1_URL]: 1, [N2_URL]: 1 });

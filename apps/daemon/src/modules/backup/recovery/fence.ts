@@ -60,6 +60,10 @@ export type FenceDeps = {
   readonly isMember: boolean;
   /** Receives another replica's list of revoked certificates, before any of those certificates could be trusted. */
   readonly onRevocationList: (list: string) => Promise<void>;
+  /** The ID of the review that this host has yet to store for a recovery that it has undone. */
+  readonly undoReviewId?: string | undefined;
+  /** Receives the `undoReviewId` of another replica of this generation. */
+  readonly onUnreviewedUndo: (url: string, reviewId: string) => Promise<void>;
 };
 
 /** The result of the generation check for the other known members. */
@@ -91,6 +95,9 @@ export const checkGeneration = async (deps: FenceDeps, signal: AbortSignal): Pro
   const received = responses.filter((response): response is PeerResponse => response.generation !== undefined);
   for (const { revocationList } of received)
     if (revocationList !== undefined) await deps.onRevocationList(revocationList);
+  // This must be saved before the fence file is removed.
+  for (const { url, generation, undoReviewId } of received)
+    if (undoReviewId !== undefined && generation === deps.generation) await deps.onUnreviewedUndo(url, undoReviewId);
   assertNotRemoved(deps, received);
   const newest = received
     .filter(({ generation, hasQuorum }) => generation > deps.generation && !deps.isRestoring({ generation, hasQuorum }))
@@ -160,13 +167,15 @@ const assertNotRemoved = (deps: FenceDeps, received: readonly PeerResponse[]): v
  * The `isCompeting` parameter says that this replica has quorum and has outlived a newer generation.
  */
 export const fetchGeneration = async (
-  deps: Pick<FenceDeps, 'client' | 'clusterId'> & {
+  deps: Pick<FenceDeps, 'client' | 'clusterId' | 'undoReviewId'> & {
     readonly quorumHistory?: Pick<QuorumHistory, 'hasQuorum' | 'outlived'>;
   },
   url: string,
   signal: AbortSignal,
 ): Promise<GenerationResponse | null> => {
-  const path = `/v1/replica/generation?isCompeting=${deps.quorumHistory?.hasQuorum() === true && deps.quorumHistory.outlived().length > 0}`;
+  const isCompeting = deps.quorumHistory?.hasQuorum() === true && deps.quorumHistory.outlived().length > 0;
+  const undoParameter = deps.undoReviewId === undefined ? '' : `&undoReviewId=${deps.undoReviewId}`;
+  const path = `/v1/replica/generation?isCompeting=${isCompeting}${undoParameter}`;
   const call = {
     url,
     method: 'GET',

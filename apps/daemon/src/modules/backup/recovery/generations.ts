@@ -14,6 +14,7 @@ import { z } from 'zod';
 import type { ServiceContext } from '../../../platform/context';
 import { checkGeneration, type FenceDeps, type GenerationCheckResult } from './fence';
 import { openQuorumHistory, type QuorumHistory } from './quorum-history';
+import type { UndoGate } from './undo-gate';
 
 const CHECK_INTERVAL_MS = 5_000;
 const SAVE_INTERVAL_MS = 15_000;
@@ -34,6 +35,7 @@ type GenerationMonitorContext = Pick<
   | 'signal'
 > & {
   readonly cachedMembers: readonly KnownMember[];
+  readonly undoGate: Pick<UndoGate, 'awaitPeer' | 'getOwnReviewId'>;
   readonly isEtcdRunning: () => boolean;
   /** Returns false while this replica is joining or its data is waiting to be replaced. */
   readonly isMember: () => Promise<boolean>;
@@ -61,6 +63,7 @@ export type GenerationMonitor = {
     readonly generation: number;
     /** Whether the caller has quorum and has outlived a newer generation. This is a query parameter of the request. */
     readonly isCompeting: boolean;
+    readonly undoReviewId: string | undefined;
   }) => GenerationResponse;
   readonly competingReplicas: () => HealthView['competingReplicas'];
 };
@@ -117,6 +120,9 @@ export const createGenerationMonitor = async (context: GenerationMonitorContext)
       // keeps running, so it is a rival.
       if (caller.isCompeting && caller.generation !== generation)
         recordCompetingReplica(caller.name, caller.generation);
+      // The caller asks before it starts its etcd, so this replica is blocked before the caller gives it a quorum.
+      if (caller.undoReviewId !== undefined && caller.generation === generation)
+        void context.undoGate.awaitPeer({ name: caller.name, reviewId: caller.undoReviewId });
       const list = revocations.list();
       const ageMs = generationSinceMs === null ? null : Math.max(0, systemClock.now() - generationSinceMs);
       return {
@@ -127,6 +133,7 @@ export const createGenerationMonitor = async (context: GenerationMonitorContext)
         ageMs,
         hasQuorum: quorumHistory.hasQuorum(),
         outlived: [...quorumHistory.outlived()],
+        undoReviewId: context.undoGate.getOwnReviewId(),
         ...(list === null ? {} : { revocationList: list }),
       };
     },
@@ -173,6 +180,12 @@ const createFenceDeps = async (context: GenerationMonitorContext, quorumHistory:
         ? { ...quorumHistory, hadQuorumAt: () => false, outlived: () => [] }
         : quorumHistory,
     onRevocationList: context.revokedCertificates.mergeList,
+    undoReviewId: context.undoGate.getOwnReviewId(),
+    onUnreviewedUndo: async (url, reviewId) => {
+      const known = [...context.observer.members(), ...context.cachedMembers];
+      const name = known.find(({ replicaUrl }) => replicaUrl === url)?.name;
+      if (name) await context.undoGate.awaitPeer({ name, reviewId });
+    },
     isMember: await context.isMember(),
   };
 };

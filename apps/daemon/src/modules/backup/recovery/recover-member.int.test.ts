@@ -176,9 +176,12 @@ describe('recoverMember and undoRecovery', () => {
   it('does not reuse the revisions of a restore or a recovery that was undone', async () => {
     await recoverMember(deps(null, { reached: 1_000_000_020n }), PARAMS);
     expect((await readActiveData()).revision).toBe(2_000_000_020n);
-    await undoRecovery(deps());
-    await recoverMember(deps(), { ...PARAMS, toGeneration: 3 });
+    const { undoneFolder: folder } = await undoRecovery(deps());
+    const next = await recoverMember(deps(), { ...PARAMS, toGeneration: 3 });
     expect((await readActiveData()).revision).toBe(3_000_000_020n);
+    // The revocations of generation 2 have not been applied, so every later state must still name its data.
+    expect(next.unreviewedUndo).toMatchObject({ folder });
+    expect((await undoRecovery(deps())).unreviewedUndo).toMatchObject({ folder });
   });
 
   it('rejects an undo and changes nothing if the old data is missing', { tags: ['extended'] }, async () => {

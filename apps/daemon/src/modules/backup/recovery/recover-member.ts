@@ -15,7 +15,13 @@ import { syncDirectory } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
 import { hasSetAsideData, restoreSetAside, setAside, setAsideFolderName } from '@quorate/kit/set-aside';
 import { type RebuildDeps, rebuildMember, rebuiltMemberDir } from './rebuild-member';
-import { type RecoveryState, readRecoveryState, recoveryDirPath, writeRecoveryState } from './recovery-state';
+import {
+  findUnreviewedUndo,
+  type RecoveryState,
+  readRecoveryState,
+  recoveryDirPath,
+  writeRecoveryState,
+} from './recovery-state';
 
 export type RecoverDeps = RebuildDeps & {
   readonly clock: Pick<Clock, 'now'>;
@@ -70,12 +76,16 @@ export const undoRecovery = async (deps: RecoverDeps): Promise<RecoveryState> =>
   const returning = await beginUndo(deps, existing);
   if (returning.folder !== null) await restoreSetAside(listGenerationFiles(deps), returning.folder);
   deps.failpoint('recover:returned');
+  const { startedAtMs, firstRevision, summary, undoneFolder: folder } = returning;
+  const latest =
+    folder === null ? undefined : { startedAtMs, folder, firstRevision, replayedRevision: summary?.revision };
   const undone = await writeRecoveryState(dataDir, {
     ...returning,
     phase: 'undone',
     folder: null,
     summary: null,
-    replayedRevision: returning.summary?.revision,
+    // A recovery that still has an earlier undo to review has never accepted a change.
+    unreviewedUndo: returning.unreviewedUndo ?? latest,
   });
   await rm(workDirPath(deps), { recursive: true, force: true });
   return undone;
@@ -155,6 +165,7 @@ const loadOrCreateState = async (deps: RecoverDeps, params: RecoveryParams): Pro
     losses: [...params.losses],
     summary: null,
     firstRevision: existing?.firstRevision,
+    unreviewedUndo: findUnreviewedUndo(existing, fromGeneration) ?? undefined,
     folder: null,
     undoneFolder: null,
   });

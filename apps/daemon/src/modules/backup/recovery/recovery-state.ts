@@ -12,6 +12,16 @@ import { z } from 'zod';
 const DataSummarySchema = z.object({ revision: z.string(), keys: z.string() });
 export type DataSummary = z.output<typeof DataSummarySchema>;
 
+/** A recovery that was undone. Its data in the set-aside `folder` has revocations that the active data lacks. */
+const UnreviewedUndoSchema = z.object({
+  startedAtMs: z.number(),
+  folder: z.string(),
+  /** The last revision that the old and the recovered data had in common, and the first of the recovered data. */
+  replayedRevision: z.string().optional(),
+  firstRevision: z.string().optional(),
+});
+export type UnreviewedUndo = z.output<typeof UnreviewedUndoSchema>;
+
 const RecoveryStateSchema = z.object({
   v: z.literal(1),
   phase: z.enum(RECOVERY_PHASES),
@@ -31,8 +41,8 @@ const RecoveryStateSchema = z.object({
     .string()
     .regex(/^\d{1,19}$/)
     .optional(),
-  /** After an undo, the last revision that the old and the recovered data had in common. */
-  replayedRevision: z.string().optional(),
+  /** Set from an undo until its review is stored. The next recovery inherits it. */
+  unreviewedUndo: UnreviewedUndoSchema.optional(),
   /** The folder in `set-aside/` that holds the data of the old generation. */
   folder: z.string().nullable(),
   /** The folder in `set-aside/` to which an undo moved the data of the new generation. */
@@ -62,6 +72,12 @@ export const readRecoveryState = async (dataDir: string): Promise<RecoveryState 
       data: { file },
     });
   }
+};
+
+/** Returns the undo that must be reviewed in the data of `generation`, or null if there is none. */
+export const findUnreviewedUndo = (state: RecoveryState | null, generation: number): UnreviewedUndo | null => {
+  const activeGeneration = state?.phase === 'undone' ? state.fromGeneration : state?.toGeneration;
+  return activeGeneration === generation ? (state?.unreviewedUndo ?? null) : null;
 };
 
 /** Writes the state file atomically and returns the state. */

@@ -3,9 +3,9 @@ import { hash } from 'node:crypto';
 import { join } from 'node:path';
 import { databaseFilePath } from '@quorate/etcd/etcd-data';
 import type { ServiceContext } from '../../../platform/context';
-import { beginReview, type ReviewDeps, reviewDataSwitch } from '../review/apply-review';
+import { type ReviewDeps, reviewDataSwitch } from '../review/apply-review';
 import type { RecoveryJournal } from './journal';
-import type { RecoveryState } from './recovery-state';
+import type { UnreviewedUndo } from './recovery-state';
 
 /**
  * Stores a pending review after a recovery with possible losses, because the lost writes can include revocations and
@@ -23,20 +23,23 @@ export const reviewLossyRecovery = async (
   await reviewDataSwitch(context, dataSwitch, signal);
 };
 
+/** Returns the ID of an undo's review, by which the other replicas recognize it. */
+export const getUndoReviewId = ({ startedAtMs }: UnreviewedUndo): string =>
+  hash('sha256', `undo of the recovery at ${startedAtMs}`).slice(0, 16);
+
 /** Compares the data from before the recovery with the data that the undo replaced. The function is idempotent. */
 export const reviewUndoneRecovery = async (
   context: ReviewDeps & Pick<ServiceContext, 'paths'>,
-  { undoneFolder, firstRevision, startedAtMs, replayedRevision: from }: RecoveryState,
+  undo: UnreviewedUndo,
   signal: AbortSignal,
 ): Promise<void> => {
-  if (undoneFolder === null) return;
+  const { folder, firstRevision, replayedRevision: from } = undo;
   const dataSwitch = {
-    id: hash('sha256', `undo of the recovery at ${startedAtMs}`).slice(0, 16),
-    previousDatabase: databaseFilePath(join(context.paths.dataDir, 'set-aside', undoneFolder)),
+    id: getUndoReviewId(undo),
+    previousDatabase: databaseFilePath(join(context.paths.dataDir, 'set-aside', folder)),
     acceptedBy: null,
     // The other replicas may have continued with the old data while the recovered cluster served.
     newerRevisions: from && firstRevision ? [{ from: BigInt(from), to: BigInt(firstRevision) }] : [],
   };
-  await beginReview(context, dataSwitch, signal);
   await reviewDataSwitch(context, dataSwitch, signal);
 };

@@ -1,11 +1,13 @@
 /** Reads the network filters that stay in force while a review is pending. The compute module applies them. */
 import type { KeyValue } from '@quorate/etcd/api';
 import { memoizeByObject } from '@quorate/kit/memoize';
+import { z } from 'zod';
 import { createIndexedCopy } from '../../../platform/resources/indexed-copy';
 import type { Resources } from '../../../platform/resources/resource-store';
-import { keys, keysForKind } from '../../../platform/store/keys';
+import { keys, keysForKind, keysForResource } from '../../../platform/store/keys';
 import { tryDecode } from '../../../platform/store/records';
 import { pathToKey } from '../../../platform/store/walk-records';
+import { parseRecord } from './data-sets';
 import { reviewCodec } from './store';
 
 export type HeldFilters = {
@@ -28,13 +30,39 @@ export type HeldFilters = {
 /** The stored value for a record that did not exist. */
 export const ABSENT_RECORD = Buffer.from('null');
 
-/** Converts the stored filters of a review to `HeldFilters.records`. Keys outside that review are ignored. */
+/** The kinds whose spec is a filter, with the names that release markers and the network state use for them. */
+export const FILTER_KINDS: Readonly<Record<string, string>> = {
+  'security-groups': 'group',
+  networks: 'network',
+  'load-balancers': 'balancer',
+};
+const VmIdSchema = z.object({ spec: z.object({ id: z.string() }) });
+
+/** Returns the name of the marker that releases a held record, or null if no marker can. */
+const getSubject = (key: string, held: KeyValue): string | null => {
+  for (const [plural, kind] of Object.entries(FILTER_KINDS)) {
+    const { prefix } = keysForResource(plural);
+    if (key.startsWith(prefix)) return `${kind}/${key.slice(prefix.length)}`;
+  }
+  const vm = parseRecord(VmIdSchema, held);
+  return vm && `vm/${vm.spec.id}`;
+};
+
+/**
+ * Converts the stored filters of a review to `HeldFilters.records`. Keys outside that review are ignored. So is a
+ * record with a release marker, because the review can store the record after a user has changed the resource.
+ */
 export const toHeldRecords = (id: string, kvs: Iterable<KeyValue>): HeldFilters['records'] => {
   const prefix = keys.reviewFilters(id);
   const records = new Map<string, KeyValue | null>();
-  for (const kv of kvs) {
-    if (!kv.key.startsWith(prefix) || kv.key.startsWith(keys.reviewReleased(id))) continue;
+  const stored = [...kvs].filter(({ key }) => key.startsWith(prefix));
+  const markerPrefix = keys.reviewReleased(id);
+  const markers = new Set(stored.map(({ key }) => key).filter((key) => key.startsWith(markerPrefix)));
+  for (const kv of stored) {
+    if (markers.has(kv.key)) continue;
     const key = pathToKey(kv.key.slice(prefix.length));
+    const subject = markers.size === 0 ? null : getSubject(key, kv);
+    if (subject !== null && markers.has(`${markerPrefix}${subject}`)) continue;
     records.set(key, ABSENT_RECORD.equals(kv.value) ? null : { ...kv, key });
   }
   return records;

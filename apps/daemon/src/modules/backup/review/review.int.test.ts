@@ -17,7 +17,7 @@ import { beginReview, type DataSwitch, reviewDataSwitch } from './apply-review';
 import { takePage } from './change-list';
 import { getHeldFiltersCache } from './held-filters';
 import { createReviewStore } from './store';
-import { apiToken, network, type Records, toDataSet, user, vm } from './testing/data';
+import { apiToken, network, type Records, securityGroup, toDataSet, user, vm } from './testing/data';
 
 const ID = '00112233445566aa';
 const NEXT_ID = '00112233445566bb';
@@ -100,6 +100,28 @@ it('holds all filters during the comparison, and lists the data as it was before
   expect(result).toMatchObject({ state: 'not-required', newerState: 'known' });
   await begin();
   expect([await listChanges(), await readHeldFilters()]).toEqual([['vm web adopted'], null]);
+});
+
+it('does not hold a record that a user has changed during the comparison', async () => {
+  const withFilters = (deny: string): Records => ({
+    ...network('lab', [deny]),
+    ...network('other', [deny]),
+    ...securityGroup('db', { selector: `tier=${deny}` }),
+    'compute/load-balancers/web': { spec: { allowedSources: [deny] } },
+    ...vm('web', { id: 'id-of-web', labels: { deny } }),
+  });
+  await write(previous, withFilters('10.0.0.5'));
+  await write(restored, withFilters('10.0.0.6'));
+  await begin();
+  const then = ['network/lab', 'group/db', 'balancer/web', 'vm/id-of-web'].map((subject) => ({
+    kind: 'put' as const,
+    key: `${keys.reviewReleased(ID)}${subject}`,
+    value: Buffer.from('{"v":1}'),
+  }));
+  await restored.client.txn({ compares: [], then });
+  await review({ previousDatabase: await saveDatabase(previous) });
+  const held = await readHeldFilters();
+  expect([...(held?.records.keys() ?? [])].map((key) => keyToPath(key))).toEqual(['compute/networks/other']);
 });
 
 it('keeps newer credentials when a restore is undone before it was reviewed', async () => {

@@ -78,6 +78,7 @@ export type ClusterFacts = {
   readonly recovered: HealthView['recovered'];
   readonly competingReplicas: HealthView['competingReplicas'];
   readonly etcdRestarting: HealthView['etcdRestarting'];
+  readonly awaitedUndoReplica?: HealthView['awaitedUndoReplica'];
   /** The reason why a responding replica's etcd is not serving, by member ID. */
   readonly peerErrors: HealthView['peerErrors'];
   /** The disks of this replica. */

@@ -7,9 +7,14 @@ const SELF = 1n;
 type LeaderStatus = Pick<EtcdStatus, 'leaderId' | 'raftTerm'>;
 
 /** Runs `checkReadiness` against a fake etcd that returns `statuses` in order. `confirm` is the linearizable read. */
-const check = (statuses: LeaderStatus[], confirm: (signal: AbortSignal) => Promise<bigint>) => {
+const check = (
+  statuses: LeaderStatus[],
+  confirm: (signal: AbortSignal) => Promise<bigint>,
+  blockReason: AppError | null = null,
+) => {
   const status = async () => ({ memberId: SELF, isLearner: false, ...statuses.shift() }) as EtcdStatus;
   const context = {
+    access: { getBlockReason: () => blockReason },
     etcd: { status },
     isServing: () => true,
     observer: { feed: { get: () => ({ members: [] }) } },
@@ -21,6 +26,15 @@ const check = (statuses: LeaderStatus[], confirm: (signal: AbortSignal) => Promi
     new AbortController().signal,
   );
 };
+
+it('reports a replica that rejects all credentials as not ready, with the reason and the remedy', async () => {
+  const reason = new AppError('STARTING', { message: 'waiting for n1', hint: 'Start n1.' });
+  expect(await check([{ leaderId: SELF, raftTerm: 4n }], async () => 4n, reason)).toMatchObject({
+    ready: false,
+    hasQuorum: true,
+    reason: 'waiting for n1. Start n1.',
+  });
+});
 
 describe('leader detection in checkReadiness', () => {
   const leaderStatus = { leaderId: SELF, raftTerm: 4n };

@@ -1,7 +1,7 @@
 // Checks whether this replica can serve requests, for the unauthenticated health endpoints that load balancers poll.
 
 import type { Member } from '@quorate/core/cluster/member';
-import { isAppError } from '@quorate/core/errors/app-error';
+import { type AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { EtcdStatus } from '@quorate/etcd/api';
 import { withTimeout } from '@quorate/kit/abort';
 import { systemClock } from '@quorate/kit/clock';
@@ -12,8 +12,8 @@ export type Readiness = {
   /** Whether the process is alive. It is always true, because a dead process does not respond. */
   readonly live: true;
   /**
-   * Whether the replica serves reads and writes. This requires a ready etcd, quorum, a voter or standby role, and no
-   * shutdown in progress.
+   * Whether the replica serves reads and writes. This requires a ready etcd, quorum, a voter or standby role, no
+   * block on credentials, and no shutdown in progress.
    */
   readonly ready: boolean;
   /** The reason why the replica is not ready. If it is ready, a note that etcd was slow, or null. */
@@ -34,6 +34,7 @@ const TOO_SLOW = `etcd on this replica is too slow: it did not confirm a read wi
 const NO_LEADER = 'the cluster has no leader';
 
 type ReadinessContext = Pick<ServiceContext, 'isServing'> & {
+  readonly access: { readonly getBlockReason: () => AppError | null };
   readonly etcd: Pick<ServiceContext['etcd'], 'status'>;
   readonly observer: { readonly feed: { readonly get: () => { readonly members: readonly Member[] } } };
   readonly stores: { readonly ca: Pick<ClusterStores['ca'], 'confirm'> };
@@ -61,7 +62,7 @@ export const checkReadiness = async (
 };
 
 const runChecks = async (
-  { etcd, isServing, observer, stores }: ReadinessContext,
+  { access, etcd, isServing, observer, stores }: ReadinessContext,
   { isStopping, isActive }: ReadinessDeps,
   signal: AbortSignal,
 ): Promise<Readiness> => {
@@ -97,6 +98,8 @@ const runChecks = async (
     !isTransferringLeadership(observer.feed.get().members);
   if (!isServing()) return notReady('this replica is still starting', { hasQuorum: true });
   if (isStopping()) return notReady('this replica is stopping', { hasQuorum: true });
+  const blocked = access.getBlockReason();
+  if (blocked !== null) return notReady(`${blocked.message}. ${blocked.hint}`, { hasQuorum: true });
   const tookMs = systemClock.monotonic() - startedAtMs;
   const reason = tookMs > SLOW_MS ? `slow: etcd took ${(tookMs / 1_000).toFixed(1)} s to confirm a read` : null;
   return { live: true, ready: true, reason, isLeader, hasQuorum: true, isActive: await active };

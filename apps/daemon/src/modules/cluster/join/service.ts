@@ -1,7 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { JoinPhase } from '@quorate/core/cluster/join-saga';
 import { findStandbyBlocker } from '@quorate/core/cluster/standby';
-import { AppError } from '@quorate/core/errors/app-error';
 import type { RejoinTicket } from '@quorate/core/join/rejoin';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import type { ServiceContext } from '../../../platform/context';
@@ -36,7 +35,7 @@ type JoinContext = Pick<
   | 'self'
   | 'signal'
 > &
-  WithClusterStores & { readonly access: Pick<AccessService, 'isAwaitingRestore'> };
+  WithClusterStores & { readonly access: Pick<AccessService, 'getBlockReason'> };
 
 type JoinServiceDeps = Pick<ReplicaHandlersDeps, 'clusterKeyText' | 'timers' | 'view'> & {
   /** The parts of this replica's status that other modules provide. */
@@ -58,8 +57,8 @@ type JoinServiceDeps = Pick<ReplicaHandlersDeps, 'clusterKeyText' | 'timers' | '
 const rejectDuringRestore = (store: JoinTokensStore, access: JoinContext['access']): JoinTokensStore => ({
   ...store,
   get: async (id, read) => {
-    if (access.isAwaitingRestore())
-      throw new AppError('STARTING', { message: 'this replica is still finalizing a restore' });
+    const reason = access.getBlockReason();
+    if (reason !== null) throw reason;
     return store.get(id, read);
   },
 });

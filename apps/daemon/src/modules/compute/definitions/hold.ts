@@ -20,7 +20,7 @@ import {
 import { keys, keysForResource } from '../../../platform/store/keys';
 import { createCodec, tryDecode } from '../../../platform/store/records';
 import { keyToPath } from '../../../platform/store/walk-records';
-import { getHeldFiltersCache, type HeldFilters } from '../../backup/review/held-filters';
+import { FILTER_KINDS, getHeldFiltersCache, type HeldFilters } from '../../backup/review/held-filters';
 import { type LoadBalancerRecord, loadBalancerResource } from './load-balancer';
 import { DENY_ALL, networkResource } from './network';
 import { securityGroupResource, UNREADABLE_GROUP_SPEC } from './security-group';
@@ -40,12 +40,6 @@ type Definition<R extends ResourceRecord> = Pick<
   'kind' | 'schema' | 'getIdentity' | 'getSpec'
 >;
 
-/** The kinds whose spec is a filter, with the names that the network state uses for them. */
-const FILTER_KINDS: Readonly<Record<string, string>> = {
-  'security-groups': 'group',
-  networks: 'network',
-  'load-balancers': 'balancer',
-};
 const MARKER = Buffer.from('{"v":1}');
 
 /** `convert` receives null for an unreadable record, which must stay as restrictive as it was before the restore. */
@@ -108,10 +102,9 @@ const deleteHeld = ({ id }: Hold, plural: string, name: string): Op => ({
   key: `${keys.reviewFilters(id)}${keyToPath(keysForResource(plural).getKey(name))}`,
 });
 
-/** Only the nodes know an incomplete hold, so a marker makes them drop their version. */
-const writeMarker = ({ id, isComplete }: Hold, subject: string, kind: 'put' | 'delete'): Op[] => {
+/** A marker voids a held record that the review stores later, and makes nodes drop a version that only they know. */
+const writeMarker = ({ id }: Hold, subject: string, kind: 'put' | 'delete'): Op[] => {
   const key = `${keys.reviewReleased(id)}${subject}`;
-  if (isComplete) return [];
   return [kind === 'put' ? { kind, key, value: MARKER } : { kind, key }];
 };
 
@@ -139,7 +132,8 @@ export const planRelease = async <R extends ResourceRecord>(
   if (hold === null) return [];
   // Otherwise, creating and deleting resources would fill etcd with markers.
   const isGone = after === null && before !== null && isNewerThanHold(hold, getIdentity(before));
-  const marker = writeMarker(hold, `${FILTER_KINDS[kind.plural]}/${name}`, isGone ? 'delete' : 'put');
+  const action = isGone && !hold.isProvisional ? 'delete' : 'put';
+  const marker = writeMarker(hold, `${FILTER_KINDS[kind.plural]}/${name}`, action);
   return [deleteHeld(hold, kind.plural, name), ...marker];
 };
 
@@ -159,6 +153,7 @@ export const planProjectRelease = async (resources: Resources, project: string, 
       message: `nodes still enforce the filters of an earlier project ${project}, from before the restore`,
       hint: `Choose another name, or run "quorate restore accept ${hold.id}" first.`,
     });
+  if (hold.isComplete) return [];
   // The marker has the name of the default network, because `listReleased` finds the project in a full name.
   return writeMarker(hold, `project/${getDefaultNetwork(project).name}`, 'put');
 };

@@ -17,7 +17,7 @@ import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-e
 import { createLatch } from '@quorate/kit/abort';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
 import { keys } from '../../../platform/store/keys';
 import { keyToPath } from '../../../platform/store/walk-records';
@@ -40,6 +40,7 @@ const { signal } = stopping;
 setMaxListeners(0, signal);
 const ENFORCED: Enforcement = { isEnforced: true, problem: null };
 const warn = vi.fn();
+const untilServing = vi.fn(async (): Promise<void> => undefined);
 const revoked: string[] = [];
 const closers: (() => Promise<void>)[] = [];
 let server: TestEtcd;
@@ -65,7 +66,7 @@ const startReplica = (name: string) => {
     resources: createResources({ etcd: server.client, background }),
     revokedCertificates: { serials: () => revoked },
     self: () => ({ name }),
-    untilServing: async () => undefined,
+    untilServing,
   };
   const reports = startNetworkReports(context, registry.links);
   return { ...registry, reports, enforcement: startStateUpdates(context, registry.links, reports) };
@@ -251,6 +252,41 @@ it('does not show a reversal as enforced on a node that may have received the ch
   await expect.poll(() => readStatus('web', 'shop', 4), POLL).toMatchObject({ status: 'true', observedGeneration: 4 });
 });
 
+describe('a change and its reversal that the replica combines', () => {
+  const shop = getDefaultNetwork('shop');
+  const putLabel = (app: string) => putVm(5, { metadata: { labels: { app } } }, shop);
+  const findNetworkLag = async () => (await replica.enforcement.compare(signal)).findNetworkLag(shop.name, 'a');
+  const getRevision = () => BigInt(a.copies.open(shop.name).getVersion()?.revision ?? 0);
+  const putRules = (rules: string[], generation: number) => putGroup(buildGroup('web', 'shop', rules), generation);
+
+  it.each([
+    { title: 'rules', group: 'web', getWrites: () => [putRules(['tcp:22 from any'], 5), putRules([], 6)] },
+    { title: 'labels', group: 'web', getWrites: () => [putLabel('web'), putLabel('none')] },
+    { title: 'the first VM of a group', group: 'empty', getWrites: () => [putLabel('empty'), putLabel('none')] },
+  ])('is not enforced until the node confirms a later revision: $title', async ({ group, getWrites }) => {
+    await write(putLabel('none'), putGroup(buildGroup('empty', 'shop')), putGroup(buildGroup('other', 'shop')));
+    await expect.poll(findNetworkLag, POLL).toBeNull();
+    const revision = getRevision();
+    const resumed = createLatch<void>();
+    untilServing.mockImplementation(() => resumed.wait(signal));
+    const applied = createLatch<Enforcement>();
+    a.enforce.mockImplementation(() => applied.wait(signal));
+    onTestFinished(() => {
+      resumed.resolve();
+      applied.resolve(ENFORCED);
+    });
+    for (const op of getWrites()) await write(op);
+    expect(await readStatus(group, 'shop')).toMatchObject({ status: 'false', reason: 'Pending' });
+    expect(await findNetworkLag()).toMatchObject({ node: 'a' });
+    expect(await readStatus('other', 'shop')).toMatchObject({ status: 'true' });
+    resumed.resolve();
+    await expect.poll(getRevision, POLL).toBeGreaterThan(revision);
+    expect(await readStatus(group, 'shop')).toMatchObject({ status: 'false', reason: 'Pending' });
+    applied.resolve(ENFORCED);
+    await expect.poll(() => readStatus(group, 'shop'), POLL).toMatchObject({ status: 'true' });
+  });
+});
+
 it('ignores the state of a replica that lags behind, and removes a network that only the node has', async () => {
   const send = (network: string, put: StateEntry[]) => {
     const version = { clusterId: 'test', generation: 1, revision: '1', digest: 'outdated', nodeIndex: 1 };
@@ -311,7 +347,9 @@ describe('while a restore awaits acceptance', () => {
     const after = { ...failedOver, metadata: { labels: { app: 'db' } } };
     await write(vms.put(after), ...(await planVmRelease(getResources(), { before: failedOver, after }, signal)));
     expect(await readGroups(b, 'vm-20')).toEqual({ db: 0 });
-    await write(putReview({ state: 'accepted' }), ...vms.remove('vm-20'));
+    const filters = keys.reviewFilters(id);
+    const deleteFilters: Op = { kind: 'delete', key: filters, through: `${filters}~` };
+    await write(putReview({ state: 'accepted' }), deleteFilters, ...vms.remove('vm-20'));
   });
 
   it('a new project cannot take the name of a lost project whose group is held', async () => {
@@ -331,6 +369,9 @@ describe('while a restore awaits acceptance', () => {
     expect(await readGroups(a, 'vm-21')).toEqual({ late: 0 });
     expect(await readStatus('safe', 'default')).toMatchObject({ status: 'false', reason: 'RestorePending' });
     await setRules('safe', []);
+    expect(await readGroups(a, 'vm-22')).toEqual({ safe: 0 });
+    // The review can store the held version after the user's change.
+    await write(toHeld(putGroup(buildGroup('safe', 'default', SSH))));
     expect(await readGroups(a, 'vm-22')).toEqual({ safe: 0 });
     await write(putReview({ state: 'accepted' }));
     await expect.poll(() => a.list('group').map((group) => group.id), POLL).not.toContain('late');

@@ -1,0 +1,53 @@
+/** Runs the watch of the access view, and tracks whether the view may still contain credentials that were revoked. */
+import { AppError } from '@quorate/core/errors/app-error';
+import type { Clock } from '@quorate/kit/clock';
+import type { Loop } from '@quorate/kit/loop';
+import type { AccessView } from './access-view';
+
+type GateDeps = {
+  readonly clock: Pick<Clock, 'now'>;
+  readonly awaitsRestore?: boolean | undefined;
+  readonly dataSinceMs?: number | undefined;
+};
+
+/** Creates the gate. `AccessDeps` describes `awaitsRestore` and `dataSinceMs`. */
+export const createCredentialGate = (
+  view: Pick<AccessView, 'revision' | 'start' | 'waitForRevision'>,
+  deps: GateDeps,
+) => {
+  let watch: { readonly loop: Loop; readonly lifetime: AbortSignal; readonly stopped: AbortController } | null = null;
+  const blocks = new Set<AppError>();
+  let dataSinceMs = deps.dataSinceMs;
+  const isAwaitingRestore = (): boolean => deps.awaitsRestore === true && view.revision() === 0n;
+  const startWatch = (lifetime: AbortSignal): void => {
+    watch?.stopped.abort();
+    const stopped = new AbortController();
+    watch = { loop: view.start(AbortSignal.any([lifetime, stopped.signal])), lifetime, stopped };
+  };
+  return {
+    startWatch,
+    /** Returns null until `startWatch` has been called. */
+    getWatchLoop: (): Loop | null => watch?.loop ?? null,
+    isAwaitingRestore,
+    isBlocked: (): boolean => blocks.size > 0 || isAwaitingRestore(),
+    getBlockReason: (): AppError | null =>
+      isAwaitingRestore()
+        ? new AppError('STARTING', { message: 'this replica is still finalizing a restore' })
+        : ([...blocks][0] ?? null),
+    getDataSinceMs: (): number | undefined => dataSinceMs,
+    block: (reason: AppError): (() => void) => {
+      blocks.add(reason);
+      // The access tokens of the replaced data have higher revisions, and would be trusted without their sessions.
+      dataSinceMs = deps.clock.now();
+      return () => void blocks.delete(reason);
+    },
+    reload: async (revision: bigint, signal: AbortSignal): Promise<void> => {
+      // A watch reports only the revisions that change an access record, so the view must be read again.
+      if (watch !== null) startWatch(watch.lifetime);
+      while (view.revision() < revision) {
+        signal.throwIfAborted();
+        await view.waitForRevision(revision, signal);
+      }
+    },
+  };
+};
