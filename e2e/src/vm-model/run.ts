@@ -41,14 +41,7 @@ type Run = Omit<StepContext, 'pick'> & { readonly counts: Counts; readonly targe
 /** A run also tries the events in this order. */
 const EVENTS: readonly Event[] = [
   { kind: 'agent crash', perThousand: 35, counter: 'faults', during: crashAgent },
-  {
-    kind: 'cluster backup',
-    perThousand: 25,
-    counter: 'other',
-    // A restore would run the VM backup's job again, and the model could not tell which data that backup has.
-    isPossible: (_, { kind }) => kind !== 'backup',
-    during: backUpDuringOperation,
-  },
+  { kind: 'cluster backup', perThousand: 25, counter: 'other', during: backUpDuringOperation },
   { kind: 'replica crash', perThousand: 12, counter: 'faults', during: crashReplica },
   { kind: 'power loss', perThousand: 16, counter: 'faults', during: cutNodePower },
   { kind: 'cluster restore', perThousand: 12, counter: 'faults', after: restoreCluster },

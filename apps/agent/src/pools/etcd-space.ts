@@ -4,12 +4,25 @@ import { getLowSpaceThreshold } from '@quorate/core/cluster/disk';
 import { AppError } from '@quorate/core/errors/app-error';
 import { stat, statfs } from '@quorate/kit/isolated-fs';
 import { readMount } from '@quorate/qemu/disk-access';
-import { type EtcdDirectories, type EtcdSpace, getGuestMarginBytes, readEtcdSpace } from '../etcd-reserve';
+import {
+  type EtcdDirectories,
+  type EtcdSpace,
+  getGuestMarginBytes,
+  MAX_BYTES_PER_MS,
+  readEtcdSpace,
+} from '../etcd-reserve';
 
 /** `root` is the directory that is written to. */
 type Directories = EtcdDirectories & { readonly root: string };
 
-const WATCH_EVERY_MS = 50;
+type SpaceWatch = {
+  /** Returns the bytes that can still be written, which are negative beyond the limit. */
+  readonly readHeadroomBytes: () => Promise<number>;
+  readonly createError: () => AppError;
+  readonly signal: AbortSignal;
+};
+
+const WATCH_INTERVAL_MS = { min: 50, max: 2_000 };
 
 /** The subvolumes of a Btrfs file system and the datasets of a ZFS pool share their space, but not a device number. */
 const sharesSpace = async (root: string, other: string): Promise<boolean> => {
@@ -73,13 +86,27 @@ export const limitWritesForEtcd = async <T>(
   work: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> => {
   if ((await readSharedEtcdSpace(directories)) === null) return work(signal);
+  const readHeadroomBytes = async (): Promise<number> => {
+    const space = readEtcdSpace(directories);
+    return space === null ? 0 : space.availableBytes - space.keptBytes;
+  };
+  return withSpaceWatch({ readHeadroomBytes, createError: () => etcdSpaceError(pool), signal }, work);
+};
+
+/** Runs `work`, and aborts it with the watch's error when no headroom is left. A failed measurement is ignored. */
+export const withSpaceWatch = async <T>(
+  { readHeadroomBytes, createError, signal }: SpaceWatch,
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> => {
   const full = new AbortController();
   const finished = new AbortController();
   const watch = async (): Promise<void> => {
-    for (;;) {
-      await setTimeout(WATCH_EVERY_MS, undefined, { signal: finished.signal });
-      const space = readEtcdSpace(directories);
-      if (space !== null && space.availableBytes < space.keptBytes) return full.abort(etcdSpaceError(pool));
+    const { min, max } = WATCH_INTERVAL_MS;
+    for (let delayMs = min; ; ) {
+      await setTimeout(delayMs, undefined, { signal: finished.signal });
+      const headroomBytes = await readHeadroomBytes().catch(() => Number.POSITIVE_INFINITY);
+      if (headroomBytes < 0) return full.abort(createError());
+      delayMs = Math.min(max, Math.max(min, headroomBytes / MAX_BYTES_PER_MS));
     }
   };
   void watch().catch(() => undefined);

@@ -98,6 +98,12 @@ it('finishes without acceptance, and never accepts the revoked token', { timeout
   expect(await getReview()).toMatchObject({ state: 'pending', counts: { total: 6, opensAccess: 1 } });
 });
 
+it('cancels the job that created the backup, which the restored data contains as running', async () => {
+  await expect
+    .poll(() => replica.call('query', 'jobs.list', { queue: 'backup', phase: 'cancelled' }), POLL)
+    .toMatchObject({ jobs: expect.arrayContaining([expect.objectContaining({ kind: 'backup.snapshot' })]) });
+});
+
 it('lets root create an administrator when none is left', async () => {
   expect([await signIn('ada'), await signIn('eve')]).toEqual([401, 401]);
   await mutate('access.init', { userName: 'ada', password: PASSWORD });

@@ -386,11 +386,13 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
     const before = await listBackups();
     const key = keysForKind('compute/vm-backups').getKey(before[1]?.id ?? '');
     const record = JSON.parse((await runEtcdctl(replica, 'get', '--print-value-only', key)).stdout);
-    const outdated = { ...record, phase: 'creating', content: null, work: { jobId: record.id } };
-    await runEtcdctl(replica, 'put', key, JSON.stringify(outdated));
-    await expectJobSucceeds('vmBackupRepositories.prune', { id: record.repository });
-    await expectJobSucceeds('vmBackups.scan', {});
-    expect(await listBackups()).toMatchObject(before.map(({ id, snapshotId }) => ({ id, snapshotId })));
+    const work = { jobId: record.id, generation: 0 };
+    for (const outdated of [{ phase: 'creating', content: null }, { phase: 'deleting' }]) {
+      await runEtcdctl(replica, 'put', key, JSON.stringify({ ...record, ...outdated, work }));
+      await expectJobSucceeds('vmBackupRepositories.prune', { id: record.repository });
+      await expectJobSucceeds('vmBackups.scan', {});
+      expect(await listBackups()).toMatchObject(before.map(({ id, snapshotId }) => ({ id, snapshotId })));
+    }
   });
 
   it('are found with only the cluster key after a rotation, unlike forged snapshots, and can be deleted', {

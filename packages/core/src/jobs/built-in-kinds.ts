@@ -44,6 +44,8 @@ export type KindRule = {
    * a slow replica, and it is recovered later if its replica dies.
    */
   readonly isLong?: true;
+  /** What a restore or a recovery does with an unfinished job of a system queue. By default, the job is canceled. */
+  readonly afterRestore?: 'continue' | 'undo';
 };
 
 const GENERAL = { role: 'operator', scope: 'jobs' } as const;
@@ -60,13 +62,13 @@ export const BUILT_IN_KINDS = {
   'backup.snapshot': CLUSTER_BACKUP,
   'backup.verify': CLUSTER_BACKUP,
   'backup.fetch': CLUSTER_BACKUP,
-  'backup.site-upload': { ...CLUSTER_BACKUP, isLong: true },
+  'backup.site-upload': { ...CLUSTER_BACKUP, isLong: true, afterRestore: 'continue' },
   'backup.site-restore': { ...CLUSTER_BACKUP, isLong: true, command: 'quorate site restore', isDestructive: true },
   'storage-pool.scan': COMPUTE,
-  'image.import': { ...IN_PROJECT, isLong: true, command: 'quorate image create' },
-  'image.fetch': { ...COMPUTE, isLong: true, command: 'quorate image fetch' },
+  'image.import': { ...IN_PROJECT, isLong: true, command: 'quorate image create', afterRestore: 'continue' },
+  'image.fetch': { ...COMPUTE, isLong: true, command: 'quorate image fetch', afterRestore: 'continue' },
   'image.copy': { ...IN_PROJECT, isLong: true, command: 'quorate image copy' },
-  'image.delete': { ...IN_PROJECT, command: 'quorate image delete', isDestructive: true },
+  'image.delete': { ...IN_PROJECT, command: 'quorate image delete', isDestructive: true, afterRestore: 'undo' },
   'vm.create': { ...IN_PROJECT, command: 'quorate vm create' },
   'vm.clone': { ...IN_PROJECT, command: 'quorate vm clone' },
   'vm.restore': { ...IN_PROJECT, isLong: true, command: 'quorate vm backup restore' },
@@ -111,7 +113,7 @@ export const BUILT_IN_KINDS = {
   'vm.backup-verify': { ...IN_PROJECT, isLong: true },
   'vm.backup-scan': { ...COMPUTE, isLong: true },
   'vm.backup-check': { ...COMPUTE, isLong: true },
-  'vm.backup-prune': { ...COMPUTE, isLong: true },
+  'vm.backup-prune': { ...COMPUTE, isLong: true, afterRestore: 'continue' },
   'vm.backup-copy': { ...IN_PROJECT, isLong: true, command: 'quorate vm backup copy' },
   'vm.backup-delete': { ...IN_PROJECT, command: 'quorate vm backup delete', isDestructive: true },
 } as const satisfies Record<string, KindRule>;

@@ -36,6 +36,8 @@ export const JobRecordSchema = z.object({
   ciphertext: z.string().optional(),
   createdAtMs: z.number(),
   createdBy: z.string(),
+  /** The cluster generation in which the job was requested. Only the jobs of system queues have one. */
+  generation: z.number().int().optional(),
   /** The number of attempts that have ended. Attempts that a worker released are not counted. */
   attempts: z.number().int().nonnegative(),
   retry: StoredRetrySchema,
@@ -78,6 +80,7 @@ export const changeJob = (
     ciphertext: job.ciphertext,
     createdAtMs: job.createdAtMs,
     createdBy: job.createdBy,
+    generation: job.generation,
     attempts: changes.attempts,
     retry: job.retry,
     timeoutMs: job.timeoutMs,
@@ -116,6 +119,7 @@ export const toFinishedJobRecord = (
     ciphertext: job.ciphertext,
     createdAtMs: job.createdAtMs,
     createdBy: job.createdBy,
+    generation: job.generation,
     attempts: job.attempts,
     retry: job.retry,
     timeoutMs: job.timeoutMs,
@@ -184,6 +188,7 @@ export const PageHeadSchema = JobRecordSchema.pick({
   kind: true,
   queue: true,
   createdBy: true,
+  generation: true,
   retry: true,
   timeoutMs: true,
   replica: true,

@@ -34,6 +34,7 @@ type JobQueueContext = Pick<
   | 'etcd'
   | 'events'
   | 'gate'
+  | 'generation'
   | 'logger'
   | 'observer'
   | 'paths'
@@ -166,6 +167,7 @@ const createEngine = (context: JobQueueContext, deps: Pick<JobsEngine, 'findProj
       etcd,
       clock,
       events,
+      generation: context.generation,
       logger: context.logger.child({ component: 'jobs' }),
       random: Math.random,
       signal,

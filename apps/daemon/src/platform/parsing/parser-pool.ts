@@ -17,6 +17,13 @@ const IDLE_MS = 30_000;
 /** A process that misses its own deadline by this much is killed. */
 const KILL_GRACE_MS = 60_000;
 const LOAD_PROGRAM = "process.once('message', (source) => new Function('require', source)(require))";
+const START_SCRIPT = [
+  // Without the limit, each document that fills the heap would leave a core dump, with the secrets of other documents.
+  'ulimit -c 0',
+  // With the daemon's score, the kernel would kill a VM before a parser. The script continues if this write fails.
+  '{ echo 1000 >/proc/self/oom_score_adj; } 2>/dev/null',
+  'exec "$@"',
+].join('; ');
 /** V8 ends a process whose heap is full with one of these signals. */
 const OUT_OF_MEMORY_SIGNALS: readonly (NodeJS.Signals | null)[] = ['SIGABRT', 'SIGTRAP', 'SIGSEGV', 'SIGILL'];
 
@@ -62,8 +69,7 @@ const startProcess = (program: string, { heapMiB, timeoutMs }: ParserLimits, sig
   // The path in /proc stays valid after an upgrade has replaced the executable.
   const node = process.platform === 'linux' ? `/proc/${process.pid}/exe` : process.execPath;
   const command = [node, '--title=quorate-parser', `--max-old-space-size=${heapMiB}`, '--eval', LOAD_PROGRAM];
-  // Without the limit, each document that fills the heap would leave a core dump, with the secrets of other documents.
-  const child = execWithIpc('/bin/sh', ['-c', 'ulimit -c 0; exec "$@"', 'sh', ...command], {
+  const child = execWithIpc('/bin/sh', ['-c', START_SCRIPT, 'sh', ...command], {
     env: {},
     signal,
     serialization: 'advanced',

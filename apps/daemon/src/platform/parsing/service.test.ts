@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import type { BudgetOverrides } from '@quorate/core/compute/budgets';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { createParsing } from './service';
@@ -28,6 +29,13 @@ describe('a parser process', () => {
     expect(first.pid).not.toBe(process.pid);
     expect([await parse(testParser, 'a'), await parse(testParser, 'b')]).toEqual([first, { ...first, count: 2 }]);
     await expect(parse(testParser, 'invalid')).rejects.toMatchObject({ code: 'OVA_INVALID', hint: 'Fix it.' });
+  });
+
+  it("is the first choice of the kernel's out-of-memory killer, and its death does not stop the service", async () => {
+    const { pid } = await start().open().parse(testParser, 'a');
+    expect(readFileSync(`/proc/${pid}/oom_score_adj`, 'utf8')).toBe('1000\n');
+    const unit = readFileSync(new URL('../../../../../deploy/quorated.service', import.meta.url), 'utf8');
+    expect(unit).toMatch(/^OOMPolicy=continue$/m);
   });
 
   it.each([

@@ -9,7 +9,6 @@ import type { BackupStatus } from '@quorate/core/backup/reports';
 import { toRulesText } from '@quorate/core/backup/rules-text';
 import type { Verification } from '@quorate/core/backup/verification';
 import { checkSnapshotDir } from '@quorate/core/config/rules-backup';
-import { AppError } from '@quorate/core/errors/app-error';
 import { findKitProblem } from '@quorate/core/recovery/kit';
 import { inspectStoredSnapshot } from '@quorate/etcd/stored-snapshot';
 import { isSameFileSystem } from '@quorate/host/disk';
@@ -95,16 +94,7 @@ export const startSnapshotService = (
     isSuspendedClone: () => !context.gate.isOpen(),
     metrics: context.backupMonitor,
   });
-  const take = async ({
-    requestedAtMs,
-    ...request
-  }: BackupRequest & { readonly requestedAtMs: number }): Promise<Manifest> => {
-    // A snapshot contains the job that created it. Without this check, that job would run again after a restore.
-    if (requestedAtMs < getLineage(context).generationSinceMs)
-      throw new AppError('CONFLICT', {
-        message: 'this backup job is obsolete, because it was requested before the cluster was restored',
-        data: { isFinal: true },
-      });
+  const take = async (request: BackupRequest): Promise<Manifest> => {
     await policy.waitUntilLoaded(request.signal);
     return snapshotCreator.take(request);
   };
@@ -119,8 +109,7 @@ export const startSnapshotService = (
   const stop = runForEachDestination(context, state, (destination) => {
     state.configureFollowUps(initialFollowUpStates(destination.backup));
     startCatalogLoops(context, { place: destination, verify });
-    const takeSnapshot = (signal: AbortSignal) =>
-      destination.ready.then(() => take({ origin: 'scheduled', requestedAtMs: clock.now(), signal }));
+    const takeSnapshot = (signal: AbortSignal) => destination.ready.then(() => take({ origin: 'scheduled', signal }));
     startFollowUps(context, { state, destination, takeSnapshot, onStatusChange: () => statusLoop?.wake() });
     scheduleLoop = startPeriodic(context, destination, { state, snapshotCreator });
   });

@@ -1,7 +1,7 @@
 /**
  * Inspects and cleans up etcd data that was just restored from a snapshot, before the cluster serves it. The cleanup
  * deletes sessions and all in-progress state of members, workers and joins that the new cluster does not have. Jobs are
- * kept, and running jobs are recovered as if their workers had died.
+ * kept. The queue later recovers or cancels the unfinished ones.
  */
 import { basename } from 'node:path';
 import { filterKinds, type RestoreTreatment } from '@quorate/core/browse/kinds';

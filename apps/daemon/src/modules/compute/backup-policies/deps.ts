@@ -7,7 +7,10 @@ import type { VmBackupsService } from '../backups/service';
 import type { VmsStore } from '../definitions/vm';
 import type { PoliciesStore } from '../definitions/vm-backup-policy';
 
-export type PoliciesContext = Pick<ServiceContext, 'clock' | 'etcd' | 'logger' | 'resources' | 'signal'> &
+export type PoliciesContext = Pick<
+  ServiceContext,
+  'clock' | 'etcd' | 'generation' | 'logger' | 'resources' | 'signal'
+> &
   WithJobsStores;
 
 export type PoliciesServiceDeps = {

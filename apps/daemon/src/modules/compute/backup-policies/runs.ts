@@ -1,6 +1,7 @@
 /** Runs VM backup policies. A job enqueues one backup job for each VM, and a reconciler counts their results. */
 import type { Job } from '@quorate/core/api/jobs';
 import { VM_BACKUP_KIND } from '@quorate/core/api/vm-backups';
+import { getBudget } from '@quorate/core/compute/budgets';
 import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
 import { FullNameSchema } from '@quorate/core/compute/vm';
 import { isAppError } from '@quorate/core/errors/app-error';
@@ -11,6 +12,7 @@ import { z } from 'zod';
 import { startReconciler } from '../../../platform/resources/reconciler';
 import type { StatusUpdate } from '../../../platform/resources/resource-status';
 import type { CommittingRun } from '../../jobs/job-kind';
+import { readBudgetedProject } from '../admission/record-budgets';
 import type { VmResource } from '../definitions/vm';
 import { toSeries } from '../definitions/vm-backup-index';
 import type { PolicyRecord, PolicyResource, RunReport } from '../definitions/vm-backup-policy';
@@ -36,12 +38,25 @@ export const selectVms = (vms: readonly VmResource[], selector: string | undefin
 export const selectPolicyVms = (vms: readonly VmResource[], { project, spec }: PolicyRecord): VmResource[] =>
   selectVms(vms, spec.selector).filter(({ metadata }) => metadata.project === project);
 
+/**
+ * Returns the number of waiting jobs that scheduled backups may add to the budget `waitingJobs`: one for each VM and
+ * policy, and the budget again, because deletions and retries can exceed it. The unique keys alone are no bound,
+ * because the jobs of a deleted policy stay.
+ */
+const readJobReserve = async ({ resources, store, vms }: PoliciesDeps, project: string, signal: AbortSignal) => {
+  const budget = getBudget(await readBudgetedProject(resources, project, signal), 'waitingJobs');
+  const vmCount = (await vms.read(signal)).all().filter(({ metadata }) => metadata.project === project).length;
+  const policyCount = (await store.read(signal)).all().filter(({ value }) => value.project === project).length;
+  return budget + vmCount * policyCount;
+};
+
 /** Runs the job `vm.backup-policy`. A repeated attempt enqueues no backup twice. */
 export const runPolicy = async (
-  { budgets, clock, queue, store, vms }: PoliciesDeps,
+  deps: PoliciesDeps,
   { policy: name, isManual }: z.output<typeof PolicyRunPayloadSchema>,
   { id, log, signal, commit }: CommittingRun,
 ) => {
+  const { budgets, clock, generation, queue, store, vms } = deps;
   const policy = await store.get(name, signal);
   if (policy === null || (policy.value.spec.isPaused && !isManual)) return { enqueued: 0 };
   const startedAt = new Date(clock.now()).toISOString();
@@ -51,18 +66,21 @@ export const runPolicy = async (
   const settings = JSON.parse(
     JSON.stringify({ ...destination, verify, ...(!isManual && { policy: name, retention }) }),
   );
+  const { project } = policy.value;
+  const reserve = isManual ? 0 : await readJobReserve(deps, project, signal);
   const enqueueBackup = async ({ name: vm, value: { spec, task } }: VmResource): Promise<string[]> => {
     const isCreating = task?.isDone === false && hasTaskTrait(task.kind, 'createsVm');
     // The original of a clone has the same task as the clone, but its node has reported it.
     if (isCreating && vms.cache.status(vm).report === null) return [];
-    const uniqueKey = `${name}/${isManual ? 'manual' : 'scheduled'}/${spec.id}`;
+    // The run must not adopt a job that a restore has made obsolete.
+    const uniqueKey = `${name}/${isManual ? 'manual' : 'scheduled'}/${spec.id}/${generation}`;
     const request = { ...buildVmJob(VM_BACKUP_KIND, { ...settings, vm, ...toSeries(spec) }), uniqueKey };
-    const { job } = await queue.jobFactory.enqueue(request, { by, idempotencyKey: `${id}-${spec.id}`, signal });
+    const idempotencyKey = `${id}-${spec.id}`;
+    const { job } = await queue.jobFactory.enqueue(request, { by, idempotencyKey, reserve, signal });
     log(`job ${job.id} backs up VM ${vm}`);
     return [job.id];
   };
   const selected = selectPolicyVms((await vms.read(signal)).all(), policy.value);
-  const { project } = policy.value;
   // Without this charge, frequent policies could create jobs at any rate.
   if (project !== DEFAULT_PROJECT && selected.length > 0) {
     const activity = isManual ? 'manual-backups' : 'scheduled-backups';

@@ -201,7 +201,7 @@ const remove = async (
   { id, confirm }: DeleteVmBackupInput,
   { actor, audit, signal }: AuditedMutationContext<Actor>,
 ): Promise<VmBackupTask> => {
-  const { clock, store } = deps;
+  const { clock, generation, store } = deps;
   const { jobFactory } = deps.queue;
   for (;;) {
     const found = await store.get(id, signal);
@@ -236,7 +236,9 @@ const remove = async (
       }),
       actor.name,
     );
-    const markDeleting = (jobId: string) => [store.put(id, { ...record, phase: 'deleting', work: { jobId } })];
+    const markDeleting = (jobId: string) => [
+      store.put(id, { ...record, phase: 'deleting', work: { jobId, generation } }),
+    ];
     const jobId = await enqueue({ compares: [store.unchanged(id, modRevision)], ops: markDeleting });
     if (jobId !== null) return { id, jobId };
   }

@@ -3,23 +3,22 @@
 import type { CopyVmBackupInput, VmBackupPayload } from '@quorate/core/api/vm-backups';
 import type { Retention } from '@quorate/core/backup/retention';
 import { backupCalls } from '@quorate/core/compute/backup-calls';
-import { createBudgetError, getBudget } from '@quorate/core/compute/budgets';
 import { listFirmwareKinds } from '@quorate/core/compute/firmware';
 import { repositoryCalls } from '@quorate/core/compute/repository-calls';
 import { getSlot } from '@quorate/core/compute/vm';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
-import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { getLabelFields } from '@quorate/core/resources/metadata';
 import { createTicks, type Ticks } from '@quorate/core/schedules/ticks';
 import { commit } from '../../../platform/store/txn';
 import type { CommittingRun } from '../../jobs/job-kind';
-import { measureBytes, readBudgetedProject, requireRecordBytes } from '../admission/record-budgets';
 import { requireProject } from '../definitions/project';
-import type { VmRecord } from '../definitions/vm';
+import { requireCurrentRecord, type VmRecord } from '../definitions/vm';
 import { BACKUP_FORMAT_VERSION, type Manifest, type VmBackupRecord } from '../definitions/vm-backup';
 import { toBackupDevices } from '../definitions/vm-backup-devices';
 import { type BackupSeries, toSeries } from '../definitions/vm-backup-index';
 import { getScheduleName } from '../definitions/vm-backup-policy';
+import { requireBackupBudgets } from './budgets';
 import { writeWithoutCorruptPacks } from './corruption';
 import type { BackupsDeps } from './deps';
 import { chooseLocation, describeLocation, locationExists, noAccessError } from './locations';
@@ -46,13 +45,8 @@ import {
 } from './repositories';
 import { getOwnerTag } from './repository-jobs';
 import { sortBackupFiles } from './restore';
-import { planRetentionLock, willExpireAnother } from './retention';
+import { planRetentionLock } from './retention';
 import { verifyBackup } from './verification';
-
-/**
- * The limit in a project without the budget `vmBackups` grows with its VMs, so that a typical retention always fits.
- */
-const BACKUP_LIMIT = { atLeast: 5_000, perVm: 50 };
 
 type BackupSubject = Pick<VmBackupPayload, 'vm' | 'vmId' | 'project'>;
 
@@ -69,8 +63,9 @@ const findVm = async ({ vms }: BackupsDeps, id: string, signal: AbortSignal): Pr
 
 const getVm = async (deps: BackupsDeps, subject: BackupSubject, signal: AbortSignal): Promise<VmRecord> => {
   const vm = await findVm(deps, subject.vmId, signal);
-  if (vm?.spec.project === subject.project) return vm;
-  throw vmGoneError(subject);
+  if (vm === undefined || vm.spec.project !== subject.project) throw vmGoneError(subject);
+  requireCurrentRecord(vm, deps.generation);
+  return vm;
 };
 
 const describeVm = ({ spec, metadata }: VmRecord): Manifest['vm'] => ({
@@ -87,30 +82,6 @@ const describeVm = ({ spec, metadata }: VmRecord): Manifest['vm'] => ({
   includesSeed: spec.seed !== null,
   firmwareVolumes: listFirmwareKinds(spec),
 });
-
-/** Throws `QUOTA_EXCEEDED` at the limit, unless retention will delete an older backup in exchange for the new one. */
-const requireQuota = async (
-  deps: BackupsDeps,
-  { record, retention }: Pick<NewBackup, 'retention'> & { readonly record: VmBackupRecord },
-  signal: AbortSignal,
-): Promise<void> => {
-  const { project: name } = record.vm;
-  const project = await readBudgetedProject(deps.resources, name, signal);
-  const vmCount = (await deps.vms.read(signal)).all().filter(({ metadata }) => metadata.project === name).length;
-  const budget = getBudget(project, 'vmBackups');
-  const limit = Number.isFinite(budget) ? budget : Math.max(BACKUP_LIMIT.atLeast, BACKUP_LIMIT.perVm * vmCount);
-  const required = (await deps.index.countInProject(name, signal)) + 1;
-  try {
-    const remedy = 'Lower the retention, or delete old backups with "quorate vm backup delete".';
-    if (required > limit)
-      throw createBudgetError({ name, spec: { budgets: { vmBackups: limit } } }, 'vmBackups', { required, remedy });
-    await requireRecordBytes(deps.resources, { project: name, growthBytes: measureBytes(record) }, signal);
-  } catch (error) {
-    if (retention === null || !isAppError(error, 'QUOTA_EXCEEDED')) throw error;
-    const backups = await deps.index.readSeries(toSeries(record.vm), signal);
-    if (!willExpireAnother(record, { backups, retention })) throw error;
-  }
-};
 
 /**
  * Writes the first record of a backup. The allocation guard prevents a concurrent deletion of the destination pool, and
@@ -161,9 +132,9 @@ const storeBackup = async (
     wasRunning: false,
     content: null,
     verification: null,
-    work: { jobId: id },
+    work: { jobId: id, generation: deps.generation },
   };
-  await requireQuota(deps, { record, retention }, signal);
+  await requireBackupBudgets(deps, { record, retention }, signal);
   await countLeftoverData(deps, repository, signal);
   await insertRecord(deps, record, signal);
   deps.failpoint('vm-backup.recorded');

@@ -104,7 +104,7 @@ export const withBackupInUse = async <T>(
   const { id: jobId, signal } = run;
   if (record.work !== null && (await deps.queue.jobFactory.isFinished(record.work.jobId, signal)))
     await releaseBackup(deps, record, signal);
-  const work = { jobId };
+  const work = { jobId, generation: deps.generation };
   const change = (current: VmBackupRecord) => (current.work === null ? { ...current, work } : undefined);
   await updateBackupRecord(deps, { record, change }, signal);
   const result = await use();
@@ -281,15 +281,31 @@ const reportCleanupFailure =
     deps.events.record({ type: 'vm.backup-retention-failed', ...toVmSubject(record.vm), detail });
   };
 
-/** Cleans up after jobs that have ended. Failures are reported and left to the next run. */
+/**
+ * Deletes only the record of a backup that was being created or deleted in restored data. The job may since have
+ * completed the backup or been canceled, so the scan that follows every restore decides whether the backup is listed.
+ */
+const dropRestoredRecord = async (deps: BackupsDeps, record: VmBackupRecord, signal: AbortSignal): Promise<void> => {
+  const change = (current: VmBackupRecord) => (current.work?.jobId === record.work?.jobId ? null : undefined);
+  await updateBackupRecord(deps, { record, change }, signal);
+  if (await ownsData(deps, record, signal)) await schedulePrune(deps, record.repository, signal);
+};
+
+/**
+ * Cleans up after jobs that have ended, or that a restore has made obsolete. Failures are reported and left to the next
+ * run.
+ */
 export const cleanUpBackups = async (deps: BackupsDeps, run: JobRun): Promise<void> => {
   const { signal } = run;
   for (const { id, work } of await deps.index.readInUse(signal)) {
-    if (work === null || !(await deps.queue.jobFactory.isFinished(work.jobId, signal))) continue;
+    if (work === null) continue;
+    const isRestored = work.generation !== deps.generation;
+    if (!isRestored && !(await deps.queue.jobFactory.isFinished(work.jobId, signal))) continue;
     // The job may have changed the record before it ended.
     const record = (await deps.store.get(id, signal))?.value;
     if (record?.work?.jobId !== work.jobId) continue;
-    await (record.phase === 'kept' ? releaseBackup : recoverBackup)(deps, record, signal).catch(
+    const cleanUpIncomplete = isRestored ? dropRestoredRecord : recoverBackup;
+    await (record.phase === 'kept' ? releaseBackup : cleanUpIncomplete)(deps, record, signal).catch(
       reportCleanupFailure(deps, record, signal),
     );
   }
@@ -302,8 +318,9 @@ export const applyRetention = async (
   run: JobRun,
 ): Promise<void> => {
   const { id: jobId, signal } = run;
+  const work = { jobId, generation: deps.generation };
   const change = (current: VmBackupRecord) =>
-    current.work === null ? ({ ...current, phase: 'deleting', work: { jobId } } as const) : undefined;
+    current.work === null ? ({ ...current, phase: 'deleting', work } as const) : undefined;
   const expire = async (record: VmBackupRecord): Promise<void> => {
     if (!(await ownsData(deps, record, signal))) return;
     const marked = await updateBackupRecord(deps, { record, change }, signal);

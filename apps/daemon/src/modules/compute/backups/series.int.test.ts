@@ -45,6 +45,7 @@ const createDeps = () => {
   return {
     etcd,
     resources,
+    generation: 2,
     clock: { now: () => NOW_MS },
     events: { record: vi.fn() },
     store: createVmBackupsStore(etcd),
@@ -242,8 +243,30 @@ describe('the backup that a site restore chooses', () => {
   });
 });
 
+it('drops only the records of backups that were being created or deleted in restored data', async () => {
+  const work = { jobId: 'running', generation: 1 };
+  const complete = createBackupRecord(3, { work });
+  const current = createBackupRecord(4, { phase: 'creating', work: { ...work, generation: 2 } });
+  const incomplete = [
+    createBackupRecord(1, { phase: 'creating', work }),
+    createBackupRecord(2, { phase: 'deleting', work }),
+  ];
+  for (const record of [...incomplete, complete, current]) await write(deps.store.put(record.id, record));
+  const place = { kind: 'object-store', bucket: 'backups' };
+  const fakes = {
+    repositories: { get: async () => ({ value: { lineage: 'former', place } }) },
+    suspension: { lineage: async () => ({ lineage: '' }) },
+    queue: { jobFactory: { isFinished: async () => false } },
+  };
+  await cleanUpBackups({ ...deps, ...fakes } as unknown as BackupsDeps, { id: 'scan', signal } as CommittingRun);
+  expect((await deps.store.all(signal)).map(({ value }) => value)).toMatchObject([
+    { id: complete.id, phase: 'kept', work: null },
+    { id: current.id, phase: 'creating' },
+  ]);
+});
+
 it('reports once that an incomplete backup cannot be cleaned up', async () => {
-  const record = createBackupRecord(1, { phase: 'deleting', work: { jobId: 'ended' } });
+  const record = createBackupRecord(1, { phase: 'deleting', work: { jobId: 'ended', generation: 2 } });
   await write(deps.store.put(record.id, record));
   const withoutRepository = { repositories: { get: async () => null }, logger: silentLogger };
   const queue = { jobFactory: { isFinished: async () => true } };

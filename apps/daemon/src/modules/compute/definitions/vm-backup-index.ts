@@ -12,7 +12,7 @@ import { keysForKind } from '../../../platform/store/keys';
 import { tryDecode } from '../../../platform/store/records';
 import { commit } from '../../../platform/store/txn';
 import { createVmsStore } from './vm';
-import { createVmBackupsStore, type VmBackupRecord, vmBackupCodec } from './vm-backup';
+import { createVmBackupsStore, isScheduledBackup, type VmBackupRecord, vmBackupCodec } from './vm-backup';
 
 const RECORDS_PER_BATCH = 50;
 
@@ -33,6 +33,7 @@ const toEntry = (kv: KeyValue, name: string) => {
     repository: record.repository,
     snapshotId: record.content?.snapshotId ?? null,
     reservedBytes: record.phase === 'creating' ? (record.reservedBytes ?? 0) : 0,
+    isScheduled: isScheduledBackup(record),
     isOffSite: record.place.kind === 'object-store',
     hasFailedVerification: record.verification?.outcome === 'failed',
     isInUse: record.work !== null,
@@ -103,10 +104,7 @@ export const getVmBackupIndex = memoizeByObject((resources: Resources) => {
     list: (signal: AbortSignal): Promise<readonly Entry[]> => sync(signal).then(copy.all),
     listInRepository: (id: string, signal: AbortSignal) => sync(signal).then(() => copy.find('repository', id)),
     listSeries: (series: BackupSeries, signal: AbortSignal) => sync(signal).then(() => findSeries(series)),
-    countInProject: async (project: string, signal: AbortSignal): Promise<number> => {
-      await sync(signal);
-      return copy.find('project', project).length;
-    },
+    listInProject: (project: string, signal: AbortSignal) => sync(signal).then(() => copy.find('project', project)),
     readSeries: (series: BackupSeries, signal: AbortSignal) => readRecords(() => findSeries(series), signal),
     readMatching: (matches: (entry: Entry) => boolean, signal: AbortSignal) =>
       readRecords(() => copy.all().filter(matches), signal),

@@ -101,8 +101,13 @@ const VmBackupRecordSchema = ManifestSchema.extend({
   /** Only a backup in the phase `kept` is complete and usable. */
   phase: z.enum(['creating', 'kept', 'deleting']),
   place: LocationSchema,
-  /** The job that is using the backup. `hasFailedCleanup` is set once a failed cleanup after that job was reported. */
-  work: z.object({ jobId: z.string(), hasFailedCleanup: z.boolean().optional() }).nullable(),
+  /**
+   * The job that is using the backup, and the cluster generation in which that job ran. `hasFailedCleanup` is set once
+   * a failed cleanup after that job was reported.
+   */
+  work: z
+    .object({ jobId: z.string(), generation: z.number().int(), hasFailedCleanup: z.boolean().optional() })
+    .nullable(),
   repository: z.string(),
   /** The most that the backup can add to a pool. It counts toward the project's share in the phase `creating`. */
   reservedBytes: z.number().optional(),
@@ -146,6 +151,10 @@ export type VmBackupsStore = ReturnType<typeof createVmBackupsStore>;
 export const createRepositoriesStore = (etcd: RecordsEtcd) =>
   createRecordStore(etcd, { schema: RepositoryRecordSchema, kind: 'compute/backup-repositories' });
 export type RepositoriesStore = ReturnType<typeof createRepositoriesStore>;
+
+/** Returns true for a backup that a tick of a policy or a schedule has created. A manual run and a copy are not. */
+export const isScheduledBackup = ({ policy, takenBy, copyOf }: VmBackupRecord): boolean =>
+  copyOf === undefined && (policy !== undefined || /^schedule:[^/]+$/.test(takenBy));
 
 /** Returns true for a backup whose restic snapshot has been stored. */
 export const hasSnapshot = (record: VmBackupRecord): record is StoredVmBackup => record.content !== null;

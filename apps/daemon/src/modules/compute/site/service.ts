@@ -42,12 +42,11 @@ export const startSiteService = (
       restore: async (input: RestoreSiteInput, mutation: MutationContext) => {
         await validateRestore(deps, input, mutation.signal);
         const { confirm: _, fallbackPool, ...options } = input;
-        const { generation } = deps;
-        const payload = { ...options, ...(fallbackPool && { fallbackPool }), by: mutation.actor.name, generation };
+        const payload = { ...options, ...(fallbackPool && { fallbackPool }), by: mutation.actor.name };
         const job = {
           ...buildVmJob('backup.site-restore', payload),
           queue: 'backup',
-          uniqueKey: `generation-${generation}`,
+          uniqueKey: `generation-${deps.generation}`,
         };
         return enqueue(job, mutation);
       },
@@ -61,13 +60,9 @@ export const startSiteService = (
       }),
       defineVmJobKind({
         kind: 'backup.site-restore',
-        schema: SiteRestoreOptionsSchema.extend({ by: z.string(), generation: z.number() }),
+        schema: SiteRestoreOptionsSchema.extend({ by: z.string() }),
         timeoutMs: JOB_TIMEOUT_MS,
-        run: ({ generation, ...options }, run) => {
-          if (generation === deps.generation) return failOnFinalError(run, runSiteRestore(deps, options, run));
-          run.allowFailure('keep');
-          throw new AppError('CONFLICT', { message: 'the cluster was restored again after this job was requested' });
-        },
+        run: (options, run) => failOnFinalError(run, runSiteRestore(deps, options, run)),
         undo: null,
       }),
     ],

@@ -31,7 +31,7 @@ export type EnqueueCaller = {
 };
 
 export type AcceptDeps = {
-  readonly engine: Pick<JobsEngine, 'enqueuer' | 'kinds' | 'queueId' | 'dependents' | 'vault'>;
+  readonly engine: Pick<JobsEngine, 'enqueuer' | 'generation' | 'kinds' | 'queueId' | 'dependents' | 'vault'>;
   readonly etcd: JobsEtcd;
   readonly clock: Pick<Clock, 'now'>;
   readonly buckets: Buckets;

@@ -10,6 +10,7 @@ import { canRetryJob, hasCommitPoint } from '@quorate/core/jobs/commit-points';
 import { jobNotFoundError } from '@quorate/core/jobs/job-access';
 import { parseJobId } from '@quorate/core/jobs/job-id';
 import { type JobPhase, PHASES_BY_JOB_ACTION } from '@quorate/core/jobs/phase';
+import { decideRestoredJob } from '@quorate/core/jobs/restored-jobs';
 import type { Clock } from '@quorate/kit/clock';
 import { prepareCancellation } from '../lifecycle/cancel-inactive';
 import {
@@ -118,7 +119,7 @@ export const createChangeJobs = ({ etcd, clock, engine, replica, buckets }: Chan
 
   const retry = async (id: string, signal: AbortSignal): Promise<Job> => {
     const before = await change({ id, action: 'retry', signal }, (job, write) => {
-      requireRetryable(job);
+      requireRetryable(job, engine.generation);
       if (job.isReadable) return write(retryInactiveJob(job));
       throw new AppError('JOB_NOT_ALLOWED', {
         message: `the record of job ${id} is unreadable`,
@@ -163,7 +164,14 @@ const planCancel = (job: FoundJob, options: Parameters<typeof requestUndo>[1] & 
     : cancelInactiveJob(job, options);
 };
 
-const requireRetryable = ({ id, phase, record: { kind } }: FoundJob): void => {
+const requireRetryable = ({ id, phase, record }: FoundJob, generation: number | undefined): void => {
+  const { kind } = record;
+  if (decideRestoredJob(record, generation) === 'cancel')
+    throw new AppError('JOB_NOT_ALLOWED', {
+      message: `job ${id} cannot be retried, because it was requested before the cluster was restored or recovered`,
+      hint: 'Request the operation again.',
+      data: { kind },
+    });
   if (canRetryJob({ kind, phase })) return;
   const reason = canRetryKind(kind) ? 'its request was undone when it was canceled' : `${kind} jobs are destructive`;
   throw new AppError('JOB_NOT_ALLOWED', {

@@ -50,6 +50,7 @@ export type EngineDeps = {
   readonly fenceOffset?: () => FenceOffset | null;
   readonly idleMarker?: WorkerDeps['idleMarker'];
   readonly events?: WorkerDeps['events'];
+  readonly generation?: WorkerDeps['generation'];
   /** Returns a project's budgets from memory. By default, every project has the default budgets. */
   readonly findProject?: WorkerDeps['findProject'];
   /** Stops the engine immediately when it aborts. */
@@ -62,6 +63,7 @@ export type JobsEngine = {
   /** Adds job kinds. Call it before `work` and `workInternalOnly`. */
   readonly registerKinds: (kinds: readonly AnyJobKind[]) => void;
   readonly vault: PayloadVault;
+  readonly generation?: WorkerDeps['generation'];
   readonly findProject: WorkerDeps['findProject'];
   /** Returns the ID of a job class, and creates its record if needed. `only` holds the restrictions of the class. */
   readonly queueId: (queue: string, only?: Partial<Omit<JobClass, 'queue'>>) => Promise<string>;
@@ -158,6 +160,7 @@ export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): Jobs
       for (const kind of added) kinds.set(kind.kind, kind);
     },
     vault,
+    generation: deps.generation,
     queueCache,
     dependents,
     metrics,

@@ -21,7 +21,7 @@ import { buildNewJob, type JobRequest } from './new-job';
 import { createWaitingBudget } from './waiting-budget';
 
 type JobFactoryDeps = {
-  readonly engine: Pick<JobsEngine, 'enqueuer' | 'findProject' | 'kinds' | 'queueId' | 'vault'>;
+  readonly engine: Pick<JobsEngine, 'enqueuer' | 'findProject' | 'generation' | 'kinds' | 'queueId' | 'vault'>;
   readonly service: Pick<JobsService, 'enqueue'>;
   readonly etcd: JobsEtcd;
   readonly clock: Pick<Clock, 'now'>;
@@ -32,6 +32,13 @@ type Guard = {
   readonly ops: (jobId: string) => readonly Op[];
   /** Set for a job that no project member has requested. */
   readonly ignoresBudget?: boolean;
+};
+type EnqueueOptions = {
+  readonly by: string;
+  readonly idempotencyKey: string;
+  /** The number of waiting jobs by which the project may exceed its budget for this job. Default: 0. */
+  readonly reserve?: number;
+  readonly signal: AbortSignal;
 };
 
 /** A project can always stop and delete. Each of these jobs locks its resource, which bounds their number. */
@@ -66,15 +73,12 @@ const createJobWrites = ({ engine, service, etcd, clock }: JobFactoryDeps) => {
       };
     },
     /** Enqueues a job immediately. The same idempotency key creates only one job. Throws `QUOTA_EXCEEDED`. */
-    enqueue: async (
-      input: JobRequest,
-      { by: actorName, idempotencyKey, signal }: { by: string; idempotencyKey: string; signal: AbortSignal },
-    ) => {
+    enqueue: async (input: JobRequest, { by: actorName, idempotencyKey, reserve, signal }: EnqueueOptions) => {
       const write = () => service.enqueue([input], { by: actorName, identity: actorName, idempotencyKey, signal });
       const exists = async (): Promise<boolean> =>
         (await findIdempotencyRecord(etcd, toIdempotencyRecordName(actorName, idempotencyKey), signal)) !== null ||
         (input.uniqueKey !== undefined && (await findUnique(etcd, input, signal)) !== null);
-      const [accepted] = await withinBudget(getChargedProject(input), write).catch(async (error: unknown) => {
+      const [accepted] = await withinBudget(getChargedProject(input), write, reserve).catch(async (error: unknown) => {
         // A request for a job that already exists adds nothing.
         if (isAppError(error, 'QUOTA_EXCEEDED') && (await exists())) return write();
         throw error;

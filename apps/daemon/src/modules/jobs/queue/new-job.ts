@@ -14,20 +14,17 @@ import type { JobsEngine } from './engine';
 
 /** An enqueue request. A job from a schedule can include secrets that are already encrypted (`ciphertext`). */
 export type JobRequest = EnqueueJob & Pick<StoredPayload, 'ciphertext'>;
+type NewJobDeps = {
+  readonly engine: Pick<JobsEngine, 'generation' | 'kinds' | 'queueId' | 'vault'>;
+  readonly clock: Pick<Clock, 'now'>;
+};
 
 /**
  * Builds a job from a request: applies defaults, encrypts secrets and resolves the job class.
  *
  * @throws AppError `INVALID_INPUT`, `PAYLOAD_TOO_LARGE` or `CA_KEY_MISSING`.
  */
-export const buildNewJob = async (
-  {
-    engine,
-    clock,
-  }: { readonly engine: Pick<JobsEngine, 'kinds' | 'queueId' | 'vault'>; readonly clock: Pick<Clock, 'now'> },
-  input: JobRequest,
-  by: string,
-): Promise<NewJob> => {
+export const buildNewJob = async ({ engine, clock }: NewJobDeps, input: JobRequest, by: string): Promise<NewJob> => {
   // The kind is null for jobs that external workers run.
   const kind = engine.kinds.get(input.kind) ?? null;
   if (kind === null && isBuiltInKind(input.kind))
@@ -59,6 +56,7 @@ export const buildNewJob = async (
   const queue = effectiveQueue(input);
   const project = getChargedProject({ kind: input.kind, payload: input.payload, queue }) ?? undefined;
   const builtInClass = { replica: input.replica ?? null, project, isLong: builtInRule(input.kind)?.isLong };
+  const generation = builtInRule(input.kind)?.queue === undefined ? undefined : engine.generation;
   return {
     queueId: await engine.queueId(queue, kind === null ? { kind: input.kind } : builtInClass),
     priority: input.priority,
@@ -71,6 +69,7 @@ export const buildNewJob = async (
         : { payload: input.payload, ciphertext }),
       createdAtMs: nowMs,
       createdBy: by,
+      ...(generation === undefined ? {} : { generation }),
       attempts: 0,
       retry: input.retry ?? kind?.retry ?? { attempts, first, factor, cap },
       ...(input.timeout === undefined ? {} : { timeoutMs: input.timeout }),

@@ -23,7 +23,10 @@ import { createJobsService } from './jobs-service';
 
 const { signal } = new AbortController();
 const POLL = { timeout: 45_000, interval: 20 };
-const KINDS = ['vm.snapshot', 'vm.start', 'vm.backup', 'vm.backup-verify', 'maintenance.compact', 'http.request'];
+const KINDS = [
+  ...['vm.snapshot', 'vm.start', 'vm.backup', 'vm.backup-verify', 'vm.backup-prune'],
+  ...['image.delete', 'maintenance.compact', 'http.request'],
+];
 
 let server: TestEtcd;
 beforeAll(async () => {
@@ -40,12 +43,13 @@ const hang: JobKind['run'] = async (_, run) => {
 type ReplicaOptions = Pick<Partial<JobKind>, 'run' | 'onSettled'> & {
   readonly budgets?: BudgetOverrides;
   readonly ttlSeconds?: number;
+  readonly generation?: number;
 };
 
 /** Starts a replica with eight slots. `kill` stops it without releasing its jobs or its leases. */
 const startReplica = (
   replica: string,
-  { run = hang, onSettled, budgets = {}, ttlSeconds = 60 }: ReplicaOptions = {},
+  { run = hang, onSettled, budgets = {}, ttlSeconds = 60, generation = 1 }: ReplicaOptions = {},
 ) => {
   const etcd = server.client;
   const shutdown = new AbortController();
@@ -53,8 +57,9 @@ const startReplica = (
   const background = { clock, logger, signal: shutdown.signal };
   const events = createEventLog({ ...background, store: createEventsStore(etcd), memberName: replica });
   const kinds = KINDS.map((kind) => defineJobKind({ kind, schema: z.unknown(), run, onSettled }));
+  const findProject = (name: string) => ({ name, spec: { budgets } });
   const engine = createJobsEngine(
-    { ...background, etcd, random: Math.random, events, findProject: (name) => ({ name, spec: { budgets } }) },
+    { ...background, etcd, random: Math.random, events, findProject, generation },
     { replica, concurrency: 8, ttlSeconds, kinds },
   );
   const jobs = createJobsService({ etcd, clock, engine, replica });
@@ -146,6 +151,35 @@ describe('a slow replica', () => {
   });
 });
 
+describe('an unfinished job in restored data', () => {
+  it('is canceled without an attempt or an event, unless its kind continues', async () => {
+    const before = startReplica('n1', { budgets: { runningLongJobs: 1 } });
+    const start = async (job: object): Promise<string> => {
+      const id = await before.enqueue(job);
+      await before.waitFor(id, { phase: 'running' });
+      return id;
+    };
+    const backup = await start(inProject('vm.backup', 'shop'));
+    const queued = await before.enqueue(inProject('vm.backup', 'shop'));
+    const bound = await start({ kind: 'maintenance.compact', replica: 'n1' });
+    const deletion = await start(inProject('image.delete', 'shop'));
+    const continuing = [await start({ kind: 'http.request' }), await start({ kind: 'vm.backup-prune' })];
+    await before.kill();
+    for (const isLong of [false, true]) await expireLeases({ isLong });
+
+    const started: string[] = [];
+    const after = startReplica('n2', { generation: 2, run: (_, { id }) => started.push(id) });
+    const obsolete = { phase: 'cancelled', error: { message: expect.stringContaining('obsolete') } };
+    for (const id of [backup, queued, bound, deletion]) await after.waitFor(id, obsolete);
+    await expect(after.jobs.retry(backup, signal)).rejects.toMatchObject({ code: 'JOB_NOT_ALLOWED' });
+    const succeeding = [...continuing, await after.enqueue(inProject('vm.backup', 'shop'))];
+    for (const id of succeeding) await after.waitFor(id, { phase: 'succeeded' });
+    expect(started.sort()).toEqual(succeeding.sort());
+    await waitForReports();
+    expect(await readEvents()).toEqual([]);
+  });
+});
+
 describe('the final state of a job', () => {
   it('raises one event for a timeout, even if the replica dies before it has reported the job', async () => {
     const reporting = createLatch<true>();
@@ -202,7 +236,7 @@ describe('the final state of a job', () => {
     await replica.waitFor(id, { phase: 'succeeded' });
     expect([await readFailures(server.client, signal), await readEvents()]).toMatchObject([
       [],
-      [{ type: 'job.stuck' }],
+      [{ type: 'job.stuck', project: 'shop', detail: expect.stringMatching(`${id}.*node n9 is not connected`) }],
     ]);
   });
 

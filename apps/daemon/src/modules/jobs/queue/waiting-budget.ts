@@ -9,15 +9,16 @@ const READ_TIMEOUT_MS = 30_000;
 /**
  * Creates a function that runs `write`, which enqueues one job, if the job fits in its project's budget. A job without
  * a project always fits. The jobs that this replica is still writing count too, so a burst of requests cannot
- * overshoot. The function throws AppError `QUOTA_EXCEEDED` without calling `write`.
+ * overshoot. `reserve` is a number of jobs that is added to the budget for this call. The function throws AppError
+ * `QUOTA_EXCEEDED` without calling `write`.
  */
 export const createWaitingBudget = (etcd: JobsEtcd, findProject: JobsEngine['findProject']) => {
   const readQueues = createQueuesReader(etcd);
   const inFlight = new Map<string, number>();
-  return async <T>(name: string | null, write: () => Promise<T>): Promise<T> => {
+  return async <T>(name: string | null, write: () => Promise<T>, reserve = 0): Promise<T> => {
     if (name === null) return write();
     const project = findProject(name);
-    const limit = getBudget(project, 'waitingJobs');
+    const limit = getBudget(project, 'waitingJobs') + reserve;
     if (limit === Number.POSITIVE_INFINITY) return write();
     const adding = (inFlight.get(name) ?? 0) + 1;
     inFlight.set(name, adding);

@@ -138,6 +138,7 @@ const resetForRetry = (record: JobRecord | FinishedJobRecord): JobRecord => {
     ciphertext,
     createdAtMs,
     createdBy,
+    generation,
     retry,
     timeoutMs,
     uniqueKey,
@@ -147,6 +148,7 @@ const resetForRetry = (record: JobRecord | FinishedJobRecord): JobRecord => {
   } = record;
   const optionalFields = {
     ...(ciphertext === undefined ? {} : { ciphertext }),
+    ...(generation === undefined ? {} : { generation }),
     ...(replica === undefined ? {} : { replica }),
     ...(after === undefined ? {} : { after }),
     ...(timeoutMs === undefined ? {} : { timeoutMs }),

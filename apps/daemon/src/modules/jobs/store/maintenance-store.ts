@@ -4,6 +4,7 @@
  */
 import { AppError } from '@quorate/core/errors/app-error';
 import { decodeTime, encodeTime, getPageName } from '@quorate/core/jobs/job-id';
+import { decideRestoredJob, OBSOLETE_END } from '@quorate/core/jobs/restored-jobs';
 import type { KeyValue, Op } from '@quorate/etcd/api';
 import { keys } from '../../../platform/store/keys';
 import { LANE_BYTES_MAX, LANE_OPS_MAX, type Lane, type LaneWrite } from './lane';
@@ -42,10 +43,10 @@ export const readLostClaims = async (
 
 /**
  * Ends the attempts in a lost worker's claim and returns the number of recovered jobs. If several workers try at once,
- * only one write succeeds.
+ * only one write succeeds. An obsolete job ends here, because it may be bound to a replica that no longer exists.
  */
 export const recoverClaim = async (
-  deps: MaintenanceDeps & OutcomeDeps,
+  deps: MaintenanceDeps & OutcomeDeps & { readonly generation?: number | undefined },
   found: FoundClaim,
   options: { nowMs: number; wasClusterAway: boolean; hasSurvived?: (worker: string) => boolean },
 ): Promise<number> => {
@@ -59,7 +60,11 @@ export const recoverClaim = async (
   while (claim.jobs.length > 0) {
     const jobs = claim.jobs.slice(0, BATCH_SIZE);
     const load = createLoader(await readJobValues(etcd, { jobs }, signal));
-    const all = jobs.map((job) => ({ job: { ...job, ...load(job) }, end, endedAtMs: options.nowMs }));
+    const all = jobs.map((ref) => {
+      const job = { ...ref, ...load(ref) };
+      const isObsolete = job.record !== null && decideRestoredJob(job.record, deps.generation) === 'cancel';
+      return { job, end: isObsolete ? OBSOLETE_END : end, endedAtMs: options.nowMs };
+    });
     const outcomes = fitOutcomes(all, createBudget(LANE_OPS_MAX));
     const { write, rest } = await planOutcomes(deps, claim, outcomes);
     const queues = outcomes.flatMap(({ job }) => job.record?.queue ?? []);

@@ -28,6 +28,7 @@ export const fitsPage = ({ runAtMs, awaits, after, uniqueKey, attempts }: JobRec
 export const isSameHead = (left: PageHead, right: PageHead): boolean =>
   left.kind === right.kind &&
   left.createdBy === right.createdBy &&
+  left.generation === right.generation &&
   left.timeoutMs === right.timeoutMs &&
   left.retry.attempts === right.retry.attempts &&
   left.retry.first === right.retry.first &&
@@ -40,10 +41,10 @@ export const textInPage = ({ createdAtMs, payload, ciphertext }: JobRecord): str
 
 /** Encodes a page. `texts` are the results of `textInPage`, in slot order. */
 export const encodePage = (
-  { v, kind, queue, createdBy, retry, timeoutMs, replica }: PageHead,
+  { v, kind, queue, createdBy, generation, retry, timeoutMs, replica }: PageHead,
   texts: readonly string[],
 ): Uint8Array => {
-  const head = JSON.stringify({ v, kind, queue, createdBy, retry, timeoutMs, replica }).slice(0, -1);
+  const head = JSON.stringify({ v, kind, queue, createdBy, generation, retry, timeoutMs, replica }).slice(0, -1);
   return Buffer.from(
     `${head}${JOBS_START}\n${texts.map((text, slot) => `[${slot},${text}]`).join(',\n')}\n${JOBS_END}`,
   );
@@ -80,7 +81,7 @@ const decodeJobLine = (head: PageHead | null, line: string, slot: number): JobRe
     (ciphertext !== undefined && typeof ciphertext !== 'string')
   )
     return null;
-  const { v, kind, queue, createdBy, retry, timeoutMs, replica } = head;
+  const { v, kind, queue, createdBy, generation, retry, timeoutMs, replica } = head;
   // The payload was parsed from JSON, so the cast is safe.
   return {
     v,
@@ -90,6 +91,7 @@ const decodeJobLine = (head: PageHead | null, line: string, slot: number): JobRe
     ciphertext,
     createdAtMs,
     createdBy,
+    generation,
     attempts: 0,
     retry,
     timeoutMs,

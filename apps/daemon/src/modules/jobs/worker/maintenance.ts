@@ -158,6 +158,7 @@ const createRecovery = ({
   withLane,
   buckets,
   random,
+  generation,
 }: MaintenanceDeps): Recovery => {
   let timesSeen = new Map<string, number>();
   const runOnce = async (signal: AbortSignal): Promise<void> => {
@@ -174,7 +175,7 @@ const createRecovery = ({
       // After an outage, an external worker was probably healthy and only unable to reach the cluster.
       const wasClusterAway = isExternalId(claim.worker) && mayHaveMissed(claim.createRevision, OUTAGE_GRACE_MS);
       const recovered = await withLane((lane) =>
-        recoverClaim({ etcd, lane, buckets, random, signal }, claim, {
+        recoverClaim({ etcd, lane, buckets, random, generation, signal }, claim, {
           nowMs: clock.now(),
           wasClusterAway,
           hasSurvived,

@@ -5,6 +5,7 @@
 import { AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
 import { type AttemptEnd, MAX_LOST_WORKERS } from '@quorate/core/jobs/end-attempt';
 import type { DecisionRecord, UndoDecision } from '@quorate/core/jobs/job-record';
+import { decideRestoredJob, OBSOLETE_END } from '@quorate/core/jobs/restored-jobs';
 import { commit as commitTxn, type Txn } from '../../../platform/store/txn';
 import type { AnyJobKind, CommittingRun, JobRun } from '../job-kind';
 import { CANCELED, readDecision, writeDecision } from '../store/decision-store';
@@ -15,6 +16,7 @@ import type { Stopper } from './stopper';
 /** `signal` aborts when the worker's session ends. */
 type CommittingDeps = Parameters<typeof runAttempt>[2] & {
   readonly etcd: JobsEtcd;
+  readonly generation: number | undefined;
   readonly worker: Registration;
   readonly signal: AbortSignal;
 };
@@ -61,6 +63,8 @@ const runOrUndo = async (attempt: Attempt): Promise<AttemptEnd | null> => {
   const { record } = job;
   const hasRun = record.history !== undefined;
   let decision = (await readDecision(deps.etcd, job.id, deps.signal))?.decision;
+  if (decision === undefined && decideRestoredJob(record, deps.generation) === 'undo')
+    decision = await decideToUndo(attempt, toUndoDecision('canceled', OBSOLETE_END.error));
   if (decision === undefined && (record.lost ?? 0) >= MAX_LOST_WORKERS)
     decision = await decideToUndo(attempt, toUndoDecision('failed', LOST_WORKERS));
   if (decision?.action === 'undo') return undo(attempt, { decision, hasRun });

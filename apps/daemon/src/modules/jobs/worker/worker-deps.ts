@@ -28,6 +28,8 @@ export type WorkerDeps = {
   readonly findProject: (name: string) => BudgetedProject;
   /** The capacity trackers of this replica's current sessions, which share the per-replica limits of queues. */
   readonly capacities: Set<WorkerCapacity>;
+  /** The generation of the cluster's data. Without it, jobs get no generation and never become obsolete. */
+  readonly generation?: number | undefined;
   /** Receives the events about failed jobs. Without it, no events are recorded. */
   readonly events?: Pick<EventLog, 'toPut'> | undefined;
   /** Returns a value that stays the same while nothing is written to etcd, so that loops can skip idle iterations. */

@@ -5,8 +5,9 @@
 
 import { builtInRule } from '@quorate/core/jobs/built-in-kinds';
 import { hasCommitPoint } from '@quorate/core/jobs/commit-points';
+import type { AttemptEnd } from '@quorate/core/jobs/end-attempt';
 import { getPageName } from '@quorate/core/jobs/job-id';
-import type { AnyJobKind } from '../job-kind';
+import { decideRestoredJob, OBSOLETE_END } from '@quorate/core/jobs/restored-jobs';
 import type { LoadedClaim } from '../lifecycle/claim';
 import { ENQUEUE_OPS_MAX, type LocalWorker } from '../lifecycle/enqueue';
 import { readySinceMs } from '../lifecycle/job-metrics';
@@ -36,9 +37,15 @@ const logCorruptJobs = (logger: WorkerDeps['logger'], claimed: LoadedClaim): voi
 };
 
 /** Returns the function that runs an attempt, and the stopper that aborts it. A cancellation never aborts an undo. */
-const prepareAttempt = (kind: AnyJobKind | undefined, { id, record, number, fence }: Omit<RunningJob, 'stopper'>) => {
+const prepareAttempt = (
+  { kinds, generation }: WorkerDeps,
+  { id, record, number, fence }: Omit<RunningJob, 'stopper'>,
+) => {
   type RunDeps = Parameters<typeof runCommittingAttempt>[2];
+  const kind = kinds.get(record.kind);
   const job = { id, record, number, fence, stopper: createStopper() };
+  if (decideRestoredJob(record, generation) === 'cancel')
+    return { stopper: job.stopper, run: async (_: RunDeps): Promise<AttemptEnd | null> => OBSOLETE_END };
   if (!hasCommitPoint(record.kind))
     return { stopper: job.stopper, run: (deps: RunDeps) => runAttempt(kind, job, deps) };
   const undoStopper = createStopper();
@@ -83,7 +90,7 @@ const createSessionOutcomes = (
 
 /** Starts claiming jobs and starts the maintenance loops. Everything stops when the session's signal aborts. */
 export const startWorkerPool = (deps: WorkerDeps, session: WorkerSession) => {
-  const { etcd, clock, logger, buckets, kinds, metrics, queueCache } = deps;
+  const { etcd, clock, logger, buckets, generation, metrics, queueCache } = deps;
   const { options, worker, signal } = session;
   const capacity = trackCapacity(deps, session);
   const running = new Map<string, Pick<Stopper, 'abort'>>();
@@ -91,7 +98,7 @@ export const startWorkerPool = (deps: WorkerDeps, session: WorkerSession) => {
     { etcd, lane: createLane(etcd, getLaneName(options, 'l0')), worker, buckets, clock, logger },
     signal,
   );
-  const runDeps = { reporter, vault: deps.vault, etcd, worker, signal };
+  const runDeps = { reporter, vault: deps.vault, etcd, generation, worker, signal };
   /** Set during a graceful shutdown, and called when no jobs are left. Null while the worker is running normally. */
   let whenIdle: (() => void) | null = null;
 
@@ -119,12 +126,7 @@ export const startWorkerPool = (deps: WorkerDeps, session: WorkerSession) => {
       outcomeWriter.add(activeClaim, { job, end: { kind: 'released' }, endedAtMs: timing.nowMs });
       return;
     }
-    const { stopper, run: runJob } = prepareAttempt(kinds.get(record.kind), {
-      id,
-      record,
-      number: attempt,
-      fence: timing.fence,
-    });
+    const { stopper, run: runJob } = prepareAttempt(deps, { id, record, number: attempt, fence: timing.fence });
     const sinceMs = readySinceMs(record);
     capacity.reserve(toJobType(record), 1);
     running.set(id, stopper);

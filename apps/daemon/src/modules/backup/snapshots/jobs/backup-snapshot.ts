@@ -1,6 +1,5 @@
 /** The `backup.snapshot` job saves a snapshot of the local etcd member in the replica's backup directory. */
 import type { Manifest } from '@quorate/core/backup/manifest';
-import { getEnqueueTimeMs } from '@quorate/core/jobs/job-id';
 import { formatBytes, formatElapsed } from '@quorate/core/text/format';
 import { z } from 'zod';
 import { type DeclaredJobKind, defineJobKind } from '../../../jobs/job-kind';
@@ -10,12 +9,9 @@ export const BackupSnapshotSchema = z.strictObject({
 });
 
 type SnapshotKindDeps = {
-  /**
-   * Creates the snapshot. Throws `CONFLICT` if the job was enqueued before a restore, or the errors of `takeSnapshot`.
-   */
+  /** Creates the snapshot. Throws the errors of `takeSnapshot`. */
   readonly take: (request: {
     readonly origin: Manifest['origin'];
-    readonly requestedAtMs: number;
     readonly onProgress: (progress: { readonly bytes: number; readonly ofBytes: number }) => void;
     readonly beforePublish: () => Promise<unknown>;
     readonly signal: AbortSignal;
@@ -35,7 +31,7 @@ export const backupSnapshotKind = ({ take }: SnapshotKindDeps): DeclaredJobKind 
     // A few attempts are enough, because the next backup is due soon and the user sees the failure.
     retry: { attempts: 3, first: 5_000, factor: 4, cap: 60_000 },
     undo: null,
-    run: async ({ origin }, { id, signal, progress, log, commit, allowFailure }) => {
+    run: async ({ origin }, { signal, progress, log, commit, allowFailure }) => {
       // A rename publishes the backup, so a failed attempt leaves no partial backup.
       allowFailure('keep');
       progress({ percent: null, message: 'waiting for other backups to finish' });
@@ -49,7 +45,7 @@ export const backupSnapshotKind = ({ take }: SnapshotKindDeps): DeclaredJobKind 
         sizeBytes: bytes,
         durationMs: ms,
         sha256,
-      } = await take({ origin, requestedAtMs: getEnqueueTimeMs(id), onProgress, beforePublish: commit, signal });
+      } = await take({ origin, onProgress, beforePublish: commit, signal });
       log(`created ${name} (${formatBytes(bytes)}) in ${formatElapsed(ms)}`, 'note');
       return { name, bytes, ms, sha256 };
     },

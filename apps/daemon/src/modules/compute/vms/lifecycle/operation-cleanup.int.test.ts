@@ -211,6 +211,22 @@ describe('an in-place restore', () => {
     expect([...new Set(removedVolumes)]).toEqual([DISK.name]);
   });
 
+  it('is shown as a failure only if it was canceled as obsolete, which undoes nothing', async () => {
+    const { replica, jobId } = await restore((_, run) =>
+      untilAborted(run.signal).then(() => run.signal.throwIfAborted()),
+    );
+    await untilSteps('writing-volumes');
+    await replica.jobs.cancel(jobId, signal);
+    await untilPhase(replica, jobId, 'cancelled');
+    const readFailure = async (generation: number) => {
+      const task = { jobId, kind: 'vm.restore-in-place', isDone: false, requestId: '', generation };
+      await store().modify('web', (found) => found && { record: { ...found.value, task } }, { signal });
+      return (await replica.vms.get('web', signal)).status.failure;
+    };
+    expect(await readFailure(1)).toBeNull();
+    expect(await readFailure(0)).toMatchObject({ jobId, code: 'CANCELLED' });
+  });
+
   it('keeps deleting the new volumes for a while after a cancellation', async () => {
     const { replica, jobId } = await restore((_, run) =>
       untilAborted(run.signal).then(() => run.signal.throwIfAborted()),

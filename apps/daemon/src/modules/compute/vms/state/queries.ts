@@ -23,6 +23,7 @@ import type { VmRecord, VmReport, VmResource } from '../../definitions/vm';
 import { getOpenChange, toConvergedCondition } from './change-state';
 import type { VmsDeps } from './deps';
 import { describeVm, toDiskStatus } from './describe';
+import { describeLock } from './move-marks';
 import { describeSpread } from './spread';
 import { describeSshAccess } from './ssh-forward';
 import { isMissing, MISSING_CONDITION, toReadyCondition } from './status';
@@ -133,7 +134,12 @@ const getConditions = (deps: StatusSources, vm: VmResource): Vm['status']['condi
   const reported = isMissing({ conditions }) ? MISSING_CONDITION : toReadyCondition(getReport(deps, vm));
   const ready = { ...reported, ...(silence === null ? {} : silent) };
   const sinceMs = silence?.sinceMs ?? reportedAtMs ?? (Date.parse(spec.createdAt) || 0);
-  const withReady = withCondition(conditions, ready, sinceMs);
+  const lock = { type: 'Locked', status: 'true', reason: 'MovedAfterBackup' } as const;
+  const withLock =
+    vm.value.laterMove === undefined
+      ? conditions
+      : withCondition(conditions, { ...lock, message: describeLock(vm.name) }, sinceMs);
+  const withReady = withCondition(withLock, ready, sinceMs);
   const converged = toConvergedCondition(vm.value, silence === null);
   return converged === null ? withReady : withCondition(withReady, converged, sinceMs);
 };
@@ -188,7 +194,9 @@ export const toVm = async (deps: VmsDeps, vm: VmResource, signal: AbortSignal): 
     if (current !== undefined && current.modRevision > vm.modRevision) return toVm(deps, current, signal);
   }
   const task = isJobActive(job) ? { jobId: job.id, kind: job.kind } : null;
-  const failed = task === null && job?.phase !== 'cancelled' ? job : null;
+  // A restore cancels a job without an undo, so its operation may be half done.
+  const isUndone = job?.phase === 'cancelled' && record.task?.generation === deps.generation;
+  const failed = task === null && !isUndone ? job : null;
   const { project } = spec;
   // A manifest that named a hidden public image without its project would replace the VM.
   const toImageName = (image: string): string =>

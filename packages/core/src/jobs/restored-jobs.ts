@@ -1,0 +1,30 @@
+/**
+ * Decides what becomes of an unfinished job in restored or recovered data. Such a job may have ended in any way in the
+ * data that was replaced. See "Jobs in restored data" in the DESIGN.md of the daemon's jobs module.
+ */
+import { builtInRule } from './built-in-kinds';
+import type { JobRecord } from './job-record';
+
+/** The end of a job that a restore has made obsolete. A canceled job raises no event and no health check. */
+export const OBSOLETE_END = {
+  kind: 'cancelled',
+  error: {
+    code: 'CANCELLED',
+    message: 'the job is obsolete, because the cluster was restored or recovered after the job was requested',
+    hint: 'The operation may have taken effect. Check its result, and request the operation again if necessary.',
+  },
+} as const;
+
+/**
+ * Returns `cancel` if neither the handler nor the undo of a job may run, and `undo` if the job must be undone unless it
+ * has committed. A job without a generation, such as the job of an application, always continues.
+ *
+ * @param generation - The current generation of the cluster.
+ */
+export const decideRestoredJob = (
+  job: Pick<JobRecord, 'kind' | 'generation'>,
+  generation: number | undefined,
+): 'cancel' | 'continue' | 'undo' => {
+  if (job.generation === undefined || job.generation === generation) return 'continue';
+  return builtInRule(job.kind)?.afterRestore ?? 'cancel';
+};
