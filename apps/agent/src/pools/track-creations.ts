@@ -23,6 +23,10 @@ export const trackCreations = (getDriver: GetDriver) => {
         ...driver,
         create: (name, ...rest) => track(pool, name, driver.create(name, ...rest)),
         createDisk: (disk, ...rest) => track(pool, disk.name, driver.createDisk(disk, ...rest)),
+        withWorkspace: (use) =>
+          driver.withWorkspace((workspace) =>
+            use({ ...workspace, publish: (path, name) => track(pool, name, workspace.publish(path, name)) }),
+          ),
       };
     },
     untilSettled: async ({ pool, name }: Volume, signal: AbortSignal): Promise<void> => {

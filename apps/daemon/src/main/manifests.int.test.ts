@@ -89,6 +89,23 @@ describe.skipIf(installedQemu === null)('manifests', () => {
     expect(await admin.export({ kinds: ['Project', 'SecurityGroup', 'VM'] })).toEqual([]);
   });
 
+  it('reports the network budgets that the documents would exceed together', async () => {
+    const project = 'tight';
+    const inbound = [{ protocol: 'any', peer: { type: 'network' } }];
+    const groups = ['a', 'b'].map((name) => toDocument('SecurityGroup', { name, project }, { selector: '', inbound }));
+    const documents = [...groups, vm({ name: 'a', project }), vm({ name: 'b', project })];
+    const findProblems = async (budgets: object) =>
+      (await admin.plan([...documents, toDocument('Project', project, { budgets })])).problems;
+    const exceeding = (document: number, budget: string) => [
+      { document, code: 'QUOTA_EXCEEDED', message: expect.stringContaining(`(${budget}): 2 required`) },
+    ];
+
+    expect(await findProblems({ securityRules: 1 })).toMatchObject(exceeding(1, 'securityRules'));
+    expect(await findProblems({ nics: 1 })).toMatchObject(exceeding(3, 'nics'));
+    expect(await findProblems({ selectorMatches: 1 })).toMatchObject(exceeding(3, 'selectorMatches'));
+    expect(await findProblems({ securityRules: 2, nics: 2, selectorMatches: 2 })).toEqual([]);
+  });
+
   it('prunes only what the same set created in the same project', async () => {
     const options = { set: 'app', prune: true };
     const createByHand = (name: string) => mutate('securityGroups.create', toCreateInput(name, { selector: 'a=b' }));

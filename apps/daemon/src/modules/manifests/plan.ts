@@ -13,6 +13,7 @@ import type { PlanContext } from './kind-handler';
 import { type PlanItem, planDeletion, planDocument } from './plan-resource';
 import { findConflicts } from './validate-conflicts';
 import { findLimitProblems } from './validate-limits';
+import { findNetworkProblems } from './validate-networks';
 import { findReferenceProblems } from './validate-references';
 
 export type Plan = {
@@ -93,6 +94,7 @@ export const planManifest = async (
     referenceProblems,
     conflicts,
     await findLimitProblems(items, context),
+    await findNetworkProblems(items, context),
     input.allowDataLoss ? [] : items.flatMap(findDataLoss),
     input.confirmed === undefined ? [] : findUnconfirmed(items, new Set(input.confirmed)),
   );

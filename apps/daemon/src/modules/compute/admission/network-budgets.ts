@@ -2,9 +2,10 @@
  * Checks the writes that add to a project's network state, which replicas compute and nodes load, against its budgets.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { createBudgetError, getBudget } from '@quorate/core/compute/budgets';
+import { type BudgetedProject, createBudgetError, getBudget } from '@quorate/core/compute/budgets';
 import type { LoadBalancerSpec } from '@quorate/core/compute/load-balancer';
 import { type GroupDefinition, type LabeledVm, listSelectors } from '@quorate/core/compute/security-groups';
+import type { AppError } from '@quorate/core/errors/app-error';
 import { compileSelector } from '@quorate/core/resources/label-selector';
 import type { Resources } from '../../../platform/resources/resource-store';
 import type { Txn } from '../../../platform/store/txn';
@@ -13,17 +14,23 @@ import { createProjectsStore } from '../definitions/project';
 import { createSecurityGroupsStore } from '../definitions/security-group';
 import { createVmsStore, type VmRecord } from '../definitions/vm';
 
-type Vm = LabeledVm & { readonly name: string };
+type Nic = { readonly network: { readonly name: string }; readonly forwards: readonly unknown[] };
+type Vm = Omit<LabeledVm, 'nics'> & { readonly name: string; readonly nics: readonly Nic[] };
 type Balancer = { readonly name: string; readonly spec: Pick<LoadBalancerSpec, 'selector' | 'network'> };
-type ProjectState = {
+/** What counts toward the budgets of one project. */
+export type ProjectState = {
   readonly vms: readonly Vm[];
   readonly groups: readonly GroupDefinition[];
   readonly balancers: readonly Balancer[];
 };
+/** The resources that are added or replaced. */
+export type StateChanges = { readonly [Kind in keyof ProjectState]?: ProjectState[Kind] | undefined };
 /** The resource as it would be stored. It replaces a stored resource of the same name. */
 type Change = { readonly vm?: Vm; readonly group?: GroupDefinition; readonly balancer?: Balancer };
 /** `allocationGuard` is the allocation guard, if the caller has already read it. */
 type AdmissionRequest = Change & { readonly project: string; readonly allocationGuard?: Txn | undefined };
+/** Is awaited between the steps of a count, each of which is linear in the size of the project. */
+type Pause = () => Promise<void>;
 
 const REMEDIES = {
   nics: 'Remove NICs or VMs that the project no longer needs.',
@@ -45,16 +52,17 @@ const countItems = ({ vms, groups }: ProjectState) => ({
 });
 
 /** Counts each NIC once for each distinct selector that matches its VM, and each backend of a load balancer. */
-const countMatches = ({ vms, groups, balancers }: ProjectState): number => {
-  const count = (selector: string, weigh: (vm: Vm) => number): number => {
+const countMatches = async ({ vms, groups, balancers }: ProjectState, pause?: Pause): Promise<number> => {
+  const count = async (selector: string, weigh: (vm: Vm) => number): Promise<number> => {
+    await pause?.();
     const matches = compileSelector(selector);
     return sum(vms, (vm) => (matches(vm.labels) ? weigh(vm) : 0));
   };
   const isIn = (vm: Vm, name: string) => vm.nics.some(({ network }) => network.name === name);
-  return (
-    sum(listSelectors(groups), (selector) => count(selector, ({ nics }) => nics.length)) +
-    sum(balancers, ({ spec }) => count(spec.selector, (vm) => Number(isIn(vm, spec.network))))
-  );
+  let total = 0;
+  for (const selector of listSelectors(groups)) total += await count(selector, ({ nics }) => nics.length);
+  for (const { spec } of balancers) total += await count(spec.selector, (vm) => Number(isIn(vm, spec.network)));
+  return total;
 };
 
 const toVm = ({ spec: { name, project, nics }, metadata }: Pick<VmRecord, 'spec' | 'metadata'>): Vm => ({
@@ -64,7 +72,12 @@ const toVm = ({ spec: { name, project, nics }, metadata }: Pick<VmRecord, 'spec'
   labels: metadata?.labels ?? {},
 });
 
-const readStates = async (resources: Resources, signal: AbortSignal) => {
+/** Reads the resources, and returns the function that selects those of a project. */
+export const readNetworkStates = async (
+  resources: Resources,
+  signal: AbortSignal,
+  isCounted: (vm: VmRecord) => boolean = () => true,
+) => {
   const groups = createSecurityGroupsStore(resources);
   const [vms, balancers] = await Promise.all([
     createVmsStore(resources).read(signal),
@@ -72,7 +85,7 @@ const readStates = async (resources: Resources, signal: AbortSignal) => {
     groups.read(signal),
   ]);
   return (project: string): ProjectState => ({
-    vms: vms.all().flatMap(({ value }) => (value.spec.project === project ? toVm(value) : [])),
+    vms: vms.all().flatMap(({ value }) => (value.spec.project === project && isCounted(value) ? toVm(value) : [])),
     groups: groups.definitions().filter((group) => group.project === project),
     balancers: balancers.all().flatMap(({ value }) => (value.project === project ? value : [])),
   });
@@ -80,8 +93,41 @@ const readStates = async (resources: Resources, signal: AbortSignal) => {
 
 /** Reads the usage for the status of projects. Counting the matches of selectors would be too expensive for a list. */
 export const readNetworkUsage = async (resources: Resources, signal: AbortSignal) => {
-  const getState = await readStates(resources, signal);
+  const getState = await readNetworkStates(resources, signal);
   return (project: string) => countItems(getState(project));
+};
+
+/** Returns false if all budgets on the project's network state are unlimited. */
+export const hasNetworkBudgets = (project: BudgetedProject): boolean =>
+  NAMES.some((budget) => Number.isFinite(getBudget(project, budget)));
+
+/** Adds resources to a state. Each of them replaces a resource of the same kind and name. */
+export const applyChanges = (state: ProjectState, changes: StateChanges): ProjectState => {
+  const replace = <T extends { readonly name: string }>(items: readonly T[], added: readonly T[] = []): T[] => {
+    const names = new Set(added.map(({ name }) => name));
+    return [...items.filter(({ name }) => !names.has(name)), ...added];
+  };
+  return {
+    vms: replace(state.vms, changes.vms),
+    groups: replace(state.groups, changes.groups),
+    balancers: replace(state.balancers, changes.balancers),
+  };
+};
+
+/** Returns the error `QUOTA_EXCEEDED` for the first total that grows and is then above its budget, or null. */
+export const findExceededBudget = async (
+  project: BudgetedProject,
+  { before, after }: Readonly<Record<'before' | 'after', ProjectState>>,
+  pause?: Pause,
+): Promise<AppError | null> => {
+  for (const budget of NAMES) {
+    const count = async (state: ProjectState): Promise<number> =>
+      budget === 'selectorMatches' ? countMatches(state, pause) : countItems(state)[budget];
+    const required = await count(after);
+    if (required > getBudget(project, budget) && required > (await count(before)))
+      return createBudgetError(project, budget, { required, remedy: REMEDIES[budget] });
+  }
+  return null;
 };
 
 /**
@@ -98,24 +144,14 @@ export const admitNetworkState = async (
   // A project can lack a record after a cluster restore, and the labels of its VMs must still be changeable.
   const stored = (await createProjectsStore(resources).read(signal)).get(name);
   const project = { name, spec: stored?.value.spec ?? { budgets: {} } };
-  if (!NAMES.some((budget) => Number.isFinite(getBudget(project, budget)))) return allocationGuard;
+  if (!hasNetworkBudgets(project)) return allocationGuard;
   // The guard is read before the usage, so any growth that the usage does not include fails the guard.
   const guard = allocationGuard ?? (await createVmsStore(resources).inventory(signal)).allocationGuard;
-  const before = (await readStates(resources, signal))(name);
-  const replace = <T extends { readonly name: string }>(items: readonly T[], item: T | undefined) =>
-    item === undefined ? items : [...items.filter((other) => other.name !== item.name), item];
-  const after = {
-    vms: replace(before.vms, change.vm),
-    groups: replace(before.groups, change.group),
-    balancers: replace(before.balancers, change.balancer),
-  };
-  for (const budget of NAMES) {
-    const count = (state: ProjectState) =>
-      budget === 'selectorMatches' ? countMatches(state) : countItems(state)[budget];
-    const required = count(after);
-    if (required > getBudget(project, budget) && required > count(before))
-      throw createBudgetError(project, budget, { required, remedy: REMEDIES[budget] });
-  }
+  const before = (await readNetworkStates(resources, signal))(name);
+  const { vm, group, balancer } = change;
+  const after = applyChanges(before, { vms: vm && [vm], groups: group && [group], balancers: balancer && [balancer] });
+  const error = await findExceededBudget(project, { before, after });
+  if (error !== null) throw error;
   return guard;
 };
 

@@ -38,7 +38,7 @@ const findHoldLags = ({ hold, heldSubjects }: NetworkStates, subject: Subject): 
 /** Creates the comparison of one desired state with the deliveries. */
 const compareStates = ({ links, sender }: EnforcementDeps, states: NetworkStates) => {
   const connected = new Set(links.connectedNodes());
-  /** Returns why a node lags in a network, or null. `isChanged` says whether it has confirmed other rules. */
+  /** Returns why a node lags in a network, or null. `isChanged` is true unless it has confirmed the rules. */
   const findLag = (network: string, node: string, isChanged: boolean): Lag | null => {
     const delivery = sender.deliveries.get(network)?.get(node);
     if (!isChanged && !delivery?.problem?.affectsAllRules) return null;
@@ -55,8 +55,9 @@ const compareStates = ({ links, sender }: EnforcementDeps, states: NetworkStates
       const desired = planned?.subjects.get(subject);
       return [...new Set([...(desired?.nodes ?? []), ...(deliveries?.keys() ?? [])])].flatMap((node) => {
         const confirmed = deliveries?.get(node)?.confirmed?.subjects.get(subject);
-        if (!desired?.nodes.has(node) && !confirmed?.nodes.has(node)) return [];
-        const lag = findLag(network, node, confirmed?.digest !== desired?.digest);
+        const write = deliveries?.get(node)?.writes.get(subject);
+        if (!desired?.nodes.has(node) && !confirmed?.nodes.has(node) && !write?.isAffected) return [];
+        const lag = findLag(network, node, write !== undefined || confirmed?.digest !== desired?.digest);
         return lag === null ? [] : { ...lag, generation: confirmed?.generation ?? 0 };
       });
     });
@@ -66,9 +67,10 @@ const compareStates = ({ links, sender }: EnforcementDeps, states: NetworkStates
   ];
   /** Any change of a network can affect a connection, including the deletion of a group. */
   const findNetworkLag = (network: string, node: string): Lag | null => {
-    const confirmed = sender.deliveries.get(network)?.get(node)?.confirmed;
+    const delivery = sender.deliveries.get(network)?.get(node);
     const desired = states.networks.get(network)?.snapshot;
-    return desired === undefined ? null : findLag(network, node, confirmed?.digest !== desired.digest);
+    if (desired === undefined) return null;
+    return findLag(network, node, Boolean(delivery?.writes.size) || delivery?.confirmed?.digest !== desired.digest);
   };
   return { states, findSubjectLags, findNetworkLag };
 };

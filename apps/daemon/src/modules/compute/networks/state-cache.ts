@@ -5,6 +5,7 @@ import { getVirtualIpAddresses } from '@quorate/core/config/virtual-ip';
 import { memoizeByObject } from '@quorate/kit/memoize';
 import { createSnapshot, type Snapshot } from '@quorate/network/state/snapshot';
 import type { ServiceContext } from '../../../platform/context';
+import type { ResourceChange } from '../../../platform/resources/resource-store';
 import { createHoldStore, type Hold } from '../definitions/hold';
 import { createLoadBalancersStore } from '../definitions/load-balancer';
 import { createNetworksStore } from '../definitions/network';
@@ -14,6 +15,7 @@ import { createSecurityGroupsStore } from '../definitions/security-group';
 import { createVmsStore, type VmResource } from '../definitions/vm';
 import { serialForKey } from '../nodes/admission';
 import { createVniStore } from './assignments';
+import { listBalancerChanges, listGroupChanges, listVmChanges, type NetworkChange } from './changes';
 import { applyHold, type Filters, listHeldSubjects, listReleasedSubjects } from './filters-in-force';
 import { createStatePlanner, getNetworkView, type PlannedNetwork, planPeers } from './plan-state';
 import type { Subject } from './subjects';
@@ -24,6 +26,8 @@ export type StateCacheContext = Pick<ServiceContext, 'clusterId' | 'config' | 'e
 /** The desired state of the cluster's networks, which is current at `revision`. */
 export type NetworkStates = {
   readonly revision: string;
+  /** The number of the latest write that the states include. See `Listeners.onWrite`. */
+  readonly writeNumber: number;
   readonly peers: Snapshot;
   readonly nodeIndexes: ReadonlyMap<string, number>;
   /** The networks by their ID. */
@@ -35,6 +39,12 @@ export type NetworkStates = {
   /** The resources that nodes do not receive as they are recorded. */
   readonly heldSubjects: ReadonlySet<Subject>;
 };
+type Listeners = {
+  /** Called when the state of any node may have changed. */
+  readonly onChange: () => void;
+  /** Called for each write that affects a network, before any read includes it. The numbers increase. */
+  readonly onWrite: (changes: readonly NetworkChange[], writeNumber: number) => void;
+};
 
 const getSerial = memoizeByObject(({ publicKeyPem }: NodeRecord) =>
   publicKeyPem === null ? '' : serialForKey(publicKeyPem),
@@ -43,11 +53,50 @@ const getSerial = memoizeByObject(({ publicKeyPem }: NodeRecord) =>
 /** A hold treats a VM differently once its record is confirmed. */
 const getConfirmation = (vm: VmResource | undefined) => [vm?.value.generation, vm?.value.provisional === undefined];
 
-/** Creates the cache. `onChange` is called when the state of any node may have changed. */
-export const createStateCache = (context: StateCacheContext, onChange: () => void) => {
+const hasSpecChanged = ({ before, after }: ResourceChange<unknown>): boolean =>
+  before?.createRevision !== after?.createRevision || before?.metadata.generation !== after?.metadata.generation;
+
+/** Numbers and reports the writes, from the first call of the returned function. It returns the latest number. */
+const followWrites = ({ etcd, resources }: StateCacheContext, onWrite: Listeners['onWrite']) => {
+  const vms = createVmsStore(resources);
+  const nodes = createNodesStore(etcd, resources);
+  const groups = createSecurityGroupsStore(resources);
+  const balancers = createLoadBalancersStore(resources);
+  let writeNumber = 0;
+  let isStarted = false;
+  const report = (changes: readonly NetworkChange[]): void => {
+    if (changes.length === 0) return;
+    writeNumber += 1;
+    onWrite(changes, writeNumber);
+  };
+  vms.subscribe((write) => {
+    if (!isStarted || write.before === write.after) return;
+    report(listVmChanges(write, () => ({ groups: groups.definitions(), balancers: balancers.cache.all() })));
+  });
+  groups.subscribe((write) => {
+    if (!isStarted || !hasSpecChanged(write)) return;
+    report(listGroupChanges({ before: write.before?.value, after: write.after?.value }, vms.cache.all()));
+  });
+  balancers.subscribe((write) => {
+    if (!isStarted || (!hasSpecChanged(write) && write.before?.value.owner === write.after?.value.owner)) return;
+    const names = nodes.cache.all().map(({ name }) => name);
+    report(listBalancerChanges(write, { groups: groups.definitions(), nodes: names }));
+  });
+  createNetworksStore(resources).subscribe((write) => {
+    const { name } = write;
+    if (isStarted && hasSpecChanged(write)) report([{ network: name, subject: `network/${name}`, nodes: [] }]);
+  });
+  return (): number => {
+    isStarted = true;
+    return writeNumber;
+  };
+};
+
+export const createStateCache = (context: StateCacheContext, { onChange, onWrite }: Listeners) => {
   const { generation, resources } = context;
   const planNetworks = createStatePlanner();
-  let latest: Omit<NetworkStates, 'revision'> | null = null;
+  const getWriteNumber = followWrites(context, onWrite);
+  let latest: Omit<NetworkStates, 'revision' | 'writeNumber'> | null = null;
   let peers = { all: [] as Peer[], snapshot: createSnapshot([]) };
   const invalidate = (): void => {
     latest = null;
@@ -116,7 +165,7 @@ export const createStateCache = (context: StateCacheContext, onChange: () => voi
       const stores = [holds, vms, nodes, networks, projects, groups, balancers, vnis];
       await Promise.all(stores.map((store) => store.read(signal)));
       latest ??= compute();
-      return { ...latest, revision: String(vms.cache.revision()) };
+      return { ...latest, revision: String(vms.cache.revision()), writeNumber: getWriteNumber() };
     },
   };
 };

@@ -13,9 +13,10 @@ import { shareNextRun } from '@quorate/kit/mutex';
 import { createSnapshot, diffSnapshots, type Snapshot, sendPages, toPages } from '@quorate/network/state/snapshot';
 import type { ServiceContext } from '../../../platform/context';
 import { startReconciler } from '../../../platform/resources/reconciler';
+import type { NetworkChange } from './changes';
 import type { PlannedNetwork } from './plan-state';
 import type { NetworkStates } from './state-cache';
-import type { Subjects } from './subjects';
+import type { Subject, Subjects } from './subjects';
 
 export type SenderContext = Pick<ServiceContext, 'clusterId' | 'generation' | 'logger' | 'signal'> & {
   readonly clock: Clock;
@@ -25,7 +26,7 @@ type SenderDeps = {
   readonly links: Pick<NodeLinks, 'call' | 'connectedNodes' | 'onConnected'>;
   /** Returns false for a node that has not reported, whose identity may not be registered yet. */
   readonly hasReported: (node: string) => boolean;
-  /** Called when a delivery's `confirmed`, `problem` or `error` has changed. */
+  /** Called when a delivery's `confirmed`, `writes`, `problem` or `error` has changed. */
   readonly onChange: (network: string) => void;
 };
 /** What this replica knows about one network on one node. */
@@ -36,6 +37,11 @@ type Delivery = {
   sent?: { readonly snapshot: Snapshot; readonly nodeIndex: number } | undefined;
   /** The latest state that the node has confirmed as enforced. */
   confirmed?: { readonly digest: string; readonly subjects: Subjects };
+  /**
+   * The latest write of each subject that the node has not confirmed, even if the state is the same as before. The key
+   * null stands for the rest of the network. `isAffected` means that one of the writes has named this node.
+   */
+  readonly writes: Map<Subject | null, { readonly number: number; readonly isAffected: boolean }>;
   problem: EnforcementProblem | null;
   /** The consecutive failures to send the state. */
   error?: { readonly count: number; readonly reason: string } | undefined;
@@ -43,6 +49,8 @@ type Delivery = {
   isDue: boolean;
   readonly send: () => Promise<void>;
 };
+type SentState = NonNullable<Delivery['confirmed']> & Pick<NetworkStates, 'writeNumber'> & { readonly node: string };
+type Deliveries = SenderDeps & ReturnType<typeof createDeliveries>;
 export type StateSender = ReturnType<typeof createStateSender>;
 
 const SEND_TIMEOUT_MS = 15_000;
@@ -55,7 +63,8 @@ const NO_SUBJECTS: Subjects = new Map();
 /** Creates the sender, which sends nothing before `setStates`. */
 export const createStateSender = (context: SenderContext, deps: SenderDeps) => {
   const { links } = deps;
-  const { deliveries, open, getStates, replaceStates, getDesired } = createDeliveries(context, deps);
+  const all = { ...deps, ...createDeliveries(context, deps) };
+  const { deliveries, open, getStates, replaceStates, getDesired } = all;
   const queues = new Map<string, (key: string) => void>();
   /** The pairs of a network and a node that wait for the next `setStates`. */
   const unverified = new Map<string, readonly [network: string, node: string]>();
@@ -64,7 +73,7 @@ export const createStateSender = (context: SenderContext, deps: SenderDeps) => {
     const [network = '', node = ''] = key.split(' ');
     const delivery = deliveries.get(network)?.get(node);
     await delivery?.send().catch(() => undefined);
-    const isPending = delivery?.sent !== undefined && delivery.confirmed?.digest !== delivery.sent.snapshot.digest;
+    const isPending = delivery !== undefined && awaitsConfirmation(delivery);
     // A problem that the node has named is checked again with the node's next report.
     if (delivery?.error === undefined && (!isPending || delivery?.problem !== null)) return undefined;
     if (delivery !== undefined) delivery.isDue = true;
@@ -79,10 +88,6 @@ export const createStateSender = (context: SenderContext, deps: SenderDeps) => {
     queues.set(delivery.project, queue);
     queue(`${network} ${node}`);
   };
-  const listNetworks = (node: string): string[] => [
-    PEERS_ID,
-    ...[...(getStates()?.networks ?? [])].flatMap(([network, { nodes }]) => (nodes.has(node) ? network : [])),
-  ];
   // The next report of the node causes the updates.
   links.onConnected((node) => {
     for (const delivery of [...deliveries.values()].flatMap((byNode) => byNode.get(node) ?? [])) delivery.isDue = true;
@@ -91,6 +96,10 @@ export const createStateSender = (context: SenderContext, deps: SenderDeps) => {
   return {
     deliveries: deliveries as ReadonlyMap<string, ReadonlyMap<string, Readonly<Delivery>>>,
     getStates,
+    /** Withdraws the confirmations that a write affects. The next `setStates` requests new ones. */
+    noteWrite: (changes: readonly NetworkChange[], number: number): void => {
+      for (const pair of recordWrite(all, changes, number)) unverified.set(pair.join(' '), pair);
+    },
     /** Starts sending the networks that have changed. `states` must come from a linearizable read. */
     setStates: (states: NetworkStates): void => {
       const before = replaceStates(states);
@@ -117,19 +126,8 @@ export const createStateSender = (context: SenderContext, deps: SenderDeps) => {
      * @returns True if `setStates` must be called. Without quorum, the replica would otherwise revive a deleted
      * network.
      */
-    compareReport: (node: string, { networks, serviceError }: NetworkReport): boolean => {
-      const reported = new Map(networks.map(({ network, digest }) => [network, digest]));
-      const planned = new Set(listNetworks(node));
-      for (const network of new Set([...planned, ...reported.keys()])) {
-        const { sent, problem, isDue } = open(network, node);
-        const differs = serviceError === null && (problem !== null || sent?.snapshot.digest !== reported.get(network));
-        if (sent === undefined || isDue || differs) unverified.set(`${network} ${node}`, [network, node]);
-      }
-      for (const [network, byNode] of serviceError === null ? deliveries : []) {
-        if (planned.has(network) || reported.has(network) || !byNode.delete(node)) continue;
-        if (byNode.size === 0) deliveries.delete(network);
-        deps.onChange(network);
-      }
+    compareReport: (node: string, report: NetworkReport): boolean => {
+      for (const network of reviewReport(all, node, report)) unverified.set(`${network} ${node}`, [network, node]);
       return unverified.size > 0;
     },
     /** Resolves when the node has the current states of these networks. Other networks cannot delay the call. */
@@ -144,6 +142,52 @@ export const createStateSender = (context: SenderContext, deps: SenderDeps) => {
       await Promise.all([...(isPeersCurrent ? [] : [PEERS_ID]), ...networks].map(sendOne));
     },
   };
+};
+
+/** Returns the networks to send to the node again, and forgets those that the node neither has nor needs. */
+const reviewReport = (
+  { deliveries, open, getStates, onChange }: Deliveries,
+  node: string,
+  { networks, serviceError }: NetworkReport,
+): string[] => {
+  const reported = new Map(networks.map(({ network, digest }) => [network, digest]));
+  const planned = [...(getStates()?.networks ?? [])].flatMap(([id, { nodes }]) => (nodes.has(node) ? id : []));
+  const written = [...deliveries].flatMap(([id, byNode]) => (byNode.get(node)?.writes.size ? id : []));
+  const known = new Set([PEERS_ID, ...planned, ...reported.keys(), ...written]);
+  for (const [network, byNode] of serviceError === null ? deliveries : []) {
+    if (known.has(network) || !byNode.delete(node)) continue;
+    if (byNode.size === 0) deliveries.delete(network);
+    onChange(network);
+  }
+  return [...known].filter((network) => {
+    const { sent, problem, isDue, writes } = open(network, node);
+    const differs = serviceError === null && (problem !== null || sent?.snapshot.digest !== reported.get(network));
+    return sent === undefined || isDue || differs || writes.size > 0;
+  });
+};
+
+const awaitsConfirmation = ({ sent, confirmed, writes }: Delivery): boolean =>
+  sent !== undefined && (confirmed?.digest !== sent.snapshot.digest || writes.size > 0);
+
+/** Adds a write to the deliveries that it affects. Returns the pairs of a network and a connected node among them. */
+const recordWrite = (
+  { links, onChange, deliveries, open, getStates }: Deliveries,
+  changes: readonly NetworkChange[],
+  number: number,
+): (readonly [network: string, node: string])[] => {
+  const states = getStates();
+  if (states === null) return [];
+  const connected = new Set(links.connectedNodes());
+  return changes.flatMap(({ network, subject, nodes }) => {
+    const affected = new Set(nodes.filter((node) => states.nodeIndexes.has(node)));
+    const targets = [...new Set([...(states.networks.get(network)?.nodes ?? []), ...affected])];
+    for (const node of targets) {
+      const writes = (connected.has(node) ? open(network, node) : deliveries.get(network)?.get(node))?.writes;
+      writes?.set(subject, { number, isAffected: affected.has(node) || writes.get(subject)?.isAffected === true });
+    }
+    onChange(network);
+    return targets.filter((node) => connected.has(node)).map((node) => [network, node] as const);
+  });
 };
 
 const isOutdated = ({ sent }: Delivery, { peers, nodeIndexes }: NetworkStates, node: string): boolean =>
@@ -173,9 +217,12 @@ const noteUnconfirmed = (delivery: Delivery | undefined, planned: PlannedNetwork
 const noteResponse = (
   delivery: Delivery,
   { isEnforced, problem }: StateResponse,
-  { node, ...sent }: NonNullable<Delivery['confirmed']> & { readonly node: string },
+  { node, writeNumber, ...sent }: SentState,
 ): void => {
   delivery.problem = problem;
+  // A write that arrived during the call needs another confirmation.
+  for (const [subject, { number }] of delivery.writes)
+    if (isEnforced && number <= writeNumber) delivery.writes.delete(subject);
   if (isEnforced) delivery.confirmed = sent;
   // The next response may only say that the node is busy, which must not make the earlier rules count again.
   else if (problem?.affectsAllRules) delivery.confirmed = withoutChanged(delivery, NO_SUBJECTS, node);
@@ -219,6 +266,7 @@ const createDeliveries = (context: SenderContext, { links, hasReported, onChange
       return;
     }
     const { digest } = snapshot;
+    const { writeNumber } = states;
     const subjects = (snapshot !== empty && states.networks.get(network)?.subjects) || NO_SUBJECTS;
     const base = delivery.sent;
     if (delivery.isDue || base?.snapshot.digest !== digest || base.nodeIndex !== nodeIndex) {
@@ -232,7 +280,7 @@ const createDeliveries = (context: SenderContext, { links, hasReported, onChange
         links.call({ node, call: networkCalls.state }, update, { signal: withTimeout(signal, SEND_TIMEOUT_MS) });
       // After a restart of this replica, the node usually has the current state already.
       const response = await sendSnapshot(header, { from: base?.snapshot ?? snapshot, to: snapshot }, call);
-      noteResponse(delivery, response, { node, digest, subjects });
+      noteResponse(delivery, response, { node, writeNumber, digest, subjects });
     }
     // Keeping the new objects lets all nodes share the next comparison.
     delivery.sent = { snapshot, nodeIndex };
@@ -257,6 +305,7 @@ const createDeliveries = (context: SenderContext, { links, hasReported, onChange
     const byNode = deliveries.get(network) ?? new Map<string, Delivery>();
     const delivery: Delivery = byNode.get(node) ?? {
       ...{ project: '', problem: null, isDue: false },
+      writes: new Map(),
       send: shareNextRun(() => send(network, node, delivery)),
     };
     delivery.project = states?.networks.get(network)?.project ?? delivery.project;

@@ -30,7 +30,10 @@ const NODES_PER_TRANSACTION = 60;
 export const startStateUpdates = (context: StateUpdatesContext, links: Links, reports: NetworkReports) => {
   const { etcd, generation, logger, signal } = context;
   const wake = coalesce(() => loop.wake(), { everyMs: BATCH_MS, signal });
-  const cache = createStateCache(context, wake);
+  const cache = createStateCache(context, {
+    onChange: wake,
+    onWrite: (changes, writeNumber) => sender.noteWrite(changes, writeNumber),
+  });
   /** Each report is registered once. Otherwise a replica with an outdated report would keep reverting a newer one. */
   const unregistered = new Map<string, NetworkReport['identity']>();
   const sender = createStateSender(context, {

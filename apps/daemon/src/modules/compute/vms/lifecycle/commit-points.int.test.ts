@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { registerMigrationLimits } from '@quorate/agent/vms/migration-slots';
 import { AddVmDiskInputSchema } from '@quorate/core/api/vm-disks';
+import { ImportVmInputSchema } from '@quorate/core/api/vm-import';
 import { UpdateVmInputSchema, vmKind } from '@quorate/core/api/vms';
 import { firmwareCalls } from '@quorate/core/compute/firmware';
 import { migrationCalls } from '@quorate/core/compute/migration-calls';
@@ -10,6 +11,7 @@ import { seedCalls } from '@quorate/core/compute/seed-calls';
 import type { VmSpec, Volume } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
+import { buildOvf, buildTar } from '@quorate/core/ova/testing/ovf-fixtures';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { createLatch } from '@quorate/kit/abort';
 import { systemClock } from '@quorate/kit/clock';
@@ -44,6 +46,7 @@ const TEMPLATE = {
   ...{ disks: [{ virtualBytes: MIB }], networks: [] },
   devices: { disks: [{}], nics: [], ha: false, pools: ['nas'], guest: {} },
 };
+const OVA = buildTar({ 'vm.ovf': buildOvf({ nics: [] }), 'disk0.vmdk': 'content' });
 
 let server: TestEtcd;
 let n1: FakeNode;
@@ -73,6 +76,19 @@ const addVolumes = (...volumes: (Volume | null | undefined)[]) => {
 const restoreDisks = async ({ volumes }: { readonly volumes: Volume[] }): Promise<void> => {
   addVolumes(...volumes);
   await n1.afterCall?.(restoreDisks);
+};
+
+const importDisk = async ({ volume }: { readonly volume: Volume }): Promise<number> => {
+  addVolumes(volume);
+  await n1.afterCall?.(importDisk);
+  return 2 * MIB;
+};
+const files = {
+  find: async (name: string) => ({ name, sizeBytes: OVA.length, sha256: 'a'.repeat(64), isComplete: true }),
+  read: async function* (_file: unknown, { from, to }: { readonly from: number; readonly to: number }) {
+    yield OVA.subarray(from, to);
+  },
+  drop: async ({ name }: { readonly name: string }) => void effects.push(`drop ${name}`),
 };
 
 const registerStorage: NonNullable<FakeNode['registerHandlers']> = (agent) => {
@@ -130,7 +146,7 @@ const start = async (state: 'running' | 'stopped', diesAt?: string): Promise<Rep
   await server.client.txn({ compares: [], then: [put] }, { signal });
   await queues().change({ name: 'vms' }, signal);
   const backups = { getVmTemplate: async () => TEMPLATE, restoreDisks };
-  const replica = startReplica(server.client, { nodes, backups, diesAt });
+  const replica = startReplica(server.client, { nodes, backups, imports: { files, importDisk }, diesAt });
   await expect.poll(async () => (await replica.vms.get('web', signal)).status.state, POLL).toBe(state);
   return replica;
 };
@@ -156,6 +172,10 @@ const toCreateInput = (name: string) =>
 const replace = ({ vms }: Replica) => vms.create({ ...toCreateInput('web'), replaces: ID }, CONTEXT);
 const addDisk = ({ vms }: Replica, input: object) =>
   vms.addDisk(AddVmDiskInputSchema.parse({ ...CONFIRMED, ...input }), CONTEXT);
+const importVm = ({ vms }: Replica, deleteFile: boolean) => {
+  const input = { name: 'db', file: 'db.ova', node: 'n1', pool: 'nas', start: true, deleteFile };
+  return vms.import({ ...ImportVmInputSchema.parse(input), project: 'default' }, CONTEXT);
+};
 const newVolume = expect.stringMatching(/^web-/);
 
 type Case = {
@@ -187,6 +207,12 @@ const CASES: readonly Case[] = [
       vms.restore({ id: 'backup', as: 'db', project: 'default', start: true, node: 'n1', newIdentity: false }, CONTEXT),
     lastCall: restoreDisks,
     result: { names: ['db', 'web'], states: ['running', 'running'] },
+  },
+  {
+    kind: 'vm.import',
+    request: (replica) => importVm(replica, false),
+    lastCall: importDisk,
+    result: { vms: { db: { spec: { disks: [{ sizeBytes: 2 * MIB }] } } }, states: ['running', 'running'], effects: [] },
   },
   {
     kind: 'vm.restore-in-place',
@@ -326,6 +352,20 @@ describe.each(CASES)('$kind', ({ kind, isStopped, request, lastCall = vmCalls.sp
     expect(wasChangedEarly).toBe(false);
     holdCalls(() => false);
   });
+});
+
+it.each(['cancelled', 'succeeded'])('deletes the upload of an import that ends as %s', async (phase) => {
+  const replica = await start('running');
+  const { untilHeld, release } = holdCalls((call) => call === importDisk);
+  const jobId = (await importVm(replica, true)).jobId ?? expect.unreachable();
+  await untilHeld();
+  expect(effects).toEqual([]);
+  const canceling = phase === 'cancelled' ? replica.jobs.cancel(jobId, signal) : undefined;
+  await untilJob(replica, jobId, { isCancelable: canceling === undefined });
+  release();
+  await canceling;
+  await untilJob(replica, jobId, { phase });
+  expect(effects).toContain('drop db.ova');
 });
 
 describe('a replacement', () => {

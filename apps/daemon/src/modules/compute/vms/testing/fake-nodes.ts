@@ -9,7 +9,7 @@ import { linkInMemory } from '@quorate/agent/testing/link-in-memory';
 import { createStatusReporter } from '@quorate/agent/vms/status-reporter';
 import { toChangeError } from '@quorate/core/compute/change-result';
 import { claimRequests, type ProcessRef } from '@quorate/core/compute/claims';
-import { volumeCalls } from '@quorate/core/compute/pool-calls';
+import { type MoveMark, volumeCalls } from '@quorate/core/compute/pool-calls';
 import { chooseSignedVm, type SignedVm } from '@quorate/core/compute/signed-vm';
 import { X86_CAPABILITIES } from '@quorate/core/compute/testing/placement-cluster';
 import type { ChangeResult, ProcessState, VmSpec, VmStatus } from '@quorate/core/compute/vm';
@@ -68,6 +68,8 @@ export type FakeNode = {
   /** True if the node does not see the file locks of other hosts. */
   hasLocalLocks?: boolean;
   readonly vms: Map<string, FakeVm>;
+  /** The marks by volume name. Nodes that share a pool need the same map. */
+  readonly moveMarks: Map<string, MoveMark>;
   /** Runs before the node applies a desired state. If it throws, the change fails. */
   beforeApply?: ((desired: DesiredVm) => unknown) | undefined;
   /** Runs before the node resizes a disk, with the fencing token of the job. */
@@ -81,7 +83,10 @@ export type FakeNode = {
 };
 
 /** Creates a live fake node with 4 GiB of memory and no VMs. */
-export const fakeNode = (name: string): FakeNode => ({ name, isAlive: true, memoryBytes: 2 ** 32, vms: new Map() });
+export const fakeNode = (name: string): FakeNode => ({
+  ...{ name, isAlive: true, memoryBytes: 2 ** 32 },
+  ...{ vms: new Map(), moveMarks: new Map() },
+});
 
 type SignOptions = { readonly order?: bigint; readonly labels?: Record<string, string>; readonly projectId?: string };
 
@@ -107,6 +112,8 @@ type ReplicaOptions = {
   /** Runs after a task has been planned and before its transaction. */
   readonly beforeCommit?: () => Promise<unknown>;
   readonly backups?: object;
+  /** The file store and the conversion of a disk, which an import uses. */
+  readonly imports?: { readonly files: object; readonly importDisk: unknown };
   /** The failpoint at which the replica stops without releasing its jobs or its leases. */
   readonly diesAt?: string | undefined;
 };
@@ -178,9 +185,12 @@ export const startReplica = (etcd: EtcdClient, options: ReplicaOptions) => {
   );
   const jobs = createJobsService({ etcd, clock: systemClock, engine, replica: name });
   const jobFactory = createJobFactory({ engine, service: jobs, etcd, clock: systemClock });
+  const fakes = createFakeServices(nodes);
   const services = {
     fencing: { raiseAbove: async () => options.fenceOffset ?? 0n },
-    ...createFakeServices(nodes),
+    ...fakes,
+    pools: { ...fakes.pools, importDisk: options.imports?.importDisk },
+    files: options.imports?.files,
     links: replica.links,
     backups,
     queue: { jobFactory: { ...jobFactory, prepare, prepareAll }, jobs },
@@ -320,6 +330,11 @@ const linkNode = (node: FakeNode, replica: ReturnType<typeof createLinks>) => {
   });
   handle(volumeCalls.create, async () => ({}));
   handle(volumeCalls.checkUse, async ({ volume }) => ({ use: node.checkUse?.(volume.name) ?? 'closed' }));
+  handle(volumeCalls.readMoveMark, async ({ volume }) => ({ mark: node.moveMarks.get(volume.name) ?? null }));
+  handle(volumeCalls.writeMoveMark, async ({ volume, mark }) => {
+    node.moveMarks.set(volume.name, mark);
+    return {};
+  });
   handle(volumeCalls.remove, async ({ volume }) => {
     node.onRemoveVolume?.(volume.name);
     return {};

@@ -1,0 +1,80 @@
+/** Checks a plan against the budgets on the network state of each project, in the order in which it is applied. */
+import type { ManifestProblem } from '@quorate/core/api/manifests';
+import {
+  applyChanges,
+  findExceededBudget,
+  hasNetworkBudgets,
+  type ProjectState,
+  readNetworkStates,
+  type StateChanges,
+} from '../compute/admission/network-budgets';
+import { toProblem } from './documents';
+import type { PlanContext } from './kind-handler';
+import { findSpec } from './kinds/references';
+import { listChanged, type PlanItem } from './plan-resource';
+
+type Stage = { readonly items: readonly PlanItem[]; readonly changes: StateChanges };
+
+const KINDS: readonly string[] = ['SecurityGroup', 'VM', 'LoadBalancer'];
+
+/** Security groups are saved before VMs and load balancers. They are deleted last, too late to free a budget. */
+const listStages = (saved: readonly PlanItem[]): Stage[] => {
+  const groups = listChanged(saved, 'SecurityGroup').flatMap(({ desired }) => desired ?? []);
+  const balancers = listChanged(saved, 'LoadBalancer').flatMap(({ desired }) => desired ?? []);
+  const vms = listChanged(saved, 'VM')
+    .flatMap(({ desired }) => desired ?? [])
+    .map(({ name, project, labels, spec: { nics = [] } }) => ({
+      name,
+      project,
+      labels,
+      nics: nics.map(({ network, forwards = [] }) => ({ network: { name: network }, forwards })),
+    }));
+  return [
+    { items: saved.filter(({ kind }) => kind === 'SecurityGroup'), changes: { groups } },
+    { items: saved.filter(({ kind }) => kind !== 'SecurityGroup'), changes: { vms, balancers } },
+  ];
+};
+
+const withoutDeleted = (state: ProjectState, items: readonly PlanItem[]): ProjectState => {
+  const deleted = new Set(items.flatMap(({ action, kind, name }) => (action === 'delete' ? `${kind}/${name}` : [])));
+  return {
+    groups: state.groups,
+    vms: state.vms.filter(({ name }) => !deleted.has(`VM/${name}`)),
+    balancers: state.balancers.filter(({ name }) => !deleted.has(`LoadBalancer/${name}`)),
+  };
+};
+
+/** Reports the first budget that each project would exceed. A project in the manifest counts with its new budgets. */
+export const findNetworkProblems = async (
+  items: readonly PlanItem[],
+  context: PlanContext,
+): Promise<ManifestProblem[]> => {
+  const { pause } = context.parsing;
+  const changed = items.filter(({ action, kind }) => action !== 'none' && KINDS.includes(kind));
+  const names = new Set(changed.flatMap(({ desired, project }) => (desired === undefined ? [] : project)));
+  const projects = [...names].flatMap((name) => {
+    const spec = findSpec(context, 'Project', name);
+    return spec !== undefined && hasNetworkBudgets({ name, spec }) ? [{ name, spec }] : [];
+  });
+  if (projects.length === 0) return [];
+  // The apply waits for a replacement, which then deletes the old VM.
+  const getState = await readNetworkStates(context.resources, context.signal, ({ task }) => !task?.replaced);
+  const problems: ManifestProblem[] = [];
+  for (const project of projects) {
+    await pause();
+    const own = changed.filter((item) => item.project === project.name);
+    let before = withoutDeleted(getState(project.name), own);
+    for (const stage of listStages(own.filter(({ desired }) => desired !== undefined))) {
+      const last = stage.items.at(-1);
+      if (last === undefined) continue;
+      const after = applyChanges(before, stage.changes);
+      const error = await findExceededBudget(project, { before, after }, pause);
+      if (error !== null) {
+        problems.push(toProblem(error, last.document, ['spec']));
+        break;
+      }
+      before = after;
+    }
+  }
+  return problems;
+};
