@@ -6,7 +6,13 @@
  * a process has locked, and never lets QEMU guess a format.
  */
 
-import { poolCalls, poolStreams, VOLUMES_PER_PAGE, volumeCalls } from '@quorate/core/compute/pool-calls';
+import {
+  MoveMarkSchema,
+  poolCalls,
+  poolStreams,
+  VOLUMES_PER_PAGE,
+  volumeCalls,
+} from '@quorate/core/compute/pool-calls';
 import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { raceAbort, untilAborted } from '@quorate/kit/abort';
@@ -65,6 +71,7 @@ export const createPoolService = (agent: PoolContext, proxySettings: ProxySettin
   const requireIdle = (volume: Volume, signal: AbortSignal) =>
     requireIdleVolume(getDriver(volume.pool), volume, signal);
   registerPoolCalls(context, deps, watch);
+  registerMoveMarkCalls(context, deps);
   registerVolumeStreams(context, { ...deps, requireIdle });
   registerImageBackups(context, { ...deps, proxySettings });
   registerImageImport(context, { ...deps, searchPath: context.searchPath, proxySettings });
@@ -126,6 +133,21 @@ const checkUse = async ({ getDriver }: PoolDeps, { pool, name }: Volume, signal:
   const driver = getDriver(pool);
   if ((await driver.fileSize(name)) === null) return 'missing' as const;
   return (await driver.isOpen(name, signal)) ? ('open' as const) : ('closed' as const);
+};
+
+const registerMoveMarkCalls = ({ handle }: PoolContext, { getDriver }: PoolDeps): void => {
+  handle(volumeCalls.writeMoveMark, async ({ volume: { pool, name }, mark }) => {
+    const driver = getDriver(pool);
+    if ((await driver.fileSize(name)) !== null) await driver.writeMoveMark(name, JSON.stringify(mark));
+    return {};
+  });
+  handle(volumeCalls.readMoveMark, async ({ volume: { pool, name } }) => {
+    const driver = getDriver(pool);
+    const text = await driver.readMoveMark(name);
+    // An interrupted deletion can leave a mark, which must not lock the restored record of the deleted VM.
+    if (text === null || (await driver.fileSize(name)) === null) return { mark: null };
+    return { mark: MoveMarkSchema.parse(JSON.parse(text)) };
+  });
 };
 
 /** Wraps `fill` so that the file is flushed to disk afterward. */

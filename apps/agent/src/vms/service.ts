@@ -259,7 +259,10 @@ const registerReadCalls = ({ handle, serve }: ServiceContext, { get, list }: VmT
         spec: vm.record.spec,
         status: vm.status(),
         fence: vm.record.fence,
-        signed: vm.record.signed && { ...vm.record.signed, ...(id === undefined && { content: undefined }) },
+        signed: vm.record.signed && {
+          ...vm.record.signed,
+          ...(id === undefined && { content: undefined, formerSignatures: undefined }),
+        },
       })),
   }));
   handle(vmCalls.samples, async ({ id }) => ({ samples: get(id).activeRun?.samples.last() ?? [] }));

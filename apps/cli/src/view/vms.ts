@@ -5,7 +5,7 @@ import { listNicAddresses } from '@quorate/core/compute/guest-addresses';
 import { describeMigration } from '@quorate/core/compute/migration-report';
 import { listPlacementRules, mergePlacementRules, NO_PLACEMENT_RULES } from '@quorate/core/compute/placement-rules';
 import type { TaskKindName } from '@quorate/core/compute/task-kinds';
-import { findRestartProblem, findUnmetSpec } from '@quorate/core/compute/unmet-spec';
+import { findLockReason, findRestartProblem, findUnmetSpec } from '@quorate/core/compute/unmet-spec';
 import { formatVmSetting, getVmSettings, VM_SETTING_ENTRIES } from '@quorate/core/compute/vm-settings';
 import { toBytes } from '@quorate/core/resources/size';
 import { formatTime } from '@quorate/core/text/format';
@@ -198,6 +198,7 @@ export const formatVm = (vm: Vm, nowMs: number): string => {
     ...getLabelLines(vm),
     ['State', formatStateLine(status, nowMs)],
     ...getUnmetSpecLines(status),
+    ['Locked', findLockReason(status)],
     ['Not restarted', findRestartProblem(status)],
     [
       'Traffic',

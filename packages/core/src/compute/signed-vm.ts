@@ -6,6 +6,7 @@ import { z } from 'zod';
 
 const Sha256Schema = z.string().regex(/^[0-9a-f]{64}$/);
 const MAX_CONTENT_LENGTH = 512 * 1_024;
+export const MAX_FORMER_SIGNATURES = 16;
 
 export const SignedVmSchema = z.object({
   /** The fencing token of the record's revision. A copy never replaces one with a higher order. */
@@ -15,6 +16,8 @@ export const SignedVmSchema = z.object({
   /** JSON text. It is signed as text, so the signature also covers fields that a node does not know. */
   content: z.string().max(MAX_CONTENT_LENGTH),
   signature: Sha256Schema,
+  /** The signatures of the former cluster keys, for a cluster that is rebuilt with an older recovery kit. */
+  formerSignatures: z.array(Sha256Schema).max(MAX_FORMER_SIGNATURES).optional(),
 });
 export type SignedVm = z.infer<typeof SignedVmSchema>;
 

@@ -58,6 +58,6 @@ export const describeVmMove = (plan: VmMovePlan): { readonly title: string; read
       ],
     },
     { title: 'Quota', lines: plan.quotas.map(describeQuota) },
-    { title: 'Backups', lines: describeBackups(plan) },
+    { title: 'Backups', lines: plan.fromProject === plan.toProject ? [] : describeBackups(plan) },
     { title: 'Other effects', lines: plan.notes },
   ].filter(({ lines }) => lines.length > 0);

@@ -24,10 +24,12 @@ import {
   listNames,
   OBJECT_BYTES,
   readInfo,
+  readMoveMark,
   removeImage,
   requireSpace,
   sweepImages,
   toMemoryVolumeName,
+  writeMoveMark,
 } from './images';
 
 type RbdContext = Pick<DriverContext, 'nowMs' | 'tool'> & {
@@ -130,6 +132,8 @@ export const createRbdDriver = (pool: PoolLocation, rbdContext: RbdContext): Poo
           use({ ...workspace, publish: (path, name) => importFile(context, path, name) }),
         ),
       ),
+    readMoveMark: (name) => withPool(() => readMoveMark(context, name)),
+    writeMoveMark: (name, text) => afterReleases(() => writeMoveMark(context, name, text)),
     remove: (name) => afterReleases(() => removeImage(context, name)),
     sweep: () => withPool(() => sweepImages(context)),
   };

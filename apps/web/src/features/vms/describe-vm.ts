@@ -6,7 +6,7 @@ import type { Pool } from '@quorate/core/api/pools';
 import type { Vm } from '@quorate/core/api/vms';
 import { POOL_TYPES } from '@quorate/core/compute/pool-types';
 import type { TaskKindName } from '@quorate/core/compute/task-kinds';
-import { findUnmetSpec } from '@quorate/core/compute/unmet-spec';
+import { findLockReason, findUnmetSpec } from '@quorate/core/compute/unmet-spec';
 import type { VmState } from '@quorate/core/compute/vm';
 import type { Tone } from '../../ui/tone';
 
@@ -158,6 +158,8 @@ export const getBlockedReason = (vm: Vm, operation: VmOperation): string | null 
   // A VM can be powered off even while another job is running.
   if (vm.status.task !== null && operation !== 'stop')
     return `The VM is busy (${describeRunningJob(vm.status.task.kind).toLowerCase()}). Wait for the job to finish, or cancel it.`;
+  if (findLockReason(vm.status) !== null)
+    return operation === 'move' ? null : 'The VM is locked until an administrator chooses its project.';
   if (vm.status.state === 'missing') return operation === 'delete' ? null : 'No node has this VM.';
   const changesSpec = SPEC_OPERATIONS.includes(operation);
   const unmet = findUnmetSpec(vm.status);

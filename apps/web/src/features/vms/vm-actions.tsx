@@ -2,6 +2,7 @@
 
 /** The actions on a VM, shared by the list of VMs and the page of one VM. */
 import type { Vm } from '@quorate/core/api/vms';
+import { findLockReason } from '@quorate/core/compute/unmet-spec';
 import {
   ArrowRightLeft,
   Copy,
@@ -149,7 +150,7 @@ export const useVmActions = (vms: readonly Vm[]) => {
     getActions: (vm: Vm) => [
       ...listOfferedActions(vm)
         .filter((action) => !isMember || (action !== 'migrate' && action !== 'move'))
-        .filter((action) => action !== 'move' || hasOtherProjects)
+        .filter((action) => action !== 'move' || hasOtherProjects || findLockReason(vm.status) !== null)
         .map((action) => getAction(vm, action)),
       { ...yaml.getAction(vm.metadata.fullName), icon: FileCode, isBusy: false },
       getAction(vm, 'delete'),

@@ -10,6 +10,7 @@ import {
   type VmMovePlan,
 } from '@quorate/core/api/vm-move';
 import type { Vm } from '@quorate/core/api/vms';
+import { findLockReason } from '@quorate/core/compute/unmet-spec';
 import { describeVmMove } from '@quorate/core/descriptions/vm-move';
 import { keepPreviousData, skipToken, useQuery } from '@tanstack/react-query';
 import { FolderInput, TextCursorInput } from 'lucide-react';
@@ -90,7 +91,14 @@ export const MoveDialog = ({ vm, onClose }: Props) => {
     messages: { toProject: 'Choose a project.' },
   });
   const projects = (useProjects().data?.items ?? []).map(({ metadata }) => metadata.name);
-  const options = projects.filter((name) => name !== vm.metadata.project).map((name) => ({ value: name, label: name }));
+  // A locked VM may also keep its project.
+  const isLocked = findLockReason(vm.status) !== null;
+  const options = projects
+    .filter((name) => isLocked || name !== vm.metadata.project)
+    .map((name) => ({ value: name, label: name }));
+  const description = isLocked
+    ? "Choose the project whose members get access to the VM's disks. The preview names the project to which the VM was moved."
+    : `The members of project ${vm.metadata.project} lose access to the VM. The VM keeps its ID, disks and node.`;
   const move = useComputeMutation({
     run: (input: MoveVmInput, idempotency) => api.vms.move.mutate(input, idempotency),
     onSuccess: (change, { name }) => {
@@ -112,7 +120,7 @@ export const MoveDialog = ({ vm, onClose }: Props) => {
     <FormDialog
       form={form}
       title={`Move ${vm.metadata.fullName} to another project`}
-      description={`The members of project ${vm.metadata.project} lose access to the VM. The VM keeps its ID, disks and node.`}
+      description={description}
       verb="Move"
       icon={FolderInput}
       rule="admin"

@@ -1,7 +1,7 @@
 'use client';
 
 import type { Vm } from '@quorate/core/api/vms';
-import { findRestartProblem, findUnmetSpec } from '@quorate/core/compute/unmet-spec';
+import { findLockReason, findRestartProblem, findUnmetSpec } from '@quorate/core/compute/unmet-spec';
 import { hasProcess } from '@quorate/core/compute/vm';
 import { ArrowLeft, LoaderCircle, Lock, Monitor, Play } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
@@ -230,6 +230,7 @@ const Notices = ({ vm, actions }: ActionProps) => {
   const { task, failure, detail } = vm.status;
   const { label, tone, meaning } = VM_STATE_DISPLAY[vm.status.state];
   const restartProblem = findRestartProblem(vm.status);
+  const lockReason = findLockReason(vm.status);
   if (task) return <JobNotice key={task.jobId} jobId={task.jobId} title={describeRunningJob(task.kind)} hideFailure />;
   return (
     <>
@@ -238,7 +239,12 @@ const Notices = ({ vm, actions }: ActionProps) => {
           <p>This page shows the last known state of the VM. {describeSilence(vm)}</p>
         </Notice>
       )}
-      {restartProblem && (
+      {lockReason && (
+        <Notice tone="critical" title="This VM is locked">
+          <p className="wrap-anywhere">{lockReason}.</p>
+        </Notice>
+      )}
+      {restartProblem && !lockReason && (
         <Notice tone="critical" title="High availability has not restarted this VM">
           <p className="wrap-anywhere">{capitalizeSentence(restartProblem)}</p>
         </Notice>

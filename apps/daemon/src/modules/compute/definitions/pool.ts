@@ -93,8 +93,8 @@ const ImageRecordSchema = ProjectRecordSchema.extend({
   /** The URL of the source, without credentials and query string. `isUrlComplete` means that it had neither. */
   url: z.string().nullable(),
   isUrlComplete: z.boolean().optional(),
-  /** The disk from which the image was saved. */
-  disk: z.object({ vm: z.string(), node: z.string(), volume: VolumeSchema }).optional(),
+  /** The disk from which the image was saved. `project` is that of the VM at the time of the request. */
+  disk: z.object({ vm: z.string(), project: z.string(), node: z.string(), volume: VolumeSchema }).optional(),
   declaredFormat: SourceFormatSchema.optional(),
   /** Where the request asked for the first copy. */
   target: z.object({ node: z.string().optional(), pool: z.string().optional() }).optional(),

@@ -10,6 +10,7 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
 import { vmKind } from '@quorate/core/api/vms';
 import { MigrationReportSchema } from '@quorate/core/compute/migration-report';
+import { MoveMarkSchema } from '@quorate/core/compute/pool-calls';
 import {
   ChangeResultSchema,
   DesiredPowerSchema,
@@ -18,6 +19,7 @@ import {
   VmSpecSchema,
 } from '@quorate/core/compute/vm';
 import { ListedVmStatusSchema } from '@quorate/core/compute/vm-calls';
+import { AppError } from '@quorate/core/errors/app-error';
 import type { Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import {
@@ -52,6 +54,7 @@ const SpecChangeSchema = ChangeResultSchema.extend({
 });
 export type SpecChange = z.infer<typeof SpecChangeSchema>;
 
+const OrderSchema = z.string().regex(/^\d{1,20}$/);
 const DesiredSchema = z.enum(['running', 'stopped']);
 const GivenUpReasonSchema = z.enum(['RestartLimitReached', 'RevertInterrupted']);
 
@@ -134,8 +137,10 @@ export const VmRecordSchema = z.object({
   isStranded: z.boolean().optional(),
   /** The size that the VM's process may still have after the spec was reduced. It counts toward the project's quota. */
   runningSize: VmSpecSchema.pick({ cpus: true, memoryBytes: true }).optional(),
-  /** Set during a site restore, until the VM's volumes exist again. */
-  lost: z.object({ wasRunning: z.boolean() }).optional(),
+  /** Set during a site restore, until the VM's volumes exist again. `order` is that of the restored record. */
+  lost: z.object({ wasRunning: z.boolean(), order: OrderSchema.optional() }).optional(),
+  /** The mark that locks a restored or lost record. See "Move marks" in the DESIGN.md of the VM service. */
+  laterMove: MoveMarkSchema.optional(),
   /** Set if failover has left the VM stopped. The value is the reason of the condition `Scheduled`. */
   givenUpReason: GivenUpReasonSchema.optional(),
   /**
@@ -160,6 +165,19 @@ export type VmResource = Resource<VmRecord>;
 /** Returns a VM's node, followed by the target of its migration if that is another node. */
 export const getAllocatedNodes = ({ node, task }: VmRecord): readonly string[] =>
   task?.targetNode === undefined || task.targetNode === node ? [node] : [node, task.targetNode];
+
+/**
+ * Throws a retryable `VM_BUSY` for a restored or lost record, whose disks may belong to another project by now. Call
+ * it before you read a VM's disks outside a task.
+ */
+export const requireCurrentRecord = (record: VmRecord, generation: number): void => {
+  if (record.generation === generation && record.lost === undefined) return;
+  throw new AppError('VM_BUSY', {
+    message: `VM ${record.spec.name} has not been located on a node since the cluster was restored or recovered`,
+    hint: `Check the VM with "quorate vm show ${record.spec.name}", and retry when its node is ready.`,
+    data: { isFinal: false },
+  });
+};
 
 export const vmResource: ResourceDefinition<VmRecord, VmReport, 'id' | 'node' | 'port'> = {
   kind: vmKind,

@@ -15,7 +15,17 @@ import { getBuiltInFields, notFoundError } from '../resources/writer';
 
 export type PoolsContext = Pick<
   ServiceContext,
-  'clock' | 'clusterKey' | 'config' | 'etcd' | 'resources' | 'events' | 'gate' | 'logger' | 'proxySettings' | 'signal'
+  | 'clock'
+  | 'clusterKey'
+  | 'config'
+  | 'etcd'
+  | 'resources'
+  | 'events'
+  | 'gate'
+  | 'generation'
+  | 'logger'
+  | 'proxySettings'
+  | 'signal'
 >;
 
 export type PoolsServiceDeps = {

@@ -112,5 +112,5 @@ const resolveVm = async (deps: PoolsDeps, input: ImageRequest & { vm: string }, 
     });
   const { arch, firmware, profile } = getVmSettings(spec);
   const defaults = { arch, firmware, profile, memoryBytes: spec.memoryBytes, ...input.defaults };
-  return { file: null, url: null, disk: { vm, node, volume }, defaults };
+  return { file: null, url: null, disk: { vm, project: spec.project, node, volume }, defaults };
 };

@@ -8,13 +8,14 @@ import {
 } from '@quorate/core/compute/image-calls';
 import { isInService, type NodeInfo } from '@quorate/core/compute/node';
 import { getPoolCapabilities, LOCAL_POOL } from '@quorate/core/compute/pool-types';
-import type { PoolLocation, Volume } from '@quorate/core/compute/vm';
+import { getOwnedVolumes, includesVolume, type PoolLocation, type Volume } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import { openDownload } from '@quorate/kit/outgoing-request';
 import type { JobRun } from '../../jobs/job-kind';
 import { findRemainingShare, remainingShareError } from '../admission/pool-shares';
 import type { ImageRecord } from '../definitions/pool';
+import { requireCurrentRecord } from '../definitions/vm';
 import { findPool, type PoolsDeps } from './deps';
 import { connectionLostError, readChunks } from './volume-transfer';
 
@@ -72,7 +73,13 @@ export const importOnNode = async (deps: PoolsDeps, task: SourceImport, run: Job
   const { record, url } = task;
   if (url !== null) return importUrl(deps, { ...task, url }, run);
   if (record.disk !== undefined) {
-    const { vm, volume } = record.disk;
+    const { vm, project, volume } = record.disk;
+    // A cluster restore can repeat this job after the VM has left the project.
+    const { vms } = await deps.vms.inventory(run.signal);
+    const owner = vms.find(({ value }) => includesVolume(getOwnedVolumes(value.spec), volume))?.value;
+    if (owner === undefined || owner.spec.project !== project)
+      throw new AppError('NOT_FOUND', { message: `the disk of VM ${vm} no longer exists in project ${project}` });
+    requireCurrentRecord(owner, deps.generation);
     return callNode(deps, { ...task, source: { kind: 'disk', volume } }, run).catch((error: unknown) => {
       if (!isAppError(error, 'IN_USE')) throw error;
       throw new AppError('VM_STATE', {

@@ -197,7 +197,7 @@ describe('a label update', () => {
   it('does not make a restored VM record look newer than the copies on the nodes', async () => {
     await createVm();
     const { vms } = open();
-    const restored = startReplica(server.client, { nodes: [], generation: 2 });
+    const restored = startReplica(server.client, { nodes: [fakeNode('n2')], generation: 2 });
     const readLastFence = async () =>
       readKnownOrder(
         { etcd: server.client, generation: 2 },

@@ -56,6 +56,7 @@ import type { VmsContext, VmsDeps, VmsServiceDeps } from './state/deps';
 import { describeVm } from './state/describe';
 import { createVmLocator } from './state/locator';
 import { renderVmMetrics } from './state/metrics';
+import { startLockDetection } from './state/move-marks';
 import { createVmQueries } from './state/queries';
 import { createReconciler, handleStatusReport } from './state/reconcile';
 import {
@@ -106,8 +107,10 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
   const startFailover = lazy(() => startFailoverLoop(deps));
   const startCleanup = lazy(() => [startOperationCleanup, startTombstoneTrimming].map((start) => start(deps)));
   const watchKey = lazy(() => reconcileAfterKeyRotation(deps, scheduleReconcile));
+  const detectLocks = lazy(() => startLockDetection(deps));
   const onLinked = (node: string): void => {
     watchKey();
+    detectLocks();
     startFailover();
     startCleanup();
     scheduleReconcile(node);

@@ -7,8 +7,9 @@ import type { Job } from '@quorate/core/api/jobs';
 import { decideRestart, RESTART_LIMIT, type UnclaimedVm } from '@quorate/core/compute/claims';
 import type { NodeInfo } from '@quorate/core/compute/node';
 import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
-import { isAppError } from '@quorate/core/errors/app-error';
+import { isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
+import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
 import type { Txn } from '../../../../platform/store/txn';
 import type { VmRecord, VmResource } from '../../definitions/vm';
@@ -17,6 +18,7 @@ import { getOpenChange } from '../state/change-state';
 import { confirmRecord, isConfirmed } from '../state/confirm-restored-records';
 import type { VmsDeps } from '../state/deps';
 import { isBootDiskMissing } from '../state/disk-use';
+import { isUnknownProjectError } from '../state/move-marks';
 import { fetchVmStatuses } from '../state/queries';
 import { getPendingJob, isJobActive } from '../state/tasks';
 import { cancelWaitingTask, canYieldToRestart, isWaitingTask } from '../state/waiting-task';
@@ -25,6 +27,7 @@ import {
   GIVEN_UP_TEXTS,
   needsClaim,
   reportFencedVms,
+  reportStrandedVms,
   startUnclaimedVmTracker,
   type UnclaimedVms,
 } from './unclaimed-vms';
@@ -33,6 +36,8 @@ const SHORT_DELAY_MS = 300;
 const LONG_DELAY_MS = 3_000;
 /** The interval when there is nothing to do. The watch wakes the loop earlier. */
 const IDLE_DELAY_MS = 3_600_000;
+/** How long other VMs wait for the confirmation of a restored record, which can depend on a slow pool. */
+const CONFIRMATION_WAIT_MS = 5_000;
 const MAX_CONCURRENT_CHECKS = 50;
 const DOWN_STATES: readonly UnclaimedVm['state'][] = ['crashed', 'stopped', 'absent'];
 /** The reason for each decision that leaves a VM stopped. A start is refused only after an interrupted revert. */
@@ -50,7 +55,10 @@ type Failover = {
    * When each stranded VM is placed again, in monotonic milliseconds, so that other events do not repeat the search.
    */
   readonly retryAtMs: WeakMap<VmResource, number>;
+  /** The names of the VMs whose restored records are being confirmed. */
+  readonly confirming: Set<string>;
 };
+type VmCheck = Pick<Failover, 'confirming'> & { readonly stored: VmResource; readonly view: NodeView };
 /** What one iteration knows about the nodes. Each node is queried at most once. */
 type NodeView = {
   readonly isAlive: (node: string) => boolean;
@@ -62,7 +70,8 @@ type NodeView = {
 /** Starts the failover loop and the watch that wakes it. Both run until the replica stops. */
 export const startFailoverLoop = (deps: VmsDeps): void => {
   const { logger, signal } = deps;
-  const failover: Failover = { unclaimed: startUnclaimedVmTracker(deps, () => loop.wake()), retryAtMs: new WeakMap() };
+  const unclaimed = startUnclaimedVmTracker(deps, () => loop.wake());
+  const failover: Failover = { unclaimed, retryAtMs: new WeakMap(), confirming: new Set() };
   let nextCheckMs = IDLE_DELAY_MS;
   const run = async (runSignal: AbortSignal): Promise<void> => {
     await deps.untilServing(runSignal);
@@ -85,7 +94,7 @@ export const startFailoverLoop = (deps: VmsDeps): void => {
  */
 const checkUnclaimedVms = async (
   deps: VmsDeps,
-  { unclaimed, retryAtMs }: Failover,
+  { unclaimed, retryAtMs, confirming }: Failover,
   signal: AbortSignal,
 ): Promise<number> => {
   if (unclaimed.list().length === 0) return IDLE_DELAY_MS;
@@ -109,7 +118,7 @@ const checkUnclaimedVms = async (
   for (const vm of expiring) holdLaterVms(vm);
   const check = async (vm: VmResource): Promise<CheckResult> => {
     const waitMs = (retryAtMs.get(vm) ?? 0) - deps.clock.monotonic();
-    return waitMs > 0 ? { nextCheckMs: waitMs } : checkVm(deps, { stored: vm, view }, signal);
+    return waitMs > 0 ? { nextCheckMs: waitMs } : checkVm(deps, { stored: vm, view, confirming }, signal);
   };
 
   let nextCheckMs = IDLE_DELAY_MS;
@@ -173,11 +182,8 @@ const isDownOnLiveNode = async (record: VmRecord, view: NodeView): Promise<boole
 const isWorking = async (job: Job | null, record: VmRecord, view: NodeView): Promise<boolean> =>
   isJobActive(job) && !(canYieldToRestart(job) && (await isDownOnLiveNode(record, view)));
 
-const checkVm = async (
-  deps: VmsDeps,
-  { stored, view }: { readonly stored: VmResource; readonly view: NodeView },
-  signal: AbortSignal,
-): Promise<CheckResult> => {
+const checkVm = async (deps: VmsDeps, check: VmCheck, signal: AbortSignal): Promise<CheckResult> => {
+  const { stored, view } = check;
   const { value: record } = stored;
   if (isLeftToChange(deps, record, view)) return { nextCheckMs: SHORT_DELAY_MS };
   const job = await getPendingJob(deps, record, signal);
@@ -206,7 +212,7 @@ const checkVm = async (
   const mayBeDeleted = state === 'absent' || (state === 'lost' && !isConfirmed(deps, record));
   if (decision === 'start' && mayBeDeleted && (await isBootDiskMissing(deps, record, signal)))
     return { nextCheckMs: LONG_DELAY_MS };
-  if (decision === 'start' && !isConfirmed(deps, record)) return confirmBeforeRestart(deps, stored, signal);
+  if (decision === 'start' && !isConfirmed(deps, record)) return confirmWithoutBlocking(deps, check, signal);
   const committedJob = openTask?.isCommitted ? job : null;
   if (decision === 'start' && !isInterruptedRevert(deps, committedJob, view.getLostAtMs(record.node))) {
     const interrupted = openTask === null ? undefined : findInterruptedTask(openTask, job);
@@ -248,12 +254,34 @@ const isInterruptedRevert = ({ config }: VmsDeps, job: Job | null, lostAtMs: num
   return hasNoResult && Date.parse(job.endedAt) >= lostAtMs - config.node.lease;
 };
 
+/** A slow confirmation continues in the background, and its write wakes the loop. */
+const confirmWithoutBlocking = async (
+  deps: VmsDeps,
+  { stored, confirming }: VmCheck,
+  signal: AbortSignal,
+): Promise<CheckResult> => {
+  const pending = { nextCheckMs: LONG_DELAY_MS };
+  if (confirming.has(stored.name)) return pending;
+  confirming.add(stored.name);
+  const result = confirmBeforeRestart(deps, stored, signal).finally(() => confirming.delete(stored.name));
+  const deadline = withTimeout(signal, CONFIRMATION_WAIT_MS);
+  return raceAbort(result, deadline).catch((error: unknown) =>
+    deadline.aborted && !signal.aborted ? pending : Promise.reject(error),
+  );
+};
+
 /** Confirms a restored record with the nodes. The next iteration restarts the VM. */
 const confirmBeforeRestart = async (deps: VmsDeps, stored: VmResource, signal: AbortSignal): Promise<CheckResult> => {
   try {
     await confirmRecord(deps, stored, signal);
     return { nextCheckMs: SHORT_DELAY_MS, blocksLaterVms: true };
   } catch (error) {
+    if (isUnknownProjectError(error)) {
+      const { message } = toAppError(error);
+      const update = { stored, change: { isStranded: true }, failure: `cannot be restarted: ${message}` };
+      if (!stored.value.isStranded) await updateUnclaimedVm(deps, update, signal);
+      await reportStrandedVms(deps, new Map([[stored.value.spec.name, message]]), signal);
+    }
     if (isAppError(error, 'VM_BUSY') || isAppError(error, 'NODE_UNREACHABLE')) return { nextCheckMs: LONG_DELAY_MS };
     throw error;
   }

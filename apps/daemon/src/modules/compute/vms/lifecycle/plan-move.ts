@@ -7,6 +7,7 @@ import type { PlanVmMoveInput, VmMovePlan } from '@quorate/core/api/vm-move';
 import { vmKind } from '@quorate/core/api/vms';
 import { isPublicImage } from '@quorate/core/catalog/public-images';
 import { ipv4ToNumber, type NetworkPlan } from '@quorate/core/compute/network';
+import type { MoveMark } from '@quorate/core/compute/pool-calls';
 import { toQuotaLimits, UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/compute/project';
 import { addUsage, findProjectViolations, getVmDemand, getVmUsage } from '@quorate/core/compute/project-limits';
 import { getOwnedVolumes, getSlot, includesVolume, type VmNic, type VmSpec } from '@quorate/core/compute/vm';
@@ -23,10 +24,12 @@ import { createLoadBalancersStore, type LoadBalancersStore } from '../../definit
 import { imageResource } from '../../definitions/pool';
 import { createProjectsStore, requireProject } from '../../definitions/project';
 import type { VmRecord, VmResource, VmsStore } from '../../definitions/vm';
+import { summarizeVmBackups, toSeries } from '../../definitions/vm-backup-index';
 import { requireNoBalancerConflict, withBalancerAddresses } from '../../load-balancers/conflicts';
 import { alreadyExistsError } from '../../resources/writer';
 import { type PlacementState, readPlacementState } from '../placement/placement-state';
 import type { VmsDeps } from '../state/deps';
+import { findUndecidedMove, withAcceptedMove } from '../state/move-marks';
 import { requireNotLost } from '../state/operation';
 import { QUERY_TIMEOUT_MS, requireStopped } from '../state/queries';
 import { requireIdle } from '../state/tasks';
@@ -69,13 +72,18 @@ export const requireUsableName = (
 };
 
 /**
- * @returns `record` may be written with `guard` only if `errors` is empty.
+ * @returns `record` may be written with `guard` only if `errors` is empty. `laterMove` is set if the request decides
+ *   the project of a VM whose restored record is older than a move. No node runs that VM, and it may keep its project.
  * @throws AppError `NOT_FOUND` for the project or a NIC's slot, or `INVALID_INPUT` if the VM is already in the project.
  */
 export const planMove = async (deps: VmsDeps, { vm, input }: Pick<Move, 'vm' | 'input'>, signal: AbortSignal) => {
   const { resources } = deps;
   const { toProject } = input;
   const current = vm.value.spec;
+  const errors: AppError[] = [];
+  const laterMove = await attempt({ errors }, () => findUndecidedMove(deps, vm, signal));
+  if (laterMove !== null && toProject === current.project && getMovedName(input) === vm.name)
+    return planStay(deps, { vm, laterMove }, signal);
   requireValidRequest(current, input);
   const cluster = await readPlacementState(deps, signal);
   const [target, balancers, images] = await Promise.all([
@@ -83,9 +91,8 @@ export const planMove = async (deps: VmsDeps, { vm, input }: Pick<Move, 'vm' | '
     createLoadBalancersStore(resources).read(signal),
     resources.of(imageResource).read(signal),
   ]);
-  const errors: AppError[] = [];
   const move = { vm, input, cluster, balancers, errors, signal };
-  await attempt(move, () => requireMovable(deps, vm.value, signal));
+  if (laterMove === null) await attempt(move, () => requireMovable(deps, vm.value, signal));
   const nics = await planMovedNics(deps, move);
   const isPublic = (name: string) => isPublicImage({ name, isPublic: images.get(name)?.value.isPublic });
   const spec: VmSpec = {
@@ -111,11 +118,13 @@ export const planMove = async (deps: VmsDeps, { vm, input }: Pick<Move, 'vm' | '
     errors.push(new AppError(code, { message, hint, data: { project: toProject, limit: field } }));
 
   const { createdBySet: _, ...metadata } = vm.value.metadata ?? {};
-  const record: VmRecord = { ...vm.value, spec, metadata, runningSize: undefined };
+  const base = laterMove === null ? vm.value : withAcceptedMove(deps, vm.value, laterMove);
+  const record: VmRecord = { ...base, spec, metadata, runningSize: undefined };
   const { allocationGuard } = cluster.inventory;
   const { compares, then } = allocationGuard;
   await attempt(move, () => admitVmNetworks(resources, { before: undefined, after: record, allocationGuard }, signal));
   await attempt(move, () => admitVmPoolUse(deps, { before: undefined, after: record, allocationGuard }, signal));
+  const effects = await describeMoveEffects(deps, { vm, spec, nics, cluster, balancers }, signal);
   const preview: VmMovePlan = {
     name: vm.name,
     newName: spec.name,
@@ -123,14 +132,47 @@ export const planMove = async (deps: VmsDeps, { vm, input }: Pick<Move, 'vm' | '
     toProject,
     resourceVersion: vm.metadata.resourceVersion,
     quotas: [...quotas],
-    ...(await describeMoveEffects(deps, { vm, spec, nics, cluster, balancers }, signal)),
+    ...effects,
+    notes: [...(laterMove === null ? [] : [describeLaterMove(laterMove)]), ...effects.notes],
     blockers: errors.map(({ code, message, hint }) => ({ code, message, hint })),
   };
-  return { record, guard: { compares: [...compares, target.unchanged], then }, errors, preview };
+  return { record, guard: { compares: [...compares, target.unchanged], then }, errors, preview, laterMove };
+};
+
+const describeLaterMove = ({ project }: MoveMark): string =>
+  `The VM's disks show that it was moved to project ${project} after the cluster backup, so they can contain the data of that project.`;
+
+/** Plans the decision that a VM keeps the project in its restored record, although it was moved later. */
+const planStay = async (
+  deps: VmsDeps,
+  { vm, laterMove }: { readonly vm: VmResource; readonly laterMove: MoveMark },
+  signal: AbortSignal,
+) => {
+  const { name, project } = vm.value.spec;
+  const unchanged = { removed: [], added: [] };
+  const preview: VmMovePlan = {
+    name,
+    newName: name,
+    fromProject: project,
+    toProject: project,
+    resourceVersion: vm.metadata.resourceVersion,
+    nics: [],
+    securityGroups: unchanged,
+    loadBalancers: unchanged,
+    quotas: [],
+    backups: await summarizeVmBackups(deps.resources, toSeries(vm.value.spec), signal),
+    backupPolicies: unchanged,
+    backupSchedules: [],
+    notes: [describeLaterMove(laterMove), `The VM stays in project ${project}, whose members get access to its disks.`],
+    blockers: [],
+  };
+  const { allocationGuard: guard } = await deps.store.inventory(signal);
+  const errors: AppError[] = [];
+  return { record: withAcceptedMove(deps, vm.value, laterMove), guard, errors, preview, laterMove };
 };
 
 /** Runs a step of the plan, and returns null if the step has found a blocker. */
-const attempt = async <T>({ errors }: Move, step: () => T | Promise<T>): Promise<T | null> => {
+const attempt = async <T>({ errors }: Pick<Move, 'errors'>, step: () => T | Promise<T>): Promise<T | null> => {
   try {
     return await step();
   } catch (error) {

@@ -23,6 +23,7 @@ import { readProjectLimits } from '../state/admission';
 import { confirmRecord, isConfirmed } from '../state/confirm-restored-records';
 import type { VmsDeps } from '../state/deps';
 import { toAuditedVm } from '../state/describe';
+import { requireNotLost } from '../state/operation';
 import { requireStopped } from '../state/queries';
 import { withSshForward } from '../state/ssh-forward';
 import { findVm, type RequestContext, requireIdle, startTask, type TaskPlan } from '../state/tasks';
@@ -171,6 +172,7 @@ const planClone = async (
     await confirmRecord(deps, original, signal);
   const { spec: originalSpec, node } = original.value;
   const { project } = originalSpec;
+  requireNotLost(original.value);
   await requireIdle(deps, original.value, signal);
   await requireStopped(deps, { record: original.value, to: 'clone it' }, signal);
   const pools = originalSpec.disks.map(({ volume }) => ({ name: volume.pool.name, bytes: 0 }));

@@ -25,6 +25,7 @@ import { withInsertedIsos } from '../lifecycle/isos';
 import { defineAndStart } from '../lifecycle/provision-tasks';
 import { getRequirements, type PlacementState, readPlacementState } from '../placement/placement-state';
 import type { VmsDeps } from '../state/deps';
+import { requireNoLaterMove } from '../state/move-marks';
 import { readKnownOrder } from '../state/record-order';
 import { defineTaskHandler, failIfRejected, type TaskHandler } from '../state/task-handler';
 import {
@@ -55,12 +56,12 @@ export const createLostVmOperations = (deps: VmsDeps) => ({
     if (found?.value.spec.id !== id || found.value.node !== node) return;
     const record = found.value;
     if (record.task?.generation === generation && isJobActive(await getPendingJob(deps, record, signal))) return;
-    const lost = record.lost ?? { wasRunning: record.desired === 'running' || record.givenUpReason !== undefined };
+    const wasRunning = record.lost?.wasRunning ?? (record.desired === 'running' || record.givenUpReason !== undefined);
     // If the node returns after all, its signed copy can still be newer than a restored record.
     const order = await readKnownOrder(deps, found, signal);
     const state = {
       generation,
-      lost,
+      lost: { wasRunning, order: record.lost?.order ?? order?.toString() },
       validUpToFence: undefined,
       provisional: order === null ? undefined : { order: String(order) },
     };
@@ -104,10 +105,11 @@ const planRecovery = async (deps: VmsDeps, { value: record, modRevision }: Store
   if (record.lost === undefined)
     throw new AppError('VM_BUSY', { message: 'the VM changed during the site restore, or still has an HA lease' });
   const surviving = await findSurvivingVolumes(deps, record.spec, planning);
-  const { spec, source, changes } =
-    surviving.length === getOwnedVolumes(record.spec).length
-      ? { spec: record.spec, source: null, changes: [`VM ${request.name} uses its existing disks, not a backup.`] }
-      : await planFromBackup(deps, record.spec, planning);
+  const hasSurvived = surviving.length === getOwnedVolumes(record.spec).length;
+  if (hasSurvived) await requireNoLaterMove(deps, { value: record, modRevision }, signal);
+  const { spec, source, changes } = hasSurvived
+    ? { spec: record.spec, source: null, changes: [`VM ${request.name} uses its existing disks, not a backup.`] }
+    : await planFromBackup(deps, record.spec, planning);
   for (const { name, pool } of surviving.filter((volume) => !includesVolume(getOwnedVolumes(spec), volume)))
     changes.push(
       `VM ${spec.name} no longer uses volume ${name}, which has survived in storage pool ${pool.name} and may contain newer data than the backup.`,
@@ -205,7 +207,7 @@ export const createRecoverHandler = (deps: VmsDeps): TaskHandler =>
       const spec = task.isResumed
         ? task.record.spec
         : await provideFirmwareForNewVm(deps, task, await provideVolumes(deps, task, source));
-      await task.commit((current) => ({ ...current, spec, lost: undefined }));
+      await task.commit((current) => ({ ...current, spec, lost: undefined, laterMove: undefined }));
       const outcome = `VM ${spec.name} was restored, but has not started`;
       return void (await failIfRejected(task, { then: 'keep', outcome }, defineAndStart(deps, task, spec)));
     },

@@ -236,6 +236,7 @@ const switchVolumes = async (
       ...current,
       spec,
       lost: undefined,
+      laterMove: undefined,
       task: { ...task, isDone: true, before: undefined },
       change: { id: jobId, generation: metadata.generation + 1, power: null, state: 'pending', error: null },
     });

@@ -1,5 +1,6 @@
 /** Recreates the record of a VM from its newest signed copy, and marks deleted VMs so that they are not adopted. */
 import type { UnmanagedReason } from '@quorate/core/api/unmanaged-vms';
+import { hasProcess } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
@@ -11,6 +12,7 @@ import { provideProject } from '../../projects/lost-projects';
 import { toDesiredState } from './confirm-restored-records';
 import type { VmsDeps } from './deps';
 import { LOCATE_TIMEOUT_MS } from './locator';
+import { findLaterMove } from './move-marks';
 import { chooseNewest, fetchCopies, isTrusted, locateOnAllNodes, type TrustedCopy } from './node-copies';
 import { resolveConflicts } from './signed-conflicts';
 import type { VerifiedVm } from './vm-signature';
@@ -20,7 +22,7 @@ import type { VerifiedVm } from './vm-signature';
  * state never contains the VM without its security groups.
  *
  * @returns Why the VM cannot be adopted, or null if the caller must read the records again.
- * @throws AppError `NODE_UNREACHABLE`, or `VM_BUSY` while the VM is being migrated.
+ * @throws AppError `NODE_UNREACHABLE`, or `VM_BUSY` while the VM is being migrated or its marks cannot be read.
  */
 export const adoptSignedVm = async (
   deps: VmsDeps,
@@ -31,11 +33,16 @@ export const adoptSignedVm = async (
   if (reported === undefined)
     throw new AppError('NODE_UNREACHABLE', { message: `node ${node} did not return the record of VM ${id}` });
   if (typeof reported.verified === 'string') return reported.verified;
-  const { holders } = await locateOnAllNodes(deps, reported, signal);
-  const { copies } = await fetchCopies(deps, { id, nodes: holders.filter((other) => other !== node) }, signal);
-  const newest = chooseNewest([reported, ...copies].filter(isTrusted)) as TrustedCopy;
+  const { holders, unreachable } = await locateOnAllNodes(deps, reported, signal);
+  const fetched = await fetchCopies(deps, { id, nodes: holders.filter((other) => other !== node) }, signal);
+  const newest = chooseNewest([reported, ...fetched.copies].filter(isTrusted)) as TrustedCopy;
   const { verified: signed } = newest;
   if (await wasDeleted(deps, signed, signal)) return 'deleted';
+  const mayHaveLeftNode = signed.spec.ha && !hasProcess(newest.status.state);
+  const mark = mayHaveLeftNode ? await findLaterMove(deps, signed, signal) : null;
+  // A move has failed if the node that wrote its mark has not received it, and no other node has either.
+  const hasMoveFailed = mark?.node === signed.node && unreachable.length + fetched.unreachable.length === 0;
+  if (mark !== null && !hasMoveFailed) return 'moved';
   if (!(await provideProject(deps, { name: signed.spec.project, id: signed.projectId }, signal)))
     return 'project-replaced';
 

@@ -15,6 +15,7 @@ import type { StoredVm, VmRecord } from '../../definitions/vm';
 import { provideProject } from '../../projects/lost-projects';
 import { failRestoredChange } from './change-state';
 import type { VmsDeps } from './deps';
+import { requireNoLaterMove } from './move-marks';
 import {
   chooseNewest,
   fetchCopies,
@@ -68,7 +69,8 @@ export const notLocatedError = (name: string, unreachable: readonly string[]): A
  *
  * @param stored - `seen` is a copy that the caller has just fetched.
  * @throws AppError `NODE_UNREACHABLE` if no node has the VM and a node does not respond, or `VM_BUSY` if the VM is
- *   being migrated, is still claimed on its recorded node, or must wait for the review of the restore.
+ *   being migrated, is still claimed on its recorded node, must wait for the review of the restore, or may have
+ *   been moved to another project.
  */
 export const confirmRecord = async (
   deps: VmsDeps,
@@ -92,6 +94,11 @@ export const confirmRecord = async (
   if (holder === undefined && unreachable.length > 0 && !ha) throw notLocatedError(name, unreachable);
 
   const isStoppedHaVm = (newest?.verified.spec.ha ?? ha) && holder !== undefined && !hasProcess(holder.status.state);
+  // An HA VM can leave a node without that node's knowledge, so a stopped copy can be older than a move too.
+  if (holder === undefined || isStoppedHaVm) {
+    const latestNode = holder !== undefined && isTrusted(holder) && unreachable.length === 0 ? holder.node : undefined;
+    await requireNoLaterMove(deps, { ...stored, copy: newest?.verified, latestNode }, signal);
+  }
   const hasNewerMetadata = isConfirmed(deps, record) ? record.provisional?.hasNewerMetadata : undefined;
   const confirmed: VmRecord = {
     ...record,
@@ -101,6 +108,7 @@ export const confirmRecord = async (
     change: failRestoredChange(record),
     generation: deps.generation,
     validUpToFence: undefined,
+    laterMove: undefined,
     provisional: { order: String(newest?.verified.order ?? knownOrder), hasNewerMetadata },
   };
   if (newest === undefined) await writeConfirmedRecord(deps, { stored, confirmed }, signal);

@@ -19,6 +19,7 @@ import { adoptSignedVm } from './adopt-signed';
 import { getOpenChange } from './change-state';
 import { confirmRecord, isConfirmed, isNewerThanRecord, toDesiredState } from './confirm-restored-records';
 import type { VmsDeps } from './deps';
+import { requireNoLaterMove } from './move-marks';
 import { fetchCopies } from './node-copies';
 import { fetchVmStatuses } from './queries';
 import { readKnownOrder, withLastFence } from './record-order';
@@ -207,8 +208,10 @@ const updateFromOwnNode = async (deps: VmsDeps, found: StoredVm, { status, isCur
     return 'changed';
   };
   // A node that was declared lost has returned before its VM was restored elsewhere.
-  if (record.lost !== undefined && record.task === null)
-    return write({ lost: undefined, desired: toDesiredState(status) });
+  if (record.lost !== undefined && record.task === null) {
+    await requireNoLaterMove(deps, found, signal);
+    return write({ lost: undefined, laterMove: undefined, desired: toDesiredState(status) });
+  }
   // If the VM failed to start, mark it as stopped to release its memory allocation.
   const mayHaveFailed =
     !hasProcess(status.state) && record.desired === 'running' && record.task?.isDone === false && !record.spec.ha;

@@ -6,6 +6,7 @@ import { getDefaultNetwork } from '@quorate/core/compute/network';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { clusterKeyFromBytes } from '@quorate/pki/secret-cipher';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createResources } from '../../../../platform/resources/resource-store';
 import type { AuditedMutationContext } from '../../../../platform/store/txn';
@@ -21,7 +22,7 @@ import {
 } from '../testing/fake-nodes';
 import { isMissing } from './status';
 import { trimTombstones } from './trim-tombstones';
-import { verifyVm } from './vm-signature';
+import { signVm, verifyVm } from './vm-signature';
 
 const { signal } = new AbortController();
 const POLL = { timeout: 45_000, interval: 20 };
@@ -225,6 +226,17 @@ describe('after a restore', () => {
     await expect(hold(signed, false)).rejects.toThrow('not assigned');
     await expect(hold(signed, true)).resolves.toBeDefined();
     expect((await readVms()).all()).toEqual([]);
+  });
+
+  it('an HA VM that was signed after a later key rotation keeps its lease and its labels', async () => {
+    const spec = buildSpec({ ha: true });
+    const metadata = { labels: { tier: 'db' } };
+    const record: VmRecord = { v: 1, spec, metadata, node: 'n1', desired: 'running', task: null };
+    const rotatedKey = clusterKeyFromBytes(Buffer.alloc(32, 2), [FAKE_CLUSTER_KEY]);
+    runSignedVm(n1, spec).signed = signVm(rotatedKey, record, { order: 5n, projectId: null, generation: 1 });
+    const replica = start(2);
+    await expect.poll(() => readRecord('web'), POLL).toMatchObject({ metadata, spec: { ha: true } });
+    await expect(replica.hold('n1', { id: spec.id, run: 'a', isHeld: true })).resolves.toBeDefined();
   });
 
   it('a VM that was created again keeps its name and address, and the deleted VM is missing', async () => {

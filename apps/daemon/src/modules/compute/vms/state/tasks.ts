@@ -32,6 +32,7 @@ import { getOpenChange } from './change-state';
 import { confirmRecord, isConfirmed } from './confirm-restored-records';
 import type { VmsDeps } from './deps';
 import { toAuditedVm } from './describe';
+import { requireNoLaterMove } from './move-marks';
 import { withSignedRecord } from './signed-records';
 
 /** The tasks whose plans use the allocation guard. They take turns, because only one concurrent plan could commit. */
@@ -199,6 +200,9 @@ const writeTask = async (
     await confirmRecord(deps, found, signal);
     return 'retry';
   }
+  // A recovery checks the marks only if it uses the existing disks.
+  if (found !== null && found.value.lost !== undefined && kind !== 'vm.recover')
+    await requireNoLaterMove(deps, found, signal);
   const planned = await plan(found);
   const { records, payload, secrets, warnings, allocationGuard, plannedSpec, targetNode, progress } = planned;
   const [{ value: after }, ...locked] = records;

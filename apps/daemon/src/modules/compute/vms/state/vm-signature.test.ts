@@ -28,6 +28,19 @@ it('verifies a copy after several key rotations, and marks it as outdated', () =
   expect(sign(5n, createKey(3, 2, 1)).digest).not.toBe(signed.digest);
 });
 
+it('verifies a copy with the key of an older recovery kit, unless that key had been deleted', () => {
+  const rotated = sign(5n, createKey(3, 2, 1));
+  const verify = (key: number, copy = rotated) => verifyVm(createKey(key), { ...reported, signed: copy });
+  for (const key of [1, 2, 3]) expect(verify(key)).toMatchObject({ order: 5n });
+  expect(verify(1, { ...rotated, order: '6' })).toBe('invalid-signature');
+  expect(verify(1, sign(5n, createKey(3, 2)))).toBe('invalid-signature');
+});
+
+it('rejects a copy that only a deleted key has signed', () => {
+  const forged = { ...signed, formerSignatures: [signed.signature] };
+  expect(verifyVm(createKey(3, 2), { ...reported, signed: forged })).toBe('invalid-signature');
+});
+
 it('rejects a copy of another cluster, VM or node, and a copy with other labels or a higher order', () => {
   const verify = (changes: object) => verifyVm(createKey(1), { ...reported, ...changes });
   expect(verifyVm(createKey(2), reported)).toBe('invalid-signature');

@@ -1,7 +1,7 @@
 /** Signs the copy of a VM's record that its node stores, and verifies the copies that nodes return. Pure. */
 import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
-import type { SignedVm } from '@quorate/core/compute/signed-vm';
+import { MAX_FORMER_SIGNATURES, type SignedVm } from '@quorate/core/compute/signed-vm';
 import { VmSpecSchema } from '@quorate/core/compute/vm';
 import { memoizeByObject } from '@quorate/kit/memoize';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';
@@ -41,7 +41,7 @@ export const getSignedFields = ({ node, spec, metadata = {}, seedDigests }: VmRe
   return { node, spec, metadata: { labels, description, createdBySet }, seedDigests };
 };
 
-/** Signs a record with HMAC-SHA256 and the current cluster key. */
+/** Signs a record with HMAC-SHA256 and the current cluster key, and also with the latest former keys. */
 export const signVm = (
   key: ClusterKey,
   record: VmRecord,
@@ -51,7 +51,9 @@ export const signVm = (
   const signed = { order: String(order), content: JSON.stringify({ ...values, generation }) };
   // The digest omits the order and the generation, so that a restore does not rewrite every copy.
   const digest = createHash('sha256').update(key.keyId).update(canonicalJson(values)).digest('hex');
-  return { ...signed, digest, signature: computeSignature(key, signed).toString('hex') };
+  const signWith = (signer: ClusterKey): string => computeSignature(signer, signed).toString('hex');
+  const formerSignatures = (key.former ?? []).slice(0, MAX_FORMER_SIGNATURES).map(signWith);
+  return { ...signed, digest, signature: signWith(key), ...(formerSignatures.length > 0 && { formerSignatures }) };
 };
 
 /** Verifies the copy that `node` has reported for the VM `id`, with the current and all former cluster keys. */
@@ -59,11 +61,12 @@ export const verifyVm = (
   key: ClusterKey,
   { id, node, signed }: { readonly id: string; readonly node: string; readonly signed: Partial<SignedVm> | undefined },
 ): VerifiedVm | SignatureProblem => {
-  const { order, content, signature } = signed ?? {};
+  const { order, content, signature, formerSignatures = [] } = signed ?? {};
   if (order === undefined || content === undefined || signature === undefined) return 'unsigned';
-  const isValid = [key, ...(key.former ?? [])].some((candidate) =>
-    timingSafeEqual(computeSignature(candidate, { order, content }), Buffer.from(signature, 'hex')),
-  );
+  const isValid = [key, ...(key.former ?? [])].some((candidate) => {
+    const expected = computeSignature(candidate, { order, content });
+    return [signature, ...formerSignatures].some((actual) => timingSafeEqual(expected, Buffer.from(actual, 'hex')));
+  });
   const verified = isValid ? ContentSchema.safeParse(JSON.parse(content)).data : undefined;
   if (verified?.spec.id !== id) return 'invalid-signature';
   return verified.node === node ? { ...verified, order: BigInt(order) } : 'other-node';
