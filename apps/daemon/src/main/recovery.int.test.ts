@@ -84,6 +84,8 @@ const serveAgain = async (replica: LocalReplica): Promise<void> => {
 describe('quorum recovery with two running survivors out of four', () => {
   it('is rejected while the cluster has quorum', { timeout: 60_000 }, async () => {
     await replicaAt(0).call('mutation', 'joinTokens.create', { kind: 'cluster', name: 'kept' });
+    // Without an administrator, a rejected request would get `SETUP_NEEDED`.
+    await replicaAt(0).call('mutation', 'access.init', { userName: 'ada', password: 'correct horse battery staple' });
     revoked = await createApiToken('leaked');
     valid = await createApiToken('monitoring');
     await expect.poll(async () => (await getClusterStatus(replicaAt(0))).quorum.reachable, POLL_OPTIONS).toBe(4);

@@ -10,7 +10,7 @@ import {
   UndoPlanSchema,
 } from '@quorate/core/api/restore';
 import type { RestoreChange } from '@quorate/core/restore/review';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { createLocalReplica, type LocalReplica, type Run } from './testing/local-replica';
 
 const ADDRESS = '127.0.103.41';
@@ -62,7 +62,7 @@ beforeAll(async () => {
   await mutate('backups.create');
   const findBackup = async () =>
     ListSnapshotsOutputSchema.parse(await replica.call('query', 'backups.list')).snapshots[0];
-  await expect.poll(findBackup, POLL).toBeDefined();
+  await vi.waitUntil(findBackup, POLL);
   name = (await findBackup())?.name ?? '';
 
   await mutate('access.tokens.revoke', { id: revoked.token.id });
