@@ -1,3 +1,4 @@
+import { getEventListeners } from 'node:events';
 import { describe, expect, it } from 'vitest';
 import { createLatch, isAbort, isTimeout, raceAbort, untilAborted, withTimeout } from './abort';
 
@@ -14,6 +15,18 @@ describe('withTimeout', () => {
     await untilAborted(signal);
     expect(isTimeout(signal.reason)).toBe(true);
     expect(isAbort(signal.reason)).toBe(false);
+  });
+
+  it('shares one listener of the outer signal, and removes it after the last timeout', async () => {
+    const outer = new AbortController();
+    const countListeners = () => getEventListeners(outer.signal, 'abort').length;
+    const expiring = [1, 2].map((ms) => withTimeout(outer.signal, ms));
+    expect(countListeners()).toBe(1);
+    await Promise.all(expiring.map(untilAborted));
+    expect(countListeners()).toBe(0);
+    const later = [1, 2].map(() => withTimeout(outer.signal, 60_000));
+    outer.abort('stopping');
+    expect(later.map(({ reason }) => reason)).toEqual(['stopping', 'stopping']);
   });
 
   it('is already aborted if the outer signal is already aborted', () => {

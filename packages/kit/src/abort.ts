@@ -23,13 +23,37 @@ export const withTimeout = (signal: AbortSignal | undefined, ms: number): AbortS
     clearTimeout(timer);
     controller.abort(signal?.reason);
   };
+  const unsubscribe = signal && subscribeToAbort(signal, onAbort);
   const timer = setTimeout(() => {
-    signal?.removeEventListener('abort', onAbort);
+    unsubscribe?.();
     controller.abort(new DOMException(`timed out after ${formatDuration(ms)}`, 'TimeoutError'));
   }, ms);
   timer.unref();
-  signal?.addEventListener('abort', onAbort, { once: true });
   return controller.signal;
+};
+
+const subscriptions = new WeakMap<AbortSignal, { readonly callbacks: Set<() => void>; readonly notify: () => void }>();
+
+/**
+ * Calls `callback` when the signal aborts, and returns a function that cancels the call. All callbacks of a signal share
+ * one listener, because Node.js searches its list of listeners whenever one is added or removed.
+ */
+const subscribeToAbort = (signal: AbortSignal, callback: () => void): (() => void) => {
+  const callbacks = subscriptions.get(signal)?.callbacks ?? new Set();
+  const notify =
+    subscriptions.get(signal)?.notify ??
+    (() => {
+      for (const subscribed of callbacks) subscribed();
+    });
+  if (callbacks.size === 0) {
+    subscriptions.set(signal, { callbacks, notify });
+    signal.addEventListener('abort', notify, { once: true });
+  }
+  callbacks.add(callback);
+  return () => {
+    callbacks.delete(callback);
+    if (callbacks.size === 0) signal.removeEventListener('abort', notify);
+  };
 };
 
 /** Resolves when the signal aborts. Never rejects. */
