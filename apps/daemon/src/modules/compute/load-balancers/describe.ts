@@ -8,6 +8,7 @@ import {
   listIsolatedBackends,
 } from '@quorate/core/compute/load-balancer';
 import type { NodeInfo } from '@quorate/core/compute/node';
+import { memoizeByObject } from '@quorate/kit/memoize';
 import { Gauge, Registry } from 'prom-client';
 import type { Resource } from '../../../platform/resources/resource-store';
 import type { LoadBalancerRecord, LoadBalancerReport } from '../definitions/load-balancer';
@@ -58,6 +59,18 @@ const listEndpoints = (port: number, { nodes, virtualIps }: ClusterView): string
   return hosts.slice(0, MAX_ENDPOINTS).map((host) => `${host}:${port}`);
 };
 
+/** Every load balancer of a round is described with the same list, and needs only the VMs of its own network. */
+const groupByNetwork = memoizeByObject((vms: readonly BackendVm[]) => {
+  const groups = new Map<string, BackendVm[]>();
+  for (const vm of vms)
+    for (const { network } of vm.value.spec.nics) {
+      const members = groups.get(network.name) ?? [];
+      if (members.at(-1) !== vm) members.push(vm);
+      groups.set(network.name, members);
+    }
+  return groups;
+});
+
 /** Returns a load balancer's status. A backend that is missing from the report has unknown health. */
 export const describeLoadBalancer = (
   balancer: Resource<LoadBalancerRecord>,
@@ -66,17 +79,18 @@ export const describeLoadBalancer = (
 ): Status => {
   const { spec, address, owner } = balancer.value;
   const reported = new Map(report?.backends.map((backend) => [`${backend.address}:${backend.port}`, backend]));
-  const serving = listBackends(balancer, cluster.vms).map((backend) => ({
+  const vms = groupByNetwork(cluster.vms).get(spec.network) ?? [];
+  const serving = listBackends(balancer, vms).map((backend) => ({
     ...backend,
     ...(reported.get(`${backend.address}:${backend.port}`) ?? { health: 'unknown' as const, detail: '' }),
   }));
-  const isolated = listIsolatedBackends(balancer, cluster.vms).map((backend) => ({
+  const isolated = listIsolatedBackends(balancer, vms).map((backend) => ({
     ...backend,
     health: 'isolated' as const,
     detail: 'Receives no connections',
   }));
   const backends = [...serving, ...isolated];
-  const holder = findAddressHolder(balancer, cluster.vms);
+  const holder = findAddressHolder(balancer, vms);
   return {
     address,
     node: owner,
