@@ -9,11 +9,13 @@ import { PEERS_ID, type StateUpdate } from '@quorate/core/compute/network-state'
 import { errorChain } from '@quorate/core/errors/app-error';
 import { withTimeout } from '@quorate/kit/abort';
 import type { Clock } from '@quorate/kit/clock';
+import { memoizeByObject } from '@quorate/kit/memoize';
 import { shareNextRun } from '@quorate/kit/mutex';
 import { createSnapshot, diffSnapshots, type Snapshot, sendPages, toPages } from '@quorate/network/state/snapshot';
 import type { ServiceContext } from '../../../platform/context';
 import { startReconciler } from '../../../platform/resources/reconciler';
 import type { NetworkChange } from './changes';
+import { createPageLimiter } from './page-limiter';
 import type { PlannedNetwork } from './plan-state';
 import type { NetworkStates } from './state-cache';
 import type { Subject, Subjects } from './subjects';
@@ -228,6 +230,8 @@ const noteResponse = (
   else if (problem?.affectsAllRules) delivery.confirmed = withoutChanged(delivery, NO_SUBJECTS, node);
 };
 
+const getAllPages = memoizeByObject(({ entries }: Snapshot) => toPages(entries));
+
 /** Sends the differences, or the whole state if the node does not have `from`. */
 const sendSnapshot = async <Response extends { readonly isBaseKnown: boolean }>(
   header: Pick<StateUpdate, 'network' | 'sender' | 'version'>,
@@ -235,13 +239,24 @@ const sendSnapshot = async <Response extends { readonly isBaseKnown: boolean }>(
   call: (update: StateUpdate) => Promise<Response>,
 ): Promise<Response> => {
   let response = await sendPages({ ...header, base: from.digest, pages: diffSnapshots(from, to) }, call);
-  if (!response.isBaseKnown) response = await sendPages({ ...header, base: null, pages: toPages(to.entries) }, call);
+  if (!response.isBaseKnown) response = await sendPages({ ...header, base: null, pages: getAllPages(to) }, call);
   if (!response.isBaseKnown) throw new Error('the node has lost a part of the state');
   return response;
 };
 
+/** The last page is not limited, because it is usually small, and its response waits until the node applies the state. */
+const createPageSender = ({ clock, signal }: SenderContext, links: SenderDeps['links']) => {
+  const limit = createPageLimiter(clock);
+  return (node: string) => (update: StateUpdate) => {
+    const send = () =>
+      links.call({ node, call: networkCalls.state }, update, { signal: withTimeout(signal, SEND_TIMEOUT_MS) });
+    return update.isLast ? send() : limit(send);
+  };
+};
+
 const createDeliveries = (context: SenderContext, { links, hasReported, onChange }: SenderDeps) => {
-  const { clusterId, generation, logger, signal } = context;
+  const { clusterId, generation, logger } = context;
+  const sendTo = createPageSender(context, links);
   const empty = createSnapshot([]);
   /** The deliveries by network and node. */
   const deliveries = new Map<string, Map<string, Delivery>>();
@@ -276,10 +291,8 @@ const createDeliveries = (context: SenderContext, { links, hasReported, onChange
       const hold = states.hold?.isComplete === false && { hold: states.hold.id };
       const version = { clusterId, generation, revision: states.revision, digest, nodeIndex, ...hold };
       const header = { network, sender: context.self().name, version };
-      const call = (update: StateUpdate) =>
-        links.call({ node, call: networkCalls.state }, update, { signal: withTimeout(signal, SEND_TIMEOUT_MS) });
       // After a restart of this replica, the node usually has the current state already.
-      const response = await sendSnapshot(header, { from: base?.snapshot ?? snapshot, to: snapshot }, call);
+      const response = await sendSnapshot(header, { from: base?.snapshot ?? snapshot, to: snapshot }, sendTo(node));
       noteResponse(delivery, response, { node, writeNumber, digest, subjects });
     }
     // Keeping the new objects lets all nodes share the next comparison.
