@@ -6,7 +6,7 @@
 
 import { unsafeForHaError } from '@quorate/core/compute/pool-file-system';
 import type { ProjectSpec } from '@quorate/core/compute/project';
-import { getVmDemand, getVmUsage, needsMore } from '@quorate/core/compute/project-limits';
+import { getVmDemand, getVmUsage, NO_USAGE, needsMore } from '@quorate/core/compute/project-limits';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -51,7 +51,8 @@ export const admitVm = async (
   if (!checksOnlyQuota) await requireHaSupport({ pools }, newHaPools, signal);
   const statuses = before?.runningSize === undefined ? store.cache : await store.read(signal);
   const counted = before && getCountedUsage(before, statuses);
-  const needed = getVmUsage(spec);
+  // A replaced VM counts toward no quota, so the job that deletes it must not request its share again.
+  const needed = checksOnlyQuota && after.task?.replaced !== undefined ? NO_USAGE : getVmUsage(spec);
   const change = checksOnlyQuota
     ? { before: counted, after: needed }
     : { before: before && { ...getVmDemand(before.spec), ...counted }, after: getVmDemand(spec) };
