@@ -37,17 +37,20 @@ const signIn = async (userName: string) => {
   return (await fetch(`http://${ADDRESS}:8080/trpc/session.signIn`, { method: 'POST', headers, body })).status;
 };
 
-/** Starts the replica after it has stopped to switch its data. Returns the HTTP statuses that the revoked token got. */
-const restartWhileProbing = async (): Promise<ReadonlySet<number>> => {
+/**
+ * Starts the replica after it has stopped to switch its data. Sends the revoked token until the response has
+ * `finalStatus`, and returns all HTTP statuses that the token got.
+ */
+const restartWhileProbing = async (finalStatus: number): Promise<ReadonlySet<number>> => {
   expect(await run.end).toBe('restart');
   const statuses = new Set<number>();
   const serving = replica.serve();
   const probe = async () => {
     const response = await request(revokedToken).catch(() => null);
     await response?.arrayBuffer();
-    return statuses.add(response?.status ?? 0).has(401);
+    return [...statuses.add(response?.status ?? 0)];
   };
-  await expect.poll(probe, { ...POLL, interval: 1 }).toBe(true);
+  await expect.poll(probe, { ...POLL, interval: 1 }).toContain(finalStatus);
   run = await serving;
   return statuses;
 };
@@ -59,7 +62,8 @@ beforeAll(async () => {
   const revoked = await createToken('leaked');
   revokedToken = revoked.plaintext;
   validToken = (await createToken('monitoring')).plaintext;
-  await mutate('backups.create');
+  // The request is rejected until the replica has reported that it can take backups.
+  await vi.waitFor(() => mutate('backups.create'), POLL);
   const findBackup = async () =>
     ListSnapshotsOutputSchema.parse(await replica.call('query', 'backups.list')).snapshots[0];
   await vi.waitUntil(findBackup, POLL);
@@ -93,7 +97,8 @@ it('names rules and credentials in the plan, but no credentials for a viewer', a
 
 it('finishes without acceptance, and never accepts the revoked token', { timeout: 180_000 }, async () => {
   await mutate('restore.start', { name, confirm: name });
-  expect(await restartWhileProbing()).not.toContain(200);
+  // No administrator is left, so invalid credentials are rejected with `SETUP_NEEDED`.
+  expect(await restartWhileProbing(409)).not.toContain(200);
   expect((await request(validToken)).status).toBe(200);
   expect(await getReview()).toMatchObject({ state: 'pending', counts: { total: 6, opensAccess: 1 } });
 });
@@ -126,6 +131,6 @@ it('plans the undo, which returns what the restore had withheld', { timeout: 180
   const { preview } = UndoPlanSchema.parse(await replica.call('query', 'restore.planUndo', { id }));
   expect(summarize(preview.changes)).toEqual(expect.arrayContaining(['user eve added', 'security-group db added']));
   await mutate('restore.undo', { id, confirm: id, accept: true });
-  expect(await restartWhileProbing()).not.toContain(200);
+  expect(await restartWhileProbing(401)).not.toContain(200);
   expect([await signIn('eve'), (await getReview())?.state]).toEqual([200, 'accepted']);
 });

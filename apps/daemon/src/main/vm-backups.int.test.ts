@@ -31,7 +31,7 @@ import { installedRestic } from '@quorate/restic/testing/installed';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { createWebSocketStream, WebSocket } from 'ws';
 import { z } from 'zod';
-import { keysForKind } from '../platform/store/keys';
+import { keys, keysForKind } from '../platform/store/keys';
 import { createApiHelpers, POLL_OPTIONS, toCreateInput } from './testing/api-helpers';
 import { createLocalReplica, type LocalReplica, runEtcdctl } from './testing/local-replica';
 
@@ -91,6 +91,12 @@ const getDiskPath = (vm: string): string =>
     getPoolDir(),
     readdirSync(getPoolDir()).find((name) => name.startsWith(`${vm}-`) && name.includes('disk0')) ?? '',
   );
+/** A job's outcome is stored in the VM's conditions after the job has ended, so this waits for pending reports. */
+const readConditions = async (vm: string) => {
+  const listUnreported = async () => (await runEtcdctl(replica, 'get', '--prefix', keys.jobs.unreportedPrefix)).stdout;
+  await expect.poll(listUnreported, POLL_OPTIONS).toBe('');
+  return (await getVm(vm)).status.conditions;
+};
 const deleteRecords = async (): Promise<void> => {
   for (const kind of ['compute/vm-backups', 'compute/backup-repositories'] as const)
     await runEtcdctl(replica, 'del', '--prefix', keysForKind(kind).prefix);
@@ -502,7 +508,6 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
     const vm = fault;
     await createVm(vm, { nics: [] });
     const first = await createBackup({ vm, verify: false });
-    const readConditions = async () => (await getVm(vm)).status.conditions;
     const failedVerification = expect.objectContaining({ reason: 'VerificationFailed' });
     for (const key of (await listBucketKeys()).filter((name) => name.includes('/data/')))
       if (fault === 'missing') await objects.remove(key, createTestPass(signal));
@@ -515,14 +520,15 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
         vms: [{ lastBackupAt: null }],
       });
       expect((await runJob('vmBackups.verify', { id: first })).error?.hint).toContain('repository is corrupt');
+      expect(await readConditions(vm)).toContainEqual(failedVerification);
     }
 
     const id = await createBackup({ vm, verify: false });
     const { repository } = await getBackup(id);
     expect((await listRepositories()).find((other) => other.id === repository)?.lastCheck?.isIntact).toBe(false);
-    if (fault === 'corrupt') expect(await readConditions()).toContainEqual(failedVerification);
+    if (fault === 'corrupt') expect(await readConditions(vm)).toContainEqual(failedVerification);
     await expectJobSucceeds('vmBackups.verify', { id });
-    expect(await readConditions()).not.toContainEqual(failedVerification);
+    expect(await readConditions(vm)).not.toContainEqual(failedVerification);
     await runWithRestic('object-store', `restic restore --no-lock latest --host ${vm} --target ${vm}`);
 
     for (const backup of await listBackups())
