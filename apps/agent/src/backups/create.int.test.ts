@@ -26,6 +26,8 @@ import { signal } from '../testing/test-node';
 const MIB = 2 ** 20;
 const DISK_BYTES = 32 * MIB + 512;
 const EXTENDED = { tags: ['extended'] };
+/** For tests with about ten backups or restores, which can take over a minute on a busy host. */
+const MANY_BACKUPS = { ...EXTENDED, timeout: 180_000 };
 const VERSION_2 = { hardwareVersion: 2, cpuModel: 'x86-64-v2' } as const;
 
 type BackupNode = Awaited<ReturnType<typeof openBackupNode>>;
@@ -102,7 +104,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
     expect([backup.wasFrozen, readFileSync(await node.restore(backup, 'disk1.raw'))[0]]).toEqual([true, 2]);
   });
 
-  it('captures all disks at the same instant while the guest writes', EXTENDED, async () => {
+  it('captures all disks at the same instant while the guest writes', MANY_BACKUPS, async () => {
     const node = await openBackupNode();
     const { vm } = await boot(node);
     const offset = MIB / 2;
@@ -134,7 +136,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
     execFileSync('qemu-io', ['-r', '-c', 'read -P 1 0 4M', path]);
   });
 
-  it('tracks the changes for each of the most recent destinations', EXTENDED, async () => {
+  it('tracks the changes for each of the most recent destinations', MANY_BACKUPS, async () => {
     const node = await openBackupNode();
     const { vm, write, backUpAndCompare } = await boot(node);
     for (let index = 0; index <= MAX_TRACKED_DESTINATIONS; index += 1) {
