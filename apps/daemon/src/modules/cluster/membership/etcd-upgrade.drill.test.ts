@@ -21,7 +21,9 @@ afterEach(() => cluster?.stop());
 const startClusterWithPromotedMembers = async (directory: string): Promise<readonly TestMember[]> => {
   cluster = await startTestCluster(['127.0.21.71'], ['127.0.21.72', '127.0.21.73'], { etcd: directory });
   const members = [...cluster.members];
-  const { client } = members[0] as TestMember;
+  const { client, flags } = members[0] as TestMember;
+  // etcd sets the cluster version shortly after it starts to serve. A member that joins before that exits.
+  await expect.poll(async () => (await readEtcdData(flags.dataDir))?.clusterVersion).toBeTruthy();
   for (const address of ['127.0.21.72', '127.0.21.73']) {
     const member = await cluster.createJoiner(`m${members.length}`, address, members);
     const { peerUrl } = member.flags;
