@@ -142,13 +142,12 @@ test.describe('search and bulk actions', () => {
     await expect(page.locator('body')).not.toContainText(graceId);
     await press(page, 'Restore');
     await expect(page.getByRole('row', { name: 'grace' })).toContainText('Operator');
-    expectStatus(
-      'signing in',
-      await cluster
-        .replica(0)
-        .call({ method: 'POST', path: '/v1/session', body: { userName: 'grace', password: PASSWORD } }),
-      201,
-    );
+    const signIn = (password: string | null) =>
+      cluster.replica(0).call({ method: 'POST', path: '/v1/session', body: { userName: 'grace', password } });
+    // The deletion has revoked the old password.
+    expectStatus('signing in with the old password', await signIn(PASSWORD), 401);
+    const reset = CreateUserOutputSchema.parse(await call(cluster, `POST /v1/users/${graceId}/reset-password`));
+    expectStatus('signing in after a password reset', await signIn(reset.password), 201);
   });
 
   test('deletes backups in bulk, but keeps the latest verified backup and explains why', async ({ page, cluster }) => {
