@@ -248,6 +248,7 @@ describe.runIf(hasOpenTofu() && hasQemu() && canRunOverlay())('OpenTofu', { time
   });
 
   it('creates each kind once if the replica is killed between the change and its response', async () => {
+    tofu().configure({ resource });
     await replica(2).stop();
     for (const address of addresses) {
       replica(2).start(dieAt('mutation:ran'));
