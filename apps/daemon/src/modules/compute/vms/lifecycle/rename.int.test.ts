@@ -225,15 +225,16 @@ describe('a move', () => {
 });
 
 describe('a restored record', () => {
-  const restore = async (expected: Record<string, string>) => {
+  const restore = async (expected: Record<string, string>, unmanagedCount = 0) => {
     start({ generation: 2 });
     const readIds = async () =>
       Object.fromEntries(
         (await listRecords()).flatMap(({ spec, generation }) => (generation === 2 ? [[spec.name, spec.id]] : [])),
       );
     await expect.poll(readIds, POLL_OPTIONS).toEqual(expected);
-    expect(await listNames()).toHaveLength(Object.keys(expected).length);
-    expect([...n1.vms.values()].map(({ state }) => state)).toEqual(Object.keys(expected).map(() => 'running'));
+    await expect.poll(listNames, POLL_OPTIONS).toHaveLength(Object.keys(expected).length);
+    const running = Array(Object.keys(expected).length + unmanagedCount).fill('running');
+    expect([...n1.vms.values()].map(({ state }) => state)).toEqual(running);
   };
   const moveToShop = (spec: VmSpec) => ({ ...spec, name: `${spec.name}.shop`, project: 'shop' });
 
@@ -260,7 +261,7 @@ describe('a restored record', () => {
     await restore({ [`web-${web.id.slice(0, 8)}.shop`]: web.id, 'web.shop': other.id });
   });
 
-  it('keeps its project unless the cluster has signed a later move of that VM to that project', async () => {
+  it('gets no other project unless the cluster has signed a later move of that VM to that project', async () => {
     const unsigned = await recordVm('running', { name: 'unsigned' });
     const earlier = await recordVm('running', { name: 'earlier' });
     const borrowed = await recordVm('running', { name: 'borrowed' });
@@ -271,7 +272,8 @@ describe('a restored record', () => {
     n1.vms.set(borrowed.id, { spec: moveToShop(borrowed), fence: '1000000', state: 'running', signed });
     const forged = runSignedVm(n1, moveToShop(redirected));
     forged.signed = forged.signed && { ...forged.signed, content: forged.signed.content.replaceAll('shop', 'blog') };
-    await restore({ unsigned: unsigned.id, earlier: earlier.id, borrowed: borrowed.id, redirected: redirected.id });
+    // An invalid signature may be a real one with an unknown key, so the old project does not keep those VMs either.
+    await restore({ unsigned: unsigned.id, earlier: earlier.id }, 2);
   });
 
   it('keeps a name and a project that the node has not received', async () => {

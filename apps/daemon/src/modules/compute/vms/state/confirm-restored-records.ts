@@ -88,6 +88,10 @@ export const confirmRecord = async (
   const own = copies.find(({ node }) => node === record.node);
   if (own !== undefined) requireNotMigrating(own);
   const newest = chooseNewest(copies.filter((copy) => isNewerThanRecord(deps, { record, knownOrder }, copy)));
+  // A replica that lacks the signing key cannot tell a real move from a false report.
+  const hasUnverifiedMove = own?.verified === 'invalid-signature' && own.spec.project !== record.spec.project;
+  if (newest === undefined && hasUnverifiedMove && !isConfirmed(deps, record))
+    return removeRecord(deps, stored, signal);
   const holder = newest ?? own;
   const unreachable = [...located.unreachable, ...fetched.unreachable];
   // An HA VM must not wait for a lost node, and its claim prevents it from running twice.
@@ -165,8 +169,8 @@ const followCopy = async (
 };
 
 /**
- * Removes the record of a VM that has moved to a project whose name another project has now. The members of neither
- * project may get the VM, so it becomes an unmanaged VM.
+ * Removes the record of a VM that has moved to a project whose name another project has now, or whose move cannot be
+ * verified. The members of neither project may get the VM, so it becomes an unmanaged VM.
  */
 const removeRecord = async (deps: VmsDeps, { value, modRevision }: StoredVm, signal: AbortSignal): Promise<void> => {
   const { events, store } = deps;

@@ -239,6 +239,19 @@ describe('after a restore', () => {
     await expect(replica.hold('n1', { id: spec.id, run: 'a', isHeld: true })).resolves.toBeDefined();
   });
 
+  it('neither project gets a VM whose move was signed with an unknown key', async () => {
+    const projectId = await recordShop();
+    const spec = { ...(await recordVm(buildSpec())), name: 'web.shop', project: 'shop' };
+    const record: VmRecord = { v: 1, spec, node: 'n1', desired: 'stopped', task: null };
+    const unknownKey = clusterKeyFromBytes(Buffer.alloc(32, 3));
+    const signed = signVm(unknownKey, record, { order: 2n ** 30n, projectId, generation: 1 });
+    Object.assign(runSignedVm(n1, spec), { state: 'stopped', signed });
+    const replica = start(2);
+    await expect.poll(() => listUnmanaged(replica), POLL).toEqual(['n1 web.shop invalid-signature']);
+    expect((await readVms()).all()).toEqual([]);
+    expect(n1.vms.has(spec.id)).toBe(true);
+  });
+
   it('a VM that was created again keeps its name and address, and the deleted VM is missing', async () => {
     const projectId = await recordShop();
     const inShop = { name: 'web.shop', project: 'shop' };
