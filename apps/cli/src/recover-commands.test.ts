@@ -80,11 +80,13 @@ describe('quorate recover report and plan', () => {
     plan = recoveryPlan({
       losses: [],
       replicasToStop: ['n2'],
+      pauseWarning: 'the recovery can pause 1 running VM',
       blockers: [{ text: 'n3 answers at https://n3:2380', fix: 'Stop quorated on n3.', canAccept: false }],
     });
     const { out } = await recover(['plan']);
     expect(out).toContain('No acknowledged writes will be lost.');
     expect(out).toContain('Replicas that will be stopped: n2');
+    expect(out).toContain('Warning: the recovery can pause 1 running VM');
     expect(out).toContain('- n3 answers at https://n3:2380\n  to fix: Stop quorated on n3.');
     expect(JSON.parse((await recover(['plan', '--json'])).out)).toMatchObject({ replicasToStop: ['n2'] });
   });
@@ -149,7 +151,8 @@ describe('quorate recover apply', () => {
 describe('quorate recover undo', () => {
   it('undoes the recovery after confirmation', async () => {
     statuses = [completedStatus, recoveryStatus({ recovery: recovered({ kind: 'undo' }) })];
-    const { status } = await recover(['undo'], { answer: 'n1-g2' });
+    const { out, status } = await recover(['undo'], { answer: 'n1-g2' });
+    expect(out).toContain('Start the other replicas only while n1 is running');
     expect([status, requests]).toEqual([0, [['undo', { confirm: 'n1-g2' }]]]);
   });
 

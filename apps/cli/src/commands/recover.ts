@@ -8,6 +8,7 @@ import {
   RecoveryStatusSchema,
 } from '@quorate/core/api/recovery';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { describeUndoStartOrder } from '@quorate/core/recovery/generation';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import { formatRecoveryPlan, formatRecoveryReport, formatRecoveryStatus } from '../view/recovery';
@@ -140,6 +141,7 @@ const recoverUndoCommand: CommandFactory = (run) =>
       run(async (session, options: { confirm?: string }) => {
         const client = await session.connect();
         const {
+          name,
           undoConfirmation: confirmation,
           undoRejection,
           recovery,
@@ -151,6 +153,7 @@ const recoverUndoCommand: CommandFactory = (run) =>
             message: undoRejection ?? 'there is no recovery to undo',
             hint: 'Run "quorate recover status" for details.',
           });
+        if (!session.isJson) session.terminal.out(`${sanitizeLine(describeUndoStartOrder(name))}\n`);
         if (options.confirm === undefined)
           await confirm(session, {
             expected: confirmation,

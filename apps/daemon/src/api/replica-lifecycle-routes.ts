@@ -18,6 +18,7 @@ import {
   GenerationQuerySchema,
   type GenerationResponse,
   GenerationResponseSchema,
+  type PeerUndo,
 } from '@quorate/core/recovery/generation';
 import { type KnownMemberResponse, KnownMemberResponseSchema } from '@quorate/core/recovery/stale-data';
 import { PeerRecoverySchema, RecoveryOrderSchema } from '@quorate/core/recovery/wire';
@@ -44,7 +45,8 @@ export type LifecyclePorts = {
     readonly name: string;
     readonly generation: number;
     readonly isCompeting: boolean;
-    readonly undoReviewId: string | undefined;
+    readonly undoReviewId?: string | undefined;
+    readonly awaitedUndo?: PeerUndo | undefined;
   }) => GenerationResponse;
   /** Returns what this replica knows about a member that is about to start. */
   readonly describeMember: (memberId: string) => KnownMemberResponse;
@@ -69,9 +71,11 @@ export const addLifecycleRoutes = (fastify: FastifyInstance, deps: LifecycleRout
   // The route does not need etcd.
   fastify.get('/v1/replica/generation', ALLOW_FORMER_MEMBERS, async (request, reply) => {
     const { memberName: name, generation, hasLeft } = authenticatePeer(request);
-    const { isCompeting, undoReviewId } = GenerationQuerySchema.parse(request.query);
+    const { isCompeting, undoReviewId, awaitedReplica, awaitedReviewId } = GenerationQuerySchema.parse(request.query);
+    const awaitedUndo =
+      awaitedReplica && awaitedReviewId ? { name: awaitedReplica, reviewId: awaitedReviewId } : undefined;
     // A removed replica must not be able to block the credentials of the cluster.
-    const caller = { name, generation, isCompeting, undoReviewId: hasLeft ? undefined : undoReviewId };
+    const caller = { name, generation, isCompeting, ...(hasLeft ? {} : { undoReviewId, awaitedUndo }) };
     return reply.send(GenerationResponseSchema.parse({ ...deps.describeGeneration(caller), hasLeft }));
   });
   // A replica calls this before it starts etcd, to detect that its data is stale. The route does not need etcd.

@@ -2,6 +2,7 @@
 
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
+import { describeUndoStartOrder } from '@quorate/core/recovery/generation';
 import type { RecoveryPlan } from '@quorate/core/recovery/recovery-plan';
 import type { SurvivorReport } from '@quorate/core/recovery/survivor-report';
 import { formatTime } from '@quorate/core/text/format';
@@ -14,6 +15,7 @@ import { resolvePaths } from '../config/paths';
 import {
   createHostReport,
   createRecoverDeps,
+  type HostRecoveryPlan,
   planHostRecovery,
   type RecoverHost,
   recordCompletedRecovery,
@@ -135,6 +137,7 @@ const apply = async (options: Options): Promise<void> => {
       interrupted === null ? await planHostRecovery(host, options.report ?? [], NEVER_ABORTED) : null;
     if (recoveryPlan !== null) {
       if (!options.json) process.stdout.write(describePlan(recoveryPlan));
+      else if (recoveryPlan.pauseWarning !== null) process.stderr.write(`warning: ${recoveryPlan.pauseWarning}\n`);
       requireNoBlockers(recoveryPlan, options);
       await requireConfirmation(options.confirm, recoveryPlan.confirmation);
     } else printProgress(options, 'resuming an earlier recovery on this host');
@@ -177,10 +180,11 @@ const undo = async (options: Options): Promise<void> => {
       undone.undoneFolder === null
         ? ''
         : `\nthe data of generation ${undone.toGeneration} was moved to ${join(host.paths.dataDir, 'set-aside', undone.undoneFolder)}`;
+    const orderNote = undone.unreviewedUndo ? `${describeUndoStartOrder(undone.memberName)}\n` : '';
     print(
       options,
       { ok: true, state: undone },
-      `recovery undone: this host is back at cluster generation ${undone.fromGeneration} with its previous data${setAsideNote}\n`,
+      `recovery undone: this host is back at cluster generation ${undone.fromGeneration} with its previous data${setAsideNote}\n${orderNote}`,
     );
   });
 };
@@ -243,7 +247,7 @@ const describeReport = (report: SurvivorReport): string =>
     '',
   ].join('\n');
 
-const describePlan = (plan: RecoveryPlan): string =>
+const describePlan = (plan: HostRecoveryPlan): string =>
   [
     `${plan.memberName} will become the only replica of cluster ${plan.clusterId} (generation ${plan.fromGeneration} → ${plan.toGeneration})`,
     '',
@@ -258,6 +262,7 @@ const describePlan = (plan: RecoveryPlan): string =>
       ? ['No acknowledged writes will be lost.']
       : ['Possible data loss:', ...plan.losses.map((loss) => `  ${loss}`), LOST_REVOCATIONS_NOTE]),
     '',
+    ...(plan.pauseWarning === null ? [] : [`warning: ${plan.pauseWarning}`, '']),
     ...plan.blockers.flatMap(({ text, fix }) => [`blocker  ${text}`, `    fix  ${fix}`]),
     ...(plan.blockers.length === 0
       ? [`To apply this plan, run: quorated recover apply --confirm ${plan.confirmation}`]

@@ -199,23 +199,25 @@ describe('quorum recovery with two running survivors out of four', () => {
 
   it('rejects a revoked token after the undo, while there is no quorum', { timeout: 180_000 }, async () => {
     expect([await probe(recovering, revoked), await probe(recovering, valid)]).toEqual([401, 200]);
-    const startSurvivor = async (): Promise<void> => {
-      runs.set(otherSurvivor, otherSurvivor.start(config, options));
+    const startWaiting = async (replica: LocalReplica): Promise<void> => {
+      runs.set(replica, replica.start(config, options));
       // Root can use the admin socket.
-      await expect.poll(() => getRecoveryStatus(otherSurvivor), POLL_OPTIONS).toMatchObject({ generation: 1 });
-      expect(await probe(otherSurvivor, revoked)).toBe(503);
+      await expect.poll(() => getRecoveryStatus(replica), POLL_OPTIONS).toMatchObject({ generation: 1 });
+      expect(await probe(replica, revoked)).toBe(503);
       await expect
-        .poll(async () => (await getClusterStatus(otherSurvivor)).healthChecks.map(({ code }) => code), POLL_OPTIONS)
+        .poll(async () => (await getClusterStatus(replica)).healthChecks.map(({ code }) => code), POLL_OPTIONS)
         .toContain('UNDO_REVOCATIONS_PENDING');
     };
-    await startSurvivor();
+    await startWaiting(otherSurvivor);
     // The other survivor remembers the undo, even if it restarts while the recovered host is down.
     for (const replica of [recovering, otherSurvivor]) await runs.get(replica)?.stop();
-    await startSurvivor();
+    await startWaiting(otherSurvivor);
+    // A replica that has never reached the recovered host learns of the undo from the other survivor.
+    await startWaiting(replicaAt(2));
   });
 
   it('accepts the other credentials again once there is a quorum', { timeout: 180_000 }, async () => {
-    for (const replica of [recovering, replicaAt(2)]) runs.set(replica, replica.start(config, options));
+    runs.set(recovering, recovering.start(config, options));
     const statuses = new Set<number>();
     const isRejected = async (): Promise<boolean> => {
       const status = await probe(otherSurvivor, revoked);

@@ -18,7 +18,7 @@ const RESTART_METHODS = ['exec', 'supervisor', 'manual'] as const;
 
 /** The upgrade-related part of the status that every replica reports continuously. */
 export const ProgramStatusSchema = z.object({
-  /** Whether the replica has finished starting. */
+  /** Whether the replica has finished starting and accepts credentials. */
   isServing: z.boolean(),
   /** Whether the installed Quorate release differs from the running release. */
   isQuorateNew: z.boolean(),

@@ -21,6 +21,10 @@ export type GenerationMark = z.output<typeof GenerationMarkSchema>;
 export const isSameGeneration = (a: GenerationMark, b: GenerationMark): boolean =>
   a.generation === b.generation && a.sinceMs === b.sinceMs;
 
+/** A replica that has undone a recovery, and the ID of the review that it has yet to store. */
+export const PeerUndoSchema = z.object({ name: z.string().max(255), reviewId: z.string().max(64) });
+export type PeerUndo = z.output<typeof PeerUndoSchema>;
+
 /**
  * The response of `GET /v1/replica/generation`. Any replica with a certificate from the cluster CA may call it,
  * regardless of its generation.
@@ -42,6 +46,8 @@ export const GenerationResponseSchema = z.object({
   hasLeft: z.boolean().optional(),
   /** The ID of the review that the responder has yet to store for a recovery that it has undone. */
   undoReviewId: z.string().max(64).optional(),
+  /** Another replica's undo for which the responder waits. */
+  awaitedUndo: PeerUndoSchema.optional(),
   /** The newer generations that started while the responder's cluster had quorum. */
   outlived: z.array(GenerationMarkSchema).max(64),
 });
@@ -49,12 +55,19 @@ export type GenerationResponse = z.output<typeof GenerationResponseSchema>;
 
 /**
  * With `isCompeting`, the caller reports that it keeps running next to a newer generation, so both sides know of the
- * conflict. `undoReviewId` says about the caller what the response says about the responder.
+ * conflict. `undoReviewId` says about the caller what the response says about the responder. `awaitedReplica` and
+ * `awaitedReviewId` are the fields of the caller's `awaitedUndo`.
  */
 export const GenerationQuerySchema = z.object({
   isCompeting: z.stringbool().default(false),
   undoReviewId: z.string().max(64).optional(),
+  awaitedReplica: PeerUndoSchema.shape.name.optional(),
+  awaitedReviewId: PeerUndoSchema.shape.reviewId.optional(),
 });
+
+/** Says in which order to start the hosts after the recovery of the replica `name` is undone. */
+export const describeUndoStartOrder = (name: string): string =>
+  `Start the other replicas only while ${name} is running and reachable. Until they learn of the undo, they accept credentials that were revoked after the recovery.`;
 
 /** Says what root can do while the replica `name` waits for the revocations of an undone recovery. */
 export const describeUndoRemedy = ({ name, recoveredReplica }: Record<'name' | 'recoveredReplica', string>): string =>

@@ -338,6 +338,7 @@ export const createResources = (
     etcd,
     /** Keeps copies of other records current with the same watch. See `SharedWatch`. */
     sync: watch.sync,
+    onReload: watch.onReload,
     /** Returns the store for a kind of resource. */
     of: <R extends ResourceRecord, Report, Index extends string>(definition: ResourceDefinition<R, Report, Index>) => {
       const { plural } = definition.kind;

@@ -46,6 +46,7 @@ const RESTART_DELAY_MS = 200;
 export const createSharedWatch = ({ etcd, background }: SharedWatchDeps) => {
   const subscriptions = new Map<PrefixCopy, Subscription>();
   const waiters = new Set<{ readonly revision: bigint; readonly resolve: () => void }>();
+  const reloadListeners: (() => void)[] = [];
   /** The revision up to which all loaded copies are complete, or null before the watch has started. */
   let watched: bigint | null = null;
 
@@ -63,9 +64,14 @@ export const createSharedWatch = ({ etcd, background }: SharedWatchDeps) => {
     } catch {
       // The watch fails if its revisions were compacted, so all copies are read again.
       const revision = await readRevision(signal);
-      for (const subscription of subscriptions.values()) {
-        await subscription.loading?.catch(() => undefined);
-        await load(etcd, subscription, signal);
+      try {
+        for (const subscription of subscriptions.values()) {
+          await subscription.loading?.catch(() => undefined);
+          await load(etcd, subscription, signal);
+        }
+      } finally {
+        // Even if a load fails, the copies before it have skipped writes.
+        for (const listener of reloadListeners) listener();
       }
       advance(revision);
     }
@@ -109,6 +115,11 @@ export const createSharedWatch = ({ etcd, background }: SharedWatchDeps) => {
       }
       if (background !== undefined) await catchUp(revision, signal);
     },
+    /**
+     * Calls `listener` when the copies were loaded again after a failure of the watch, before any read that waits for
+     * them. They then report only the differences, and miss a change that was reversed. The listener must not throw.
+     */
+    onReload: (listener: () => void): void => void reloadListeners.push(listener),
     /** Returns a revision up to which a loaded copy is complete. */
     revisionOf: (copy: PrefixCopy): bigint => {
       const loadedAt = subscriptions.get(copy)?.loadedAt ?? 0n;

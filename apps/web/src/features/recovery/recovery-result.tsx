@@ -1,6 +1,7 @@
 'use client';
 
 import type { RecoveryStatus } from '@quorate/core/api/recovery';
+import { describeUndoStartOrder } from '@quorate/core/recovery/generation';
 import { Undo2 } from 'lucide-react';
 import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
@@ -91,6 +92,7 @@ const UndoRecoveryButton = ({ status, currentUser }: RecoveryResultProps) => {
               set-aside directory.
             </li>
             <li>The cluster will have no quorum until a majority of the original voters is running.</li>
+            <li>{describeUndoStartOrder(name)}</li>
           </ul>
         </ConfirmDialog>
       )}

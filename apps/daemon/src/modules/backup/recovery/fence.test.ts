@@ -55,6 +55,7 @@ const check = (
       isRestoring: () => false,
       onRevocationList: async () => undefined,
       onUnreviewedUndo: async () => undefined,
+      onAwaitedUndo: async () => undefined,
       isMember: true,
       quorumHistory: {
         hasQuorum: () => false,
@@ -116,6 +117,16 @@ describe('checking the generations of the other replicas', () => {
       { onUnreviewedUndo: async (url, id) => void reports.push([url, id, await files()]) },
     );
     expect([reports, await files()]).toEqual([[[N1_URL, 'r1', ['newer-generation.json']]], []]);
+  });
+
+  it('reports an undo for which another replica of its own generation waits', async () => {
+    const awaitedUndo = { name: 'n4', reviewId: 'r1' };
+    const reports: unknown[] = [];
+    await check(
+      { [N1_URL]: { generation: 2, awaitedUndo }, [N2_URL]: { awaitedUndo: { name: 'n5', reviewId: 'r2' } } },
+      { generation: 2, onAwaitedUndo: async (undo) => void reports.push(undo) },
+    );
+    expect(reports).toEqual([awaitedUndo]);
   });
 
   it('passes if no replica responds, or none has a newer generation', async () => {

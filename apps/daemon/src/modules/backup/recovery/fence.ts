@@ -14,6 +14,7 @@ import {
   GenerationResponseSchema,
   hasOutlived,
   isSameGeneration,
+  type PeerUndo,
 } from '@quorate/core/recovery/generation';
 import { formatTime } from '@quorate/core/text/format';
 import type { ReplicaClient } from '@quorate/host/replica-client';
@@ -64,6 +65,10 @@ export type FenceDeps = {
   readonly undoReviewId?: string | undefined;
   /** Receives the `undoReviewId` of another replica of this generation. */
   readonly onUnreviewedUndo: (url: string, reviewId: string) => Promise<void>;
+  /** Another replica's undo for which this replica waits. */
+  readonly awaitedUndo?: PeerUndo | undefined;
+  /** Receives the `awaitedUndo` of another replica of this generation. */
+  readonly onAwaitedUndo: (undo: PeerUndo) => Promise<void>;
 };
 
 /** The result of the generation check for the other known members. */
@@ -96,8 +101,11 @@ export const checkGeneration = async (deps: FenceDeps, signal: AbortSignal): Pro
   for (const { revocationList } of received)
     if (revocationList !== undefined) await deps.onRevocationList(revocationList);
   // This must be saved before the fence file is removed.
-  for (const { url, generation, undoReviewId } of received)
-    if (undoReviewId !== undefined && generation === deps.generation) await deps.onUnreviewedUndo(url, undoReviewId);
+  for (const { url, generation, undoReviewId, awaitedUndo } of received) {
+    if (generation !== deps.generation) continue;
+    if (undoReviewId !== undefined) await deps.onUnreviewedUndo(url, undoReviewId);
+    if (awaitedUndo !== undefined) await deps.onAwaitedUndo(awaitedUndo);
+  }
   assertNotRemoved(deps, received);
   const newest = received
     .filter(({ generation, hasQuorum }) => generation > deps.generation && !deps.isRestoring({ generation, hasQuorum }))
@@ -167,15 +175,20 @@ const assertNotRemoved = (deps: FenceDeps, received: readonly PeerResponse[]): v
  * The `isCompeting` parameter says that this replica has quorum and has outlived a newer generation.
  */
 export const fetchGeneration = async (
-  deps: Pick<FenceDeps, 'client' | 'clusterId' | 'undoReviewId'> & {
+  deps: Pick<FenceDeps, 'client' | 'clusterId' | 'undoReviewId' | 'awaitedUndo'> & {
     readonly quorumHistory?: Pick<QuorumHistory, 'hasQuorum' | 'outlived'>;
   },
   url: string,
   signal: AbortSignal,
 ): Promise<GenerationResponse | null> => {
   const isCompeting = deps.quorumHistory?.hasQuorum() === true && deps.quorumHistory.outlived().length > 0;
-  const undoParameter = deps.undoReviewId === undefined ? '' : `&undoReviewId=${deps.undoReviewId}`;
-  const path = `/v1/replica/generation?isCompeting=${isCompeting}${undoParameter}`;
+  const query = new URLSearchParams({ isCompeting: String(isCompeting) });
+  if (deps.undoReviewId !== undefined) query.set('undoReviewId', deps.undoReviewId);
+  if (deps.awaitedUndo !== undefined) {
+    query.set('awaitedReplica', deps.awaitedUndo.name);
+    query.set('awaitedReviewId', deps.awaitedUndo.reviewId);
+  }
+  const path = `/v1/replica/generation?${query}`;
   const call = {
     url,
     method: 'GET',

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { HealthView } from '@quorate/core/health/health-view';
 import type { KnownMember } from '@quorate/core/join/known-member';
-import type { GenerationResponse } from '@quorate/core/recovery/generation';
+import type { GenerationResponse, PeerUndo } from '@quorate/core/recovery/generation';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { systemClock } from '@quorate/kit/clock';
 import { runLoop } from '@quorate/kit/loop';
@@ -35,7 +35,7 @@ type GenerationMonitorContext = Pick<
   | 'signal'
 > & {
   readonly cachedMembers: readonly KnownMember[];
-  readonly undoGate: Pick<UndoGate, 'awaitPeer' | 'getOwnReviewId'>;
+  readonly undoGate: Pick<UndoGate, 'awaitPeer' | 'awaitRelayed' | 'getAwaitedUndo' | 'getOwnReviewId'>;
   readonly isEtcdRunning: () => boolean;
   /** Returns false while this replica is joining or its data is waiting to be replaced. */
   readonly isMember: () => Promise<boolean>;
@@ -63,7 +63,8 @@ export type GenerationMonitor = {
     readonly generation: number;
     /** Whether the caller has quorum and has outlived a newer generation. This is a query parameter of the request. */
     readonly isCompeting: boolean;
-    readonly undoReviewId: string | undefined;
+    readonly undoReviewId?: string | undefined;
+    readonly awaitedUndo?: PeerUndo | undefined;
   }) => GenerationResponse;
   readonly competingReplicas: () => HealthView['competingReplicas'];
 };
@@ -123,6 +124,8 @@ export const createGenerationMonitor = async (context: GenerationMonitorContext)
       // The caller asks before it starts its etcd, so this replica is blocked before the caller gives it a quorum.
       if (caller.undoReviewId !== undefined && caller.generation === generation)
         void context.undoGate.awaitPeer({ name: caller.name, reviewId: caller.undoReviewId });
+      if (caller.awaitedUndo !== undefined && caller.generation === generation)
+        void context.undoGate.awaitRelayed(caller.awaitedUndo);
       const list = revocations.list();
       const ageMs = generationSinceMs === null ? null : Math.max(0, systemClock.now() - generationSinceMs);
       return {
@@ -134,6 +137,7 @@ export const createGenerationMonitor = async (context: GenerationMonitorContext)
         hasQuorum: quorumHistory.hasQuorum(),
         outlived: [...quorumHistory.outlived()],
         undoReviewId: context.undoGate.getOwnReviewId(),
+        awaitedUndo: context.undoGate.getAwaitedUndo(),
         ...(list === null ? {} : { revocationList: list }),
       };
     },
@@ -186,6 +190,8 @@ const createFenceDeps = async (context: GenerationMonitorContext, quorumHistory:
       const name = known.find(({ replicaUrl }) => replicaUrl === url)?.name;
       if (name) await context.undoGate.awaitPeer({ name, reviewId });
     },
+    awaitedUndo: context.undoGate.getAwaitedUndo(),
+    onAwaitedUndo: context.undoGate.awaitRelayed,
     isMember: await context.isMember(),
   };
 };

@@ -40,6 +40,7 @@ export const reviewUndoneRecovery = async (
     acceptedBy: null,
     // The other replicas may have continued with the old data while the recovered cluster served.
     newerRevisions: from && firstRevision ? [{ from: BigInt(from), to: BigInt(firstRevision) }] : [],
+    endsNewerSessions: true,
   };
   await reviewDataSwitch(context, dataSwitch, signal);
 };

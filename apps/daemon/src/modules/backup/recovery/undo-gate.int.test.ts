@@ -81,6 +81,14 @@ it('accepts credentials again when the recovered host is removed from the cluste
   await expectOpen();
 });
 
+it("ignores a third replica's report about itself, or about a replica for which it already waits", async () => {
+  const { gate, members, expectWaiting } = await startWaiting();
+  members.set('n0', null);
+  for (const name of ['n0', 'n1']) await gate.awaitRelayed({ name, reviewId: 'outdated' });
+  await expectWaiting();
+  expect(gate.getAwaitedUndo()).toEqual(UNDO);
+});
+
 it('accepts credentials again when the review is complete, although the recovered host is down', async () => {
   const { context, expectWaiting, expectOpen } = await startWaiting();
   const dataSwitch = { id: UNDO.reviewId, previousDatabase: null, acceptedBy: null };

@@ -5,7 +5,7 @@
 import { join } from 'node:path';
 import { waitingStep } from '@quorate/core/cluster/startup-steps';
 import { AppError } from '@quorate/core/errors/app-error';
-import { describeUndoRemedy } from '@quorate/core/recovery/generation';
+import { describeUndoRemedy, type PeerUndo, PeerUndoSchema } from '@quorate/core/recovery/generation';
 import { tryParseJson } from '@quorate/core/text/json';
 import { createLatch } from '@quorate/kit/abort';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
@@ -30,9 +30,6 @@ type GateContext = Pick<
   readonly report: (step: string) => void;
 };
 
-/** Another replica that has undone a recovery, and the ID of the review that it has yet to store. */
-const PeerUndoSchema = z.object({ name: z.string(), reviewId: z.string() });
-type PeerUndo = z.output<typeof PeerUndoSchema>;
 const AwaitedSchema = z.object({
   v: z.literal(1),
   clusterId: z.string(),
@@ -105,11 +102,7 @@ export const createUndoGate = (context: GateContext, { own, peers }: UnreviewedU
       unreviewed = null;
       unblock?.();
     },
-    /**
-     * Blocks all credentials until the review is stored, or the replica was removed from the cluster. Ignores a replica
-     * that is not a member. Resolves when the wait has been saved for the next start, and never rejects.
-     */
-    awaitPeer: startPeerWaits(context, peers, block),
+    ...startPeerWaits(context, peers, block),
   };
 };
 export type UndoGate = ReturnType<typeof createUndoGate>;
@@ -183,11 +176,24 @@ const startPeerWaits = (context: GateContext, saved: readonly PeerUndo[], block:
     runLoop({ name: 'undone recovery', everyMs: POLL_INTERVAL_MS, backoff: BACKOFF, signal, logger, run });
   };
   for (const peer of saved) startWait(peer);
-  return async (peer: PeerUndo): Promise<void> => {
+  const awaitPeer = async (peer: PeerUndo): Promise<void> => {
     const { name, reviewId } = peer;
     if (finished.has(reviewId) || awaited.get(name)?.reviewId === reviewId || isRemoved(context, name)) return;
     startWait(peer);
     await save();
+  };
+  return {
+    /**
+     * Blocks all credentials until the review is stored, or the replica was removed from the cluster. Ignores a replica
+     * that is not a member. Resolves when the wait has been saved for the next start, and never rejects.
+     */
+    awaitPeer,
+    /** Like `awaitPeer`, for the report of a third replica. That report can be outdated, so it replaces no wait. */
+    awaitRelayed: async (peer: PeerUndo): Promise<void> => {
+      if (peer.name !== context.self().name && !awaited.has(peer.name)) await awaitPeer(peer);
+    },
+    /** Returns one of the other replicas' undos for which this replica waits, or undefined if there is none. */
+    getAwaitedUndo: (): PeerUndo | undefined => [...awaited.values()][0],
   };
 };
 

@@ -33,7 +33,10 @@ export type ReviewDeps = {
   readonly clock: Pick<Clock, 'now'>;
   readonly logger: Pick<Logger, 'warn'>;
 };
-export type DataSwitch = Pick<ReviewInput, 'targetRevision' | 'isPartial' | 'lostRevisions' | 'newerRevisions'> & {
+export type DataSwitch = Pick<
+  ReviewInput,
+  'targetRevision' | 'isPartial' | 'lostRevisions' | 'newerRevisions' | 'endsNewerSessions'
+> & {
   /** The ID of the operation, which is the same on every replica. */
   readonly id: string;
   /** The etcd database file of the data that was replaced, or null if there is none. */

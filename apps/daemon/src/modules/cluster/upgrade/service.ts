@@ -26,6 +26,7 @@ import { createMutex } from '@quorate/kit/mutex';
 import type { ServiceContext } from '../../../platform/context';
 import { requireSpareBytes } from '../../../platform/spare-space';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
+import type { AccessService } from '../../access/access';
 import { createUpgradeCoordinator, type UpgradeCoordinator, type UpgradeDeps } from './coordinator';
 import {
   confirmEtcdTrial,
@@ -75,6 +76,7 @@ type UpgradeContext = Pick<
   | 'self'
   | 'signal'
 > & {
+  readonly access: Pick<AccessService, 'getBlockReason'>;
   /** The release that this process runs. */
   readonly program: RunningRelease;
   readonly setUpgrade: (upgrade: HealthView['upgrade']) => void;
@@ -99,7 +101,7 @@ export const createUpgradeService = (context: UpgradeContext, deps: UpgradeServi
   const { program } = context;
   /** Returns the upgrade-related part of this replica's status. */
   const programStatus = (): ProgramStatus => ({
-    isServing: context.isServing(),
+    isServing: context.isServing() && context.access.getBlockReason() === null,
     isQuorateNew: program.onDisk().isNew,
     restarts: program.restarts,
     failed: deps.failedUpgrade.now,

@@ -4,7 +4,7 @@
  */
 
 import type { Socket } from 'node:net';
-import { isUp } from '@quorate/core/cluster/member';
+import { isUp, type Member } from '@quorate/core/cluster/member';
 import { getVirtualIpAddresses } from '@quorate/core/config/virtual-ip';
 import { canonicalAddress } from '@quorate/core/text/address';
 import { withTimeout } from '@quorate/kit/abort';
@@ -14,6 +14,7 @@ import type { PeerIdentity } from '@quorate/pki/types';
 import type { ServiceContext } from '../../../platform/context';
 import { notActiveError } from '../../../platform/idempotency/not-active';
 import type { Fence } from '../../../platform/store/lock';
+import type { AccessService } from '../../access/access';
 import { createVirtualIpDriver } from './driver';
 import { createVirtualIpHolder } from './holder';
 import { createVirtualIpStore } from './store';
@@ -38,6 +39,7 @@ type VirtualIpContext = Pick<
   | 'self'
   | 'signal'
 > & {
+  readonly access: Pick<AccessService, 'getBlockReason'>;
   readonly setVirtual: (status: VirtualIpStatus) => void;
 };
 
@@ -188,18 +190,21 @@ const drainAndClose = async (connections: ReadonlySet<Socket>): Promise<void> =>
 };
 
 /**
- * Returns the replicas that may hold the virtual IP. A witness never does, and a replica in maintenance mode does only
- * if no other replica can.
+ * Returns the replicas that may hold the virtual IP. A witness never does. A replica that rejects credentials or is in
+ * maintenance mode does only if no other replica can, because published load balancers still need the address.
  */
-const listEligible = ({ observer }: VirtualIpContext) => {
+export const listEligible = ({ access, observer }: Pick<VirtualIpContext, 'access' | 'observer'>) => {
+  const isServing = ({ id, isSelf }: Member): boolean =>
+    isSelf ? access.getBlockReason() === null : observer.getPeerReport(id)?.status.programs.isServing !== false;
   const candidates = observer.feed
     .get()
     .members.filter(
       ({ role, phase, leadership, isSelf }) =>
         role === 'voter' && (isSelf || isUp({ phase })) && leadership !== 'never',
     );
-  const inService = candidates.filter(({ maintenance }) => maintenance === null);
-  return inService.length > 0 ? inService : candidates;
+  const available = candidates.some(isServing) ? candidates.filter(isServing) : candidates;
+  const inService = available.filter(({ maintenance }) => maintenance === null);
+  return inService.length > 0 ? inService : available;
 };
 
 /** A suspended cluster must not take the original cluster's address. */

@@ -10,7 +10,7 @@ import { compileSelector } from '@quorate/core/resources/label-selector';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { toFullName } from '@quorate/core/resources/names';
 import { memoizeByObject } from '@quorate/kit/memoize';
-import { getNetworkView, type NetworkedVm } from './plan-state';
+import { getNetworkView, type NetworkedVm, type PlannedNetwork } from './plan-state';
 import type { Subject } from './subjects';
 
 /** The part of a network's state that a write affects. */
@@ -98,6 +98,18 @@ export const listGroupChanges = (write: Write<GroupDefinition>, vms: readonly Ne
     ([network, nodes]): NetworkChange => ({ network, subject: `group/${name}`, nodes: [...nodes] }),
   );
 };
+
+/** Lists everything that unknown writes may have changed. Any group of a project may have selected any of its VMs. */
+export const listPossibleChanges = (
+  networks: ReadonlyMap<string, PlannedNetwork>,
+  groups: readonly GroupDefinition[],
+): NetworkChange[] =>
+  [...networks].flatMap(([network, { project, nodes, subjects }]): NetworkChange[] => [
+    ...[null, ...subjects.keys()].map((subject): NetworkChange => ({ network, subject, nodes: [] })),
+    ...groups
+      .filter((group) => group.project === project)
+      .map(({ name }): NetworkChange => ({ network, subject: `group/${name}`, nodes: [...nodes] })),
+  ]);
 
 /** Lists the changes of a load balancer's write, including the groups whose rules contain its address. */
 export const listBalancerChanges = (

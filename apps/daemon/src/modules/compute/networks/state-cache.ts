@@ -15,7 +15,13 @@ import { createSecurityGroupsStore } from '../definitions/security-group';
 import { createVmsStore, type VmResource } from '../definitions/vm';
 import { serialForKey } from '../nodes/admission';
 import { createVniStore } from './assignments';
-import { listBalancerChanges, listGroupChanges, listVmChanges, type NetworkChange } from './changes';
+import {
+  listBalancerChanges,
+  listGroupChanges,
+  listPossibleChanges,
+  listVmChanges,
+  type NetworkChange,
+} from './changes';
 import { applyHold, type Filters, listHeldSubjects, listReleasedSubjects } from './filters-in-force';
 import { createStatePlanner, getNetworkView, type PlannedNetwork, planPeers } from './plan-state';
 import type { Subject } from './subjects';
@@ -57,7 +63,11 @@ const hasSpecChanged = ({ before, after }: ResourceChange<unknown>): boolean =>
   before?.createRevision !== after?.createRevision || before?.metadata.generation !== after?.metadata.generation;
 
 /** Numbers and reports the writes, from the first call of the returned function. It returns the latest number. */
-const followWrites = ({ etcd, resources }: StateCacheContext, onWrite: Listeners['onWrite']) => {
+const followWrites = (
+  { etcd, resources }: StateCacheContext,
+  { onChange, onWrite }: Listeners,
+  getPlanned: () => NetworkStates['networks'],
+) => {
   const vms = createVmsStore(resources);
   const nodes = createNodesStore(etcd, resources);
   const groups = createSecurityGroupsStore(resources);
@@ -86,6 +96,11 @@ const followWrites = ({ etcd, resources }: StateCacheContext, onWrite: Listeners
     const { name } = write;
     if (isStarted && hasSpecChanged(write)) report([{ network: name, subject: `network/${name}`, nodes: [] }]);
   });
+  resources.onReload(() => {
+    if (!isStarted) return;
+    report(listPossibleChanges(getPlanned(), groups.definitions()));
+    onChange();
+  });
   return (): number => {
     isStarted = true;
     return writeNumber;
@@ -95,7 +110,8 @@ const followWrites = ({ etcd, resources }: StateCacheContext, onWrite: Listeners
 export const createStateCache = (context: StateCacheContext, { onChange, onWrite }: Listeners) => {
   const { generation, resources } = context;
   const planNetworks = createStatePlanner();
-  const getWriteNumber = followWrites(context, onWrite);
+  let planned: NetworkStates['networks'] = new Map();
+  const getWriteNumber = followWrites(context, { onChange, onWrite }, () => planned);
   let latest: Omit<NetworkStates, 'revision' | 'writeNumber'> | null = null;
   let peers = { all: [] as Peer[], snapshot: createSnapshot([]) };
   const invalidate = (): void => {
@@ -142,7 +158,7 @@ export const createStateCache = (context: StateCacheContext, { onChange, onWrite
     const servingNodes = records.flatMap(({ name, isAlive, overlay }) => (isAlive && overlay?.identity ? name : []));
     const inForce = hold === null ? recorded : applyHold(recorded, hold, { generation, servingNodes });
     const heldSubjects = hold === null ? new Set<Subject>() : listHeldSubjects(recorded, inForce);
-    const planned = planNetworks({
+    planned = planNetworks({
       ...inForce,
       networks: networks.listCached(),
       vnis: vnis.get(),

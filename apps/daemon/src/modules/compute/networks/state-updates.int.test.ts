@@ -12,7 +12,7 @@ import { parseSecurityRule } from '@quorate/core/compute/security-rules';
 import type { NetworkConfig } from '@quorate/core/compute/vm';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { toFullName } from '@quorate/core/resources/names';
-import type { Op } from '@quorate/etcd/api';
+import type { EtcdClient, Op } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { createLatch } from '@quorate/kit/abort';
 import { systemClock } from '@quorate/kit/clock';
@@ -41,6 +41,8 @@ setMaxListeners(0, signal);
 const ENFORCED: Enforcement = { isEnforced: true, problem: null };
 const warn = vi.fn();
 const untilServing = vi.fn(async (): Promise<void> => undefined);
+/** Runs before the watch of replica r0 delivers events. */
+const beforeEvents = vi.fn(async (): Promise<void> => undefined);
 const revoked: string[] = [];
 const closers: (() => Promise<void>)[] = [];
 let server: TestEtcd;
@@ -56,6 +58,12 @@ const write = (...then: Op[]) => server.client.txn({ compares: [], then });
 const startReplica = (name: string) => {
   const registry = createLinks({ signal });
   const background = { signal, logger: { ...silentLogger, warn } };
+  const watch: EtcdClient['watch'] = async function* (options) {
+    for await (const batch of server.client.watch(options)) {
+      if (name === 'r0') await beforeEvents();
+      yield batch;
+    }
+  };
   const context = {
     ...background,
     clock: systemClock,
@@ -63,7 +71,7 @@ const startReplica = (name: string) => {
     generation: 1,
     config: ConfigSchema.parse({}),
     etcd: server.client,
-    resources: createResources({ etcd: server.client, background }),
+    resources: createResources({ etcd: { ...server.client, watch }, background }),
     revokedCertificates: { serials: () => revoked },
     self: () => ({ name }),
     untilServing,
@@ -259,6 +267,17 @@ describe('a change and its reversal that the replica combines', () => {
   const getRevision = () => BigInt(a.copies.open(shop.name).getVersion()?.revision ?? 0);
   const putRules = (rules: string[], generation: number) => putGroup(buildGroup('web', 'shop', rules), generation);
 
+  /** The replica loads the records again, and sees neither of the writes. */
+  const writeUnseen = async (ops: readonly Op[]): Promise<void> => {
+    const written = createLatch<void>();
+    beforeEvents.mockImplementationOnce(async () => {
+      await written.wait(signal);
+      throw new Error('the start revision of the watch has been compacted');
+    });
+    for (const op of ops) await write(op);
+    written.resolve();
+  };
+
   it.each([
     { title: 'rules', group: 'web', getWrites: () => [putRules(['tcp:22 from any'], 5), putRules([], 6)] },
     { title: 'labels', group: 'web', getWrites: () => [putLabel('web'), putLabel('none')] },
@@ -284,6 +303,19 @@ describe('a change and its reversal that the replica combines', () => {
     expect(await readStatus(group, 'shop')).toMatchObject({ status: 'false', reason: 'Pending' });
     applied.resolve(ENFORCED);
     await expect.poll(() => readStatus(group, 'shop'), POLL).toMatchObject({ status: 'true' });
+  });
+
+  it('is not enforced until the node confirms again, if the watch has failed', async () => {
+    await expect.poll(findNetworkLag, POLL).toBeNull();
+    const applied = createLatch<Enforcement>();
+    a.enforce.mockImplementation(() => applied.wait(signal));
+    onTestFinished(() => applied.resolve(ENFORCED));
+    await writeUnseen([putLabel('empty'), putLabel('none')]);
+    expect(await readStatus('empty', 'shop')).toMatchObject({ status: 'false', reason: 'Pending' });
+    expect(await findNetworkLag()).toMatchObject({ node: 'a' });
+    applied.resolve(ENFORCED);
+    await expect.poll(() => readStatus('empty', 'shop'), POLL).toMatchObject({ status: 'true' });
+    await expect.poll(findNetworkLag, POLL).toBeNull();
   });
 });
 
