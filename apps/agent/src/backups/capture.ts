@@ -23,9 +23,10 @@ import {
 import { resolveBacking } from '@quorate/qemu/disk-chain';
 import type { Qmp } from '@quorate/qemu/qmp';
 import type { DiskSource } from '@quorate/restic/snapshot-writer';
+import { z } from 'zod';
 import type { LockedVm } from '../vms/service';
 import { type BackupContext, LOCAL_POOL_LOCATION } from './deps';
-import { type Scratch, withScratchLimit } from './scratch-limit';
+import { planScratchBytes, type Scratch, withScratchLimit } from './scratch-limit';
 
 export type DiskContent = Omit<DiskSource, 'name' | 'onProgress'>;
 type Context = BackupContext & { readonly signal: AbortSignal };
@@ -38,16 +39,15 @@ type Capture = {
 };
 /** `destination` is a stable name for the repository. */
 type CaptureRequest = { readonly vm: LockedVm; readonly destination: string; readonly isFull: boolean };
-type RunningVm = LockedVm & { readonly qmp: Qmp };
+type RunningVm = LockedVm & { readonly qmp: Qmp; readonly isPaused: boolean };
 type LiveDisk = Scratch & {
   readonly disk: SlottedDisk;
   readonly node: BlockNode;
   readonly parent: ReturnType<typeof findParent>;
 };
 
-/** The share of the free space that the scratch files of one backup may take. The rest is left to the guests. */
-const SCRATCH_SHARE = 0.25;
 const SCRATCH_METADATA_BYTES = 2 ** 20;
+const PausedSchema = z.object({ running: z.literal(false) });
 
 /** Captures all attached disks of a VM while `use` runs. Throws `POOL_FULL`, `QEMU_FAILED` or `VM_STATE`. */
 export const withCapture = async <T>(
@@ -65,8 +65,8 @@ export const withCapture = async <T>(
   if (qmp === null)
     throw new AppError('VM_STATE', { message: `cannot back up VM ${spec.name} because QEMU is not responding` });
   // The commands that follow have no timeout.
-  await qmp.run('query-status', {}, { signal: context.signal });
-  const vm = { ...request.vm, qmp };
+  const status = await qmp.run('query-status', {}, { signal: context.signal });
+  const vm = { ...request.vm, qmp, isPaused: PausedSchema.safeParse(status).success };
   await removePointInTime(vm);
   try {
     return await use(await captureRunningVm(context, { ...request, vm }));
@@ -124,13 +124,13 @@ const prepareDisk = (
   vm: RunningVm,
   { disk, node }: Pick<LiveDisk, 'disk' | 'node'>,
 ): Promise<Scratch> => {
-  const prepare = async (pool: PoolLocation, path: string): Promise<Scratch> => {
-    const shareBytes = Math.floor((SCRATCH_SHARE * (await pools.freeBytes(pool))) / vm.spec.disks.length);
+  const prepareIn = async (pool: PoolLocation): Promise<Scratch> => {
+    const driver = pools.getDriver(pool);
+    const shareBytes = Math.floor(planScratchBytes(pool, await driver.space(), vm) / vm.spec.disks.length);
     const maxBytes = Math.min(shareBytes, 2 * node.image['virtual-size'] + SCRATCH_METADATA_BYTES);
-    await preparePointInTime({ ...vm, signal }, node, { path, maxBytes, tool: pools.tool });
+    await driver.scratch((path) => preparePointInTime({ ...vm, signal }, node, { path, maxBytes, tool: pools.tool }));
     return { scratchPool: pool, scratchBytes: maxBytes };
   };
-  const prepareIn = (pool: PoolLocation) => pools.getDriver(pool).scratch((path) => prepare(pool, path));
   if (!pools.getDriver(disk.volume.pool).capabilities.storesFiles) return prepareIn(LOCAL_POOL_LOCATION);
   return prepareIn(disk.volume.pool).catch((error: unknown) => {
     if (!isAppError(error, 'POOL_FULL')) throw error;

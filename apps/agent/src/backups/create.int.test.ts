@@ -279,7 +279,11 @@ describe.skipIf(installedQemu === null || installedRestic === null)('failed VM b
       expect(() => writeFileSync(join(pool, 'filler'), Buffer.alloc(64 * MIB))).toThrow('ENOSPC');
       await terminal.type('CW', 'disk 2');
     };
-    await expect(node.backUp(vm, { during: fillPool })).rejects.toMatchObject(failure);
+    // Either QEMU or the agent's watch of the pool notices the full pool first.
+    await expect(node.backUp(vm, { during: fillPool })).rejects.toMatchObject({
+      code: expect.stringMatching(/^(?:QEMU_FAILED|POOL_FULL)$/),
+      message: expect.stringMatching(/temporary (?:space|files)/),
+    });
     expect(await withSpareMonitor(vm.dir, listLeftovers)).toEqual([]);
     expect((await node.call(repositoryCalls.snapshots, { repository })).snapshots).toHaveLength(1);
 

@@ -1,7 +1,7 @@
 import type { PoolLocation } from '@quorate/core/compute/vm';
 import { untilAborted } from '@quorate/kit/abort';
 import { expect, it } from 'vitest';
-import { type Scratch, withScratchLimit } from './scratch-limit';
+import { planScratchBytes, type Scratch, withScratchLimit } from './scratch-limit';
 
 const MIB = 2 ** 20;
 const { signal } = new AbortController();
@@ -16,8 +16,8 @@ const readSpace = async ({ name }: PoolLocation) => ({
   totalBytes: 65_536 * MIB,
 });
 
-it('fails a backup when a pool with large scratch files reaches the space that guests need', async () => {
-  const files = [scratch('large', 2_000), scratch('small', 300), scratch('fast', 200), scratch('fast', 200)];
+it('fails a backup when a pool with its scratch files reaches the space that guests need', async () => {
+  const files = [scratch('large', 2_000), scratch('small', 0), scratch('fast', 1)];
   const readDisk = async (limited: AbortSignal): Promise<void> => {
     await untilAborted(limited);
     throw new Error('the read was interrupted');
@@ -28,7 +28,21 @@ it('fails a backup when a pool with large scratch files reaches the space that g
   });
 });
 
-it('lets a backup with small scratch files use a nearly full pool', async () => {
-  const used = await withScratchLimit({ readSpace, signal }, [scratch('small', 300)], async (limited) => limited);
+const plan = (freeMib: number, isPaused = false): number => {
+  const space = { freeBytes: freeMib * MIB, totalBytes: 65_536 * MIB };
+  return planScratchBytes(scratch('local', 0).scratchPool, space, { isPaused });
+};
+
+it('limits the scratch files to a quarter of the free space, and to the space that guests do not need', () => {
+  expect([plan(10_000), plan(1_280)]).toEqual([2_500 * MIB, 128 * MIB]);
+});
+
+it('rejects the backup of a running guest in a nearly full pool, and names the required space', () => {
+  expect(() => plan(1_000)).toThrow(/has 1000 MiB free, but the backup of a running VM requires 1\.25 GiB/);
+});
+
+it('backs up a paused guest in a nearly full pool without scratch space', async () => {
+  expect(plan(1_000, true)).toBe(0);
+  const used = await withScratchLimit({ readSpace, signal }, [scratch('small', 0)], async (limited) => limited);
   expect(used).toBe(signal);
 });

@@ -2,6 +2,7 @@
 import type { PoolSpace } from '@quorate/core/compute/pool-calls';
 import type { PoolLocation } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatBytes } from '@quorate/core/text/format';
 import { getGuestMarginBytes } from '../etcd-reserve';
 import { withSpaceWatch } from '../pools/etcd-space';
 
@@ -13,8 +14,31 @@ type LimitDeps = {
   readonly signal: AbortSignal;
 };
 
-/** The limit in a pool that was nearly full at the start is smaller than this, so its VMs can still be backed up. */
-const UNWATCHED_SCRATCH_BYTES = 320 * 2 ** 20;
+/** The share of the free space that the scratch files of one backup may take. The rest is left to the guests. */
+const SCRATCH_SHARE = 0.25;
+/** The least space that the backup of a running guest needs for its scratch files, or the fraction of a small pool. */
+const MIN_SCRATCH = { bytes: 128 * 2 ** 20, fraction: 1 / 32 };
+
+/**
+ * Returns the bytes that all scratch files of a backup may take in a pool. The result can be 0 for a paused guest,
+ * which overwrites nothing.
+ *
+ * @throws AppError `POOL_FULL` if the guest is running, and too little is free above the guests' margin.
+ */
+export const planScratchBytes = (
+  pool: PoolLocation,
+  { freeBytes, totalBytes }: PoolSpace,
+  { isPaused }: { readonly isPaused: boolean },
+): number => {
+  const marginBytes = getGuestMarginBytes(totalBytes);
+  const requiredBytes = Math.ceil(marginBytes + Math.min(MIN_SCRATCH.bytes, totalBytes * MIN_SCRATCH.fraction));
+  if (isPaused || freeBytes >= requiredBytes)
+    return Math.max(0, Math.min(SCRATCH_SHARE * freeBytes, freeBytes - marginBytes));
+  throw new AppError('POOL_FULL', {
+    message: `storage pool ${pool.name} has ${formatBytes(freeBytes)} free, but the backup of a running VM requires ${formatBytes(requiredBytes)}, so that its temporary files do not pause running VMs`,
+    hint: `Free up ${formatBytes(requiredBytes - freeBytes)} in the storage pool, or pause or stop the VM before the backup.`,
+  });
+};
 
 /** Fails `work` with `POOL_FULL` before the scratch files, whose limits date from the start, can pause a guest. */
 export const withScratchLimit = <T>(
@@ -29,7 +53,7 @@ export const withScratchLimit = <T>(
   const limitOthers = (limited: AbortSignal): Promise<T> =>
     withScratchLimit({ readSpace, signal: limited }, others, work);
   const bytes = files.filter(isInPool).reduce((sum, { scratchBytes }) => sum + scratchBytes, 0);
-  if (bytes <= UNWATCHED_SCRATCH_BYTES) return limitOthers(signal);
+  if (bytes === 0) return limitOthers(signal);
   const readHeadroomBytes = async (): Promise<number> => {
     const { freeBytes, totalBytes } = await readSpace(pool);
     return freeBytes - getGuestMarginBytes(totalBytes);

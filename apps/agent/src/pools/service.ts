@@ -114,7 +114,6 @@ export const createPoolService = (agent: PoolContext, proxySettings: ProxySettin
     fencing: drivers.fencing,
     watch,
     locate: (volume: Volume) => getDriver(volume.pool).locate(volume),
-    freeBytes: async (pool: PoolLocation): Promise<number> => (await getDriver(pool).space()).freeBytes,
     /**
      * Creates a volume, unless it exists, from what `fill` writes to the given path. Throws `POOL_FULL` or
      * `POOL_UNUSABLE`.

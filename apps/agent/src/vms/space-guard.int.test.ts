@@ -1,7 +1,7 @@
 // Tests a replica whose guests share a file system of 64 MiB with etcd. etcd needs 16 MiB of it, guests are paused
 // below 24 MiB, and resume at 28 MiB. Other writers leave 30 MiB.
 import { execFileSync, spawnSync } from 'node:child_process';
-import { appendFileSync, mkdirSync, mkdtempSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, mkdtempSync, rmSync, statfsSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
@@ -15,6 +15,7 @@ import { getFileBytes, readEtcdSpace, releaseEtcdReserve } from '../etcd-reserve
 import { limitWritesForEtcd, readGuestReserveBytes } from '../pools/etcd-space';
 import { openTestNode, signal } from '../testing/test-node';
 import { reserveSpace } from './full-pool';
+import { predictGuestPause } from './guest-pause';
 
 const MIB = 2 ** 20;
 const POLL = { timeout: 30_000 };
@@ -61,6 +62,18 @@ describe.skipIf(installedQemu === null)('the space that etcd needs', () => {
     await vm.terminal.waitFor('disk 1');
     await expect.poll(() => node.reported.at(-1), POLL).toMatchObject({ id: vm.id, state: 'running' });
     expect(await node.status(pausedByUser)).toMatchObject({ state: 'paused' });
+  });
+
+  it('predicts a pause only for a write that does not fit, and only while a guest runs', async ({ skip }) => {
+    const { node, directories } = await openReplica(skip);
+    expect(await predictGuestPause(directories, 40 * MIB)).toBeNull();
+    const vm = await node.boot();
+    // The test node keeps its pools directly in its directory.
+    symlinkSync('.', join(node.dir, 'pools'));
+    expect(await predictGuestPause(directories, MIB)).toBeNull();
+    await expect.poll(() => predictGuestPause(directories, 40 * MIB), POLL).toMatchObject({ guestCount: 1 });
+    await node.call(vmCalls.pause, vm);
+    await expect.poll(() => predictGuestPause(directories, 40 * MIB), POLL).toBeNull();
   });
 
   it('is released after a writer has outrun the agent, also if the agent was down', async ({ skip }) => {

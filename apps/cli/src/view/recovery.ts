@@ -27,6 +27,7 @@ export const formatRecoveryPlan = (plan: RecoveryPlanOutput): string => {
     plan.replicasToStop.length === 0
       ? ''
       : `Replicas that will be stopped: ${sanitizeLine(plan.replicasToStop.join(', '))}\n`,
+    plan.pauseWarning === null ? '' : `Warning: ${sanitizeLine(plan.pauseWarning)}\n`,
     plan.blockers.length === 0
       ? ''
       : `Blockers:\n${plan.blockers.map(({ text, fix }) => `${formatBullet(text)}  to fix: ${sanitizeLine(fix)}\n`).join('')}`,

@@ -85,6 +85,8 @@ Alternatively, use --kit to restore them from a recovery kit.
 After the restore, all users must sign in again, and the replicas of the original cluster must rejoin.
 Revocations and rules that are newer than the backup are lost, unless this host still has newer data. Nodes keep their
 last network filters until you run "quorate restore accept".
+If the disk is so full that the restore can pause running VMs, the command asks first. With --accept or --json, or
+without a terminal, it only prints a warning.
 
 Without --take-over, the command asks whether the restored cluster replaces the original. If it does not, the cluster is
 suspended: you can read and change its data, but it runs no jobs or schedules, sends no outbound requests and does not write
@@ -140,6 +142,7 @@ const restore = async (options: RestoreOptions): Promise<void> => {
         kit,
         takeoverConfirmedBy: takesOver ? getRequester() : null,
         acceptedBy: options.accept ? getRequester() : null,
+        confirmPause: createPauseConfirmation(options),
         report: print,
         onCheck: ({ check, outcome, detail }) => print(`  ${check.padEnd(10)} ${outcome.padEnd(8)} ${detail}`),
       };
@@ -158,6 +161,18 @@ const restore = async (options: RestoreOptions): Promise<void> => {
   } finally {
     await lock.release();
   }
+};
+
+/** Returns a function that warns once, and asks for consent unless the command runs unattended. */
+const createPauseConfirmation = ({ accept, json }: RestoreOptions) => {
+  let isConfirmed = false;
+  return async (warning: string): Promise<void> => {
+    if (isConfirmed) return;
+    process.stderr.write(`warning: ${warning}\n`);
+    const isUnattended = accept === true || json === true || !process.stdin.isTTY || !process.stderr.isTTY;
+    isConfirmed = isUnattended || (await promptYesNo('Continue with the restore? [y/N] '));
+    if (!isConfirmed) throw new AppError('CANCELLED', { message: 'the restore was canceled, and nothing was changed' });
+  };
 };
 
 const getRequester = (): string => `${userInfo().username} with quorated restore`;

@@ -20,6 +20,7 @@ import type { ReplicaPaths } from '../config/paths';
 import { fetchGeneration } from '../modules/backup/recovery/fence';
 import { openRecoveryJournal, type RecoveryJournal, type RecoveryRequest } from '../modules/backup/recovery/journal';
 import { readLatestOutlivedGeneration } from '../modules/backup/recovery/quorum-history';
+import { findRebuildPauseWarning } from '../modules/backup/recovery/rebuild-member';
 import type { RecoverDeps } from '../modules/backup/recovery/recover-member';
 import { readRecoveryState } from '../modules/backup/recovery/recovery-state';
 import { resumeRecoveryAtBoot } from '../modules/backup/recovery/run-recovery';
@@ -35,6 +36,8 @@ const DIAL_TIMEOUT_MS = 1_500;
 
 /** The settings of the host on which a recovery runs. */
 export type RecoverHost = { readonly config: Config; readonly paths: ReplicaPaths; readonly searchPath: string };
+/** `pauseWarning` describes how the recovery can pause this host's VMs, and is null if it cannot. */
+export type HostRecoveryPlan = RecoveryPlan & { readonly pauseWarning: string | null };
 
 /**
  * Reports which data this host has. Only reads files.
@@ -71,19 +74,20 @@ export const planHostRecovery = async (
   host: RecoverHost,
   reportFiles: readonly string[],
   signal: AbortSignal,
-): Promise<RecoveryPlan> => {
+): Promise<HostRecoveryPlan> => {
   const [localReport, reports, others, state] = await Promise.all([
     createHostReport(host),
     Promise.all(reportFiles.map(readReport)),
     probeOtherMembers(host, signal),
     readRecoveryState(host.paths.dataDir),
   ]);
-  return planRecovery({
+  const plan = planRecovery({
     local: localReport,
     reports,
     others,
     usedGeneration: Math.max(state?.toGeneration ?? 0, await readLatestOutlivedGeneration(host.paths.dataDir)),
   });
+  return { ...plan, pauseWarning: await findRebuildPauseWarning(host.paths) };
 };
 
 const readReport = async (file: string): Promise<SurvivorReport> => {

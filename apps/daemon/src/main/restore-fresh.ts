@@ -3,6 +3,7 @@
  * `etcd.restore_from` setting. The snapshot is verified before it is installed.
  */
 
+import { stat } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { parseSnapshotTime } from '@quorate/core/backup/snapshot-name';
 import { isVerified, type Verification } from '@quorate/core/backup/verification';
@@ -21,6 +22,7 @@ import { systemClock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
 import { listKeyIds, parseClusterKey, readClusterKey, type StoredClusterKey } from '@quorate/pki/cluster-key';
 import { checkKit } from '@quorate/pki/recovery-kit';
+import { getRestoreSpaceBytes } from '../modules/backup/restore/replica-readiness';
 import { reviewDataSwitch } from '../modules/backup/review/apply-review';
 import { createSnapshotAccess } from '../modules/backup/snapshots/context';
 import { readManifestFile } from '../modules/backup/snapshots/snapshot-dir';
@@ -40,6 +42,7 @@ import {
 } from '../modules/cluster/supervisor/fresh-restore';
 import { readIdentity, writeIdentity } from '../modules/cluster/supervisor/identity';
 import { kitMismatchError } from '../modules/cluster/supervisor/kit-keys';
+import { findPauseWarning } from '../platform/spare-space';
 import { type Host, toInstallPaths } from './host';
 import { validateRecord } from './records';
 import { readReachedRevision } from './recover-host';
@@ -70,6 +73,8 @@ export type RestoreOptions = Pick<RunOptions, 'config' | 'paths' | 'searchPath' 
   };
   /** The user who accepts the changes in advance. Without one, an administrator must accept them afterward. */
   readonly acceptedBy?: string | null;
+  /** Receives the warning that running VMs can be paused, and throws to cancel. The default only reports it. */
+  readonly confirmPause?: (warning: string) => Promise<void>;
   readonly report: (line: string) => void;
   readonly onCheck?: (result: CheckResult) => void;
 };
@@ -127,6 +132,7 @@ export const restoreOnHost = async (options: RestoreOptions, signal: AbortSignal
   await finishRestore(deps);
   await checkRestoreTarget(deps.paths, restoreOptions);
   await requireSnapshotKey(options, takenAt);
+  await announceGuestPause(options, getRestoreSpaceBytes(await estimateDatabaseBytes(file)));
   const verification = await verifyBeforeRestore(options, signal);
   requireVerified(verification, file);
   const reached = maxRevision([options.afterSnapshot?.reached ?? 0n, await readReachedRevision(options.paths.dataDir)]);
@@ -135,6 +141,23 @@ export const restoreOnHost = async (options: RestoreOptions, signal: AbortSignal
   const revision = verification.found?.revision ?? null;
   const restored = await restoreFresh(deps, { ...restoreOptions, reached, revision, review }, signal);
   return { ...restored, review: await reviewed.wait(signal) };
+};
+
+/** Warns if writing `bytes` can pause this host's running guests. The restore has priority over the guests. */
+export const announceGuestPause = async (
+  { paths, confirmPause, report }: Pick<RestoreOptions, 'confirmPause' | 'paths' | 'report'>,
+  bytes: number,
+): Promise<void> => {
+  const warning = await findPauseWarning(paths, { bytes, action: 'the restore' });
+  if (warning === null) return;
+  if (confirmPause === undefined) report(`warning: ${warning}`);
+  else await confirmPause(warning);
+};
+
+const estimateDatabaseBytes = async (file: string): Promise<number> => {
+  const format = await readSnapshotFormat(file);
+  if (format.kind === 'encrypted') return format.header.databaseBytes;
+  return (format.kind === 'gzip' ? format.databaseBytes : null) ?? (await stat(file)).size;
 };
 
 /**

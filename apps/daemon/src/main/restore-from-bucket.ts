@@ -13,10 +13,17 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { maxRevision } from '@quorate/core/restore/revision-bump';
 import type { ObjectStore } from '@quorate/host/object-store';
 import { parseClusterKey } from '@quorate/pki/cluster-key';
+import { getRestoreSpaceBytes } from '../modules/backup/restore/replica-readiness';
 import { connectToBucket } from '../modules/backup/snapshots/follow-ups';
 import { listBucketSnapshots, type ReplayResult, replaySegments } from '../modules/backup/snapshots/segments';
 import { checkRestoreTarget, type FreshRestoreOptions } from '../modules/cluster/supervisor/fresh-restore';
-import { type HostRestoreResult, type RestoreOptions, restoreOnHost, toRestorePaths } from './restore-fresh';
+import {
+  announceGuestPause,
+  type HostRestoreResult,
+  type RestoreOptions,
+  restoreOnHost,
+  toRestorePaths,
+} from './restore-fresh';
 import type { RunOptions } from './run-options';
 
 type Options = Omit<RestoreOptions, 'file' | 'afterSnapshot'> &
@@ -74,6 +81,8 @@ export const restoreFromBucket = async (options: Options, signal: AbortSignal): 
           replaySignal,
         );
       };
+      const { encoding, sizeBytes } = candidate.manifest;
+      await announceGuestPause(options, sizeBytes + getRestoreSpaceBytes(encoding?.plainSizeBytes ?? sizeBytes));
       try {
         report(`downloading ${candidate.folder}${candidate.name}`);
         const restored = await restoreOnHost(

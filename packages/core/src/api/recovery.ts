@@ -44,6 +44,8 @@ export const RecoveryPlanSchema = z.object({
   blockers: z.array(z.object({ text: z.string(), fix: z.string(), canAccept: z.boolean() })),
   /** The running replicas that the recovery will stop. */
   replicasToStop: z.array(z.string()),
+  /** Describes how the recovery can pause this host's VMs for lack of disk space. Null if it cannot. */
+  pauseWarning: z.string().nullable(),
   /** The text that the user must enter to confirm this plan. */
   confirmation: z.string(),
 });

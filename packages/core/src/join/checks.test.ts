@@ -26,6 +26,11 @@ const standard = { heartbeatMs: 100, electionMs: 1000 };
 const fast = { heartbeatMs: 20, electionMs: 250 };
 const members: ExistingMember[] = [{ id: 'a1', name: 'n0', role: 'voter', peerUrls: ['https://10.0.0.10:2380'] }];
 const MiB = 1_048_576;
+const NEAR_GUESTS = {
+  places: [{ place: '/var/lib/quorate', freeBytes: 500 * MiB }],
+  dbSizeBytes: 100 * MiB,
+  guestPause: { detail: 'the join can pause 1 running VM', fix: 'Free up 1 GiB.' },
+};
 const versions = (etcd: string, quorate = '0.1.0') => ({ etcd, quorate });
 const clock = (offsetMs: number, roundTripMs = 2) =>
   evaluateClock({ side: 'joiner', joinerMs: 1_000_000_000 + offsetMs, clusterMs: 1_000_000_000, roundTripMs });
@@ -205,6 +210,8 @@ const cases: readonly [
     /1024 MiB free in \/srv\/etcd, 300 MiB free in \/var\/lib\/quorate/,
     'JOIN_CHECK_FAILED',
   ],
+  ['a join that can pause VMs', evaluateFreeSpace(NEAR_GUESTS), 'fail', /can pause 1 running VM/, 'JOIN_CHECK_FAILED'],
+  ['a rejoin that can pause VMs', evaluateFreeSpace({ ...NEAR_GUESTS, isRejoin: true }), 'warn', /can pause/],
   [
     'a byte too little space',
     evaluateFreeSpace({ places: [{ place: '/var/lib/quorate', freeBytes: 456 * MiB - 1 }], dbSizeBytes: 100 * MiB }),

@@ -292,25 +292,36 @@ export const evaluateFsync = ({
   return warnCheck({ ...common, detail, fix });
 };
 
+/** Returns the free bytes that a host needs to receive a database of this size. */
+export const getJoinSpaceBytes = (dbSizeBytes: number): number =>
+  FREE_SPACE_PER_DB * dbSizeBytes + FREE_SPACE_EXTRA_BYTES;
+
 /**
  * Checks that each directory has enough free space. The same requirement applies to the directory for etcd's data and
- * to the directory for snapshots and set-aside data.
+ * to the directory for snapshots and set-aside data. `guestPause` describes how the join can pause the host's VMs. It
+ * only causes a warning for an automatic rejoin, which restores the cluster's redundancy without an operator.
  */
 export const evaluateFreeSpace = ({
   places,
   dbSizeBytes,
+  guestPause = null,
+  isRejoin = false,
 }: {
   readonly places: readonly DiskSpace[];
   readonly dbSizeBytes: number;
+  readonly guestPause?: { readonly detail: string; readonly fix: string } | null;
+  readonly isRejoin?: boolean;
 }): JoinCheck => {
   const common = { id: 'free-space', side: 'joiner' } as const;
-  const neededBytes = FREE_SPACE_PER_DB * dbSizeBytes + FREE_SPACE_EXTRA_BYTES;
+  const neededBytes = getJoinSpaceBytes(dbSizeBytes);
   const free = places
     .map(({ place, freeBytes }) => `${formatMebibytes(freeBytes)} free${places.length > 1 ? ` in ${place}` : ''}`)
     .join(', ');
   const detail = `${free}; a ${formatMebibytes(dbSizeBytes)} database requires ${formatMebibytes(neededBytes)}`;
   const insufficient = places.filter(({ freeBytes }) => freeBytes < neededBytes);
-  if (insufficient.length === 0) return passCheck({ ...common, detail });
+  if (guestPause !== null && !isRejoin) return failCheck({ ...common, ...guestPause, code: 'JOIN_CHECK_FAILED' });
+  if (insufficient.length === 0)
+    return guestPause === null ? passCheck({ ...common, detail }) : warnCheck({ ...common, ...guestPause });
   const fix = `Free up disk space for ${insufficient.map(({ place }) => place).join(' and ')}, or use a different directory.`;
   return failCheck({ ...common, detail, fix, code: 'JOIN_CHECK_FAILED' });
 };

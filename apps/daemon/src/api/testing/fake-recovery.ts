@@ -71,6 +71,7 @@ export const recoveryPlan = (overrides: Partial<RecoveryPlanOutput> = {}): Recov
   losses: ['writes acknowledged only by n2 and n3 after 2026-05-28 20:26:40 UTC, the time of the last log write on n1'],
   blockers: [],
   replicasToStop: [],
+  pauseWarning: null,
   confirmation: 'n1-g2',
   ...overrides,
 });

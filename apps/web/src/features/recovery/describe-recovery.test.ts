@@ -66,6 +66,7 @@ const plan: RecoveryPlanOutput = {
   losses: [],
   blockers: [],
   replicasToStop: [],
+  pauseWarning: null,
   confirmation: 'n1-g2',
 };
 

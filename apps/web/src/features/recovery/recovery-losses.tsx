@@ -33,6 +33,11 @@ export const RecoveryLosses = ({ plan }: { readonly plan: RecoveryPlanOutput }) 
         </p>
       </Notice>
     )}
+    {plan.pauseWarning !== null && (
+      <Notice tone="warning" title="Running VMs can be paused">
+        <p className="wrap-anywhere">{capitalizeSentence(plan.pauseWarning)}</p>
+      </Notice>
+    )}
     {plan.blockers.length > 0 && (
       <Notice tone="critical" title="Blocking issues">
         <ul aria-label="Blocking issues" className="flex list-disc flex-col gap-1 pl-5">

@@ -34,6 +34,11 @@ describe('the state of the other members', () => {
 });
 
 describe('buildRecoveryPlan', () => {
+  it('warns about a pause of VMs without blocking the recovery', () => {
+    const pauseWarning = 'the recovery can pause 1 running VM';
+    expect(buildRecoveryPlan({ ...makeSurvey(), pauseWarning })).toMatchObject({ pauseWarning, blockers: [] });
+  });
+
   it('has no blockers if all other members are down', () => {
     expect(buildRecoveryPlan(makeSurvey())).toMatchObject({
       blockers: [],

@@ -17,6 +17,8 @@ export type ClusterSurvey = {
   readonly local: SurvivorReport;
   readonly others: readonly PeerState[];
   readonly usedGeneration: number;
+  /** Describes how the recovery can pause this host's VMs. Null if it cannot. */
+  readonly pauseWarning: string | null;
 };
 
 /** Returns a predicate for members of the same cluster and generation that are running and agree to stop their etcd. */
@@ -66,6 +68,7 @@ export const buildRecoveryPlan = (survey: ClusterSurvey): RecoveryPlanOutput => 
     losses: [...plan.losses],
     blockers: [...plan.blockers],
     replicasToStop: [...peersToStop].map(({ name, id }) => name || id),
+    pauseWarning: survey.pauseWarning,
   };
 };
 

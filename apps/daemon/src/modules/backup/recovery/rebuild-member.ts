@@ -21,6 +21,7 @@ import { commitWalTail } from '@quorate/etcd/wal';
 import { syncDirectory } from '@quorate/kit/atomic-file';
 import type { Failpoint } from '@quorate/kit/failpoint';
 import { silentLogger } from '@quorate/kit/logger';
+import { findPauseWarning } from '../../../platform/spare-space';
 import type { DataSummary } from './recovery-state';
 
 /** The space that etcd preallocates for a new member's write-ahead log. */
@@ -48,6 +49,16 @@ export type RebuildInput = {
 
 /** Returns where `rebuildMember` writes the directory that becomes `<etcd data dir>/member`. */
 export const rebuiltMemberDir = (workDir: string): string => join(workDir, 'rebuilt', 'member');
+
+/** Returns a warning if the space for the rebuild can pause this host's running guests, and otherwise null. */
+export const findRebuildPauseWarning = async (paths: {
+  readonly dataDir: string;
+  readonly etcdDataDir: string;
+}): Promise<string | null> => {
+  // A running etcd can delete a file during the measurement. Missing data is reported by the host's report.
+  const dataBytes = await directorySize(join(paths.etcdDataDir, 'member')).catch(() => 0);
+  return findPauseWarning(paths, { bytes: getRebuildBytes(dataBytes), action: 'the recovery' });
+};
 
 /**
  * Builds and verifies the new member in `workDir`.
@@ -137,10 +148,12 @@ const assertMatchesReplay = (actual: DataSummary, replayed: DataSummary, expecte
   });
 };
 
+/** The recovery needs space for the copy and for a second database. */
+const getRebuildBytes = (dataBytes: number): number => 2 * dataBytes + NEW_WAL_BYTES;
+
 const assertFreeSpace = async (directory: string, bytes: number): Promise<void> => {
   const { bavail, bsize } = await statfs(directory);
-  // The recovery needs space for the copy and for a second database.
-  const needed = 2 * bytes + NEW_WAL_BYTES;
+  const needed = getRebuildBytes(bytes);
   if (bavail * bsize >= needed) return;
   throw new AppError('NO_SPACE', {
     message: `recovery requires ${toMiB(needed)} MiB of free disk space, but ${directory} has only ${toMiB(bavail * bsize)} MiB`,

@@ -142,6 +142,7 @@ const startRecovery = async (deps: RecoveryServiceDeps, request: ApplyRequest, s
   const clusterToken = `${deps.clusterToken.slice(0, 200)}-recovered-${deps.clock.now().toString(36)}`;
   const params = { memberName, peerUrl: deps.peerUrl, clusterToken, fromGeneration, toGeneration, losses };
   await deps.journal.begin({ kind: 'recover', by: request.by, parameters: params });
+  if (plan.pauseWarning !== null) await deps.journal.note(plan.pauseWarning);
   for (const { name, id } of others) await deps.journal.note(`${name || id} has stopped its etcd for the recovery`);
   void rebuildAndRestart(deps, { others, recoverDeps }).catch((thrown: unknown) => {
     // The next startup resumes the recovery.

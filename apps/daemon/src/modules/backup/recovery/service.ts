@@ -16,6 +16,7 @@ import type { RecoveryJournal } from './journal';
 import type { ClusterSurvey, PeerState } from './plan';
 import { readLatestOutlivedGeneration } from './quorum-history';
 import { createQuorumLossTimer, type QuorumLossTimer } from './quorum-loss-timer';
+import { findRebuildPauseWarning } from './rebuild-member';
 import type { RecoverDeps } from './recover-member';
 import { createRecoveryService, type RecoveryService } from './recovery-service';
 import { readRecoveryState } from './recovery-state';
@@ -170,6 +171,7 @@ const surveyCluster = async (
     local,
     others: peers,
     usedGeneration: Math.max(state?.toGeneration ?? 0, await readLatestOutlivedGeneration(dataDir)),
+    pauseWarning: await findRebuildPauseWarning(context.paths),
   };
 };
 

@@ -9,6 +9,9 @@ import { formatBytes } from '@quorate/core/text/format';
 const SPACE_FACTOR = 3;
 const EXTRA_SPACE_BYTES = 300 * 1024 * 1024;
 
+/** Returns the free bytes that a host needs to restore a database of this size. */
+export const getRestoreSpaceBytes = (sizeBytes: number): number => SPACE_FACTOR * sizeBytes + EXTRA_SPACE_BYTES;
+
 /**
  * Checks whether a replica is ready for a cluster restore, by comparing its report with the coordinator's. `sizeBytes`
  * is the size of one copy of the data.
@@ -19,7 +22,7 @@ export const checkReplicaReadiness = (
   replica: RestoreReadiness,
   { coordinator, sizeBytes }: { readonly coordinator: RestoreReadiness; readonly sizeBytes: number },
 ): RestoreCheck[] => {
-  const requiredBytes = SPACE_FACTOR * sizeBytes + EXTRA_SPACE_BYTES;
+  const requiredBytes = getRestoreSpaceBytes(sizeBytes);
   const { name } = replica;
   const results: (Problem | null)[] = [
     replica.isLearner

@@ -16,6 +16,7 @@ import {
   evaluateFsync,
   evaluateRoundTrip,
   evaluateVersions,
+  getJoinSpaceBytes,
   PREPARE_TIMEOUT_MS,
 } from '@quorate/core/join/checks';
 import { type Joiner, type PrepareResponse, PrepareResponseSchema } from '@quorate/core/join/wire';
@@ -26,8 +27,10 @@ import { freeBytes, isSameFileSystem, measureFsync, nearestDirectory } from '@qu
 import { measureTcpRtt } from '@quorate/host/rtt';
 import type { Clock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
+import { findGuestPause } from '../../../platform/spare-space';
 import { etcdMemberDir } from './install';
 import type { JoiningHost } from './joining-host';
+import { readPushedJoin } from './pushed-join';
 import type { ClusterSession, JoinTicket } from './request-admission';
 
 export type PreflightInput = {
@@ -84,7 +87,7 @@ export const runPreflight = async (
       }),
       evaluateRoundTrip({ rttMs: await measureRoundTrip(session, signal), timers: response.timers }),
       evaluateFsync({ p99Ms: fsync.p99Ms, timers: response.timers, place: host.paths.etcdDir }),
-      evaluateFreeSpace({ places: await measureSpace(disks.all), dbSizeBytes: response.dbSizeBytes }),
+      await checkFreeSpace(host, disks.all, response.dbSizeBytes),
       evaluateDial({ id: 'dial-peer', side: 'joiner', dials }),
     ];
     // A cluster that is too old rejects this host too, but does not know that it cannot be upgraded.
@@ -112,6 +115,21 @@ const findDisks = async ({
 
 const measureSpace = (directories: readonly string[]): Promise<DiskSpace[]> =>
   Promise.all(directories.map(async (directory) => ({ place: directory, freeBytes: await freeBytes(directory) })));
+
+const checkFreeSpace = async (
+  { paths: { dataDir, etcdDir } }: JoiningHost,
+  directories: readonly string[],
+  dbSizeBytes: number,
+): Promise<JoinCheck> => {
+  const pushed = await readPushedJoin(dataDir);
+  const write = { bytes: getJoinSpaceBytes(dbSizeBytes), action: 'the join' };
+  return evaluateFreeSpace({
+    places: await measureSpace(directories),
+    dbSizeBytes,
+    guestPause: await findGuestPause({ dataDir, etcdDataDir: etcdDir }, write),
+    isRejoin: pushed?.phase === 'pending' && pushed.isRejoin === true,
+  });
+};
 
 /** Checks that existing etcd data can be set aside. That is done with a rename, which cannot cross file systems. */
 const checkLocalData = async ({ paths }: JoiningHost): Promise<JoinCheck> => {

@@ -30,6 +30,8 @@ const PushedJoinSchema = ConfigOverridesSchema.extend({
    * `pending`: requested or in progress. `joined`: the host is a member. `failed`: the host is in its previous state.
    */
   phase: z.enum(['pending', 'joined', 'failed']),
+  /** True for an automatic rejoin, which has priority over the host's guests if disk space is low. */
+  isRejoin: z.boolean().optional(),
   /** The public ID of the join token. The secret is in the file at `tokenPath`. */
   tokenId: z.string(),
   tokenPath: z.string(),

@@ -27,6 +27,7 @@ export const saveRejoinTicket = async (
   const request = {
     v: 1 as const,
     phase: 'pending' as const,
+    isRejoin: true,
     tokenId,
     tokenPath,
     cpUrls: [...cpUrls],

@@ -55,5 +55,6 @@ export const makeSurvey = (
 ): ClusterSurvey => {
   const named = new Set(others.map(({ name }) => name));
   const unreachable = ['n2', 'n3', 'n4', 'n5'].filter((name) => !named.has(name)).map((name) => makePeer(name));
-  return { local: makeReport('n1'), others: [...others, ...unreachable], usedGeneration: 0, ...overrides };
+  const members = [...others, ...unreachable];
+  return { local: makeReport('n1'), others: members, usedGeneration: 0, pauseWarning: null, ...overrides };
 };
