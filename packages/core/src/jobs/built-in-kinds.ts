@@ -44,10 +44,12 @@ export type KindRule = {
    * a slow replica, and it is recovered later if its replica dies.
    */
   readonly isLong?: true;
-  /** What a restore or a recovery does with an unfinished job of a system queue. By default, the job is canceled. */
-  readonly afterRestore?: 'continue' | 'undo';
+  /** What a restore or a recovery does with an unfinished job of a system queue. See `decideRestoredJob`. */
+  readonly afterRestore?: 'continue' | 'undo' | 'verify';
 };
 
+/** Such a job must not end as canceled after a restore, because it may have destroyed data before the restore. */
+const DESTROYS_VM_DATA = { isDestructive: true, afterRestore: 'verify' } as const;
 const GENERAL = { role: 'operator', scope: 'jobs' } as const;
 const MAINTENANCE = { role: 'operator', scope: 'cluster', queue: 'cluster-maintenance' } as const;
 const CLUSTER_BACKUP = { role: 'operator', scope: 'backups', queue: 'backup' } as const;
@@ -74,9 +76,9 @@ export const BUILT_IN_KINDS = {
   'vm.restore': { ...IN_PROJECT, isLong: true, command: 'quorate vm backup restore' },
   'vm.restore-in-place': {
     ...IN_PROJECT,
+    ...DESTROYS_VM_DATA,
     isLong: true,
     command: 'quorate vm backup restore --in-place',
-    isDestructive: true,
   },
   'vm.recover': {
     ...IN_PROJECT,
@@ -86,7 +88,7 @@ export const BUILT_IN_KINDS = {
     isDestructive: true,
   },
   'vm.import': { ...IN_PROJECT, isLong: true, command: 'quorate vm import' },
-  'vm.replace': { ...IN_PROJECT, command: 'quorate apply', isDestructive: true },
+  'vm.replace': { ...IN_PROJECT, ...DESTROYS_VM_DATA, command: 'quorate apply' },
   'vm.start': { ...IN_PROJECT, command: 'quorate vm start' },
   'vm.stop': { ...IN_PROJECT, command: 'quorate vm stop', isDestructive: true },
   'vm.reboot': { ...IN_PROJECT, command: 'quorate vm reboot', isDestructive: true },
@@ -97,13 +99,13 @@ export const BUILT_IN_KINDS = {
   'vm.edit': { ...IN_PROJECT, command: 'quorate vm set' },
   'vm.resize': { ...IN_PROJECT, command: 'quorate vm resize' },
   'vm.add-disk': { ...IN_PROJECT, command: 'quorate vm disk create' },
-  'vm.replace-disk': { ...IN_PROJECT, command: 'quorate apply', isDestructive: true },
-  'vm.delete-disk': { ...IN_PROJECT, command: 'quorate vm disk delete', isDestructive: true },
+  'vm.replace-disk': { ...IN_PROJECT, ...DESTROYS_VM_DATA, command: 'quorate apply' },
+  'vm.delete-disk': { ...IN_PROJECT, ...DESTROYS_VM_DATA, command: 'quorate vm disk delete' },
   'vm.snapshot': { ...IN_PROJECT, command: 'quorate vm snapshot create' },
-  'vm.revert': { ...IN_PROJECT, command: 'quorate vm snapshot revert', isDestructive: true },
-  'vm.delete-snapshot': { ...IN_PROJECT, command: 'quorate vm snapshot delete', isDestructive: true },
+  'vm.revert': { ...IN_PROJECT, ...DESTROYS_VM_DATA, command: 'quorate vm snapshot revert' },
+  'vm.delete-snapshot': { ...IN_PROJECT, ...DESTROYS_VM_DATA, command: 'quorate vm snapshot delete' },
   'vm.migrate': { ...IN_PROJECT, command: 'quorate vm migrate', isClusterOperation: true },
-  'vm.delete': { ...IN_PROJECT, command: 'quorate vm delete', isDestructive: true },
+  'vm.delete': { ...IN_PROJECT, ...DESTROYS_VM_DATA, command: 'quorate vm delete' },
   'vm.backup-policy': {
     ...IN_PROJECT,
     command: 'quorate vm backup policy run',

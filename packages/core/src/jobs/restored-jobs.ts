@@ -15,16 +15,24 @@ export const OBSOLETE_END = {
   },
 } as const;
 
+/** The failure of a job that may have destroyed data before a restore, and that cannot continue. */
+export const INTERRUPTED_ERROR = {
+  code: 'CONFLICT',
+  message: 'the cluster was restored or recovered after the operation was requested, and it may have taken effect',
+  hint: 'Check the VM with "quorate vm show", and request the operation again if necessary.',
+} as const;
+
 /**
- * Returns `cancel` if neither the handler nor the undo of a job may run, and `undo` if the job must be undone unless it
- * has committed. A job without a generation, such as the job of an application, always continues.
+ * Returns `cancel`, the default, if neither the handler nor the undo of a job may run, and `undo` if the job must be
+ * undone unless it has committed. With `verify`, the job fails unless it has committed, and its handler must check
+ * whether it is safe to continue. A job without a generation, such as the job of an application, always continues.
  *
  * @param generation - The current generation of the cluster.
  */
 export const decideRestoredJob = (
   job: Pick<JobRecord, 'kind' | 'generation'>,
   generation: number | undefined,
-): 'cancel' | 'continue' | 'undo' => {
+): 'cancel' | 'continue' | 'undo' | 'verify' => {
   if (job.generation === undefined || job.generation === generation) return 'continue';
   return builtInRule(job.kind)?.afterRestore ?? 'cancel';
 };

@@ -128,6 +128,9 @@ export const createJobFactory = ({ engine, service, etcd, clock }: JobFactoryDep
       throw error;
     }
   },
+  /** Returns the fencing tokens of the job's latest ended attempts, or none for a deleted job. */
+  listFences: async (id: string, signal: AbortSignal): Promise<string[]> =>
+    ((await findJob(etcd, id, signal))?.record.history ?? []).flatMap(({ fence }) => fence ?? []),
   /** Returns true if the job is finished, quarantined or deleted. */
   isFinished: async (id: string, signal: AbortSignal): Promise<boolean> => {
     const job = await findJob(etcd, id, signal);

@@ -25,7 +25,7 @@ const { signal } = new AbortController();
 const POLL = { timeout: 45_000, interval: 20 };
 const KINDS = [
   ...['vm.snapshot', 'vm.start', 'vm.backup', 'vm.backup-verify', 'vm.backup-prune'],
-  ...['image.delete', 'maintenance.compact', 'http.request'],
+  ...['image.delete', 'maintenance.compact', 'http.request', 'vm.delete'],
 ];
 
 let server: TestEtcd;
@@ -177,6 +177,31 @@ describe('an unfinished job in restored data', () => {
     expect(started.sort()).toEqual(succeeding.sort());
     await waitForReports();
     expect(await readEvents()).toEqual([]);
+  });
+
+  it('that destroys data continues if it has committed, and otherwise fails', async () => {
+    const committed = createLatch<null>();
+    const before = startReplica('n1', {
+      run: async (payload, run) => {
+        if (JSON.stringify(payload).includes('shop')) {
+          await (run as CommittingRun).commit();
+          committed.resolve(null);
+        }
+        return hang(payload, run);
+      },
+    });
+    const deleting = await before.enqueue(inProject('vm.delete', 'shop'));
+    const checking = await before.enqueue(inProject('vm.delete', 'blog'));
+    await committed.wait(signal);
+    await before.waitFor(checking, { phase: 'running' });
+    await before.kill();
+    await expireLeases({ isLong: false });
+
+    const started: string[] = [];
+    const after = startReplica('n2', { generation: 2, run: (_, { id }) => started.push(id) });
+    await after.waitFor(checking, { phase: 'failed', error: { message: expect.stringContaining('taken effect') } });
+    await after.waitFor(deleting, { phase: 'succeeded' });
+    expect(started).toEqual([deleting]);
   });
 });
 

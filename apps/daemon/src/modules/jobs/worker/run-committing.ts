@@ -5,7 +5,7 @@
 import { AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
 import { type AttemptEnd, MAX_LOST_WORKERS } from '@quorate/core/jobs/end-attempt';
 import type { DecisionRecord, UndoDecision } from '@quorate/core/jobs/job-record';
-import { decideRestoredJob, OBSOLETE_END } from '@quorate/core/jobs/restored-jobs';
+import { decideRestoredJob, INTERRUPTED_ERROR, OBSOLETE_END } from '@quorate/core/jobs/restored-jobs';
 import { commit as commitTxn, type Txn } from '../../../platform/store/txn';
 import type { AnyJobKind, CommittingRun, JobRun } from '../job-kind';
 import { CANCELED, readDecision, writeDecision } from '../store/decision-store';
@@ -63,8 +63,11 @@ const runOrUndo = async (attempt: Attempt): Promise<AttemptEnd | null> => {
   const { record } = job;
   const hasRun = record.history !== undefined;
   let decision = (await readDecision(deps.etcd, job.id, deps.signal))?.decision;
-  if (decision === undefined && decideRestoredJob(record, deps.generation) === 'undo')
+  const afterRestore = decideRestoredJob(record, deps.generation);
+  if (decision === undefined && afterRestore === 'undo')
     decision = await decideToUndo(attempt, toUndoDecision('canceled', OBSOLETE_END.error));
+  if (decision === undefined && afterRestore === 'verify')
+    decision = await decideToUndo(attempt, toUndoDecision('failed', INTERRUPTED_ERROR));
   if (decision === undefined && (record.lost ?? 0) >= MAX_LOST_WORKERS)
     decision = await decideToUndo(attempt, toUndoDecision('failed', LOST_WORKERS));
   if (decision?.action === 'undo') return undo(attempt, { decision, hasRun });

@@ -15,7 +15,7 @@ type Deps = Pick<ServiceContext, 'clock' | 'config' | 'etcd' | 'gate' | 'generat
   readonly store: VmsStore;
   /** Returns false while the claims of an undone recovery may be in use without this cluster knowing it. */
   readonly mayGrantClaims: (signal: AbortSignal) => Promise<boolean>;
-  /** Returns true if the node has a valid signed copy of an HA VM that was not deleted. */
+  /** Returns true if the node runs an HA VM of this cluster that has lost its record in a restore. */
   readonly awaitsAdoption: (id: string, requester: Requester) => Promise<boolean>;
 };
 

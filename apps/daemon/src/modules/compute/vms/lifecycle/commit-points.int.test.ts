@@ -1,6 +1,7 @@
 /** Cancels each VM operation before and after its commit point, against real etcd and with fake nodes. */
 import { randomUUID } from 'node:crypto';
 import { registerMigrationLimits } from '@quorate/agent/vms/migration-slots';
+import { projectKind } from '@quorate/core/api/projects';
 import { AddVmDiskInputSchema } from '@quorate/core/api/vm-disks';
 import { ImportVmInputSchema } from '@quorate/core/api/vm-import';
 import { UpdateVmInputSchema, vmKind } from '@quorate/core/api/vms';
@@ -19,7 +20,9 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createResources } from '../../../../platform/resources/resource-store';
 import { keys } from '../../../../platform/store/keys';
 import { createQueueSettings } from '../../../jobs/queue/queue-settings';
+import { createProjectsStore } from '../../definitions/project';
 import { createVmsStore } from '../../definitions/vm';
+import { createClaimsStore } from '../leases/claims-store';
 import { type FakeNode, fakeNode, SHARED_POOL, startReplica } from '../testing/fake-nodes';
 
 type Replica = ReturnType<typeof startReplica>;
@@ -368,6 +371,89 @@ it.each(['cancelled', 'succeeded'])('deletes the upload of an import that ends a
   expect(effects).toContain('drop db.ova');
 });
 
+/** Returns the ID of a job whose replica has died at the failpoint. */
+const dieAt = async (point: string, request: Case['request'] = replace, state: 'running' | 'stopped' = 'running') => {
+  const replica = await start(state, point);
+  const jobId = (await request(replica)).jobId ?? expect.unreachable();
+  await replica.stopped;
+  for (const { lease } of (await server.client.range({ prefix: keys.jobs.workers })).kvs)
+    await server.client.leaseRevoke(lease);
+  return jobId;
+};
+
+describe('a committed job after a quorum recovery', () => {
+  const INTERRUPTED = { phase: 'failed', error: { message: expect.stringContaining('may have taken effect') } };
+  const OLD_NAME = `web-old-${ID.slice(0, 8)}`;
+  const deleteWeb = ({ vms }: Replica) => vms.delete(CONFIRMED, CONTEXT);
+  const recover = async (): Promise<Replica> => {
+    n1.checkUse = (name) => (data.has(name) ? 'closed' : 'missing');
+    await createClaimsStore(server.client).open(2, signal);
+    return startReplica(server.client, { nodes, generation: 2, fenceOffset: 10n ** 9n });
+  };
+  const changeOnNode = (id: string, fields: object) => Object.assign(n1.vms.get(id) ?? expect.unreachable(), fields);
+
+  it('finishes a deletion that has stopped the VM', async () => {
+    const jobId = await dieAt('delete.stopped', deleteWeb);
+    await untilJob(await recover(), jobId, { phase: 'succeeded' });
+    expect(await readWorld()).toMatchObject({ names: [], states: [], data: ['snapshot old'] });
+  });
+
+  it('removes the record of a VM whose disks are gone', async () => {
+    const jobId = await dieAt('delete.stopped', deleteWeb);
+    n1.vms.clear();
+    data.clear();
+    await untilJob(await recover(), jobId, { phase: 'succeeded' });
+    expect((await readWorld()).names).toEqual([]);
+  });
+
+  it.each([
+    ['has received a later request', () => changeOnNode(ID, { fence: '999999' })],
+    ['is running', () => changeOnNode(ID, { state: 'running' })],
+    ['has left its node', () => n1.vms.clear()],
+  ])('fails a deletion and keeps the disks if the VM %s', async (_, change) => {
+    const jobId = await dieAt('delete.stopped', deleteWeb);
+    change();
+    await untilJob(await recover(), jobId, INTERRUPTED);
+    expect(await readWorld()).toMatchObject({ names: ['web'], data: ORIGINAL_DATA.toSorted() });
+  });
+
+  it.each(['replace.stopped', 'replace.started'])('finishes a replacement from %s', async (point) => {
+    const jobId = await dieAt(point);
+    await untilJob(await recover(), jobId, { phase: 'succeeded' });
+    expect(await readWorld()).toMatchObject({ names: ['web'], states: ['running'], data: ['snapshot old', newVolume] });
+  });
+
+  it('keeps the old VM if a lost undo has deleted the disks of the new VM', async () => {
+    const jobId = await dieAt('replace.stopped');
+    data = new Set(ORIGINAL_DATA);
+    await untilJob(await recover(), jobId, INTERRUPTED);
+    expect(await readWorld()).toMatchObject({ states: ['stopped'], data: ORIGINAL_DATA.toSorted() });
+  });
+
+  it('keeps an old VM that still runs, which a project at its quota can delete', async () => {
+    const jobId = await dieAt('replace.committed');
+    const replica = await recover();
+    await untilJob(replica, jobId, INTERRUPTED);
+    expect(await readWorld()).toMatchObject({ names: ['web', OLD_NAME], states: ['running'] });
+
+    const { spec } = projectKind.createSchema.parse({ metadata: WEB, spec: { pools: ['*'], quota: { vms: 1 } } });
+    const project = { v: 1, id: randomUUID(), name: 'default', createdAt: null, createdBy: null, spec } as const;
+    const put = createProjectsStore(createResources({ etcd: server.client })).put(project);
+    await server.client.txn({ compares: [], then: [put] }, { signal });
+    await expect.poll(async () => (await replica.vms.get(OLD_NAME, signal)).status.state, POLL).toBe('running');
+    const deletion = await replica.vms.delete({ name: OLD_NAME, confirm: OLD_NAME }, CONTEXT);
+    await untilJob(replica, deletion.jobId, { phase: 'succeeded' });
+    expect((await readWorld()).names).toEqual(['web']);
+  });
+
+  it('starts a VM that was restored in place', async () => {
+    const input = { id: 'b', confirm: 'web', start: true, deleteSnapshots: true };
+    const jobId = await dieAt('restore-in-place.switched', ({ vms }) => vms.restoreInPlace(input, CONTEXT), 'stopped');
+    await untilJob(await recover(), jobId, { phase: 'succeeded' });
+    expect(n1.vms.get(ID)).toMatchObject({ state: 'running', spec: { disks: [{ volume: { name: newVolume } }] } });
+  });
+});
+
 describe('a replacement', () => {
   const failOnNode = (call: typeof volumeCalls.create | typeof vmCalls.start, code: 'POOL_FULL' | 'QEMU_FAILED') => {
     n1.registerHandlers = (agent) => {
@@ -389,19 +475,9 @@ describe('a replacement', () => {
     await expect.poll(readWorld, POLL).toEqual(before);
   });
 
-  /** Returns the ID of a job whose replica has died at the failpoint. */
-  const dieAt = async (point: string): Promise<string> => {
-    const replica = await start('running', point);
-    const { jobId } = await replace(replica);
-    await replica.stopped;
-    for (const { lease } of (await server.client.range({ prefix: keys.jobs.workers })).kvs)
-      await server.client.leaseRevoke(lease);
-    expect([...data]).toEqual(expect.arrayContaining(ORIGINAL_DATA));
-    return jobId;
-  };
-
   it.each(['replace.committed', 'replace.started'])('finishes if its replica dies at %s', async (point) => {
     const jobId = await dieAt(point);
+    expect([...data]).toEqual(expect.arrayContaining(ORIGINAL_DATA));
     await untilJob(startReplica(server.client, { nodes }), jobId, { phase: 'succeeded' });
     expect(await readWorld()).toMatchObject({ names: ['web'], states: ['running'], data: ['snapshot old', newVolume] });
   });

@@ -7,6 +7,7 @@ import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
 import { commit } from '../../../../platform/store/txn';
+import type { CommittingRun } from '../../../jobs/job-kind';
 import type { VmRecord, VmResource } from '../../definitions/vm';
 import { hasLostItsNode, planOnAnotherNode } from '../ha/failover';
 import { markDeleted } from '../state/adopt-signed';
@@ -14,6 +15,13 @@ import type { VmsDeps } from '../state/deps';
 import { toAuditedVm } from '../state/describe';
 import { requireClosedDisks } from '../state/disk-use';
 import { createOperationFactory, type Plan } from '../state/operation';
+import {
+  interruptedError,
+  type LocatedVm,
+  requireDeletionInForce,
+  resumeRestoredTask,
+  toResumedRecord,
+} from '../state/restored-tasks';
 import { requireNotRunningElsewhere } from '../state/running-elsewhere';
 import { defineTaskHandler, type TaskHandler } from '../state/task-handler';
 import { createTaskContext, findVm, type RequestContext, supersededError, type TaskContext } from '../state/tasks';
@@ -50,8 +58,8 @@ export const createDeleteOperation = (deps: VmsDeps) => {
   };
 };
 
-export const createDeleteHandler = (deps: VmsDeps): TaskHandler =>
-  defineTaskHandler(deps, {
+export const createDeleteHandler = (deps: VmsDeps): TaskHandler => {
+  const handler = defineTaskHandler(deps, {
     kind: 'vm.delete',
     shape: {},
     work: async (_, task) => {
@@ -60,6 +68,32 @@ export const createDeleteHandler = (deps: VmsDeps): TaskHandler =>
       return deleteVm(deps, task.isResumed ? await withLiveNode(deps, task) : task);
     },
   });
+  return {
+    ...handler,
+    run: async (payload, run) => {
+      const { name, vmId } = payload;
+      await resumeRestoredTask(deps, { vmId, run }, (located) => resumeDeletion(deps, located, run));
+      // The handler takes a name without this VM for a finished deletion, but a restored record can follow a rename.
+      if (run.isCommitted() && (await deps.store.read(run.signal)).find('id', vmId).some((vm) => vm.name !== name)) {
+        run.allowFailure('keep');
+        throw interruptedError('the VM has another name now');
+      }
+      await handler.run(payload, run);
+    },
+  };
+};
+
+/** A VM that is gone leaves no tombstone, so that it is adopted if it exists on an unknown node after all. */
+const resumeDeletion = async (deps: VmsDeps, located: LocatedVm, run: CommittingRun): Promise<void> => {
+  const { store } = deps;
+  const { name, value: record, modRevision } = located.vm;
+  if ((await requireDeletionInForce(deps, located, run)) === 'gone') {
+    await removeRecord(deps, createTaskContext(deps, record, run));
+    return;
+  }
+  const then = [store.put(toResumedRecord(deps, record))];
+  await commit(deps, { compares: [store.unchanged(name, modRevision)], then }, { signal: run.signal });
+};
 
 const findStatus = async ({ record, call }: TaskContext) =>
   (await call(vmCalls.list, {})).vms.find(({ id }) => id === record.spec.id);
@@ -112,6 +146,7 @@ export const destroyOnNode = async (deps: VmsDeps, task: TaskContext): Promise<b
   await requireNotRunningElsewhere(deps, record, run.signal);
   const isDefined = await isDefinedOnNode(task);
   if (isDefined) await call(vmCalls.stop, { ...fenced, waitMs: 0, isForced: true });
+  deps.failpoint('delete.stopped');
   await removeVolumes(deps, task, isDefined);
   if (isDefined) await call(vmCalls.undefine, fenced);
   return isDefined;
@@ -142,7 +177,7 @@ export const deleteVm = async (deps: VmsDeps, task: TaskContext): Promise<'remov
 };
 
 /**
- * Deletes the VM's record and operations. Without `mark`, no node may ever have defined the VM.
+ * Deletes the VM's record and operations. Without `mark`, a node that still has the VM gets it adopted again.
  *
  * @returns False if the record was already gone.
  */

@@ -50,13 +50,14 @@ export const admitVm = async (
   const newHaPools = listHaPools(spec).filter((name) => !listHaPools(before?.spec).includes(name));
   if (!checksOnlyQuota) await requireHaSupport({ pools }, newHaPools, signal);
   const statuses = before?.runningSize === undefined ? store.cache : await store.read(signal);
-  const counted = before && getCountedUsage(before, statuses);
+  const held = checksOnlyQuota ? before : withoutReplacement(before);
+  const counted = held && getCountedUsage(held, statuses);
   // A replaced VM counts toward no quota, so the job that deletes it must not request its share again.
   const needed = checksOnlyQuota && after.task?.replaced !== undefined ? NO_USAGE : getVmUsage(spec);
   const change = checksOnlyQuota
     ? { before: counted, after: needed }
     : { before: before && { ...getVmDemand(before.spec), ...counted }, after: getVmDemand(spec) };
-  const growsInCluster = needsMore({ before: before && getRecordedUsage(before), after: needed });
+  const growsInCluster = needsMore({ before: held && getRecordedUsage(held), after: needed });
   const inventory = growsInCluster && allocationGuard === undefined ? await store.inventory(signal) : undefined;
   let guard = allocationGuard ?? inventory?.allocationGuard;
   if (!checksOnlyQuota)
@@ -116,3 +117,7 @@ export const readProjectLimits = async (
   project: string,
   signal: AbortSignal,
 ): Promise<ProjectSpec> => (await requireProject(resources, project, signal)).spec;
+
+/** A request reaches a replaced VM only if a restore has left that VM behind. Its resources exist, and are no growth. */
+const withoutReplacement = (record: VmWrite['before']): VmWrite['before'] =>
+  record?.task?.replaced === undefined ? record : { ...record, task: null };

@@ -59,14 +59,26 @@ export const adoptSignedVm = async (
   }
 };
 
-/** Returns true if `node` has a valid copy of an HA VM that was not deleted. Only that node is queried. */
+/**
+ * Returns true if a running HA VM without a record may keep its claim until it is adopted. That requires a valid copy
+ * on `node`, or a copy from this cluster whose signing key a restore may have lost. The VM must not have been deleted.
+ */
 export const isAdoptableHaVm = async (
   deps: VmsDeps,
   { id, node }: { readonly id: string; readonly node: string },
   signal: AbortSignal,
 ): Promise<boolean> => {
-  const [copy] = (await fetchCopies(deps, { id, nodes: [node] }, signal)).copies.filter(isTrusted);
-  return copy?.verified.spec.ha === true && !(await wasDeleted(deps, copy.verified, signal));
+  const [copy] = (await fetchCopies(deps, { id, nodes: [node] }, signal)).copies;
+  if (copy === undefined) return false;
+  const { verified, spec, clusterId } = copy;
+  if (typeof verified !== 'string') return verified.spec.ha && !(await wasDeleted(deps, verified, signal));
+  // Another cluster would restart its VM elsewhere when its own claim expires.
+  const mayHaveLostKey = verified === 'invalid-signature' && clusterId === deps.clusterId && deps.generation > 1;
+  if (!mayHaveLostKey || !spec.ha || (await deps.store.wasDeleted(spec, signal))) return false;
+  // A false report must not take the claim of a VM that runs on another node.
+  const nodes = (await locateOnAllNodes(deps, copy, signal)).holders.filter((other) => other !== node);
+  const { copies, unreachable } = await fetchCopies(deps, { id, nodes }, signal);
+  return unreachable.length === 0 && !copies.some(({ status }) => hasProcess(status.state));
 };
 
 const wasDeleted = async ({ store }: VmsDeps, { spec, node, order }: VerifiedVm, signal: AbortSignal) =>

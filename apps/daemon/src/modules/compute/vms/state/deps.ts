@@ -24,6 +24,7 @@ import type { UsageCache } from './usage';
 export type VmsContext = Pick<
   ServiceContext,
   | 'clock'
+  | 'clusterId'
   | 'clusterKey'
   | 'config'
   | 'etcd'

@@ -13,6 +13,10 @@ export type NodeCopy = {
   readonly node: string;
   readonly spec: VmSpec;
   readonly status: VmStatus;
+  /** The highest fencing token that the node has accepted for the VM. */
+  readonly fence: string;
+  /** The cluster from which the node has received its signed copy, according to the node. */
+  readonly clusterId: string | undefined;
   readonly verified: VerifiedVm | SignatureProblem;
 };
 export type TrustedCopy = NodeCopy & { readonly verified: VerifiedVm };
@@ -41,10 +45,11 @@ export const fetchCopies = async (
     const response = await deps.links
       .call({ node, call: vmCalls.specs }, { id }, { signal: withTimeout(signal, LOCATE_TIMEOUT_MS) })
       .catch(() => void unreachable.push(node));
-    const found = response?.vms.find(({ spec }) => spec.id === id);
+    const found = response?.vms.find((vm) => vm.spec.id === id);
     if (found === undefined) return;
-    const verified = verifyVm(requireClusterKey(deps), { id, node, signed: found.signed });
-    copies.push({ node, spec: found.spec, status: found.status, verified });
+    const { spec, status, fence, signed } = found;
+    const verified = verifyVm(requireClusterKey(deps), { id, node, signed });
+    copies.push({ node, spec, status, fence, clusterId: signed?.clusterId, verified });
   };
   await Promise.all(nodes.map(query));
   signal.throwIfAborted();

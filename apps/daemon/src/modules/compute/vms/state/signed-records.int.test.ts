@@ -89,6 +89,7 @@ describe("a node's signed copy", () => {
     await waitForJob(replica, await replica.vms.create(input, request()));
     const { id } = (await replica.vms.get('db.shop', signal)).metadata;
     expect(readCopy(n1, id)).toMatchObject({ projectId, metadata: { labels: { tier: 'db' } } });
+    expect(n1.vms.get(id)?.signed?.clusterId).toBe('fake-cluster');
 
     await replica.vms.setMetadata({ name: 'db.shop', labels: { env: 'prod' }, description: 'Orders' }, request());
     await waitForJob(replica, await replica.vms.resize({ name: 'db.shop', disk: 0, sizeBytes: 2 ** 40 }, request()));
@@ -237,6 +238,27 @@ describe('after a restore', () => {
     const replica = start(2);
     await expect.poll(() => readRecord('web'), POLL).toMatchObject({ metadata, spec: { ha: true } });
     await expect(replica.hold('n1', { id: spec.id, run: 'a', isHeld: true })).resolves.toBeDefined();
+  });
+
+  it('an HA VM with an unknown key keeps its lease, unless it is from another cluster or runs twice', async () => {
+    const run = (name: string, node: FakeNode, { id = randomUUID() as string, clusterId = 'fake-cluster' } = {}) => {
+      const spec = buildSpec({ id, name, ha: true });
+      const record: VmRecord = { v: 1, spec, node: node.name, desired: 'running', task: null };
+      const unknownKey = clusterKeyFromBytes(Buffer.alloc(32, 3));
+      const signed = signVm(unknownKey, record, { order: 5n, projectId: null, generation: 1 });
+      runSignedVm(node, spec).signed = { ...signed, clusterId };
+      return id;
+    };
+    const own = run('own', n1);
+    const foreign = run('foreign', n1, { clusterId: 'other' });
+    const twice = run('twice', n1, { id: run('twice', n2) });
+    const replica = start(2);
+    await expect.poll(() => listUnmanaged(replica), POLL).toHaveLength(4);
+    const hold = (id: string, isHeld: boolean) => replica.hold('n1', { id, run: 'a', isHeld });
+    await expect(hold(foreign, true)).rejects.toThrow('not assigned');
+    await expect(hold(twice, true)).rejects.toThrow('not assigned');
+    await expect(hold(own, false)).rejects.toThrow('not assigned');
+    await expect(hold(own, true)).resolves.toBeDefined();
   });
 
   it('neither project gets a VM whose move was signed with an unknown key', async () => {

@@ -42,7 +42,7 @@ export const readSigner = async (deps: VmsDeps, signal: AbortSignal) => {
   const sign = ({ value, modRevision }: StoredVm, spec: VmSpec = value.spec): SignedVm => {
     const projectId = projects.get(spec.project)?.metadata.id ?? null;
     const fields = { order: modRevision + offset, projectId, generation: deps.generation };
-    return signVm(requireClusterKey(deps), { ...value, spec }, fields);
+    return { ...signVm(requireClusterKey(deps), { ...value, spec }, fields), clusterId: deps.clusterId };
   };
   return { offset, sign };
 };

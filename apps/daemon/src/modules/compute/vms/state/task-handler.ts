@@ -12,6 +12,7 @@ import type { TaskPayload } from '../../vm-job';
 import { getOpenChange, withoutOpenChange } from './change-state';
 import type { VmsDeps } from './deps';
 import { withLastFence } from './record-order';
+import { interruptedError } from './restored-tasks';
 import {
   createTaskContext,
   markTaskDone,
@@ -85,10 +86,7 @@ export const defineTaskHandler = <Shape extends z.ZodRawShape>(
     // must not run again.
     if (record.task.generation !== deps.generation) {
       run.allowFailure('keep');
-      throw new AppError('CONFLICT', {
-        message:
-          'the cluster was restored or recovered after this operation was requested; request the operation again',
-      });
+      throw interruptedError();
     }
     // A user has retried a job that failed after its commit point.
     if (record.task.isCommitted) await run.commit();
@@ -125,7 +123,8 @@ export const defineTaskHandler = <Shape extends z.ZodRawShape>(
  */
 const readTaskRecord = async (deps: VmsDeps, name: string, run: JobRun): Promise<VmRecord | undefined> => {
   const record = (await deps.store.get(name, run.signal))?.value;
-  if (record?.task?.interrupted?.jobId !== run.id) return record;
+  // A restart from before a restore never returns the VM to this job.
+  if (record?.task?.interrupted?.jobId !== run.id || record.task.generation !== deps.generation) return record;
   const restartId = record.task.jobId;
   if (record.desired === 'running' || !(await deps.queue.jobFactory.isFinished(restartId, run.signal)))
     throw new AppError('VM_BUSY', {

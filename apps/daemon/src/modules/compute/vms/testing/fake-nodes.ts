@@ -148,7 +148,7 @@ const createFakeContext = (etcd: EtcdClient, { generation = 1, diesAt }: Replica
   gate.set(true);
   const name = `replica-${randomUUID().slice(0, 8)}`;
   const context = {
-    ...{ etcd, clock, gate, generation, signal },
+    ...{ etcd, clock, gate, generation, signal, clusterId: 'fake-cluster' },
     resources: createResources({ etcd, clock, background: { signal, logger: silentLogger } }),
     config: ConfigSchema.parse({ node: { lease: `${LEASE_SECONDS}s` } }),
     events: { toPut: createEventPut(etcd, name, clock.now), record: () => undefined },
@@ -352,7 +352,9 @@ const linkNode = (node: FakeNode, replica: ReturnType<typeof createLinks>) => {
   handle(vmCalls.revert, async () => {
     throw new AppError('NODE_UNREACHABLE', { message: `${node.name} did not finish the revert` });
   });
-  handle(vmCalls.stop, async ({ id }) => toStatus(Object.assign(node.vms.get(id) as FakeVm, { state: 'stopped' })));
+  handle(vmCalls.stop, async ({ id, fence }) =>
+    toStatus(Object.assign(node.vms.get(id) as FakeVm, { state: 'stopped', fence })),
+  );
   handle(vmCalls.undefine, async ({ id }) => {
     node.vms.delete(id);
     return {};
