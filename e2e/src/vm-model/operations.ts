@@ -241,7 +241,17 @@ const changeRules: Operation['plan'] = ({ api, model, pick }) => {
     };
   const portLists = [[], ...PORTS.map((port) => [port])];
   const groups = TIERS.flatMap((tier) => portLists.map((openPorts) => ({ project, tier, openPorts })));
-  return planGroup(api, model, pick(groups.filter((group) => !isDeepStrictEqual(group, current))));
+  const edits = groups.filter((group) => !isDeepStrictEqual(group, current) && !keepsRestoredAccess(model, group));
+  return planGroup(api, model, pick(edits));
+};
+
+/** During a pending review, the cluster rejects an edit that keeps a restored port or selector that is not in force. */
+const keepsRestoredAccess = ({ groups, review }: Model, { project, tier, openPorts }: Group): boolean => {
+  if (review === null) return false;
+  const stored = groups.find((group) => group.project === project);
+  const held = review.groups.find((group) => group.project === project);
+  if (held !== undefined && held.tier !== stored?.tier && held.tier !== tier) return true;
+  return openPorts.some((port) => stored?.openPorts.includes(port) && !held?.openPorts.includes(port));
 };
 
 const acceptRestore: Operation['plan'] = ({ api, model }) => {

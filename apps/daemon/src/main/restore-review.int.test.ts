@@ -104,9 +104,10 @@ it('finishes without acceptance, and never accepts the revoked token', { timeout
 });
 
 it('cancels the job that created the backup, which the restored data contains as running', async () => {
+  const error = expect.objectContaining({ message: expect.stringContaining('the job has succeeded') });
   await expect
     .poll(() => replica.call('query', 'jobs.list', { queue: 'backup', phase: 'cancelled' }), POLL)
-    .toMatchObject({ jobs: expect.arrayContaining([expect.objectContaining({ kind: 'backup.snapshot' })]) });
+    .toMatchObject({ jobs: expect.arrayContaining([expect.objectContaining({ kind: 'backup.snapshot', error })]) });
 });
 
 it('lets root create an administrator when none is left', async () => {

@@ -215,14 +215,17 @@ const describeBalancer = ({ port, selector, published }: LoadBalancerSpec): stri
 const isPublishedWider = ({ published: current }: LoadBalancerSpec, { published: target }: LoadBalancerSpec) => {
   if (target === null) return false;
   if (current === null || current.port !== target.port) return true;
+  return listNewSources(current.allowedSources, target.allowedSources).length > 0;
+};
+
+/** Returns the ranges of `target` that no range of `current` contains. An empty list stands for all clients. */
+export const listNewSources = (current: readonly string[], target: readonly string[]): string[] => {
   const toRanges = (sources: readonly string[]) => (sources.length === 0 ? ['0.0.0.0/0'] : sources);
   const contains = (outer: string, inner: string): boolean => {
     const [address = '', length] = inner.split('/');
     return cidrContains(outer, address) && Number(outer.split('/')[1]) <= Number(length);
   };
-  return toRanges(target.allowedSources).some(
-    (source) => !toRanges(current.allowedSources).some((allowed) => contains(allowed, source)),
-  );
+  return toRanges(target).filter((source) => !toRanges(current).some((allowed) => contains(allowed, source)));
 };
 
 const compareBalancers = (current: LoadBalancerSpec | null, target: LoadBalancerSpec | null): Difference[] => {

@@ -122,6 +122,12 @@ it('does not hold a record that a user has changed during the comparison', async
   await review({ previousDatabase: await saveDatabase(previous) });
   const held = await readHeldFilters();
   expect([...(held?.records.keys() ?? [])].map((key) => keyToPath(key))).toEqual(['compute/networks/other']);
+  const list = createReviewStore(restored.client).changes(ID, '', signal);
+  const { changes } = await takePage(list, { kind: 'network', limit: 10, showsCredentials: true });
+  expect(changes).toMatchObject([
+    { name: 'lab', opensAccess: false, details: [expect.stringContaining('since the restore')] },
+    { name: 'other', opensAccess: true },
+  ]);
 });
 
 it('keeps newer credentials when a restore is undone before it was reviewed', async () => {

@@ -1,6 +1,11 @@
 /** Stores the review of the latest restore: its state, its list of changes and the filters that stay in force. */
 import { AppError } from '@quorate/core/errors/app-error';
-import { RestoreChangeSchema, type RestoreReview, RestoreReviewSchema } from '@quorate/core/restore/review';
+import {
+  type RestoreChange,
+  RestoreChangeSchema,
+  type RestoreReview,
+  RestoreReviewSchema,
+} from '@quorate/core/restore/review';
 import type { Compare, EtcdClient, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
@@ -21,6 +26,13 @@ export const reviewCodec = createCodec(ReviewRecordSchema);
 export const changeCodec = createCodec(RestoreChangeSchema.extend({ v: z.literal(1) }));
 
 const PAGE_SIZE = 250;
+const MARKER_KINDS: Partial<Record<RestoreChange['kind'], string>> = {
+  'security-group': 'group',
+  network: 'network',
+  'load-balancer': 'balancer',
+};
+const RELEASED_DETAIL =
+  'A user has changed or deleted this resource since the restore. Nodes enforce that change, and nothing awaits acceptance.';
 /** Sorts after every character of a key. */
 export const LAST_CHARACTER = '\u{10ffff}';
 
@@ -41,6 +53,13 @@ type Acceptance = {
   readonly toEvent: (review: RestoreReview) => Promise<Op>;
 };
 
+/** Replaces the differences of a resource that has a release marker, because they no longer wait for the acceptance. */
+const markReleased = (change: RestoreChange, released: ReadonlySet<string>): RestoreChange => {
+  const kind = MARKER_KINDS[change.kind];
+  if (kind === undefined || !released.has(`${kind}/${change.name}`)) return change;
+  return { ...change, details: [RELEASED_DETAIL], opensAccess: false, changesFilters: false };
+};
+
 export const createReviewStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'watch'>) => {
   const get = async (signal: AbortSignal): Promise<Stored<ReviewRecord> | null> => {
     const kv = await confirmedRead(etcd, () => etcd.get(keys.reviewState, { signal }));
@@ -59,13 +78,16 @@ export const createReviewStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'watch'>)
     /** Yields the changes of a review in list order, starting at the cursor. */
     changes: async function* (id: string, cursor: string, signal: AbortSignal): AsyncGenerator<ListedChange> {
       const prefix = keys.reviewChanges(id);
+      const markerRange = { prefix: keys.reviewReleased(id), keysOnly: true };
+      const markers = await confirmedRead(etcd, () => etcd.range(markerRange, { signal }));
+      const released = new Set(markers.kvs.map(({ key }) => key.slice(markerRange.prefix.length)));
       for (let from: string | null = `${prefix}${cursor}`; from !== null; ) {
         const range: { prefix: string; from: string; limit: number } = { prefix, from, limit: PAGE_SIZE };
         const { kvs, more } = await confirmedRead(etcd, () => etcd.range(range, { signal }));
         for (const kv of kvs) {
           const change = tryDecode(changeCodec, kv);
-          if (change !== null)
-            yield { sortKey: kv.key.slice(prefix.length), change: RestoreChangeSchema.parse(change) };
+          const sortKey = kv.key.slice(prefix.length);
+          if (change !== null) yield { sortKey, change: markReleased(RestoreChangeSchema.parse(change), released) };
         }
         from = more ? `${kvs.at(-1)?.key}\0` : null;
       }

@@ -3,6 +3,7 @@
  * user's change releases one record. See "Filters after a restore" in ../networks/DESIGN.md.
  */
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
+import type { LoadBalancerSpec } from '@quorate/core/compute/load-balancer';
 import { getDefaultNetwork } from '@quorate/core/compute/network';
 import { type NetworkRules, NO_RULES } from '@quorate/core/compute/network-rules';
 import type { GroupDefinition } from '@quorate/core/compute/security-groups';
@@ -22,7 +23,16 @@ import { createCodec, tryDecode } from '../../../platform/store/records';
 import { keyToPath } from '../../../platform/store/walk-records';
 import { FILTER_KINDS, getHeldFiltersCache, type HeldFilters } from '../../backup/review/held-filters';
 import { type LoadBalancerRecord, loadBalancerResource } from './load-balancer';
-import { DENY_ALL, networkResource } from './network';
+import { DENY_ALL, isDefaultNetwork, networkResource } from './network';
+import {
+  type ListOpenings,
+  listBalancerOpenings,
+  listGroupOpenings,
+  listKeptOpenings,
+  listNetworkOpenings,
+  listVmOpenings,
+  type VmFilterInputs,
+} from './restored-access';
 import { securityGroupResource, UNREADABLE_GROUP_SPEC } from './security-group';
 import { type VmRecord, type VmResource, vmResource } from './vm';
 
@@ -40,6 +50,7 @@ type Definition<R extends ResourceRecord> = Pick<
   'kind' | 'schema' | 'getIdentity' | 'getSpec'
 >;
 
+const MAX_NAMED_OPENINGS = 20;
 const MARKER = Buffer.from('{"v":1}');
 
 /** `convert` receives null for an unreadable record, which must stay as restrictive as it was before the restore. */
@@ -116,9 +127,50 @@ type Change<R extends ResourceRecord> = {
   readonly after: R | null;
 };
 
+/** The specs of a resource before and after a write. They have the type of the resource's kind, or are null. */
+type SpecChange = { readonly name: string; readonly before: unknown; readonly after: unknown };
+
+/** Lists the restored settings that can open access and that a write would put into force. */
+const listActivatedOpenings = (hold: Hold, plural: string, { name, before, after }: SpecChange): string[] => {
+  if (hold.released.has(`${FILTER_KINDS[plural]}/${name}`)) return [];
+  /** `held` is undefined if the hold has no other version. If only the nodes know it, every restored rule is suspect. */
+  const compare = <Spec>(list: ListOpenings<Spec>, held: Spec | null | undefined, read: (spec: unknown) => Spec) => {
+    const specs = { before: before === null ? null : read(before), after: after === null ? null : read(after) };
+    const versions: (Spec | null)[] = [...(held === undefined ? [] : [held]), ...(hold.isComplete ? [] : [null])];
+    return [...new Set(versions.flatMap((inForce) => listKeptOpenings<Spec>(list, { ...specs, inForce })))];
+  };
+  if (plural === 'networks') {
+    const held = hold.rules.get(name);
+    // A default network also exists without a record. Any other network that only the backup has is already in force.
+    if (!isDefaultNetwork(name) && (after === null || held === null)) return [];
+    return compare(listNetworkOpenings, held, (spec) => (spec as { rules?: NetworkRules }).rules ?? NO_RULES);
+  }
+  if (after === null) return [];
+  if (plural === 'security-groups') {
+    const group = hold.groups.get(name);
+    const held = group === null ? null : group?.spec;
+    return compare(listGroupOpenings, held, (spec) => spec as GroupDefinition['spec']);
+  }
+  const balancer = hold.balancers.get(name);
+  const held = balancer === null ? null : balancer?.value.spec;
+  return compare(listBalancerOpenings, held, (spec) => spec as LoadBalancerSpec);
+};
+
+const requireNoOpenings = ({ id }: Hold, subject: string, openings: readonly string[]): void => {
+  if (openings.length === 0) return;
+  const omitted = openings.length - MAX_NAMED_OPENINGS;
+  const named = [...openings.slice(0, MAX_NAMED_OPENINGS), ...(omitted > 0 ? [`and ${omitted} more`] : [])];
+  throw new AppError('IN_USE', {
+    message: `cannot change ${subject}, because the change would also apply restored settings that can open access and are not accepted yet: ${named.join(', ')}`,
+    hint: `Revert all of these settings in the same change, or ask an administrator to review "quorate restore changes" and run "quorate restore accept ${id}".`,
+  });
+};
+
 /**
  * Returns the operations that put a user's write of a security group, a network or a load balancer into force. They
  * belong in the transaction of that write. There are none for other kinds, or if the spec stays the same.
+ *
+ * @throws AppError `IN_USE` if the write keeps a restored setting that can open access.
  */
 export const planRelease = async <R extends ResourceRecord>(
   resources: Resources,
@@ -130,6 +182,8 @@ export const planRelease = async <R extends ResourceRecord>(
   if (before !== null && after !== null && canonicalJson(getSpec(before)) === canonicalJson(getSpec(after))) return [];
   const hold = await createHoldStore(resources).read(signal);
   if (hold === null) return [];
+  const specs = { name, before: before && getSpec(before), after: after && getSpec(after) };
+  requireNoOpenings(hold, `${kind.noun} ${name}`, listActivatedOpenings(hold, kind.plural, specs));
   // Otherwise, creating and deleting resources would fill etcd with markers.
   const isGone = after === null && before !== null && isNewerThanHold(hold, getIdentity(before));
   const action = isGone && !hold.isProvisional ? 'delete' : 'put';
@@ -164,11 +218,18 @@ export const planVmRelease = async (
   { before, after }: { readonly before: VmRecord | undefined; readonly after: VmRecord },
   signal: AbortSignal,
 ): Promise<Op[]> => {
-  const format = ({ metadata, spec }: VmRecord) => canonicalJson([metadata?.labels ?? {}, spec.isolated ?? false]);
+  const toInputs = ({ metadata, spec }: VmRecord): VmFilterInputs => ({
+    labels: metadata?.labels ?? {},
+    isolated: spec.isolated ?? false,
+  });
+  const format = (vm: VmRecord) => canonicalJson(toInputs(vm));
   if (before === undefined || format(before) === format(after)) return [];
   const hold = await createHoldStore(resources).read(signal);
   if (hold === null) return [];
   const { id } = before.spec;
+  const held = hold.vmsById.get(id);
+  const versions = { inForce: held ? toInputs(held.value) : null, before: toInputs(before), after: toInputs(after) };
+  requireNoOpenings(hold, `VM ${before.spec.name}`, listKeptOpenings(listVmOpenings, versions));
   return [
     ...[...hold.vms].flatMap(([name, vm]) => (vm?.value.spec.id === id ? deleteHeld(hold, 'vms', name) : [])),
     ...(isNewerThanHold(hold, before.spec) ? [] : writeMarker(hold, `vm/${id}`, 'put')),

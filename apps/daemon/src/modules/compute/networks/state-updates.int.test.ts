@@ -374,6 +374,13 @@ describe('while a restore awaits acceptance', () => {
     expect(await readStatus('safe', 'default')).toMatchObject({ reason: 'RestorePending', message });
     await setRules('safe', SSH);
     expect(await readGroups(b, 'vm-20')).toEqual({ safe: 0 });
+    await expect(setRules('safe', [...SSH, 'tcp:80 from app=web'])).rejects.toMatchObject({
+      code: 'IN_USE',
+      message: expect.stringContaining('the rule "tcp:22 from app=web"'),
+    });
+    expect(await readGroups(b, 'vm-20')).toEqual({ safe: 0 });
+    await setRules('safe', ['tcp:80 from app=web']);
+    expect(await readGroups(b, 'vm-20')).toEqual({ safe: 1 });
     await setRules('safe', [...SSH, 'tcp:80 from app=web']);
     expect(await readGroups(b, 'vm-20')).toEqual({ safe: 2 });
     const after = { ...failedOver, metadata: { labels: { app: 'db' } } };
@@ -400,6 +407,7 @@ describe('while a restore awaits acceptance', () => {
     await write(putReview({ newerState: 'lost' }), ...groups.remove('late'), putVm(21));
     expect(await readGroups(a, 'vm-21')).toEqual({ late: 0 });
     expect(await readStatus('safe', 'default')).toMatchObject({ status: 'false', reason: 'RestorePending' });
+    await expect(setRules('safe', SSH)).rejects.toMatchObject({ code: 'IN_USE' });
     await setRules('safe', []);
     expect(await readGroups(a, 'vm-22')).toEqual({ safe: 0 });
     // The review can store the held version after the user's change.
