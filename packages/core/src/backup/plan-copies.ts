@@ -50,6 +50,16 @@ export const planCopies = (
   return uniqueByName.filter(({ name }) => !prunable.has(name)).toSorted((a, b) => (a.name < b.name ? 1 : -1));
 };
 
+/**
+ * Returns the names of the safety backups that a replica must still verify. A restore creates its safety backup without
+ * a verification job, because it replaces the data that would contain that job.
+ */
+export const listUnverifiedSafetyBackups = (snapshots: readonly Snapshot[], self: string): string[] =>
+  snapshots
+    .filter(({ origin, isFromEarlierGeneration }) => origin === 'safety' && isFromEarlierGeneration === true)
+    .filter(({ copies }) => copies.some((copy) => copy.replica === self && copy.verification.state === 'pending'))
+    .map(({ name }) => name);
+
 /** The counterpart of `isCreatedByCluster` for the merged catalog. */
 const isUnderRetention = ({ origin, isOfThisCluster, isFromEarlierGeneration }: Snapshot): boolean =>
   origin !== 'imported' && (isOfThisCluster || isFromEarlierGeneration === true);

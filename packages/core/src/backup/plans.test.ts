@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { planCopies } from './plan-copies';
+import { listUnverifiedSafetyBackups, planCopies } from './plan-copies';
 import { planDeletion } from './plan-deletion';
 import type { Snapshot } from './reports';
 import { formatSnapshotName } from './snapshot-name';
@@ -41,6 +41,17 @@ const makeInput = (overrides: object = {}) => ({
   unwanted: new Set<string>(),
   nowMs,
   ...overrides,
+});
+
+it('lists the safety backups from before a restore that this replica has not verified', () => {
+  const safety = { origin: 'safety', isOfThisCluster: false, isFromEarlierGeneration: true } as const;
+  const all = [
+    snapshot(1, { n1: {} }, safety),
+    snapshot(2, { n1: { state: 'failed' } }, safety),
+    snapshot(3, { n2: {} }, safety),
+    snapshot(4, { n1: {} }, { origin: 'safety' }),
+  ];
+  expect(listUnverifiedSafetyBackups(all, 'n1')).toEqual([name(1)]);
 });
 
 describe('planCopies', () => {

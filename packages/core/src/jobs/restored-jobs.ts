@@ -15,6 +15,21 @@ export const OBSOLETE_END = {
   },
 } as const;
 
+/** A requested cluster backup contains its own job as running, although that job has succeeded. */
+const OBSOLETE_BACKUP_END = {
+  kind: 'cancelled',
+  error: {
+    code: 'CANCELLED',
+    message:
+      'if the cluster was restored from the backup of this job, the job has succeeded; this record is obsolete, because a backup is written while its job is still running',
+    hint: 'Run "quorate backup list" to see the backup.',
+  },
+} as const;
+
+/** Returns the end of an obsolete job that was running in the restored data. */
+export const getObsoleteRunEnd = ({ kind }: Pick<JobRecord, 'kind'>) =>
+  kind === 'backup.snapshot' ? OBSOLETE_BACKUP_END : OBSOLETE_END;
+
 /** The failure of a job that may have destroyed data before a restore, and that cannot continue. */
 export const INTERRUPTED_ERROR = {
   code: 'CONFLICT',

@@ -15,6 +15,12 @@ describe('getBackupVerdict', () => {
     expect(getBackupVerdict(createBackupStatus())).toMatchObject({ kind: 'healthy', sentences: [] });
   });
 
+  it('does not deny the verified backups from before a restore', () => {
+    const status = createBackupStatus({ newestVerifiedAgeMs: null });
+    const verdict = getBackupVerdict(status, [{ state: 'verified', isFromEarlierGeneration: true }]);
+    expect(verdict.title).toBe('No verified backup since the restore');
+  });
+
   it('warns if backups are disabled on every replica', () => {
     const verdict = getBackupVerdict(
       createBackupStatus({

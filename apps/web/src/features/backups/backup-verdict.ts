@@ -1,5 +1,5 @@
 /** Evaluates the overall health of cluster backups for the banner on the Backups page. */
-import type { BackupStatus } from '@quorate/core/backup/reports';
+import type { BackupStatus, Snapshot } from '@quorate/core/backup/reports';
 import { formatList, formatSpan } from '../../lib/format';
 import type { Tone } from '../../ui/tone';
 
@@ -17,10 +17,26 @@ export type BackupVerdict = {
 
 type Replica = BackupStatus['replicas'][number];
 
-/** Returns the first verdict that applies: disabled, failing, never verified, older than the target age, or healthy. */
-export const getBackupVerdict = (status: BackupStatus): BackupVerdict => {
+type ListedBackup = Pick<Snapshot, 'state' | 'isFromEarlierGeneration'>;
+
+const RESTORED_VERDICT: BackupVerdict = {
+  kind: 'unverified',
+  tone: 'warning',
+  title: 'No verified backup since the restore',
+  sentences: [
+    'The verified backups are from before the latest restore or recovery. You can restore them, but they lack all later changes. Create a backup now, or wait for the next scheduled backup.',
+  ],
+};
+
+/**
+ * Returns the first verdict that applies: disabled, failing, never verified, older than the target age, or healthy.
+ *
+ * @param backups - The listed backups. `status` ignores those from before the latest restore.
+ */
+export const getBackupVerdict = (status: BackupStatus, backups: readonly ListedBackup[] = []): BackupVerdict => {
+  const hasEarlier = backups.some((backup) => backup.isFromEarlierGeneration && backup.state === 'verified');
   const enabled = status.replicas.filter((replica) => replica.enabled);
-  if (enabled.length === 0) return disabledVerdict(status);
+  if (enabled.length === 0) return disabledVerdict(status, hasEarlier);
   const isStale =
     status.targetAgeMs !== null &&
     status.newestVerifiedAgeMs !== null &&
@@ -28,12 +44,12 @@ export const getBackupVerdict = (status: BackupStatus): BackupVerdict => {
   const failing = enabled.filter(({ lastFailure }) => lastFailure !== null);
   if (failing.length > 0)
     return failingVerdict(failing, { isStale, isUnverified: status.newestVerifiedAgeMs === null });
-  if (status.newestVerifiedAgeMs === null) return unverifiedVerdict(enabled);
+  if (status.newestVerifiedAgeMs === null) return hasEarlier ? RESTORED_VERDICT : unverifiedVerdict(enabled);
   if (isStale) return staleVerdict(status);
   return { kind: 'healthy', tone: 'ok', title: 'Backups are verified', sentences: [] };
 };
 
-const disabledVerdict = ({ newestVerifiedAgeMs, replicas }: BackupStatus): BackupVerdict => ({
+const disabledVerdict = ({ newestVerifiedAgeMs, replicas }: BackupStatus, hasEarlier: boolean): BackupVerdict => ({
   kind: 'off',
   tone: 'warning',
   title: 'Scheduled backups are disabled',
@@ -42,7 +58,7 @@ const disabledVerdict = ({ newestVerifiedAgeMs, replicas }: BackupStatus): Backu
       ? 'The replica does not create backups automatically.'
       : 'No replica creates backups automatically.',
     newestVerifiedAgeMs === null
-      ? 'There is no verified backup to restore if the cluster data is lost.'
+      ? `There is no verified backup ${hasEarlier ? 'since the restore' : 'to restore if the cluster data is lost'}.`
       : `The latest verified backup is ${formatSpan(newestVerifiedAgeMs)} old.`,
   ],
 });
@@ -60,7 +76,7 @@ const failingVerdict = (
         `${replica}: ${lastFailure?.message ?? ''}${lastFailure?.hint ? `. ${lastFailure.hint}` : ''}`,
     ),
     ...(isUnverified
-      ? ['There is no verified backup.']
+      ? ['There is no verified backup of the current data.']
       : isStale
         ? ['The latest verified backup is older than the target age in the backup policy.']
         : []),

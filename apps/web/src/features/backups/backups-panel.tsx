@@ -40,7 +40,7 @@ export const BackupsPanel = () => {
   return (
     <>
       {message !== null && <SuccessNotice text={message} onDismiss={() => setMessage(null)} />}
-      <BackupsHeader status={status} error={query.error} />
+      <BackupsHeader status={status} snapshots={snapshots} error={query.error} />
       <OperationsPanel
         trackedJobId={searchParams.get('job')}
         onDismiss={() => updateSearchParams({ job: null })}
@@ -85,17 +85,18 @@ const SuccessNotice = ({ text, onDismiss }: { readonly text: string; readonly on
 
 type BackupsHeaderProps = {
   /** Null until the first response arrives. */ readonly status: BackupStatus | null;
+  readonly snapshots: readonly Snapshot[];
   readonly error: QueryError | null;
 };
 
 /** Shows the warning banners and the summary tiles. */
-const BackupsHeader = ({ status, error }: BackupsHeaderProps) => {
+const BackupsHeader = ({ status, snapshots, error }: BackupsHeaderProps) => {
   const { status: cluster } = usePageContext();
   const replicaCount = cluster.members.length;
   return (
     <>
       <ReadFailure error={error} subject="The backup status" hasStaleData={status !== null} />
-      {status && <BackupBanner verdict={getBackupVerdict(status)} />}
+      {status && <BackupBanner verdict={getBackupVerdict(status, snapshots)} />}
       {status && <BackupHealthNotices replicas={status.replicas} />}
       <BackupTiles status={status} replicaCount={replicaCount} />
     </>

@@ -3,6 +3,7 @@
  * snapshots from other replicas.
  */
 
+import { listUnverifiedSafetyBackups } from '@quorate/core/backup/plan-copies';
 import { parseSnapshotTime } from '@quorate/core/backup/snapshot-name';
 import { AppError } from '@quorate/core/errors/app-error';
 import { describeStoredSnapshot } from '@quorate/etcd/stored-snapshot';
@@ -78,7 +79,7 @@ export const startCatalogLoops = (context: SnapshotContext, options: CatalogLoop
   });
 };
 
-/** Starts the loop that copies snapshots from other replicas. */
+/** Starts the loop that copies snapshots from other replicas, and verifies the safety backup of a restore. */
 const startReplicationLoop = (context: SnapshotContext, { place: destination, verify }: CatalogLoopOptions): Loop => {
   const { backupPolicy: policy, clock } = context;
   const { ready, signal, backup } = destination;
@@ -106,6 +107,13 @@ const startReplicationLoop = (context: SnapshotContext, { place: destination, ve
     clock,
     logger,
   };
+  const requested = new Set<string>();
+  const verifySafetyBackups = async (loopSignal: AbortSignal): Promise<void> => {
+    for (const name of listUnverifiedSafetyBackups(await deps.snapshots(loopSignal), deps.replica)) {
+      if (!requested.has(name)) await verify(name, loopSignal);
+      requested.add(name);
+    }
+  };
   return runLoop({
     name: 'backup replication',
     everyMs: POLL_INTERVAL_MS,
@@ -118,6 +126,7 @@ const startReplicationLoop = (context: SnapshotContext, { place: destination, ve
       if (context.isRestoring()) return;
       const { copies, retention } = policy.planning().policy;
       if (copies) await pullCopies({ ...deps, retention, bytesPerSecond: policy.now().rate_limit }, loopSignal);
+      if (context.generationSinceMs) await verifySafetyBackups(loopSignal);
       if (snapshotCount > THROTTLE.from) await systemClock.sleep(snapshotCount * THROTTLE.eachMs, loopSignal);
     },
   });

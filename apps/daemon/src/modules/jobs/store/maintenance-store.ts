@@ -4,7 +4,7 @@
  */
 import { AppError } from '@quorate/core/errors/app-error';
 import { decodeTime, encodeTime, getPageName } from '@quorate/core/jobs/job-id';
-import { decideRestoredJob, OBSOLETE_END } from '@quorate/core/jobs/restored-jobs';
+import { decideRestoredJob, getObsoleteRunEnd } from '@quorate/core/jobs/restored-jobs';
 import type { KeyValue, Op } from '@quorate/etcd/api';
 import { keys } from '../../../platform/store/keys';
 import { LANE_BYTES_MAX, LANE_OPS_MAX, type Lane, type LaneWrite } from './lane';
@@ -62,8 +62,9 @@ export const recoverClaim = async (
     const load = createLoader(await readJobValues(etcd, { jobs }, signal));
     const all = jobs.map((ref) => {
       const job = { ...ref, ...load(ref) };
-      const isObsolete = job.record !== null && decideRestoredJob(job.record, deps.generation) === 'cancel';
-      return { job, end: isObsolete ? OBSOLETE_END : end, endedAtMs: options.nowMs };
+      const { record } = job;
+      const isObsolete = record !== null && decideRestoredJob(record, deps.generation) === 'cancel';
+      return { job, end: isObsolete ? getObsoleteRunEnd(record) : end, endedAtMs: options.nowMs };
     });
     const outcomes = fitOutcomes(all, createBudget(LANE_OPS_MAX));
     const { write, rest } = await planOutcomes(deps, claim, outcomes);
