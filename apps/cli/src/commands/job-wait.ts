@@ -89,7 +89,11 @@ const toOutcomeError = ({ id, phase, error }: Job): AppError => {
   const code = ERROR_CODE_BY_PHASE[phase as keyof typeof ERROR_CODE_BY_PHASE] ?? 'JOB_FAILED';
   const phaseLabel = phase === 'cancelled' ? 'canceled' : phase;
   const outcome = phase === 'failed' ? 'failed' : `was ${phaseLabel}`;
-  const detail = error === null ? '' : `: ${error.code}: ${error.message}`;
+  // The outcome already says that the job was canceled, so only a reason is added.
+  const reason =
+    error?.code === 'CANCELLED' ? error.message.replace(/^the job was canceled(?:$|[,;] (?:and )?)/, '') : null;
+  const text = reason ?? (error === null ? '' : `${error.code}: ${error.message}`);
+  const detail = text === '' ? '' : `: ${text}`;
   return new AppError(code, {
     message: `job ${id} ${outcome}${detail}`,
     ...(error?.hint ? { hint: error.hint } : {}),

@@ -31,7 +31,7 @@ describe('quorate apply before it connects', () => {
     ['an empty secret', 'a: !secret EMPTY', 'the secret EMPTY is missing or empty'],
     ['a number that JSON cannot hold', 'a: [1, .inf]', '<stdin>:1:8: a[1] must be a finite number'],
     ['a circular alias', 'a: &a [*a]', 'is nested too deeply'],
-    ['aliases that expand too far', repeatedAlias, 'exceed the limit of 16.0 MiB'],
+    ['aliases that expand too far', repeatedAlias, 'expand beyond the limit of 16.0 MiB'],
     ['empty input', '# nothing\n---\n', 'contain 0 documents'],
   ])('rejects %s', async (_, input, message) => {
     const env = { TOKEN: 'hunter2', QUORATE_SECRET_EMPTY: '' };

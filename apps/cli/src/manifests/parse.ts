@@ -4,8 +4,10 @@
  * This file uses js-yaml, because the `yaml` package needs about five times as long for a manifest of 1,000 VMs.
  */
 import type { FieldPath } from '@quorate/core/api/manifests';
+import { AppError } from '@quorate/core/errors/app-error';
 import { CORE_SCHEMA, constructFromEvents, defineScalarTag, mergeTag, parseEvents, YAMLException } from 'js-yaml';
-import { createTooLargeError, MAX_INPUT_BYTES, type ManifestFile } from './files';
+import { formatBytes } from '../view/format';
+import { MAX_INPUT_BYTES, type ManifestFile } from './files';
 import { createPositionFinder } from './positions';
 import { type Location, ManifestError, type Problem } from './problems';
 
@@ -43,7 +45,11 @@ export const parseManifests = (files: readonly ManifestFile[], findSecret: FindS
     const reject = (message: string) => problems.push({ code: 'INVALID_INPUT', message, ...locate(path) });
     // A few nested aliases can expand to gigabytes. Each value counts as at least 8 characters.
     expandedSize += 8 + String(path.at(-1)).length + (typeof value === 'string' ? value.length : 0);
-    if (expandedSize > MAX_INPUT_BYTES) throw createTooLargeError(MAX_INPUT_BYTES);
+    if (expandedSize > MAX_INPUT_BYTES)
+      throw new AppError('INVALID_INPUT', {
+        message: `the manifests expand beyond the limit of ${formatBytes(MAX_INPUT_BYTES)} when their YAML aliases are resolved`,
+        hint: 'Remove nested or repeated aliases (*name). If there are none, apply the manifests in several sets.',
+      });
     if (path.length > MAX_DEPTH) {
       reject('is nested too deeply');
       throw new ManifestError(problems);

@@ -10,7 +10,9 @@ export const needsAcceptance = ({ newerState, counts }: ChangeSummary): boolean 
 export const describeChangeCounts = ({ counts, newerState }: ChangeSummary): string => {
   if (counts.total === 0)
     return newerState === 'known' ? 'No VM, rule or credential changes.' : 'No changes can be listed.';
-  return `${pluralize(counts.total, 'entry', 'entries')}: ${counts.opensAccess} can open access, ${counts.changesFilters} can change network filters, and ${counts.revoked} stay revoked.`;
+  const revoked = `${counts.revoked} ${counts.revoked === 1 ? 'stays' : 'stay'} revoked`;
+  // The second sentence counts the same entries again, by another property.
+  return `${pluralize(counts.total, 'entry', 'entries')}, of which ${counts.changesFilters} can change network filters and ${revoked}. Of all entries, ${counts.opensAccess} can open access.`;
 };
 
 const CHECK_ADVICE =

@@ -126,7 +126,11 @@ export const createApiTokensService = (deps: ApiTokensDeps) => {
       for (;;) {
         const stored = await store.get(id, signal);
         if (!stored || !canSeeToken(view, stored.value, actor))
-          throw new AppError('NOT_FOUND', { message: `API token ${id} does not exist`, data: { id } });
+          throw new AppError('NOT_FOUND', {
+            message: `no API token has the ID ${id}`,
+            hint: 'Specify the ID of the token, not its name. "quorate token list" shows the IDs.',
+            data: { id },
+          });
         if (stored.value.revokedAtMs !== null) return toApiToken(stored.value);
         const record = { ...stored.value, revokedAtMs: deps.clock.now() };
         const result = await store.revoke(stored, record, { signal });
