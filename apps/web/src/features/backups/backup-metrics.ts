@@ -15,7 +15,8 @@ export type BackupMetric = {
 /** Returns the age of the latest verified backup, which is how much data would be lost now. */
 export const getNewestVerifiedMetric = ({ newestVerifiedAgeMs, targetAgeMs }: BackupStatus): BackupMetric => {
   const target = targetAgeMs === null ? 'scheduled backups are disabled' : `target: under ${formatSpan(targetAgeMs)}`;
-  if (newestVerifiedAgeMs === null) return { value: 'None', note: target, tone: 'warning' };
+  // Backups from before a restore or a recovery do not count, even if they are verified.
+  if (newestVerifiedAgeMs === null) return { value: 'None', note: `of the current data (${target})`, tone: 'warning' };
   const isLate = targetAgeMs !== null && newestVerifiedAgeMs > targetAgeMs;
   return {
     value: `${formatSpan(newestVerifiedAgeMs)} old`,
@@ -35,7 +36,7 @@ export const getOffHostMetric = (
   if (newestOffHostAgeMs === null)
     return replicaCount < 2
       ? { value: 'None', note: 'the cluster has only one replica', tone: undefined }
-      : { value: 'None', note: 'no backup is verified on two replicas', tone: 'warning' };
+      : { value: 'None', note: 'no backup of the current data is verified on two replicas', tone: 'warning' };
   const isLate = targetAgeMs !== null && newestOffHostAgeMs > targetAgeMs;
   return {
     value: `${formatSpan(newestOffHostAgeMs)} old`,
