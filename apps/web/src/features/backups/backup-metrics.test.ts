@@ -19,7 +19,7 @@ describe('getNewestVerifiedMetric', () => {
     });
     expect(getNewestVerifiedMetric(createBackupStatus({ newestVerifiedAgeMs: null, targetAgeMs: null }))).toEqual({
       value: 'None',
-      note: 'scheduled backups are disabled',
+      note: 'of the current data (scheduled backups are disabled)',
       tone: 'warning',
     });
   });
