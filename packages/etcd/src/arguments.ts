@@ -6,6 +6,13 @@ import type { EtcdFlags } from './api';
 export const MAX_TXN_OPS = 1_024;
 
 /**
+ * The number of Raft log entries between two snapshots, and the number that a member keeps in memory for followers that
+ * lag behind. An entry holds up to 1 MB of jobs, so etcd's defaults (10,000 or 100,000, and 5,000) take gigabytes of
+ * memory and of WAL files. A follower that has missed more entries receives a copy of the database instead.
+ */
+const RAFT_LOG_ENTRIES = 1_000;
+
+/**
  * Builds the command line of an etcd member. Settings that are the same for every member are defined here. The rest
  * come from `flags` and depend on the etcd version.
  */
@@ -37,7 +44,8 @@ export const buildEtcdArguments = (flags: EtcdFlags): string[] => [
   // A restore rewrites the audit log entries since the backup before it allows other writes. With the default limit of
   // 128 operations per transaction, that takes seconds.
   `--max-txn-ops=${MAX_TXN_OPS}`,
-  // Keep one hour of history so that watches can resume.
+  `--snapshot-count=${RAFT_LOG_ENTRIES}`,
+  // Keep one hour of history so that watches can resume. The daemon compacts earlier if it needs the space.
   '--auto-compaction-mode=periodic',
   '--auto-compaction-retention=1h',
 
@@ -110,6 +118,10 @@ const versionSpecificArguments = ({
     `--${isV35 ? 'experimental-' : ''}peer-skip-client-san-verification=true`,
     // Require TLS 1.3 on both ports, because only other members and this daemon connect. The flag was added in 3.5.8.
     ...(/^3\.5\.[0-7]\b/.test(version) ? [] : ['--tls-min-version=TLS1.3']),
+    // The flag was added in 3.5.14 (etcd-io/etcd#17808).
+    ...(/^3\.5\.(\d|1[0-3])\b/.test(version)
+      ? []
+      : [`--${isV35 ? 'experimental-' : ''}snapshot-catchup-entries=${RAFT_LOG_ENTRIES}`]),
     ...buildLearnerLimitArguments(version),
     ...(defragmentOnStart && !isV35 ? ['--bootstrap-defrag-threshold-megabytes=1'] : []),
   ];
