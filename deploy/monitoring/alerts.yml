@@ -152,6 +152,20 @@ groups:
         annotations:
           summary: "Quarantined jobs are waiting for an operator"
           description: 'Run "quorate job list --phase quarantined", and retry, cancel or delete the jobs.'
+      - alert: QuorateJobBacklogHigh
+        expr: max(quorate_health_check_status{code="JOB_BACKLOG_HIGH"}) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The job backlog is nearly full"
+          description: 'Run "quorate queue list". Add workers, resume paused queues, or cancel jobs.'
+      - alert: QuorateIdempotencyBudgetHigh
+        expr: max(quorate_health_check_status{code="IDEMPOTENCY_BUDGET_HIGH"}) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The budget for idempotency keys is nearly full"
+          description: 'Run "quorate cluster status". Let the client library generate the keys, or increase the quota.'
       - alert: QuorateVmChangeFailing
         expr: max(quorate_health_check_status{code="VM_CHANGE_FAILING"}) == 1
         for: 5m

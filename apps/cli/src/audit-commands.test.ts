@@ -4,8 +4,14 @@ import { createHash } from 'node:crypto';
 import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { createChainVerifier, GENESIS, GENESIS_HASH, withEntryHash } from '@quorate/core/audit/chain';
-import type { AuditEntry } from '@quorate/core/audit/entry';
+import {
+  combineChainReports,
+  createChainVerifier,
+  GENESIS,
+  GENESIS_HASH,
+  withEntryHash,
+} from '@quorate/core/audit/chain';
+import type { AuditClass, AuditEntry } from '@quorate/core/audit/entry';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
 import { type FakeServices, fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import { silentLogger } from '@quorate/kit/logger';
@@ -13,11 +19,13 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { runCommand } from './testing/run-command';
 
 const sha256 = (text: string) => createHash('sha256').update(text).digest('hex');
-const createChain = (length: number, input = '{}'): AuditEntry[] => {
+const createChain = (length: number, input = '{}', auditClass: AuditClass = 'security'): AuditEntry[] => {
   const entries: AuditEntry[] = [];
   for (let seq = 1; seq <= length; seq += 1) {
     const actor = { kind: 'session' as const, name: 'ada', id: 'u1', role: 'admin' };
     const change = {
+      class: auditClass,
+      totalBytes: 500 * seq,
       action: 'joinTokens.create',
       target: `tok-${seq}`,
       input,
@@ -51,7 +59,7 @@ const serve = async (entries: readonly AuditEntry[], overrides: Partial<FakeServ
   const verify = async () => {
     const verifier = createChainVerifier(sha256, GENESIS);
     entries.every(verifier.add);
-    return verifier.report();
+    return combineChainReports([{ class: 'security', ...verifier.report() }]);
   };
   const auditService: FakeServices['audit'] = {
     list: async ({ limit }) => ({
@@ -154,6 +162,18 @@ describe('quorate audit verify', () => {
       status: 65,
       err: expect.stringContaining('AUDIT_CHAIN_INVALID'),
     });
+  });
+
+  it('verifies each class of an export as its own chain', async () => {
+    const file = inDirectory('copy');
+    const verify = async (entries: readonly AuditEntry[]) => {
+      await writeFile(file, entries.map((entry) => JSON.stringify(entry)).join('\n'));
+      return runCommand(['audit', 'verify', '--file', file]);
+    };
+    const entries = [...createChain(3), ...createChain(5, '{}', 'data').slice(2)];
+    expect((await verify(entries)).out).toContain('class data is intact (3 entries, 3 to 5)');
+    expect((await verify(entries.toSpliced(1, 1))).status).toBe(65);
+    expect((await verify(entries.toSpliced(4, 1))).status).toBe(65);
   });
 
   it('rejects a file that is not an audit log export', async () => {

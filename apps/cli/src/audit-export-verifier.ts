@@ -3,8 +3,8 @@
  * stream, so it is never held in memory.
  */
 import { createHash } from 'node:crypto';
-import { createChainVerifier, type VerifyAuditOutput } from '@quorate/core/audit/chain';
-import { AuditEntrySchema } from '@quorate/core/audit/entry';
+import { combineChainReports, createChainVerifier, type VerifyAuditOutput } from '@quorate/core/audit/chain';
+import { AUDIT_CLASSES, type AuditClass, AuditEntrySchema } from '@quorate/core/audit/entry';
 import { AppError } from '@quorate/core/errors/app-error';
 import { tryParseJson } from '@quorate/core/text/json';
 
@@ -12,11 +12,14 @@ import { tryParseJson } from '@quorate/core/text/json';
 const MAX_LINE_CHARS = 256 * 1024;
 
 /**
- * Creates a verifier for an export that has one JSON entry per line, oldest first. Pass each chunk to `add`, which
- * throws `INVALID_INPUT` if a line is too long.
+ * Creates a verifier for an export that has one JSON entry per line, oldest first within each class. Pass each
+ * chunk to `add`, which throws `INVALID_INPUT` if a line is too long.
  */
 export const createAuditExportVerifier = () => {
-  const verifier = createChainVerifier((text) => createHash('sha256').update(text).digest('hex'), null);
+  const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
+  const verifiers = new Map(AUDIT_CLASSES.map((name) => [name, createChainVerifier(sha256, null)] as const));
+  /** An invalid line is reported for the class of the entry before it. */
+  let currentClass: AuditClass = 'security';
   const decoder = new TextDecoder();
   let partialLine = '';
   let lineNumber = 0;
@@ -24,8 +27,10 @@ export const createAuditExportVerifier = () => {
     lineNumber += 1;
     if (text.trim() === '') return;
     const entry = AuditEntrySchema.strict().safeParse(tryParseJson(text));
-    if (entry.success) verifier.add(entry.data);
-    else verifier.fail((verifier.report().lastSeq ?? 0) + 1, `line ${lineNumber} is not a valid audit log entry`);
+    if (entry.success) currentClass = entry.data.class;
+    const verifier = verifiers.get(currentClass);
+    if (entry.success) verifier?.add(entry.data);
+    else verifier?.fail((verifier.report().lastSeq ?? 0) + 1, `line ${lineNumber} is not a valid audit log entry`);
   };
   const addText = (text: string): void => {
     const lines = (partialLine + text).split('\n');
@@ -41,7 +46,7 @@ export const createAuditExportVerifier = () => {
     /** Returns the result. Call it after the last chunk. */
     report: (): VerifyAuditOutput => {
       addText(`${decoder.decode()}\n`);
-      return verifier.report();
+      return combineChainReports([...verifiers].map(([name, { report }]) => ({ class: name, ...report() })));
     },
   };
 };

@@ -126,9 +126,9 @@ describe('quorate job enqueue', () => {
     );
     expect(await wrong('--delay', 'soon')).toMatch(/--delay must be a duration such as/);
     expect(await wrong('--run-at', 'tomorrow')).toMatch(/--run-at must /);
-    expect(await wrong('--queue', 'Mail!')).toMatch(/--queue must be 1 to 63 lowercase letters/);
+    expect(await wrong('--queue', 'a"b')).toMatch(/--queue must be a queue name/);
     expect(await wrong('--attempts', '0')).toMatch(/--attempts must /);
-    expect((await quorate(['job', 'enqueue', 'Not A Kind'])).err).toMatch(/--kind must be a job kind/);
+    expect((await quorate(['job', 'enqueue', 'not\\a kind'])).err).toMatch(/--kind must be a job kind/);
     expect((await quorate(['job', 'enqueue'])).err).toContain('the job kind is required');
     expect(calls).toEqual([]);
   });

@@ -228,7 +228,7 @@ describe('quorate schedule set', () => {
       (await quorate(['schedule', 'set', 'new', '--every', '1m', '--cron', '* * * * *', '--kind', 'a.b'])).status,
     ).toBe(64);
     expect((await quorate(['schedule', 'set', 'New!', '--every', '1m', '--kind', 'a.b'])).err).toContain(
-      'must be 1 to 80 lowercase letters',
+      'must be 1 to 80 letters',
     );
     expect((await quorate(['schedule', 'set', 'new', '--every', 'often', '--kind', 'a.b'])).status).toBe(64);
     expect(puts).toEqual([]);

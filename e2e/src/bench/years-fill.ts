@@ -23,7 +23,7 @@ import { getJson } from './snapshots';
 export const FULL_AMOUNTS = {
   people: 10_000,
   audit: 200_000,
-  events: 200_000,
+  events: 100_000,
   jobsOver: 100_000,
   jobsWaiting: 20_000,
   schedules: 500,

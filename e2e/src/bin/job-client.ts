@@ -18,8 +18,11 @@ import {
   WORKER_CONCURRENCY,
 } from '../traffic/job-client-protocol';
 
-/** A producer makes this many concurrent calls in each interval. Every fourth call has its own idempotency key. */
-const LOAD = { calls: 20, intervalMs: 300, keyedEvery: 4 } as const;
+/**
+ * A producer makes this many concurrent calls in each interval. Every fourth call has its own idempotency key. Of the
+ * other calls, every third has a unique key and every fifth is delayed.
+ */
+const LOAD = { calls: 20, intervalMs: 300, keyedEvery: 4, uniqueEvery: 3, delayedEvery: 5, delayMs: 500 } as const;
 const RETRY_DELAY_MS = 500;
 /** Handlers are short, so that a worker prefetches jobs. */
 const HANDLER_MS = 10;
@@ -34,7 +37,7 @@ const queue = createQueue(client, { kind: JOB_KIND, queue: JOB_QUEUE, payload: P
 
 const record = (event: ClientEvent): void => void process.stdout.write(`${JSON.stringify(event)}\n`);
 
-type CallOptions = { readonly padding?: string; readonly idempotencyKey?: string; readonly signal?: AbortSignal };
+type CallOptions = NonNullable<Parameters<typeof queue.enqueue>[1]> & { readonly padding?: string };
 
 /**
  * Makes one call and records its outcome. Resolves to true if the job was acknowledged. The function does not use
@@ -67,7 +70,9 @@ const produce = async (): Promise<void> => {
   while (!isStopped) {
     for (let index = 0; index < LOAD.calls; index += 1) {
       const call = `${task.name}.${calls.length}`;
-      calls.push(index % LOAD.keyedEvery === 0 ? enqueueUntilAcknowledged(call) : enqueue(call));
+      const uniqueKey = index % LOAD.uniqueEvery === 0 ? call : undefined;
+      const delay = index % LOAD.delayedEvery === 0 ? LOAD.delayMs : undefined;
+      calls.push(index % LOAD.keyedEvery === 0 ? enqueueUntilAcknowledged(call) : enqueue(call, { uniqueKey, delay }));
     }
     await sleep(LOAD.intervalMs);
   }

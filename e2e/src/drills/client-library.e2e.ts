@@ -1,8 +1,8 @@
 /**
  * Runs producers and workers that use the client library against three real replicas, under constant load. Workers,
  * producers and replicas are killed, frozen and partitioned, and the cluster is overloaded. A proxy holds a batch until
- * each fault is injected, so every fault interrupts a batch. The last step compares the stored jobs with everything
- * that the processes have observed.
+ * each fault is injected, so every fault interrupts a batch. The last steps compare the stored jobs with everything
+ * that the processes have observed, and evict them.
  *
  * The worker faults come first, because the cluster extends the leases of external workers after a replica fault.
  */
@@ -313,7 +313,7 @@ describe('after all faults', () => {
       ListQueuesOutputSchema.parse(await get('/v1/queues')).queues.find(({ name }) => name === JOB_QUEUE)?.counts;
     // The backlog depends on how long the faults lasted, so the timeout applies to each increase of the count.
     let counts = await readCounts();
-    const isIdle = () => counts?.queued === 0 && counts.running === 0;
+    const isIdle = () => counts?.scheduled === 0 && counts.queued === 0 && counts.running === 0;
     while (!isIdle()) {
       const succeeded = counts?.succeeded ?? 0;
       await until('a job to succeed or the queue to become idle', async () => {
@@ -331,5 +331,27 @@ describe('after all faults', () => {
     process.stderr.write(
       `client library drill: ${jobs.length} jobs, ${total('started')} executions, ${total('failed')} failed calls\n`,
     );
+  });
+
+  it('a lower retention keeps an exact number of jobs, although a replica is killed during the eviction', async () => {
+    const cluster = getCluster();
+    const token = cluster.adminToken();
+    const keptJobs = 50;
+    const victim = await cluster.leader(cluster.replicas);
+    const body = { retention: { succeeded: { count: keptJobs } } };
+    const path = `/v1/queues/${JOB_QUEUE}`;
+    const readQueue = async () =>
+      ListQueuesOutputSchema.parse(await get('/v1/queues')).queues.find(({ name }) => name === JOB_QUEUE);
+    const countJobs = async () => (await readQueue())?.counts.succeeded ?? Number.NaN;
+    const before = await countJobs();
+    expectStatus(`PATCH ${path}`, await victim.call({ method: 'PATCH', path, token, body }), 200);
+    await until('the eviction to start', async () => (await countJobs()) < before);
+    await victim.killAll();
+    await victim.start();
+    await victim.waitReady({ timeoutMs: 60_000 });
+    await until('the eviction to finish', async () => (await countJobs()) <= keptJobs);
+    const jobs = (await listAllJobs(cluster.replica(0), token)).filter(({ kind }) => kind === JOB_KIND);
+    expect(jobs.map(({ payload }) => typeof payload['call'])).toEqual(Array(keptJobs).fill('string'));
+    expect(await readQueue()).toMatchObject({ counts: { succeeded: keptJobs }, backlogBytes: 0 });
   });
 });

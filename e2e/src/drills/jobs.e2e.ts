@@ -4,12 +4,12 @@
  * job record and by an external resource that compares fencing tokens.
  *
  * At each fault, 20 external workers compete for one page (a batch of jobs stored in one etcd value). One page is
- * corrupted.
+ * corrupted. Each fault also hits delayed jobs with unique keys, in a queue whose finished jobs are being evicted.
  */
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
-import { EnqueuedSchema } from '@quorate/core/api/jobs';
+import { EnqueuedSchema, ListQueuesOutputSchema } from '@quorate/core/api/jobs';
 import { afterAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { etcdctlFlags } from '../harness/etcdctl';
@@ -28,6 +28,7 @@ const LEASE = { text: '3s', ms: 3_000 };
 const FINISHED_WITHIN_MS = 90_000;
 const BulkSchema = z.object({ jobs: z.array(EnqueuedSchema) });
 const PAGE_JOBS = 40;
+const EVICTING = { queue: 'evicting', keptJobs: 5 };
 
 describe(`jobs under constant load (${isolated ? 'network partition' : 'frozen process'})`, () => {
   const getCluster = useCluster('jobs', {
@@ -41,35 +42,47 @@ describe(`jobs under constant load (${isolated ? 'network partition' : 'frozen p
   let traffic: JobTraffic;
   let externalWorkers: ReturnType<typeof startExternalWorkers> | undefined;
   const externalJobIds: string[] = [];
+  const evictingJobIds: string[] = [];
   let corruptJobId = '';
   afterAll(() => externalWorkers?.stop(), 30_000);
   const effects = () => path.join(getCluster().dir, 'effects.log');
   const others = (without: Replica) => getCluster().replicas.filter((item) => item !== without);
   const leader = () => getCluster().leader(getCluster().replicas);
 
-  /** Enqueues one page of jobs for the external workers. The idempotency key makes retries safe. */
-  const enqueuePage = async (): Promise<void> => {
+  /** Enqueues one page of jobs for the external workers, and adds their IDs to `ids`. Retries are idempotent. */
+  const enqueueJobs = async (ids: string[], getOptions: (n: number) => object): Promise<void> => {
     const body = {
       jobs: Array.from({ length: PAGE_JOBS }, (_, n) => ({
         kind: EXTERNAL_JOB_KIND,
         queue: 'outside',
         payload: { n },
+        ...getOptions(n),
       })),
     };
     const call = {
       method: 'POST' as const,
       path: '/v1/jobs/bulk',
       token: getCluster().adminToken(),
-      headers: { 'idempotency-key': `page-of-the-drill-${externalJobIds.length}` },
+      headers: { 'idempotency-key': `page-of-the-drill-${externalJobIds.length + evictingJobIds.length}` },
       body,
     };
     const tryEnqueue = async () =>
       BulkSchema.safeParse(parseJsonBody(await getCluster().replica(0).call(call))).data ?? null;
-    externalJobIds.push(
+    ids.push(
       ...(await waitFor(tryEnqueue, { timeoutMs: 30_000, description: 'a page of jobs to be enqueued' })).jobs.map(
         ({ job }) => job.id,
       ),
     );
+  };
+
+  const enqueuePage = async (): Promise<void> => {
+    // The delays spread the jobs over the fault that follows.
+    await enqueueJobs(evictingJobIds, (n) => ({
+      queue: EVICTING.queue,
+      uniqueKey: `drill-${evictingJobIds.length + n}`,
+      delay: `${100 * n}ms`,
+    }));
+    await enqueueJobs(externalJobIds, () => ({}));
   };
 
   /** Waits until a job attempt on the replica is recorded with the outcome `worker-lost`. */
@@ -93,6 +106,8 @@ describe(`jobs under constant load (${isolated ? 'network partition' : 'frozen p
   it('are accepted and run by all three replicas', { timeout: 120_000 }, async () => {
     const cluster = getCluster();
     await cluster.bootstrap();
+    const retention = { succeeded: { count: EVICTING.keptJobs } };
+    await cluster.replica(0).mutate('queues.change', { name: EVICTING.queue, retention });
     const enter = cluster.namespaces?.getNetwork(0).enter ?? [];
     const [program = '', ...flags] = [...enter, 'etcdctl', ...etcdctlFlags(cluster.replica(0))];
     const etcdctl = (...args: string[]): string =>
@@ -172,7 +187,24 @@ describe(`jobs under constant load (${isolated ? 'network partition' : 'frozen p
       { timeoutMs: FINISHED_WITHIN_MS, everyMs: 1_000, description: 'every job to finish' },
     );
     const { highest, shared } = (await externalWorkers?.stop()) ?? {};
-    const externalJobs = finished.filter(({ kind }) => kind === EXTERNAL_JOB_KIND);
+    expect(evictingJobIds.filter((id) => !highest?.has(id))).toEqual([]);
+    const evicting = await waitFor(
+      async () => {
+        const response = await via.call({ path: '/v1/queues', token: cluster.adminToken() });
+        const queues = ListQueuesOutputSchema.safeParse(parseJsonBody(response)).data?.queues;
+        return (
+          queues?.find(({ name, history }) => name === EVICTING.queue && history.jobs <= EVICTING.keptJobs) ?? null
+        );
+      },
+      { timeoutMs: 60_000, everyMs: 500, description: 'the finished jobs to be evicted' },
+    );
+    const kept = (await listAllJobs(via, cluster.adminToken())).filter(({ queue }) => queue === EVICTING.queue);
+    expect([kept.length, evicting.history.jobs, evicting.backlogBytes]).toEqual([
+      EVICTING.keptJobs,
+      EVICTING.keptJobs,
+      0,
+    ]);
+    const externalJobs = finished.filter(({ kind, queue }) => kind === EXTERNAL_JOB_KIND && queue !== EVICTING.queue);
     expect([externalJobs.map(({ id }) => id).sort(), shared]).toEqual([externalJobIds.toSorted(), []]);
     const mismatched = externalJobs.filter(({ id, result }) => result !== String(highest?.get(id)));
     expect(mismatched.map(({ id, error }) => [id, error?.code])).toEqual([[corruptJobId, 'RECORD_UNREADABLE']]);

@@ -27,6 +27,8 @@ export type ReplicaConfig = {
   readonly rejoin?: 'automatic' | 'approval';
   readonly rebuildCorrupt?: 'automatic';
   readonly hashInterval?: string;
+  /** The quota of the etcd database. */
+  readonly quotaBytes?: number;
   /** The rotation interval of the issuing CA. */
   readonly rotateEvery?: string;
   readonly timerProfile?: 'default' | 'lan' | 'fast' | 'auto';
@@ -60,6 +62,7 @@ export const renderConfig = (config: ReplicaConfig): string => {
       peer_url: config.hasDynamicAddress ? undefined : `https://${address.host}:${address.peerPort}`,
       client_url: `https://${address.clientHost}:${address.clientPort}`,
       cluster_token: config.clusterToken,
+      quota_backend_bytes: config.quotaBytes,
       timer_profile: config.timerProfile,
       heartbeat_interval: config.timers?.heartbeat,
       election_timeout: config.timers?.election,

@@ -6,6 +6,7 @@ import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
+import { RELEASE_KEYS_HEADER } from '@quorate/core/api/idempotency-keys';
 import { type HttpResponse, parseJsonBody } from './http';
 import type { Replica } from './replica';
 import { waitFor } from './wait-for';
@@ -58,6 +59,7 @@ type ProxyState = {
 
 /** This is longer than the client library's own timeout, so the proxy never ends a request first. */
 const TIMEOUT_MS = 90_000;
+const FORWARDED_HEADERS = ['idempotency-key', RELEASE_KEYS_HEADER];
 
 /** Starts the proxy on a free loopback port. The path prefix of a request names its client and its replica. */
 export const startFaultProxy = async (replicas: readonly Replica[]): Promise<FaultProxy> => {
@@ -131,7 +133,9 @@ const forward = async (state: ProxyState, request: IncomingMessage, reply: Serve
     method: isMutation ? 'POST' : 'GET',
     path: `/${segments.join('/')}`,
     token: request.headers.authorization?.replace('Bearer ', '') ?? '',
-    headers: idempotencyKey === null ? {} : { 'idempotency-key': idempotencyKey },
+    headers: Object.fromEntries(
+      FORWARDED_HEADERS.filter((name) => name in request.headers).map((name) => [name, String(request.headers[name])]),
+    ),
     body: input,
     timeoutMs: TIMEOUT_MS,
   });

@@ -45,6 +45,7 @@ export type ReplicaSpec = {
     | 'rejoin'
     | 'rebuildCorrupt'
     | 'hashInterval'
+    | 'quotaBytes'
     | 'timerProfile'
     | 'timers'
     | 'virtual_ip'

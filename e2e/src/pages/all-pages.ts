@@ -52,6 +52,7 @@ export const ALL_PAGES: readonly PageSpec[] = [
     writeAction: { button: /^Create channel/, role: 'admin' },
   },
   { name: 'diagnostics', path: '/diagnostics', heading: /^Diagnostics$/, title: /^Diagnostics · / },
+  { name: 'database', path: '/diagnostics?tab=database', heading: /^Diagnostics$/, title: /^Diagnostics · / },
   { name: 'trends', path: '/diagnostics?tab=trends', heading: /^Diagnostics$/, title: /^Diagnostics · / },
   {
     name: 'keys',

@@ -174,6 +174,16 @@ test.describe('dialogs and drawers', () => {
     await expect(page.getByRole('dialog', { name: 'exec.command' })).toBeVisible();
   });
 
+  test('shows the causes and the stack trace of a failed attempt', async ({ page }) => {
+    await resetAndGoTo(page, '/jobs?id=01jobofphase5fail');
+    const attempt = page.getByRole('list', { name: 'Attempts' }).getByRole('listitem').first();
+    await expect(attempt.getByRole('list', { name: 'Causes' })).toContainText('the build service is restarting');
+    await expect(attempt.getByText('at notifyBuild')).toBeHidden();
+    await attempt.getByText('Stack trace').press('Enter');
+    await expect(attempt.getByText('at notifyBuild')).toBeVisible();
+    await expectAccessible(page);
+  });
+
   const openDialog = async (
     page: Page,
     replica: TestReplica,

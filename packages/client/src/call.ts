@@ -3,8 +3,10 @@
  * `retry.ts` decides which failures are retried.
  */
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
-import { type ApiRequest, sendRequest, unreachableError } from './exchange';
+import type { Send } from './combine-calls';
+import { type ApiRequest, unreachableError } from './exchange';
 import { describeReason } from './failure-reason';
+import { type KeyReleases, requireUnexpiredKey } from './idempotency-key';
 import { onAbort } from './on-abort';
 import { readReplicas } from './parse-response';
 import type { ClientPorts } from './ports';
@@ -38,6 +40,8 @@ export type CallDeps = {
   readonly selector: ReplicaSelector;
   readonly watchdog: Watchdog;
   readonly credentials: Credentials;
+  readonly keyReleases: KeyReleases;
+  readonly send: Send;
   readonly project?: string | null | undefined;
 };
 export type CallOptions = {
@@ -69,16 +73,21 @@ export const call = async (
     overloadWaitLeftMs: overloadWaitMs,
     budgetWaitLeftMs: MAX_BUDGET_WAIT_MS,
   };
-  for (;;) {
+  for (let isFirstAttempt = !isResend; ; isFirstAttempt = false) {
+    requireUnexpiredKey(deps.ports, request);
     const { url } = deps.selector.current();
     const token = deps.credentials.get();
     try {
-      return await attemptOnce(deps, request, { url, token, signal });
+      const output = await attemptOnce(deps, request, { url, token, signal });
+      if (isFirstAttempt) deps.keyReleases.add(request);
+      return output;
     } catch (thrown) {
       signal.throwIfAborted();
       const error = toAppError(thrown);
       retryState.mayBeApplied ||= mayHaveApplied(request, error);
       await prepareRetry(deps, request, { retryState, url, token, signal, error }).catch((lastError: unknown) => {
+        // Replicas also store rejections, of which a contended compare-and-set causes many.
+        if (isFirstAttempt && !retryState.mayBeApplied) deps.keyReleases.add(request);
         throw retryState.mayBeApplied ? markIfUnknown(request, toAppError(lastError)) : lastError;
       });
     }
@@ -156,7 +165,7 @@ export const ensureFreshToken = async (credentials: Credentials, rejected: strin
 type Attempt = { readonly url: string; readonly token: string | null; readonly signal: AbortSignal };
 
 const attemptOnce = async (
-  { ports, selector, watchdog, project }: CallDeps,
+  { send, selector, watchdog, project, keyReleases }: CallDeps,
   request: ApiRequest,
   { url, token, signal }: Attempt,
 ): Promise<unknown> => {
@@ -169,7 +178,8 @@ const attemptOnce = async (
   const subscriptions = [signal, failoverSignal].map((source) => onAbort(source, () => attempt.abort(source.reason)));
   const watch = watchdog.watch(url);
   try {
-    const output = await sendRequest(ports, request, { url, token, project, signal: attempt.signal });
+    const releasedKeys = request.kind === 'mutation' ? keyReleases.take() : [];
+    const output = await send(request, { url, token, project, releasedKeys, signal: attempt.signal });
     watch.recordResponse();
     selector.recordResponse(url);
     const discovered = readReplicas(output);

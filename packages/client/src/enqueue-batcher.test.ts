@@ -54,7 +54,7 @@ describe('sharing requests', () => {
     await vi.advanceTimersByTimeAsync(0);
     expect(await enqueue(2, { idempotencyKey: 'mine' })).toBe('id-2');
     expect(requests.map(({ path }) => path)).toEqual([SINGLE, SINGLE]);
-    expect(requests.map(keyOf)).toEqual([expect.stringMatching(/^[0-9a-f]{32}$/), 'mine']);
+    expect(requests.map(keyOf)).toEqual([expect.stringMatching(/^auto-\w+-[0-9a-f]{32}$/), 'mine']);
   });
 
   it('gives each call of a shared request its own key, result and error', async () => {

@@ -3,10 +3,10 @@
  * several requests are in flight, further calls wait and share the next one. No timer delays a call.
  */
 import type { EnqueueBatchOutput } from '@quorate/core/api/jobs';
-import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { type CallDeps, call } from './call';
-import { toReplicaError } from './exchange';
-import { createIdempotencyKey } from './idempotency-key';
+import { JsonText, toReplicaError } from './exchange';
+import { createMutationRequest, requireUnexpiredKey } from './idempotency-key';
 import { onAbort } from './on-abort';
 import { isMaybeAppliedError } from './unknown-outcome';
 
@@ -99,6 +99,7 @@ export const createEnqueueBatcher = (deps: CallDeps): Enqueue => {
     new Promise((resolve, reject) => {
       if (signal?.aborted) throw abortedError(signal.reason);
       if (idempotencyKey !== undefined && !KEY_PATTERN.test(idempotencyKey)) throw invalidKeyError();
+      requireUnexpiredKey(deps.ports, { path: 'jobs.enqueue', key: idempotencyKey ?? null });
       const text = serialize(job);
       if (text.length > BUFFER_LIMITS.chars) throw jobTooLargeError(text.length);
       if (buffered.jobs >= BUFFER_LIMITS.jobs || buffered.chars + text.length > BUFFER_LIMITS.chars)
@@ -143,14 +144,16 @@ const sendCalls = async (deps: CallDeps, batch: readonly PendingCall[]): Promise
     return 'settled';
   }
   try {
-    const jobs = batch.map(({ text, idempotencyKey }): unknown =>
-      idempotencyKey === undefined ? JSON.parse(text) : { ...JSON.parse(text), idempotencyKey },
+    const jobs = batch.map(({ text, idempotencyKey }) =>
+      idempotencyKey === undefined ? text : JSON.stringify({ ...JSON.parse(text), idempotencyKey }),
     );
-    const input = { jobs, includeJobs: batch.some(({ includeJob }) => includeJob) };
+    const includeJobs = batch.some(({ includeJob }) => includeJob);
+    const input = new JsonText(`{"jobs":[${jobs.join(',')}],"includeJobs":${includeJobs}}`);
     const { results } = await mutate<EnqueueBatchOutput>(deps, { path: 'jobs.enqueueBatch', input });
-    for (const [index, { resolve, reject }] of batch.entries()) {
+    for (const [index, { resolve, reject, includeJob }] of batch.entries()) {
       const result = results[index] as (typeof results)[number];
       if ('error' in result) reject(toReplicaError(result.error));
+      else if (includeJob && !result.isNew && result.job === undefined) reject(deletedJobError(result.id));
       else resolve(result);
     }
   } catch (thrown) {
@@ -162,10 +165,17 @@ const sendCalls = async (deps: CallDeps, batch: readonly PendingCall[]): Promise
   return 'settled';
 };
 
-const sendOne = async (deps: CallDeps, { text, idempotencyKey, signal }: PendingCall): Promise<Enqueued> => {
-  const request = { path: 'jobs.enqueue', input: JSON.parse(text), key: idempotencyKey, signal };
-  const { job, isNew } = await mutate<Required<Enqueued>>(deps, request);
-  return { id: job.id, isNew, job };
+const sendOne = async (deps: CallDeps, pending: PendingCall): Promise<Enqueued> => {
+  const { text, idempotencyKey, signal, includeJob } = pending;
+  const request = { path: 'jobs.enqueue', input: new JsonText(text), key: idempotencyKey, signal };
+  try {
+    const { job, isNew } = await mutate<Required<Enqueued>>(deps, request);
+    return { id: job.id, isNew, job };
+  } catch (error) {
+    // The job of a repeated request can have finished and left the history. A batch also returns its ID.
+    if (includeJob || !isAppError(error, 'NOT_FOUND') || error.data.isAccepted !== true) throw error;
+    return { id: String(error.data.id), isNew: false };
+  }
 };
 
 type Mutation = {
@@ -176,11 +186,11 @@ type Mutation = {
 };
 
 const mutate = <Output>(deps: CallDeps, { path, input, key, signal }: Mutation): Promise<Output> =>
-  call(
-    deps,
-    { kind: 'mutation', path, input, key: key ?? createIdempotencyKey() },
-    { signal: signal ?? new AbortController().signal, mayRenew: true, overloadWaitMs: OVERLOAD_WAIT_MS },
-  ) as Promise<Output>;
+  call(deps, createMutationRequest(deps.ports, { path, input, key }), {
+    signal: signal ?? new AbortController().signal,
+    mayRenew: true,
+    overloadWaitMs: OVERLOAD_WAIT_MS,
+  }) as Promise<Output>;
 
 const serialize = (job: object): string => {
   try {
@@ -204,6 +214,14 @@ const markMaybeEnqueued = ({ code, message, cause, data }: AppError, { idempoten
         ? 'The job may have been enqueued. To retry such calls without duplicates, give each job an idempotency key.'
         : 'The job may have been enqueued. Enqueue it again with the same idempotency key.',
     data: { ...data, mayBeApplied: true, procedure: 'jobs.enqueue', idempotencyKey: idempotencyKey ?? null },
+  });
+
+/** The error that `POST /v1/jobs` returns in the same situation. */
+const deletedJobError = (id: string): AppError =>
+  new AppError('NOT_FOUND', {
+    message: `this request was already accepted as job ${id}, which has been deleted since`,
+    hint: 'No second job was created. To run the job again, use a new idempotency key.',
+    data: { id },
   });
 
 const abortedError = (cause: unknown): AppError =>

@@ -3,6 +3,7 @@
  * and failover are implemented in `call.ts` and `follow.ts`.
  */
 
+import { RELEASE_KEYS_HEADER } from '@quorate/core/api/idempotency-keys';
 import type { ItemError } from '@quorate/core/api/jobs';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
@@ -17,6 +18,14 @@ import type { ClientPorts, FetchInit } from './ports';
 const PROJECT_HEADER = 'quorate-project';
 const TRPC_PATH = '/trpc/';
 
+/** The input of a mutation that is already serialized. */
+export class JsonText {
+  readonly text: string;
+  constructor(text: string) {
+    this.text = text;
+  }
+}
+
 export type ApiRequest = {
   readonly kind: 'query' | 'mutation';
   /** The procedure's path, such as "joinTokens.create". */
@@ -24,6 +33,10 @@ export type ApiRequest = {
   readonly input: unknown;
   /** The value of the `Idempotency-Key` header, or null to send none. */
   readonly key: string | null;
+  /** True if the client generated the key for this request, so that the caller cannot send it again after a success. */
+  readonly isKeyPrivate?: boolean;
+  /** When the request was created, in milliseconds on the monotonic clock. */
+  readonly startedAtMs?: number;
 };
 export type RequestTarget = {
   /** The endpoint's base URL. */
@@ -32,6 +45,8 @@ export type RequestTarget = {
   readonly token: string | null;
   /** The value of the `Quorate-Project` header, if any. */
   readonly project?: string | null | undefined;
+  /** The idempotency keys of earlier requests, whose records the replica may delete. */
+  readonly releasedKeys?: readonly string[];
   readonly signal: AbortSignal;
 };
 export type ServerEvent = {
@@ -59,8 +74,11 @@ export const sendRequest = async (
     headers: {
       ...(isQuery ? {} : { 'content-type': 'application/json' }),
       ...(request.key === null ? {} : { 'idempotency-key': request.key }),
+      ...(target.releasedKeys?.length ? { [RELEASE_KEYS_HEADER]: target.releasedKeys.join(',') } : {}),
     },
-    ...(isQuery ? {} : { body: JSON.stringify(request.input ?? {}) }),
+    ...(isQuery
+      ? {}
+      : { body: request.input instanceof JsonText ? request.input.text : JSON.stringify(request.input ?? {}) }),
   });
   const body = await readBody(response, target);
   const result = response.ok ? readResult(body) : null;

@@ -80,7 +80,7 @@ describe('a query or mutation through the failover link', () => {
     await api.noun.verb.mutate();
     await api.noun.verb.mutate(undefined, { context: { idempotencyKey: 'from-caller' } });
     const keys = cluster.requests.map(({ headers }) => headers.get('idempotency-key'));
-    const generated = expect.stringMatching(/^[0-9a-f]{32}$/);
+    const generated = expect.stringMatching(/^auto-\w+-[0-9a-f]{32}$/);
     expect(keys).toEqual([null, generated, generated, 'from-caller']);
     expect(keys[1]).not.toBe(keys[2]);
   });

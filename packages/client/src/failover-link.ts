@@ -12,7 +12,7 @@ import { toClientError } from './client-error';
 import type { Enqueue } from './enqueue-batcher';
 import type { ApiRequest } from './exchange';
 import { followStream } from './follow';
-import { createIdempotencyKey } from './idempotency-key';
+import { createMutationRequest } from './idempotency-key';
 import { type OutcomeCheck, sendUntilKnown } from './unknown-outcome';
 
 /** The options that the link reads from a call's context: `api.vms.create.mutate(input, { context })`. */
@@ -62,7 +62,7 @@ const send = (deps: LinkDeps, op: Operation): Promise<unknown> => {
   const signal = op.signal ?? new AbortController().signal;
   const request: ApiRequest =
     op.type === 'mutation'
-      ? { kind: 'mutation', path: op.path, input: op.input, key: idempotencyKey ?? createIdempotencyKey() }
+      ? createMutationRequest(deps.ports, { path: op.path, input: op.input, key: idempotencyKey })
       : { kind: 'query', path: op.path, input: omitPageDirection(op.input), key: null };
   const attempt = (isResend: boolean) => call(deps, request, { signal, mayRenew: isRenewal !== true, isResend });
   if (checkOutcome === undefined) return attempt(false);

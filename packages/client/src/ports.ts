@@ -19,6 +19,8 @@ export type ClientPorts = {
   readonly fetch: (url: string, init: FetchInit) => Promise<Response>;
   /** Returns the current time in Unix milliseconds. */
   readonly now: () => number;
+  /** Returns the time in milliseconds on a clock that never jumps. */
+  readonly monotonic: () => number;
   /** Resolves after `ms` milliseconds, or as soon as the signal aborts. Never rejects. */
   readonly sleep: (ms: number, signal?: AbortSignal) => Promise<void>;
 };
@@ -27,6 +29,7 @@ export type ClientPorts = {
 export const platformPorts: ClientPorts = {
   fetch: (url, init) => globalThis.fetch(url, init),
   now: () => Date.now(),
+  monotonic: () => performance.now(),
   sleep: (ms, signal) =>
     new Promise((resolve) => {
       if (signal?.aborted) return resolve();

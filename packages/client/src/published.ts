@@ -137,11 +137,16 @@ export type WorkerOptions = {
   readonly prefetch?: number;
   /** Seconds without a heartbeat after which the jobs are reassigned, from 5 to 300. Default: 30. */
   readonly leaseSeconds?: number;
+  /**
+   * Milliseconds for which a handler may keep running after a timeout, a cancellation, a lost lease or a stop of the
+   * worker. After that, the worker abandons the handler, reuses its slot and calls `onError`. Default: 5,000.
+   */
+  readonly graceMs?: number;
   /** Stops the worker and aborts its handlers. */
   readonly signal: AbortSignal;
   /** Stops the worker gracefully: it claims no more jobs, and lets its handlers finish unless `signal` aborts too. */
   readonly drainSignal?: AbortSignal;
-  /** Called when a request of the worker fails. The error of a handler is stored with its job instead. */
+  /** Called when a request fails or a handler is abandoned. The error of a handler is stored with its job instead. */
   readonly onError?: (error: unknown) => void;
 };
 
@@ -168,34 +173,34 @@ export type AnyPayload = Schema<Readonly<Record<string, Json>>>;
 /** The result type of a queue without a `result` schema. */
 export type AnyResult = Schema<unknown, Json>;
 
-/** A number of milliseconds, or a whole number with a unit, such as "500ms", "30s", "15m", "6h" or "7d". */
+/** A number of milliseconds, or text with units, such as "30s", "1.5h", "5 minutes", "PT5M" or "01:30:00". */
 export type Duration = number | string;
 
 export type JobOptions = {
   /** From 0 (highest) to 9 (lowest). Default: 5. */
   readonly priority?: number | undefined;
-  /** How long to wait before the job can start. */
+  /** How long to wait before the job can start. A negative delay counts as 0. */
   readonly delay?: Duration | undefined;
-  /** The earliest start time, as a date or in ISO 8601 format. Use either `runAt` or `delay`. */
-  readonly runAt?: Date | string | undefined;
+  /** The earliest start time, as a date, in Unix milliseconds or in ISO 8601 format. It excludes `delay`. */
+  readonly runAt?: Date | number | string | undefined;
   /** If an unfinished job of the same kind has this key, that job is returned and no new job is created. */
-  readonly uniqueKey?: string | undefined;
+  readonly uniqueKey?: string | number | undefined;
   /** The IDs of jobs that must succeed first. If one of them fails, this job is canceled. */
   readonly after?: readonly string[] | undefined;
   /** Exponential backoff. The default is 25 attempts, with delays from 1 s that double up to 5 minutes. */
   readonly retry?:
     | { readonly attempts?: number; readonly first?: Duration; readonly factor?: number; readonly cap?: Duration }
     | undefined;
-  /** The time limit for each attempt. */
+  /** The time limit for each attempt. By default, and with the number 0 or `Infinity`, there is no limit. */
   readonly timeout?: Duration | undefined;
   /** The names of payload fields that are stored encrypted and revealed only to the worker. */
   readonly secrets?: readonly string[] | undefined;
   /** Calls with the same key create only one job, even across runs of your program. */
-  readonly idempotencyKey?: string | undefined;
+  readonly idempotencyKey?: string | number | undefined;
 };
 
 export type QueueOptions<Payload extends Schema, Result extends Schema> = {
-  /** The job kind: lowercase words separated by dots, such as "email.send". */
+  /** The job kind: a case-sensitive name of up to 128 characters, such as "email.send" or "sendEmail". */
   readonly kind: string;
   /** The name of the cluster's queue, which can be paused and limited. Kinds can share it. Default: "default". */
   readonly queue?: string;
@@ -247,7 +252,15 @@ export type JobState = {
   readonly endedAt: string | null;
   readonly progress: { readonly percent: number | null; readonly message: string } | null;
   readonly result: Json;
-  readonly error: { readonly code: string; readonly message: string; readonly hint?: string | undefined } | null;
+  readonly error: {
+    readonly code: string;
+    readonly message: string;
+    readonly hint?: string | undefined;
+    /** The underlying errors, outermost first. */
+    readonly causes?: readonly string[] | undefined;
+    /** The stack trace in the worker. */
+    readonly stack?: string | undefined;
+  } | null;
 };
 
 /** The jobs of one kind in one queue. The object holds no connection, so it does not need to be closed. */
@@ -277,7 +290,7 @@ export type Queue<Payload extends Schema = AnyPayload, Result extends Schema = A
   /**
    * Resolves with the job's result. The wait continues through retries of the job, failovers and outages.
    *
-   * @throws `JOB_FAILED`, `JOB_CANCELLED`, `JOB_QUARANTINED`, `NOT_FOUND` for a deleted or expired job, `TIMEOUT`,
+   * @throws `JOB_FAILED`, `JOB_CANCELLED`, `JOB_QUARANTINED`, `JOB_EVICTED`, `NOT_FOUND` for a deleted job, `TIMEOUT`,
    *   `CANCELLED` if the signal aborts, or `INVALID_INPUT` if the result does not match the schema.
    */
   readonly waitForResult: (id: string, options?: WaitOptions) => Promise<OutputOf<Result>>;
@@ -293,10 +306,10 @@ export type Handler<Payload extends Schema, Result extends Schema> = (
   run: WorkerRun,
 ) => InputOf<Result> | Promise<InputOf<Result>>;
 
-export type CreateWorkerOptions = Pick<WorkerOptions, 'concurrency' | 'prefetch' | 'leaseSeconds'> & {
+export type CreateWorkerOptions = Pick<WorkerOptions, 'concurrency' | 'prefetch' | 'leaseSeconds' | 'graceMs'> & {
   /** The display name of the worker, such as a host name. Default: the job kind. */
   readonly name?: string;
-  /** Called when a request of the worker fails. By default, the error is printed to standard error. */
+  /** Called when a request fails or a handler is abandoned. By default, the error is printed to standard error. */
   readonly onError?: (error: QuorateError) => void;
 };
 

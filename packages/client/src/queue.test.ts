@@ -39,6 +39,17 @@ describe('enqueue', () => {
     expect(bodies()).toEqual([{ kind, payload: valid, secrets: ['to', 'tags'], ...expected }]);
   });
 
+  it('accepts a negative delay, a time in milliseconds, a numeric key, and zero for no retry or timeout', async () => {
+    const { client, bodies } = setUp(accept);
+    const queue = createQueue(client, { kind });
+    await queue.enqueue({}, { delay: -5.5, uniqueKey: 42, retry: { attempts: 0 }, timeout: 0 });
+    await queue.enqueue({}, { runAt: 1_000 });
+    expect(bodies()).toEqual([
+      { kind, payload: {}, delay: '0ms', uniqueKey: '42', retry: { attempts: 1 } },
+      { kind, payload: {}, runAt: '1970-01-01T00:00:01.000Z' },
+    ]);
+  });
+
   it.each([
     ['a synchronous schema', payload, { ...valid, to: 'x' }],
     ['an asynchronous schema', z.object({ to: z.string().refine(async () => false) }), valid],

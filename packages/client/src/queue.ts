@@ -51,7 +51,7 @@ export const createQueue: CreateQueue = (client, { kind, queue, payload: payload
   /** Sends the input of the schema and not its output, because the worker applies the schema's transforms. */
   const enqueueOne = async (payload: unknown, options: CallOptions = {}): Promise<EnqueuedJob<unknown>> => {
     const job = { kind, queue, payload, ...toApiOptions(options, defaults) };
-    const send = () => enqueue(job, { idempotencyKey: options.idempotencyKey, signal: options.signal });
+    const send = () => enqueue(job, { idempotencyKey: options.idempotencyKey?.toString(), signal: options.signal });
     // An `await` here would keep the payload and its copies in memory while the call waits, outside the buffer's limit.
     if (payloadSchema === undefined) return send().then(toEnqueuedJob);
     const text = toJsonText(payload, payloadSubject);
@@ -82,21 +82,34 @@ export const createQueue: CreateQueue = (client, { kind, queue, payload: payload
 const toApiOptions = (options: JobOptions, defaults: JobOptions) => {
   const { runAt, uniqueKey, after } = options;
   const retry = options.retry === undefined ? defaults.retry : { ...defaults.retry, ...options.retry };
+  const delay = options.delay ?? (runAt === undefined ? defaults.delay : undefined);
+  const timeout = options.timeout ?? defaults.timeout;
   return {
     priority: options.priority ?? defaults.priority,
-    delay: toApiDuration(options.delay ?? (runAt === undefined ? defaults.delay : undefined)),
-    // An invalid date is sent as text, so that the replica names the field in its error.
-    runAt: runAt instanceof Date ? (runAt.toJSON() ?? String(runAt)) : runAt,
-    uniqueKey,
+    delay: toApiDuration(typeof delay === 'number' ? Math.max(0, delay) : delay),
+    runAt: toApiTime(runAt),
+    uniqueKey: uniqueKey?.toString(),
     after,
-    retry: retry && { ...retry, first: toApiDuration(retry.first), cap: toApiDuration(retry.cap) },
-    timeout: toApiDuration(options.timeout ?? defaults.timeout),
+    retry: retry && {
+      ...retry,
+      // BullMQ runs a job with zero attempts once.
+      attempts: retry.attempts === 0 ? 1 : retry.attempts,
+      first: toApiDuration(retry.first),
+      cap: toApiDuration(retry.cap),
+    },
+    timeout: timeout === 0 || timeout === Number.POSITIVE_INFINITY ? undefined : toApiDuration(timeout),
     // A job's own secrets do not replace the defaults, which would store those fields unencrypted.
     secrets: options.secrets ? [...new Set([...(defaults.secrets ?? []), ...options.secrets])] : defaults.secrets,
   };
 };
 
-/** The API accepts nine digits, so a duration of more than 11 days is rounded up to seconds. */
+/** An invalid date is sent as text, so that the replica names the field in its error. */
+const toApiTime = (time: JobOptions['runAt']): string | undefined => {
+  if (time === undefined || time === null || typeof time === 'string') return time ?? undefined;
+  return new Date(time).toJSON() ?? String(time);
+};
+
+/** Rounds a duration up to milliseconds, or to seconds if it is longer than 11 days. */
 const toApiDuration = (duration: Duration | undefined): string | undefined => {
   if (typeof duration !== 'number') return duration;
   return duration <= 999_999_999 ? `${Math.ceil(duration)}ms` : `${Math.ceil(duration / 1_000)}s`;
@@ -151,8 +164,13 @@ const toNotSentError = (cause: Error): AppError =>
   });
 
 const toJobError = ({ id, phase, error }: SettledJob): AppError => {
-  const reason = error === null ? '' : `: ${error.message}`;
-  const details = { data: { id, phase, error }, ...(error?.hint === undefined ? {} : { hint: error.hint }) };
+  const reason = error === null ? '' : `: ${[error.message, ...(error.causes ?? [])].join('; caused by ')}`;
+  const details = {
+    data: { id, phase, error },
+    ...(error?.hint === undefined ? {} : { hint: error.hint }),
+    // Node.js prints the cause of an uncaught error, which shows where the handler failed.
+    cause: error?.stack && Object.assign(new Error(error.message), { code: error.code, stack: error.stack }),
+  };
   if (phase === 'failed') return new AppError('JOB_FAILED', { message: `job ${id} failed${reason}`, ...details });
   if (phase === 'cancelled')
     return new AppError('JOB_CANCELLED', { message: `job ${id} was canceled${reason}`, ...details });

@@ -211,7 +211,7 @@ describe('mutations', () => {
     expect(await api.change.mutate({ name: 'x' })).toBe(r2);
     const keys = cluster.requests.map((entry) => entry.headers.get('idempotency-key'));
     expect(keys).toHaveLength(2);
-    expect(keys[0]).toMatch(/^[0-9a-f]{32}$/);
+    expect(keys[0]).toMatch(/^auto-\w+-[0-9a-f]{32}$/);
     expect(keys[1]).toBe(keys[0]);
     expect(cluster.requests[1]?.body).toBe('{"name":"x"}');
   });

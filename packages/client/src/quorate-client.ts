@@ -5,9 +5,11 @@
 import { createTRPCClient, type TRPCClient } from '@trpc/client';
 import type { AnyRouter } from '@trpc/server';
 import type { CallDeps, Credentials } from './call';
+import { createCombiningSend } from './combine-calls';
 import { createEndpointList } from './endpoints';
 import { createEnqueueBatcher, type Enqueue } from './enqueue-batcher';
 import { failoverLink } from './failover-link';
+import { createKeyReleases } from './idempotency-key';
 import { type ClientPorts, platformPorts } from './ports';
 import { createProber } from './prober';
 import { createReplicaSelector, type ServingState } from './replica-selector';
@@ -87,6 +89,8 @@ export const createQuorateClient = <Router extends AnyRouter>({
     project,
     selector: learns ? selector : { ...selector, addReplicas: () => undefined },
     watchdog: createWatchdog(ports, selector, prober),
+    keyReleases: createKeyReleases(),
+    send: createCombiningSend(ports),
     credentials: typeof credentials === 'string' ? { get: () => credentials } : credentials,
   };
   const enqueue = createEnqueueBatcher(deps);

@@ -6,7 +6,7 @@ import type { WaitForJobsOutput } from '@quorate/core/api/jobs';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { type CallDeps, call } from './call';
 import { toReplicaError } from './exchange';
-import { createIdempotencyKey } from './idempotency-key';
+import { createMutationRequest } from './idempotency-key';
 import type { WaitOptions } from './published';
 import { getOverloadDelayMs, isRetryableCode } from './retry';
 
@@ -14,7 +14,7 @@ export type SettledJob = WaitForJobsOutput['jobs'][number];
 /**
  * Resolves when the job has finished or is quarantined. Keeps waiting while the cluster is unavailable.
  *
- * @throws AppError `NOT_FOUND`, `FORBIDDEN`, `TIMEOUT`, or `CANCELLED` if the signal aborts.
+ * @throws AppError `NOT_FOUND`, `JOB_EVICTED`, `FORBIDDEN`, `TIMEOUT`, or `CANCELLED` if the signal aborts.
  */
 export type WaitForJob = (id: string, options?: WaitOptions) => Promise<SettledJob>;
 
@@ -114,7 +114,7 @@ const requestOutcomes = async (
   signal: AbortSignal,
 ): Promise<readonly (readonly [string, SettledJob | AppError])[]> => {
   try {
-    const request = { kind: 'mutation', path: 'jobs.wait', input, key: createIdempotencyKey() } as const;
+    const request = createMutationRequest(deps.ports, { path: 'jobs.wait', input });
     const { jobs, rejected } = (await call(deps, request, { signal, mayRenew: true })) as WaitForJobsOutput;
     return [
       ...jobs.map((job) => [job.id, job] as const),

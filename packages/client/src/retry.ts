@@ -69,7 +69,7 @@ export const mayHaveRun = (code: string): boolean => hasRetryRule(code) && RETRY
 
 /** Returns the delay in milliseconds that an overloaded replica asked for, or null if the error has another cause. */
 export const getOverloadDelayMs = ({ code, data }: AppError): number | null => {
-  if (code !== 'TOO_MANY_UPDATES' && code !== 'RATE_LIMITED') return null;
+  if (code !== 'TOO_MANY_UPDATES' && code !== 'RATE_LIMITED' && code !== 'JOB_BACKLOG_FULL') return null;
   return 1_000 * Math.max(1, Number(data.retryAfterSeconds ?? data.retryAfter) || 1);
 };
 

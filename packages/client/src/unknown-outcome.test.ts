@@ -70,6 +70,11 @@ describe('a change whose outcome is unknown', () => {
     ).toBe(true);
   });
 
+  it('stays unknown if the second attempt finds no space, because the first one may still be applied', async () => {
+    const error = await mutateWithResponses([noQuorum, () => errorResponse('NO_SPACE', 507)], 600_000).result;
+    expect(isMaybeAppliedError(error)).toBe(true);
+  });
+
   it('stays unknown when the session ends or the time runs out', async () => {
     expect(
       isMaybeAppliedError(

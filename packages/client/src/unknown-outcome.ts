@@ -8,11 +8,16 @@ import { NEVER_SENT_REASONS } from './failure-reason';
 import type { ClientPorts } from './ports';
 import { isRetryableCode, mayHaveRun } from './retry';
 
-/**
- * A replica returns these codes before it looks up the idempotency key, so they say nothing about an earlier attempt.
- */
-const OVERLOADED: ReadonlySet<string> = new Set(['RATE_LIMITED', 'TOO_MANY_UPDATES', 'CLUSTER_KEY_MISSING']);
-const DENIED: ReadonlySet<string> = new Set(['UNAUTHENTICATED', 'SESSION_EXPIRED', 'FORBIDDEN']);
+/** These codes say nothing about an earlier attempt, which was not looked up or may still be in transit. */
+const OVERLOADED: ReadonlySet<string> = new Set([
+  'RATE_LIMITED',
+  'TOO_MANY_UPDATES',
+  'JOB_BACKLOG_FULL',
+  'CLUSTER_KEY_MISSING',
+  'IDEMPOTENCY_BUDGET_FULL',
+]);
+/** These codes say nothing about an earlier attempt either, but a prompt resend would fail in the same way. */
+const DENIED: ReadonlySet<string> = new Set(['UNAUTHENTICATED', 'SESSION_EXPIRED', 'FORBIDDEN', 'NO_SPACE']);
 /** These mutations only check something or issue a ticket. After a lost response, there is no result to find out. */
 const WITHOUT_EFFECT: ReadonlySet<string> = new Set([
   'audit.verify',

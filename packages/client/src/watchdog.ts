@@ -85,7 +85,8 @@ export const createWatchdog = (
           isStopped = true;
           entry.count -= 1;
           if (entry.count === 0) waiting.delete(url);
-          if (waiting.size === 0) idle.abort();
+          // Without a reason, `abort` would create an error with a stack trace after every call of a lone caller.
+          if (waiting.size === 0) idle.abort('idle');
         },
       };
     },

@@ -44,8 +44,8 @@ export type WorkerRun = {
 };
 
 /**
- * Runs one job. The return value becomes the job's result. If the handler throws, the job stores the error's `code` and
- * `hint`, and an error with `isFinal: true` is not retried.
+ * Runs one job. The return value becomes the job's result. If the handler throws, the job stores the error with its
+ * causes and stack trace, and an error with `isFinal: true` is not retried.
  */
 // biome-ignore lint/suspicious/noConfusingVoidType: A handler may return nothing.
 export type WorkerHandler = (payload: Record<string, Json>, run: WorkerRun) => Promise<Json | void> | Json | void;

@@ -1,11 +1,11 @@
 /** Runs the handler of one job, and converts what it returns or throws to the outcome that the worker reports. */
 import { isTooDeep } from '@quorate/core/api/depth';
 import type { AssignedJob } from '@quorate/core/api/workers';
-import { isAppError } from '@quorate/core/errors/app-error';
+import { describeThrown, isFinalFailure, type JobFailure } from '@quorate/core/jobs/job-failure';
 import type { Report, WorkerHandler, WorkerRun } from './worker-api';
 
-/** The limits of the API for the fields of an error and for a result. */
-const MAX_CHARS = { code: 64, message: 2_000, hint: 1_000, result: 64 * 1024 } as const;
+/** The API's limit for a result. */
+const MAX_RESULT_CHARS = 64 * 1024;
 
 /** The reasons for which the worker aborts a handler. */
 export const ABORT_REASONS = {
@@ -26,33 +26,28 @@ export type Outcome = {
 };
 export const RELEASED: Outcome = { fields: { outcome: 'released' }, chars: 0 };
 
-type Attempt = Pick<WorkerRun, 'progress' | 'log'> & { readonly controller: AbortController };
-
-/** Runs a handler, and aborts it when the job's timeout expires. Never rejects. */
+/** Runs a handler. Never rejects, but never settles either if the handler does not. */
 export const runAttempt = async (
   handler: WorkerHandler,
-  { id, kind, queue, payload, attempt, fence, timeoutMs }: AssignedJob,
-  { controller, progress, log }: Attempt,
+  { id, kind, queue, payload, attempt, fence }: AssignedJob,
+  { signal, progress, log }: Pick<WorkerRun, 'signal' | 'progress' | 'log'>,
 ): Promise<Outcome> => {
-  const { signal } = controller;
-  const timer = timeoutMs === null ? undefined : abortAfter(controller, timeoutMs);
   try {
     return toSuccess(await handler(payload, { id, kind, queue, attempt, fence, signal, progress, log }));
   } catch (thrown) {
-    if (signal.reason === ABORT_REASONS.stopping || signal.reason === ABORT_REASONS.unreachable) return RELEASED;
-    return toFailure(signal.aborted ? signal.reason : thrown);
-  } finally {
-    clearTimeout(timer);
+    return signal.aborted ? toAborted(signal.reason) : toFailure(describeThrown(thrown), isFinalFailure(thrown));
   }
 };
 
-/** The longest delay that `setTimeout` supports. The cluster enforces longer timeouts. */
-const MAX_TIMER_MS = 2 ** 31 - 1;
+/** Creates the reason for which the worker aborts a handler that has exceeded its job's timeout. */
+export const createTimeoutReason = (timeoutMs: number): Error =>
+  Object.assign(new Error(`the attempt timed out after ${timeoutMs} ms`), { code: 'TIMEOUT' });
 
-const abortAfter = (controller: AbortController, timeoutMs: number) => {
-  if (timeoutMs > MAX_TIMER_MS) return undefined;
-  const message = `the attempt timed out after ${timeoutMs} ms`;
-  return setTimeout(() => controller.abort(Object.assign(new Error(message), { code: 'TIMEOUT' })), timeoutMs);
+/** Returns the outcome of an attempt that the worker has aborted. `suffix` is appended to the reason's message. */
+export const toAborted = (reason: Error, suffix = ''): Outcome => {
+  if (reason === ABORT_REASONS.stopping || reason === ABORT_REASONS.unreachable) return RELEASED;
+  const code = reason === ABORT_REASONS.cancelled ? 'CANCELLED' : describeThrown(reason).code;
+  return toFailure({ code, message: `${reason.message}${suffix}` }, false);
 };
 
 /** Checks the result here, because a result that the API rejects would fail the request of many other jobs. */
@@ -60,12 +55,12 @@ const toSuccess = (returned: unknown): Outcome => {
   if (returned === undefined || returned === null) return { fields: { outcome: 'succeeded' }, chars: 0 };
   try {
     const text = JSON.stringify(returned) ?? 'null';
-    if (text.length > MAX_CHARS.result) return toInvalidResult('PAYLOAD_TOO_LARGE', 'exceeds the limit of 64 KiB');
+    if (text.length > MAX_RESULT_CHARS) return toInvalidResult('PAYLOAD_TOO_LARGE', 'exceeds the limit of 64 KiB');
     const result = JSON.parse(text, text.includes('__proto__') ? rejectProtoKey : undefined);
     if (isTooDeep({ reports: [{ result }] })) return toInvalidResult('INPUT_TOO_DEEP', 'is nested too deeply');
     return { fields: { outcome: 'succeeded', result }, chars: text.length };
   } catch (error) {
-    return toInvalidResult('INVALID_INPUT', `cannot be sent as JSON: ${getMessage(error)}`);
+    return toInvalidResult('INVALID_INPUT', `cannot be sent as JSON: ${describeThrown(error).message}`);
   }
 };
 
@@ -77,34 +72,15 @@ const rejectProtoKey = (key: string, value: unknown): unknown => {
 /** Creates the permanent failure that replaces a result which cannot be stored. */
 export const toInvalidResult = (code: string, problem: string): Outcome =>
   toFailure(
-    Object.assign(new Error(`the handler finished, but its result ${problem}`), {
+    {
       code,
+      message: `the handler finished, but its result ${problem}`,
       hint: 'Return a small JSON value. Store large data elsewhere, and return a reference to it.',
-      isFinal: true,
-    }),
+    },
+    true,
   );
 
-const toFailure = (failure: unknown): Outcome => {
-  const { hint, isFinal } = (failure instanceof Error ? failure : {}) as { hint?: unknown; isFinal?: unknown };
-  const error = {
-    code: getCode(failure),
-    message: getMessage(failure).slice(0, MAX_CHARS.message),
-    ...(typeof hint === 'string' && hint !== '' ? { hint: hint.slice(0, MAX_CHARS.hint) } : {}),
-  };
-  return { fields: { outcome: 'failed', error, isFinal: isFinal === true }, chars: JSON.stringify(error).length };
-};
-
-const getCode = (failure: unknown): string => {
-  if (failure === ABORT_REASONS.cancelled) return 'CANCELLED';
-  if (isAppError(failure)) return failure.code;
-  const code = failure instanceof Error && 'code' in failure ? failure.code : null;
-  return typeof code === 'string' && code !== '' ? code.slice(0, MAX_CHARS.code) : 'FAILED';
-};
-
-const getMessage = (failure: unknown): string => {
-  try {
-    return String(failure instanceof Error ? failure.message : failure);
-  } catch {
-    return 'the handler threw a value that cannot be converted to text';
-  }
-};
+const toFailure = (error: JobFailure, isFinal: boolean): Outcome => ({
+  fields: { outcome: 'failed', error, isFinal },
+  chars: JSON.stringify(error).length,
+});

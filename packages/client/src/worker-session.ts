@@ -42,6 +42,13 @@ export const MAX_HELD_JOBS = 10_000;
 const RETRY_DELAY_MS = 1_000;
 /** How long a report waits for a claim request to take it. */
 const REPORT_DELAY_MS = 10;
+/**
+ * A response with this many jobs, and fewer than requested, shows that jobs arrive steadily and that the worker keeps
+ * up. A request costs as much as dozens of jobs, so the worker waits for `pauseMs` before its next claim. A
+ * larger response may have been cut short by the limits of a transaction. Single jobs can come from a caller that waits
+ * for each result, so the worker pauses after only every `probeEvery`th of them, to find out whether more arrive.
+ */
+const STEADY_LOAD = { minJobs: 2, maxJobs: 80, pauseMs: 25, probeEvery: 8 } as const;
 const LEASE_CHECK_INTERVAL_MS = 250;
 const RENEWALS_PER_LEASE = 3;
 /** If the cluster does not answer in this time, the registration expires with its lease. */
@@ -62,6 +69,8 @@ type Session = SessionOptions & {
   readonly wakeups: { readonly claim: Wakeup; readonly report: Wakeup; readonly drain: Wakeup };
   /** When the last acknowledged request was sent. The lease is known to be valid only for its duration from then. */
   readonly lease: { renewedAtMs: number };
+  /** True while the claim loop pauses before its next request, which takes the pending reports. */
+  isPacing: boolean;
 };
 
 /**
@@ -82,7 +91,19 @@ export const runSession = async (options: SessionOptions): Promise<void> => {
   const held = createHeldJobs(ports.now, wakeups.report.notify);
   const mayStart = (): boolean => !draining.aborted && hasLease(session);
   const runner = createRunner({ ...options, held, now: ports.now, mayStart, onFree: () => notifyFreed(session) });
-  const session: Session = { ...options, id, held, runner, draining, stopping, ended, interrupted, wakeups, lease };
+  const session: Session = {
+    ...options,
+    id,
+    held,
+    runner,
+    draining,
+    stopping,
+    ended,
+    interrupted,
+    wakeups,
+    lease,
+    isPacing: false,
+  };
   const loops = Promise.all([sendReports(session), keepLease(session)]);
   const unsubscribe = onAbort(stopping, () => runner.abortRunning(ABORT_REASONS.stopping));
   try {
@@ -92,6 +113,7 @@ export const runSession = async (options: SessionOptions): Promise<void> => {
     throw error;
   } finally {
     await shutDown(session);
+    runner.abandonStopped(0);
     unsubscribe();
     await loops;
   }
@@ -114,8 +136,11 @@ const endSession = (session: Session): void => {
 
 type SyncRequest = { readonly taken: TakenReports; readonly claim?: SyncInput['claim']; readonly signal: AbortSignal };
 
-/** Sends one sync request and applies its response. After a failure, the reports are pending again. */
-const sync = async (session: Session, { taken, claim, signal }: SyncRequest): Promise<void> => {
+/**
+ * Sends one sync request, applies its response, and returns the number of jobs in it. After a failure, the reports are
+ * pending again.
+ */
+const sync = async (session: Session, { taken, claim, signal }: SyncRequest): Promise<number> => {
   const { id, held, runner, lease } = session;
   const sentAtMs = session.ports.now();
   const response = await session.api.workers.sync
@@ -139,6 +164,7 @@ const sync = async (session: Session, { taken, claim, signal }: SyncRequest): Pr
   }
   if (!session.ended.signal.aborted) runner.accept(response.jobs, response.cancelled);
   notifyFreed(session);
+  return response.jobs.length;
 };
 
 /** Reports a failed request, and waits for as long as the cluster asked, or for a default delay. */
@@ -152,12 +178,24 @@ export const pauseAfter = async (
   await ports.sleep(getOverloadDelayMs(toClientError(thrown)) ?? RETRY_DELAY_MS, signal);
 };
 
+/** Creates a function that takes the number of jobs in each response, and returns whether the worker should pause. */
+const createSteadyLoadDetector = (): ((count: number) => boolean) => {
+  let singleJobs = 0;
+  return (count) => {
+    if (count !== 1) return count >= STEADY_LOAD.minJobs && count <= STEADY_LOAD.maxJobs;
+    singleJobs += 1;
+    return singleJobs % STEADY_LOAD.probeEvery === 0;
+  };
+};
+
 const claimJobs = async (session: Session): Promise<void> => {
   const { held, runner, ports, interrupted } = session;
   const finished = AbortSignal.any([session.draining, session.ended.signal]);
+  const isSteadyLoad = createSteadyLoadDetector();
   let isResponseLost = false;
   while (!finished.aborted) {
     const max = Math.min(MAX_JOBS_PER_CLAIM, MAX_HELD_JOBS - held.byId.size, runner.capacity());
+    let pauseMs = 0;
     if (max <= 0) {
       await session.wakeups.claim.wait(finished);
     } else {
@@ -166,7 +204,8 @@ const claimJobs = async (session: Session): Promise<void> => {
       isResponseLost = false;
       try {
         // A request with reports returns promptly, so a graceful shutdown lets it finish.
-        await sync(session, { taken, claim, signal: taken.size === 0 ? finished : interrupted });
+        const count = await sync(session, { taken, claim, signal: taken.size === 0 ? finished : interrupted });
+        if (isSteadyLoad(count) && count < max) pauseMs = STEADY_LOAD.pauseMs;
       } catch (thrown) {
         isResponseLost = true;
         const { code } = toClientError(thrown);
@@ -176,7 +215,9 @@ const claimJobs = async (session: Session): Promise<void> => {
       }
     }
     // Handlers that finish immediately get their outcomes into the next request.
-    await ports.sleep(0, finished);
+    session.isPacing = pauseMs > 0;
+    await ports.sleep(pauseMs, finished);
+    session.isPacing = false;
   }
   if (isResponseLost && !interrupted.aborted && !runner.isIdle()) await releaseUndelivered(session);
 };
@@ -204,6 +245,7 @@ const sendReports = async (session: Session): Promise<void> => {
   while (!signal.aborted) {
     if (!held.hasUnreported()) await session.wakeups.report.wait(signal);
     await ports.sleep(REPORT_DELAY_MS, signal);
+    if (session.isPacing) continue;
     const taken = held.take('reports-only');
     if (taken.size > 0) await sync(session, { taken, signal }).catch((thrown) => pauseAfter(session, thrown, signal));
   }
@@ -222,6 +264,7 @@ const keepLease = async (session: Session): Promise<void> => {
   while (!signal.aborted) {
     if (!hasLease(session)) runner.abortRunning(ABORT_REASONS.unreachable);
     runner.releaseWaiting();
+    runner.abandonStopped();
     // The system clock may have been set back.
     lease.renewedAtMs = Math.min(lease.renewedAtMs, ports.now());
     const isDue = ports.now() - lease.renewedAtMs >= (session.leaseSeconds * 1_000) / RENEWALS_PER_LEASE;

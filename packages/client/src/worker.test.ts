@@ -62,6 +62,40 @@ describe('claiming jobs', () => {
     expect(cluster.syncs.length).toBeLessThanOrEqual(17);
   });
 
+  it('collects a steady stream of jobs in few requests, which also carry the reports', async () => {
+    const cluster = createWorkerCluster();
+    startWorker(cluster.api, () => null, { concurrency: 100 });
+    for (let n = 1; n < 300; n += 2) {
+      cluster.enqueue(n, n + 1);
+      await advance(2);
+    }
+    await advance();
+    expect(cluster.stored).toHaveLength(300);
+    expect(cluster.syncs.length).toBeLessThanOrEqual(25);
+  });
+
+  it('also collects a steady stream of single jobs', async () => {
+    const cluster = createWorkerCluster();
+    startWorker(cluster.api, () => null, { concurrency: 100 });
+    for (let n = 1; n <= 100; n += 1) {
+      cluster.enqueue(n);
+      await advance(4);
+    }
+    await advance();
+    expect(cluster.stored).toHaveLength(100);
+    expect(cluster.syncs.length).toBeLessThanOrEqual(40);
+  });
+
+  it('does not delay jobs that arrive one at a time', async () => {
+    const { cluster, started } = setUp({ concurrency: 100 });
+    await advance();
+    for (const n of [1, 2, 3]) {
+      cluster.enqueue(n);
+      await advance(3);
+      expect(started.at(-1)).toBe(n);
+    }
+  });
+
   it('does not run a job twice when a claim returns it again', async () => {
     const { cluster, started } = setUp({ concurrency: 5 });
     cluster.enqueue(1);
@@ -180,6 +214,47 @@ describe('the lease', () => {
     await advance(2_000);
     expect(cluster.syncs.at(-1)).toMatchObject({ id: 'worker-2', claim: { holding: [] } });
     expect(cluster.syncs.flatMap(({ reports }) => reports)).toEqual([]);
+  });
+});
+
+describe('a handler that never returns', () => {
+  const setUpHung = (overrides: { readonly timeoutMs?: number } = {}) => {
+    const cluster = createWorkerCluster();
+    const worker = startWorker(cluster.api, ({ n }) => (n === 1 ? never() : 'ok'), { graceMs: 1_000 });
+    cluster.enqueue(1, 1, overrides);
+    cluster.enqueue(2);
+    return { cluster, worker };
+  };
+  const abandoned = { code: 'JOB_HANDLER_ABANDONED', data: { jobId: jobId(1) } };
+
+  it('loses its slot after its timeout and the grace period', async () => {
+    const { cluster, worker } = setUpHung({ timeoutMs: 1_000 });
+    await advance(1_900);
+    expect(cluster.outcomes()).toEqual({});
+    await advance(1_000);
+    expect(cluster.stored).toMatchObject([{ error: { code: 'TIMEOUT' }, isFinal: false }, { outcome: 'succeeded' }]);
+    expect(worker.errors).toMatchObject([abandoned]);
+  });
+
+  it('loses its slot after a cancellation', async () => {
+    const { cluster, worker } = setUpHung();
+    await advance();
+    cluster.cancelled = [jobId(1)];
+    await advance(4_000);
+    expect(cluster.stored).toMatchObject([{ error: { code: 'CANCELLED' } }, { outcome: 'succeeded' }]);
+    expect(worker.errors).toMatchObject([abandoned]);
+  });
+
+  it('does not block the next registration after a lost lease, and leaves no timer', async () => {
+    const { cluster, worker } = setUpHung({ timeoutMs: 3_600_000 });
+    await advance();
+    cluster.beforeRequest = vi.fn().mockRejectedValueOnce(clusterError('WORKER_UNKNOWN'));
+    await advance(4_000);
+    expect(cluster.outcomes()).toEqual({ 2: 'succeeded' });
+    expect(worker.errors).toMatchObject([{ code: 'WORKER_UNKNOWN' }, abandoned]);
+    worker.stop();
+    await advance(21_000);
+    expect([worker.state, vi.getTimerCount()]).toEqual(['stopped', 0]);
   });
 });
 

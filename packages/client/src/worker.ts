@@ -29,8 +29,8 @@ export type RunWorkerOptions = {
   /** Seconds without a heartbeat after which the jobs are reassigned. Default: 30. */
   readonly leaseSeconds?: number;
   /**
-   * How long handlers may keep running after the worker is stopped. After that, their jobs are released anyway.
-   * Default: 5,000.
+   * How long a handler may keep running after a timeout, a cancellation, a lost lease or a stop of the worker. After
+   * that, the worker abandons the handler, reuses its slot and calls `onError`. Default: 5,000.
    */
   readonly graceMs?: number;
   /** Stops the worker and aborts its handlers. */

@@ -25,6 +25,7 @@ export type SnapshotGate = {
    * out.
    */
   readonly defragment: (defragment: Defragment) => Defragment;
+  readonly isSnapshotRunning: () => boolean;
 };
 
 /** Creates the gate for one member. `timeoutMs` limits how long a defragmentation waits for snapshots. */
@@ -38,6 +39,7 @@ export const createSnapshotGate = ({
   const activeSnapshots = new Set<Promise<void>>();
 
   return {
+    isSnapshotRunning: () => activeSnapshots.size > 0,
     snapshot: (stream) =>
       async function* waiting(signal, hasher, options) {
         let markFinished: () => void = () => undefined;

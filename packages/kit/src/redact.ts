@@ -1,6 +1,7 @@
 // Removes secrets from values before they are logged or shown in diagnostics.
 
 import { AppError } from '@quorate/core/errors/app-error';
+import { SECRET_PATTERN } from '@quorate/core/text/redact-text';
 
 /**
  * Field names whose values are never logged. A name also matches as a suffix (`apiToken`, `ca_key_pem`), but not as a
@@ -19,9 +20,6 @@ const SECRET_NAMES = [
 const PRIVATE_KEY = /-----BEGIN [A-Z ]*PRIVATE KEY-----/;
 const REDACTED = '[redacted]';
 const MAX_DEPTH = 8;
-
-/** Matches tokens, invitations and private keys. */
-const SECRET_PATTERN = /\bqr[tis]\w*[_.][A-Za-z0-9_.-]{8,}|-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*/g;
 
 /** Replaces everything in a text that looks like a token, an invitation or a private key. */
 export const redactSecretsInText = (text: string): string => text.replaceAll(SECRET_PATTERN, REDACTED);

@@ -6,6 +6,7 @@ import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { ListAuditInputSchema, ListAuditOutputSchema } from '@quorate/core/api/audit';
 import { type VerifyAuditOutput, VerifyAuditOutputSchema } from '@quorate/core/audit/chain';
+import { AUDIT_CLASSES } from '@quorate/core/audit/entry';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { describeIssue } from '@quorate/core/text/validation';
 import { Command, Option } from 'commander';
@@ -17,7 +18,7 @@ import { OVERWRITE_OPTION, requireWritableOutput, toTemporaryPath } from './outp
 import { type ListOptions, printPages, withPaging } from './paging';
 
 const auditExportCommand: CommandFactory = (run) =>
-  defineCommand('export', 'Export the audit log as JSON Lines, oldest entry first, and verify its hash chain.', [
+  defineCommand('export', 'Export the audit log as JSON Lines, class by class, and verify its hash chains.', [
     'quorate audit export --to audit.ndjson',
     'quorate audit export --to - | gzip > audit.ndjson.gz',
   ])
@@ -73,10 +74,13 @@ const saveExport = async (
 };
 
 type AuditOptions = ListOptions &
-  Readonly<Partial<Record<'actor' | 'action' | 'target' | 'result' | 'text' | 'since' | 'until', string>>>;
+  Readonly<Partial<Record<'class' | 'actor' | 'action' | 'target' | 'result' | 'text' | 'since' | 'until', string>>>;
 
 const auditListCommand: CommandFactory = (run) =>
   withPaging(defineCommand('list', 'List audit log entries, newest first. Requires the operator role.'))
+    .addOption(
+      new Option('--class <class>', 'filter by class; data is changes of jobs and keys').choices(AUDIT_CLASSES),
+    )
     .option('--actor <name>', 'filter by the user or API token that performed the action')
     .option('--action <prefix>', 'filter by action prefix, such as joinTokens or cluster.removeMember')
     .option('--target <id>', 'filter by the ID of the affected resource')

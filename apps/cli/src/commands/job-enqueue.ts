@@ -5,6 +5,7 @@ import { createReadStream } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { getOverloadDelayMs } from '@quorate/client/retry';
 import {
   EnqueuedJobsSchema,
   EnqueuedSchema,
@@ -240,8 +241,7 @@ const enqueueBatch = async (
         ),
       );
     } catch (thrown) {
-      const { code } = toAppError(thrown);
-      if ((code !== 'TOO_MANY_UPDATES' && code !== 'RATE_LIMITED') || attempts === MAX_BUSY_ATTEMPTS) throw thrown;
+      if (getOverloadDelayMs(toAppError(thrown)) === null || attempts === MAX_BUSY_ATTEMPTS) throw thrown;
       await sleep(BUSY_RETRY_DELAY_MS, undefined, { signal });
     }
   }

@@ -19,7 +19,7 @@ type FollowOptions = {
 
 /**
  * Yields the current state of a job and then every change, until the job has settled. Fails over between replicas.
- * @throws AppError `NOT_FOUND` if the job does not exist, or `TIMEOUT` at the deadline.
+ * @throws AppError `NOT_FOUND` if the job does not exist, `JOB_EVICTED`, or `TIMEOUT` at the deadline.
  */
 export async function* followJob(session: Session, { client, id, deadline }: FollowOptions): AsyncGenerator<Job> {
   const until = deadline === null ? {} : { until: deadline };
@@ -93,7 +93,7 @@ const toOutcomeError = ({ id, phase, error }: Job): AppError => {
   const reason =
     error?.code === 'CANCELLED' ? error.message.replace(/^the job was canceled(?:$|[,;] (?:and )?)/, '') : null;
   const text = reason ?? (error === null ? '' : `${error.code}: ${error.message}`);
-  const detail = text === '' ? '' : `: ${text}`;
+  const detail = text === '' ? '' : `: ${[text, ...(error?.causes ?? [])].join('; caused by ')}`;
   return new AppError(code, {
     message: `job ${id} ${outcome}${detail}`,
     ...(error?.hint ? { hint: error.hint } : {}),

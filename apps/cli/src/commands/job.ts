@@ -10,6 +10,7 @@ import type { z } from 'zod';
 import type { Api, QuorateClient } from '../client';
 import { formatErrorJson, formatErrorText } from '../print-error';
 import type { Session } from '../session';
+import { shellQuote } from '../view/browse';
 import { count } from '../view/format';
 import { formatJob } from '../view/job';
 import { formatJobLogLine } from '../view/job-log';
@@ -147,7 +148,7 @@ Examples:
           const client = await session.connect();
           const vmId = await findVmId(client, vm);
           const filterFlags = Object.entries({ phase, queue, kind, vm }).flatMap(([name, value]) =>
-            value === undefined ? [] : [`--${name} ${value}`],
+            value === undefined ? [] : [`--${name} ${shellQuote(value)}`],
           );
           return printPages(session, options, {
             read: async (page: Page) => {

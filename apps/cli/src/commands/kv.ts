@@ -68,7 +68,7 @@ const putCommand: CommandFactory = (run) =>
     'Set the value of a key. Exits with status 75 and leaves the key unchanged if --if-version does not match.',
     [
       'quorate kv put db/main/master 10.0.0.5',
-      'quorate kv put db/main/master 10.0.0.6 --if-version 1780715700000',
+      'quorate kv put db/main/master 10.0.0.6 --if-version 1780715700000000',
       'quorate kv put app/settings - < settings.json',
     ],
   )

@@ -1,4 +1,4 @@
-// Implements `quorate queue`, which inspects, pauses and drains job queues and sets their concurrency limits.
+// Implements `quorate queue`, which inspects, pauses and drains job queues and sets their limits and retention.
 
 import { ListQueuesOutputSchema, type Queue, QueueSchema } from '@quorate/core/api/jobs';
 import { ChangeQueueInputSchema, type DrainQueueOutput, DrainQueueOutputSchema } from '@quorate/core/api/queues';
@@ -131,29 +131,45 @@ const queueResumeCommand: CommandFactory = (run) =>
       }),
     );
 
-type SetOptions = { readonly clusterLimit?: string; readonly replicaLimit?: string };
+type SetOptions = Partial<
+  Record<'clusterLimit' | 'replicaLimit' | 'succeededAge' | 'succeededCount' | 'failedAge' | 'failedCount', string>
+>;
 
 const queueSetCommand: CommandFactory = (run) =>
   defineCommand(
     'set',
-    "Set a queue's concurrency limits, and create the queue if it does not exist. Requires the operator role.",
-    ['quorate queue set mail --cluster-limit 10', 'quorate queue set reports --cluster-limit none --replica-limit 1'],
+    "Set a queue's concurrency limits and retention, and create the queue if it does not exist. Requires the operator role.",
+    [
+      'quorate queue set mail --cluster-limit 10',
+      'quorate queue set reports --cluster-limit none --replica-limit 1',
+      'quorate queue set mail --succeeded-age 1h --succeeded-count 1000',
+    ],
   )
     .argument('<queue>', 'queue name, as shown by "quorate queue list"')
     .option('--cluster-limit <n>', 'maximum number of concurrent jobs in the whole cluster, or "none"')
     .option('--replica-limit <n>', 'maximum number of concurrent jobs on each replica, or "none"')
+    .option('--succeeded-age <duration>', 'how long to keep successful jobs, such as 1h (initially 7d)')
+    .option('--succeeded-count <n>', 'maximum number of successful jobs to keep, or "none"')
+    .option('--failed-age <duration>', 'how long to keep failed and canceled jobs (initially 30d)')
+    .option('--failed-count <n>', 'maximum number of failed and canceled jobs to keep, or "none"')
     .action(
-      run(async (session, { clusterLimit, replicaLimit }: SetOptions, [name = '']) => {
-        if (clusterLimit === undefined && replicaLimit === undefined)
+      run(async (session, options: SetOptions, [name = '']) => {
+        const { clusterLimit, replicaLimit } = options;
+        const succeeded = toRetentionRule('succeeded', options.succeededAge, options.succeededCount);
+        const failed = toRetentionRule('failed', options.failedAge, options.failedCount);
+        const hasRetention = succeeded !== undefined || failed !== undefined;
+        if (clusterLimit === undefined && replicaLimit === undefined && !hasRetention)
           throw new AppError('INVALID_INPUT', {
             message: 'no changes were specified',
-            hint: 'Specify --cluster-limit or --replica-limit.',
+            hint: 'Specify a limit such as --cluster-limit, or a retention such as --succeeded-age.',
           });
-        const input = validateInput(ChangeQueueInputSchema, {
+        const input = {
           name,
-          ...(clusterLimit === undefined ? {} : { cluster: parseConcurrencyLimit('--cluster-limit', clusterLimit) }),
-          ...(replicaLimit === undefined ? {} : { replica: parseConcurrencyLimit('--replica-limit', replicaLimit) }),
-        });
+          ...(clusterLimit === undefined ? {} : { cluster: parseLimit('--cluster-limit', clusterLimit) }),
+          ...(replicaLimit === undefined ? {} : { replica: parseLimit('--replica-limit', replicaLimit) }),
+          ...(hasRetention ? { retention: { succeeded, failed } } : {}),
+        };
+        validateInput(ChangeQueueInputSchema, input);
         const client = await session.connect();
         const queue = await client.request(QueueSchema, (api, callOptions) =>
           api.queues.change.mutate(input, callOptions),
@@ -162,11 +178,16 @@ const queueSetCommand: CommandFactory = (run) =>
       }),
     );
 
-const parseConcurrencyLimit = (option: string, text: string): number | null =>
+const parseLimit = (option: string, text: string): number | null =>
   text === 'none' ? null : parseWholeNumber(option, text);
 
+const toRetentionRule = (group: string, age: string | undefined, limit: string | undefined) =>
+  age === undefined && limit === undefined
+    ? undefined
+    : { age, count: limit === undefined ? undefined : parseLimit(`--${group}-count`, limit) };
+
 const queueShowCommand: CommandFactory = (run) =>
-  defineCommand('show', "Show a queue's state, job counts and concurrency limits.", [
+  defineCommand('show', "Show a queue's state, job counts, limits, retention and size.", [
     'quorate queue show default',
     'quorate queue show mail --watch',
   ])
@@ -183,6 +204,6 @@ const queueShowCommand: CommandFactory = (run) =>
     );
 export const queueCommand = defineCommandGroup(
   'queue',
-  'Inspect and pause job queues, and set their concurrency limits.',
+  'Inspect and pause job queues, and set their concurrency limits and retention.',
   [queueListCommand, queueShowCommand, queueSetCommand, queuePauseCommand, queueResumeCommand, queueDrainCommand],
 );

@@ -132,7 +132,7 @@ const scheduleSetCommand: CommandFactory = (run) =>
       'set',
       'Create or update a schedule. When updating, omitted options keep their values. Requires the operator role.',
     )
-      .argument('<schedule>', 'schedule name (lowercase letters, digits, ".", "_" and "-")')
+      .argument('<schedule>', 'schedule name (letters, digits, ".", "_", ":" and "-")')
       .addOption(
         new Option(
           '--cron <expression>',

@@ -149,7 +149,7 @@ describe('write requests', () => {
     const good = await serve({ services: () => ({ ...fake, mutations: { ...fake.mutations, run } }) });
     const { status } = await quorate([faulty.url, good.url], ['cluster', 'join-token', 'revoke', 'tok-1']);
     expect([status, fake.calls]).toMatchObject([0, [{ name: 'revoke' }]]);
-    expect(keys).toEqual([expect.stringMatching(/^[0-9a-f]{32}$/), keys[0]]);
+    expect(keys).toEqual([expect.stringMatching(/^auto-\w+-[0-9a-f]{32}$/), keys[0]]);
   });
 });
 

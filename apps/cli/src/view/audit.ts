@@ -13,6 +13,7 @@ export const formatAuditEntries = ({ entries, nextCursor, searched }: ListAuditO
       ? `No matching entries found (${searched} searched).\n`
       : formatTable<AuditEntry>(
           [
+            { title: 'CLASS', cell: (entry) => entry.class },
             { title: 'SEQ', cell: (entry) => String(entry.seq) },
             { title: 'TIME', cell: (entry) => formatTime(entry.at) },
             { title: 'ACTOR', cell: (entry) => entry.actor.name || entry.actor.kind },
@@ -29,8 +30,11 @@ export const formatAuditEntries = ({ entries, nextCursor, searched }: ListAuditO
   return nextCursor === null ? list : `${list}\nOlder entries: quorate audit list --cursor ${nextCursor}\n`;
 };
 
-/** Formats the summary of an audit log whose hash chain is intact. */
-export const formatAuditVerification = ({ entries, firstSeq, lastSeq, lastHash }: VerifyAuditOutput): string =>
-  entries === 0
-    ? 'The audit log is empty.\n'
-    : `The audit log is intact (${entries} ${entries === 1 ? 'entry' : 'entries'}, ${firstSeq} to ${lastSeq}).\nLatest hash: ${lastHash}\n`;
+/** Formats the summary of an audit log whose hash chains are intact. */
+export const formatAuditVerification = ({ chains }: VerifyAuditOutput): string => {
+  const lines = chains.map(({ class: name, entries, firstSeq, lastSeq, lastHash }) => {
+    const subject = name === 'security' ? 'The audit log' : `The audit log of the class ${name}`;
+    return `${subject} is intact (${entries} ${entries === 1 ? 'entry' : 'entries'}, ${firstSeq} to ${lastSeq}).\nLatest hash: ${lastHash}\n`;
+  });
+  return lines.length === 0 ? 'The audit log is empty.\n' : lines.join('');
+};

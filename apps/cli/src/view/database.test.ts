@@ -12,6 +12,12 @@ const usage = (overrides: Partial<DatabaseUsage> = {}): DatabaseUsage => ({
     { id: 'b2', name: '', sizeBytes: null },
   ],
   inUseBytes: 400 * MiB,
+  oldRevisionBytes: 100 * MiB,
+  freePageBytes: 200 * MiB,
+  reservedBytes: 600 * MiB,
+  budgets: [
+    { name: 'events', limitBytes: 640 * MiB, usedBytes: 300 * MiB, count: 12, oldestAt: '2026-01-02T03:04:05.000Z' },
+  ],
   fullInMs: 2 * 86_400_000,
   isFull: false,
   families: [{ name: 'jobs/log', keys: 12, bytes: 300 * MiB }],
@@ -33,12 +39,16 @@ describe('formatDatabaseUsage', () => {
   it('shows the quota, the size of each member and the usage by record type', () => {
     expect(formatDatabaseUsage(usage())).toBe(
       [
-        'quota 2.0 GiB; 400 MiB in use on n0, including history',
+        'quota 2.0 GiB; 400 MiB in use on n0, including old revisions',
+        '100 MiB of old revisions and overhead; 200 MiB of free pages; 600 MiB reserved for VMs, backups and membership',
         'estimated to be full in 2 d, based on growth over the last 24 hours',
         '',
         'MEMBER  DATABASE  QUOTA USED',
         'n0       1.8 GiB         87%',
         'b2             -           -',
+        '',
+        'DATA    RECORDS     SIZE   BUDGET  OLDEST',
+        'Events       12  300 MiB  640 MiB  2026-01-02T03:04:05.000Z',
         '',
         'RECORD TYPE  KEYS     SIZE',
         'jobs/log       12  300 MiB',

@@ -1,6 +1,6 @@
 // Formats the text output of `quorate cluster database` and `quorate cluster defrag`.
 
-import type { DatabaseUsage } from '@quorate/core/api/database';
+import { BUDGET_TITLES, type DatabaseUsage } from '@quorate/core/api/database';
 import type { DefragmentStatus, DefragmentStep } from '@quorate/core/cluster/defragmentation';
 import { count, formatBytes, formatSeconds } from './format';
 import { formatTable, sanitizeLine } from './table';
@@ -36,7 +36,8 @@ export const formatDatabaseUsage = (usage: DatabaseUsage): string => {
     families,
   );
   const lines = [
-    `quota ${formatBytes(quotaBytes)}${inUseBytes === null ? '' : `; ${formatBytes(inUseBytes)} in use on ${sanitizeLine(usage.replica)}, including history`}`,
+    `quota ${formatBytes(quotaBytes)}${inUseBytes === null ? '' : `; ${formatBytes(inUseBytes)} in use on ${sanitizeLine(usage.replica)}, including old revisions`}`,
+    formatSpace(usage),
     ...(usage.isFull
       ? ['The database is full and accepts only reads and deletes. Run "quorate cluster defrag" to free space.']
       : []),
@@ -50,8 +51,27 @@ export const formatDatabaseUsage = (usage: DatabaseUsage): string => {
   const footer = usage.isComplete
     ? age
     : '\nThe record counts are incomplete because counting is still in progress. Run the command again later.\n';
-  return `${lines.join('\n')}\n\n${sizes}\n${list}${footer}`;
+  return `${lines.join('\n')}\n\n${sizes}\n${formatBudgets(usage)}\n${list}${footer}`;
 };
+
+const formatSpace = ({ oldRevisionBytes, freePageBytes, reservedBytes }: DatabaseUsage): string =>
+  [
+    ...(oldRevisionBytes === null ? [] : [`${formatBytes(oldRevisionBytes)} of old revisions and overhead`]),
+    ...(freePageBytes === null ? [] : [`${formatBytes(freePageBytes)} of free pages`]),
+    `${formatBytes(reservedBytes)} reserved for VMs, backups and membership`,
+  ].join('; ');
+
+const formatBudgets = ({ budgets }: DatabaseUsage): string =>
+  formatTable(
+    [
+      { title: 'DATA', cell: ({ name }) => BUDGET_TITLES[name] },
+      { title: 'RECORDS', cell: (budget) => String(budget.count), align: 'right' },
+      { title: 'SIZE', cell: ({ usedBytes }) => formatBytes(usedBytes), align: 'right' },
+      { title: 'BUDGET', cell: ({ limitBytes }) => formatBytes(limitBytes), align: 'right' },
+      { title: 'OLDEST', cell: ({ oldestAt }) => oldestAt ?? '-' },
+    ],
+    budgets,
+  );
 
 /** Formats one step of a defragmentation as one line. */
 export const formatDefragmentStep = ({

@@ -7,7 +7,7 @@ import { formatSeconds, formatTimestamp } from './format';
 import { formatJobProgress } from './jobs';
 import { formatKeyValues, formatTable, sanitizeLine } from './table';
 
-/** Formats a job's status, payload and result, followed by a table of its attempts. */
+/** Formats a job's status, payload and result, followed by a table of its attempts and its last stack trace. */
 export const formatJob = (job: Job, nowMs: number): string => {
   const formatOptionalTime = (iso: string | null): string | null => (iso === null ? null : formatTimestamp(iso, nowMs));
   const details = formatKeyValues([
@@ -28,11 +28,18 @@ export const formatJob = (job: Job, nowMs: number): string => {
     ['depends on', job.after.length === 0 ? null : job.after.join(', ')],
     ['unique key', job.uniqueKey],
     ['error', job.error === null ? null : `${job.error.code}: ${job.error.message}`],
+    ...(job.error?.causes ?? []).map((cause): [string, string] => ['caused by', sanitizeLine(cause)]),
     ['to fix', job.error?.hint ? sanitizeLine(job.error.hint) : null],
     ['payload', JSON.stringify(job.payload)],
     ['result', job.result === null ? null : JSON.stringify(job.result)],
   ]);
-  return job.history.length === 0 ? details : `${details}\n${formatAttempts(job.history, nowMs)}`;
+  const attempts = job.history.length === 0 ? '' : `\n${formatAttempts(job.history, nowMs)}`;
+  return `${details}${attempts}${job.error?.stack === undefined ? '' : formatStack(job.error.stack)}`;
+};
+
+const formatStack = (stack: string): string => {
+  const lines = stack.split('\n').map((line) => `  ${sanitizeLine(line)}\n`);
+  return `\nStack trace:\n${lines.join('')}`;
 };
 
 const describeCancelability = ({ phase, isCancelable, isUndoing }: Job): string | null => {

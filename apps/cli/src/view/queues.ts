@@ -2,6 +2,9 @@
 
 import type { Queue } from '@quorate/core/api/jobs';
 import { JOB_PHASES } from '@quorate/core/jobs/phase';
+import { formatDuration } from '@quorate/core/text/duration';
+import { formatTime } from '@quorate/core/text/format';
+import { count, formatBytes } from './format';
 import { formatKeyValues, formatTable } from './table';
 
 /** Formats a table with each queue's state, job counts by phase and concurrency limits. */
@@ -17,6 +20,8 @@ export const formatQueues = ({ queues }: { readonly queues: readonly Queue[] }):
             cell: ({ counts }: Queue) => String(counts[phase] ?? 0),
             align: 'right' as const,
           })),
+          { title: 'BACKLOG', cell: ({ backlogBytes }) => formatBytes(backlogBytes), align: 'right' },
+          { title: 'HISTORY', cell: ({ history }) => formatBytes(history.bytes), align: 'right', isWideOnly: true },
           { title: 'LIMITS', cell: formatLimits },
         ],
         queues,
@@ -29,7 +34,17 @@ export const formatQueue = (queue: Queue): string =>
     ['cluster concurrency', formatLimit(queue.concurrency.cluster)],
     ['replica concurrency', formatLimit(queue.concurrency.replica)],
     ...JOB_PHASES.map((phase) => [phase, String(queue.counts[phase] ?? 0)] as const),
+    ['backlog', formatBytes(queue.backlogBytes)],
+    ['history', formatHistory(queue.history)],
+    ['keep succeeded', formatRetention(queue.retention.succeeded)],
+    ['keep failed', formatRetention(queue.retention.failed)],
   ]);
+
+const formatHistory = ({ jobs, bytes, oldestAt }: Queue['history']): string =>
+  `${count(jobs, 'job')}, ${formatBytes(bytes)}${oldestAt === null ? '' : `, since ${formatTime(oldestAt)}`}`;
+
+const formatRetention = (rule: Queue['retention']['failed']): string =>
+  `${formatDuration(rule.ageMs)}${rule.count === null ? '' : `, at most ${count(rule.count, 'job')}`}`;
 
 const formatState = ({ isPaused }: Queue): string => (isPaused ? 'paused' : 'active');
 

@@ -18,7 +18,7 @@ import type { ApiContext, SessionCookie } from '../platform/rpc/init';
 import type { ApiServices } from '../platform/rpc/services';
 import { createApp } from './http/app';
 import { requestSignal } from './http/request-signal';
-import { parseIdempotencyKey, parseProjectHeader, registerTrpc } from './http/trpc-plugin';
+import { parseIdempotencyKey, parseProjectHeader, registerTrpc, releaseIdempotencyKeys } from './http/trpc-plugin';
 import type { LocalPort } from './ports';
 import { registerAuditExport } from './rest/audit-export';
 import { registerConsoleSocket } from './rest/console-socket';
@@ -52,7 +52,7 @@ export type AdminSocket = {
 /** Creates the admin socket's server. Call `listen` to start it. */
 export const createAdminSocket = async (deps: AdminSocketDeps): Promise<AdminSocket> => {
   const app = createApp({ logger: deps.logger, tls: null, acceptsWebSockets: true });
-  const context = async (request: FastifyRequest): Promise<ApiContext> => ({
+  const toContext = (request: FastifyRequest): ApiContext => ({
     services: deps.services(),
     actor: LOCAL_ADMINISTRATOR,
     authError: deps.unavailableError ?? null,
@@ -67,6 +67,11 @@ export const createAdminSocket = async (deps: AdminSocketDeps): Promise<AdminSoc
     from: LOCAL_ADMINISTRATOR.from,
     closing: app.closing,
   });
+  const context = async (request: FastifyRequest): Promise<ApiContext> => {
+    const created = toContext(request);
+    releaseIdempotencyKeys(request, created);
+    return created;
+  };
   await registerTrpc(app.fastify, { context, logger: deps.logger });
   registerAuditExport(app.fastify, { context });
   await registerSnapshotFiles(app.fastify, { context });

@@ -313,6 +313,7 @@ describe('cross-site requests', () => {
       'idempotency-key',
       'if-match',
       'last-event-id',
+      'quorate-release-keys',
       'x-request-id',
     ])
       expect(allowed.headers.get('access-control-allow-headers')).toContain(name);

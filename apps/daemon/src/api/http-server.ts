@@ -26,7 +26,7 @@ import { prioritizeHealthChecks } from './http/prioritize-health-checks';
 import { type RateLimits, registerRateLimits } from './http/rate-limits';
 import { createSessionCookie, registerSessionCookie } from './http/session-cookie';
 import { collectRoutes, createTcpServer, type TcpServer } from './http/tcp-server';
-import { parseIdempotencyKey, parseProjectHeader, registerTrpc } from './http/trpc-plugin';
+import { parseIdempotencyKey, parseProjectHeader, registerTrpc, releaseIdempotencyKeys } from './http/trpc-plugin';
 import { registerConsoleSocket } from './rest/console-socket';
 import { OPENAPI_PATH, openApiDocument } from './rest/openapi';
 import { restRoutes } from './rest/routes';
@@ -99,6 +99,7 @@ export const createPublicServer = async (deps: PublicServerDeps): Promise<TcpSer
     const services = currentServices?.authenticate.isKnown() === true ? currentServices : null;
     const caller = await authenticate(request, services, failures.count);
     if (caller.actor !== null) app.markAuthenticated(request);
+    releaseIdempotencyKeys(request, { services, actor: caller.actor });
     return {
       services,
       actor: caller.actor,

@@ -15,7 +15,7 @@ import { createEventsStore } from '../platform/events/store';
 import { t } from '../platform/rpc/init';
 import { auditAccessDenied, mutationMiddleware } from '../platform/rpc/mutation-middleware';
 import { fromTrpcError } from '../platform/rpc/trpc-error';
-import { keys } from '../platform/store/keys';
+import { keys, keysForAudit } from '../platform/store/keys';
 import { createLossyEtcd } from '../platform/store/testing/lossy-etcd';
 import { appRouter } from './router';
 import { createRecordingReplica } from './testing/recording-replica';
@@ -374,7 +374,9 @@ describe('the stored record of a mutation', () => {
       invitation.slice(10, 60),
     ])
       expect(stored).not.toContain(secret);
-    expect(stored.split('\n').find((line) => line.startsWith(keys.audit))).not.toContain(tokenLikeName);
+    expect(stored.split('\n').find((line) => line.startsWith(keysForAudit('security').entries))).not.toContain(
+      tokenLikeName,
+    );
   });
 
   it('is not written if the input is invalid', async () => {

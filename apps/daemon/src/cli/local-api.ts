@@ -1,7 +1,7 @@
 /** Calls the API of the daemon on this host over its admin socket, as the local administrator. */
 
+import { randomUUID } from 'node:crypto';
 import type { ApiRequest as Call } from '@quorate/client/exchange';
-import { createIdempotencyKey } from '@quorate/client/idempotency-key';
 import { platformPorts } from '@quorate/client/ports';
 import {
   isMaybeAppliedError,
@@ -55,7 +55,7 @@ export const createLocalApi =
   async ({ kind, procedure: path, input, schema }) => {
     if (kind === 'query') return schema.parse(await exchange(socketPath, { kind, path, input, key: null }));
     try {
-      return schema.parse(await sendChange(socketPath, { kind, path, input, key: createIdempotencyKey() }, check));
+      return schema.parse(await sendChange(socketPath, { kind, path, input, key: randomUUID() }, check));
     } catch (error) {
       throw isMaybeAppliedError(error) ? toOutcomeUnknown(toAppError(error)) : error;
     }

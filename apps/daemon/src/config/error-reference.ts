@@ -116,11 +116,13 @@ const DETAIL_LINKS: readonly { readonly page: string; readonly codes: readonly E
     page: 'guides/jobs.md#troubleshooting',
     codes: ['JOB_FAILED', 'JOB_CANCELLED', 'JOB_QUARANTINED', 'JOB_NOT_ALLOWED', 'DEPENDENCY_FAILED'],
   },
+  { page: 'guides/job-history.md', codes: ['JOB_BACKLOG_FULL', 'JOB_EVICTED'] },
   { page: 'guides/canceling-operations.md#after-the-commit-point', codes: ['JOB_COMMITTED'] },
   { page: 'guides/jobs.md#queues-and-limits', codes: ['TOO_MANY_UPDATES'] },
   { page: 'guides/api-and-automation.md#when-the-result-of-a-change-is-unknown', codes: ['OUTCOME_UNKNOWN'] },
   { page: 'guides/api-and-automation.md#prevent-conflicting-updates', codes: ['STALE_EDIT'] },
   { page: 'guides/api-and-automation.md#retry-safely-with-idempotency-keys', codes: ['IDEMPOTENCY_MISMATCH'] },
+  { page: 'guides/api-and-automation.md#how-long-idempotency-keys-last', codes: ['IDEMPOTENCY_BUDGET_FULL'] },
 ];
 
 const renderDetailsLink = (code: string): string => {

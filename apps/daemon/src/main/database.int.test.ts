@@ -36,9 +36,7 @@ afterAll(async () => {
 let keyCounter = 0;
 const MANUAL_DEFRAGMENTATION = { auto_defragment: false };
 
-/**
- * Writes until etcd reports that it is full. If `key` always returns the same key, nearly all of the data is history.
- */
+/** Writes until etcd reports that it is full. `key` must return new keys, because old revisions are compacted. */
 const fillDatabase = async (key: () => string): Promise<void> => {
   for (;;) {
     const writeError = await etcd
@@ -64,7 +62,8 @@ const defragment = async (): Promise<DefragmentStatus> => {
 
 describe('a full database', () => {
   it('rejects writes with NO_SPACE, but still serves reads, reports the alarm and shows the space usage', async () => {
-    await fillDatabase(() => 'filler/one');
+    await fillDatabase(() => (keyCounter++ === 0 ? 'filler/one' : `removed/${keyCounter}`));
+    await etcd.txn({ compares: [], then: [{ kind: 'delete', key: 'removed/', through: 'removed/~' }] });
     await expect(write('late')).rejects.toThrow('NO_SPACE');
     await expect
       .poll(async () => (await getStatus()).healthChecks.map(({ code }) => code), { timeout: 10_000 })
@@ -78,6 +77,7 @@ describe('a full database', () => {
     const usage = DatabaseUsageSchema.parse(await replica.call('query', 'database.usage'));
     expect(usage).toMatchObject({ isFull: true, isComplete: true, quotaBytes: QUOTA });
     expect(usage.families[0]).toEqual({ name: '/filler/', keys: 1, bytes: 900_010 });
+    expect(usage.budgets.find(({ name }) => name === 'events')).toMatchObject({ limitBytes: QUOTA / 32 });
   });
 
   it('serves again after a restart, although the startup cannot write', async () => {
@@ -122,7 +122,7 @@ describe('a full database', () => {
       });
   });
 
-  it('accepts operations that free space even when all data is in use, but rejects new jobs', async () => {
+  it('accepts operations that free space even when all data is in use, but rejects the jobs of users', async () => {
     await run.stop();
     run = await replica.serve({ etcd: { quota_backend_bytes: QUOTA } });
     const runAt = new Date(Date.now() + 86_400_000).toISOString();
@@ -138,12 +138,11 @@ describe('a full database', () => {
       await fillDatabase(() => `kept/${index}/${keyCounter++}`);
       await expect(cleanup()).resolves.toBeDefined();
     }
-    // New jobs are rejected once the replica has polled the restarted etcd.
-    const enqueue = () =>
-      replica
-        .call('mutation', 'jobs.enqueue', { kind: 'backup.snapshot', payload: {}, runAt })
-        .then(() => 'taken', String);
-    await expect.poll(enqueue).toContain('new jobs are rejected');
+    // Users' jobs are rejected once the replica has polled the restarted etcd.
+    const enqueue = (kind: string) =>
+      replica.call('mutation', 'jobs.enqueue', { kind, payload: {}, runAt }).then(() => 'taken', String);
+    await expect.poll(() => enqueue('report.build'), { timeout: 20_000 }).toContain('no space left for jobs');
+    expect(await enqueue('backup.snapshot')).toBe('taken');
     // Free pages count toward etcd's quota, so it can take several rounds until live data fills the database.
     const refillAndDefragment = async () => {
       await fillDatabase(() => `kept/more/${keyCounter++}`);

@@ -14,7 +14,7 @@ import { createCaStore } from '../modules/cluster/certificates/ca-store';
 import { createExposition } from '../modules/cluster/metrics/exposition';
 import { createRecorder, timeWrites } from '../modules/cluster/metrics/recorder';
 import type { PreparedMember } from '../modules/cluster/supervisor/prepare-member';
-import { createQueuesReader, sumClasses } from '../modules/jobs/store/read-store';
+import { createQueueList } from '../modules/jobs/queue/queue-settings';
 import { createWriteWindow } from '../platform/backpressure/write-window';
 import { trackConfirmedReads } from '../platform/store/local-reads';
 
@@ -23,6 +23,7 @@ type StatusSources = {
   readonly status: () => ClusterStatus;
   readonly etcdStatus: Parameters<typeof createRecorder>[0]['etcdStatus'];
   readonly unwatchedIdleMarker: () => bigint | null;
+  readonly liveBytes: () => number;
   readonly backups: Parameters<typeof createExposition>[1]['backups'];
 };
 
@@ -47,14 +48,13 @@ export const createInstrumentedEtcd = (
     return etcd.close();
   });
   const caStore = createCaStore(etcd);
-  const readQueues = createQueuesReader(etcd);
   const exposition: ReturnType<typeof createExposition> = createExposition(sources.status, {
     clock: systemClock,
-    queues: async (signal) =>
-      sumClasses(await readQueues(signal)).map(({ record, counts }) => ({ queue: record.name, counts })),
+    queues: createQueueList(etcd),
     backups: sources.backups,
     window: () => writeWindow,
     fullInMs: () => recorder.fullInMs(),
+    space: { quotaBytes: options.quotaBytes, inUseBytes: () => sources.etcdStatus()?.dbInUseBytes ?? null },
   });
   const writeWindow = createWriteWindow(
     { clock: systemClock, random: Math.random, notes: exposition.window },
@@ -69,6 +69,7 @@ export const createInstrumentedEtcd = (
     unwatchedIdleMarker: sources.unwatchedIdleMarker,
     takeJobs: exposition.jobs.take,
     quotaBytes: options.quotaBytes,
+    liveBytes: sources.liveBytes,
   });
   return {
     /** The clock from which services read the current time. */ clock: createClusterClock(systemClock),

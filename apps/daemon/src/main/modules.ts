@@ -139,7 +139,8 @@ export const startModules = (
     isStopping,
     queue,
     upgradeSnapshots: backup.upgradeSnapshots,
-    moduleMetrics: compute.metricsText,
+    moduleMetrics: async (): Promise<string> =>
+      (await Promise.all([compute.metricsText(), platform.metricsText()])).join(''),
     listHostedVms: compute.listHostedVms,
   });
   const platform = startPlatform(context, {

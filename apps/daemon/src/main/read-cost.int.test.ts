@@ -24,10 +24,11 @@ import { listJobs } from '../modules/jobs/queue/list-jobs';
 import { ensureQueue } from '../modules/jobs/store/queues-store';
 import { createQueuesReader } from '../modules/jobs/store/read-store';
 import { createAuditLog } from '../platform/audit/audit-log';
+import { mapAuditClasses } from '../platform/audit/classes';
 import { createAuditStore } from '../platform/audit/store';
 import { createEventLog } from '../platform/events/event-log';
 import { createEventsStore } from '../platform/events/store';
-import { keys } from '../platform/store/keys';
+import { keys, keysForAudit } from '../platform/store/keys';
 import { countingEtcd, putAll } from '../platform/store/testing/counting-etcd';
 
 let server: TestEtcd;
@@ -48,6 +49,8 @@ describe('a long audit log', () => {
     const actor = { kind: 'anonymous', name: '', id: null, role: null };
     const entry = {
       v: 1,
+      class: 'security',
+      totalBytes: 0,
       at: new Date(T0).toISOString(),
       actor,
       from: '',
@@ -68,12 +71,12 @@ describe('a long audit log', () => {
       hash,
     }));
     await putAll(server.client, [
-      ...entries.map((auditEntry) => [keys.auditEntry(auditEntry.seq), auditEntry] as const),
-      [keys.auditHead, { v: 1, seq: entries.length, hash }],
+      ...entries.map((auditEntry) => [keysForAudit('security').entry(auditEntry.seq), auditEntry] as const),
+      [keysForAudit('security').head, { v: 1, seq: entries.length, hash, totalBytes: 0 }],
     ]);
     const { etcd, measureCost } = countingEtcd(server.client);
-    const store = createAuditStore(etcd);
-    return { measureCost, store, log: createAuditLog({ store, clock, replica: 'n1' }) };
+    const stores = mapAuditClasses((name) => createAuditStore(etcd, name));
+    return { measureCost, store: stores.security, log: createAuditLog({ stores, clock, replica: 'n1' }) };
   };
 
   it('reads only the requested page, at any position', async () => {
@@ -89,7 +92,7 @@ describe('a long audit log', () => {
     const { store } = await setUp();
     await server.client.txn({
       compares: [],
-      then: [{ kind: 'delete', key: keys.auditEntry(2), through: keys.auditEntry(900) }],
+      then: [{ kind: 'delete', key: keysForAudit('security').entry(2), through: keysForAudit('security').entry(900) }],
     });
     expect((await store.range(1, 2)).entries.map(({ seq }) => seq)).toEqual([1, 901]);
   });
@@ -138,7 +141,7 @@ describe('planning a restore', () => {
   it('does not make etcd scan all remaining keys for each page', async () => {
     await putAll(
       server.client,
-      generate(30_000, (index) => [keys.auditEntry(index), 0]),
+      generate(30_000, (index) => [keysForAudit('security').entry(index), 0]),
     );
     const { etcd, measureCost } = countingEtcd(server.client);
     const { walked } = await measureCost(async () =>
@@ -169,23 +172,23 @@ describe('many jobs', () => {
     );
     await putAll(etcd, [
       ...ids.map((id) => [keys.jobs.waiting(id), record] as const),
-      [keys.jobs.count('l', queueId, 'live'), { scheduled: ids.length }],
+      [keys.jobs.count('l', queueId), { scheduled: ids.length }],
     ]);
     const list = () => listJobs({ etcd, counts: createQueuesReader(etcd) }, ListJobsInputSchema.parse({}), signal);
     expect((await list()).jobs.map(({ id }) => id)).toEqual(ids.slice(0, 50));
     expect((await measureCost(list)).sent).toBeLessThan(150);
   });
 
-  it('updates the totals by reading only the hourly counts that changed', async () => {
+  it('updates the totals by reading only the counters that changed', async () => {
     const { etcd, measureCost } = countingEtcd(server.client);
     const queueId = await ensureQueue(etcd, { queue: 'default', kind: null, replica: null }, signal);
     await putAll(
       etcd,
-      generate(2_000, (index) => [keys.jobs.count('l', queueId, `succeeded-${index}`), { succeeded: 2 }]),
+      generate(2_000, (index) => [keys.jobs.count(`l${index}`, queueId), { succeeded: 2 }]),
     );
     const queues = createQueuesReader(etcd);
     await queues(signal);
-    await putAll(etcd, [[keys.jobs.count('l', queueId, 'succeeded-7'), { succeeded: 3 }]]);
+    await putAll(etcd, [[keys.jobs.count('l7', queueId), { succeeded: 3 }]]);
     expect((await measureCost(() => queues(signal))).sent).toBe(2);
     expect(await queues(signal)).toMatchObject([{ counts: { succeeded: 4_001 } }]);
   });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { adminsCodec } from '../modules/access/definitions/user';
-import { keys } from '../platform/store/keys';
+import { keys, keysForAudit } from '../platform/store/keys';
 import { validateRecord } from './records';
 
 const kv = (key: string, value: string | Uint8Array) => ({
@@ -22,7 +22,7 @@ describe('validateRecord', () => {
     [keys.jobs.standalone('abc12340v5000000001aaaabbbb'), 'not JSON'],
     [keys.event('e'), '{}'],
     [keys.schedule('nightly'), '{"v":2}'],
-    [keys.auditEntry(1), '[]'],
+    [keysForAudit('security').entry(1), '[]'],
   ])('reports an invalid record with its key: %s', (key, value) => {
     expect(validateRecord(kv(key, value))).toContain(key);
   });

@@ -1,4 +1,5 @@
 import { setMaxListeners } from 'node:events';
+import { WARN_LIVE_RATIO } from '@quorate/core/health/database-space';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { connectToMember } from '@quorate/etcd/grpc-transport';
@@ -6,6 +7,7 @@ import { createSnapshotGate } from '@quorate/etcd/snapshot-gate';
 import { createSnapshotStream, type SnapshotSource } from '@quorate/etcd/snapshot-stream';
 import { releaseNodeVersion } from '@quorate/host/release-node-version';
 import { createLatch } from '@quorate/kit/abort';
+import { systemClock } from '@quorate/kit/clock';
 import type { Closer } from '@quorate/kit/closer';
 import { createExternalGate } from '@quorate/kit/external-gate';
 import { createAccessModule } from '../modules/access/module';
@@ -36,7 +38,9 @@ import type { PreparedMember } from '../modules/cluster/supervisor/prepare-membe
 import type { RunLog } from '../modules/cluster/supervisor/run-log';
 import { createReplicaSuspension } from '../modules/cluster/suspension/service';
 import { createAuditLog } from '../platform/audit/audit-log';
+import { mapAuditClasses } from '../platform/audit/classes';
 import type { ServiceContext } from '../platform/context';
+import { type ReplicaSpace, startDatabaseSpace } from '../platform/database-space';
 import { createEventLog } from '../platform/events/event-log';
 import { createNewestEvent } from '../platform/events/newest-event';
 import { shareEvents } from '../platform/events/share-events';
@@ -100,8 +104,8 @@ export const createReplicaContext = (options: RunOptions, deps: ReplicaContextDe
     recoveryJournal: deps.recoveryJournal,
     journal: deps.journal,
     auditLog: createAuditLog({
-      store: stores.audit,
-      index: createAuditIndex({ etcd: base.etcd, logger, signal: base.signal }),
+      stores: stores.audit,
+      indexes: mapAuditClasses((name) => createAuditIndex({ etcd: base.etcd, logger, signal: base.signal }, name)),
       clock,
       replica: self().name,
     }),
@@ -150,7 +154,7 @@ type ReplicaContextDeps = {
   readonly publicTls: Pick<PublicTls, 'certificates' | 'problem'>;
 };
 
-type StatusSources = Omit<Parameters<typeof createInstrumentedEtcd>[2], 'backups'>;
+type StatusSources = Omit<Parameters<typeof createInstrumentedEtcd>[2], 'backups' | 'liveBytes'>;
 
 /** Creates the part of the context that does not depend on the observer, and that the observer itself needs. */
 const createBaseContext = (options: RunOptions, deps: ReplicaContextDeps, sources: StatusSources) => {
@@ -165,13 +169,15 @@ const createBaseContext = (options: RunOptions, deps: ReplicaContextDeps, source
   const instrumented = createInstrumentedEtcd(prepared, limits, {
     ...sources,
     backups: () => backupMonitor.getMetrics(),
+    liveBytes: () => space.liveBytes(),
   });
   const { clock } = instrumented;
   const backupMonitor = createBackupMonitor(clock);
-  const { etcd, streamSnapshot } = withSnapshotGate(withMemberNames(instrumented.etcd), {
+  const { etcd, streamSnapshot, isSnapshotRunning } = withSnapshotGate(withMemberNames(instrumented.etcd), {
     member: prepared.client,
     etcdDir: paths.etcdDataDir,
   });
+  const space: ReplicaSpace = startSpace(options, sources, { etcd, isSnapshotRunning, signal });
   const stores = createStores(etcd);
   const keyring = createKeyring(prepared);
   closer.push('replica client', () => keyring.client().close());
@@ -211,6 +217,7 @@ const createBaseContext = (options: RunOptions, deps: ReplicaContextDeps, source
       binary: host.binary,
       readSpareBytes: (dir) => readSpareBytes(paths, dir),
     }),
+    space,
     stores,
     resources: createResources({ etcd, clock, background: { signal, logger } }),
     untilServing: async (waitSignal: AbortSignal): Promise<void> => void (await served.wait(waitSignal)),
@@ -231,6 +238,20 @@ const createBaseContext = (options: RunOptions, deps: ReplicaContextDeps, source
     stopEtcdRequests: () => stopped.abort(),
   };
 };
+
+const startSpace = (
+  { config, logger }: RunOptions,
+  { etcdStatus, status }: StatusSources,
+  deps: Pick<Parameters<typeof startDatabaseSpace>[0], 'etcd' | 'isSnapshotRunning' | 'signal'>,
+): ReplicaSpace =>
+  startDatabaseSpace({
+    ...deps,
+    clock: systemClock,
+    logger: logger.child({ component: 'database-space' }),
+    quotaBytes: config.etcd.quota_backend_bytes,
+    etcdStatus,
+    members: () => status().members,
+  });
 
 type BaseContext = ReturnType<typeof createBaseContext>;
 
@@ -293,11 +314,14 @@ const createReplicaObserver = (
         generation,
         ...getLimits(config),
         fullInMs: recorder.fullInMs(),
+        isNearUserLimit: base.space.liveBytes() >= WARN_LIVE_RATIO * config.etcd.quota_backend_bytes,
         corrupt: corrupt.records(),
         corruptSnapshots: corruptSnapshots.now(),
         rejoins: pendingWork.rejoins(),
         boundWork: pendingWork.boundWork(),
         failedJobs: pendingWork.failedJobs(),
+        jobBacklog: pendingWork.highBacklog(),
+        keyShare: pendingWork.highKeyShare(),
         ...deps.lineage(),
         awaitedUndoReplica: getAwaitedReplica(),
         etcdRestarting: describeRestart(deps.supervisorState()),
@@ -362,6 +386,7 @@ const withSnapshotGate = (etcd: EtcdClient, source: SnapshotSource) => {
   const gate = createSnapshotGate();
   return {
     etcd: { ...etcd, defragment: gate.defragment(etcd.defragment) },
+    isSnapshotRunning: gate.isSnapshotRunning,
     streamSnapshot: gate.snapshot(createSnapshotStream(source)),
   };
 };

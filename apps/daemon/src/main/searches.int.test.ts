@@ -19,6 +19,7 @@ import { createJobsEngine } from '../modules/jobs/queue/engine';
 import { createJobsService } from '../modules/jobs/queue/jobs-service';
 import { createJobsIndex } from '../modules/jobs/store/search-index';
 import { createAuditLog } from '../platform/audit/audit-log';
+import { mapAuditClasses } from '../platform/audit/classes';
 import { createAuditStore } from '../platform/audit/store';
 import { createEventLog } from '../platform/events/event-log';
 import { createEventsStore } from '../platform/events/store';
@@ -111,10 +112,11 @@ const MATCH_COUNTS = { oldest: 1, ZEBRA: 2, 'bra "übung': 1, newest: 1, often: 
 const POSITIONS = Array.from({ length: 3_000 }, (_, position) => position);
 
 it('searches the audit log with the index', async () => {
-  const store = createAuditStore(createCountingClient());
-  const index = createAuditIndex(indexDeps());
-  const [plain, indexed] = [{}, { index }].map((extra) =>
-    createAuditLog({ store, clock: systemClock, replica: 'n1', ...extra }),
+  const etcd = createCountingClient();
+  const stores = mapAuditClasses((name) => createAuditStore(etcd, name));
+  const indexes = mapAuditClasses((name) => createAuditIndex(indexDeps(), name));
+  const [plain, indexed] = [{}, { indexes }].map((extra) =>
+    createAuditLog({ stores, clock: systemClock, replica: 'n1', ...extra }),
   );
   const actor = { kind: 'session', name: 'ada', id: 'u1', role: 'admin' } as const;
   const append = (target: string) =>
@@ -137,7 +139,7 @@ it('searches the audit log with the index', async () => {
       const { entries = [], nextCursor = null } = (await log?.list({ text, cursor, limit: 7 }, signal)) ?? {};
       return { names: entries.map(({ target }) => target), nextCursor };
     };
-  await expectIndexed(createSearch(indexed), index, 'zebra-crossing');
+  await expectIndexed(createSearch(indexed), indexes.data, 'zebra-crossing');
   expect(await indexed?.list({ text: 'nowhere', limit: 7 }, signal)).toMatchObject({ searched: POSITIONS.length });
   await append('just now');
   expect((await searchAllPages(createSearch(indexed), 'just now')).names).toEqual(['just now']);

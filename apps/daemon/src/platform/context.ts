@@ -26,6 +26,7 @@ import type { ClusterKey } from '@quorate/pki/secret-cipher';
 import type { SnapshotKeys } from '@quorate/pki/snapshot-keys';
 import type { ClusterCa } from '@quorate/pki/types';
 import type { ReplicaPaths } from '../config/paths';
+import type { DatabaseSpace } from './database-space';
 import type { Resources } from './resources/resource-store';
 import type { PlatformStores } from './stores';
 
@@ -45,6 +46,8 @@ export type ServiceContext = {
   /** Registers a step that runs when shutdown is requested, while the replica still serves. It gets at most 500 ms. */
   readonly beforeStop: (step: () => Promise<void>) => void;
   readonly etcd: EtcdClient;
+  /** The budgets of the etcd database, and the check that keeps users' data out of its reserve. */
+  readonly space: DatabaseSpace;
   readonly stores: PlatformStores;
   /** The stores and watch caches of VMs, nodes, pools, images and networks. */
   readonly resources: Resources;

@@ -6,4 +6,6 @@ import { createDecoder, type RecordDecoders } from './store/record-decoders';
 export const platformRecords = {
   events: createDecoder(EventSchema),
   audit: createDecoder(AuditEntrySchema),
+  'data-audit': createDecoder(AuditEntrySchema),
+  'denied-audit': createDecoder(AuditEntrySchema),
 } satisfies RecordDecoders;

@@ -99,7 +99,8 @@ export const createIdempotencyKeyTracker = (): IdempotencyKeyTracker => {
       return unresolved.key;
     },
     recordResult: (failure) => {
-      if (failure === null || !isOutcomeUnknown(failure)) unresolved = null;
+      // `OUTCOME_UNKNOWN` means that the key is too old to be sent. Its message asks the user to check the result.
+      if (failure === null || failure.code === 'OUTCOME_UNKNOWN' || !isOutcomeUnknown(failure)) unresolved = null;
     },
   };
 };

@@ -3,11 +3,14 @@
 import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { z } from 'zod';
+import type { ResultRow } from '../../bench/benchmark';
 import { interleave } from '../../bench/interleaved';
 import { PEERS, prepareBullMq } from '../peers/install-peers';
 import { describeHost, log, publishResults } from '../report';
-import { PAYLOAD_BYTES } from './client-process';
-import { CALLERS, measureRun } from './measure-run';
+import { PLAIN, QUEUE_CASE_NAMES, type StandaloneCase } from './cases';
+import { kvPutCase } from './kv-put';
+import { LONG_RUN_CASE } from './long-run';
+import { measureRun, type RunSettings } from './measure-run';
 import { WORKER_CONCURRENCY } from './queue-clients';
 import { CONTENDER_TITLES, type ContenderName, describeRun, type Run, renderResults } from './results';
 import { type WithServers, withQuorate, withRedis } from './servers';
@@ -20,20 +23,30 @@ const SERVERS = {
   'quorate-3': withQuorate(3),
 } satisfies Record<ContenderName, WithServers>;
 
+const REPLICA_COUNTS = { 'quorate-1': [1], bullmq: [], 'quorate-3': [3] } satisfies Record<ContenderName, number[]>;
+
+/** The cases that start their own servers. They run after the cases that are compared with BullMQ. */
+const STANDALONE_CASES: readonly StandaloneCase[] = [kvPutCase, LONG_RUN_CASE];
+const CASE_NAMES: readonly string[] = [...QUEUE_CASE_NAMES, ...STANDALONE_CASES.map(({ name }) => name)];
+
 const DEFAULTS = { runs: 3, jobs: 40_000, latencyJobs: 100 } as const;
-const SHORT = { runs: 1, jobs: 10_000, latencyJobs: 30 } as const;
+const SHORT = { runs: 1, jobs: 30_000, latencyJobs: 30 } as const;
 
 const HELP = `npm run bench:jobs [-- OPTIONS]: Compare Quorate's job queue with BullMQ through their client libraries.
 
-A producer and a worker run in separate processes. The default run takes about three minutes and requires Linux.
+A producer and a worker run in separate processes. The default run takes about 12 minutes and requires Linux.
 
   --short           Same as --runs ${SHORT.runs} --jobs ${SHORT.jobs} --latency-jobs ${SHORT.latencyJobs}
   --only a,b        Measure only these queues: ${CONTENDERS.join(', ')} (the number is the replica count)
+  --cases a,b       Run only these cases:
+                    ${CASE_NAMES.join(', ')}
   --runs N          Number of runs per queue. The results are medians (default ${DEFAULTS.runs})
-  --jobs N          Number of jobs per run, after a warm-up with half as many (default ${DEFAULTS.jobs})
+  --jobs N          Number of plain jobs per run, after a warm-up with half as many (default ${DEFAULTS.jobs}).
+                    The other cases have a fixed share of this number.
   --latency-jobs N  Number of jobs in the latency measurement (default ${DEFAULTS.latencyJobs})
-  --profile DIR     Write V8 CPU profiles of the producer, the worker and the daemons to DIR/QUEUE-run-N.
-                    The clients use daemon-0. A profile includes the startup and the warm-up.
+  --profile DIR     Write V8 CPU profiles of the producer, the worker and the daemons to DIR/CASE/QUEUE-run-N.
+                    Each case then gets new processes. The clients use daemon-0. A profile includes the startup
+                    and the warm-up.
   --out FILE        Output file (default .quorate/bench-jobs/results.md, or docs/benchmarks/job-queue.md for a run
                     without options)
 
@@ -48,6 +61,11 @@ const OptionsSchema = z.object({
     .string()
     .transform((names) => names.split(','))
     .pipe(z.array(z.enum(CONTENDERS)))
+    .optional(),
+  cases: z
+    .string()
+    .transform((names) => names.split(','))
+    .pipe(z.array(z.enum(CASE_NAMES)))
     .optional(),
   runs: CountSchema,
   jobs: CountSchema,
@@ -71,33 +89,58 @@ export const runLibraryBenchmark = async (): Promise<number> => {
     'latency-jobs': latencyJobs = preset.latencyJobs,
   } = options;
   const requested = CONTENDERS.filter((name) => options.only?.includes(name) ?? true);
-  const contenders = requested.filter((name) => name !== 'bullmq' || prepareBullMq());
+  const isSelected = (name: string): boolean => options.cases?.includes(name) ?? true;
+  const cases = QUEUE_CASE_NAMES.filter(isSelected);
+  const contenders = requested.filter((name) => name !== 'bullmq' || (cases.length > 0 && prepareBullMq()));
   if (contenders.length === 0) return 1;
   // The shell may set this variable for downloads, but an installed daemon runs without it.
   delete process.env['NODE_EXTRA_CA_CERTS'];
 
-  const runs: Run[] = [];
-  for (const contender of interleave(contenders, runCount)) {
-    const number = runs.filter((run) => run.contender === contender).length + 1;
-    log(`bench:jobs  ${CONTENDER_TITLES[contender]}, run ${number} of ${runCount}`);
-    const profileDir =
-      options.profile === undefined ? null : path.resolve(options.profile, `${contender}-run-${number}`);
-    const result = await measureRun(SERVERS[contender], { jobs, latencyJobs, profileDir });
-    for (const line of describeRun(result)) log(`bench:jobs    ${line}`);
-    runs.push({ contender, result });
+  const profileDir = options.profile === undefined ? null : path.resolve(options.profile);
+  const runs =
+    cases.length === 0 ? [] : await compareQueues(contenders, runCount, { cases, jobs, latencyJobs, profileDir });
+  const otherRows: ResultRow[] = [];
+  const replicaCounts = contenders.flatMap((name): number[] => REPLICA_COUNTS[name]);
+  for (const { name, run } of STANDALONE_CASES) {
+    if (!isSelected(name) || replicaCounts.length === 0) continue;
+    log(`bench:jobs  ${name}`);
+    const settings = { replicaCounts, runs: runCount, isShort: options.short === true };
+    otherRows.push(...(await run({ ...settings, profileDir: profileDir && path.join(profileDir, name) })));
   }
 
   const text = [
-    `${jobs.toLocaleString('en')} jobs of ${PAYLOAD_BYTES} bytes per run, ${CALLERS} callers, ` +
+    `${jobs.toLocaleString('en')} plain jobs of ${PLAIN.payloadBytes} bytes per run, ${PLAIN.callers} callers, ` +
       `worker concurrency ${WORKER_CONCURRENCY}.`,
     ...(options.profile === undefined ? [] : ['The CPU profiler was on, which lowers the results.']),
     describeHost(new Date(), [`bullmq ${PEERS.bullmq}`, `ioredis ${PEERS.ioredis}`]),
     '',
-    renderResults(runs),
+    renderResults(runs, otherRows),
   ].join('\n');
   const isFullRun = Object.keys(options).length === 0 && contenders.length === CONTENDERS.length;
   publishResults(text, { isFullRun, out: options.out });
   return 0;
+};
+
+const compareQueues = async (
+  contenders: readonly ContenderName[],
+  runCount: number,
+  settings: RunSettings,
+): Promise<readonly Run[]> => {
+  const runs: Run[] = [];
+  // A profile covers a whole process, so profiled cases cannot share their processes.
+  const groups = settings.profileDir === null ? [settings.cases] : settings.cases.map((name) => [name]);
+  for (const [index, contender] of interleave(contenders, runCount).entries()) {
+    const number = Math.floor(index / contenders.length) + 1;
+    log(`bench:jobs  ${CONTENDER_TITLES[contender]}, run ${number} of ${runCount}`);
+    for (const cases of groups) {
+      const profileDir = settings.profileDir && path.join(settings.profileDir, ...cases, `${contender}-run-${number}`);
+      for (const [caseName, result] of await measureRun(SERVERS[contender], { ...settings, cases, profileDir })) {
+        for (const line of describeRun(result)) log(`bench:jobs    ${caseName}: ${line}`);
+        runs.push({ contender, caseName, result });
+      }
+    }
+  }
+  return runs;
 };
 
 /** Returns the options, or prints the problem and returns null if they are invalid. */
@@ -107,6 +150,7 @@ const parseOptions = (): z.output<typeof OptionsSchema> | null => {
       options: {
         short: { type: 'boolean' },
         only: { type: 'string' },
+        cases: { type: 'string' },
         runs: { type: 'string' },
         jobs: { type: 'string' },
         'latency-jobs': { type: 'string' },

@@ -1,6 +1,6 @@
 /**
- * Performs one run of the library benchmark: starts new servers, a producer and a worker, warms them up, and measures
- * the throughput and then the start latency. Every queue gets the same loads.
+ * Performs one run of the library benchmark: starts new servers, a producer and a worker, and measures the throughput
+ * of each case after a warm-up. The plain case also measures the start latency. Every queue gets the same loads.
  */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -14,11 +14,14 @@ import { childEnv } from '../../harness/paths';
 import { waitFor } from '../../harness/wait-for';
 import { benchJobsDir } from '../paths';
 import { log } from '../report';
-import { type ClientConfig, type Load, type LoadResponse, PAYLOAD_BYTES } from './client-process';
+import { listQueueNames, PLAIN, QUEUE_CASES, type QueueCaseName } from './cases';
+import type { ClientCommand, ClientConfig, Load, LoadResponse } from './client-process';
 import type { Servers, WithServers } from './servers';
 
 export type RunSettings = {
-  /** The number of jobs in the throughput measurement. The warm-up has half as many. */
+  /** The cases, which run one after the other on the same servers. */
+  readonly cases: readonly QueueCaseName[];
+  /** The number of jobs of the plain case. Each case has its share of them, after a warm-up with half as many. */
   readonly jobs: number;
   /** The number of jobs in the latency measurement. */
   readonly latencyJobs: number;
@@ -26,7 +29,7 @@ export type RunSettings = {
   readonly profileDir: string | null;
 };
 
-/** The results of one run. CPU times are in microseconds per job. Values about etcd are null for BullMQ. */
+/** The results of one case in one run. CPU times are in microseconds per job. Values about etcd are null for BullMQ. */
 export type RunResult = {
   readonly jobsPerSecond: number;
   readonly totalCpuMicros: number;
@@ -37,9 +40,9 @@ export type RunResult = {
   /** The CPU time of all etcd members, or of Redis. */
   readonly databaseCpuMicros: number;
   readonly commitsPerJob: number | null;
-  /** The median time from the enqueue call to the handler's start at low load. */
-  readonly startLatencyMs: number;
-  /** The median latency of a single put on the same etcd member. */
+  /** The median time from the enqueue call to the handler's start at low load. Null except in the plain case. */
+  readonly startLatencyMs: number | null;
+  /** The median latency of a single put on the same etcd member. Null except in the plain case. */
   readonly putLatencyMs: number | null;
 };
 
@@ -48,8 +51,6 @@ type Clients = { readonly producer: ClientProcess; readonly worker: ClientProces
 /** Generates a load, and resolves to the start latencies when the server has recorded the result of every job. */
 type RunLoad = (load: Load) => Promise<readonly number[]>;
 
-/** The number of concurrent callers in the throughput measurement. */
-export const CALLERS = 256;
 /** The pause after each job or put in the latency measurement. */
 const LATENCY_PAUSE_MS = 20;
 /** The number of single jobs or puts that precede the latency measurement. */
@@ -58,11 +59,14 @@ const LATENCY_WARM_UP_CALLS = 100;
 const RESPONSE_TIMEOUT_MS = 300_000;
 
 /**
- * Measures one queue once.
+ * Measures the cases on one queue once.
  *
  * @throws Error if a call fails, a process exits, or the server's count of results differs from the number of jobs.
  */
-export const measureRun = (withServers: WithServers, settings: RunSettings): Promise<RunResult> => {
+export const measureRun = (
+  withServers: WithServers,
+  settings: RunSettings,
+): Promise<ReadonlyMap<QueueCaseName, RunResult>> => {
   const { profileDir } = settings;
   rmSync(rawProfileDir(), { recursive: true, force: true });
   const profilerEnv: Record<string, string> = profileDir === null ? {} : { NODE_OPTIONS: profilerOptions() };
@@ -72,14 +76,18 @@ export const measureRun = (withServers: WithServers, settings: RunSettings): Pro
     const worker = startClientProcess({ role: 'worker', target: servers.target }, env);
     try {
       await Promise.all([producer.started, worker.started]);
-      const result = await measureLoads(servers, { producer, worker }, settings);
+      const results = new Map<QueueCaseName, RunResult>();
+      for (const name of settings.cases) {
+        await Promise.all([producer.open(name), worker.open(name)]);
+        results.set(name, await measureCase(servers, { producer, worker }, { ...settings, name }));
+      }
       await Promise.all([producer.close(), worker.close()]);
       if (profileDir !== null) {
         await servers.stopDaemons();
         const daemons = Object.fromEntries(servers.daemonPids.map((pid, index) => [`daemon-${index}`, pid]));
         saveProfiles(profileDir, { producer: producer.pid, worker: worker.pid, ...daemons });
       }
-      return result;
+      return results;
     } finally {
       producer.kill();
       worker.kill();
@@ -87,29 +95,32 @@ export const measureRun = (withServers: WithServers, settings: RunSettings): Pro
   });
 };
 
-const measureLoads = async (servers: Servers, clients: Clients, settings: RunSettings): Promise<RunResult> => {
-  const { jobs, latencyJobs } = settings;
+const measureCase = async (
+  servers: Servers,
+  clients: Clients,
+  settings: RunSettings & { readonly name: QueueCaseName },
+): Promise<RunResult> => {
+  const { share, callers } = QUEUE_CASES[settings.name];
+  const jobs = Math.ceil(settings.jobs * share);
   const { etcd } = servers;
-  const runLoad = createLoadRunner(servers, clients);
+  const runLoad = createLoadRunner(servers, clients, listQueueNames(settings.name));
   const readCpuMs = () => ({
     producer: selfCpuMs(clients.producer.pid),
     worker: selfCpuMs(clients.worker.pid),
     ...servers.readCpuMs(),
   });
-  await runLoad({ jobs: Math.ceil(jobs / 2), callers: CALLERS, pauseMs: 0 });
+  await runLoad({ jobs: Math.ceil(jobs / 2), callers, pauseMs: 0 });
 
   const commitsBefore = (await etcd?.countCommits()) ?? 0;
   const cpuBefore = readCpuMs();
   const startedAt = performance.now();
-  await runLoad({ jobs, callers: CALLERS, pauseMs: 0 });
+  await runLoad({ jobs, callers, pauseMs: 0 });
   const durationMs = performance.now() - startedAt;
   const cpuAfter = readCpuMs();
   const commitsPerJob = etcd && ((await etcd.countCommits()) - commitsBefore) / jobs;
   const microsPerJob = (name: keyof typeof cpuAfter): number => ((cpuAfter[name] - cpuBefore[name]) * 1_000) / jobs;
 
-  await runLoad({ jobs: LATENCY_WARM_UP_CALLS, callers: 1, pauseMs: 0 });
-  const startLatenciesMs = await runLoad({ jobs: latencyJobs, callers: 1, pauseMs: LATENCY_PAUSE_MS });
-  return {
+  const throughput = {
     jobsPerSecond: (jobs * 1_000) / durationMs,
     totalCpuMicros:
       microsPerJob('producer') + microsPerJob('worker') + microsPerJob('daemon') + microsPerJob('database'),
@@ -118,12 +129,20 @@ const measureLoads = async (servers: Servers, clients: Clients, settings: RunSet
     daemonCpuMicros: etcd && microsPerJob('daemon'),
     databaseCpuMicros: microsPerJob('database'),
     commitsPerJob,
+  };
+  if (settings.name !== 'plain') return { ...throughput, startLatencyMs: null, putLatencyMs: null };
+
+  const { latencyJobs } = settings;
+  await runLoad({ jobs: LATENCY_WARM_UP_CALLS, callers: 1, pauseMs: 0 });
+  const startLatenciesMs = await runLoad({ jobs: latencyJobs, callers: 1, pauseMs: LATENCY_PAUSE_MS });
+  return {
+    ...throughput,
     startLatencyMs: median(startLatenciesMs),
     putLatencyMs: etcd && (await measurePutLatencyMs(etcd.put, latencyJobs)),
   };
 };
 
-const createLoadRunner = (servers: Servers, { producer, worker }: Clients): RunLoad => {
+const createLoadRunner = (servers: Servers, { producer, worker }: Clients, queues: readonly string[]): RunLoad => {
   let enqueued = 0;
   return async (load) => {
     enqueued += load.jobs;
@@ -131,7 +150,7 @@ const createLoadRunner = (servers: Servers, { producer, worker }: Clients): RunL
     // Polling starts only after the last handler has run, so that it adds no load to the measurement.
     let succeeded = 0;
     const hasAllResults = async (): Promise<boolean> => {
-      succeeded = await servers.countSucceeded();
+      succeeded = await servers.countSucceeded(queues);
       return succeeded >= enqueued;
     };
     const description = 'the server to record all results';
@@ -145,7 +164,7 @@ const createLoadRunner = (servers: Servers, { producer, worker }: Clients): RunL
 };
 
 const measurePutLatencyMs = async (put: (value: Uint8Array) => Promise<void>, count: number): Promise<number> => {
-  const value = new Uint8Array(PAYLOAD_BYTES);
+  const value = new Uint8Array(PLAIN.payloadBytes);
   for (let index = 0; index < LATENCY_WARM_UP_CALLS; index += 1) await put(value);
   const latenciesMs: number[] = [];
   for (let index = 0; index < count; index += 1) {
@@ -177,13 +196,15 @@ const startClientProcess = (config: ClientConfig, env: NodeJS.ProcessEnv) => {
     const [message] = await killIfStuck(Promise.race([once(child, 'message'), failed]));
     return message;
   };
+  const request = (command: ClientCommand): Promise<unknown> => {
+    child.send(command);
+    return receive();
+  };
   return {
     pid: child.pid ?? -1,
     started: receive(),
-    run: (load: Load): Promise<LoadResponse> => {
-      child.send(load);
-      return receive() as Promise<LoadResponse>;
-    },
+    open: (name: QueueCaseName): Promise<unknown> => request({ open: name }),
+    run: (load: Load) => request(load) as Promise<LoadResponse>,
     close: async (): Promise<void> => {
       child.send('close');
       await killIfStuck(exited);

@@ -7,6 +7,7 @@ import { z } from 'zod';
 import { benchJobsDir } from '../paths';
 import { loadPeer } from '../peers/load-peer';
 import { log } from '../report';
+import type { CaseJobOptions } from './cases';
 
 /** The connection options of a queue. They are passed to the producer and the worker as JSON. */
 export type QueueTarget = QuorateTarget | BullMqTarget;
@@ -18,12 +19,12 @@ export type Payload = z.infer<typeof PayloadSchema>;
 type Handler = (payload: Payload) => Promise<null>;
 type Closable = { readonly close: () => Promise<unknown> };
 
-/** A producer. `enqueue` resolves when the server has stored the job. */
-export type Producer = Closable & { readonly enqueue: (payload: Payload) => Promise<unknown> };
+/** The producer of one queue. `enqueue` resolves when the server has stored the job. */
+export type Producer = Closable & { readonly enqueue: (payload: Payload, options: CaseJobOptions) => Promise<unknown> };
 
 type QuorateLibrary = typeof import('@quorate/client/package-entry');
 type BullMqQueue = Closable & {
-  readonly add: (name: string, data: Payload) => Promise<unknown>;
+  readonly add: (name: string, data: Payload, options: object) => Promise<unknown>;
   readonly getCompletedCount: () => Promise<number>;
 };
 type BullMqLibrary = {
@@ -35,51 +36,81 @@ type BullMqLibrary = {
   ) => Closable;
 };
 
-/** The benchmark has its own queue, so that the count of finished jobs excludes Quorate's built-in jobs. */
-export const QUEUE_NAME = 'bench';
-/** The number of jobs that the worker runs concurrently. */
+/** The number of jobs that the worker process runs concurrently, in all its queues together. */
 export const WORKER_CONCURRENCY = 100;
 const JOB_KIND = 'bench.run';
 const PayloadSchema = z.object({ at: z.number(), text: z.string() });
 
-export const connectProducer = async (target: QueueTarget): Promise<Producer> => {
+/** Connects one producer for each queue. Quorate's producers share a client. */
+export const connectProducers = async (target: QueueTarget, names: readonly string[]): Promise<Producer[]> => {
   if (target.product === 'bullmq') {
-    const queue = await openBullMqQueue(target);
-    return { enqueue: (payload) => queue.add(JOB_KIND, payload), close: () => queue.close() };
+    const queues = await Promise.all(names.map((name) => openBullMqQueue(target, name)));
+    return queues.map(
+      (queue): Producer => ({
+        enqueue: (payload, options) => queue.add(JOB_KIND, payload, toBullMqOptions(options)),
+        close: () => queue.close(),
+      }),
+    );
   }
-  const queue = await openQuorateQueue(target);
-  return { enqueue: (payload) => queue.enqueue(payload), close: async () => undefined };
+  return (await openQuorateQueues(target, names)).map(
+    (queue): Producer => ({
+      enqueue: (payload, options) => queue.enqueue(payload, toQuorateOptions(options)),
+      close: async () => undefined,
+    }),
+  );
 };
 
-/** Starts a worker that calls `handler` for each job. A fatal error of Quorate's worker ends this process. */
-export const startWorker = async (target: QueueTarget, handler: Handler): Promise<Closable> => {
-  const concurrency = WORKER_CONCURRENCY;
+/** Starts a worker for each queue, which calls `handler` for each job. A fatal error of Quorate's ends this process. */
+export const startWorkers = async (
+  target: QueueTarget,
+  names: readonly string[],
+  handler: Handler,
+): Promise<Closable[]> => {
+  const concurrency = WORKER_CONCURRENCY / names.length;
   if (target.product === 'bullmq') {
     const { Worker } = await loadPeer<BullMqLibrary>('bullmq');
-    return new Worker(QUEUE_NAME, ({ data }) => handler(data), { connection: target.connection, concurrency });
+    const { connection } = target;
+    return names.map((name) => new Worker(name, ({ data }) => handler(data), { connection, concurrency }));
   }
   const { createWorker } = await loadQuorateLibrary();
-  const worker = createWorker(await openQuorateQueue(target), handler, {
-    concurrency,
-    onError: ({ code, message }) => log(`bench:jobs    the worker reported ${code}: ${message}`),
+  return (await openQuorateQueues(target, names)).map((queue) => {
+    const worker = createWorker(queue, handler, {
+      concurrency,
+      onError: ({ code, message }) => log(`bench:jobs    the worker reported ${code}: ${message}`),
+    });
+    worker.closed.catch((error: unknown) => {
+      log(`bench:jobs    the worker failed: ${String(error)}`);
+      process.exit(1);
+    });
+    return worker;
   });
-  worker.closed.catch((error: unknown) => {
-    log(`bench:jobs    the worker failed: ${String(error)}`);
-    process.exit(1);
-  });
-  return worker;
 };
 
-export const openBullMqQueue = async ({ connection }: BullMqTarget): Promise<BullMqQueue> => {
+export const openBullMqQueue = async ({ connection }: BullMqTarget, name: string): Promise<BullMqQueue> => {
   const { Queue } = await loadPeer<BullMqLibrary>('bullmq');
-  return new Queue(QUEUE_NAME, { connection });
+  return new Queue(name, { connection });
 };
 
-const openQuorateQueue = async ({ endpoints, token }: QuorateTarget) => {
+const openQuorateQueues = async ({ endpoints, token }: QuorateTarget, names: readonly string[]) => {
   const { createQuorateClient, createQueue } = await loadQuorateLibrary();
   const client = createQuorateClient({ endpoints, credentials: token });
-  return createQueue(client, { kind: JOB_KIND, queue: QUEUE_NAME, payload: PayloadSchema });
+  return names.map((queue) => createQueue(client, { kind: JOB_KIND, queue, payload: PayloadSchema }));
 };
+
+const toQuorateOptions = ({ ownId, uniqueKey, delayMs, priority }: CaseJobOptions) => ({
+  ...(ownId === undefined ? {} : { idempotencyKey: ownId }),
+  ...(uniqueKey === undefined ? {} : { uniqueKey }),
+  ...(delayMs === undefined ? {} : { delay: delayMs }),
+  ...(priority === undefined ? {} : { priority }),
+});
+
+/** BullMQ's priorities start at 1. */
+const toBullMqOptions = ({ ownId, uniqueKey, delayMs, priority }: CaseJobOptions): object => ({
+  ...(ownId === undefined ? {} : { jobId: ownId }),
+  ...(uniqueKey === undefined ? {} : { deduplication: { id: uniqueKey } }),
+  ...(delayMs === undefined ? {} : { delay: delayMs }),
+  ...(priority === undefined ? {} : { priority: priority + 1 }),
+});
 
 /** Imports the bundle of the npm package `quorate-client`, which `scripts/bench-jobs.mjs` builds. */
 const loadQuorateLibrary = async (): Promise<QuorateLibrary> =>

@@ -4,6 +4,7 @@ import { type ContenderName, evaluateTargets, type Run, renderResults } from './
 
 const run = (contender: ContenderName, overrides: Partial<RunResult>): Run => ({
   contender,
+  caseName: 'plain',
   result: {
     jobsPerSecond: 1_000,
     totalCpuMicros: 100,
@@ -42,6 +43,14 @@ describe('library benchmark results', () => {
     const labels = evaluateTargets(quorateRuns).map(({ label }) => label);
     expect(labels).toHaveLength(4);
     expect(labels.join()).not.toContain('BullMQ');
+  });
+
+  it('compares each case with the runs of BullMQ in the same case', () => {
+    const delayed = [run('quorate-1', { jobsPerSecond: 300 }), run('bullmq', { jobsPerSecond: 400 })];
+    const all = [...runs, ...delayed.map((other): Run => ({ ...other, caseName: 'delayed' }))];
+    expect(evaluateTargets(all).at(-1)).toMatchObject({ measured: '0.75', comparison: '≥ 1', verdict: 'missed' });
+    expect(renderResults(all)).toContain('| Plain jobs | 1500 (1.50 ×) | 700 (0.70 ×) | 1000 |');
+    expect(renderResults(all)).toContain('| Delayed jobs | 300 (0.75 ×) | – | 400 |');
   });
 
   it('renders a column for each queue, with a dash for a metric that does not apply', () => {

@@ -2,6 +2,7 @@
 import type { ResultRow } from '../../bench/benchmark';
 import { median } from '../../bench/stats';
 import { renderTargets } from '../report';
+import { QUEUE_CASE_NAMES, QUEUE_CASES, type QueueCaseName } from './cases';
 import type { RunResult } from './measure-run';
 
 /** The titles of the measured queues, by the names that `--only` accepts. */
@@ -12,12 +13,14 @@ export const CONTENDER_TITLES = {
 } as const;
 export type ContenderName = keyof typeof CONTENDER_TITLES;
 
-/** One run of one queue. */
-export type Run = { readonly contender: ContenderName; readonly result: RunResult };
+/** One run of one case on one queue. */
+export type Run = { readonly contender: ContenderName; readonly caseName: QueueCaseName; readonly result: RunResult };
 
 type Metric = keyof RunResult;
 type Target = {
   readonly label: string;
+  /** The case that the target applies to. Default: `plain`. */
+  readonly caseName?: QueueCaseName;
   readonly contender: ContenderName;
   readonly metric: Metric;
   /** The median by which the metric's median is divided. Without it, the limit applies to the metric itself. */
@@ -77,11 +80,27 @@ const TARGETS: readonly Target[] = [
       limit: 3,
     }),
   ),
+  ...QUEUE_CASE_NAMES.flatMap((caseName): Target[] => {
+    const { title, target } = QUEUE_CASES[caseName];
+    if (target === undefined) return [];
+    return [
+      {
+        label: `jobs per second, relative to BullMQ (${title})`,
+        caseName,
+        contender: 'quorate-1',
+        metric: 'jobsPerSecond',
+        relativeTo: ['bullmq', 'jobsPerSecond'],
+        comparison: '≥',
+        limit: target,
+      },
+    ];
+  }),
 ];
 
 /** Returns one row for each target whose measurements are available. A ratio is the ratio of two medians. */
-export const evaluateTargets = (runs: readonly Run[]): readonly ResultRow[] =>
-  TARGETS.flatMap(({ label, contender, metric, relativeTo, comparison, limit }) => {
+export const evaluateTargets = (allRuns: readonly Run[]): readonly ResultRow[] =>
+  TARGETS.flatMap(({ label, caseName = 'plain', contender, metric, relativeTo, comparison, limit }) => {
+    const runs = selectCase(allRuns, caseName);
     const dividend = medianOf(runs, contender, metric);
     const divisor = relativeTo === undefined ? 1 : medianOf(runs, ...relativeTo);
     if (dividend === null || divisor === null) return [];
@@ -95,15 +114,51 @@ export const evaluateTargets = (runs: readonly Run[]): readonly ResultRow[] =>
     };
   });
 
-/** Renders a table with the median of each metric for each measured queue, and a table of the targets. */
-export const renderResults = (runs: readonly Run[]): string => {
-  const contenders = [...REPLICA_COUNTS, 'bullmq' as const].filter((name) =>
-    runs.some((run) => run.contender === name),
-  );
+/**
+ * Renders the metrics of the plain case, the throughput of every case, and a table of the targets.
+ *
+ * @param otherRows - The rows of the cases that are not compared with BullMQ.
+ */
+export const renderResults = (runs: readonly Run[], otherRows: readonly ResultRow[] = []): string =>
+  [
+    ...renderMetrics(selectCase(runs, 'plain')),
+    ...renderCases(runs),
+    ...renderTargets([...evaluateTargets(runs), ...otherRows]),
+  ].join('\n');
+
+const selectCase = (runs: readonly Run[], name: QueueCaseName): readonly Run[] =>
+  runs.filter(({ caseName }) => caseName === name);
+
+const listContenders = (runs: readonly Run[]): readonly ContenderName[] =>
+  [...REPLICA_COUNTS, 'bullmq' as const].filter((name) => runs.some((run) => run.contender === name));
+
+/** Renders a row for each case, with the jobs per second of each queue and Quorate's ratios to BullMQ. */
+const renderCases = (allRuns: readonly Run[]): readonly string[] => {
+  if (allRuns.length === 0) return [];
+  const contenders = listContenders(allRuns);
+  const rows = QUEUE_CASE_NAMES.flatMap((name) => {
+    const runs = selectCase(allRuns, name);
+    const baseline = medianOf(runs, 'bullmq', 'jobsPerSecond');
+    const cells = contenders.map((contender) => {
+      const rate = medianOf(runs, contender, 'jobsPerSecond');
+      if (rate === null) return '–';
+      const hasRatio = contender !== 'bullmq' && baseline !== null;
+      return hasRatio ? `${rate.toFixed(0)} (${(rate / baseline).toFixed(2)} ×)` : rate.toFixed(0);
+    });
+    return runs.length === 0 ? [] : `| ${[QUEUE_CASES[name].title, ...cells].join(' | ')} |`;
+  });
+  const titles = contenders.map((contender) => CONTENDER_TITLES[contender]);
+  return [`| Jobs per second, median | ${titles.join(' | ')} |`, `|---|${'--:|'.repeat(titles.length)}`, ...rows, ''];
+};
+
+/** Renders the median of each metric for each measured queue. */
+const renderMetrics = (runs: readonly Run[]): readonly string[] => {
+  if (runs.length === 0) return [];
+  const contenders = listContenders(runs);
   const renderRow = (title: string, cell: (contender: ContenderName) => string): string =>
     `| ${[title, ...contenders.map(cell)].join(' | ')} |`;
   return [
-    renderRow('Median', (contender) => CONTENDER_TITLES[contender]),
+    renderRow('Plain jobs, median', (contender) => CONTENDER_TITLES[contender]),
     `|---|${'--:|'.repeat(contenders.length)}`,
     ...METRICS.map(({ metric, title, digits }) =>
       renderRow(title, (contender) => medianOf(runs, contender, metric)?.toFixed(digits) ?? '–'),
@@ -112,8 +167,7 @@ export const renderResults = (runs: readonly Run[]): string => {
       listValues(runs, contender, 'jobsPerSecond').map(Math.round).join(', '),
     ),
     '',
-    ...renderTargets(evaluateTargets(runs)),
-  ].join('\n');
+  ];
 };
 
 /** Formats the results of one run for the progress log, one metric per line. */

@@ -15,7 +15,7 @@ import { benchJobsDir } from '../paths';
 import { startRedis } from '../peers/redis-server';
 import { log } from '../report';
 import { type DaemonParts, loadDaemonParts } from './daemon-parts';
-import { openBullMqQueue, QUEUE_NAME, type QueueTarget } from './queue-clients';
+import { openBullMqQueue, type QueueTarget } from './queue-clients';
 
 type Env = Readonly<Record<string, string>>;
 
@@ -30,8 +30,8 @@ export type Servers = {
   readonly etcd: ReturnType<DaemonParts['connectRaw']> | null;
   /** Returns the CPU time so far of all daemons, and of all etcd members or Redis, in milliseconds. */
   readonly readCpuMs: () => { readonly daemon: number; readonly database: number };
-  /** Reads the number of jobs that the server has recorded as successful. */
-  readonly countSucceeded: () => Promise<number>;
+  /** Reads the number of jobs that the server has recorded as successful in these queues. */
+  readonly countSucceeded: (queues: readonly string[]) => Promise<number>;
   /** Stops the daemons gracefully, which makes Node.js write their CPU profiles. */
   readonly stopDaemons: () => Promise<void>;
 };
@@ -48,7 +48,12 @@ const LOG_LINES = 30;
 export const withRedis: WithServers = async (_daemonEnv, use) => {
   const redis = await startRedis();
   const target = { product: 'bullmq', connection: redis.target } as const;
-  const queue = await openBullMqQueue(target);
+  const queues = new Map<string, ReturnType<typeof openBullMqQueue>>();
+  const countInQueue = async (name: string): Promise<number> => {
+    const queue = queues.get(name) ?? openBullMqQueue(target, name);
+    queues.set(name, queue);
+    return (await queue).getCompletedCount();
+  };
   try {
     return await use({
       target,
@@ -56,11 +61,11 @@ export const withRedis: WithServers = async (_daemonEnv, use) => {
       daemonPids: [],
       etcd: null,
       readCpuMs: () => ({ daemon: 0, database: treeCpuMs(redis.pid) }),
-      countSucceeded: () => queue.getCompletedCount(),
+      countSucceeded: async (names) => (await Promise.all(names.map(countInQueue))).reduce((sum, n) => sum + n, 0),
       stopDaemons: async () => undefined,
     });
   } finally {
-    await queue.close();
+    for (const queue of queues.values()) await (await queue).close();
     await redis.close();
   }
 };
@@ -96,11 +101,12 @@ const connectToCluster = async (cluster: Cluster): Promise<Servers> => {
   const followers = cluster.replicas.filter((replica) => replica !== leader);
   const replicas = [leader, ...followers];
   const token = await createOperatorToken(cluster.replica(0));
-  const countSucceeded = async (): Promise<number> => {
+  const countSucceeded = async (names: readonly string[]): Promise<number> => {
     const { queues } = ListQueuesOutputSchema.parse(await callApi(leader, { path: '/v1/queues', token }));
-    return queues.find(({ name }) => name === QUEUE_NAME)?.counts.succeeded ?? 0;
+    return queues.reduce((sum, { name, counts }) => sum + (names.includes(name) ? counts.succeeded : 0), 0);
   };
-  await waitFor(countSucceeded, { timeoutMs: 10_000, everyMs: 500, description: 'the leader to accept the token' });
+  const description = 'the leader to accept the token';
+  await waitFor(() => countSucceeded([]), { timeoutMs: 10_000, everyMs: 500, description });
   const daemonPids = replicas.map((replica) => requirePid(replica.pid()));
   const etcdPids = replicas.map((replica) => requirePid(replica.etcdPid()));
   return {

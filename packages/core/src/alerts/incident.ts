@@ -73,6 +73,18 @@ export const applyStep = (before: Incident | undefined, step: IncidentStep): Inc
   return isSeverityAtLeast(before.severity, step.condition.severity) ? null : { ...before, ...step.condition };
 };
 
+/** Subjects come and go, so only this many resolved incidents are kept. */
+const MAX_RESOLVED_INCIDENTS = 1_000;
+
+/** Returns the incidents that were resolved longest ago and exceed the number that is kept, with their keys. */
+export const findExcessIncidents = <T extends Pick<Incident, 'untilMs'>>(
+  incidents: ReadonlyMap<string, T>,
+): readonly (readonly [string, T])[] =>
+  [...incidents]
+    .filter(([, { untilMs }]) => untilMs !== null)
+    .sort(([, a], [, b]) => (b.untilMs ?? 0) - (a.untilMs ?? 0))
+    .slice(MAX_RESOLVED_INCIDENTS);
+
 const RANK = { info: 0, warning: 1, critical: 2 } as const satisfies Record<Severity, number>;
 export const isSeverityAtLeast = (severity: Severity, minimum: Severity): boolean => RANK[severity] >= RANK[minimum];
 

@@ -1,15 +1,18 @@
-/** API schemas for the audit log, which has one entry for every requested change. The entries form a hash chain. */
+/** API schemas for the audit log, which has one entry for every requested change. The entries form hash chains. */
 import { z } from 'zod';
-import { AuditEntrySchema } from '../audit/entry';
+import { AuditClassSchema, AuditEntrySchema } from '../audit/entry';
 
 /** `GET /v1/audit`: lists entries, newest first. */
 export const ListAuditInputSchema = z.object({
   limit: z.number().int().min(1).max(200).default(50).describe('Maximum number of entries per page.'),
   cursor: z
     .string()
-    .regex(/^\d{1,16}$/)
+    .regex(/^\d{1,16}(-\d{1,16}){0,2}$/)
     .optional()
     .describe('The `nextCursor` value from the previous page.'),
+  class: AuditClassSchema.optional().describe(
+    'Filter by class: "data" for changes of jobs and keys, "data-denied" for denied ones, and "security" for the rest.',
+  ),
   actor: z.string().max(80).optional().describe('Filter by the name of the user or API token that made the request.'),
   action: z
     .string()

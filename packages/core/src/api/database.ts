@@ -16,6 +16,27 @@ export const KeyFamilySchema = z.object({
 });
 export type KeyFamily = z.infer<typeof KeyFamilySchema>;
 
+/** The use of the budget for one kind of data that grows with traffic. */
+const BudgetUsageSchema = z.object({
+  name: z.enum(['jobBacklog', 'jobHistory', 'idempotency', 'audit', 'dataAudit', 'events']),
+  limitBytes: z.number().int().nonnegative(),
+  usedBytes: z.number().int().nonnegative(),
+  /** The number of jobs, entries or records. */
+  count: z.number().int().nonnegative(),
+  /** How far back the history reaches. Null if it is empty, and for data that is not a history. */
+  oldestAt: z.string().nullable(),
+});
+export type BudgetUsage = z.infer<typeof BudgetUsageSchema>;
+
+export const BUDGET_TITLES = {
+  jobBacklog: 'Unfinished jobs',
+  jobHistory: 'Finished jobs and logs',
+  idempotency: 'Idempotency records',
+  audit: 'Audit log',
+  dataAudit: 'Audit log of jobs and keys',
+  events: 'Events',
+} satisfies Record<BudgetUsage['name'], string>;
+
 /** `GET /v1/cluster/database`: the space usage of the database. */
 export const DatabaseUsageSchema = z.object({
   /** The replica that measured the usage. */
@@ -27,9 +48,16 @@ export const DatabaseUsageSchema = z.object({
    * The space in use on the measuring member. This is an upper bound for its size after compaction and defragmentation.
    */
   inUseBytes: z.number().int().nullable(),
+  /** The part of `inUseBytes` that old revisions and etcd's overhead take. Null until all records have been counted. */
+  oldRevisionBytes: z.number().int().nullable(),
+  /** The unused space in the measuring member's file, which etcd fills before the file grows. */
+  freePageBytes: z.number().int().nullable(),
+  /** The part of the quota that users' jobs and keys cannot use. */
+  reservedBytes: z.number().int(),
+  budgets: z.array(BudgetUsageSchema),
   /**
-   * The time until the quota is reached at the growth rate of the last day. Null if the database is not growing or
-   * there is too little data.
+   * The time until the quota is reached at the growth rate of the last day. Null if the database is not growing,
+   * there is too little data, or compaction and eviction keep it small enough.
    */
   fullInMs: z.number().nonnegative().nullable(),
   /** True while the cluster rejects writes because a member has reached its quota. */

@@ -2,9 +2,10 @@
 
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
+import { createNameSchema, RESERVED_KINDS, RESERVED_QUEUES } from '../jobs/job-names';
 import { JobPhaseSchema } from '../jobs/phase';
 import { RetryPolicySchema } from '../jobs/retry';
-import { DurationSchema } from '../text/duration';
+import { DelaySchema, JobDurationSchema } from '../text/job-duration';
 import { JsonSchema } from '../text/json-value';
 import { ConsistencySchema, MaxAgeSchema } from './consistency';
 import { SearchSchema } from './search';
@@ -25,19 +26,8 @@ export const JOB_PRIORITY = { first: 0, default: 5, last: 9 } as const;
 export const JobIdSchema = z
   .string()
   .regex(/^[0-9a-z]{8,48}$/, 'must be a job ID (8 to 48 lowercase letters and digits)');
-export const QueueNameSchema = z
-  .string()
-  .regex(
-    /^[a-z0-9][a-z0-9._-]{0,62}$/,
-    'must be 1 to 63 lowercase letters, digits, ".", "_" or "-", starting with a letter or digit',
-  );
-export const JobKindSchema = z
-  .string()
-  .regex(
-    /^[a-z][a-z0-9-]*(\.[a-z][a-z0-9-]*){0,4}$/,
-    'must be a job kind: lowercase words separated by dots, for example "http.request"',
-  )
-  .max(63);
+export const QueueNameSchema = createNameSchema('a queue name', RESERVED_QUEUES);
+export const JobKindSchema = createNameSchema('a job kind', RESERVED_KINDS);
 
 /** `POST /v1/jobs`: a request to enqueue a job. */
 export const EnqueueJobSchema = z.object({
@@ -58,8 +48,11 @@ export const EnqueueJobSchema = z.object({
     .max(9)
     .default(JOB_PRIORITY.default)
     .describe('Priority from 0 (highest) to 9 (lowest).'),
-  delay: DurationSchema.optional().describe('How long to wait before the job can start.'),
-  runAt: z.iso.datetime().optional().describe('Earliest start time of the job. Use either `runAt` or `delay`.'),
+  delay: DelaySchema.optional().describe('How long to wait before the job can start. A negative delay counts as 0.'),
+  runAt: z.iso
+    .datetime({ offset: true })
+    .optional()
+    .describe('Earliest start time of the job, which can be in the past. Use either `runAt` or `delay`.'),
   after: z
     .array(JobIdSchema)
     .max(JOB_AFTER_MAX)
@@ -74,7 +67,7 @@ export const EnqueueJobSchema = z.object({
       'Deduplication key. If an unfinished job of the same kind has this key, that job is returned and no new job is created.',
     ),
   retry: RetryPolicySchema.optional().describe('Retry policy. Overrides the default policy of the job kind.'),
-  timeout: DurationSchema.optional().describe('Timeout for each attempt.'),
+  timeout: JobDurationSchema.optional().describe('Timeout for each attempt.'),
   replica: MemberNameSchema.optional().describe(
     'Run the job only on this replica. The job waits while the replica is unavailable.',
   ),
@@ -87,6 +80,8 @@ export const JobErrorSchema = z.object({
   code: z.string(),
   message: z.string(),
   hint: z.string().optional().describe('How to fix the error.'),
+  causes: z.array(z.string()).optional().describe('The underlying errors, outermost first.'),
+  stack: z.string().optional().describe('The stack trace. The last three attempts keep their causes and stack trace.'),
 });
 
 export const JobAttemptSchema = z.object({
@@ -176,6 +171,17 @@ export const ListJobsOutputSchema = z.object({
   maxAgeMs: MaxAgeSchema,
 });
 
+/** Finished jobs are evicted when they are older than `ageMs` or beyond the latest `count`. Null means no limit. */
+const RetentionRuleSchema = z.object({ ageMs: z.number(), count: z.number().int().nullable() });
+
+/** The finished jobs that are kept, and their estimated size with results and logs. */
+const JobHistorySchema = z.object({
+  jobs: z.number().int().nonnegative(),
+  bytes: z.number().nonnegative(),
+  /** When the oldest of these jobs finished, or null if there is none. */
+  oldestAt: z.iso.datetime().nullable(),
+});
+
 /** A queue with its number of jobs in each phase. The numbers come from counters, never from a scan. */
 export const QueueSchema = z.object({
   name: z.string(),
@@ -183,6 +189,11 @@ export const QueueSchema = z.object({
   /** The maximum number of concurrent jobs in the cluster and on each replica. Null means no limit. */
   concurrency: z.object({ cluster: z.number().int().nullable(), replica: z.number().int().nullable() }),
   counts: z.record(JobPhaseSchema, z.number().int().nonnegative()),
+  /** `failed` also applies to canceled jobs. Jobs are evicted earlier if the history exceeds its budget. */
+  retention: z.object({ succeeded: RetentionRuleSchema, failed: RetentionRuleSchema }),
+  /** The estimated size of the unfinished and quarantined jobs. */
+  backlogBytes: z.number().nonnegative(),
+  history: JobHistorySchema,
   /** The kinds of the ready jobs in this queue that no worker handles. */
   idleKinds: z.array(z.string()).default([]),
 });
@@ -212,7 +223,7 @@ export const EnqueueBatchInputSchema = z.object({
     .describe(
       'The jobs, each with the fields of `POST /v1/jobs`. A job can also have its own `idempotencyKey`. The `Idempotency-Key` header of the request covers all other jobs.',
     ),
-  includeJobs: z.boolean().default(false).describe('Return each job in full, and not only its ID.'),
+  includeJobs: z.boolean().default(false).describe('Return each job that still exists in full, and not only its ID.'),
 });
 /** Why one item of a batch request was rejected. The fields have the same meaning as in an error response. */
 export const ItemErrorSchema = z.object({

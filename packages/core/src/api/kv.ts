@@ -25,7 +25,8 @@ const PrefixSchema = z
 const ValueSchema = z
   .string()
   .refine(
-    (text) => new TextEncoder().encode(text).length <= KV_VALUE_MAX_BYTES,
+    // A character takes at most three bytes, so a short value does not have to be encoded.
+    (text) => 3 * text.length <= KV_VALUE_MAX_BYTES || new TextEncoder().encode(text).length <= KV_VALUE_MAX_BYTES,
     `must be at most ${KV_VALUE_MAX_BYTES / 1024} KiB`,
   )
   .describe(
@@ -88,7 +89,7 @@ export const WatchKvInputSchema = z.object({
   prefix: PrefixSchema.optional().describe('Filter by key prefix.'),
   lastEventId: z
     .string()
-    .regex(/^\d{1,9}-\d{1,19}$/, 'must be the ID of a previous message in the stream')
+    .regex(/^\d{1,9}-\d{1,19}(?:-\d{1,4})?$/, 'must be the ID of a previous message in the stream')
     .nullish(),
 });
 export type WatchKvInput = z.output<typeof WatchKvInputSchema>;

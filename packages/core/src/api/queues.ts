@@ -5,6 +5,13 @@ import { QueueNameSchema, QueueSchema } from './jobs';
 
 const LimitSchema = z.number().int().min(1).max(100_000).nullable();
 
+const RetentionRuleInputSchema = z.strictObject({
+  age: DurationSchema.refine((ms) => ms > 0, 'must be longer than 0')
+    .optional()
+    .describe('How long a job is kept after it has finished.'),
+  count: z.number().int().min(0).nullable().optional().describe('How many jobs are kept. Use null for no limit.'),
+});
+
 /** `PATCH /v1/queues/{name}`: omitted fields keep their values. The queue is created if it does not exist. */
 export const ChangeQueueInputSchema = z.object({
   name: QueueNameSchema,
@@ -14,6 +21,10 @@ export const ChangeQueueInputSchema = z.object({
   replica: LimitSchema.optional().describe(
     'Maximum number of jobs from this queue that run concurrently on each replica. Use null for no limit.',
   ),
+  retention: z
+    .strictObject({ succeeded: RetentionRuleInputSchema.optional(), failed: RetentionRuleInputSchema.optional() })
+    .optional()
+    .describe('The retention of successful jobs (default: 7d), and of failed and canceled jobs (default: 30d).'),
 });
 export type ChangeQueueInput = z.output<typeof ChangeQueueInputSchema>;
 /** `POST /v1/queues/{name}/pause` and `…/resume`. A paused queue accepts jobs but does not start them. */

@@ -4,7 +4,7 @@
  */
 
 import { z } from 'zod';
-import { DurationSchema } from '../text/duration';
+import { JobDurationSchema } from '../text/job-duration';
 import { JsonSchema } from '../text/json-value';
 import { EnqueueJobSchema, JobIdSchema } from './jobs';
 import { SearchSchema, TotalSchema } from './search';
@@ -13,8 +13,8 @@ import { SearchSchema, TotalSchema } from './search';
 export const ScheduleNameSchema = z
   .string()
   .regex(
-    /^[a-z0-9][a-z0-9._-]{0,79}$/,
-    'must be 1 to 80 lowercase letters, digits, ".", "_" or "-", starting with a letter or digit',
+    /^[A-Za-z0-9][A-Za-z0-9._:-]{0,79}$/,
+    'must be 1 to 80 letters, digits, ".", "_", ":" or "-", starting with a letter or digit',
   );
 
 /**
@@ -31,12 +31,12 @@ export const ScheduleTimingSchema = z.union([
       .min(1)
       .max(128)
       .describe(
-        'Cron expression with five fields (minute, hour, day, month, weekday), or six fields with seconds first. Example: "0 3 * * *".',
+        'Cron expression with five fields (minute, hour, day, month, weekday), or six fields with seconds first, or a macro such as "@daily". Example: "0 3 * * *".',
       ),
     zone: z.string().max(64).default('UTC').describe('Time zone of the cron expression, for example "Europe/Berlin".'),
   }),
   z.strictObject({
-    every: DurationSchema.refine((ms) => ms >= 1_000, 'must be at least 1s').describe(
+    every: JobDurationSchema.refine((ms) => ms >= 1_000, 'must be at least 1s').describe(
       'Interval between runs, at least 1s, counted from the time the schedule was created.',
     ),
   }),

@@ -4,6 +4,7 @@
  * as it sends heartbeats to any of them.
  */
 import { z } from 'zod';
+import { createNameSchema } from '../jobs/job-names';
 import { JsonSchema } from '../text/json-value';
 import { ItemErrorSchema, JobIdSchema, JobKindSchema, JobSchema, QueueNameSchema } from './jobs';
 import { SearchSchema, TotalSchema } from './search';
@@ -11,13 +12,10 @@ import { SearchSchema, TotalSchema } from './search';
 export const WorkerIdSchema = z
   .string()
   .regex(/^[a-z0-9][a-z0-9-]{7,95}$/, 'must be the worker ID that was returned at registration');
-const NameSchema = z
-  .string()
-  .regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/, 'must be 1 to 63 letters, digits, ".", "_" or "-"');
 
 /** `POST /v1/workers`: registers an external worker. */
 export const RegisterWorkerInputSchema = z.object({
-  name: NameSchema.describe(
+  name: createNameSchema('a worker name').describe(
     'Display name of the worker, such as a host or application name. The name does not need to be unique.',
   ),
   lease: z.coerce
@@ -124,8 +122,13 @@ export const FailJobInputSchema = z.object({
   ...attemptFields,
   error: z.object({
     code: z.string().min(1).max(64).default('FAILED'),
-    message: z.string().max(2_000),
-    hint: z.string().max(1_000).optional().describe('How to fix the error.'),
+    message: z.string().describe('What failed. The first 2,000 bytes are stored.'),
+    hint: z.string().optional().describe('How to fix the error. The first 1,000 bytes are stored.'),
+    causes: z
+      .array(z.string())
+      .optional()
+      .describe('The underlying errors, outermost first. The first 300 bytes of the first eight are stored.'),
+    stack: z.string().optional().describe('The stack trace. The first 4,000 bytes are stored.'),
   }),
   isFinal: z.boolean().default(false).describe('Mark the failure as permanent, so that the job is not retried.'),
 });

@@ -11,6 +11,8 @@ const createChain = (length: number): AuditEntry[] => {
   for (let seq = 1; seq <= length; seq += 1) {
     const draft: Omit<AuditEntry, 'hash'> = {
       v: 1,
+      class: 'security',
+      totalBytes: 500 * seq,
       seq,
       at: '2026-01-02T03:04:05.000Z',
       actor: { kind: 'session', name: 'ada', id: 'u1', role: 'admin' },

@@ -6,10 +6,10 @@
 
 import { z } from 'zod';
 import { canonicalJson } from './canonical-json';
-import type { AuditEntry } from './entry';
+import { type AuditClass, AuditClassSchema, type AuditEntry } from './entry';
 
-/** `POST /v1/audit/verify`: the result of verifying the hash chain from the oldest retained entry to the newest. */
-export const VerifyAuditOutputSchema = z.object({
+/** The result of verifying one hash chain from the oldest retained entry to the newest. */
+const ChainReportSchema = z.object({
   ok: z.boolean(),
   entries: z.number().int(),
   firstSeq: z.number().int().nullable(),
@@ -18,7 +18,37 @@ export const VerifyAuditOutputSchema = z.object({
   /** The first invalid entry and a description of the problem, or null if the chain is valid. */
   problem: z.object({ seq: z.number().int(), message: z.string() }).nullable(),
 });
+export type ChainReport = z.infer<typeof ChainReportSchema>;
+
+/**
+ * `POST /v1/audit/verify`. `ok`, `entries` and `problem` cover all classes. `firstSeq`, `lastSeq` and `lastHash` belong
+ * to the class `security`. `chains` has the result for each class that has entries or a problem.
+ */
+export const VerifyAuditOutputSchema = ChainReportSchema.extend({
+  chains: z.array(ChainReportSchema.extend({ class: AuditClassSchema })),
+});
 export type VerifyAuditOutput = z.infer<typeof VerifyAuditOutputSchema>;
+
+/** Combines the results for the classes. A problem outside the class `security` names its class. */
+export const combineChainReports = (
+  reports: readonly (ChainReport & { readonly class: AuditClass })[],
+): VerifyAuditOutput => {
+  const chains = reports.filter(({ ok, entries }) => !ok || entries > 0);
+  const security = chains.find((chain) => chain.class === 'security');
+  const problems = chains.flatMap(({ class: name, problem }) => {
+    if (problem === null) return [];
+    return [name === 'security' ? problem : { ...problem, message: `${problem.message} (class ${name})` }];
+  });
+  return {
+    ok: chains.every(({ ok }) => ok),
+    entries: chains.reduce((sum, { entries }) => sum + entries, 0),
+    firstSeq: security?.firstSeq ?? null,
+    lastSeq: security?.lastSeq ?? null,
+    lastHash: security?.lastHash ?? null,
+    problem: problems[0] ?? null,
+    chains,
+  };
+};
 
 /** Returns the SHA-256 hash of a UTF-8 string as 64 hexadecimal digits. */
 export type Sha256 = (text: string) => string;
@@ -51,7 +81,7 @@ export type ChainVerifier = {
    * the first problem is kept.
    */
   readonly fail: (seq: number, message: string) => void;
-  readonly report: () => VerifyAuditOutput;
+  readonly report: () => ChainReport;
 };
 
 /**
@@ -60,7 +90,7 @@ export type ChainVerifier = {
  * @param start - The expected start of the chain, or null to start at whichever entry is added first.
  */
 export const createChainVerifier = (sha256: Sha256, start: ChainStart | null): ChainVerifier => {
-  let report: VerifyAuditOutput = {
+  let report: ChainReport = {
     ok: true,
     entries: 0,
     firstSeq: null,

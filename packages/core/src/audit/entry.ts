@@ -2,9 +2,18 @@
 
 import { z } from 'zod';
 
+/**
+ * Each class of entries is a separate hash chain with its own budget, so that one class cannot push out another. `data`
+ * has the changes of jobs and keys, `data-denied` has the denied requests for them, and `security` has the rest.
+ */
+export const AUDIT_CLASSES = ['security', 'data', 'data-denied'] as const;
+export const AuditClassSchema = z.enum(AUDIT_CLASSES);
+export type AuditClass = z.infer<typeof AuditClassSchema>;
+
 export const AuditEntrySchema = z.object({
   v: z.literal(1),
-  /** The sequence number. It starts at 1 and has no gaps, regardless of which replica wrote the entry. */
+  class: AuditClassSchema,
+  /** The sequence number within the class. It starts at 1 and has no gaps, whichever replica wrote the entry. */
   seq: z.number().int().positive(),
   /** The time of the request, in ISO 8601 format (UTC). */
   at: z.string(),
@@ -32,7 +41,9 @@ export const AuditEntrySchema = z.object({
   /** The error code if the request was rejected or failed, otherwise null. */
   code: z.string().nullable(),
   requestId: z.string(),
-  /** The `hash` of the previous entry, or 64 zeros for the first entry. */
+  /** The approximate stored size of this entry and all earlier entries of its class, including deleted entries. */
+  totalBytes: z.number().int().nonnegative(),
+  /** The `hash` of the previous entry of the class, or 64 zeros for the first entry. */
   prevHash: z.string(),
   /** The hex-encoded SHA-256 of this entry's canonical JSON without the `hash` field. */
   hash: z.string(),

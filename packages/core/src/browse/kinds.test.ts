@@ -21,7 +21,7 @@ describe('record kinds', () => {
   });
 
   it('distinguishes internal records from user data', () => {
-    expect(['jobs/lanes', 'jobs/counts', 'jobs/leases', 'audit-head', 'responses'].every(isInternalKind)).toBe(true);
+    expect(['jobs/lanes', 'jobs/counts', 'jobs/history', 'audit-head', 'responses'].every(isInternalKind)).toBe(true);
     expect(
       ['access/users', 'jobs/standalone', 'jobs/finished', 'schedules', 'join-tokens', 'audit'].some(isInternalKind),
     ).toBe(false);

@@ -18,7 +18,7 @@ describe('individually restorable record kinds', () => {
     'access/admins',
     'jobs/standalone',
     'jobs/finished',
-    'jobs/leases',
+    'jobs/history',
     'jobs/workers',
     'jobs/claimed',
     'events',

@@ -58,6 +58,18 @@ export const clusterErrors = {
     remedy:
       'Start the replicas that are down. The cluster cannot accept writes until a majority of voters is available.',
   },
+  JOB_BACKLOG_FULL: {
+    http: 429,
+    trpc: 'TOO_MANY_REQUESTS',
+    exit: 75,
+    remedy: 'Unfinished jobs fill their share of the database. Retry when workers have caught up, or cancel jobs.',
+  },
+  JOB_EVICTED: {
+    http: 404,
+    trpc: 'NOT_FOUND',
+    exit: 66,
+    remedy: 'The job has finished, but its outcome is no longer kept. Check the retention with "quorate queue show".',
+  },
   NO_SPACE: {
     http: 507,
     trpc: 'SERVICE_UNAVAILABLE',
@@ -326,5 +338,19 @@ export const clusterErrors = {
     trpc: 'PRECONDITION_FAILED',
     exit: 75,
     remedy: 'Nothing has changed. Run "quorate restore plan NAME" to see each failed check and how to fix it.',
+  },
+  IDEMPOTENCY_BUDGET_FULL: {
+    http: 429,
+    trpc: 'TOO_MANY_REQUESTS',
+    exit: 75,
+    remedy:
+      'Retry when older idempotency records have expired, let the client library generate the keys, or increase etcd.quota_backend_bytes.',
+  },
+  JOB_HANDLER_ABANDONED: {
+    http: 500,
+    trpc: 'INTERNAL_SERVER_ERROR',
+    exit: 70,
+    remedy:
+      'Pass run.signal to everything that the handler waits for. The worker continues with other jobs, but the handler may still be running.',
   },
 } as const satisfies Record<string, ErrorDefinition>;

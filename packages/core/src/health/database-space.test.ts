@@ -1,14 +1,23 @@
 import { describe, expect, it } from 'vitest';
-import { getStartupQuota, hasSpaceForJobs } from './database-space';
+import { adjustExcessBytes, findSpaceShortage, getStartupQuota } from './database-space';
 
 describe('database space', () => {
   it.each([
-    ['that is half full', { sizeBytes: 500, inUseBytes: 500 }, 10, true],
-    ['that is nearly full', { sizeBytes: 895, inUseBytes: 895 }, 10, false],
-    ['with many free pages', { sizeBytes: 950, inUseBytes: 300 }, 10, true],
-    ['with many free pages in a file near the quota', { sizeBytes: 965, inUseBytes: 300 }, 10, false],
-  ])('decides whether a database %s accepts new jobs', (_, space, wantedBytes, expected) => {
-    expect(hasSpaceForJobs({ ...space, quotaBytes: 1_000 }, wantedBytes)).toBe(expected);
+    ['that is half full', { sizeBytes: 500, inUseBytes: 500 }, null],
+    ['that would reach into the reserve', { sizeBytes: 695, inUseBytes: 695 }, 'data'],
+    ['with many free pages', { sizeBytes: 945, inUseBytes: 300 }, null],
+    ['with many free pages in a file near the quota', { sizeBytes: 965, inUseBytes: 300 }, 'file'],
+  ])("decides whether a database %s accepts users' data", (_, space, expected) => {
+    expect(findSpaceShortage({ ...space, quotaBytes: 1_000 }, 10)).toBe(expected);
+  });
+
+  it.each([
+    ['takes the data above the target from the history', 0, 600, 50],
+    ['keeps its value once eviction has reached the target', 50, 550, 50],
+    ['returns space that other data has freed', 50, 400, 0],
+    ['takes no more than the whole budget', 200, 690, 250],
+  ])('%s', (_, excessBytes, liveBytes, expected) => {
+    expect(adjustExcessBytes(excessBytes, { liveBytes, quotaBytes: 1_000 })).toBe(expected);
   });
 
   it('starts etcd with enough quota for deletions, however full the database is', () => {

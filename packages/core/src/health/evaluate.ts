@@ -33,10 +33,12 @@ export const evaluateHealthChecks = (view: HealthView): HealthCheck[] =>
         ? []
         : [buildHealthCheck('JOBS_WITHOUT_WORKER', work)],
     ),
-    ...(['JOBS_FAILING', 'JOBS_QUARANTINED'] as const).flatMap((code) => {
+    ...(['JOBS_FAILING', 'JOBS_QUARANTINED', 'JOBS_STALLED'] as const).flatMap((code) => {
       const facts = view.failedJobs?.[code] ?? [];
       return facts.length === 0 ? [] : [buildHealthCheck(code, facts)];
     }),
+    ...(view.jobBacklog ? [buildHealthCheck('JOB_BACKLOG_HIGH', view.jobBacklog)] : []),
+    ...(view.keyShare ? [buildHealthCheck('IDEMPOTENCY_BUDGET_HIGH', view.keyShare)] : []),
     ...view.failingChannels.map((failing) => buildHealthCheck('ALERTS_FAILING', failing)),
     ...evaluateUpgrade(view),
     ...evaluateClocks(view),

@@ -28,6 +28,8 @@ export type HealthView = {
   readonly quotaBytes: number;
   /** The time until this replica's database is full, or null if it is unknown or the database is not growing. */
   readonly fullInMs: number | null;
+  /** True if the data that cannot be compacted or evicted is close to the limit for users' jobs and keys. */
+  readonly isNearUserLimit?: boolean | undefined;
   /** The joins that were rolled back. */
   readonly undoneJoins: readonly { readonly name: string; readonly reason: string; readonly atMs: number }[];
   /** The members whose data differs from that of the majority. */
@@ -96,7 +98,11 @@ export type HealthView = {
   readonly missingFiles?: HealthCheckFacts['FILES_UNDER_REPLICATED']['files'];
   /** The jobs and schedules that need a specific replica or an external worker. */
   readonly boundWork: readonly HealthCheckFacts['JOBS_WITHOUT_WORKER'][];
-  readonly failedJobs?: Pick<HealthCheckFacts, 'JOBS_FAILING' | 'JOBS_QUARANTINED'> | undefined;
+  /** Null or absent unless the backlog is nearly full. */
+  readonly jobBacklog?: HealthCheckFacts['JOB_BACKLOG_HIGH'] | null | undefined;
+  /** Null or absent unless a share of the idempotency budget is nearly full. */
+  readonly keyShare?: HealthCheckFacts['IDEMPOTENCY_BUDGET_HIGH'] | null | undefined;
+  readonly failedJobs?: Pick<HealthCheckFacts, 'JOBS_FAILING' | 'JOBS_QUARANTINED' | 'JOBS_STALLED'> | undefined;
   /** Null if no CA rotation is in progress. */
   readonly caRotation:
     | (Omit<HealthCheckFacts['CA_ROTATION_RUNNING'], 'sinceMs'> & { readonly phaseAtMs: number })

@@ -4,7 +4,7 @@
  */
 import { type BoundWork, describeBoundWork } from '../jobs/waits-for';
 import type { RejoinReason } from '../join/rejoin';
-import { pluralize } from '../text/format';
+import { formatBytes, pluralize } from '../text/format';
 import { describeFirst } from './compute-messages';
 import { formatCoarseDuration, formatTimeAgo } from './format-time';
 import type { HealthCheck } from './health-check';
@@ -20,6 +20,27 @@ export type PendingFacts = {
     readonly reason: string;
   }[];
   JOBS_QUARANTINED: readonly { readonly queue: string; readonly count: number }[];
+  /** The unfinished jobs of users, and their budget. */
+  JOB_BACKLOG_HIGH: { readonly bytes: number; readonly limitBytes: number; readonly largestQueue: string };
+  /** The records of one kind of idempotency key, and their share of the budget. */
+  IDEMPOTENCY_BUDGET_HIGH: {
+    readonly keyKind: 'generated' | 'chosen';
+    readonly bytes: number;
+    readonly limitBytes: number;
+  };
+  /** Ready jobs that wait for a paused queue, or for running jobs of which none has ended recently. */
+  JOBS_STALLED: readonly {
+    readonly queue: string;
+    /** Null for the built-in kinds. */
+    readonly kind: string | null;
+    readonly reason: 'paused' | 'limited' | 'busy';
+    readonly waitingJobs: number;
+    readonly runningJobs: number;
+    /** The time since the last of the running jobs started. */
+    readonly runningForMs: number;
+    /** The ID of one running job that has no timeout, or null if all have one. */
+    readonly jobWithoutTimeout: string | null;
+  }[];
   ALERTS_FAILING: { readonly channel: string; readonly failure: string };
   /**
    * `now` describes what the rotation is doing, or is null if that is unknown. `isHeld` is true if the rotation is
@@ -37,6 +58,42 @@ export type PendingFacts = {
 const ROTATION_SLOW_MS = 10 * 60_000;
 /** A rotation can be paused for as long as clients need, but after a week it has probably been forgotten. */
 const ROTATION_PAUSED_MS = 7 * 86_400_000;
+/** Jobs without a timeout that have held all slots for this long may never finish. */
+const JOB_STALLED_MS = 10 * 60_000;
+const MAX_LISTED_NAMES = 5;
+
+type StalledJobs = PendingFacts['JOBS_STALLED'][number];
+
+const STALL_REMEDIES = {
+  paused: 'Resume a paused queue with "quorate queue resume NAME".',
+  limited: 'Raise the limit of the queue with "quorate queue set NAME".',
+  busy: 'If the running jobs are healthy, raise the concurrency of the workers or start more workers.',
+} as const satisfies Record<StalledJobs['reason'], string>;
+
+const describeStall = (stall: StalledJobs): string => {
+  const { queue, kind, reason, waitingJobs, runningJobs, runningForMs, jobWithoutTimeout } = stall;
+  const waiting = `${pluralize(waitingJobs, 'job')}${kind === null ? '' : ` of the kind ${kind}`} in queue ${queue}`;
+  if (reason === 'paused') return `${waiting}: the queue is paused`;
+  const cause = reason === 'limited' ? 'the queue is at its concurrency limit' : 'all slots of the workers are busy';
+  const running = `${pluralize(runningJobs, 'job')} running, of which the last started ${formatTimeAgo(runningForMs)}`;
+  const timeout = jobWithoutTimeout === null ? '' : `, and job ${jobWithoutTimeout} has no timeout`;
+  return `${waiting}: ${cause}, with ${running}${timeout}`;
+};
+
+const listNames = (names: readonly string[]): string => {
+  const omitted = names.length - MAX_LISTED_NAMES;
+  return `${names.slice(0, MAX_LISTED_NAMES).join(', ')}${omitted > 0 ? ` and ${omitted} more` : ''}`;
+};
+
+/** Compares the waiting jobs with what the connected workers request. */
+const describeMismatch = (mismatch: BoundWork['mismatch']): string => {
+  if (mismatch === undefined) return '';
+  const { queues, workerKinds, workerQueues } = mismatch;
+  const location = ` in the queue${queues.length === 1 ? '' : 's'} ${listNames(queues)}`;
+  if (workerQueues.length > 0) return `${location}; the workers for this kind read only ${listNames(workerQueues)}`;
+  if (workerKinds.length > 0) return `${location}; the connected workers run only ${listNames(workerKinds)}`;
+  return `${location}; no external worker has requested jobs`;
+};
 
 export const pendingMessages = {
   REJOIN_WAITING: ({ name, reason, agoMs }) => ({
@@ -74,9 +131,41 @@ export const pendingMessages = {
     remedy: 'Run "quorate job list --phase quarantined". Fix the cause, and then retry, cancel or delete each job.',
     subject: null,
   }),
-  JOBS_WITHOUT_WORKER: ({ replica, kind, schedules, waitingJobs }) => ({
+  JOB_BACKLOG_HIGH: ({ bytes, limitBytes, largestQueue }) => ({
     severity: 'warning',
-    evidence: describeBoundWork({ schedules, waitingJobs }),
+    title: bytes < limitBytes ? 'The job backlog is nearly full.' : 'The job backlog is full.',
+    impact: 'At the limit, new jobs are rejected and schedules skip their runs. VM operations and backups continue.',
+    evidence: `unfinished jobs use ${formatBytes(bytes)} of ${formatBytes(limitBytes)}; largest queue: ${largestQueue}`,
+    remedy:
+      'Run "quorate queue list". Add workers, resume paused queues, or cancel jobs. To raise the limit, increase etcd.quota_backend_bytes on every replica.',
+    subject: null,
+  }),
+  IDEMPOTENCY_BUDGET_HIGH: ({ keyKind, bytes, limitBytes }) => ({
+    severity: 'warning',
+    title: `The budget for idempotency keys is ${bytes < limitBytes ? 'nearly full' : 'full'}.`,
+    impact: `At the limit, new jobs and key-value changes with ${keyKind} keys are rejected until records expire.`,
+    evidence: `the records of ${keyKind} keys use ${formatBytes(bytes)} of ${formatBytes(limitBytes)}`,
+    remedy:
+      'Let the client library generate the keys, and reuse one client for many requests. To raise the limit, increase etcd.quota_backend_bytes on every replica.',
+    subject: null,
+  }),
+  JOBS_STALLED: (stalls) => {
+    const untimed = stalls.filter(({ jobWithoutTimeout }) => jobWithoutTimeout !== null);
+    const remedies: string[] = [...new Set(stalls.map(({ reason }) => STALL_REMEDIES[reason]))];
+    if (untimed.length > 0)
+      remedies.push('Stop a job that hangs with "quorate job cancel ID", and enqueue such jobs with a timeout.');
+    return {
+      severity: untimed.some(({ runningForMs }) => runningForMs >= JOB_STALLED_MS) ? 'warning' : 'info',
+      title: 'Jobs are ready, but cannot start.',
+      impact: 'The jobs stay queued. A handler that never returns keeps its slot unless its job has a timeout.',
+      evidence: describeFirst(stalls, describeStall),
+      remedy: remedies.join(' '),
+      subject: null,
+    };
+  },
+  JOBS_WITHOUT_WORKER: ({ replica, kind, schedules, waitingJobs, mismatch }) => ({
+    severity: 'warning',
+    evidence: `${describeBoundWork({ schedules, waitingJobs })}${describeMismatch(mismatch)}`,
     ...(kind === undefined
       ? {
           title: `Jobs or schedules are pinned to ${replica}, which is not in the cluster.`,
@@ -87,7 +176,7 @@ export const pendingMessages = {
       : {
           title: `No worker is available for ${kind} jobs.`,
           impact: 'Jobs of this kind are run by external workers. They stay queued until a worker claims them.',
-          remedy: `Start a worker for ${kind} jobs, or cancel the jobs (see "quorate job list --phase queued --kind ${kind}").`,
+          remedy: `Start a worker for ${kind} jobs in these queues, or correct the kinds and queues of a running worker. Names are case-sensitive. Alternatively, cancel the jobs (see "quorate job list --stranded").`,
           subject: kind,
         }),
   }),

@@ -18,6 +18,7 @@ export const evaluateStorage = ({
   etcdErrors,
   quotaBytes,
   fullInMs,
+  isNearUserLimit = false,
   unreadableKeys,
 }: HealthView): HealthCheck[] => {
   const checks: HealthCheck[] = [];
@@ -37,7 +38,7 @@ export const evaluateStorage = ({
       localFullInMs !== null &&
       localFullInMs <= DATABASE_WARN_FULL_MS &&
       sizeBytes >= DATABASE_FORECAST_RATIO * quotaBytes;
-    if (sizeBytes >= DATABASE_WARN_RATIO * quotaBytes || willBeFullSoon)
+    if (sizeBytes >= DATABASE_WARN_RATIO * quotaBytes || willBeFullSoon || (member.isSelf && isNearUserLimit))
       checks.push(
         buildHealthCheck('DATABASE_NEARLY_FULL', {
           name: memberLabel(member),

@@ -10,6 +10,10 @@ export const SYSTEM_QUEUES = ['vms', 'backup', 'cluster-maintenance'] as const;
 /** The queue of HA restarts. A pause or a limit of the queue `vms` does not affect them. */
 export const FAILOVER_QUEUE = 'failover';
 
+/** Returns true for a queue in which Quorate runs its own jobs. */
+export const isSystemQueue = (queue: string): boolean =>
+  queue === FAILOVER_QUEUE || SYSTEM_QUEUES.some((name) => name === queue);
+
 /**
  * Returns true for the queues of failover and of the cluster's own jobs. Each has separate capacity on every worker.
  */

@@ -4,6 +4,7 @@
  */
 import type { z } from 'zod';
 import { hasCommitPoint } from './commit-points';
+import { type JobFailure, toStoredFailure } from './job-failure';
 import { type AttemptRecord, changeJob, type JobRecord } from './job-record';
 import { type JobEvent, nextJobPhase } from './phase';
 import { retryDelayMs } from './retry';
@@ -15,11 +16,10 @@ const LOST_WORKERS_DELAY_MS = 60_000;
 /** The delay between the attempts that exceed the limit of the retry policy. */
 const DELAY_AFTER_LIMIT_MS = 15_000;
 const HISTORY_LIMIT = 10;
-const MESSAGE_LIMIT = 2_000;
-const HINT_LIMIT = 1_000;
+/** Only this many of the latest attempts keep their causes and stack trace, which bounds the size of a record. */
+const DETAILED_ATTEMPTS = 3;
 
 type Json = z.infer<ReturnType<typeof z.json>>;
-type Failure = { readonly code: string; readonly message: string; readonly hint?: string | undefined };
 
 export type AttemptEnd =
   | { readonly kind: 'succeeded'; readonly result: Json }
@@ -29,12 +29,12 @@ export type AttemptEnd =
    */
   | {
       readonly kind: 'failed';
-      readonly error: Failure;
+      readonly error: JobFailure;
       readonly isFinal: boolean;
       readonly retryAfterMs?: number;
       readonly mustContinue?: boolean;
     }
-  | { readonly kind: 'cancelled'; readonly error: Failure }
+  | { readonly kind: 'cancelled'; readonly error: JobFailure }
   | { readonly kind: 'released' }
   /**
    * `wasClusterAway` means that the lease expired during a cluster outage, which is not the job's fault. `hasSurvived`
@@ -155,20 +155,26 @@ const withAttempt = (job: JobRecord, { attempt, end, nowMs }: FinishedAttempt): 
   };
   return changeJob(job, {
     attempts: isCounted(end) ? number : job.attempts,
-    history: job.history === undefined ? [entry] : [...job.history, entry].slice(-HISTORY_LIMIT),
+    history: job.history === undefined ? [entry] : trimHistory([...job.history, entry]),
     error: error ?? undefined,
     lost: undefined,
     runAtMs: undefined,
   });
 };
 
-const toAttemptError = (end: AttemptEnd): Failure | null => {
+const trimHistory = (history: readonly AttemptRecord[]): AttemptRecord[] =>
+  history.slice(-HISTORY_LIMIT).map((attempt, index, kept) => {
+    if (attempt.error === null || index >= kept.length - DETAILED_ATTEMPTS) return attempt;
+    const { causes: _causes, stack: _stack, ...error } = attempt.error;
+    return { ...attempt, error };
+  });
+
+const toAttemptError = (end: AttemptEnd): JobFailure | null => {
   if (end.kind === 'worker-lost')
     return {
       code: 'WORKER_LOST',
       message: `the worker's lease expired while ${end.wasClusterAway ? 'the cluster was unavailable' : 'it was running this job'}`,
     };
   if (end.kind !== 'failed' && end.kind !== 'cancelled') return null;
-  const { code, message, hint } = end.error;
-  return { code, message: message.slice(0, MESSAGE_LIMIT), ...(hint ? { hint: hint.slice(0, HINT_LIMIT) } : {}) };
+  return toStoredFailure(end.error);
 };

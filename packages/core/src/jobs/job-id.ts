@@ -70,6 +70,8 @@ export const getJobRank = (id: string): string => id.slice(QUEUE_CHARS + SHARD_C
  * name.
  */
 export const getPageName = (id: string): string => id.slice(0, PAGE_CHARS);
+/** Distinguishes the name of a page from the ID of a job. */
+export const isPageName = (name: string): boolean => name.length === PAGE_CHARS;
 /** Returns the job's slot, which is its index within its page. */
 export const getJobSlot = (id: string): number => Number.parseInt(id.slice(PAGE_CHARS), 36);
 export const idInPage = (page: string, slot: number): string =>

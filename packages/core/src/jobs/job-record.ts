@@ -7,9 +7,15 @@
 import { z } from 'zod';
 import { JsonSchema } from '../text/json-value';
 import { copyUnknownFields } from '../versions/unknown-fields';
-import { SlotsSchema } from './slots';
+import { MAX_JOBS_PER_PAGE, SlotsSchema } from './slots';
 
-const ErrorSchema = z.object({ code: z.string(), message: z.string(), hint: z.string().optional() });
+const ErrorSchema = z.object({
+  code: z.string(),
+  message: z.string(),
+  hint: z.string().optional(),
+  causes: z.array(z.string()).optional(),
+  stack: z.string().optional(),
+});
 
 export const AttemptRecordSchema = z.object({
   number: z.number().int().positive(),
@@ -210,6 +216,18 @@ export const ClaimableRecordSchema = z.object({
 });
 export type ClaimableRecord = z.infer<typeof ClaimableRecordSchema>;
 
+/** The jobs of a page that still wait for their run time. `kind` and `timeoutMs` are copied to the claimable entry. */
+export const WaitingPageRecordSchema = z.object({
+  v: z.literal(1),
+  kind: z.string(),
+  timeoutMs: z.number().optional(),
+  /** The time in the page's due key. */
+  dueAtMs: z.number(),
+  /** One tuple for each job, in slot order: its slot, and its run time in Unix milliseconds. */
+  jobs: z.array(z.tuple([z.number().int().nonnegative().lt(MAX_JOBS_PER_PAGE), z.number()])).min(1),
+});
+export type WaitingPageRecord = z.infer<typeof WaitingPageRecordSchema>;
+
 /** The results of jobs from one page that succeeded under the same claim and were written together. */
 export const PageResultsRecordSchema = z.object({
   v: z.literal(1),
@@ -219,6 +237,8 @@ export const PageResultsRecordSchema = z.object({
   startedAtMs: z.number(),
   /** One tuple for each job: its slot, its duration in milliseconds, and its result. */
   jobs: z.array(z.tuple([z.number().int(), z.number(), JsonSchema])),
+  /** The time and the bytes of the record's entry in the history index. */
+  indexed: z.object({ endedAtMs: z.number(), bytes: z.number() }),
 });
 export type PageResultsRecord = z.infer<typeof PageResultsRecordSchema>;
 
@@ -237,12 +257,26 @@ export const WorkerRecordSchema = z.object({
       leaseSeconds: z.number().int().positive(),
       /** All job kinds that the worker has requested. */
       kinds: z.array(z.string()).optional(),
+      /** All queues that the worker has requested. Absent once a request has accepted any queue. */
+      queues: z.array(z.string()).optional(),
       /** A random value that changes with each claim request, so that no two requests write identical bytes. */
       mark: z.string().optional(),
     })
     .optional(),
 });
 export type WorkerRecord = z.infer<typeof WorkerRecordSchema>;
+
+/** An entry of the history index, for the record of a finished job or for a `PageResultsRecord`. */
+export const HistoryEntrySchema = z.object({
+  v: z.literal(1),
+  phase: FinishedJobRecordSchema.shape.phase,
+  bytes: z.number(),
+  /** The slots of the jobs, if the entry is for a `PageResultsRecord`. */
+  slots: SlotsSchema.optional(),
+});
+export type HistoryEntryRecord = z.infer<typeof HistoryEntrySchema>;
+
+const RetentionRuleSchema = z.object({ ageMs: z.number().positive(), count: z.number().int().min(0).nullable() });
 
 export const QueueRecordSchema = z.object({
   v: z.literal(1),
@@ -264,6 +298,8 @@ export const QueueRecordSchema = z.object({
   replicaLimit: z.number().int().positive().nullable(),
   /** The maximum number of the queue's jobs that run concurrently in the whole cluster. */
   clusterLimit: z.number().int().positive().nullable().default(null),
+  /** Absent for the default retention. `failed` also applies to canceled jobs. */
+  retention: z.object({ succeeded: RetentionRuleSchema, failed: RetentionRuleSchema }).optional(),
   /** A random value that changes with each update, so that no two updates write identical bytes. */
   mark: z.string().optional(),
 });

@@ -4,20 +4,16 @@
  * separately for the worker that runs the job.
  */
 import type { Json } from '../text/json-value';
+import { SECRET_PLACEHOLDER, USER_INFO } from '../text/redact-text';
 
 export type Payload = Record<string, Json>;
 /** Replaces a secret value with the placeholder. Empty values and booleans are returned unchanged. */
 type Hide = (value: Json) => Json;
 
-/** The placeholder that replaces a secret. */
-export const SECRET_PLACEHOLDER = '…';
-
 /** The HTTP headers that never contain credentials. All other headers are treated as secret. */
 const SAFE_HEADERS = /^(accept(-.*)?|cache-control|content-(type|language|encoding)|user-agent|prefer|date)$/i;
 const SECRET_NAME =
   /(password|passwd|passphrase|secret|token|apikey|accesskey|privatekey|authorization|cookie|credentials?)$/i;
-/** Matches the username and password of any URL. */
-const USER_INFO = /\b([a-z][a-z0-9+.-]*:\/\/)[^\s/?#@]+@/gi;
 
 /** Keeps only the scheme and host of a URL, because many webhooks use the path or query string as a credential. */
 const hideUrl = (value: Json, hide: Hide): Json => {
@@ -101,6 +97,14 @@ export const splitPayload = (
   if (redacted === job.payload) return { shown: redacted, secret: null, hasPlaceholder };
   const secret = Object.entries(job.payload).filter(([name, value]) => redacted[name] !== value);
   return { shown: redacted, secret: secret.length === 0 ? null : Object.fromEntries(secret), hasPlaceholder };
+};
+
+/** Returns the strings and numbers that `shown` hides of `original`, as text. */
+export const listHiddenValues = (original: Json, shown: Json | undefined): string[] => {
+  if (original === shown || original === null || typeof original === 'boolean') return [];
+  if (typeof original !== 'object') return [String(original)];
+  const shownFields = (typeof shown === 'object' && shown !== null ? shown : {}) as Payload;
+  return Object.entries(original as Payload).flatMap(([name, value]) => listHiddenValues(value, shownFields[name]));
 };
 
 /** Redacts the payload of a record or request that contains a job. Other objects are returned unchanged. */

@@ -1,7 +1,7 @@
 // The retry policy of jobs: exponential backoff with jitter.
 
 import { z } from 'zod';
-import { DurationSchema } from '../text/duration';
+import { JobDurationSchema } from '../text/job-duration';
 
 /** By default, a job has 25 attempts, with delays of 1 s, 2 s, 4 s and so on, up to 5 minutes. */
 export const RETRY_DEFAULTS = { attempts: 25, firstMs: 1_000, factor: 2, capMs: 300_000, jitter: 0.2 } as const;
@@ -14,14 +14,14 @@ export const RetryPolicySchema = z.object({
     .max(1_000)
     .default(RETRY_DEFAULTS.attempts)
     .describe('Maximum number of attempts, including the first.'),
-  first: DurationSchema.prefault('1s').describe('Delay before the first retry.'),
+  first: JobDurationSchema.prefault('1s').describe('Delay before the first retry.'),
   factor: z
     .number()
     .min(1)
     .max(10)
     .default(RETRY_DEFAULTS.factor)
     .describe('Factor by which the delay grows after each retry (exponential backoff).'),
-  cap: DurationSchema.prefault('5m').describe('Maximum delay between attempts.'),
+  cap: JobDurationSchema.prefault('5m').describe('Maximum delay between attempts.'),
 });
 export type RetryPolicy = z.output<typeof RetryPolicySchema>;
 

@@ -3,7 +3,7 @@
  * the event and the health checks derive. See "Reporting outcomes" in the DESIGN.md of the daemon's jobs module.
  */
 import { z } from 'zod';
-import type { NewEvent } from '../events/event';
+import type { NewEvent, QuorateEvent } from '../events/event';
 import { builtInRule } from './built-in-kinds';
 import { getJobProject } from './job-access';
 import type { JobRecord } from './job-record';
@@ -86,6 +86,10 @@ export const toFailureEvent = (job: Omit<SettledJob, 'payload'> & Pick<JobRecord
     ? { type: 'vm.backup-failed', ...subject, detail: `The VM backup failed: ${reason} (job ${id} ${outcome})` }
     : { type: 'job.failed', ...subject, detail: `Job ${id} (${kind}) ${outcome}: ${reason}` };
 };
+
+/** Returns true if `toFailureEvent` created the event for a webhook, a command or a custom job kind. */
+export const isUserJobEvent = ({ type, subject, project }: QuorateEvent): boolean =>
+  (type === 'job.failed' || type === 'job.stuck') && project === null && !isSystemKind(subject);
 
 /**
  * Returns the recurring work that a job belongs to, for the health check `JOBS_FAILING`, which reports the work whose

@@ -3,7 +3,7 @@ import type { Member } from '../cluster/member';
 
 /**
  * The jobs and schedules that are pinned to `replica`. If `kind` is set, they instead need an external worker for that
- * kind, and none is connected.
+ * kind and their queue, and none is connected.
  */
 export type BoundWork = {
   readonly replica: string;
@@ -11,6 +11,8 @@ export type BoundWork = {
   /** The names of the schedules that are not paused. */
   readonly schedules: readonly string[];
   readonly waitingJobs: number;
+  /** The queues in which the jobs wait, the kinds of all workers, and the queues that the workers of this kind read. */
+  readonly mismatch?: Readonly<Record<'queues' | 'workerKinds' | 'workerQueues', readonly string[]>>;
 };
 
 /** Formats the work as text, such as "the schedule nightly and 2 waiting jobs". */

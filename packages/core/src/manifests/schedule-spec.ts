@@ -1,7 +1,8 @@
 /** The spec of a schedule in a manifest. Unlike in a parsed request, its durations stay text. */
 import { z } from 'zod';
 import { PutScheduleInputSchema, ScheduledJobSchema, ScheduleTimingSchema } from '../api/schedules';
-import { formatDuration, parseDurationMs } from '../text/duration';
+import { formatDuration } from '../text/duration';
+import { parseJobDurationMs } from '../text/job-duration';
 
 /** Returns the schema of a duration that `schema` accepts. Equal durations, such as 60s and 1m, get equal text. */
 const asText = (schema: z.ZodType) =>
@@ -11,7 +12,7 @@ const asText = (schema: z.ZodType) =>
       for (const { message } of schema.safeParse(text).error?.issues ?? [])
         context.addIssue({ code: 'custom', message });
     })
-    .overwrite((text) => formatDuration(parseDurationMs(text) ?? 0))
+    .overwrite((text) => formatDuration(parseJobDurationMs(text) ?? 0))
     .describe(schema.description ?? '');
 
 const [CronSchema, IntervalSchema] = ScheduleTimingSchema.options;

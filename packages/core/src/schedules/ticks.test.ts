@@ -46,7 +46,11 @@ describe('a cron schedule', () => {
     expect(formatNextTicks('0 0 1 1 MON', 'UTC', '2026-01-02T00:00:00Z', 1)).toEqual(['2026-01-05T00:00:00Z']);
   });
 
-  it.each(['', 'x', '61 * * * *', '* * * *', '* * * * * * *', '@daily', '0 25 * * *'])('rejects "%s"', (cron) => {
+  it('accepts a macro', () => {
+    expect(formatNextTicks('@daily', 'UTC', '2026-01-02T03:00:00Z', 1)).toEqual(['2026-01-03T00:00:00Z']);
+  });
+
+  it.each(['', 'x', '61 * * * *', '* * * *', '* * * * * * *', '@reboot', '0 25 * * *'])('rejects "%s"', (cron) => {
     expect(getErrorCode({ cron, zone: 'UTC' })).toBe('INVALID_INPUT');
   });
 

@@ -82,8 +82,6 @@ const cronTicks = ({ cron, zone }: { readonly cron: string; readonly zone: strin
 };
 
 const parseCron = (cron: string, zone: string): Cron => {
-  // Macros such as "@daily" are rejected, because they would only be a second way to write the same schedule.
-  if (cron.trim().startsWith('@')) throw invalidCronError(cron, 'macros such as @daily are not supported');
   try {
     return new Cron(cron, { paused: true, timezone: zone, mode: '5-or-6-parts', fixedTimeRule: 'no-wildcard' });
   } catch (error) {

@@ -1,3 +1,4 @@
+import { MAX_RELEASED_KEYS, RELEASE_KEYS_HEADER } from '@quorate/core/api/idempotency-keys';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { PROJECT_HEADER, ProjectNameSchema } from '@quorate/core/resources/names';
@@ -5,10 +6,12 @@ import type { Logger } from '@quorate/kit/logger';
 import { type FastifyTRPCPluginOptions, fastifyRequestHandler, fastifyTRPCPlugin } from '@trpc/server/adapters/fastify';
 import type { FastifyInstance, FastifyPluginAsync, FastifyRequest, preParsingAsyncHookHandler } from 'fastify';
 import type { ApiContext } from '../../platform/rpc/init';
+import { getCallerIdentity } from '../../platform/rpc/mutation-middleware';
 import { fromTrpcError } from '../../platform/rpc/trpc-error';
 import { type AppRouter, appRouter, declaredProcedures, pulseRouter } from '../router';
 import { BODY_LIMIT_BYTES } from './app';
 import { chargeLargeBodies } from './charge-large-bodies';
+import { combinedCalls } from './combined-calls';
 import { restrictLargeBodies } from './large-bodies';
 import { getErrorHeaders, logFailure } from './problem-reply';
 
@@ -49,12 +52,16 @@ export const registerTrpc = async (fastify: FastifyInstance, deps: TrpcDeps): Pr
     },
   };
   const bodyHooks = [restrictLargeBodies(deps.context), chargeLargeBodies({ ...deps, parsesLazily: true })];
-  await fastify.register(withHooks(options, bodyHooks));
+  await fastify.register(withHooks(options, bodyHooks, combinedCalls({ ...deps, parseKey })));
 };
 
-/** Wraps the tRPC plugin with body size limits per procedure and the `cluster.watch?pulse` route. */
+/** Wraps the tRPC plugin with body size limits per procedure, the `cluster.watch?pulse` route and combined calls. */
 const withHooks =
-  (options: FastifyTRPCPluginOptions<AppRouter>, bodyHooks: preParsingAsyncHookHandler[]): FastifyPluginAsync =>
+  (
+    options: FastifyTRPCPluginOptions<AppRouter>,
+    bodyHooks: preParsingAsyncHookHandler[],
+    combined: FastifyPluginAsync,
+  ): FastifyPluginAsync =>
   async (scope) => {
     scope.addHook('onRoute', (route) => {
       route.bodyLimit = LARGEST_BODY_BYTES;
@@ -71,6 +78,7 @@ const withHooks =
       const router = req.query.pulse === undefined ? appRouter : pulseRouter;
       await fastifyRequestHandler({ ...options.trpcOptions, router, req, res, path: 'cluster.watch' });
     });
+    await scope.register(combined);
     await scope.register(fastifyTRPCPlugin, options);
   };
 
@@ -100,11 +108,27 @@ const IDEMPOTENCY_KEY_PATTERN = /^[\x21-\x7e]{1,128}$/;
  */
 export const parseIdempotencyKey = (request: FastifyRequest): string | null => {
   const header = request.headers[IDEMPOTENCY_HEADER];
-  if (header === undefined) return null;
-  if (typeof header === 'string' && IDEMPOTENCY_KEY_PATTERN.test(header)) return header;
+  return header === undefined ? null : parseKey(header);
+};
+
+const parseKey = (key: unknown): string => {
+  if (typeof key === 'string' && IDEMPOTENCY_KEY_PATTERN.test(key)) return key;
   throw new AppError('INVALID_INPUT', {
     message: 'the Idempotency-Key header must be 1 to 128 printable ASCII characters without spaces',
   });
+};
+
+/**
+ * Releases the idempotency keys in the request's `Quorate-Release-Keys` header. The header is ignored for callers who
+ * can write neither jobs nor key-value entries, because it would let them cause writes that no budget counts.
+ */
+export const releaseIdempotencyKeys = (
+  request: FastifyRequest,
+  { services, actor }: Pick<ApiContext, 'services' | 'actor'>,
+): void => {
+  const header = request.headers[RELEASE_KEYS_HEADER];
+  if (typeof header !== 'string' || (actor?.role !== 'admin' && actor?.role !== 'operator')) return;
+  services?.mutations.releaseKeys?.(getCallerIdentity({ actor }), header.split(',', MAX_RELEASED_KEYS));
 };
 
 /**

@@ -13,7 +13,7 @@ export const AUDIT_EXPORT_PATH = '/v1/audit/export';
 const CHUNK_CHARS = 64 * 1024;
 
 /**
- * Registers `GET /v1/audit/export`, which streams the complete audit log as newline-delimited JSON, oldest entry first.
+ * Registers `GET /v1/audit/export`, which streams the complete audit log as newline-delimited JSON, class by class.
  * A procedure cannot return this format, so the route is separate and calls `audit.list` to check access.
  */
 export const registerAuditExport = (

@@ -1,4 +1,5 @@
 /** Fake services that contain no data: lists are empty and lookups fail. `fakeServices` uses them as defaults. */
+import { combineChainReports } from '@quorate/core/audit/chain';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { BrowseService } from '../../modules/backup/browse/browse';
 import type { RecordRestoreService } from '../../modules/backup/record-restore/record-restore';
@@ -120,7 +121,7 @@ const unrecordedMutations: MutationService = {
 const emptyAudit: ApiServices['audit'] = {
   list: async () => ({ entries: [], nextCursor: null, searched: 0 }),
   export: async function* () {},
-  verify: async () => ({ ok: true, entries: 0, firstSeq: null, lastSeq: null, lastHash: null, problem: null }),
+  verify: async () => combineChainReports([]),
 };
 
 /** The job, backup and audit services without any data. */

@@ -3,6 +3,7 @@ import type { JobLogLine } from '@quorate/core/api/job-log';
 import type { Job, Queue } from '@quorate/core/api/jobs';
 import { filterBySearch } from '@quorate/core/api/search';
 import { AppError } from '@quorate/core/errors/app-error';
+import { DEFAULT_QUEUE_RETENTION } from '@quorate/core/jobs/eviction';
 import { isJobFinished, type JobPhase, PHASES_BY_JOB_ACTION } from '@quorate/core/jobs/phase';
 import type { JobsService } from '../../modules/jobs/queue/jobs-service';
 
@@ -40,6 +41,9 @@ export const queue = (overrides: Partial<Queue> = {}): Queue => ({
   isPaused: false,
   concurrency: { cluster: null, replica: null },
   counts: { scheduled: 0, queued: 2, running: 1, retrying: 0, succeeded: 40, failed: 3, cancelled: 0, quarantined: 0 },
+  retention: DEFAULT_QUEUE_RETENTION,
+  backlogBytes: 3_072,
+  history: { jobs: 43, bytes: 44_032, oldestAt: '2026-01-01T00:00:00.000Z' },
   idleKinds: [],
   ...overrides,
 });
@@ -89,7 +93,11 @@ export const fakeJobs = ({
         isNew: input.uniqueKey !== 'known',
       }));
     },
-    enqueueBatch: async (items) => items.map(({ input: { kind } }) => ({ job: job({ kind }), isNew: true })),
+    enqueueBatch: async (items, { includeJobs }) =>
+      items.map(({ input: { kind } }) => {
+        const created = job({ kind });
+        return { id: created.id, isNew: true, ...(includeJobs ? { job: created } : {}) };
+      }),
     show: async (id) => find(id),
     wait: async ({ ids }) => ({ jobs: ids.map(find).filter(({ phase }) => isJobFinished(phase)), rejected: [] }),
     getKinds: async (ids) => jobs.filter(({ id }) => ids.includes(id)).map(({ kind }) => kind),

@@ -123,6 +123,18 @@ const databaseUsage: DatabaseUsage = {
   quotaBytes: 2_147_483_648,
   members: [{ id: member('n1').id, name: 'n1', sizeBytes: 1_900_000_000 }],
   inUseBytes: 400_000_000,
+  oldRevisionBytes: 99_996_000,
+  freePageBytes: 1_500_000_000,
+  reservedBytes: 644_245_094,
+  budgets: [
+    {
+      name: 'jobHistory',
+      limitBytes: 536_870_912,
+      usedBytes: 300_000_000,
+      count: 40_000,
+      oldestAt: '2026-01-01T03:04:05.000Z',
+    },
+  ],
   fullInMs: 200_000_000,
   isFull: false,
   families: [

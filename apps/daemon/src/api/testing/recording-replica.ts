@@ -10,9 +10,10 @@ import { clusterKeyFromBytes } from '@quorate/pki/secret-cipher';
 import { createJoinTokens } from '../../modules/cluster/join/tokens';
 import { createJoinTokensStore } from '../../modules/cluster/join/tokens-store';
 import { type AuditLog, createAuditLog } from '../../platform/audit/audit-log';
+import { mapAuditClasses } from '../../platform/audit/classes';
 import { toAuditJson } from '../../platform/audit/redact-input';
 import { createRejectionRecorder } from '../../platform/audit/rejections';
-import { type AuditStore, createAuditStore } from '../../platform/audit/store';
+import { createAuditStore } from '../../platform/audit/store';
 import type { IdempotencyDeps } from '../../platform/idempotency/mutation';
 import { createMutationRunner } from '../../platform/idempotency/service';
 import { createIdempotencyStore } from '../../platform/idempotency/store';
@@ -30,7 +31,6 @@ const CLUSTER_KEY = clusterKeyFromBytes(Buffer.alloc(32, 5));
 export type RecordingReplica = {
   readonly services: ApiServices;
   readonly log: AuditLog;
-  readonly auditStore: AuditStore;
   readonly sweep: (signal: AbortSignal) => Promise<number>;
   /** Returns a tRPC caller for a user, with an optional idempotency key. */
   readonly as: (name: string, key?: string | null) => ReturnType<typeof createCaller>;
@@ -46,8 +46,8 @@ type Options = Partial<Pick<IdempotencyDeps, 'clusterKey' | 'failpoint'>> & {
 /** Creates a test replica. `options.services` replaces individual services. */
 export const createRecordingReplica = (etcd: EtcdClient, options: Options = {}): RecordingReplica => {
   const { name = 'n1', clock = systemClock } = options;
-  const auditStore = createAuditStore(etcd);
-  const log = createAuditLog({ store: auditStore, clock, replica: name });
+  const stores = mapAuditClasses((auditClass) => createAuditStore(etcd, auditClass));
+  const log = createAuditLog({ stores, clock, replica: name });
   const idempotencyStore = createIdempotencyStore(etcd, clock);
   const runner = createMutationRunner({
     store: idempotencyStore,
@@ -99,7 +99,6 @@ export const createRecordingReplica = (etcd: EtcdClient, options: Options = {}):
   return {
     services,
     log,
-    auditStore,
     context,
     sweep: createSweep({ store: idempotencyStore, appendAudit: log.append, clock, isRunning: runner.isRunning }),
     as: (userName, key = null) =>

@@ -7,7 +7,6 @@ import { randomBytes } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { withEntryHash } from '@quorate/core/audit/chain';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { EventSchema } from '@quorate/core/events/event';
 import { formatTokenId, TOKEN_ID_BYTES } from '@quorate/core/join/token';
@@ -25,9 +24,11 @@ import { newCredentials, newUserId } from '../../modules/access/users/new-user';
 import { defineJobKind } from '../../modules/jobs/job-kind';
 import { createJobsEngine } from '../../modules/jobs/queue/engine';
 import { createQueuesReader } from '../../modules/jobs/store/read-store';
-import { createAuditStore, entryCodec, headCodec, sha256Hex } from '../../platform/audit/store';
+import { EMPTY_HEAD, linkEntries } from '../../platform/audit/appender';
+import { entryCodec, headCodec } from '../../platform/audit/records';
+import { createAuditStore } from '../../platform/audit/store';
 import { createEventsStore } from '../../platform/events/store';
-import { keys } from '../../platform/store/keys';
+import { keys, keysForAudit } from '../../platform/store/keys';
 
 const count = z.number().int().nonnegative();
 /**
@@ -152,7 +153,7 @@ const fillUsers = (etcd: EtcdClient, total: number): Promise<void> =>
 const fillAudit = async (etcd: EtcdClient, total: number): Promise<void> => {
   const store = createAuditStore(etcd);
   await store.chainPending();
-  let head = (await store.head()) ?? { seq: 0, hash: '0'.repeat(64) };
+  let head = (await store.head()) ?? EMPTY_HEAD;
   await writeInBatches(etcd, { total, batchSize: 100, concurrency: 4 }, (index) => {
     const name = `person-${index % 1_000}`;
     const target = randomHex(5);
@@ -177,20 +178,15 @@ const fillAudit = async (etcd: EtcdClient, total: number): Promise<void> => {
       from: '10.1.0.7',
       replica: 'quorate-0',
     } as const;
-    const position = {
-      at: new Date(Date.now() - (1 - index / total) * 390 * DAY_MS).toISOString(),
-      seq: head.seq + 1,
-      prevHash: head.hash,
-    };
-    const entry = withEntryHash(
-      { v: 1, ...operation, ...origin, ...position, result: 'done', requestId: randomHex(16) },
-      sha256Hex,
-    );
-    head = entry;
-    return [put(keys.auditEntry(entry.seq), entryCodec.encode(entry))];
+    const at = new Date(Date.now() - (1 - index / total) * 390 * DAY_MS).toISOString();
+    const draft = { ...operation, ...origin, at, result: 'done' as const, requestId: randomHex(16) };
+    const entries = linkEntries(head, [draft], 'security');
+    head = entries.at(-1) ?? head;
+    return entries.map((entry) => put(keysForAudit('security').entry(entry.seq), entryCodec.encode(entry)));
   });
+  const { seq, hash, totalBytes } = head;
   await etcd.txn(
-    { compares: [], then: [put(keys.auditHead, headCodec.encode({ v: 1, seq: head.seq, hash: head.hash }))] },
+    { compares: [], then: [put(keysForAudit('security').head, headCodec.encode({ v: 1, seq, hash, totalBytes }))] },
     CALL_OPTIONS,
   );
 };

@@ -99,7 +99,7 @@ const startQueue = () => {
     enqueueBatch: (payloads: object[]) =>
       jobs.enqueueBatch(
         payloads.map((payload) => ({ input: toJob(payload), idempotencyKey: null })),
-        caller,
+        { ...caller, includeJobs: true },
       ),
     /** Fires the schedule `nightly` as if its first tick were due, and returns the number of new jobs. */
     fire: () => fireDue({ ...deps, clock: { now: () => clock.now() + HOUR_MS + 1_000 } }, 'nightly', signal),

@@ -8,8 +8,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { isStranded } from '@quorate/core/jobs/waits-for';
 import type { ServiceContext } from '../../platform/context';
 import type { ExternalWorkers } from './external-workers/external-workers';
-import type { BatchItem } from './queue/accept-batch';
-import type { EnqueueResult } from './queue/accept-jobs';
+import type { BatchItem, BatchResult } from './queue/accept-batch';
 import type { JobsEngine } from './queue/engine';
 import { mapAccepted, toItemRejection } from './queue/item-results';
 import type { JobFactory } from './queue/job-factory';
@@ -86,14 +85,14 @@ export const createJobsApi = (
   const getWaitReason = (job: Job): string | null =>
     job.phase === 'queued' && suspension.status().hold !== null
       ? 'an administrator to run "quorate cluster take-over", because this cloned or restored cluster is suspended'
-      : describeJobWait(job, observer.feed.get().members, (kind) => !pendingWork.idleKinds().includes(kind));
-  const hasNoWorker = (work: Parameters<typeof isStranded>[0]): boolean =>
-    isStranded(work, { members: observer.feed.get().members, idleKinds: pendingWork.idleKinds() });
+      : describeJobWait(job, observer.feed.get().members, (kind) => !pendingWork.idleKinds(job.queue).includes(kind));
+  const hasNoWorker = (work: Parameters<typeof isStranded>[0], queue: string): boolean =>
+    isStranded(work, { members: observer.feed.get().members, idleKinds: pendingWork.idleKinds(queue) });
   const withCurrentState = (job: Job): Job => ({
     ...job,
     payload: kinds.get(job.kind)?.withCurrentName?.(job.payload) ?? job.payload,
     waitsFor: getWaitReason(job),
-    ...(job.phase === 'queued' && hasNoWorker(job) ? { isStranded: true } : {}),
+    ...(job.phase === 'queued' && hasNoWorker(job, job.queue) ? { isStranded: true } : {}),
   });
   const needsLookup = ({ kind, replica }: EnqueueJob): boolean =>
     replica !== undefined || kind === COMMAND || kinds.get(kind)?.binding !== undefined;
@@ -115,7 +114,7 @@ export const createJobsApi = (
       };
       const checked = [];
       for (const item of items) checked.push(needsLookup(item.input) ? await check(item).catch(toItemRejection) : item);
-      return mapAccepted<BatchItem, EnqueueResult>(checked, (accepted) => jobs.enqueueBatch(accepted, caller));
+      return mapAccepted<BatchItem, BatchResult>(checked, (accepted) => jobs.enqueueBatch(accepted, caller));
     },
     queues: async (signal) =>
       (await jobs.queues(signal)).map((queue) => ({ ...queue, idleKinds: [...pendingWork.idleKinds(queue.name)] })),
@@ -123,7 +122,7 @@ export const createJobsApi = (
     list: async (input, signal) => {
       if (input.stranded && (input.phase ?? 'queued') !== 'queued') return { jobs: [], nextCursor: null };
       const page = await jobs.list(
-        input.stranded ? { ...input, phase: 'queued', isOfClass: hasNoWorker } : input,
+        input.stranded ? { ...input, phase: 'queued', isOfClass: (record) => hasNoWorker(record, record.name) } : input,
         signal,
       );
       return { ...page, jobs: page.jobs.map(withCurrentState) };

@@ -1,5 +1,7 @@
+import type { KeyValue } from '@quorate/etcd/api';
 import { createDecoder, type RecordDecoders } from '../../platform/store/record-decoders';
 import { ScheduleRecordSchema } from './schedules/store';
+import { historyEntryCodec } from './store/history-store';
 import { logChunkCodec } from './store/log-plan';
 import { checkPage } from './store/pages';
 import {
@@ -11,6 +13,7 @@ import {
   queueCodec,
   workerCodec,
 } from './store/records';
+import { isWaitingPageKey, waitingPageCodec } from './store/waiting-pages';
 
 /** The decoders of the records that the jobs module stores, by record kind. */
 export const jobsRecords = {
@@ -18,9 +21,10 @@ export const jobsRecords = {
   'jobs/pages': checkPage,
   'jobs/completions': endsCodec.decode,
   'jobs/standalone': decodeJob,
-  'jobs/waiting': decodeJob,
+  'jobs/waiting': (kv: KeyValue) => (isWaitingPageKey(kv.key) ? waitingPageCodec.decode(kv) : decodeJob(kv)),
   'jobs/quarantined': decodeJob,
   'jobs/finished': decodeFinishedJob,
+  'jobs/history': historyEntryCodec.decode,
   'jobs/log': logChunkCodec.decode,
   'jobs/queues': queueCodec.decode,
   'jobs/workers': workerCodec.decode,

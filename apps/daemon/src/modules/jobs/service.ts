@@ -4,9 +4,7 @@
  */
 import type { EnqueueJob, Job } from '@quorate/core/api/jobs';
 import { AppError } from '@quorate/core/errors/app-error';
-import { hasSpaceForJobs } from '@quorate/core/health/database-space';
 import { splitList } from '@quorate/core/text/address';
-import type { EtcdStatus } from '@quorate/etcd/api';
 import { createLatch } from '@quorate/kit/abort';
 import type { ServiceContext } from '../../platform/context';
 import { createExternalWorkers } from './external-workers/external-workers';
@@ -18,6 +16,7 @@ import { createJobsEngine, type JobsEngine, withDefaultBudgets } from './queue/e
 import { createJobFactory } from './queue/job-factory';
 import { createJobsService, type JobsService } from './queue/jobs-service';
 import { createQueueSettings } from './queue/queue-settings';
+import { createSpaceCheck } from './queue/space-check';
 import { createPayloadVault } from './store/payload-vault';
 import { createJobsIndex } from './store/search-index';
 
@@ -41,6 +40,7 @@ type JobQueueContext = Pick<
   | 'proxySettings'
   | 'self'
   | 'signal'
+  | 'space'
   | 'untilServing'
 > &
   WaitReasonSources & {
@@ -104,22 +104,24 @@ export const startJobQueue = (context: JobQueueContext) => {
       { deadlineMs: SHUTDOWN_DEADLINE_MS },
     );
   }
-  const requireSpace = createSpaceCheck(observer.etcdStatus, config.etcd.quota_backend_bytes);
+  const { admitJobs, admitOutput } = createSpaceCheck(context.space);
   const jobs = createJobsService({
     etcd,
     clock,
     engine,
     replica,
     index: createJobsIndex({ etcd, logger: context.logger, signal }),
-    requireSpace,
+    admitJobs,
   });
   const canClaim = () => context.gate.isOpen() && context.fencing.current() !== null;
-  const external = createExternalWorkers({ etcd, clock, random: Math.random, engine, replica, signal, canClaim });
+  const checks = { canClaim, admitOutput };
+  const external = createExternalWorkers({ etcd, clock, random: Math.random, engine, replica, signal, ...checks });
   // Wake the external workers that called before the fencing offset was known.
   context.fencing.ready(signal).then(engine.queueCache.changed, () => undefined);
   const requireReplica = createRequireReplica(context);
   const requireCommand = createRequireCommand(external, context);
-  const jobFactory = createJobFactory({ engine, service: jobs, etcd, clock });
+  const admitJob = (job: EnqueueJob) => admitJobs([job], signal);
+  const jobFactory = createJobFactory({ engine, service: jobs, etcd, clock, admitJob });
   const api = createJobsApi(jobs, context, {
     requireReplica,
     requireCommand,
@@ -174,6 +176,8 @@ const createEngine = (context: JobQueueContext, deps: Pick<JobsEngine, 'findProj
       metrics: context.jobMetrics,
       fenceOffset: context.fencing.current,
       idleMarker: observer.idleMarker,
+      space: context.space,
+      admitOutput: createSpaceCheck(context.space).admitOutput,
     },
     {
       replica: context.self().name,
@@ -222,53 +226,3 @@ const createEnqueueOne =
       throw new AppError('INTERNAL', { message: 'the job queue returned no result for an enqueued job' });
     return accepted;
   };
-
-// New jobs are rejected before the database is full, so that canceling, deleting, signing in and auditing keep working.
-
-/** The fraction of the quota below which new jobs are not measured. */
-const SPACE_CHECK_THRESHOLD = 0.5;
-/** The approximate size of a job record without its payload. */
-const RECORD_BYTES = 512;
-
-/**
- * Creates a check that throws `NO_SPACE` if the database is too full for new jobs. It includes the jobs that this
- * replica accepted since the last etcd status. Jobs from other replicas appear in the next status.
- */
-const createSpaceCheck = (
-  status: () => EtcdStatus | null,
-  quotaBytes: number,
-): ((jobs: readonly EnqueueJob[]) => void) => {
-  let last: EtcdStatus | null = null;
-  let acceptedBytes = 0;
-  return (jobs) => {
-    const current = status();
-    if (current !== last) {
-      last = current;
-      acceptedBytes = 0;
-    }
-    // Maintenance jobs are small and free up space, so they are always accepted.
-    if (
-      current === null ||
-      Number(current.dbSizeBytes) < SPACE_CHECK_THRESHOLD * quotaBytes ||
-      jobs.every(({ kind }) => kind.startsWith('maintenance.'))
-    )
-      return;
-    const wantedBytes = jobs.reduce(
-      (sum, { payload }) => sum + RECORD_BYTES + Buffer.byteLength(JSON.stringify(payload)),
-      acceptedBytes,
-    );
-    if (
-      !hasSpaceForJobs(
-        { sizeBytes: Number(current.dbSizeBytes), inUseBytes: Number(current.dbInUseBytes), quotaBytes },
-        wantedBytes,
-      )
-    )
-      throw new AppError('NO_SPACE', {
-        message:
-          'the etcd database is nearly full, so new jobs are rejected; existing jobs can still be canceled and deleted',
-        hint: 'Run "quorate cluster defrag", which lists the data that uses the most space, and delete any data that you no longer need. Alternatively, increase etcd.quota_backend_bytes on every replica and restart the replicas one at a time.',
-        data: { outcome: 'not-applied' },
-      });
-    acceptedBytes = wantedBytes;
-  };
-};

@@ -6,10 +6,12 @@ import type { EtcdClient } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { createFakeClock } from '@quorate/kit/testing/fake-clock';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { keys } from '../store/keys';
+import { keys, keysForAudit } from '../store/keys';
 import { createLossyEtcd, type TxnFault } from '../store/testing/lossy-etcd';
 import { type AuditRecord, createAuditLog } from './audit-log';
-import { createAuditStore, sha256Hex } from './store';
+import { mapAuditClasses } from './classes';
+import { sha256Hex } from './records';
+import { createAuditStore } from './store';
 import { trimAudit } from './trim';
 
 const NEVER = new AbortController().signal;
@@ -44,8 +46,8 @@ const record = (overrides: Partial<AuditRecord> = {}): AuditRecord => ({
 });
 const createReplica = (etcd: EtcdClient = server.client, replica = 'n1') => {
   const clock = createFakeClock(NOON_MS);
-  const store = createAuditStore(etcd);
-  return { clock, store, log: createAuditLog({ store, clock, replica }) };
+  const stores = mapAuditClasses((name) => createAuditStore(etcd, name));
+  return { clock, stores, store: stores.security, log: createAuditLog({ stores, clock, replica }) };
 };
 const fill = async (count: number, overrides: (index: number) => Partial<AuditRecord> = () => ({})) => {
   const local = createReplica();
@@ -56,8 +58,14 @@ const fill = async (count: number, overrides: (index: number) => Partial<AuditRe
   return local;
 };
 const seqs = ({ entries }: { entries: readonly AuditEntry[] }) => entries.map(({ seq }) => seq);
+/** Returns the budget for which a trim keeps exactly the newest `count` entries. */
+const getBudgetFor = async (count: number): Promise<number> => {
+  const { entries } = await createAuditStore(server.client).range(1, 1_000);
+  const bytes = (entries.at(-1)?.totalBytes ?? 0) - (entries.at(-1 - count)?.totalBytes ?? 0);
+  return ((bytes + 1) * 16) / 15;
+};
 const tamper = async (seq: number, change: (text: string) => string) => {
-  const key = keys.auditEntry(seq);
+  const key = keysForAudit('security').entry(seq);
   const value = new TextDecoder().decode((await server.client.get(key))?.value);
   await server.client.txn({
     compares: [],
@@ -82,15 +90,19 @@ describe('appending audit entries', () => {
     });
     await Promise.all(Array.from({ length: 49 }, (_, index) => log.append(record(), ifAbsent(`free/${index}`))));
     expect(
-      new Set((await server.client.range({ prefix: keys.audit })).kvs.map(({ modRevision }) => modRevision)).size,
+      new Set(
+        (await server.client.range({ prefix: keysForAudit('security').entries })).kvs.map(
+          ({ modRevision }) => modRevision,
+        ),
+      ).size,
     ).toBe(3);
     const appended = await Promise.all(
-      ['a', 'b', keys.auditEntry(1), 'c'].map((key) => log.append(record(), ifAbsent(key))),
+      ['a', 'b', keysForAudit('security').entry(1), 'c'].map((key) => log.append(record(), ifAbsent(key))),
     );
     expect(appended).toMatchObject([
       { ok: true },
       { ok: true },
-      { ok: false, reads: [{ key: keys.auditEntry(1) }] },
+      { ok: false, reads: [{ key: keysForAudit('security').entry(1) }] },
       { ok: true },
     ]);
     expect(await log.verify(NEVER)).toMatchObject({ ok: true, entries: 52 });
@@ -114,12 +126,12 @@ describe('appending audit entries', () => {
     for (const op of pendingOps) await server.client.txn({ compares: [], then: [op] });
     await server.client.txn({
       compares: [],
-      then: [{ kind: 'put', key: keys.auditPendingEntry('0'), value: new TextEncoder().encode('{}') }],
+      then: [{ kind: 'put', key: `${keysForAudit('security').pending}0`, value: new TextEncoder().encode('{}') }],
     });
     const pages = await Promise.all([local, other, local].map(({ log }) => log.list({ limit: 200 }, NEVER)));
     for (const { entries } of pages) expect(new Set(entries.map(({ target }) => target)).size).toBe(120);
     expect(await other.log.verify(NEVER)).toMatchObject({ ok: true, entries: 120 });
-    expect((await server.client.range({ prefix: keys.auditPending })).kvs).toHaveLength(1);
+    expect((await server.client.range({ prefix: keysForAudit('security').pending })).kvs).toHaveLength(1);
   });
 
   it('keeps one chain when another replica chains the same pending entries and more while a response is lost', async () => {
@@ -214,7 +226,7 @@ describe('verifying the audit log', () => {
       ok: false,
       problem: { seq: 2, message: 'audit log entry 2 has an invalid format' },
     });
-    await server.client.txn({ compares: [], then: [{ kind: 'delete', key: keys.auditEntry(1) }] });
+    await server.client.txn({ compares: [], then: [{ kind: 'delete', key: keysForAudit('security').entry(1) }] });
     expect(await log.verify(NEVER)).toMatchObject({ ok: false, problem: { seq: 1 } });
   });
 
@@ -224,11 +236,22 @@ describe('verifying the audit log', () => {
     expect(await log.verify(NEVER)).toMatchObject({ ok: false, problem: { seq: 2 } });
     await tamper(2, (text) => text.replace('"extra":1,', ''));
     expect(await log.verify(NEVER)).toMatchObject({ ok: true });
-    await server.client.txn({ compares: [], then: [{ kind: 'delete', key: keys.auditEntry(4) }] });
+    await server.client.txn({ compares: [], then: [{ kind: 'delete', key: keysForAudit('security').entry(4) }] });
     expect(await log.verify(NEVER)).toMatchObject({
       ok: false,
       problem: { seq: 4, message: 'audit log entry 4 is missing' },
     });
+  });
+
+  it('ends although trimming overtakes every read', async () => {
+    const { log, stores, store, clock } = await fill(2);
+    const range: typeof store.range = async (...args) => {
+      await log.append(record());
+      await trimAudit({ store, clock, replica: 'n1', retention: { maxBytes: 1, maxAgeMs: 86_400_000 } }, NEVER);
+      return store.range(...args);
+    };
+    const overtaken = createAuditLog({ stores: { ...stores, security: { ...store, range } }, clock, replica: 'n1' });
+    expect(await overtaken.verify(NEVER)).toMatchObject({ ok: true });
   });
 
   it('stops when the signal aborts', async () => {
@@ -240,7 +263,8 @@ describe('verifying the audit log', () => {
 describe('trimming the audit log', () => {
   it('deletes the oldest entries, and the rest still verifies in the cluster and as an export', async () => {
     const { log, store, clock } = await fill(250);
-    const deps = { store, clock, replica: 'n1', retention: { maxEntries: 30, maxAgeMs: 365 * 86_400_000 } };
+    const retention = { maxBytes: await getBudgetFor(30), maxAgeMs: 365 * 86_400_000 };
+    const deps = { store, clock, replica: 'n1', retention };
     expect(await trimAudit(deps, NEVER)).toBe(220);
     expect(await trimAudit(deps, NEVER)).toBe(0);
     expect((await store.anchor()).start.firstSeq).toBe(221);
@@ -254,17 +278,16 @@ describe('trimming the audit log', () => {
     expect(seqs(await log.list({ limit: 200 }, NEVER)).at(-1)).toBe(221);
   });
 
-  it('deletes the oldest entries of a log that is too large', async () => {
-    const { store, clock } = await fill(40);
-    const maxBytes = JSON.stringify((await store.range(21, 20)).entries).length;
-    const retention = { maxEntries: 1_000, maxAgeMs: 365 * 86_400_000, maxBytes };
-    const deletedCount = await trimAudit({ store, clock, replica: 'n1', retention }, NEVER);
-    expect(Math.abs(deletedCount - 20)).toBeLessThanOrEqual(1);
+  it('counts the bytes that etcd stores', async () => {
+    const { store } = await fill(10, (index) => ({ input: '€'.repeat(100 * index) }));
+    const { kvs } = await server.client.range({ prefix: keysForAudit('security').entries });
+    const storedBytes = kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+    expect(store.knownBytes() / storedBytes).toBeCloseTo(1, 1);
   });
 
   it('deletes entries by age, but keeps the newest entry', async () => {
     const { log, store, clock } = await fill(10);
-    const retention = { maxEntries: 1_000, maxAgeMs: 5 * 60_000 };
+    const retention = { maxBytes: 2 ** 20, maxAgeMs: 5 * 60_000 };
     // The first entry is now ten minutes old, and the tenth entry is one minute old.
     expect(await trimAudit({ store, clock, replica: 'n1', retention }, NEVER)).toBe(5);
     await clock.advance(86_400_000);
@@ -274,8 +297,58 @@ describe('trimming the audit log', () => {
 
   it('detects an entry that was deleted after the anchor', async () => {
     const { log, store, clock } = await fill(6);
-    await trimAudit({ store, clock, replica: 'n1', retention: { maxEntries: 4, maxAgeMs: 86_400_000 } }, NEVER);
-    await server.client.txn({ compares: [], then: [{ kind: 'delete', key: keys.auditEntry(3) }] });
+    const retention = { maxBytes: await getBudgetFor(4), maxAgeMs: 86_400_000 };
+    expect(await trimAudit({ store, clock, replica: 'n1', retention }, NEVER)).toBe(2);
+    await server.client.txn({ compares: [], then: [{ kind: 'delete', key: keysForAudit('security').entry(3) }] });
     expect(await log.verify(NEVER)).toMatchObject({ ok: false, problem: { seq: 3 } });
+  });
+});
+
+describe('classes of audit entries', () => {
+  it('keeps security entries and denials while thousands of puts are chained and trimmed', async () => {
+    const { log, stores, clock } = createReplica();
+    await log.append(record({ action: 'queues.change' }));
+    await log.append(record({ action: 'jobs.enqueue', result: 'refused', code: 'FORBIDDEN' }));
+    const puts = Array.from({ length: 2_000 }, () => log.toPendingPut(record({ action: 'kv.put' })));
+    for (const then of [puts.slice(0, 1_000), puts.slice(1_000)]) await server.client.txn({ compares: [], then });
+    const revision = await stores.data.revision({});
+    expect(await stores.data.chainRecent()).toBe(2_000);
+    const retention = { maxBytes: 100_000, maxAgeMs: 86_400_000 };
+    await trimAudit({ store: stores.data, clock, replica: 'n1', retention }, NEVER);
+    expect((await stores.data.revision({})) - revision).toBeLessThan(10n);
+    expect(stores.data.knownBytes()).toBeGreaterThan(90_000);
+    expect(stores.data.knownBytes()).toBeLessThanOrEqual(100_000);
+    const report = await log.verify(NEVER);
+    expect(report).toMatchObject({
+      ok: true,
+      chains: [
+        { class: 'security', entries: 1 },
+        { class: 'data', lastSeq: 2_000 },
+        { class: 'data-denied', entries: 1 },
+      ],
+    });
+    const exported: AuditEntry[] = [];
+    for await (const entry of log.export(NEVER)) exported.push(entry);
+    expect(exported).toHaveLength(report.entries);
+
+    await server.client.txn({ compares: [], then: [{ kind: 'delete', key: keysForAudit('data').entry(1_990) }] });
+    expect((await log.verify(NEVER)).problem).toEqual({ seq: 1_990, message: expect.stringContaining('class data') });
+  });
+
+  it('lists all classes by time in pages without duplicates or gaps, or only one class', async () => {
+    const { log } = await fill(8, (index) => ({
+      action: index % 3 === 0 ? 'schedules.put' : 'schedules.run',
+      code: index === 4 ? 'FORBIDDEN' : null,
+    }));
+    const targets: string[] = [];
+    let cursor: string | undefined;
+    do {
+      const page = await log.list({ limit: 3, cursor }, NEVER);
+      targets.push(...page.entries.map(({ target }) => target));
+      cursor = page.nextCursor ?? undefined;
+    } while (cursor !== undefined);
+    expect(targets).toEqual([8, 7, 6, 5, 4, 3, 2, 1].map((index) => `tok-${index}`));
+    const { entries } = await log.list({ limit: 9, class: 'security' }, NEVER);
+    expect(entries.map(({ target }) => target)).toEqual(['tok-6', 'tok-3']);
   });
 });

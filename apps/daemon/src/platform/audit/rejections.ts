@@ -8,6 +8,7 @@ import type { AuditEntry } from '@quorate/core/audit/entry';
 import type { ErrorCode } from '@quorate/core/errors/codes';
 import type { Clock } from '@quorate/kit/clock';
 import type { AuditRecord } from './audit-log';
+import { getAuditClass } from './classes';
 
 /** A request that was rejected before it changed anything. */
 export type Rejection = Pick<AuditEntry, 'actor' | 'from' | 'action' | 'target' | 'input' | 'requestId'> & {
@@ -68,7 +69,9 @@ export const createRejectionRecorder = (deps: RecorderDeps) => {
     /** The callers with the same `budgetOwner`, such as the tokens of one member, share a window. */
     note: async (rejection: Rejection, budgetOwner?: string): Promise<void> => {
       const { kind, id, name } = rejection.actor;
-      const key = kind === 'anonymous' ? 'unknownVolumes' : (budgetOwner ?? JSON.stringify([kind, id ?? name]));
+      const caller = kind === 'anonymous' ? 'anonymous' : (budgetOwner ?? JSON.stringify([kind, id ?? name]));
+      // Denied requests for jobs and keys must not use up the entries for a caller's other denials.
+      const key = `${getAuditClass(rejection)} ${caller}`;
       const existing = windows.get(key);
       const nowMs = deps.clock.monotonic();
       if (existing !== undefined && existing.endsAtMs <= nowMs) await close(key, existing);

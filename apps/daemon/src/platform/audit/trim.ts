@@ -1,76 +1,83 @@
-// Enforces the retention limits of the audit log. The audit service calls `trimAudit` from its maintenance loop.
+// Enforces the retention limits of one class of the audit log. The audit service calls `trimAudit`.
 
-import { randomInt } from 'node:crypto';
+import type { AuditEntry } from '@quorate/core/audit/entry';
 import type { Clock } from '@quorate/kit/clock';
-import type { AuditStore } from './store';
+import type { AuditHead } from './records';
+import type { AuditAnchor, AuditStore } from './store';
 
-/** The retention limits. An entry is deleted when it exceeds any limit. `maxBytes` is approximate. */
-export type AuditRetention = { readonly maxEntries: number; readonly maxAgeMs: number; readonly maxBytes?: number };
-export const AUDIT_RETENTION: AuditRetention = {
-  maxEntries: 200_000,
-  maxAgeMs: 400 * 24 * 3_600_000,
-  maxBytes: 256 * 2 ** 20,
-};
+export const AUDIT_MAX_AGE_MS = 400 * 24 * 3_600_000;
 
-/** An upper bound for the size of an entry, whose input and records are truncated. */
-const MAX_ENTRY_BYTES = 40_000;
-/** The number of entries from which the size of the log is estimated. */
-const SAMPLE_SIZE = 200;
-
-/** The number of entries deleted per transaction. etcd allows 128 operations, and the anchor update is one of them. */
-const BATCH_SIZE = 100;
-/** The maximum number of batches per call. Remaining entries are deleted by the next call. */
-const MAX_BATCHES = 20;
+/** A chain that exceeds its budget is trimmed to this fraction of it, so that not every new entry causes a trim. */
+const TARGET_RATIO = 15 / 16;
+/** The maximum number of entries that one transaction deletes. etcd applies nothing else in the meantime. */
+const MAX_DELETED = 5_000;
+/** The number of entries whose age is checked with one read. */
+const AGE_BATCH_SIZE = 200;
 
 type TrimDeps = {
   readonly store: AuditStore;
   readonly clock: Pick<Clock, 'now'>;
   readonly replica: string;
-  readonly retention?: AuditRetention;
+  /** An entry is deleted when it exceeds either limit. */
+  readonly retention: { readonly maxBytes: number; readonly maxAgeMs: number };
 };
-
-/** Returns how many entries fit in `maxBytes`. The sample is random, so that large entries cannot evade it. */
-const estimateFittingEntries = async (
-  store: AuditStore,
-  { maxBytes = Number.POSITIVE_INFINITY }: AuditRetention,
-  signal: AbortSignal,
-): Promise<number> => {
-  const { firstSeq } = (await store.anchor({ signal })).start;
-  const count = ((await store.head({ signal }))?.seq ?? 0) - firstSeq + 1;
-  if (count * MAX_ENTRY_BYTES <= maxBytes) return Number.POSITIVE_INFINITY;
-  let sampledBytes = 0;
-  for (let index = 0; index < SAMPLE_SIZE; index += 1) {
-    const { entries } = await store.range(firstSeq + randomInt(count), 1, { signal });
-    sampledBytes += Buffer.byteLength(JSON.stringify(entries));
-  }
-  return Math.floor((maxBytes * SAMPLE_SIZE) / sampledBytes);
-};
+type Chain = { readonly anchor: AuditAnchor; readonly head: AuditHead; readonly signal: AbortSignal };
 
 /**
- * Deletes the oldest entries that exceed the retention limits, and resolves to their number. Any replica may call this.
- * The transaction compares the anchor, so only one concurrent trim succeeds.
+ * Deletes the oldest entries that exceed the retention limits, and resolves to their number. The newest entry is kept.
+ * Any replica may call this. The transaction compares the anchor, so only one concurrent trim succeeds.
  */
 export const trimAudit = async (deps: TrimDeps, signal: AbortSignal): Promise<number> => {
-  const retention = deps.retention ?? AUDIT_RETENTION;
-  const { maxAgeMs } = retention;
-  const maxEntries = Math.min(retention.maxEntries, await estimateFittingEntries(deps.store, retention, signal));
+  const { store, retention } = deps;
+  const head = await store.head({ signal });
+  if (head === null) return 0;
   let deletedCount = 0;
-  for (let batch = 0; batch < MAX_BATCHES; batch += 1) {
-    const anchor = await deps.store.anchor({ signal });
-    const head = await deps.store.head({ signal });
-    if (head === null) return deletedCount;
-    const { entries } = await deps.store.range(anchor.start.firstSeq, BATCH_SIZE, { signal });
-    const nowMs = deps.clock.now();
-    const lastExcessSeq = head.seq - maxEntries;
-    // Delete only from the front, so that the rest stays one chain. Keep the newest entry, which the next one links to.
-    const firstRetained = entries.findIndex(
-      ({ seq, at }) => seq === head.seq || (seq > lastExcessSeq && nowMs - Date.parse(at) <= maxAgeMs),
-    );
-    const last = (firstRetained === -1 ? entries : entries.slice(0, firstRetained)).at(-1);
-    if (last === undefined) return deletedCount;
-    if (!(await deps.store.trim(anchor, { seq: last.seq, hash: last.hash, nowMs, by: deps.replica }, { signal })))
+  for (;;) {
+    const anchor = await store.anchor({ signal });
+    const isTooLarge = head.totalBytes - anchor.totalBytes > retention.maxBytes;
+    const chain = { anchor, head, signal };
+    const last = isTooLarge ? await findLastExcess(deps, chain) : await findLastExpired(deps, chain);
+    if (last === null) return deletedCount;
+    const { seq, hash, totalBytes } = last;
+    if (!(await store.trim(anchor, { seq, hash, totalBytes, nowMs: deps.clock.now(), by: deps.replica }, { signal })))
       return deletedCount;
-    deletedCount += last.seq - anchor.start.firstSeq + 1;
+    deletedCount += seq - anchor.start.firstSeq + 1;
   }
-  return deletedCount;
+};
+
+/** Finds the last entry to delete with a binary search over `totalBytes`, so that the deleted entries are not read. */
+const findLastExcess = async (
+  { store, retention }: TrimDeps,
+  { anchor, head, signal }: Chain,
+): Promise<AuditEntry | null> => {
+  const deleteUpToBytes = head.totalBytes - TARGET_RATIO * retention.maxBytes;
+  let found: AuditEntry | null = null;
+  let low = anchor.start.firstSeq;
+  let high = Math.min(head.seq - 1, low + MAX_DELETED - 1);
+  while (low <= high) {
+    const middle = Math.floor((low + high) / 2);
+    const [entry] = await store.search(middle, 1, { searchTexts: [], signal });
+    // A missing or unreadable entry cannot become the anchor, so the search continues after it.
+    if (entry === undefined || entry.totalBytes < deleteUpToBytes) {
+      // Prefer an entry that frees enough space.
+      if (found === null || found.totalBytes < deleteUpToBytes) found = entry ?? found;
+      low = middle + 1;
+    } else {
+      found = entry;
+      high = middle - 1;
+    }
+  }
+  return found;
+};
+
+/** Times are not strictly ordered, so this search is linear. It stops at the first entry that must be kept. */
+const findLastExpired = async (
+  { store, clock, retention }: TrimDeps,
+  { anchor, head, signal }: Chain,
+): Promise<AuditEntry | null> => {
+  const isRetained = ({ seq, at }: AuditEntry) => seq >= head.seq || clock.now() - Date.parse(at) <= retention.maxAgeMs;
+  if ((await store.range(anchor.start.firstSeq, 1, { signal })).entries.some(isRetained)) return null;
+  const { entries } = await store.range(anchor.start.firstSeq, AGE_BATCH_SIZE, { signal });
+  const firstRetained = entries.findIndex(isRetained);
+  return (firstRetained === -1 ? entries : entries.slice(0, firstRetained)).at(-1) ?? null;
 };

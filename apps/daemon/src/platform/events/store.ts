@@ -3,6 +3,7 @@
 import { keyAfter, maxKey } from '@quorate/core/browse/key-order';
 import { EventSchema, type QuorateEvent } from '@quorate/core/events/event';
 import type { EtcdClient, KeyValue, Op, WatchBatch } from '@quorate/etcd/api';
+import { MAX_TXN_OPS } from '@quorate/etcd/arguments';
 import { withBoundedRanges } from '../store/bounded-ranges';
 import { confirmedRead } from '../store/confirmed-read';
 import { keys } from '../store/keys';
@@ -13,8 +14,6 @@ import type { CommitOptions } from '../store/txn';
 
 /** Events are kept for 30 days. The events of one hour share a lease, so expiry does not depend on a wall clock. */
 const EVENT_TTL_SECONDS = 30 * 24 * 3600;
-/** etcd allows 128 operations in a transaction. */
-const DELETES_PER_TXN = 100;
 
 export const createEventsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant' | 'watch'>) => {
   const records = createRecords(etcd, {
@@ -39,11 +38,16 @@ export const createEventsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
         throw error;
       });
     },
+    /** Returns the number of events in the local etcd member. */
+    count: async (signal: AbortSignal): Promise<number> =>
+      Number(
+        (await etcd.range({ prefix: keys.events, limit: 1, keysOnly: true, serializable: true }, { signal })).count,
+      ),
     /** Deletes events before they expire. An unknown ID is ignored. */
     remove: async (ids: readonly string[], signal: AbortSignal): Promise<void> => {
-      for (let offset = 0; offset < ids.length; offset += DELETES_PER_TXN) {
+      for (let offset = 0; offset < ids.length; offset += MAX_TXN_OPS) {
         const then = ids
-          .slice(offset, offset + DELETES_PER_TXN)
+          .slice(offset, offset + MAX_TXN_OPS)
           .map((id): Op => ({ kind: 'delete', key: keys.event(newestFirst(id)) }));
         await etcd.txn({ compares: [], then }, { signal });
       }

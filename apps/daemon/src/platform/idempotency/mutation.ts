@@ -12,9 +12,11 @@ import type { Clock } from '@quorate/kit/clock';
 import type { Failpoint } from '@quorate/kit/failpoint';
 import { randomHex } from '@quorate/kit/ids';
 import type { Logger } from '@quorate/kit/logger';
+import { memoizeByObject } from '@quorate/kit/memoize';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';
 import { z } from 'zod';
-import type { Appended, AppendWith } from '../audit/store';
+import type { Appended, AppendWith } from '../audit/records';
+import type { AuditedChange, Outcome } from '../store/group-member';
 import type { Fence } from '../store/lock';
 import type { CommitOptions, Idempotency } from '../store/txn';
 import type { IdempotencyStore, PlannedEntry, StoredResponse } from './store';
@@ -32,6 +34,8 @@ export type Mutation = {
   readonly signal: AbortSignal;
   /** True if the mutation passes all its changes to `idempotency.deferTxn`, when that is provided. */
   readonly isOneWrite: boolean;
+  /** Set if the mutation's service commits it in a group. Returns the result to audit for an outcome of the service. */
+  readonly describeInGroup?: ((outcome: Outcome, change: AuditedChange) => MutationResult) | undefined;
   /** The account that is charged for what the mutation writes, if the caller has budgets. */
   readonly budgetAccount?: string | undefined;
   /** Set if a budget is used up. It is thrown unless an earlier attempt with the same key was admitted. */
@@ -95,8 +99,11 @@ export const RECORD_TIMEOUT_MS = 5_000;
  */
 export const RECORD_SHORT_TIMEOUT_MS = 300;
 
+/** The size of the random value from which a mutation's IDs and secrets are derived. */
+export const NONCE_BYTES = 16;
+
 /** Returns the encryption context that binds a stored response to its mutation ID. */
-export const toEncryptionContext = (id: string): string => `responses/${id}`;
+const toEncryptionContext = (id: string): string => `responses/${id}`;
 
 /**
  * Returns the mutation's `seed` function. It gives the same bytes for the same nonce and label on every replica.
@@ -108,22 +115,27 @@ export const createSeed = (
   { id, mutation }: Pick<IdentifiedMutation, 'id' | 'mutation'>,
   nonce: string,
 ): ((label: string) => Buffer) => {
-  const secret = (mutation.key === null ? null : deps.clusterKey()?.deriveKey('idempotency')) ?? randomHex(32);
+  const clusterKey = mutation.key === null ? null : deps.clusterKey();
+  const secret = clusterKey === null ? randomHex(32) : getSeedKey(clusterKey);
   return (label) => createHmac('sha256', secret).update(`${id}\0${nonce}\0${label}`).digest();
 };
+
+const getSeedKey = memoizeByObject((key: Pick<ClusterKey, 'deriveKey'>) => key.deriveKey('idempotency'));
 
 type FinishedMutation = Pick<IdentifiedMutation, 'id' | 'digest'> & {
   readonly startedAtMs: number;
   readonly outcome: Outcome;
+  /** Whether a retry must get this outcome. By default, `classifyOutcome` decides. */
+  readonly isFinal?: boolean;
 };
 
 /** Returns the encrypted response to store for retries, or null if a retry should run again or no retry is possible. */
 export const toStoredResponse = (
   deps: IdempotencyDeps,
-  { id, digest, startedAtMs, outcome }: FinishedMutation,
+  { id, digest, startedAtMs, outcome, isFinal = classifyOutcome(outcome) === 'final' }: FinishedMutation,
 ): StoredResponse | null => {
   const key = deps.clusterKey();
-  if (digest === null || key === null || classifyOutcome(outcome) !== 'final') return null;
+  if (digest === null || key === null || !isFinal) return null;
   const ciphertext = key.cipher.encrypt(compress(serializeOutcome(outcome)), toEncryptionContext(id));
   return {
     v: 1,
@@ -144,8 +156,31 @@ const GZIP_MARKER = 0x1f;
 const compress = (text: string): string | Buffer => (text.length < COMPRESS_FROM_CHARS ? text : gzipSync(text));
 
 /** Returns the serialized outcome in a decrypted response. */
-export const decompress = (plaintext: Buffer): string =>
+const decompress = (plaintext: Buffer): string =>
   (plaintext[0] === GZIP_MARKER ? gunzipSync(plaintext) : plaintext).toString('utf8');
+
+export const mismatchError = (): AppError =>
+  new AppError('IDEMPOTENCY_MISMATCH', { message: 'this idempotency key was already used for a different request' });
+
+/**
+ * Decrypts the stored outcome for a key.
+ * @throws AppError `IDEMPOTENCY_MISMATCH` if it belongs to a different request, `CA_KEY_MISSING` without the cluster
+ *   key, or `DECRYPTION_FAILED` if it can no longer be decrypted.
+ */
+export const decryptOutcome = (
+  deps: IdempotencyDeps,
+  id: string,
+  { record, digest }: { record: StoredResponse; digest: string | null },
+): Outcome => {
+  if (record.digest !== digest) throw mismatchError();
+  const key = deps.clusterKey();
+  if (key === null)
+    throw new AppError('CA_KEY_MISSING', {
+      message:
+        'this replica cannot read the stored response for this idempotency key yet, because it does not have the cluster key',
+    });
+  return parseOutcome(decompress(key.cipher.decrypt(record.ciphertext, toEncryptionContext(id))));
+};
 
 /** Combines the planned audit entry with the result of the mutation. */
 export const toAuditRecord = (mutation: Mutation, { outcome, target, before, after }: MutationResult): AuditRecord => ({
@@ -167,9 +202,6 @@ const toAuditResult = (outcome: Outcome): Pick<AuditRecord, 'result' | 'code'> =
 /** Returns true for server errors (HTTP 5xx) and canceled calls, as opposed to rejections of the request. */
 export const isServerFailure = (error: AppError): boolean =>
   getErrorDefinition(error.code).http >= 500 || error.code === 'CANCELLED';
-
-/** The response of a mutation, or its error. */
-export type Outcome = { readonly ok: true; readonly data: unknown } | { readonly ok: false; readonly error: AppError };
 
 /**
  * What an outcome means for a retry with the same key:

@@ -6,18 +6,22 @@
  * deletes that record. If an attempt fails temporarily or its replica dies, the record moves to the phase `retry`, and
  * the next request with the key runs the mutation again. See DESIGN.md.
  */
-import { createHash, createHmac } from 'node:crypto';
+import { createHmac } from 'node:crypto';
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { randomHex } from '@quorate/kit/ids';
+import { memoizeByObject } from '@quorate/kit/memoize';
+import type { ClusterKey } from '@quorate/pki/secret-cipher';
 import { measureChange, putCharge } from '../budgets/charges';
 import type { ServiceContext } from '../context';
+import type { Outcome } from '../store/group-member';
 import type { Stored } from '../store/records';
 import type { Txn } from '../store/txn';
+import { runInGroup } from './group-commit';
 import {
   classifyOutcome,
   createSeed,
-  decompress,
+  decryptOutcome,
   type IdempotencyDeps,
   type IdentifiedMutation,
   isServerFailure,
@@ -25,15 +29,15 @@ import {
   type Mutation,
   type MutationHandler,
   type MutationResult,
-  type Outcome,
-  parseOutcome,
+  mismatchError,
+  NONCE_BYTES,
   RECORD_SHORT_TIMEOUT_MS,
   RECORD_TIMEOUT_MS,
   toAuditRecord,
-  toEncryptionContext,
   toStoredResponse,
 } from './mutation';
-import { createIdempotencyStore, type IdempotencyStore, type MutationRecord, type StoredResponse } from './store';
+import { toKeyName } from './retention';
+import { createIdempotencyStore, type IdempotencyStore, type MutationRecord } from './store';
 import { createSweep } from './sweep';
 
 /** The parts of the audit service that this service uses. */
@@ -68,7 +72,6 @@ export type IdempotencyService = ReturnType<typeof createIdempotencyService>;
 /** How long a retry waits for an attempt on another replica before it takes over and runs the mutation again. */
 const TAKEOVER_AFTER_MS = 500;
 const POLL_INTERVAL_MS = 25;
-const NONCE_BYTES = 16;
 
 /** A mutation record that the current attempt owns. */
 type OwnedMutation = {
@@ -83,8 +86,9 @@ export const createMutationRunner = (deps: IdempotencyDeps) => {
   const inFlight = new Map<string, Promise<unknown>>();
 
   const execute = async (request: IdentifiedMutation, run: MutationHandler): Promise<Outcome> => {
-    const { budgetError } = request.mutation;
+    const { budgetError, describeInGroup } = request.mutation;
     if (budgetError !== undefined && !(await isRunningOrFinished(deps, request))) throw budgetError;
+    if (describeInGroup !== undefined) return runInGroup(deps, { ...request, describe: describeInGroup }, run);
     const fastOutcome = request.mutation.isOneWrite ? await runOneWrite(deps, request, run) : null;
     if (fastOutcome !== null) return fastOutcome;
     const owned = await acquire(deps, request);
@@ -118,7 +122,7 @@ export const createMutationRunner = (deps: IdempotencyDeps) => {
         throw new AppError('CA_KEY_MISSING', {
           message: 'this replica cannot process idempotency keys yet, because it does not have the cluster key',
         });
-      const id = mutation.key === null ? randomHex(32) : sha256(JSON.stringify([mutation.identity, mutation.key]));
+      const id = mutation.key === null ? randomHex(32) : toKeyName(mutation.identity, mutation.key);
       const digest = mutation.key === null ? null : hashRequest(deps, mutation);
       for (;;) {
         const earlier = inFlight.get(id);
@@ -151,16 +155,18 @@ const withUnknownOutcome = (error: AppError): AppError =>
     data: { ...error.data, outcome: 'unknown' },
   });
 
-const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
-
 /**
  * Hashes a request to detect the reuse of a key. The hash is keyed (HMAC), because inputs contain passwords, and
  * someone who can read etcd must not be able to test guesses against it.
  */
-const hashRequest = (deps: IdempotencyDeps, { entry, rawInput }: Mutation): string =>
-  createHmac('sha256', deps.clusterKey()?.deriveKey('idempotency-request') ?? '')
+const hashRequest = (deps: IdempotencyDeps, { entry, rawInput }: Mutation): string => {
+  const clusterKey = deps.clusterKey();
+  return createHmac('sha256', clusterKey === null ? '' : getRequestKey(clusterKey))
     .update(canonicalJson({ procedure: entry.action, input: rawInput ?? null }))
     .digest('hex');
+};
+
+const getRequestKey = memoizeByObject((key: Pick<ClusterKey, 'deriveKey'>) => key.deriveKey('idempotency-request'));
 
 /** Waits until an attempt in this process finishes, or rejects when the signal aborts. */
 const untilSettled = async (attempt: Promise<unknown>, signal: AbortSignal): Promise<void> => {
@@ -203,7 +209,7 @@ const acquire = async (
     startedAtMs: clock.now(),
     entry: mutation.entry,
   };
-  const first = await store.begin(id, newRecord, { signal, fence });
+  const first = await store.begin(id, newRecord, { signal, fence, isCharged: mutation.budgetAccount !== undefined });
   if (first.kind === 'started') return { id, digest, record: first.record, isRetry: false };
   let found: typeof first | null = first;
   for (let waitedMs = 0; ; ) {
@@ -221,29 +227,6 @@ const acquire = async (
     const current = await store.find(id, { signal });
     found = current?.kind === 'started' ? null : current;
   }
-};
-
-const mismatchError = (): AppError =>
-  new AppError('IDEMPOTENCY_MISMATCH', { message: 'this idempotency key was already used for a different request' });
-
-/**
- * Decrypts the stored outcome for a key.
- * @throws AppError `IDEMPOTENCY_MISMATCH` if it belongs to a different request, `CA_KEY_MISSING` without the cluster
- *   key, or `DECRYPTION_FAILED` if it can no longer be decrypted.
- */
-const decryptOutcome = (
-  deps: IdempotencyDeps,
-  id: string,
-  { record, digest }: { record: StoredResponse; digest: string | null },
-): Outcome => {
-  if (record.digest !== digest) throw mismatchError();
-  const key = deps.clusterKey();
-  if (key === null)
-    throw new AppError('CA_KEY_MISSING', {
-      message:
-        'this replica cannot read the stored response for this idempotency key yet, because it does not have the cluster key',
-    });
-  return parseOutcome(decompress(key.cipher.decrypt(record.ciphertext, toEncryptionContext(id))));
 };
 
 type FinishedAttempt = { readonly mutation: Mutation; readonly owned: OwnedMutation; readonly ran: MutationResult };
@@ -288,7 +271,7 @@ const writeOutcome = async (deps: IdempotencyDeps, finished: FinishedAttempt): P
   const totalMs = isUnlikelyToSucceed ? RECORD_SHORT_TIMEOUT_MS : RECORD_TIMEOUT_MS;
   const entry = toAuditRecord(mutation, result);
   for (let { record } = owned; ; ) {
-    const settlement = toSettlement(deps, { ...owned, record }, outcome);
+    const settlement = toSettlement(deps, { ...owned, record }, finished);
     const settled = deps.store.settle(owned.id, record, settlement);
     const responseBytes = settled.then.reduce((sum, op) => sum + (op.kind === 'put' ? op.value.length : 0), 0);
     const appended = await deps.appendAudit(
@@ -325,11 +308,13 @@ const writeAuditEntryOnly = async (
 const toSettlement = (
   deps: IdempotencyDeps,
   { id, digest, record }: OwnedMutation,
-  outcome: Outcome,
+  { mutation, ran: { outcome } }: FinishedAttempt,
 ): Parameters<IdempotencyStore['settle']>[2] => {
   if (digest === null) return { kind: 'deleted' };
   const response = toStoredResponse(deps, { id, digest, startedAtMs: record.value.startedAtMs, outcome });
-  return response === null ? { kind: 'retry' } : { kind: 'completed', record: response };
+  if (response === null) return { kind: 'retry' };
+  const isCharged = mutation.budgetAccount !== undefined;
+  return { kind: 'completed', record: isCharged ? { ...response, isCharged } : response };
 };
 
 /**

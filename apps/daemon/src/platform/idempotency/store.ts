@@ -3,15 +3,17 @@
 
 import { AuditEntrySchema } from '@quorate/core/audit/entry';
 import type { EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
+import type { Clock } from '@quorate/kit/clock';
 import { z } from 'zod';
-import type { AppendWith } from '../audit/store';
+import type { AppendWith } from '../audit/records';
 import { confirmedRead } from '../store/confirmed-read';
 import { keys } from '../store/keys';
 import type { Fence } from '../store/lock';
-import { createCodec, createSharedLease, type ReadOptions, type RecordsEtcd, type Stored } from '../store/records';
+import { createCodec, type ReadOptions, type RecordsEtcd, type Stored, tryDecode } from '../store/records';
 import { createSharedCommit } from '../store/shared-commit';
 import { type CommitOptions, commit, type Txn } from '../store/txn';
 import { notActiveError } from './not-active';
+import { createRecordLeases, getRecordKeyKind } from './retention';
 
 /** The audit fields that are known before the mutation runs. Secrets in `input` are already redacted. */
 const PlannedEntrySchema = AuditEntrySchema.pick({
@@ -55,6 +57,8 @@ const StoredResponseSchema = z.object({
   respondedAtMs: z.number().int(),
   outcome: z.enum(['response', 'rejection']),
   ciphertext: z.string(),
+  /** True if the response counts toward the budgets of a project member. */
+  isCharged: z.boolean().optional(),
 });
 export type StoredResponse = z.infer<typeof StoredResponseSchema>;
 
@@ -78,14 +82,17 @@ export type Settlement =
 
 /** If `fence` is set and no longer holds, starting the mutation fails with `NOT_ACTIVE`. */
 type StartOptions = Pick<CommitOptions, 'signal'> & { readonly fence?: Fence | undefined };
+/** `isCharged` is true if a charge will be stored on the record's lease, which must then last for a day. */
+type BeginOptions = StartOptions & { readonly isCharged?: boolean };
 
 type OneWrite = { readonly id: string | null; readonly change: Txn; readonly response: StoredResponse | null };
 
-/** Idempotency keys are kept for a day. The records of one hour share a lease, so a mutation needs no lease grant. */
-const KEEP_SECONDS = 24 * 3600;
-
 const mutationCodec = createCodec(MutationRecordSchema);
 const responseCodec = createCodec(StoredResponseSchema);
+
+/** Returns true if an etcd value is a stored response that counts toward the budgets of a project member. */
+export const isChargedResponse = (kv: KeyValue): boolean =>
+  kv.key.startsWith(keys.storedResponses) && tryDecode(responseCodec, kv)?.isCharged === true;
 
 const toMutationState = (response: KeyValue | null, mutation: KeyValue | null): MutationState | null => {
   if (response !== null) return { kind: 'completed', record: responseCodec.decode(response).value };
@@ -136,9 +143,9 @@ const settle = (id: string, record: Stored<MutationRecord>, settlement: Settleme
 
 export const createIdempotencyStore = (
   etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant'>,
-  clock: { readonly monotonic: () => number },
+  clock: Pick<Clock, 'now' | 'monotonic'>,
 ) => {
-  const sharedLease = createSharedLease(etcd, KEEP_SECONDS, clock);
+  const leases = createRecordLeases(etcd, clock);
   const commitShared = createSharedCommit(etcd);
 
   const commitStart = async (
@@ -155,16 +162,16 @@ export const createIdempotencyStore = (
 
   return {
     /** Creates the record of a new mutation in one transaction, or returns the existing state of the ID. */
-    begin: async (id: string, record: MutationRecord, write: StartOptions = {}): Promise<MutationState> => {
+    begin: async (id: string, record: MutationRecord, write: BeginOptions = {}): Promise<MutationState> => {
       for (;;) {
-        const lease = await sharedLease.now(write);
+        const lease = await leases.take(write.isCharged === true ? 'chosen' : getRecordKeyKind(id));
         const reads = [keys.storedResponse(id), keys.runningMutation(id)];
         const result = await commitStart(
           { compares: compareAbsent(id), then: [put(id, record, lease)], reads },
           record,
           write,
         ).catch((error: unknown) => {
-          sharedLease.invalidate();
+          leases.invalidate();
           throw error;
         });
         if (result.ok)
@@ -211,7 +218,7 @@ export const createIdempotencyStore = (
       const compares = id === null ? [] : compareAbsent(id);
       const responseOps: Op[] = [];
       if (id !== null && response !== null) {
-        const lease = await sharedLease.now(write);
+        const lease = await leases.take(getRecordKeyKind(id));
         responseOps.push({ kind: 'put', key: keys.storedResponse(id), value: responseCodec.encode(response), lease });
       }
       write.signal?.throwIfAborted();
@@ -219,10 +226,24 @@ export const createIdempotencyStore = (
         compares: [...change.compares, ...compares],
         then: [...change.then, ...responseOps],
       }).catch((error: unknown) => {
-        sharedLease.invalidate();
+        leases.invalidate();
         throw error;
       });
       return ok;
+    },
+    /**
+     * Prepares a stored response that another service writes in its own transaction. `reads` is the input for
+     * `parseReads`, and `compares` holds while the ID is unused. Throws the errors of `grantLease`.
+     */
+    prepareResponse: async (id: string) => {
+      const lease = await leases.take(getRecordKeyKind(id));
+      const key = keys.storedResponse(id);
+      return {
+        reads: [key, keys.runningMutation(id)],
+        compares: compareAbsent(id),
+        toPut: (response: StoredResponse): Op => ({ kind: 'put', key, value: responseCodec.encode(response), lease }),
+        onWriteFailed: leases.invalidate,
+      };
     },
     /**
      * Parses the `reads` of a failed settlement. Returns null if the record is gone and there is no stored response.

@@ -12,7 +12,7 @@ declare module './services' {
   }
 }
 
-/** Each page searches at most 2,000 entries, and reports how many it searched. */
+/** Each page searches at most 2,000 entries of each class, and reports how many it searched. */
 const listAudit = operatorProcedure
   .meta({
     rest: {

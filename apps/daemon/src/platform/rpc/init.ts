@@ -182,6 +182,12 @@ export type ProcedureMeta = {
    */
   readonly isOneWrite?: true;
   /**
+   * Set if the mutation's service commits concurrent calls in one transaction, with the records of each call's
+   * `idempotency.groupMember`. The procedure then also accepts several calls in one request
+   * (`api/http/combined-calls.ts`). Such a call writes no budget charge, so project members must have no access.
+   */
+  readonly isGroupCommit?: true;
+  /**
    * Returns how many writes a mutation counts as in the write window (backpressure). The default is 1. A mutation that
    * may block for a long time returns 0, so that it is not counted.
    */

@@ -11,7 +11,8 @@ import { isEtcdFailure } from '@quorate/etcd/errors';
 import type { TRPCMiddlewareFunction } from '@trpc/server';
 import { toAuditString } from '../audit/redact-input';
 import type { Reservation } from '../budgets/write-budgets';
-import type { Mutation, MutationResult, Outcome } from '../idempotency/mutation';
+import type { Mutation, MutationResult } from '../idempotency/mutation';
+import type { Outcome } from '../store/group-member';
 import type { AuditNotes, Idempotency } from '../store/txn';
 import type { Actor } from './actor';
 import { findOwnProject, getChangeKind } from './call-budgets';
@@ -82,6 +83,7 @@ type MutationCall = {
   readonly ctx: MiddlewareOptions['ctx'];
   readonly path: string;
   readonly rawInput: unknown;
+  readonly isGroupCommit?: boolean | undefined;
 };
 
 /** The fields that the mutation middleware adds to the context. */
@@ -134,7 +136,8 @@ const runAudited = async (
   const rejection = mutations.getRejection?.() ?? null;
   if (rejection !== null) throw toTrpcError(rejection);
   const project = typeof meta?.project === 'object' ? ctx.projects?.current : null;
-  const call: MutationCall = { mutations, ctx, path, rawInput: withProject(await getRawInput(), project) };
+  const rawInput = withProject(await getRawInput(), project);
+  const call: MutationCall = { mutations, ctx, path, rawInput, isGroupCommit: meta?.isGroupCommit };
   const results: MiddlewareResult[] = [];
   const execute = async (idempotency: Idempotency): Promise<MutationResult> => {
     Object.assign(details, NO_AUDIT_DETAILS);
@@ -148,6 +151,10 @@ const runAudited = async (
   const runWithinBudgets = async (actor: Actor): Promise<Outcome> => {
     const payer = ctx.projects === undefined ? null : findOwnProject(actor, meta, ctx.projects);
     const run = { key: record === 'idempotent' ? ctx.idempotencyKey : null, execute, signal: signal ?? ctx.closing };
+    // Only key-value traffic is limited here, so that it never blocks VM operations or administration.
+    const keyError =
+      run.key !== null && meta?.rest?.tag === 'kv' ? await mutations.keyBudget?.findBudgetError(run.key) : null;
+    if (keyError) return runAuthenticated(call, { ...run, isOneWrite: false, budgetError: keyError });
     let reservation: Reservation | null;
     try {
       reservation = await budgets.admitChange(actor, { project: payer, kind: getChangeKind(meta) }, run.signal);
@@ -226,8 +233,11 @@ const runAuthenticated = async (call: MutationCall, { execute, ...run }: RunOpti
   // A retry is identified by what the client sent, because the first attempt can change how names resolve.
   const rawInput = ctx.projects === undefined ? call.rawInput : withProject(ctx.sentInput, ctx.project);
   const fence = ctx.isAtClusterAddress === true ? ctx.services?.active.fence() : undefined;
+  const describeInGroup: Mutation['describeInGroup'] = call.isGroupCommit
+    ? (outcome, change) => toMutationResult(call, { ...NO_AUDIT_DETAILS, ...change }, outcome)
+    : undefined;
   return call.mutations.run(
-    { identity: getCallerIdentity(ctx), rawInput, entry: toPlannedEntry(call), fence, ...run },
+    { identity: getCallerIdentity(ctx), rawInput, entry: toPlannedEntry(call), fence, describeInGroup, ...run },
     ({ idempotency }) => execute(idempotency),
   );
 };

@@ -7,6 +7,7 @@ import type { AppError } from '@quorate/core/errors/app-error';
 import type { AuditService } from '../audit/service';
 import type { WriteWindow } from '../backpressure/write-window';
 import type { BudgetsService } from '../budgets/service';
+import type { KeyBudget } from '../idempotency/budget';
 import type { IdempotencyService } from '../idempotency/service';
 import type { Parsing } from '../parsing/service';
 import type { Fence } from '../store/lock';
@@ -54,4 +55,8 @@ export type MutationService = Pick<IdempotencyService, 'run'> &
   Pick<AuditService, 'auditText' | 'recordRejection'> & {
     /** Returns an error while the replica temporarily rejects all mutations, and null otherwise. */
     readonly getRejection?: () => AppError | null;
+    /** Limits the records of idempotency keys. Without it, as in tests of other features, there is no limit. */
+    readonly keyBudget?: Pick<KeyBudget, 'findBudgetError' | 'findRejectedJobKeys'>;
+    /** Deletes the records of a caller's generated idempotency keys in the background. */
+    readonly releaseKeys?: (identity: string, keys: readonly string[]) => void;
   };

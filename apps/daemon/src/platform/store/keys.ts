@@ -2,6 +2,7 @@
  * Defines all etcd keys. Everything that Quorate stores is under one root, so that a snapshot can be read by kind. The
  * kinds are listed in `browse/kinds.ts` in `@quorate/core`, and STORED.md describes what each key holds.
  */
+import type { AuditClass } from '@quorate/core/audit/entry';
 import type { StoredKind } from '@quorate/core/browse/kinds';
 import { encodeTime, getJobQueueId, getJobRank, newestFirst } from '@quorate/core/jobs/job-id';
 
@@ -28,6 +29,30 @@ export const keysForStatus = (plural: string) => {
   return { prefix, getKey: (name: string): string => `${prefix}${name}` };
 };
 
+const AUDIT_KINDS = {
+  security: 'audit',
+  data: 'data-audit',
+  'data-denied': 'denied-audit',
+} as const satisfies Record<AuditClass, StoredKind>;
+
+/** Returns the keys of one class of the audit log. All of them start with `root`. */
+export const keysForAudit = (auditClass: AuditClass) => {
+  const root = `${ROOT}/${AUDIT_KINDS[auditClass]}`;
+  return {
+    root,
+    /** The entries by sequence number, zero-padded so that the keys sort in order. */
+    entries: `${root}/`,
+    entry: (seq: number): string => `${root}/${String(seq).padStart(16, '0')}`,
+    /** The sequence number and hash of the newest entry. */
+    head: `${root}-head`,
+    /** The prefix of pending entries, which are stored but have no sequence number yet. */
+    pending: `${root}-pending/`,
+    /** Where the retained part of the chain starts. */
+    anchor: `${root}-anchor`,
+  };
+};
+export type AuditKeys = ReturnType<typeof keysForAudit>;
+
 /** The keys of kinds that are a single record, or that are written in the same transaction as other kinds. */
 export const keys = {
   root: `${ROOT}/`,
@@ -39,6 +64,8 @@ export const keys = {
   recoveryKit: `${ROOT}/recovery-kit`,
   /** The space used by the user-facing key-value store. */
   kvUsage: `${ROOT}/kv/usage`,
+  /** The versions of user-facing keys that the latest commit both wrote and replaced. Watchers read them. */
+  kvOverwritten: `${ROOT}/kv/overwritten`,
   /** The prefix of the replicated files' records. The file contents are on the replicas' disks. */
   files: `${ROOT}/files/`,
   /** The latest rotation of the cluster CA. */
@@ -87,16 +114,6 @@ export const keys = {
   alerts: `${ROOT}/alerts/`,
   events: `${ROOT}/events/`,
   event: (id: string) => `${ROOT}/events/${id}`,
-  /** Audit log entries by sequence number, zero-padded so that the keys sort in order. */
-  audit: `${ROOT}/audit/`,
-  auditEntry: (seq: number) => `${ROOT}/audit/${String(seq).padStart(16, '0')}`,
-  /** The sequence number and hash of the newest audit entry. */
-  auditHead: `${ROOT}/audit-head`,
-  /** Pending audit entries, which are stored but have no sequence number yet. */
-  auditPending: `${ROOT}/audit-pending/`,
-  auditPendingEntry: (id: string) => `${ROOT}/audit-pending/${id}`,
-  /** Where the retained part of the audit log starts. */
-  auditAnchor: `${ROOT}/audit-anchor`,
   /** Stored responses for idempotency keys. */
   storedResponses: `${ROOT}/responses/`,
   storedResponse: (id: string) => `${ROOT}/responses/${id}`,
@@ -175,7 +192,8 @@ export const keys = {
     /** A job that has its own record. */
     standalone: (id: string) => `${JOBS}/standalone/${id}`,
     waitingPrefix: `${JOBS}/waiting/`,
-    waiting: (id: string) => `${JOBS}/waiting/${id}`,
+    /** A waiting job, or the entry of a page with delayed jobs. The keys sort oldest first, as pages do. */
+    waiting: (id: string) => `${JOBS}/waiting/${id.slice(10, 25)}/${id}`,
     duePrefix: `${JOBS}/due/`,
     due: (atMs: number, id: string) => `${JOBS}/due/${encodeTime(atMs)}/${id}`,
     finishedPrefix: (phase: string) => `${JOBS}/finished/${phase}/`,
@@ -208,9 +226,16 @@ export const keys = {
     lane: (lane: string) => `${JOBS}/lanes/${lane}`,
     counts: `${JOBS}/counts/`,
     laneCountsPrefix: (lane: string) => `${JOBS}/counts/${lane}/`,
-    /** `bucket` is "live", or identifies the hour whose lease the counter is attached to. */
-    count: (lane: string, queueId: string, bucket: string) => `${JOBS}/counts/${lane}/${queueId}/${bucket}`,
-    lease: (bucket: string) => `${JOBS}/leases/${bucket}`,
+    count: (lane: string, queueId: string) => `${JOBS}/counts/${lane}/${queueId}`,
+    /** The index of a class's successful or unsuccessful jobs, in the order in which they finished. */
+    history: (queueId: string, group: string) => `${JOBS}/history/${queueId}/${group}/`,
+    vacatedPrefix: `${JOBS}/vacated/`,
+    /** Marks a job that has left its page, until its line has been erased. */
+    vacated: (id: string) => `${JOBS}/vacated/${id}`,
+    /** The time of the last eviction from a class. */
+    evicted: (queueId: string) => `${JOBS}/evicted/${queueId}`,
+    /** Only the jobs that finished before this key was last written may be evicted. */
+    evictionHorizon: `${JOBS}/eviction-horizon`,
     /** A job's log, in chunks that are keyed by the number of their first line. */
     logs: (id: string) => `${JOBS}/log/${id}/`,
     logChunk: (id: string, seq: number) => `${JOBS}/log/${id}/${encodeTime(seq)}`,

@@ -1,6 +1,7 @@
 /** Configures the search indexes of the audit log and the event log, which are too long to scan for each search. */
 
-import { keys } from './keys';
+import type { AuditClass } from '@quorate/core/audit/entry';
+import { keys, keysForAudit } from './keys';
 import { createSearchIndex, type IndexDeps, type SearchIndex, type Span } from './search-index';
 
 /** Returns a view of a search index whose results are converted by `map`. */
@@ -16,17 +17,13 @@ export const mapIndex = <A, B>(
 /** Finds the inclusive ranges of sequence numbers that may contain matches, oldest first. */
 export type AuditIndex = SearchIndex<readonly { readonly first: number; readonly last: number }[]>;
 
-export const createAuditIndex = (deps: IndexDeps): AuditIndex => {
-  // The head is written with every entry. Without its trailing slash, the entries' prefix also covers the head key.
-  const log = {
-    watched: keys.audit.slice(0, -1),
-    prefixes: [keys.audit],
-    pageSize: 200,
-    newest: { prefix: keys.auditHead },
-  };
-  const parseSeq = (key: string): number => Number(key.slice(keys.audit.length));
+export const createAuditIndex = (deps: IndexDeps, auditClass: AuditClass): AuditIndex => {
+  const { root, entries, head } = keysForAudit(auditClass);
+  // The head is written with every entry.
+  const log = { watched: root, prefixes: [entries], pageSize: 200, newest: { prefix: head } };
+  const parseSeq = (key: string): number => Number(key.slice(entries.length));
   return mapIndex(createSearchIndex(deps, log), (getSpans) =>
-    getSpans(keys.audit).map(({ first, last }) => ({ first: parseSeq(first), last: parseSeq(last) })),
+    getSpans(entries).map(({ first, last }) => ({ first: parseSeq(first), last: parseSeq(last) })),
   );
 };
 

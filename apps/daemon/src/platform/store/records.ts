@@ -5,6 +5,7 @@ import { createTooDeepError, isTooDeep } from '@quorate/core/api/depth';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { attachUnknownFields, withUnknownFields } from '@quorate/core/versions/unknown-fields';
 import type { EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
+import { isEtcdFailure } from '@quorate/etcd/errors';
 import { systemClock } from '@quorate/kit/clock';
 import type { z } from 'zod';
 import { confirmedRead } from './confirmed-read';
@@ -207,7 +208,20 @@ export const readAll = async (etcd: Pick<EtcdClient, 'range' | 'status'>, option
   (await readAllWithRevision(etcd, options)).kvs;
 
 /** Like `readAll`, but also returns the revision of the read. */
-export const readAllWithRevision = async (
+export const readAllWithRevision = async (etcd: Pick<EtcdClient, 'range' | 'status'>, read: PrefixRead) => {
+  // Under heavy traffic, the revision of the first page can be compacted before the last page is read.
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      return await readPages(etcd, read);
+    } catch (error) {
+      if (attempt === MAX_READ_ATTEMPTS || !isEtcdFailure(error, 'compacted')) throw error;
+    }
+  }
+};
+
+const MAX_READ_ATTEMPTS = 4;
+
+const readPages = async (
   etcd: Pick<EtcdClient, 'range' | 'status'>,
   { prefix, pageSize, serializable, signal }: PrefixRead,
 ) => {
@@ -232,7 +246,7 @@ export const readAllWithRevision = async (
 
 const LEASE_SHARING_SECONDS = 3_600;
 
-type SharedLease = {
+export type SharedLease = {
   /** Returns the current shared lease, and grants a new one if there is none or it is an hour old. */
   readonly now: (write: CommitOptions) => Promise<bigint>;
   /**

@@ -1,6 +1,7 @@
 // Tests the batching of transactions against a real etcd.
 
 import type { EtcdClient, Op } from '@quorate/etcd/api';
+import { MAX_TXN_OPS } from '@quorate/etcd/arguments';
 import { bytes, text } from '@quorate/etcd/testing/bytes';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -28,10 +29,10 @@ describe('createSharedCommit', () => {
 
   it('sends the first transaction immediately, and packs the rest into as few commits as etcd allows', async () => {
     const commitShared = createSharedCommit(etcd);
-    const results = await Promise.all(keysUnder('many', 201).map((key) => commitShared(createTxn(key))));
+    const results = await Promise.all(keysUnder('many', MAX_TXN_OPS + 2).map((key) => commitShared(createTxn(key))));
     expect(results.every(({ ok }) => ok)).toBe(true);
     const revisions = await readRevisions('many/');
-    expect(revisions).toHaveLength(201);
+    expect(revisions).toHaveLength(MAX_TXN_OPS + 2);
     expect(new Set(revisions).size).toBe(3);
   });
 

@@ -6,12 +6,13 @@
  * caller therefore fails because of another, and the failed batch costs each caller one extra commit.
  */
 import type { Op } from '@quorate/etcd/api';
+import { MAX_TXN_OPS } from '@quorate/etcd/arguments';
 import { isRetryableEtcdWrite } from '@quorate/etcd/errors';
 import type { RecordsEtcd } from './records';
 import { type CommitResult, commit, commitUnwitnessed, isApplied, type Txn } from './txn';
 
-/** The limits of a batch. etcd accepts 128 comparisons, 128 operations and 1.5 MiB per transaction. */
-const LIMITS = { ops: 128, bytes: 1_000_000 };
+/** A batch's limits. etcd accepts `MAX_TXN_OPS` comparisons, as many operations and 1.5 MiB per transaction. */
+const LIMITS = { ops: MAX_TXN_OPS, bytes: 1_000_000 };
 /** The longest time that a batch waits for the commit in flight, which may have been lost in an election. */
 const MAX_BATCH_WAIT_MS = 10;
 

@@ -13,6 +13,7 @@
  */
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { Compare, EtcdClient, KeyValue, Op, TxnResult } from '@quorate/etcd/api';
+import type { GroupMember } from './group-member';
 import { keys } from './keys';
 import { getLeaderMonitor } from './leader-monitor';
 
@@ -337,6 +338,8 @@ export type Idempotency = {
    * If this field is absent, the mutation commits the transaction itself.
    */
   readonly deferTxn?: DeferTxn;
+  /** For a mutation that declares `isGroupCommit`: the records that its service must commit with the change. */
+  readonly groupMember?: GroupMember;
 };
 
 /**

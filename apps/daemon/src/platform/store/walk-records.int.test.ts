@@ -3,7 +3,7 @@
 import { compareKeys } from '@quorate/core/browse/key-order';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { keys } from './keys';
+import { keys, keysForAudit } from './keys';
 import { keyToPath, pathToKey, type WalkOptions, walkRecords } from './walk-records';
 
 let etcd: TestEtcd;
@@ -34,18 +34,34 @@ const finishedJobs = generateKeys(
   5_000,
   (index) => `${keys.jobs.finishedPrefix('succeeded')}${String(index).padStart(12, '0')}/j`,
 );
-const counts = generateKeys(3_000, (index) => keys.jobs.count(`lane${index}`, 'q', 'live'));
+const counts = generateKeys(3_000, (index) => keys.jobs.count(`lane${index}`, 'q'));
 const foreign = ['/a', '/quorate/', '/quorate/v1', '/quorate/v10/x', 'zz', 'ä', '\u{1f600}'];
 
 beforeAll(async () => {
   etcd = await startTestEtcd({ address: '127.0.85.2' });
-  await putAll([...users, ...finishedJobs, ...counts, ...foreign, keys.ca, keys.auditHead, keys.storedResponses]);
+  await putAll([
+    ...users,
+    ...finishedJobs,
+    ...counts,
+    ...foreign,
+    keys.ca,
+    keysForAudit('security').head,
+    keys.storedResponses,
+  ]);
 });
 afterAll(() => etcd.stop());
 
 describe('walkRecords', () => {
   it('visits every record once, in key order', async () => {
-    const all = [...users, ...finishedJobs, ...counts, ...foreign, keys.ca, keys.auditHead, keys.storedResponses]
+    const all = [
+      ...users,
+      ...finishedJobs,
+      ...counts,
+      ...foreign,
+      keys.ca,
+      keysForAudit('security').head,
+      keys.storedResponses,
+    ]
       .toSorted(compareKeys)
       .map(keyToPath);
     const { found, pages } = await walk();

@@ -10,6 +10,9 @@ import { Skeleton } from '../../ui/skeleton';
 import { AppFrame } from '../app-frame';
 
 const trends = createLazyComponent(async () => (await import('../../features/metrics/trends-panel')).TrendsPanel);
+const database = createLazyComponent(
+  async () => (await import('../../features/diagnostics/database-panel')).DatabasePanel,
+);
 
 /** The Diagnostics page, with the host stats, logs and metrics history of each replica. */
 export const DiagnosticsRoute = () => (
@@ -19,18 +22,22 @@ export const DiagnosticsRoute = () => (
 );
 
 const DiagnosticsPage = () => {
-  const isTrends = useSearchParams().get('tab') === 'trends';
+  const tab = useSearchParams().get('tab');
+  const isTrends = tab === 'trends';
+  const isDatabase = tab === 'database';
   usePreload(trends);
+  usePreload(database);
   const tabs = [
-    { href: '/diagnostics', label: 'Status and logs', isCurrent: !isTrends },
+    { href: '/diagnostics', label: 'Status and logs', isCurrent: !isTrends && !isDatabase },
     { href: '/diagnostics?tab=trends', label: 'Metrics history', isCurrent: isTrends },
+    { href: '/diagnostics?tab=database', label: 'Database', isCurrent: isDatabase },
   ];
   return (
     <>
       <PageTabs label="Diagnostics" tabs={tabs} />
-      {isTrends ? (
+      {isTrends || isDatabase ? (
         <Suspense fallback={<Skeleton className="h-64" />}>
-          <trends.Component />
+          {isTrends ? <trends.Component /> : <database.Component />}
         </Suspense>
       ) : (
         <>

@@ -9,6 +9,8 @@ describe('describePayload', () => {
     ['command.run', { command: '/bin/date' }, '/bin/date'],
     ['mail.send', { to: 'a@b' }, '{"to":"a@b"}'],
     ['mail.send', {}, ''],
+    ['__proto__', {}, ''],
+    ['valueOf', { to: 'a@b' }, '{"to":"a@b"}'],
   ])('summarizes a %s job with payload %o as %s', (kind, payload, summary) => {
     expect(describePayload(kind, payload)).toBe(summary);
   });

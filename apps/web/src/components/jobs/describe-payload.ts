@@ -8,7 +8,9 @@ type Payload = Readonly<Record<string, unknown>>;
  * Other payloads are shown as JSON, and an empty payload as an empty string.
  */
 export const describePayload = (kind: string, payload: Payload): string => {
-  const text = (SUMMARIZERS[kind]?.(payload) ?? summarizeAsJson(payload)).replace(/\s+/g, ' ').trim();
+  // A kind can have any name, including that of an inherited property such as "valueOf".
+  const summarize = Object.hasOwn(SUMMARIZERS, kind) ? SUMMARIZERS[kind] : undefined;
+  const text = (summarize?.(payload) ?? summarizeAsJson(payload)).replace(/\s+/g, ' ').trim();
   return text.length > MAX_LENGTH ? `${text.slice(0, MAX_LENGTH - 1)}…` : text;
 };
 

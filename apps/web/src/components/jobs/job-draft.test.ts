@@ -42,7 +42,7 @@ describe('the job form', () => {
   it('reports exactly the invalid fields', () => {
     expect(
       Object.keys(
-        getErrors({ choice: OTHER_KIND, otherKind: 'Mail', queue: '-x', delay: 'soon', payload: '{' }),
+        getErrors({ choice: OTHER_KIND, otherKind: 'VM.create', queue: '-x', delay: 'soon', payload: '{' }),
       ).toSorted(),
     ).toEqual(['job.delay', 'job.otherKind', 'job.payload', 'job.queue']);
   });

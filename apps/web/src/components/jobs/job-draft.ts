@@ -90,15 +90,18 @@ export const toJobInput = (draft: JobDraft): JobRequest => {
   };
 };
 
+const NAME_RULE =
+  'Use up to 128 characters without double quotes, backslashes or a leading "-". Do not use another spelling of a built-in name.';
+
 /** Validates a new job. Only the server can check whether the payload suits the job's kind. */
 export const JOB_FORM = {
   schema: EnqueueJobSchema,
   toInput: ({ job }) => toJobInput(job),
   fields: { kind: 'job.otherKind', payload: 'job.payload', queue: 'job.queue', delay: 'job.delay' },
   messages: {
-    'job.otherKind': 'Use lowercase letters and digits separated by dots, such as mail.send.',
-    'job.queue': 'Use lowercase letters, digits, ".", "_" or "-", and start with a letter or digit.',
-    'job.delay': 'Enter a whole number and a unit, such as 30s, 15m, 6h or 7d.',
+    'job.otherKind': `Enter a name such as mail.send. ${NAME_RULE}`,
+    'job.queue': `Enter a name such as mail. ${NAME_RULE}`,
+    'job.delay': 'Enter a number and a unit, such as 30s, 15m, 6h or 7d.',
   },
   check: ({ job }) => {
     const payload = parsePayload(job.payload);

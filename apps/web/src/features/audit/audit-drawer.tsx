@@ -7,6 +7,7 @@ import { CopyBlock } from '../../ui/copy-block';
 import { CopyButton } from '../../ui/copy-button';
 import { Drawer } from '../../ui/drawer';
 import { Fact } from '../../ui/fact';
+import { AUDIT_CLASS_LABELS } from './audit-filter';
 import { AuditResult } from './audit-result';
 import { diffRecords, type FieldChange, prettyJson } from './diff-records';
 
@@ -42,6 +43,9 @@ export const AuditDrawer = ({ entry, onClose }: { readonly entry: AuditEntry; re
         <span className="font-mono text-xs wrap-anywhere">{entry.from}</span>
       </Fact>
       <Fact name="Replica">{entry.replica}</Fact>
+      <Fact name="Class" wide>
+        {AUDIT_CLASS_LABELS[entry.class]}
+      </Fact>
       <Fact name="Target" wide>
         {entry.target === '' ? (
           <span className="text-faint">None</span>

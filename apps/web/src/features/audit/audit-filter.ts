@@ -1,6 +1,7 @@
 // Converts the audit log's filter from the URL's query string, and to and from the values of date and time inputs.
 
 import type { ListAuditInput } from '@quorate/core/api/audit';
+import { AUDIT_CLASSES, type AuditClass, type AuditEntry } from '@quorate/core/audit/entry';
 import type { TimeZone } from '../../lib/time-zone';
 
 export type AuditFilter = Omit<ListAuditInput, 'limit' | 'cursor'>;
@@ -11,8 +12,19 @@ export const AUDIT_RESULTS = [
   'unknown',
 ] as const satisfies readonly AuditFilter['result'][];
 
+export const AUDIT_CLASS_LABELS = {
+  security: 'Security and configuration',
+  data: 'Jobs and keys',
+  'data-denied': 'Denied jobs and keys',
+} as const satisfies Record<AuditClass, string>;
+
+/** Identifies an entry in the list and in the URL. Each class has its own sequence numbers. */
+export const toEntryId = (entry: AuditEntry): string =>
+  entry.class === 'security' ? String(entry.seq) : `${entry.class}-${entry.seq}`;
+
 /** The query changes that clear the filter. `q` is the free-text search. */
 export const NO_AUDIT_FILTER = {
+  class: null,
   actor: null,
   action: null,
   target: null,
@@ -30,6 +42,7 @@ export const readAuditFilter = (query: Pick<URLSearchParams, 'get'>): AuditFilte
     return Number.isNaN(time) ? undefined : new Date(time).toISOString();
   };
   return {
+    class: AUDIT_CLASSES.find((name) => name === query.get('class')),
     actor: text('actor', 80),
     action: text('action', 80),
     target: text('target', 128),

@@ -1,5 +1,6 @@
 'use client';
 
+import { AUDIT_CLASSES } from '@quorate/core/audit/entry';
 import { FilterX } from 'lucide-react';
 import { useId } from 'react';
 import { usePreference } from '../../lib/preference';
@@ -9,6 +10,7 @@ import { Button } from '../../ui/button';
 import { FilterField } from '../../ui/filter-field';
 import { SelectField } from '../../ui/select-field';
 import {
+  AUDIT_CLASS_LABELS,
   AUDIT_RESULTS,
   type AuditFilter,
   fromFieldTime,
@@ -20,6 +22,10 @@ import { resultLabel } from './audit-result';
 
 type AuditFiltersProps = { readonly filter: AuditFilter; readonly onChange: (changes: QueryChanges) => void };
 
+const classOptions = [
+  { value: '', label: 'All classes' },
+  ...AUDIT_CLASSES.map((name) => ({ value: name as string, label: AUDIT_CLASS_LABELS[name] })),
+];
 const resultOptions = [
   { value: '', label: 'All results' },
   ...AUDIT_RESULTS.map((result) => ({ value: result as string, label: resultLabel(result) })),
@@ -31,7 +37,7 @@ export const AuditFilters = ({ filter, onChange }: AuditFiltersProps) => {
   return (
     <search
       aria-label="Filter the audit log"
-      className="grid grid-cols-2 items-end gap-3 border-b border-line px-4 py-3 md:grid-cols-4 2xl:grid-cols-[2fr_1fr_1fr_1fr_1fr_1fr_1fr_auto]"
+      className="grid grid-cols-2 items-end gap-3 border-b border-line px-4 py-3 md:grid-cols-3 lg:grid-cols-5 2xl:grid-cols-[2fr_1fr_1fr_1fr_1fr_1fr_1fr_1fr_auto]"
     >
       <div className="col-span-2 md:col-span-1">
         <FilterField
@@ -62,6 +68,12 @@ export const AuditFilters = ({ filter, onChange }: AuditFiltersProps) => {
         maxLength={128}
         value={filter.target ?? ''}
         onValue={(target) => onChange({ target })}
+      />
+      <SelectField
+        label="Class"
+        options={classOptions}
+        value={filter.class ?? ''}
+        onValue={(name) => onChange({ class: name })}
       />
       <SelectField
         label="Result"

@@ -13,7 +13,7 @@ import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
 import { Skeleton } from '../../ui/skeleton';
 import { VirtualList } from '../../ui/virtual-list';
-import { NO_AUDIT_FILTER } from './audit-filter';
+import { NO_AUDIT_FILTER, toEntryId } from './audit-filter';
 import { AuditResult, resultLabel } from './audit-result';
 
 const ROW_HEIGHT = 37;
@@ -67,9 +67,9 @@ export const AuditList = ({ query, isUnfiltered, onChange }: AuditListProps) => 
         <VirtualList
           label="Audit log"
           items={entries}
-          getKey={({ seq }) => String(seq)}
+          getKey={toEntryId}
           estimateHeight={ROW_HEIGHT}
-          renderItem={(entry) => <AuditLine entry={entry} onOpen={(seq) => onChange({ entry: String(seq) })} />}
+          renderItem={(entry) => <AuditLine entry={entry} onOpen={(id) => onChange({ entry: id })} />}
           onEndNear={scroll.loadMore}
           footer={
             scroll.isHalted ? (
@@ -86,13 +86,13 @@ export const AuditList = ({ query, isUnfiltered, onChange }: AuditListProps) => 
   );
 };
 
-type AuditLineProps = { readonly entry: AuditEntry; readonly onOpen: (seq: number) => void };
+type AuditLineProps = { readonly entry: AuditEntry; readonly onOpen: (id: string) => void };
 
 /** One row of the audit log. Clicking the row opens the entry's details. */
 const AuditLine = ({ entry, onOpen }: AuditLineProps) => (
   <button
     type="button"
-    onClick={() => onOpen(entry.seq)}
+    onClick={() => onOpen(toEntryId(entry))}
     aria-label={`Entry ${entry.seq}: ${entry.actor.name}, ${entry.action} ${entry.target}, ${resultLabel(entry.result)}`}
     className="grid w-full grid-cols-[minmax(0,1fr)_auto] gap-x-4 gap-y-0.5 px-4 py-2 text-left hover:bg-raised/50 focus-visible:-outline-offset-2 lg:grid-cols-[4rem_10rem_minmax(0,12rem)_minmax(0,1fr)_minmax(0,14rem)]"
   >

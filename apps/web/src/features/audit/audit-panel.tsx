@@ -12,7 +12,7 @@ import { useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Panel } from '../../ui/panel';
 import { AuditDrawer } from './audit-drawer';
-import { type AuditFilter, isEmptyAuditFilter, readAuditFilter } from './audit-filter';
+import { type AuditFilter, isEmptyAuditFilter, readAuditFilter, toEntryId } from './audit-filter';
 import { AuditFilters } from './audit-filters';
 import { AuditList } from './audit-list';
 import { auditQuery, exportAudit } from './audit-queries';
@@ -34,8 +34,8 @@ export const AuditPanel = () => {
   const entries = query.data?.pages.flatMap((page) => page.entries) ?? [];
   const searched = query.data?.pages.reduce((sum, page) => sum + page.searched, 0) ?? 0;
   const isUnfiltered = isEmptyAuditFilter(filter);
-  const openSeq = params.get('entry');
-  const openEntry = entries.find(({ seq }) => String(seq) === openSeq);
+  const openId = params.get('entry');
+  const openEntry = entries.find((entry) => toEntryId(entry) === openId);
   return (
     <Panel
       title="Audit log"

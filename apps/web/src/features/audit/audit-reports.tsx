@@ -4,6 +4,7 @@ import { usePageContext } from '../../components/page-context';
 import type { ApiFailure } from '../../lib/api-failure';
 import type { ApiMutation } from '../../lib/use-api-mutation';
 import { Notice } from '../../ui/notice';
+import { AUDIT_CLASS_LABELS } from './audit-filter';
 import { describeVerification } from './describe-verification';
 
 type AuditReportsProps = {
@@ -21,8 +22,13 @@ export const AuditReports = ({ verify, exportFailure }: AuditReportsProps) => {
       {verdict && (
         <Notice tone={verdict.tone} role={verdict.tone === 'critical' ? 'alert' : 'status'} title={verdict.title}>
           <p>{verdict.text}</p>
-          {verify.data?.lastHash && (
-            <p className="font-mono text-xs wrap-anywhere text-soft">Latest hash: {verify.data.lastHash}</p>
+          {verify.data?.chains.map(
+            ({ class: name, lastHash }) =>
+              lastHash && (
+                <p key={name} className="font-mono text-xs wrap-anywhere text-soft">
+                  {name === 'security' ? 'Latest hash' : AUDIT_CLASS_LABELS[name]}: {lastHash}
+                </p>
+              ),
           )}
         </Notice>
       )}

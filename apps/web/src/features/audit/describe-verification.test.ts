@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { describeVerification } from './describe-verification';
 
-const intact = { ok: true, entries: 12, firstSeq: 3, lastSeq: 14, lastHash: 'a', problem: null };
+const chain = { ok: true, entries: 12, firstSeq: 3, lastSeq: 14, lastHash: 'a', problem: null };
+const intact = { ...chain, chains: [{ ...chain, class: 'security' as const }] };
 
 describe('describeVerification', () => {
   it('describes an intact log', () => {

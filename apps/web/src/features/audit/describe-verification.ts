@@ -5,7 +5,7 @@ import type { Tone } from '../../ui/tone';
 export type Verdict = { readonly tone: Tone; readonly title: string; readonly text: string };
 
 /** Converts the result of a hash chain verification to the tone, title and text of a notice. */
-export const describeVerification = ({ ok, entries, firstSeq, lastSeq, problem }: VerifyAuditOutput): Verdict => {
+export const describeVerification = ({ ok, entries, chains, problem }: VerifyAuditOutput): Verdict => {
   if (problem !== null)
     return {
       tone: 'critical',
@@ -20,9 +20,13 @@ export const describeVerification = ({ ok, entries, firstSeq, lastSeq, problem }
     };
   if (entries === 0)
     return { tone: 'info', title: 'The audit log is empty', text: 'No changes have been recorded yet.' };
+  const ranges = chains.map(({ class: name, firstSeq, lastSeq }) => {
+    const range = `${formatCount(firstSeq ?? 0)} to ${formatCount(lastSeq ?? 0)}`;
+    return name === 'security' ? range : `${name} ${range}`;
+  });
   return {
     tone: 'ok',
     title: 'The audit log is intact',
-    text: `Verified the hash chain of ${formatCount(entries)} ${entries === 1 ? 'entry' : 'entries'} (${formatCount(firstSeq ?? 0)} to ${formatCount(lastSeq ?? 0)}). No entries are missing or modified.`,
+    text: `Verified the hash chain of ${formatCount(entries)} ${entries === 1 ? 'entry' : 'entries'} (${ranges.join(', ')}). No entries are missing or modified.`,
   };
 };

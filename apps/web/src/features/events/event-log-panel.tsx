@@ -100,7 +100,7 @@ const LogList = ({ log }: { readonly log: EventLog }) => {
         ) : query.hasNextPage ? (
           'Loading older events…'
         ) : (
-          `${formatPlural(shown.length, 'event')}. Events are kept for 30 days.`
+          `${formatPlural(shown.length, 'event')}. Events are kept for up to 30 days.`
         )
       }
     />
@@ -110,7 +110,7 @@ const LogList = ({ log }: { readonly log: EventLog }) => {
 const EmptyLog = ({ isFiltered, onShowAll }: { readonly isFiltered: boolean; readonly onShowAll: () => void }) => (
   <div className="p-4">
     <Empty icon={History} title={isFiltered ? 'No events match the filters' : 'No events yet'}>
-      <p>Events are kept for 30 days.</p>
+      <p>Events are kept for up to 30 days.</p>
       {isFiltered && (
         <div className="pt-2">
           <Button onClick={onShowAll}>Show all events</Button>

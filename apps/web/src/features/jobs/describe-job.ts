@@ -35,9 +35,9 @@ export const describeJobStatus = (job: Job, { isQueuePaused }: { readonly isQueu
     case 'retrying':
       return `Attempt ${job.attempts} of ${job.maxAttempts} failed. The job will be retried ${job.runAt === null ? 'soon' : `at ${job.runAt}`}.${pausedNote}`;
     case 'succeeded':
-      return 'The job succeeded. Successful jobs are kept for 7 days.';
+      return 'The job succeeded. By default, successful jobs are kept for up to 7 days.';
     case 'failed':
-      return `The job failed after ${formatPlural(job.attempts, 'attempt')}. Failed jobs are kept for 30 days and can be retried during that time.`;
+      return `The job failed after ${formatPlural(job.attempts, 'attempt')}. By default, failed jobs are kept for up to 30 days and can be retried during that time.`;
     case 'cancelled':
       return hasCommitPoint(job.kind)
         ? 'The job was canceled, and its changes were undone.'

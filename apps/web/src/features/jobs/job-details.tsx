@@ -65,8 +65,7 @@ export const JobDetails = ({ job, isQueuePaused, disabledReason, onMessage, onDe
           tone={job.phase === 'failed' || job.phase === 'quarantined' ? 'critical' : 'warning'}
           title="Last error"
         >
-          <p className="wrap-anywhere whitespace-pre-wrap">{job.error.message}</p>
-          <p className="font-mono text-xs text-soft">{job.error.code}</p>
+          <JobError error={job.error} />
         </Notice>
       )}
       {job.error?.hint && job.phase !== 'succeeded' && (
@@ -195,13 +194,33 @@ const AttemptItem = ({ attempt }: { readonly attempt: JobAttempt }) => {
         </p>
         {attempt.error && (
           <div
-            className={`rounded-md border px-2.5 py-1.5 ${TONE_STYLES[outcomeStyle.tone].fill} ${TONE_STYLES[outcomeStyle.tone].edge}`}
+            className={`rounded-md border px-2.5 py-1.5 text-xs ${TONE_STYLES[outcomeStyle.tone].fill} ${TONE_STYLES[outcomeStyle.tone].edge}`}
           >
-            <p className="text-xs wrap-anywhere whitespace-pre-wrap">{attempt.error.message}</p>
-            <p className="font-mono text-xs text-soft">{attempt.error.code}</p>
+            <JobError error={attempt.error} />
           </div>
         )}
       </div>
     </li>
   );
 };
+
+/** Shows an error with its causes. The stack trace is collapsed, because it is long. */
+const JobError = ({ error }: { readonly error: NonNullable<Job['error']> }) => (
+  <>
+    <p className="wrap-anywhere whitespace-pre-wrap">{error.message}</p>
+    <p className="font-mono text-xs text-soft">{error.code}</p>
+    {error.causes && (
+      <ul aria-label="Causes" className="mt-1 text-xs wrap-anywhere whitespace-pre-wrap">
+        {[...new Set(error.causes)].map((cause) => (
+          <li key={cause}>Caused by: {cause}</li>
+        ))}
+      </ul>
+    )}
+    {error.stack && (
+      <details className="mt-1 text-xs">
+        <summary className="cursor-pointer py-1 font-medium">Stack trace</summary>
+        <pre className="font-mono leading-5 wrap-anywhere whitespace-pre-wrap">{error.stack}</pre>
+      </details>
+    )}
+  </>
+);

@@ -12,13 +12,17 @@ describe('readJobFilter', () => {
     });
   });
 
-  it.each(['phase=lost', 'queue=-x', 'queue=UPPER', 'kind=.', 'kind=Http', 'phase=', ''])(
+  it.each(['phase=lost', 'queue=-x', 'queue=VMS', 'kind=.', 'kind=a%22b', 'phase=', ''])(
     'ignores a value that the server would reject: %s',
     (search) => {
       expect(read(search)).toEqual({});
       expect(hasJobFilter(read(search))).toBe(false);
     },
   );
+
+  it('accepts the names of other job queues', () => {
+    expect(read('queue=team%2FEmails&kind=send%20mail')).toEqual({ queue: 'team/Emails', kind: 'send mail' });
+  });
 
   it('reports that a filter is set', () => {
     expect(hasJobFilter(read('kind=a'))).toBe(true);

@@ -1,5 +1,6 @@
 // The filter of the job list, which is stored in URL parameters.
 
+import { JobKindSchema, QueueNameSchema } from '@quorate/core/api/jobs';
 import type { JobPhase } from '@quorate/core/jobs/phase';
 import { JOB_PHASE_ORDER } from '../../components/jobs/job-phase';
 import type { QueryChanges } from '../../lib/use-query-params';
@@ -24,8 +25,8 @@ export const readJobFilter = (query: Pick<URLSearchParams, 'get'>): JobFilter =>
   const search = (query.get('search') ?? '').trim().slice(0, 128);
   return {
     ...(phase ? { phase } : {}),
-    ...(/^[a-z0-9][a-z0-9._-]{0,62}$/.test(queue) ? { queue } : {}),
-    ...(/^[a-z][a-z0-9-]*(\.[a-z][a-z0-9-]*){0,4}$/.test(kind) ? { kind } : {}),
+    ...(QueueNameSchema.safeParse(queue).success ? { queue } : {}),
+    ...(JobKindSchema.safeParse(kind).success ? { kind } : {}),
     ...(search === '' ? {} : { search }),
     ...(query.get('stranded') === null ? {} : { stranded: true }),
   };

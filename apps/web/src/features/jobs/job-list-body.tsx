@@ -66,7 +66,7 @@ export const JobListBody = ({
 };
 
 const formatFooter = (count: number): string =>
-  `${count === 1 ? '1 job' : `${formatCount(count)} jobs`}. Successful jobs are kept for 7 days and failed jobs for 30 days.`;
+  `${count === 1 ? '1 job' : `${formatCount(count)} jobs`}. Finished jobs are kept according to the retention of their queue.`;
 
 const NoMatchingJobs = ({
   isFiltered: hasFilter,

@@ -2,9 +2,11 @@
 
 import type { Queue } from '@quorate/core/api/jobs';
 import { ChangeQueueInputSchema } from '@quorate/core/api/queues';
+import { formatDuration } from '@quorate/core/text/duration';
 import { useQueryClient } from '@tanstack/react-query';
 import { Pause, Play, Save, Waves } from 'lucide-react';
 import { useId } from 'react';
+import type { z } from 'zod';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FailureNotice } from '../../components/failure-notice';
 import { FormText } from '../../components/form/fields';
@@ -28,10 +30,13 @@ type QueueDialogProps = {
 
 /**
  * Renders the dialog for a queue action: a confirmation for pause, resume and drain, or the form for the concurrency
- * limits.
+ * limits or the retention.
  */
-export const QueueDialog = (props: QueueDialogProps) =>
-  props.action === 'limits' ? <LimitsDialog {...props} /> : <QueueStateDialog {...props} action={props.action} />;
+export const QueueDialog = (props: QueueDialogProps) => {
+  if (props.action === 'limits') return <LimitsDialog {...props} />;
+  if (props.action === 'retention') return <RetentionDialog {...props} />;
+  return <QueueStateDialog {...props} action={props.action} />;
+};
 
 /** How long a drain waits for running jobs before the dialog reports how many are still running. */
 const DRAIN_WAIT = '10s';
@@ -48,7 +53,7 @@ const QueueStateDialog = ({
   disabledReason,
   onClose,
   onDone,
-}: QueueDialogProps & { readonly action: Exclude<QueueAction, 'limits'> }) => {
+}: QueueDialogProps & { readonly action: keyof typeof actionLabels }) => {
   const { queues } = useApi();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
@@ -96,7 +101,7 @@ const QueueStateDialog = ({
   );
 };
 
-const getConsequences = (action: Exclude<QueueAction, 'limits'>, { counts }: Queue): readonly string[] => {
+const getConsequences = (action: keyof typeof actionLabels, { counts }: Queue): readonly string[] => {
   const running = counts.running ?? 0;
   const queued = counts.queued ?? 0;
   const runningText =
@@ -202,6 +207,83 @@ const LimitsDialog = ({ queue, disabledReason, onClose, onDone }: QueueDialogPro
       {mutation.failure && (
         <FailureNotice failure={mutation.failure} errorTitle="Failed to update the concurrency limits" />
       )}
+    </Dialog>
+  );
+};
+
+const AGE_MESSAGE = 'Enter a duration such as 30m, 12h or 7d.';
+const COUNT_MESSAGE = 'Enter a whole number, or leave the field empty.';
+
+const RetentionDialog = ({ queue, disabledReason, onClose, onDone }: QueueDialogProps) => {
+  const { queues } = useApi();
+  const queryClient = useQueryClient();
+  const trpc = useTRPC();
+  const formId = useId();
+  const toDraft = ({ ageMs, count }: Queue['retention']['failed']) => ({
+    age: formatDuration(ageMs),
+    count: count?.toString() ?? '',
+  });
+  const toRule = ({ age, count }: ReturnType<typeof toDraft>) => ({ age: age.trim(), count: toLimit(count) });
+  const { form, control } = useApiForm({
+    schema: ChangeQueueInputSchema,
+    defaultValues: {
+      retention: { succeeded: toDraft(queue.retention.succeeded), failed: toDraft(queue.retention.failed) },
+    },
+    toInput: ({ retention }) => ({
+      name: queue.name,
+      retention: { succeeded: toRule(retention.succeeded), failed: toRule(retention.failed) },
+    }),
+    messages: {
+      'retention.succeeded.age': AGE_MESSAGE,
+      'retention.succeeded.count': COUNT_MESSAGE,
+      'retention.failed.age': AGE_MESSAGE,
+      'retention.failed.count': COUNT_MESSAGE,
+    },
+    mode: 'onChange',
+  });
+  const mutation = useApiMutation({
+    run: (input: z.input<typeof ChangeQueueInputSchema>, idempotency) => queues.change.mutate(input, idempotency),
+    onSettled: () => void queryClient.invalidateQueries(trpc.jobs.queues.pathFilter()),
+  });
+  const age = { mono: true, autoComplete: 'off' } as const;
+  const count = { ...age, inputMode: 'numeric', placeholder: 'Unlimited' } as const;
+  return (
+    <Dialog
+      open
+      onClose={onClose}
+      title={`Retention for queue ${queue.name}`}
+      description="Finished jobs beyond these limits are deleted permanently, with their results and logs. The limits for failed jobs include canceled jobs."
+      footer={
+        <>
+          <Button onClick={onClose}>Cancel</Button>
+          <Button
+            type="submit"
+            form={formId}
+            variant="primary"
+            icon={Save}
+            disabledReason={disabledReason}
+            busy={mutation.isPending}
+          >
+            Save
+          </Button>
+        </>
+      }
+    >
+      <Form
+        form={form}
+        id={formId}
+        className="grid grid-cols-1 items-start gap-4 sm:grid-cols-2"
+        isBlocked={disabledReason !== null || mutation.isPending}
+        onSubmit={(input) =>
+          mutation.mutate(input, { onSuccess: () => onDone(`The retention of queue ${queue.name} was updated.`) })
+        }
+      >
+        <FormText control={control} name="retention.succeeded.age" {...age} label="Keep successful jobs for" />
+        <FormText control={control} name="retention.succeeded.count" {...count} label="Most successful jobs to keep" />
+        <FormText control={control} name="retention.failed.age" {...age} label="Keep failed jobs for" />
+        <FormText control={control} name="retention.failed.count" {...count} label="Most failed jobs to keep" />
+      </Form>
+      {mutation.failure && <FailureNotice failure={mutation.failure} errorTitle="Failed to update the retention" />}
     </Dialog>
   );
 };

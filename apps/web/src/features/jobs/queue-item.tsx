@@ -1,5 +1,6 @@
 import type { Queue } from '@quorate/core/api/jobs';
-import { Gauge, Pause, Play, Waves } from 'lucide-react';
+import { formatBytes } from '@quorate/core/text/format';
+import { Gauge, History, Pause, Play, Waves } from 'lucide-react';
 import { JOB_PHASE_STYLES } from '../../components/jobs/job-phase';
 import { PageLink } from '../../components/page-link';
 import { formatCount } from '../../lib/format';
@@ -8,7 +9,7 @@ import { StatusLabel } from '../../ui/status-label';
 import { TONE_STYLES, type Tone } from '../../ui/tone';
 import { countAllJobs, getBarSegments, type PhaseCounts, sumCounts } from './queue-sums';
 
-export type QueueAction = 'pause' | 'resume' | 'drain' | 'limits';
+export type QueueAction = 'pause' | 'resume' | 'drain' | 'limits' | 'retention';
 
 type QueueItemProps = {
   readonly queue: Queue;
@@ -49,6 +50,9 @@ export const QueueItem = ({ queue, disabledReason, onAction }: QueueItemProps) =
       <div className="flex min-w-0 flex-col gap-2">
         <PhaseBar counts={counts} />
         <PhaseCountLinks name={name} counts={counts} />
+        <p className="text-xs text-soft">
+          Backlog: {formatBytes(queue.backlogBytes)}. History: {formatBytes(queue.history.bytes)}.
+        </p>
       </div>
       <div className="flex flex-wrap items-start gap-1">
         <Button
@@ -77,6 +81,15 @@ export const QueueItem = ({ queue, disabledReason, onAction }: QueueItemProps) =
           onClick={() => onAction('limits')}
         >
           Set limits…
+        </Button>
+        <Button
+          size="small"
+          icon={History}
+          aria-label={`Set retention of ${name}…`}
+          disabledReason={disabledReason}
+          onClick={() => onAction('retention')}
+        >
+          Set retention…
         </Button>
       </div>
     </li>

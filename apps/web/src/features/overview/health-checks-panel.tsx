@@ -50,6 +50,8 @@ const FIX_LINKS: Partial<Record<HealthCheckCode, { readonly label: string; reado
   BACKUP_ON_ONE_DISK: { label: 'Edit backup policy', href: '/backups?policy=edit' },
   JOBS_FAILING: { label: 'View jobs', href: '/jobs?phase=failed' },
   JOBS_QUARANTINED: { label: 'View jobs', href: '/jobs?phase=quarantined' },
+  JOB_BACKLOG_HIGH: { label: 'View queues', href: '/jobs?tab=queues' },
+  JOBS_STALLED: { label: 'View queues', href: '/jobs?tab=queues' },
   JOBS_WITHOUT_WORKER: { label: 'View jobs', href: '/jobs?stranded=1' },
   RECOVERY_KIT_MISSING: { label: 'Create recovery kit', href: '/certificates?kit=new' },
   RECOVERY_KIT_OUTDATED: { label: 'Create recovery kit', href: '/certificates?kit=new' },

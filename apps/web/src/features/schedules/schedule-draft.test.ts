@@ -71,7 +71,7 @@ describe('schedule form', () => {
   });
 
   it.each([
-    [{ name: 'Nightly' }, ['name']],
+    [{ name: 'night/ly' }, ['name']],
     [{ cron: '99 * * * *' }, ['cron']],
     [{ zone: 'Mars/Olympus' }, ['cron']],
     [{ timingType: 'every' as const, every: '10ms' }, ['every']],

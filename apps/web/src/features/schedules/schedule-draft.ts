@@ -3,7 +3,8 @@
 import type { Schedule } from '@quorate/core/api/schedules';
 import { PutScheduleInputSchema } from '@quorate/core/api/schedules';
 import { createTicks, nextTicks, type Timing } from '@quorate/core/schedules/ticks';
-import { formatDuration, parseDurationMs } from '@quorate/core/text/duration';
+import { formatDuration } from '@quorate/core/text/duration';
+import { parseJobDurationMs } from '@quorate/core/text/job-duration';
 import type { FormRules } from '../../components/form/form-rules';
 import {
   formatJson,
@@ -121,7 +122,7 @@ export const scheduleFormRules = (
   fields: { 'job.kind': 'job.otherKind', 'timing.cron': 'cron', 'timing.zone': 'zone', 'timing.every': 'every' },
   messages: {
     ...JOB_FORM.messages,
-    name: 'Use lowercase letters, digits, ".", "_" or "-", and start with a letter or digit.',
+    name: 'Use letters, digits, ".", "_", ":" or "-", and start with a letter or digit.',
   },
   check: (draft) => ({ ...JOB_FORM.check(draft), [draft.timingType]: previewTicks(draft, nowMs).problem }),
 });
@@ -130,7 +131,7 @@ const PREVIEW_COUNT = 5;
 
 const parseTiming = ({ timingType, cron, zone, every }: ScheduleDraft): Timing | null => {
   if (timingType === 'cron') return { cron: cron.trim(), zone: zone.trim() };
-  const everyMs = parseDurationMs(every.trim());
+  const everyMs = parseJobDurationMs(every.trim());
   return everyMs === null || everyMs < 1_000 ? null : { everyMs };
 };
 

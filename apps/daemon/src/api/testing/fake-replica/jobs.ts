@@ -87,6 +87,8 @@ const sampleJobs = (): readonly Job[] => {
     code: 'HTTP_STATUS',
     message: 'https://hooks.example/build returned HTTP 503',
     hint: 'Check that the receiver is running.',
+    causes: ['Error: the build service is restarting'],
+    stack: 'Error: unexpected response\n    at notifyBuild (/srv/app/hooks.js:12:9)',
   };
   const overridesByPhase: Readonly<Record<JobPhase, Partial<Job>>> = {
     scheduled: { kind: 'http.request', runAt: new Date(Date.now() + 30 * MINUTE_MS).toISOString() },

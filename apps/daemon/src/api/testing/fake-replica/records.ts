@@ -6,6 +6,7 @@ import { createEventId } from '@quorate/kit/ids';
 import { silentLogger } from '@quorate/kit/logger';
 import { createJoinTokens } from '../../../modules/cluster/join/tokens';
 import { createAuditLog } from '../../../platform/audit/audit-log';
+import { mapAuditClasses } from '../../../platform/audit/classes';
 import { toAuditJson } from '../../../platform/audit/redact-input';
 import { createRejectionRecorder } from '../../../platform/audit/rejections';
 import { createEventLog } from '../../../platform/events/event-log';
@@ -51,7 +52,7 @@ export const createFakeRecords = ({
     memberName: SELF,
     signal: new AbortController().signal,
   });
-  const audit = createAuditLog({ store: createMemoryAuditStore(), clock: systemClock, replica: SELF });
+  const audit = createAuditLog({ stores: mapAuditClasses(createMemoryAuditStore), clock: systemClock, replica: SELF });
   const rejections = createRejectionRecorder({ clock: systemClock, append: (record) => audit.append(record) });
   const { create, list, revoke } = createJoinTokens({
     installerCaSha256: () => null,

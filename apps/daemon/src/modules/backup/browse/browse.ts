@@ -199,7 +199,7 @@ const compareRecords = (
   return { records, fields: compareFields(raw(before), raw(after)).map((change) => redactChange(path, change)) };
 };
 
-/** Converts etcd's compaction error to `STALE_EDIT`. The live store keeps its history for one hour. */
+/** Converts etcd's compaction error to `STALE_EDIT`. The live store keeps at most an hour of history. */
 const rethrowAsExpired = (error: unknown): never => {
   if (isAppError(error) && error.data.etcd === 'compacted')
     throw new AppError('STALE_EDIT', {

@@ -1,6 +1,6 @@
 import type { KeyValue } from '@quorate/etcd/api';
 import { describe, expect, it } from 'vitest';
-import { keys } from '../../../platform/store/keys';
+import { keys, keysForAudit } from '../../../platform/store/keys';
 import { credentialsCodec, userCodec } from '../../access/definitions/user';
 import { scheduleCodec } from '../../jobs/schedules/store';
 import { queueIdOfClass, queueIdOfName } from '../../jobs/store/queues-store';
@@ -248,7 +248,7 @@ describe('other kinds of records', () => {
     keys.admins,
     keys.replica('1'),
     keys.event('e'),
-    keys.auditEntry(1),
+    keysForAudit('security').entry(1),
     '/registry/pods/a',
   ])('rejects %s', async (key) => {
     expect(await evaluate(kv(key, '{"v":1}'), null)).toMatchObject({

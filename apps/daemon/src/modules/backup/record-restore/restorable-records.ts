@@ -129,24 +129,22 @@ const evaluateSchedule: Evaluator = ({ snapshot, live }, { nowMs, mark }) => {
 };
 
 /**
- * Evaluates a queue's pause state and limits. The record of a job class is rejected, because it has no user settings.
+ * Evaluates a queue's settings. The record of a job class is rejected, because it has no user settings.
  */
 const evaluateQueue: Evaluator = ({ snapshot, live }, { mark }) => {
   const { value: fromBackup } = queueCodec.decode(snapshot);
   if (!isDefaultClass(fromBackup)) return rejected('is created automatically with the first job of its kind');
   if (keys.jobs.queue(queueIdOfName(fromBackup.name)) !== snapshot.key)
     return rejected('contains a name that does not match its key');
-  const settings = {
-    isPaused: fromBackup.isPaused,
-    replicaLimit: fromBackup.replicaLimit,
-    clusterLimit: fromBackup.clusterLimit,
-  };
+  const toSettings = ({ isPaused, replicaLimit, clusterLimit, retention }: typeof fromBackup) => ({
+    isPaused,
+    replicaLimit,
+    clusterLimit,
+    ...(retention === undefined ? {} : { retention }),
+  });
+  const settings = toSettings(fromBackup);
   const current = live && tryDecode(queueCodec, live);
-  const fields = changedFields(
-    live,
-    current && { isPaused: current.isPaused, replicaLimit: current.replicaLimit, clusterLimit: current.clusterLimit },
-    settings,
-  );
+  const fields = changedFields(live, current && toSettings(current), settings);
   if (fields === null) return { action: 'equal' };
   const value = queueCodec.encode({
     v: 1,

@@ -89,7 +89,8 @@ describe('buildRestoreCompletion', () => {
   it('builds a valid audit entry even if the requester is unknown', () => {
     for (const outcome of ['restored', 'undone', 'aborted'] as const) {
       const { audit } = buildRestoreCompletion(record({ requester: null, by: 'bob' }), { ...details, outcome });
-      expect(AuditEntrySchema.parse({ v: 1, seq: 1, prevHash: '', hash: '', ...audit }).actor).toMatchObject({
+      const link = { v: 1, class: 'security', seq: 1, totalBytes: 0, prevHash: '', hash: '' };
+      expect(AuditEntrySchema.parse({ ...link, ...audit }).actor).toMatchObject({
         kind: 'anonymous',
         name: 'bob',
       });

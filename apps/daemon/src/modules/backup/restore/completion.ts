@@ -14,7 +14,7 @@ type CompletionDetails = {
   readonly atMs: number;
   readonly counts: RestoreCounts | null;
 };
-type AuditEntryDraft = Omit<AuditEntry, 'v' | 'seq' | 'prevHash' | 'hash'>;
+type AuditEntryDraft = Omit<AuditEntry, 'v' | 'class' | 'seq' | 'totalBytes' | 'prevHash' | 'hash'>;
 /** The records that are written to etcd together when an operation ends. */
 export type RestoreCompletion = {
   readonly outcomeRecord: OutcomeRecord;

@@ -5,6 +5,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createChainVerifier, GENESIS } from '@quorate/core/audit/chain';
+import type { AuditClass } from '@quorate/core/audit/entry';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { readNewestFirst } from '@quorate/etcd/database-file';
 import { databaseFilePath } from '@quorate/etcd/etcd-data';
@@ -13,9 +14,10 @@ import { findEtcdTool, testPath } from '@quorate/etcd/testing/etcd-binary';
 import { etcdctl } from '@quorate/etcd/testing/etcdctl';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { type AuditDraft, createAuditStore, sha256Hex } from '../../../platform/audit/store';
+import { type AuditDraft, sha256Hex } from '../../../platform/audit/records';
+import { createAuditStore } from '../../../platform/audit/store';
 import { createEventsStore } from '../../../platform/events/store';
-import { keys } from '../../../platform/store/keys';
+import { keys, keysForAudit } from '../../../platform/store/keys';
 import { isHistoryKey } from './preserve-history';
 import { createRestoreStore, type OutcomeRecord } from './store';
 
@@ -105,8 +107,8 @@ const recordOutcome = () =>
     },
   });
 /** Chains the pending audit entries, verifies the hash chain, and returns the targets of all entries in order. */
-const readVerifiedLog = async (client: EtcdClient): Promise<string[]> => {
-  const audit = createAuditStore(client);
+const readVerifiedLog = async (client: EtcdClient, auditClass: AuditClass = 'security'): Promise<string[]> => {
+  const audit = createAuditStore(client, auditClass);
   await audit.chainPending();
   const { entries } = await audit.range(1, 200);
   const { start } = await audit.anchor();
@@ -163,7 +165,7 @@ describe('preserving events and the audit log across a restore', () => {
       );
       const found: string[] = [];
       for await (const { key } of readNewestFirst(databaseFilePath(dataDir), isHistoryKey)) found.push(key);
-      expect(found).toContain(keys.auditEntry(1));
+      expect(found).toContain(keysForAudit('security').entry(1));
     } finally {
       await rm(directory, { recursive: true, force: true });
     }
@@ -193,13 +195,40 @@ describe('preserving events and the audit log across a restore', () => {
     expect((await readVerifiedLog(after.client)).slice(0, 2)).toEqual(['a', 'b']);
   });
 
+  it('preserves each class, even if one class was trimmed past the end of the backup', async () => {
+    const data = createAuditStore(before.client, 'data');
+    await data.append(draft('k1'));
+    await append(before.client, 'a');
+    await simulateRestore();
+    await append(before.client, 'b');
+    for (const target of ['k2', 'k3']) await data.append(draft(target));
+    const [second] = (await data.range(2, 1)).entries;
+    await data.trim(await data.anchor(), { seq: 2, hash: second?.hash ?? '', totalBytes: 0, nowMs: 1, by: 'n1' });
+    await before.client.txn({ compares: [], then: [data.toPendingPut(draft('k4'))] });
+    await createAuditStore(before.client, 'data-denied').append(draft('denied'));
+    await copyHistory();
+    expect(await readVerifiedLog(after.client)).toEqual(['a', 'b']);
+    expect(await readVerifiedLog(after.client, 'data')).toEqual(['k3', 'k4']);
+    expect(await readVerifiedLog(after.client, 'data-denied')).toEqual(['denied']);
+  });
+
+  it('keeps both logs readable if the backup of another cluster has a trimmed log', async () => {
+    await append(after.client, 'x', 'y', 'z', 'zz');
+    const audit = createAuditStore(after.client);
+    const [second] = (await audit.range(2, 1)).entries;
+    await audit.trim(await audit.anchor(), { seq: 2, hash: second?.hash ?? '', totalBytes: 0, nowMs: 1, by: 'n1' });
+    await append(before.client, 'a');
+    await copyHistory();
+    expect((await readVerifiedLog(after.client)).toSorted()).toEqual(['a', 'z', 'zz']);
+  });
+
   it('keeps the audit log trimmed if it was trimmed after the backup', async () => {
     await append(before.client, 'a', 'b');
     await simulateRestore();
     await append(before.client, 'c', 'd', 'e');
     const audit = createAuditStore(before.client);
     const third = (await audit.range(3, 1)).entries[0];
-    await audit.trim(await audit.anchor(), { seq: 3, hash: third?.hash ?? '', nowMs: 1, by: 'n1' });
+    await audit.trim(await audit.anchor(), { seq: 3, hash: third?.hash ?? '', totalBytes: 0, nowMs: 1, by: 'n1' });
     await copyHistory();
     expect(await readVerifiedLog(after.client)).toEqual(['d', 'e']);
   });

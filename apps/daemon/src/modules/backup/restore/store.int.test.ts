@@ -2,7 +2,8 @@
 
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { type AuditDraft, createAuditStore } from '../../../platform/audit/store';
+import type { AuditDraft } from '../../../platform/audit/records';
+import { createAuditStore } from '../../../platform/audit/store';
 import { createEventsStore } from '../../../platform/events/store';
 import { keys } from '../../../platform/store/keys';
 import { createRestoreStore, type OutcomeRecord, type RestoreHistoryEntries } from './store';

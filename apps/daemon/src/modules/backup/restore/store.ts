@@ -7,7 +7,8 @@ import { RestoreCountsSchema } from '@quorate/core/restore/counts';
 import { RestoreRequesterSchema } from '@quorate/core/restore/operation';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
-import { type AuditDraft, createAuditStore } from '../../../platform/audit/store';
+import type { AuditDraft } from '../../../platform/audit/records';
+import { createAuditStore } from '../../../platform/audit/store';
 import { createEventsStore } from '../../../platform/events/store';
 import { withBoundedRanges } from '../../../platform/store/bounded-ranges';
 import { countFamilies, getKeyFamily } from '../../../platform/store/key-families';
@@ -236,7 +237,7 @@ const countChangesSince = async (
 ): Promise<Readonly<Record<string, KindChangeCounts>>> => {
   const kinds: Record<string, { total: number; created: number; changed: number }> = {};
   let from: string | undefined;
-  let readRevision: bigint | undefined;
+  // Each page is read at the latest revision, because a fixed one can be compacted before the scan ends.
   for (;;) {
     const page = await etcd.range(
       {
@@ -245,11 +246,9 @@ const countChangesSince = async (
         keysOnly: true,
         serializable: true,
         ...(from === undefined ? {} : { from }),
-        ...(readRevision === undefined ? {} : { revision: readRevision }),
       },
       { signal },
     );
-    readRevision ??= page.revision;
     for (const { key, createRevision, modRevision } of page.kvs) {
       const family = getKeyFamily(key);
       const kind = kinds[family] ?? { total: 0, created: 0, changed: 0 };

@@ -82,7 +82,7 @@ export const readLiveData = async (
     await Promise.all([...SINGLE_KINDS, ...LIST_KINDS.map((kind) => `${kind}/`)].map(read));
     return records;
   } catch (error) {
-    if (describedAt === undefined || !isEtcdFailure(error, 'compacted')) throw error;
+    if (!isEtcdFailure(error, 'compacted')) throw error;
     return readLiveData(etcd, signal);
   }
 };

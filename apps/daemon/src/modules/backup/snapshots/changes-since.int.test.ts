@@ -82,7 +82,7 @@ describe('createBookkeepingPredicate', () => {
     ['internal status records', [keys.snapshot('n1', 's.db'), `${keys.root}replicas/a`, `${keys.root}events/1`], true],
     [
       'workers and job counters',
-      [keys.jobs.worker('n1-a'), keys.jobs.count('n1-e0', 'q', 'live'), keys.jobs.claim('n1-a', 1)],
+      [keys.jobs.worker('n1-a'), keys.jobs.count('n1-e0', 'q'), keys.jobs.claim('n1-a', 1)],
       true,
     ],
     [

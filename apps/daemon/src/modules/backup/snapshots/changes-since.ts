@@ -3,7 +3,7 @@
  * history is read incrementally, which is cheap on an idle cluster.
  */
 import { getKindTraits, getRecordKind } from '@quorate/core/browse/kinds';
-import { parseJobId } from '@quorate/core/jobs/job-id';
+import { getJobQueueId } from '@quorate/core/jobs/job-id';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { isEtcdFailure } from '@quorate/etcd/errors';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
@@ -70,10 +70,10 @@ export const createBookkeepingPredicate = (queue: string, replicas: readonly str
   return (key) => {
     if (getKindTraits(getRecordKind(keyToPath(key))).category !== undefined) return true;
     if (!key.startsWith(keys.jobs.root)) return false;
-    // Job and queue keys contain the queue ID in one path segment, either alone or as part of a job ID.
+    // One path segment of a job or queue key is the queue ID, or is a job ID or page name that starts with it.
     return key
       .slice(keys.jobs.root.length)
       .split('/')
-      .some((segment) => queueIds.has(segment) || queueIds.has(parseJobId(segment)?.queueId ?? ''));
+      .some((segment) => queueIds.has(getJobQueueId(segment)));
   };
 };

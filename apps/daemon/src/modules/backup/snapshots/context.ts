@@ -16,6 +16,7 @@ import { readClusterKeyring } from '@quorate/pki/cluster-keyring';
 import { createSnapshotKeys, type SnapshotKeys } from '@quorate/pki/snapshot-keys';
 import type { ReplicaPaths } from '../../../config/paths';
 import type { ServiceContext } from '../../../platform/context';
+import type { ReplicaSpace } from '../../../platform/database-space';
 import type { RecordCheck } from '../../../platform/store/record-decoders';
 import type { WithClusterStores } from '../../cluster/stores';
 import type { WithBackupStores } from '../stores';
@@ -52,6 +53,7 @@ export type SnapshotContext = Pick<
   WithBackupStores &
   WithClusterStores & {
     readonly streamSnapshot: StreamSnapshot;
+    readonly space: Pick<ReplicaSpace, 'keepRevisionsFor'>;
     readonly validateRecord: RecordCheck;
     /** Returns whether a cluster restore is in progress on this replica. Tasks that are not urgent wait for it. */
     readonly isRestoring: () => boolean;

@@ -4,13 +4,7 @@
  * history is compacted before it is uploaded, the backup restarts from the current revision with a new base snapshot.
  */
 import { setMaxListeners } from 'node:events';
-import {
-  type ContinuousRecord,
-  coversRevisions,
-  createObsoleteSegmentFilter,
-  PROGRESS_REPORT_INTERVAL_MS,
-  segmentName,
-} from '@quorate/core/backup/continuous';
+import { type ContinuousRecord, PROGRESS_REPORT_INTERVAL_MS, segmentName } from '@quorate/core/backup/continuous';
 import type { Snapshot } from '@quorate/core/backup/reports';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
 import { isEtcdFailure } from '@quorate/etcd/errors';
@@ -23,7 +17,8 @@ import type { Logger } from '@quorate/kit/logger';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';
 import type { BucketLocation } from './bucket';
 import { type ContinuousStore, isProgressUpdate, type Revision } from './continuous-store';
-import { encodeSegment, listBucketSnapshots, listSegments } from './segments';
+import { checkSegments, pruneSegments } from './continuous-upkeep';
+import { encodeSegment } from './segments';
 
 /** A location in the object store, with the key prefix under which the segments of continuous backup are stored. */
 type UploadLocation = BucketLocation & { readonly segmentFolder: string };
@@ -72,10 +67,12 @@ const SEGMENT_BYTES = 2 * 1024 * 1024;
 const IDLE_UPLOAD_INTERVAL_MS = 5 * 60_000;
 /** A new base snapshot is created when the current one exceeds both limits, so that the replay time stays bounded. */
 const MAX_BASE_AGE = { ms: 24 * 3_600_000, revisions: 100_000n };
+/** A new base is also created after this many bytes of changes, which bounds the space that the segments need. */
+const MAX_BYTES_PER_BASE = 8 * 1024 ** 3;
 /** The delay before another attempt if a snapshot did not become a base, for example because verification failed. */
 const BASE_RETRY_DELAY_MS = 5 * 60_000;
-/** How often the bucket is searched for missing segments. One request lists a thousand segments. */
-const SEGMENT_CHECK_INTERVAL_MS = 5 * 60_000;
+/** Uploads that cannot keep up leave one gap after another, and must not cause a snapshot for each of them. */
+const MAX_BASES_PER_RETRY_DELAY = 3;
 /** The TTL that is recorded if etcd does not report a lease's TTL. Keeping the keys too long is the safer error. */
 const UNKNOWN_LEASE_SECONDS = 30 * 86_400;
 const MAX_CACHED_LEASES = 10_000;
@@ -90,6 +87,8 @@ type UploadSession = ContinuousDeps & {
    * cover the revisions above `after`, up to and including `upTo`, and `place` is the name of the bucket location.
    */
   readonly progress: ContinuousRecord;
+  /** The size of the changes that this session has uploaded. */
+  readonly uploaded: { bytes: number };
 };
 
 /**
@@ -116,7 +115,7 @@ export const runContinuousBackup = async (deps: ContinuousDeps, parentPass: Exte
     if (location === null) return;
     progress = await loadProgress(deps, location.place, externalPass);
     objects = await deps.openObjectStore();
-    const session: UploadSession = { ...deps, objects, location, externalPass, progress };
+    const session: UploadSession = { ...deps, objects, location, externalPass, progress, uploaded: { bytes: 0 } };
     await deps.renewOwnership(objects, location, deps.gate.pass(withTimeout(externalPass, REQUEST_TIMEOUT_MS)));
     running.push(uploadForever(session), reportProgress(session), pruneSegments(session), checkSegments(session));
     await Promise.race(running);
@@ -208,6 +207,7 @@ const uploadUntilGap = async (session: UploadSession): Promise<void> => {
   let uploadedAt: number = clock.monotonic();
   const flush = async (completeAtMs: number | null): Promise<void> => {
     await uploadSegment(session, { revisions: pending, completeAtMs, leaseExpiries });
+    session.uploaded.bytes += bytes;
     pending = [];
     bytes = 0;
     uploadedAt = clock.monotonic();
@@ -296,11 +296,12 @@ const uploadSegment = async (
 
 /** Saves the progress record periodically and ensures that a base snapshot exists. Returns if the location changes. */
 const reportProgress = async (session: UploadSession): Promise<void> => {
-  const { progress, store, clock, externalPass } = session;
+  const { progress, store, clock, externalPass, uploaded } = session;
   let reportedAt = Number.NEGATIVE_INFINITY;
   let reportedState = '';
   let notifiedStatus = '';
-  let lastBaseAttempt = { after: '', startedAt: 0 };
+  let baseAttempts: readonly { readonly after: string; readonly startedAt: number }[] = [];
+  let latestBase = { name: '', uploadedBytes: 0 };
   const reportOnce = async (): Promise<boolean> => {
     if ((await session.getLocation(externalPass))?.place !== progress.place) return false;
     const after = progress.after;
@@ -329,26 +330,28 @@ const reportProgress = async (session: UploadSession): Promise<void> => {
     if (notifiedStatus !== `${report.base} ${report.problem}`) session.onStatusChange();
     notifiedStatus = `${report.base} ${report.problem}`;
     const newest = usable.find(({ copies }) => copies.some(({ isReachable }) => isReachable));
+    if (newest && newest.name !== latestBase.name) latestBase = { name: newest.name, uploadedBytes: uploaded.bytes };
     const isBaseTooOld =
       newest &&
-      clock.now() - Date.parse(newest.takenAt) > MAX_BASE_AGE.ms &&
-      BigInt(progress.upTo) - BigInt(newest.revision ?? 0) > MAX_BASE_AGE.revisions;
-    if (
-      (newest !== undefined && !isBaseTooOld) ||
-      (lastBaseAttempt.after === after && clock.monotonic() - lastBaseAttempt.startedAt < BASE_RETRY_DELAY_MS)
-    )
-      return true;
-    lastBaseAttempt = { after, startedAt: clock.monotonic() };
+      (uploaded.bytes - latestBase.uploadedBytes > MAX_BYTES_PER_BASE ||
+        (clock.now() - Date.parse(newest.takenAt) > MAX_BASE_AGE.ms &&
+          BigInt(progress.upTo) - BigInt(newest.revision ?? 0) > MAX_BASE_AGE.revisions));
+    if (newest !== undefined && !isBaseTooOld) return true;
+    baseAttempts = baseAttempts.filter(({ startedAt }) => clock.monotonic() - startedAt < BASE_RETRY_DELAY_MS);
+    if (baseAttempts.at(-1)?.after === after || baseAttempts.length >= MAX_BASES_PER_RETRY_DELAY) return true;
+    baseAttempts = [...baseAttempts, { after, startedAt: clock.monotonic() }];
     // Create the snapshot in the background, so that a slow or failed snapshot does not block this loop.
     void session.takeSnapshot(externalPass).catch((error: unknown) => {
-      if (isElectionError(error)) lastBaseAttempt = { after: '', startedAt: 0 };
+      if (isElectionError(error)) baseAttempts = [];
       else if (!externalPass.aborted)
         session.logger.warn({ err: error }, 'failed to create a new base backup for continuous backup');
     });
     return true;
   };
   for (; ; await clock.sleep(UPLOAD_INTERVAL_MS, externalPass)) {
-    const currentState = `${progress.after} ${progress.problem} ${progress.completeAtMs === null}`;
+    // Compaction waits for the saved progress, so heavy traffic is reported every second.
+    const segments = Math.floor(uploaded.bytes / SEGMENT_BYTES);
+    const currentState = `${progress.after} ${progress.problem} ${progress.completeAtMs === null} ${segments}`;
     if (
       progress.base !== null &&
       currentState === reportedState &&
@@ -363,55 +366,3 @@ const reportProgress = async (session: UploadSession): Promise<void> => {
 
 const isElectionError = (error: unknown): boolean =>
   isAppError(error, 'NO_LEADER') || isAppError(error, 'NO_QUORUM') || isAppError(error, 'TIMEOUT');
-
-/** Requests a new base snapshot if a segment that follows the base is missing, because a replay would stop there. */
-const checkSegments = async (session: UploadSession): Promise<never> => {
-  const { objects, location, progress, clock, logger, externalPass } = session;
-  const check = async (): Promise<void> => {
-    const { base, generation, upTo } = progress;
-    const revision = (await session.snapshots(externalPass)).find(({ name }) => name === base)?.revision;
-    if (revision == null) return;
-    const segments = await listSegments(objects, location.segmentFolder, externalPass);
-    const isComplete = coversRevisions(segments, { generation, after: BigInt(revision), upTo: BigInt(upTo) });
-    // The segments of a former base may have been pruned during the listing.
-    if (isComplete || progress.base !== base) return;
-    logger.warn({ base }, 'a continuous backup segment is missing; restarting from a new base backup');
-    Object.assign(progress, { after: progress.upTo, base: null });
-  };
-  for (; ; await clock.sleep(SEGMENT_CHECK_INTERVAL_MS, externalPass))
-    await check().catch((error: unknown) => {
-      externalPass.throwIfAborted();
-      logger.warn({ chain: errorChain(error) }, 'failed to list the continuous backup segments');
-    });
-};
-
-/**
- * Deletes obsolete segments whenever the base snapshot changes. The decision uses the bucket's contents instead of the
- * catalog. After a failure, the segments remain until the base changes again.
- */
-const pruneSegments = async (session: UploadSession): Promise<never> => {
-  const { objects, location, progress, clock, logger, externalPass } = session;
-  for (let base: string | null = null; ; await clock.sleep(UPLOAD_INTERVAL_MS, externalPass)) {
-    if (progress.base === null || progress.base === base) continue;
-    base = progress.base;
-    try {
-      const stored = (await listBucketSnapshots(objects, location.folder, externalPass)).filter(
-        ({ folder }) => folder === location.folder,
-      );
-      const snapshotPositions = stored.flatMap(({ manifest }) =>
-        manifest?.cluster && manifest.revision
-          ? [{ generation: manifest.cluster.generation, revision: BigInt(manifest.revision) }]
-          : [],
-      );
-      if (snapshotPositions.length < stored.length) continue;
-      const obsolete = (await listSegments(objects, location.segmentFolder, externalPass)).filter(
-        createObsoleteSegmentFilter(snapshotPositions, progress.generation),
-      );
-      for (const segment of obsolete) await objects.remove(location.segmentFolder + segmentName(segment), externalPass);
-      if (obsolete.length > 0) logger.info({ segments: obsolete.length }, 'deleted old continuous backup segments');
-    } catch (error) {
-      externalPass.throwIfAborted();
-      logger.warn({ chain: errorChain(error) }, 'failed to delete old continuous backup segments');
-    }
-  }
-};

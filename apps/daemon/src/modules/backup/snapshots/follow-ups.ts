@@ -3,7 +3,12 @@
  * provides the object store access that the fetch job and VM backups use.
  */
 
-import { type ContinuousStatus, getSegmentFolder, toContinuousStatus } from '@quorate/core/backup/continuous';
+import {
+  type ContinuousStatus,
+  getSegmentFolder,
+  PROGRESS_REPORT_INTERVAL_MS,
+  toContinuousStatus,
+} from '@quorate/core/backup/continuous';
 import { INITIAL_FOLLOW_UP_STATE } from '@quorate/core/backup/follow-up';
 import { formatBucketLocation, getLineageFolder } from '@quorate/core/backup/off-site-location';
 import { toPlanningPolicy } from '@quorate/core/backup/planning-policy';
@@ -158,6 +163,12 @@ const startContinuous = (context: SnapshotContext, { s3, owner, signal, ...callb
       replicas: () => getBackupReplicas(context),
     }),
   };
+  // Any replica can compact, so each one reads the uploader's progress. A failed upload must not block users' writes.
+  context.space.keepRevisionsFor(async (readSignal) => {
+    const record = signal.aborted ? null : await deps.store.find(readSignal);
+    if (record === null || record.problem !== null || record.generation !== generation) return null;
+    return clock.now() - record.atMs < 2 * PROGRESS_REPORT_INTERVAL_MS ? BigInt(record.upTo) : null;
+  });
   runLoop({
     name: 'continuous backup',
     everyMs: CONTINUOUS_RETRY_MS.baseMs,

@@ -16,6 +16,7 @@ import type { RecordEvent } from '@quorate/core/events/event';
 import { formatBytes, formatElapsed } from '@quorate/core/text/format';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import type { EtcdClient, EtcdStatus } from '@quorate/etcd/api';
+import { isEtcdFailure } from '@quorate/etcd/errors';
 import type { StreamSnapshot } from '@quorate/etcd/snapshot-api';
 import { writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
@@ -345,7 +346,11 @@ export const takeSnapshot = async (deps: TakeDeps, options: TakeOptions): Promis
       onBytes: createProgressReporter(options, ofBytes),
       signal,
     });
-    const counted = await counting;
+    // Under heavy traffic, the revision can be compacted during the count. The snapshot is valid without the counts.
+    const counted = await counting.catch((error: unknown) => {
+      if (isEtcdFailure(error, 'compacted')) return null;
+      throw error;
+    });
     await options.beforePublish?.();
     const name = await publishSnapshot(temporary, { dir, atMs: takenAtMs, sha256: file.sha256 });
     const durationMs = Math.round(deps.clock.monotonic() - startedAt);
@@ -378,7 +383,7 @@ const createProgressReporter = ({ onProgress }: TakeOptions, ofBytes: number): (
 type SnapshotDetails = StoredFile &
   Pick<Manifest, 'name' | 'origin' | 'takenAtMs' | 'durationMs'> & {
     readonly status: EtcdStatus;
-    readonly counted: FamilyCounts;
+    readonly counted: FamilyCounts | null;
   };
 
 const buildManifest = (deps: TakeDeps, { status, counted, ...details }: SnapshotDetails): Manifest =>
@@ -386,8 +391,8 @@ const buildManifest = (deps: TakeDeps, { status, counted, ...details }: Snapshot
     {
       v: 1,
       ...details,
-      revision: String(counted.revision),
-      keys: { ...counted.keys },
+      revision: String(status.revision),
+      keys: counted && { ...counted.keys },
       cluster: { ...deps.of(), memberId: status.memberId.toString(16) },
       versions: { quorate: deps.quorateVersion, etcd: status.version },
       signature: null,

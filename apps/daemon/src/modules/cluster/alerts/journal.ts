@@ -5,6 +5,7 @@
 import {
   applyStep,
   filterStepsAfterPartition,
+  findExcessIncidents,
   type Incident,
   type IncidentStep,
   type StepEvent,
@@ -71,6 +72,12 @@ export const createJournal = ({ observer, self, stores }: JournalContext, store:
     };
     return store.changeIncident(step.key, decide, options);
   };
+  const deleteExcessIncidents = async ({ incidents }: StoredAlerts, signal: AbortSignal): Promise<void> => {
+    for (const [key, { untilMs }] of findExcessIncidents(incidents))
+      await store.changeIncident(key, (current) => (current?.untilMs === untilMs ? { value: null } : null), {
+        signal: withTimeout(signal, WRITE_TIMEOUT_MS),
+      });
+  };
 
   return {
     /** Returns the stored alert state, or null until it has been read. */
@@ -106,8 +113,9 @@ export const createJournal = ({ observer, self, stores }: JournalContext, store:
       }
       for (let step = steps[0]; step !== undefined; step = steps[0]) {
         await write(step, signal);
-        updateStored(await store.read({ signal, serializable: true }));
+        const state = updateStored(await store.read({ signal, serializable: true }));
         steps = steps.slice(1);
+        if (step.kind === 'resolve') await deleteExcessIncidents(state, signal);
       }
       lastFlush = { term, selfOutages: countSelfOutages() };
     },

@@ -16,6 +16,7 @@ import {
   type Stored,
 } from '../../../platform/store/records';
 import { type CommitOptions, commit } from '../../../platform/store/txn';
+import { watchForWakeUps } from '../../../platform/store/wake-watch';
 import { CaRecordSchema } from './ca-store';
 
 const caCodec = createCodec(CaRecordSchema);
@@ -23,7 +24,7 @@ const REPORTS = keysForKind('ca-rotation-reports');
 
 /** Yields an item whenever the rotation record or a report changes, until the signal is aborted. */
 export const watchCaRotation = (etcd: Pick<EtcdClient, 'watch'>, signal: AbortSignal): AsyncIterable<unknown> =>
-  etcd.watch({ prefix: keys.caRotation, signal });
+  watchForWakeUps(etcd, { prefix: keys.caRotation, signal });
 
 /** Creates the store for the latest CA rotation and the replicas' reports. */
 export const createCaRotationStore = (etcd: RecordsEtcd) => {

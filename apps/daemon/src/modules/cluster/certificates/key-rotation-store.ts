@@ -19,6 +19,7 @@ import {
   type Stored,
 } from '../../../platform/store/records';
 import { type CommitOptions, commit } from '../../../platform/store/txn';
+import { watchForWakeUps } from '../../../platform/store/wake-watch';
 import { credentialsCodec } from '../../access/definitions/user';
 import { scheduleCodec } from '../../jobs/schedules/store';
 import { CHANNELS, channelCodec } from '../alerts/store';
@@ -37,7 +38,7 @@ const PAGE_SIZE = 200;
 
 /** Yields an item whenever the rotation record or a report changes, until the signal is aborted. */
 export const watchKeyRotation = (etcd: Pick<EtcdClient, 'watch'>, signal: AbortSignal): AsyncIterable<unknown> =>
-  etcd.watch({ prefix: keys.keyRotation, signal });
+  watchForWakeUps(etcd, { prefix: keys.keyRotation, signal });
 
 /**
  * One re-encryption function for each kind of secret. Each takes the ciphertext and the name of its owner, and returns

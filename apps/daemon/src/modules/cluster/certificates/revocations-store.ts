@@ -9,6 +9,7 @@ import { z } from 'zod';
 import { keys, keysForKind } from '../../../platform/store/keys';
 import { createCodec, createRecords, type ReadOptions, type RecordsEtcd } from '../../../platform/store/records';
 import { type CommitOptions, commit, grantLease } from '../../../platform/store/txn';
+import { watchForWakeUps } from '../../../platform/store/wake-watch';
 import { ReplicaRecordSchema } from '../definitions/replica';
 
 /** How long a revocation is kept. Leaf certificates are valid for at most a year. */
@@ -23,7 +24,7 @@ type RevocationEtcd = RecordsEtcd & Pick<EtcdClient, 'leaseGrant'>;
 
 /** Yields an item whenever a revocation is added or expires, until the signal is aborted. */
 export const watchRevocations = (etcd: Pick<EtcdClient, 'watch'>, signal: AbortSignal): AsyncIterable<unknown> =>
-  etcd.watch({ prefix: REVOCATION_KEYS.prefix, signal });
+  watchForWakeUps(etcd, { prefix: REVOCATION_KEYS.prefix, signal });
 
 export const createRevocationsStore = (etcd: RevocationEtcd) => {
   const records = createRecords(etcd, { schema: RevocationSchema, ...REVOCATION_KEYS });

@@ -35,12 +35,13 @@ describe('planAutoDefragment', () => {
 describe('createAutoDefragment', () => {
   const setUp = () => {
     const enqueued: { job: EnqueueJob; key: string }[] = [];
-    const state = { members: threeMembers(), atMs: 0, failsEnqueue: false };
+    const state = { members: threeMembers(), atMs: 0, failsEnqueue: false, inUseBytes: 810n };
     const tick = createAutoDefragment({
       clock: { now: () => 1_000 * HOUR_MS + state.atMs, monotonic: () => state.atMs },
       logger: silentLogger,
       members: () => state.members,
       quotaBytes: QUOTA,
+      inUseBytes: () => state.inUseBytes,
       enqueue: async (job, key) => {
         if (state.failsEnqueue) throw new Error('no');
         enqueued.push({ job, key });
@@ -69,6 +70,14 @@ describe('createAutoDefragment', () => {
     await tick();
     expect(enqueued).toHaveLength(4);
     state.atMs = 6 * HOUR_MS;
+    await tick();
+    expect(enqueued).toHaveLength(8);
+  });
+
+  it('runs again after an hour if the file is large but mostly free', async () => {
+    const { enqueued, state, tick } = setUp();
+    await tick();
+    Object.assign(state, { atMs: HOUR_MS, inUseBytes: 300n });
     await tick();
     expect(enqueued).toHaveLength(8);
   });

@@ -16,6 +16,8 @@ export type AutoDefragmentDeps = {
   readonly logger: Logger;
   readonly members: () => readonly Member[];
   readonly quotaBytes: number;
+  /** Returns the space in use on the local member, or null if it is unknown. */
+  readonly inUseBytes: () => bigint | null;
   /** Enqueues a job and returns its ID. The same idempotency key yields the same job on every replica. */
   readonly enqueue: (job: EnqueueJob, idempotencyKey: string, signal: AbortSignal) => Promise<string>;
 };
@@ -25,6 +27,8 @@ const HOUR_MS = 3_600_000;
  * If the database is still nearly full after a run, the space is really in use, and an early repeat would free nothing.
  */
 const COOLDOWN_MS = 6 * HOUR_MS;
+/** The shorter interval for a file that is large only because of free pages, which can block users' writes. */
+const RECLAIMABLE_COOLDOWN_MS = HOUR_MS;
 const KEEP_REVISIONS = 1_000;
 
 /**
@@ -51,7 +55,8 @@ export const createAutoDefragment = (deps: AutoDefragmentDeps): ((signal: AbortS
     const names = planAutoDefragment(deps.members(), deps.quotaBytes);
     if (names === null) return;
     const nowMs = deps.clock.monotonic();
-    if (lastRun !== null && nowMs - lastRun.atMs < COOLDOWN_MS) return;
+    const isReclaimable = Number(deps.inUseBytes() ?? deps.quotaBytes) < DATABASE_WARN_RATIO * deps.quotaBytes;
+    if (lastRun !== null && nowMs - lastRun.atMs < (isReclaimable ? RECLAIMABLE_COOLDOWN_MS : COOLDOWN_MS)) return;
     // The idempotency key contains the hour, so that a new leader does not enqueue duplicate jobs.
     const hour = Math.floor(deps.clock.now() / HOUR_MS);
     const enqueueJob = (input: Pick<EnqueueJob, 'kind'> & Partial<EnqueueJob>, target: string) =>

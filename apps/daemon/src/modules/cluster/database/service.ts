@@ -3,13 +3,13 @@
  * is nearly full, and when it is full.
  */
 
-import type { DatabaseUsage } from '@quorate/core/api/database';
+import type { BudgetUsage, DatabaseUsage } from '@quorate/core/api/database';
 import type { DefragmentResult, DefragmentStatus } from '@quorate/core/cluster/defragmentation';
 import type { Member } from '@quorate/core/cluster/member';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { type ErrorCode, isErrorCode } from '@quorate/core/errors/codes';
 import type { EtcdStopReason } from '@quorate/core/exit-reasons/exit-reasons';
-import { getStartupQuota } from '@quorate/core/health/database-space';
+import { getDatabaseBudgets, getReservedBytes, getStartupQuota } from '@quorate/core/health/database-space';
 import { type DefragmentRequest, type DefragmentResponse, DefragmentResponseSchema } from '@quorate/core/join/wire';
 import { formatBytes } from '@quorate/core/text/format';
 import type { CallOptions } from '@quorate/etcd/api';
@@ -18,12 +18,13 @@ import { systemClock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
 import { runLoop } from '@quorate/kit/loop';
 import type { PeerIdentity } from '@quorate/pki/types';
-import type { AuditDraft } from '../../../platform/audit/store';
+import type { AuditDraft } from '../../../platform/audit/records';
 import type { ServiceContext } from '../../../platform/context';
 import type { CommitOptions } from '../../../platform/store/txn';
 import type { EnqueueOne } from '../../jobs/service';
 import type { WithClusterStores } from '../stores';
 import { createAutoDefragment } from './auto-defragment';
+import { createBudgetReader } from './budget-usage';
 import { createDefragmentationRunner, type DefragmentationRunner } from './defragmentation-runner';
 import { createFamilySizes, type FamilySizes } from './family-sizes';
 import { createFullDatabaseRecovery } from './full-database-recovery';
@@ -140,7 +141,8 @@ export const createMaintenanceService = (context: MaintenanceContext, deps: Main
       ): Promise<string> =>
         (await enqueue(job, { by: 'quorate', identity: 'auto-reclaim', idempotencyKey, signal: callSignal })).job.id;
       fullRecovery.start();
-      const run = createAutoDefragment({ clock, logger, members, quotaBytes, enqueue: enqueueOnce });
+      const inUseBytes = () => observer.etcdStatus()?.dbInUseBytes ?? null;
+      const run = createAutoDefragment({ clock, logger, members, quotaBytes, inUseBytes, enqueue: enqueueOnce });
       runLoop({ name: 'automatic defragmentation', everyMs: AUTO_DEFRAGMENT_INTERVAL_MS, signal, logger, run });
     },
     /**
@@ -245,20 +247,30 @@ const createUsageReader = (context: MaintenanceContext): ((signal: AbortSignal) 
     Math.floor(
       (10 * Number(context.observer.etcdStatus()?.dbInUseBytes ?? 0n)) / context.config.etcd.quota_backend_bytes,
     );
-  return async (signal) => toDatabaseUsage(context, await sizes(usedTenths(), signal));
+  const readBudgets = createBudgetReader(context.etcd, getDatabaseBudgets(context.config.etcd.quota_backend_bytes));
+  return async (signal) => {
+    const scan = await sizes(usedTenths(), signal);
+    return toDatabaseUsage(context, scan, await readBudgets(scan.families, signal));
+  };
 };
 
 const toDatabaseUsage = (
   { config, fullInMs, observer, self }: MaintenanceContext,
   { families, isComplete, ageMs }: FamilySizes,
+  budgets: BudgetUsage[],
 ): DatabaseUsage => {
   const { members, healthChecks } = observer.feed.get();
   const status = observer.etcdStatus();
+  const recordBytes = families.reduce((sum, { bytes }) => sum + bytes, 0);
   return {
     replica: self().name,
     quotaBytes: config.etcd.quota_backend_bytes,
     members: members.map(({ id, name, dbSizeBytes }) => ({ id, name, sizeBytes: dbSizeBytes })),
     inUseBytes: status === null ? null : Number(status.dbInUseBytes),
+    oldRevisionBytes: status === null || !isComplete ? null : Math.max(0, Number(status.dbInUseBytes) - recordBytes),
+    freePageBytes: status === null ? null : Number(status.dbSizeBytes - status.dbInUseBytes),
+    reservedBytes: getReservedBytes(config.etcd.quota_backend_bytes),
+    budgets,
     fullInMs: fullInMs(),
     isFull: healthChecks.some(({ code }) => code === 'ALARM_NOSPACE'),
     families: [...families],

@@ -62,12 +62,16 @@ export type ClusterFacts = {
   readonly admissionRole: Role;
   /** The estimated time until the local database is full, or null if it is unknown or the database is not growing. */
   readonly fullInMs: number | null;
+  /** True if the data that cannot be compacted or evicted is close to the limit for users' jobs and keys. */
+  readonly isNearUserLimit?: boolean | undefined;
   /** The members whose data differs from that of the majority. */
   readonly corrupt: HealthView['corrupt'];
   readonly corruptSnapshots: HealthView['corruptSnapshots'];
   readonly rejoins: HealthView['rejoins'];
   readonly boundWork: HealthView['boundWork'];
   readonly failedJobs?: HealthView['failedJobs'];
+  readonly jobBacklog?: HealthView['jobBacklog'];
+  readonly keyShare?: HealthView['keyShare'];
   readonly failingChannels: HealthView['failingChannels'];
   readonly missingFiles?: HealthView['missingFiles'];
   readonly compute?: HealthView['compute'];

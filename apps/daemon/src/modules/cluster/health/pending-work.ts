@@ -2,27 +2,33 @@
  * Tracks pending work for the health checks: jobs and schedules that are bound to one replica, job kinds without a
  * worker, failed jobs, and rejoin requests that await approval. All getters return the result of the last poll.
  */
+import { getDatabaseBudgets } from '@quorate/core/health/database-space';
 import type { PendingFacts } from '@quorate/core/health/pending-messages';
 import type { SettledJob } from '@quorate/core/jobs/settled-job';
 import type { BoundWork } from '@quorate/core/jobs/waits-for';
 import type { RejoinRecord } from '@quorate/core/join/rejoin';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
+import { findHighKeyShare, type KeyShare } from '../../../platform/idempotency/budget';
 import type { SchedulesStore } from '../../jobs/schedules/store';
+import { getBacklog, sumUserBacklog } from '../../jobs/store/history-store';
 import { createQueuesReader, type QueueCounts, sumClasses } from '../../jobs/store/read-store';
 import { readFailures } from '../../jobs/store/settled-store';
-import { readRoster } from '../../jobs/store/worker-store';
+import { readClaims, readRoster } from '../../jobs/store/worker-store';
 import type { WithJobsStores } from '../../jobs/stores';
 import type { WithClusterStores } from '../stores';
+import { createWaitingJobsTracker, type WaitingJobsDeps } from './waiting-jobs';
 
-export type PendingWorkDeps = {
+export type PendingWorkDeps = WaitingJobsDeps & {
   readonly schedules: Pick<SchedulesStore, 'follow'>;
   readonly queues: (signal: AbortSignal) => Promise<readonly QueueCounts[]>;
+  /** The budget of the users' unfinished jobs. By default, there is none. */
+  readonly backlogLimitBytes?: number;
+  /** Returns the share of the idempotency budget that is nearly full, or null. */
+  readonly highKeyShare?: () => Promise<KeyShare | null>;
   readonly rejoins: (signal: AbortSignal) => Promise<readonly RejoinRecord[]>;
   /** Returns the failed jobs that are the latest jobs of their recurring work. */
   readonly failures: (signal: AbortSignal) => Promise<readonly SettledJob[]>;
-  /** Returns the job kinds that at least one external worker runs. */
-  readonly workerKinds: (signal: AbortSignal) => Promise<ReadonlySet<string>>;
 };
 
 /** The cached state of the cluster's pending work. */
@@ -34,7 +40,13 @@ export type PendingWorkMonitor = {
    * have had no worker for a while.
    */
   readonly boundWork: () => readonly BoundWork[];
-  readonly failedJobs: () => Pick<PendingFacts, 'JOBS_FAILING' | 'JOBS_QUARANTINED'>;
+  readonly failedJobs: () => Pick<PendingFacts, 'JOBS_FAILING' | 'JOBS_QUARANTINED' | 'JOBS_STALLED'>;
+  /** Returns the backlog if it is nearly full, and otherwise null. */
+  readonly highBacklog: () => PendingFacts['JOB_BACKLOG_HIGH'] | null;
+  /** Returns a share of the idempotency budget that is nearly full, and otherwise null. */
+  readonly highKeyShare: () => KeyShare | null;
+  /** Returns true if ready jobs are held back, even if that is not reported yet. */
+  readonly hasWaits: () => boolean;
   /** Returns the total number of active schedules and waiting jobs. */
   readonly all: () => { readonly schedules: number; readonly jobs: number };
   /** Returns the rejoin requests that have been neither approved nor rejected. */
@@ -49,52 +61,24 @@ export type PendingWorkMonitor = {
 };
 
 const WAITING_PHASES = ['queued', 'scheduled', 'retrying'] as const;
-/**
- * A job kind without a worker is reported only after this many consecutive polls, because its worker may just be
- * restarting.
- */
-const POLLS_BEFORE_REPORT = 4;
 /** The poll interval for jobs and rejoin requests. Schedules are tracked with a watch instead. */
 const POLL_INTERVAL_MS = 10_000;
 const REWATCH_DELAY_MS = 1_000;
+const HIGH_BACKLOG_RATIO = 0.8;
 
 export const createPendingWorkMonitor = (deps: PendingWorkDeps): PendingWorkMonitor => {
   /** Maps the name of each active schedule to the replica that it is bound to, or to null. */
   const scheduled = new Map<string, string | null>();
   const failed = createFailureTracker(deps);
   let waiting = 0;
+  let backlog: PendingFacts['JOB_BACKLOG_HIGH'] | null = null;
+  let keyShare: KeyShare | null = null;
   let jobs: ReadonlyMap<string, number> = new Map();
   let rejoins: readonly RejoinRecord[] = [];
-  let kindsWithoutWorker: ReadonlyMap<
-    string,
-    { readonly jobs: number; readonly queues: readonly string[]; readonly polls: number }
-  > = new Map();
-  const updateKindsWithoutWorker = async (queues: readonly QueueCounts[], signal: AbortSignal): Promise<void> => {
-    const ready = queues.filter(({ record, counts }) => record.kind !== undefined && counts.queued > 0);
-    const workerKinds = ready.length === 0 ? new Set<string>() : await deps.workerKinds(signal);
-    const kinds = new Set(
-      ready.flatMap(({ record: { kind } }) => (kind === undefined || workerKinds.has(kind) ? [] : [kind])),
-    );
-    kindsWithoutWorker = new Map(
-      [...kinds].sort().map((kind) => {
-        const queuesOfKind = ready.filter(({ record }) => record.kind === kind);
-        const jobs = queuesOfKind.reduce((sum, { counts }) => sum + counts.queued, 0);
-        return [
-          kind,
-          {
-            jobs,
-            queues: queuesOfKind.map(({ record }) => record.name),
-            polls: (kindsWithoutWorker.get(kind)?.polls ?? 0) + 1,
-          },
-        ];
-      }),
-    );
-  };
+  const waits = createWaitingJobsTracker(deps);
   return {
-    idleKinds: (queue) =>
-      [...kindsWithoutWorker].flatMap(([kind, { queues }]) =>
-        queue === undefined || queues.includes(queue) ? [kind] : [],
-      ),
+    idleKinds: waits.idleKinds,
+    hasWaits: waits.hasWaits,
     boundWork: () => [
       ...[...new Set([...scheduled.values(), ...jobs.keys()])]
         .filter((replica) => replica !== null)
@@ -104,11 +88,11 @@ export const createPendingWorkMonitor = (deps: PendingWorkDeps): PendingWorkMoni
           schedules: [...scheduled].flatMap(([name, boundReplica]) => (boundReplica === replica ? [name] : [])).sort(),
           waitingJobs: jobs.get(replica) ?? 0,
         })),
-      ...[...kindsWithoutWorker].flatMap(([kind, { jobs: waitingJobs, polls }]) =>
-        polls < POLLS_BEFORE_REPORT ? [] : [{ replica: '', kind, schedules: [], waitingJobs }],
-      ),
+      ...waits.withoutWorker(),
     ],
-    failedJobs: failed.get,
+    failedJobs: () => ({ ...failed.get(), JOBS_STALLED: waits.stalled() }),
+    highBacklog: () => backlog,
+    highKeyShare: () => keyShare,
     all: () => ({ schedules: scheduled.size, jobs: waiting }),
     rejoins: () => rejoins,
     follow: async (signal) => {
@@ -126,8 +110,10 @@ export const createPendingWorkMonitor = (deps: PendingWorkDeps): PendingWorkMoni
       const [queues, rejoinRecords] = await Promise.all([deps.queues(signal), deps.rejoins(signal)]);
       waiting = queues.reduce((sum, { counts }) => sum + countWaiting(counts), 0);
       jobs = countWaitingByReplica(queues);
+      backlog = findHighBacklog(queues, deps.backlogLimitBytes ?? Number.POSITIVE_INFINITY);
       rejoins = rejoinRecords.filter(({ state }) => state === 'waiting');
-      await Promise.all([updateKindsWithoutWorker(queues, signal), failed.poll(queues, signal)]);
+      await Promise.all([waits.poll(queues, signal), failed.poll(queues, signal)]);
+      keyShare = (await deps.highKeyShare?.()) ?? null;
     },
   };
 };
@@ -155,6 +141,16 @@ const createFailureTracker = ({ failures }: Pick<PendingWorkDeps, 'failures'>) =
   };
 };
 
+const findHighBacklog = (
+  queues: readonly QueueCounts[],
+  limitBytes: number,
+): PendingFacts['JOB_BACKLOG_HIGH'] | null => {
+  const bytes = sumUserBacklog(queues);
+  if (bytes < HIGH_BACKLOG_RATIO * limitBytes) return null;
+  const [largest] = sumClasses(queues).toSorted((left, right) => getBacklog(right) - getBacklog(left));
+  return { bytes, limitBytes, largestQueue: largest?.record.name ?? '' };
+};
+
 const countWaiting = (counts: QueueCounts['counts']): number =>
   WAITING_PHASES.reduce((sum, phase) => sum + counts[phase], 0);
 
@@ -170,15 +166,21 @@ const countWaitingByReplica = (queues: readonly QueueCounts[]): ReadonlyMap<stri
 
 /** Creates the pending work monitor on the replica's stores. It is empty until `startPendingWorkLoops` is called. */
 export const createPendingWorkService = ({
+  clock,
+  config,
   etcd,
   stores,
-}: Pick<ServiceContext, 'etcd'> & WithClusterStores & WithJobsStores): PendingWorkMonitor =>
+}: Pick<ServiceContext, 'clock' | 'config' | 'etcd'> & WithClusterStores & WithJobsStores): PendingWorkMonitor =>
   createPendingWorkMonitor({
     schedules: stores.schedules,
     queues: createQueuesReader(etcd),
+    backlogLimitBytes: getDatabaseBudgets(config.etcd.quota_backend_bytes).jobBacklog,
+    highKeyShare: () => findHighKeyShare(etcd, getDatabaseBudgets(config.etcd.quota_backend_bytes).idempotency),
     rejoins: (signal) => stores.rejoins.list({ signal }),
     failures: (signal) => readFailures(etcd, signal),
-    workerKinds: async (signal) => (await readRoster(etcd, signal)).kinds,
+    workers: (signal) => readRoster(etcd, signal),
+    claims: async (signal) => (await readClaims(etcd, {}, signal)).claims,
+    now: () => clock.now(),
   });
 
 /** Starts the poll loop and the schedule watch, which run until the context's signal is aborted. */
@@ -188,8 +190,8 @@ export const startPendingWorkLoops = ({
   signal,
   pendingWork,
 }: Pick<ServiceContext, 'logger' | 'observer' | 'signal'> & { readonly pendingWork: PendingWorkMonitor }): void => {
-  // Polls must not be skipped while a job kind has no worker, because consecutive polls are counted.
-  const idleMarker = () => (pendingWork.idleKinds().length > 0 ? null : observer.idleMarker());
+  // Polls must not be skipped while jobs are held back, because consecutive polls are counted.
+  const idleMarker = () => (pendingWork.hasWaits() ? null : observer.idleMarker());
   runLoop({ name: 'pending work check', everyMs: POLL_INTERVAL_MS, idleMarker, signal, logger, run: pendingWork.poll });
   runLoop({ name: 'replica-bound schedules', everyMs: REWATCH_DELAY_MS, signal, logger, run: pendingWork.follow });
 };

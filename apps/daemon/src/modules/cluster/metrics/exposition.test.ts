@@ -66,8 +66,9 @@ const counts = {
 };
 const deps: ExpositionDeps = {
   clock: { monotonic: () => 0 },
-  queues: async () => [{ queue: 'mail', counts }],
+  queues: async () => [{ name: 'mail', counts, backlogBytes: 0, history: { jobs: 0, bytes: 0, oldestAt: null } }],
   fullInMs: () => null,
+  space: { quotaBytes: 1_000, inUseBytes: () => 400n },
   backups: () => ({
     lastSuccessAtMs: null,
     failures: 0,
@@ -120,6 +121,8 @@ it('reports the database forecast and the NOSPACE alarm', async () => {
   const text = await createExposition(() => current, { ...deps, fullInMs: () => 7_200_400 }).text();
   expect(findLine(text, 'quorate_database_full_in_seconds ')).toBe('quorate_database_full_in_seconds 7200');
   expect(findLine(text, 'quorate_database_full ')).toBe('quorate_database_full 1');
+  expect(findLine(text, 'quorate_database_in_use_bytes ')).toMatch(/ 400$/);
+  expect(findLine(text, 'quorate_database_user_limit_bytes ')).toMatch(/ 700$/);
   expect(findLine(text, 'quorate_health_check_status{code="ALARM_NOSPACE"}')).toMatch(/ 1$/);
   expect(findLine(text, 'quorate_health_check_status{code="VM_FAILED"}')).toMatch(/ 0$/);
 });

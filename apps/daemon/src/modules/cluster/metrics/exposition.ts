@@ -2,6 +2,7 @@
 
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { HEALTH_CHECK_CODES } from '@quorate/core/health/codes';
+import { getDatabaseBudgets, getReservedBytes } from '@quorate/core/health/database-space';
 import { SeveritySchema } from '@quorate/core/health/health-check';
 import type { Clock } from '@quorate/kit/clock';
 import { lazy } from '@quorate/kit/lazy';
@@ -35,6 +36,7 @@ export type ExpositionDeps = {
    * growing.
    */
   readonly fullInMs: () => number | null;
+  readonly space: { readonly quotaBytes: number; readonly inUseBytes: () => bigint | null };
   readonly backups: () => BackupStats;
   readonly window: () => { readonly waiting: () => number; readonly size: () => number };
 };
@@ -115,6 +117,7 @@ export const createExposition = (status: () => ClusterStatus, deps: ExpositionDe
     });
   }
   registerHealthGauges(registry, status);
+  registerSpaceGauges(registry, deps.space);
   registerBackupGauges(registry, deps.backups);
   registerQueueGauges(registry, { clock: deps.clock, read: deps.queues });
   return {
@@ -127,6 +130,32 @@ export const createExposition = (status: () => ClusterStatus, deps: ExpositionDe
       return registry.metrics();
     },
   };
+};
+
+const registerSpaceGauges = (registry: Registry, { quotaBytes, inUseBytes }: ExpositionDeps['space']): void => {
+  const registers = [registry];
+  const inUse: Gauge = new Gauge({
+    name: 'quorate_database_in_use_bytes',
+    help: 'Size of the data and the old revisions in the etcd database on this replica, without free pages.',
+    registers,
+    collect: () => {
+      const bytes = inUseBytes();
+      if (bytes === null) inUse.remove();
+      else inUse.set(Number(bytes));
+    },
+  });
+  new Gauge({
+    name: 'quorate_database_user_limit_bytes',
+    help: "Space in use at which the etcd database rejects users' jobs and keys.",
+    registers,
+  }).set(quotaBytes - getReservedBytes(quotaBytes));
+  const budgets = new Gauge({
+    name: 'quorate_database_budget_bytes',
+    help: 'Space that each kind of data may use in the etcd database.',
+    labelNames: ['budget'],
+    registers,
+  });
+  for (const [budget, bytes] of Object.entries(getDatabaseBudgets(quotaBytes))) budgets.set({ budget }, bytes);
 };
 
 const registerHealthGauges = (registry: Registry, status: () => ClusterStatus): void => {

@@ -12,6 +12,7 @@ const counts = {
   cancelled: 0,
   quarantined: 0,
 };
+const mail = { name: 'mail', counts, backlogBytes: 300, history: { jobs: 43, bytes: 900, oldestAt: null } };
 const setUp = (read: () => Promise<QueueJobCounts>) => {
   const registry = new Registry();
   let nowMs = 0;
@@ -33,9 +34,10 @@ const setUp = (read: () => Promise<QueueJobCounts>) => {
 };
 
 it('reports jobs by queue and phase, and reads the counts at most every five seconds', async () => {
-  const { text, reads, advance } = setUp(async () => [{ queue: 'mail', counts }]);
+  const { text, reads, advance } = setUp(async () => [mail]);
   await Promise.all([text(), text()]);
   expect(await text()).toContain('quorate_jobs{queue="mail",phase="queued"} 2');
+  expect(await text()).toContain('quorate_job_backlog_bytes{queue="mail"} 300');
   expect(reads()).toBe(1);
   advance(5_000);
   await text();
@@ -46,7 +48,7 @@ it('omits the counts instead of reporting stale values if the read fails', async
   let isUnavailable = false;
   const { text, advance } = setUp(async () => {
     if (isUnavailable) throw new Error('no quorum');
-    return [{ queue: 'mail', counts }];
+    return [mail];
   });
   await text();
   isUnavailable = true;

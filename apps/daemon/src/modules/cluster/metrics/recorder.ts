@@ -6,6 +6,7 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { METRICS_STEPS, type MetricsOutput, type MetricsPoint } from '@quorate/core/api/metrics';
 import type { PeerLink } from '@quorate/core/cluster/links';
+import { FORECAST_LIVE_RATIO } from '@quorate/core/health/database-space';
 import { forecastFull, type SizePoint } from '@quorate/core/health/forecast';
 import type { EtcdClient, EtcdStatus } from '@quorate/etcd/api';
 import { computePeerLinks, type EtcdMetrics } from '@quorate/etcd/parse-metrics';
@@ -37,6 +38,8 @@ export type RecorderDeps = {
   /** Returns the job activity since the previous call. */
   readonly takeJobs: () => JobsInterval;
   readonly quotaBytes: number;
+  /** Returns the space that compaction and eviction could not free. */
+  readonly liveBytes: () => number;
 };
 
 /** The in-memory metrics history of this replica. */
@@ -123,7 +126,8 @@ export const createRecorder = (deps: RecorderDeps): Recorder => {
         jobs: deps.takeJobs(),
       });
       series.fine().slice(-1).forEach(pointListener);
-      fullInMs = forecastFull(toSizePoints(series.coarse()), deps.quotaBytes);
+      const isBounded = deps.liveBytes() < FORECAST_LIVE_RATIO * deps.quotaBytes;
+      fullInMs = isBounded ? null : forecastFull(toSizePoints(series.coarse()), deps.quotaBytes);
     },
     history: (span, metadata) => {
       const isFine = span === '30m';

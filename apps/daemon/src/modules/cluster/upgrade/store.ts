@@ -4,10 +4,11 @@ import type { EtcdClient } from '@quorate/etcd/api';
 import { keys } from '../../../platform/store/keys';
 import { createRecords, type ReadOptions, type RecordsEtcd, type Stored } from '../../../platform/store/records';
 import { type CommitOptions, commit } from '../../../platform/store/txn';
+import { watchForWakeUps } from '../../../platform/store/wake-watch';
 
 /** Yields for each change to the upgrade record or to the uploaded package's record, until the signal aborts. */
 export const watchUpgrade = (etcd: Pick<EtcdClient, 'watch'>, signal: AbortSignal): AsyncIterable<unknown> =>
-  etcd.watch({ prefix: keys.upgrade, signal });
+  watchForWakeUps(etcd, { prefix: keys.upgrade, signal });
 
 /** Creates the store of the latest upgrade. The upgrade is a single record, so any leader can continue it. */
 export const createUpgradeStore = (etcd: RecordsEtcd) => {

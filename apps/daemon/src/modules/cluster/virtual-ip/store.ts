@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { type LockEtcd, tryLock } from '../../../platform/store/lock';
 import { createCodec } from '../../../platform/store/records';
+import { watchForWakeUps } from '../../../platform/store/wake-watch';
 
 const codec = createCodec(z.object({ v: z.literal(1), by: z.string() }));
 
@@ -26,7 +27,7 @@ export const createVirtualIpStore = (etcd: LockEtcd & Pick<EtcdClient, 'watch'>)
       tryLock(etcd, { key: keys.active, ttlSeconds, by: `${name} ${claim}` }, signal),
     /** Revokes a holder's lease. The caller must know that the address is no longer assigned on that host. */
     revokeLease: ({ lease }: ActiveReplica, signal: AbortSignal): Promise<void> => etcd.leaseRevoke(lease, { signal }),
-    changes: (signal: AbortSignal): AsyncIterable<unknown> => etcd.watch({ prefix: keys.active, signal }),
+    changes: (signal: AbortSignal): AsyncIterable<unknown> => watchForWakeUps(etcd, { prefix: keys.active, signal }),
   };
 };
 export type VirtualIpStore = ReturnType<typeof createVirtualIpStore>;

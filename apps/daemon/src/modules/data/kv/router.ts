@@ -58,13 +58,17 @@ export const kvRouter = t.router({
         bodyLimitBytes: BODY_MAX_BYTES,
         summary: 'Set a key, with an optional version check',
       },
+      isGroupCommit: true,
     })
     .input(PutKvInputSchema.strict())
     .output(PutKvOutputSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.kv.put(input, toMutationContext(ctx, signal))),
 
   delete: operatorProcedure
-    .meta({ rest: { ...keyEndpoint, method: 'DELETE', summary: 'Delete a key, with an optional version check' } })
+    .meta({
+      rest: { ...keyEndpoint, method: 'DELETE', summary: 'Delete a key, with an optional version check' },
+      isGroupCommit: true,
+    })
     .input(DeleteKvInputSchema.strict())
     .output(DeleteKvOutputSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.kv.remove(input, toMutationContext(ctx, signal))),

@@ -1,56 +1,45 @@
 /**
- * The user-facing key-value store, with compare-and-set and a quota. This service checks the preconditions of each
- * write and makes retries idempotent. Values are opaque strings.
+ * The user-facing key-value store, with compare-and-set and a quota. Values are opaque strings. Changes go through the
+ * writer (`writer.ts`), which commits concurrent changes together.
  */
+import { setImmediate } from 'node:timers/promises';
 import type { Consistency } from '@quorate/core/api/consistency';
 import type { DeleteKvInput, KvEntry, ListKvInput, ListKvOutput, PutKvInput } from '@quorate/core/api/kv';
 import { filterBySearch } from '@quorate/core/api/search';
-import { AppError } from '@quorate/core/errors/app-error';
-import { formatBytes } from '@quorate/core/text/format';
-import { createMutex } from '@quorate/kit/mutex';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { ServiceContext } from '../../../platform/context';
 import type { HistoryId } from '../../../platform/store/history-id';
 import { withConsistency } from '../../../platform/store/local-reads';
-import type { AuditedMutationContext } from '../../../platform/store/txn';
-import { createKvStore, type KvRecord, type KvStore, type KvWriteState } from './store';
+import type { MutationContext } from '../../../platform/store/txn';
+import { type KvChange, keyNotFound } from './plan-commit';
+import { createKvStore, type KvStore } from './store';
 import { createWatchKeys } from './watch-keys';
+import { createKvWriter } from './writer';
 
-type KvContext = Pick<ServiceContext, 'clock' | 'config' | 'etcd' | 'observer'> & {
+type KvContext = Pick<ServiceContext, 'clock' | 'config' | 'etcd' | 'observer' | 'self' | 'signal' | 'space'> & {
   readonly historyId: HistoryId;
   readonly maxAgeMs: () => number | null;
 };
 
-export const createKvService = ({ clock, config, etcd, historyId, maxAgeMs, observer }: KvContext) => {
-  const { quota_bytes: quotaBytes } = config.kv;
+export const createKvService = (context: KvContext) => {
+  const { clock, etcd, historyId, maxAgeMs, observer } = context;
+  const { quota_bytes: quotaBytes } = context.config.kv;
   const createStore = (consistency: Consistency) => createKvStore(withConsistency(etcd, consistency));
   const store = createStore('confirmed');
+  const submit = createKvWriter({ etcd, clock, quotaBytes, replica: context.self().name, signal: context.signal });
 
-  // Every write compares the usage record, so local writes are serialized to avoid conflicts between them.
-  const mutex = createMutex();
-
-  /**
-   * Writes the record that `decide` returns for the key's current state, or deletes the key if it returns null. A
-   * retried request is not applied again. Resolves to the version of the change.
-   */
-  const change = (
-    key: string,
-    decide: (state: KvWriteState) => KvRecord | null,
-    { audit, idempotency, signal }: AuditedMutationContext,
-  ): Promise<number> =>
-    mutex(async () => {
-      const changeId = idempotency.seed('kv').toString('hex', 0, 12);
-      audit.change({ target: key });
-      for (;;) {
-        const state = await store.prepareWrite({ key, changeId, nowMs: clock.now() }, signal);
-        if (state.appliedVersion !== null) return state.appliedVersion;
-        const record = decide(state);
-        audit.change({
-          before: state.record && { value: state.record.value, version: state.record.version },
-          after: record && { version: record.version },
-        });
-        if (await state.write(record, { signal })) return state.nextVersion;
-      }
-    }, signal);
+  /** Resolves to the response of the change, or to the stored response of an earlier attempt of the same request. */
+  const write = async <Response>(
+    change: Omit<KvChange, 'by'>,
+    { actor, idempotency, signal }: MutationContext,
+  ): Promise<Response> => {
+    const member = idempotency.groupMember;
+    if (member === undefined)
+      throw new AppError('INTERNAL', { message: 'a procedure that changes a key must declare isGroupCommit' });
+    const outcome = await submit({ change: { ...change, by: actor.name }, member, signal });
+    if (!outcome.ok) throw outcome.error;
+    return outcome.data as Response;
+  };
 
   return {
     /** @throws AppError `NOT_FOUND` or `RECORD_UNREADABLE`. */
@@ -76,37 +65,18 @@ export const createKvService = ({ clock, config, etcd, historyId, maxAgeMs, obse
     },
     /**
      * Sets a key, and returns its new version.
-     * @throws AppError `STALE_EDIT`, `QUOTA_EXCEEDED` or `CONFLICT`.
+     * @throws AppError `STALE_EDIT`, `QUOTA_EXCEEDED` or `NO_SPACE`.
      */
-    put: async ({ key, value, ifVersion }: PutKvInput, mutation: AuditedMutationContext) => {
-      const decide = (state: KvWriteState): KvRecord => {
-        requireVersion(state, { key, ifVersion });
-        const record: KvRecord = {
-          ...state.record,
-          v: 1,
-          value,
-          version: state.nextVersion,
-          atMs: Math.round(clock.now()),
-          by: mutation.actor.name,
-        };
-        requireQuota(state, { record, quotaBytes });
-        return record;
-      };
-      return { key, version: await change(key, decide, mutation) };
+    put: async ({ key, value, ifVersion }: PutKvInput, mutation: MutationContext) => {
+      const spaceError = await findSpaceError({ space: context.space, store }, { key, value }, mutation.signal);
+      return write<{ key: string; version: number }>({ key, value, ifVersion, spaceError }, mutation);
     },
     /**
      * Deletes a key.
      * @throws AppError `NOT_FOUND` or `STALE_EDIT`.
      */
-    remove: async ({ key, ifVersion }: DeleteKvInput, mutation: AuditedMutationContext) => {
-      const decide = (state: KvWriteState): null => {
-        if (!state.exists) throw keyNotFound(key);
-        requireVersion(state, { key, ifVersion });
-        return null;
-      };
-      await change(key, decide, mutation);
-      return { key };
-    },
+    remove: ({ key, ifVersion }: DeleteKvInput, mutation: MutationContext) =>
+      write<{ key: string }>({ key, value: null, ifVersion, spaceError: null }, mutation),
     watch: createWatchKeys({
       store,
       historyId,
@@ -118,41 +88,35 @@ export const createKvService = ({ clock, config, etcd, historyId, maxAgeMs, obse
 };
 export type KvService = ReturnType<typeof createKvService>;
 
-const keyNotFound = (key: string): AppError =>
-  new AppError('NOT_FOUND', {
-    message: `key ${key} does not exist`,
-    hint: 'Run "quorate kv list" to list the keys.',
-    data: { key },
-  });
-
-const requireVersion = ({ record, exists }: KvWriteState, { key, ifVersion }: DeleteKvInput): void => {
-  const version = exists ? (record?.version ?? null) : 0;
-  if (ifVersion === undefined || ifVersion === version) return;
-  const actual = exists ? `is at version ${version ?? 'unknown'}` : 'does not exist';
-  throw new AppError('STALE_EDIT', {
-    message: `key ${key} ${actual}, but ${ifVersion === 0 ? 'the request requires that the key does not exist' : `the request requires version ${ifVersion}`}`,
-    data: { key, version },
-  });
-};
+/** Larger puts always wait for space, because their old revisions could fill the database. */
+const SMALL_VALUE_BYTES = 1_024;
 
 /**
- * Enforces the quota. A value that is no longer than the old value is always accepted, so that a full store does not
- * block a client's leader election.
+ * Waits for space in the database, unless the put is small and adds no data, such as the renewal of a leader's key.
+ * The error is returned and not thrown, because only the writer knows whether a put adds data or is a retry.
  */
-const requireQuota = (
-  state: KvWriteState,
-  { record, quotaBytes }: { readonly record: KvRecord; readonly quotaBytes: number },
-): void => {
-  const neededBytes = state.bytesWith(record);
-  if (
-    neededBytes <= quotaBytes ||
-    (state.record !== null && Buffer.byteLength(record.value) <= Buffer.byteLength(state.record.value))
-  )
-    return;
-  throw new AppError('QUOTA_EXCEEDED', {
-    message: `the write would exceed the key-value store quota: ${formatBytes(neededBytes)} required in total, ${formatBytes(quotaBytes)} allowed`,
-    hint: 'Delete keys with "quorate kv delete", or increase kv.quota_bytes in the configuration of every replica.',
-    data: { neededBytes, quotaBytes },
+const findSpaceError = async (
+  { space, store }: Pick<KvContext, 'space'> & { readonly store: Pick<KvStore, 'get'> },
+  { key, value }: Pick<PutKvInput, 'key' | 'value'>,
+  signal: AbortSignal,
+): Promise<AppError | null> => {
+  const valueBytes = Buffer.byteLength(value);
+  const admission = space.admit(key.length + valueBytes, signal).then(
+    () => null,
+    (error: unknown) => {
+      if (isAppError(error, 'NO_SPACE')) return error;
+      throw error;
+    },
+  );
+  const isWaiting = await Promise.race([admission.then(() => false), setImmediate(true)]);
+  if (!isWaiting || valueBytes > SMALL_VALUE_BYTES) return admission;
+  const current = await store.get(key, signal).catch(() => null);
+  if (current === null || valueBytes > Buffer.byteLength(current.value)) return admission;
+  // The writer reports this error only if the key has shrunk or was deleted in the meantime.
+  return new AppError('NO_SPACE', {
+    message: 'the etcd database currently has no space for more keys',
+    hint: 'Retry in a few seconds.',
+    data: { outcome: 'not-applied' },
   });
 };
 

@@ -8,7 +8,7 @@ import { isEtcdFailure } from '@quorate/etcd/errors';
 import type { Clock } from '@quorate/kit/clock';
 import { createMutex } from '@quorate/kit/mutex';
 import type { HistoryId } from '../../../platform/store/history-id';
-import type { KvStore } from './store';
+import type { KvCommit, KvStore } from './store';
 
 type WatchDeps = {
   readonly store: Pick<KvStore, 'all' | 'changes' | 'revision'>;
@@ -20,6 +20,11 @@ type WatchDeps = {
   readonly clock: Pick<Clock, 'sleep'>;
 };
 type Update = { readonly id: string; readonly message: KvMessage };
+/**
+ * The place of a message in the history. One revision can contain several changes. `sentCount` is the number of them up
+ * to this message, or null after the last one.
+ */
+type Position = { readonly revision: bigint; readonly sentCount: number | null };
 
 const QUORUM_CHECK_MS = 500;
 /**
@@ -56,33 +61,28 @@ export const createWatchKeys = ({ store, historyId, hasQuorum, maxAgeMs, clock }
       return all;
     }, signal);
 
-  /** Returns the revision to resume from, or null if the ID is missing or belongs to another history. */
-  const parseResumeRevision = async (id: string | null | undefined, signal: AbortSignal): Promise<bigint | null> => {
-    const [history, revision] = id?.split('-') ?? [];
-    return history === String(await historyId(signal)) &&
-      revision !== undefined &&
-      BigInt(revision) <= (await store.revision(signal))
-      ? BigInt(revision)
-      : null;
+  /** Returns the position of a message ID, or null if the ID is missing or belongs to another history. */
+  const parsePosition = async (id: string | null | undefined, signal: AbortSignal): Promise<Position | null> => {
+    const [history, revision, sentCount] = id?.split('-') ?? [];
+    if (history !== String(await historyId(signal)) || revision === undefined) return null;
+    if (BigInt(revision) > (await store.revision(signal))) return null;
+    return { revision: BigInt(revision), sentCount: sentCount === undefined ? null : Number(sentCount) };
   };
 
   async function* follow({ key, prefix, lastEventId }: WatchKvInput, signal: AbortSignal): AsyncGenerator<Update> {
     const history = await historyId(signal);
-    const toMessageId = (revision: bigint): string => `${history}-${revision}`;
-    for (let lastRevision = await parseResumeRevision(lastEventId, signal); !signal.aborted; ) {
-      if (lastRevision === null) {
+    for (let start = await parsePosition(lastEventId, signal); !signal.aborted; start = null) {
+      if (start === null) {
         const { entries, revision } = await readAll({ key, prefix }, signal);
-        lastRevision = revision;
-        yield { id: toMessageId(revision), message: { kind: 'reset', entries } };
+        start = { revision, sentCount: null };
+        yield { id: `${history}-${revision}`, message: { kind: 'reset', entries } };
       }
+      const after = start.sentCount === null ? start.revision : start.revision - 1n;
       try {
-        for await (const change of store.changes({ prefix: key ?? prefix ?? '', after: lastRevision }, signal)) {
-          lastRevision = change.revision;
-          if (key === undefined || change.key === key) yield { id: toMessageId(lastRevision), message: change.message };
-        }
+        for await (const changes of store.changes({ prefix: key ?? prefix ?? '', after }, signal))
+          yield* toUpdates(changes, { history, key, start });
       } catch (error) {
-        if (!isEtcdFailure(error, 'compacted')) throw error;
-        lastRevision = null;
+        if (!signal.aborted && !isEtcdFailure(error, 'compacted')) throw error;
       }
     }
   }
@@ -126,3 +126,19 @@ export const createWatchKeys = ({ store, historyId, hasQuorum, maxAgeMs, clock }
     }
   };
 };
+
+/** Returns the messages of one commit that follow `start`, with their IDs. `key` selects a single key. */
+const toUpdates = (
+  { revision, messages }: KvCommit,
+  { history, key, start }: { readonly history: number; readonly key: string | undefined; readonly start: Position },
+): Update[] => {
+  const watched = messages.filter((message) => key === undefined || getKey(message) === key);
+  const updates = watched.map((message, index) => {
+    const suffix = index === watched.length - 1 ? '' : `-${index + 1}`;
+    return { id: `${history}-${revision}${suffix}`, message };
+  });
+  return revision === start.revision ? updates.slice(start.sentCount ?? 0) : updates;
+};
+
+const getKey = (message: Exclude<KvMessage, { kind: 'reset' }>): string =>
+  message.kind === 'put' ? message.entry.key : message.key;

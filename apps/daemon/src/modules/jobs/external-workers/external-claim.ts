@@ -12,6 +12,7 @@ import { createAlarm } from '@quorate/kit/alarm';
 import { keys } from '../../../platform/store/keys';
 import type { Claimant } from '../lifecycle/claim';
 import { createClaim, type LoadedClaim, loadClaim } from '../lifecycle/claim';
+import type { ClaimCache } from '../lifecycle/claim-cache';
 import { readySinceMs } from '../lifecycle/job-metrics';
 import type { JobsEngine } from '../queue/engine';
 import { type ExternalRegistry, type ExternalWorker, unknownWorkerError } from '../store/external-registry';
@@ -19,6 +20,7 @@ import type { Lane } from '../store/lane';
 import { createLaneMutex } from '../store/lane-mutex';
 import { unchanged } from '../store/records';
 import { type FoundClaim, getFencingToken, type JobsEtcd, readClaims, readJobValues } from '../store/worker-store';
+import type { ClaimTurn, ClaimTurns } from './claim-turns';
 import { acceptNewJobs, type ExternalPickDeps, pickForRequest } from './external-pick';
 
 /** The minimum wait, even for `wait: 0`, because the queued jobs may have to be read from etcd first. */
@@ -32,7 +34,9 @@ type ExternalClaimDeps = ExternalPickDeps & {
   readonly etcd: JobsEtcd;
   readonly signal: AbortSignal;
   readonly engine: Pick<JobsEngine, 'vault' | 'metrics'>;
-  readonly registry: Pick<ExternalRegistry, 'find' | 'renew' | 'call'>;
+  readonly registry: Pick<ExternalRegistry, 'renew'>;
+  readonly turns: ClaimTurns;
+  readonly claimCache: Pick<ClaimCache, 'set'>;
   /** The lane that all requests on this replica share, so that their claims never conflict with each other. */
   readonly lane: Lane;
   /**
@@ -41,12 +45,10 @@ type ExternalClaimDeps = ExternalPickDeps & {
    */
   readonly end: (worker: ExternalWorker, job: { readonly id: string; readonly fence: string }, end: AttemptEnd) => void;
 };
-/** A claim request of a worker whose lease was just renewed. */
-type ClaimRequest = {
+/** A claim request of a worker whose registration was just read. */
+type NewClaimRequest = {
   readonly input: ClaimJobsInput;
   readonly worker: ExternalWorker;
-  /** The result of `registry.call`. The registration keeps this revision until the worker sends a newer request. */
-  readonly calledAt: bigint;
   /** Aborts when the caller disconnects. */
   readonly signal: AbortSignal;
   /** Aborts when the replica shuts down, and the request then returns early. */
@@ -54,6 +56,7 @@ type ClaimRequest = {
   /** Makes the request return early when it returns true. It is checked whenever the queue cache changes. */
   readonly shouldReturn?: () => boolean;
 };
+type ClaimRequest = NewClaimRequest & { readonly turn: ClaimTurn };
 /** A claimed job with its decrypted payload. */
 export type ClaimedAttempt = {
   readonly id: string;
@@ -74,7 +77,7 @@ export const createExternalClaim = (deps: ExternalClaimDeps) => {
   const withLane = createLaneMutex(deps.lane);
 
   /** Returns true if the worker has sent a newer request or is no longer registered. */
-  const isSuperseded = ({ input, calledAt }: ClaimRequest): boolean =>
+  const isSuperseded = ({ input, turn: { calledAt } }: ClaimRequest): boolean =>
     queueCache.roster().revision > calledAt && queueCache.roster().external.get(input.id) !== calledAt;
   const isFinished = (request: ClaimRequest): boolean =>
     request.signal.aborted || request.closing.aborted || isSuperseded(request) || request.shouldReturn?.() === true;
@@ -120,18 +123,19 @@ export const createExternalClaim = (deps: ExternalClaimDeps) => {
     }
   };
 
-  return async (request: ClaimRequest): Promise<readonly ClaimedAttempt[]> => {
+  return (request: NewClaimRequest): Promise<readonly ClaimedAttempt[]> => {
     const { input, worker, signal } = request;
-    // Since `calledAt`, no earlier request can claim anything, so this read finds every job that those requests claimed.
-    const undelivered =
-      input.holding === undefined || !deps.canClaim()
-        ? []
-        : await findUndeliveredJobs(deps, { worker, holding: new Set(input.holding) }, signal);
-    return undelivered.length > 0 ? undelivered : waitAndClaim(request);
+    return deps.turns.run({ worker, requests: input, signal }, async (turn) => {
+      const undelivered =
+        input.holding === undefined || !deps.canClaim()
+          ? []
+          : await findUndeliveredJobs(deps, { worker, turn, holding: new Set(input.holding) }, signal);
+      return undelivered.length > 0 ? undelivered : waitAndClaim({ ...request, turn });
+    });
   };
 };
 
-const toClaimant = ({ input, worker, calledAt }: ClaimRequest): Claimant => ({
+const toClaimant = ({ input, worker, turn: { calledAt } }: ClaimRequest): Claimant => ({
   worker: input.id,
   replica: worker.name,
   compares: [unchanged({ key: keys.jobs.worker(input.id), modRevision: calledAt })],
@@ -140,7 +144,7 @@ const toClaimant = ({ input, worker, calledAt }: ClaimRequest): Claimant => ({
 /** Waits for a claim and returns its jobs. If the caller disconnects or the wait times out, the jobs are released. */
 const deliver = async (
   deps: ExternalClaimDeps,
-  { worker, signal }: ClaimRequest,
+  { worker, turn, signal }: ClaimRequest,
   startClaim: (timeout: AbortSignal) => Promise<LoadedClaim | null>,
 ): Promise<readonly ClaimedAttempt[]> => {
   const timeout = new AbortController();
@@ -153,7 +157,10 @@ const deliver = async (
     const nowMs = deps.clock.now();
     for (const sinceMs of claimed?.jobs.map(({ record }) => record && readySinceMs(record)) ?? [])
       if (sinceMs !== null) deps.engine.metrics.recordPickup(Math.max(0, nowMs - sinceMs));
-    return claimed === null ? [] : toClaimedJobs(deps, worker, claimed);
+    if (claimed === null) return [];
+    deps.claimCache.set(claimed);
+    recordClaim(turn, claimed.claim);
+    return toClaimedJobs(deps, worker, claimed);
   } catch (error) {
     const releaseJobs = (lateClaim: LoadedClaim | null): void => {
       if (lateClaim === null) return;
@@ -167,16 +174,25 @@ const deliver = async (
   }
 };
 
+const recordClaim = ({ claimed }: ClaimTurn, claim: FoundClaim): void => {
+  const fence = getFencingToken(claim);
+  for (const { id } of claim.jobs) claimed?.set(id, fence);
+};
+
 /**
  * Returns the jobs that were claimed for the worker but are missing from its `holding` list, which happens when a
  * response is lost.
  */
 const findUndeliveredJobs = async (
   deps: ExternalClaimDeps,
-  { worker, holding }: { worker: ExternalWorker; holding: ReadonlySet<string> },
+  { worker, turn, holding }: { worker: ExternalWorker; turn: ClaimTurn; holding: ReadonlySet<string> },
   signal: AbortSignal,
 ) => {
+  if (turn.claimed !== null && [...turn.claimed.keys()].every((id) => holding.has(id))) return [];
+  // No earlier request can still claim anything, so this read finds every job that those requests claimed.
   const { claims } = await readClaims(deps.etcd, { worker: worker.registration.id }, signal);
+  turn.claimed = new Map();
+  for (const claim of claims) recordClaim(turn, claim);
   const unknown = claims.map((claim) => ({ ...claim, jobs: claim.jobs.filter(({ id }) => !holding.has(id)) }));
   // A restore or an undo can bring back a claim whose jobs have since run with a higher token. Release those jobs, so
   // that they get a new claim.

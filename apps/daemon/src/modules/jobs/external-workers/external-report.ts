@@ -5,10 +5,10 @@
 import type { ReportProgressInput } from '@quorate/core/api/workers';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
-import type { Buckets } from '../store/expiry-buckets';
+import type { SpaceCheck } from '../queue/space-check';
 import type { ExternalWorker } from '../store/external-registry';
 import { LANE_BYTES_MAX, LANE_OPS_MAX, type Lane, type LaneWrite } from '../store/lane';
-import { EMPTY_LOG, planAppend } from '../store/log-plan';
+import { EMPTY_LOG, planAppend, sizeOfLine } from '../store/log-plan';
 import { readLogTail } from '../store/log-store';
 import { type Progress, putProgress, readProgress } from '../store/progress-store';
 import { joinWrites, unchanged } from '../store/records';
@@ -23,12 +23,12 @@ const MAX_REPORTS_PER_WRITE = 100;
 export type ExternalReportDeps = {
   readonly etcd: JobsEtcd;
   readonly clock: Pick<Clock, 'now'>;
-  readonly buckets: Buckets;
+  readonly admitOutput: SpaceCheck['admitOutput'];
   readonly withLane: <T>(work: (lane: Lane) => Promise<T>) => Promise<T>;
 };
 type Report = Omit<ReportProgressInput, 'id'>;
 type HeldReport = { readonly report: Report; readonly claim: FoundClaim; readonly attempt: number };
-type PlannedReport = HeldReport & Pick<LaneWrite, 'compares' | 'ops'>;
+type PlannedReport = HeldReport & LaneWrite;
 
 /** Returns true if a report changes the progress of its job. */
 export const hasProgress = ({ percent, message }: Report): boolean => percent !== undefined || message !== undefined;
@@ -69,23 +69,26 @@ export const createExternalReport =
   };
 
 const planReports = async (
-  { etcd, clock, buckets }: ExternalReportDeps,
+  { etcd, clock, admitOutput }: ExternalReportDeps,
   { worker, held }: { readonly worker: ExternalWorker; readonly held: readonly HeldReport[] },
   signal: AbortSignal,
 ): Promise<readonly PlannedReport[]> => {
   const ids = held.flatMap(({ report }) => (hasProgress(report) ? [report.jobId] : []));
-  const [stored, { lease }] = await Promise.all([readProgress(etcd, ids, signal), buckets('log', clock.now(), signal)]);
+  const stored = await readProgress(etcd, ids, signal);
+  const lineBytes = held.flatMap(({ report }) => report.lines).reduce((sum, { text }) => sum + sizeOfLine(text), 0);
+  const hasSpace = await admitOutput(lineBytes, signal);
   const plan = async (entry: HeldReport): Promise<PlannedReport> => {
     const { report, attempt } = entry;
     const id = report.jobId;
     // Apply the same limits as for built-in handlers. If a report has too many lines, only the last lines are kept.
     const pending = createPendingLines();
-    for (const { stream, text } of report.lines) pending.push({ atMs: clock.now(), stream, text });
+    if (hasSpace) for (const { stream, text } of report.lines) pending.push({ atMs: clock.now(), stream, text });
+    else pending.lose(report.lines.length);
     const { lines, lost } = pending.take(PENDING_MAX_BYTES, clock.now());
     const tail = lines.length === 0 ? null : await readLogTail(etcd, id, signal);
-    const { compares, ops } = planAppend(tail ?? EMPTY_LOG, { id, attempt, lines, lost, lease });
+    const { compares, ops, counts } = planAppend(tail ?? EMPTY_LOG, { id, attempt, lines, lost });
     const progress = hasProgress(report) ? [putProgress(worker.registration, id, merge(stored.get(id), report))] : [];
-    return { ...entry, compares, ops: [...ops, ...progress] };
+    return { ...entry, compares, counts, ops: [...ops, ...progress] };
   };
   return Promise.all(held.map(plan));
 };
@@ -99,10 +102,10 @@ const merge = (before: Progress | undefined, { percent, message }: Report): Prog
 const takeWithinLimits = (planned: readonly PlannedReport[]): readonly PlannedReport[] => {
   const claims = new Set<FoundClaim>();
   const used = { compares: 0, ops: 0, bytes: 0 };
-  const firstOverLimit = planned.findIndex(({ claim, compares, ops }) => {
+  const firstOverLimit = planned.findIndex(({ claim, compares, ops, counts }) => {
     claims.add(claim);
     used.compares += compares.length;
-    used.ops += ops.length;
+    used.ops += ops.length + counts.length;
     for (const op of ops) if (op.kind === 'put') used.bytes += op.value.length;
     return Math.max(used.ops, used.compares + claims.size) > LANE_OPS_MAX || used.bytes > LANE_BYTES_MAX;
   });

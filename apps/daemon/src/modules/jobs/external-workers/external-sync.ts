@@ -5,8 +5,10 @@ import type { AttemptEnd } from '@quorate/core/jobs/end-attempt';
 import type { ExternalOutcomeWriter } from '../lifecycle/external-outcome-writer';
 import type { JobsEngine } from '../queue/engine';
 import { toItemError } from '../queue/item-results';
+import type { SpaceCheck } from '../queue/space-check';
 import { readCancelRequests } from '../store/changes-store';
 import type { ExternalRegistry, ExternalWorker } from '../store/external-registry';
+import { estimateJsonBytes } from '../store/job-bytes';
 import { type JobsEtcd, readClaims } from '../store/worker-store';
 import type { ClaimedAttempt, createExternalClaim } from './external-claim';
 import { checkResultSize, rejectBuiltInKinds } from './external-input';
@@ -16,6 +18,7 @@ type SyncDeps = {
   readonly etcd: JobsEtcd;
   readonly engine: Pick<JobsEngine, 'queueCache' | 'kinds' | 'dependents'>;
   readonly registry: ExternalRegistry;
+  readonly admitOutput: SpaceCheck['admitOutput'];
   readonly outcomeWriter: ExternalOutcomeWriter;
   readonly report: ReturnType<typeof createExternalReport>;
   readonly claim: ReturnType<typeof createExternalClaim>;
@@ -66,13 +69,12 @@ type SyncClaim = Pick<SyncWorkerInput, 'reports'> & {
   readonly claim: NonNullable<SyncWorkerInput['claim']>;
 };
 
-const claimJobs = async (
+const claimJobs = (
   deps: SyncDeps,
   { worker, claim, reports }: SyncClaim,
   signals: RequestSignals,
 ): Promise<readonly ClaimedAttempt[]> => {
-  const { registry, engine } = deps;
-  const calledAt = await registry.call(worker, claim.kinds, signals.signal);
+  const { engine } = deps;
   const hasCancelledJob = claim.holding.some((jobId) => engine.queueCache.cancelRequests().has(jobId));
   const wait = hasCancelledJob ? Math.min(claim.wait, CANCELLED_WAIT_SECONDS) : claim.wait;
   const input = {
@@ -83,7 +85,7 @@ const claimJobs = async (
     holding: [...claim.holding, ...reports.map(({ jobId }) => jobId)],
   };
   const shouldReturn = detectNewCancelRequest(engine, claim.holding);
-  return deps.claim({ ...signals, input, worker, calledAt, shouldReturn });
+  return deps.claim({ ...signals, input, worker, shouldReturn });
 };
 
 /** Returns the IDs of a worker's jobs that have a cancel request. */
@@ -101,7 +103,7 @@ const detectNewCancelRequest = ({ queueCache }: SyncDeps['engine'], ids: readonl
 
 /** Stores progress and log lines, and then the outcomes. Returns the errors of the rejected reports, by job ID. */
 const storeReports = async (
-  { etcd, engine, outcomeWriter, report: storeProgress }: SyncDeps,
+  { etcd, engine, outcomeWriter, admitOutput, report: storeProgress }: SyncDeps,
   { worker, reports }: { readonly worker: ExternalWorker; readonly reports: readonly JobReport[] },
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, AppError>> => {
@@ -109,6 +111,9 @@ const storeReports = async (
     (report) => report.lines.length > 0 || (report.outcome === undefined && hasProgress(report)),
   );
   const rejected = await storeProgress(worker, updates, signal);
+  // Outcomes wait for space, but are stored even if they do not fit, because their jobs would otherwise run again.
+  const resultBytes = reports.reduce((sum, { result }) => sum + estimateJsonBytes(result ?? undefined), 0);
+  await admitOutput(resultBytes, signal);
   const finished = reports.filter(({ outcome }) => outcome !== undefined);
   const failedIds = finished.flatMap(({ outcome, jobId }) => (outcome === 'failed' ? [jobId] : []));
   const cancelled = new Set(failedIds.length === 0 ? [] : await readCancelRequests(etcd, failedIds, signal));

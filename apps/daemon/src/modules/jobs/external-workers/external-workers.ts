@@ -1,6 +1,6 @@
 /**
- * The service behind the external worker API. Every request reads the registration and the claims from etcd, so any
- * replica can serve any request. Only the requests in progress are kept in memory.
+ * The service behind the external worker API. Every request reads the registration from etcd, so any replica can serve
+ * any request. What a replica remembers about a worker's claims only saves reads and commits.
  */
 import type { Job } from '@quorate/core/api/jobs';
 import type {
@@ -14,16 +14,19 @@ import type {
 } from '@quorate/core/api/workers';
 import type { AttemptEnd } from '@quorate/core/jobs/end-attempt';
 import type { Clock } from '@quorate/kit/clock';
+import { createClaimCache } from '../lifecycle/claim-cache';
 import { createExternalOutcomeWriter } from '../lifecycle/external-outcome-writer';
 import type { JobsEngine } from '../queue/engine';
 import { getJob } from '../queue/get-job';
 import { toJob } from '../queue/job-view';
+import type { SpaceCheck } from '../queue/space-check';
 import { readCancelRequests } from '../store/changes-store';
-import { createBuckets } from '../store/expiry-buckets';
 import { createExternalRegistry, type ExternalRegistry, newWorkerView } from '../store/external-registry';
+import { estimateJsonBytes } from '../store/job-bytes';
 import { createLane, type Lane } from '../store/lane';
 import { createLanePool } from '../store/lane-mutex';
 import { getFencingToken, type JobsEtcd, readClaims, unregisterWorker } from '../store/worker-store';
+import { createClaimTurns } from './claim-turns';
 import { type ClaimedAttempt, createExternalClaim } from './external-claim';
 import { checkResultSize, rejectBuiltInKinds } from './external-input';
 import { createExternalReport } from './external-report';
@@ -37,6 +40,8 @@ export type ExternalWorkersDeps = {
   readonly replica: string;
   /** Returns false while no jobs may be given to external workers. By default, jobs may always be given out. */
   readonly canClaim?: () => boolean;
+  /** Checks the database's space for results and log lines. By default, everything fits. */
+  readonly admitOutput?: SpaceCheck['admitOutput'];
   /** Stops all work immediately when it aborts. */
   readonly signal: AbortSignal;
 };
@@ -68,12 +73,14 @@ export const createExternalWorkers = (deps: ExternalWorkersDeps): ExternalWorker
   const { etcd, clock, random, engine, replica, signal: serviceSignal, canClaim = () => true } = deps;
   const lane = (name: string): Lane => createLane(etcd, `${replica}-${name}`);
   const registry = createExternalRegistry({ etcd, clock });
-  const buckets = createBuckets(etcd);
   const outcomeLanes = Array.from({ length: OUTCOME_LANES }, (_, index) => lane(`x${index}`));
+  const turns = createClaimTurns(registry, clock);
+  const claimCache = createClaimCache(clock);
   const outcomeWriter = createExternalOutcomeWriter({
+    local: { claimCache, limits: engine.queueCache.limits, onEnded: turns.recordEnd },
     etcd,
     lanes: outcomeLanes,
-    buckets,
+    vault: engine.vault,
     clock,
     random,
     signal: serviceSignal,
@@ -82,14 +89,15 @@ export const createExternalWorkers = (deps: ExternalWorkersDeps): ExternalWorker
   const withLane = createLanePool(Array.from({ length: REPORT_LANES }, (_, index) => lane(`y${index}`)));
 
   const claim = createExternalClaim({
-    ...{ etcd, clock, random, signal: serviceSignal, engine, registry, lane: lane('w0'), canClaim },
+    ...{ etcd, clock, random, signal: serviceSignal, engine, registry, turns, claimCache, lane: lane('w0'), canClaim },
     end: (worker, { id, fence }, end) =>
       void outcomeWriter.end({ worker, jobId: id, fence, end }).then(
         () => engine.dependents.notifyFinished([id]),
         () => undefined,
       ),
   });
-  const report = createExternalReport({ etcd, clock, buckets, withLane });
+  const { admitOutput = async () => true } = deps;
+  const report = createExternalReport({ etcd, clock, withLane, admitOutput });
 
   return {
     register: async (input, signal) => newWorkerView(await registry.register(input, signal)),
@@ -98,10 +106,10 @@ export const createExternalWorkers = (deps: ExternalWorkersDeps): ExternalWorker
       rejectBuiltInKinds(input.kinds, engine.kinds);
       const worker = await registry.find(input.id, signal);
       await registry.renew(worker, signal);
-      const calledAt = await registry.call(worker, input.kinds, signal);
-      return (await claim({ input, worker, calledAt, signal, closing })).map(toClaimedJob);
+      return (await claim({ input, worker, signal, closing })).map(toClaimedJob);
     },
-    sync: (input, signals) => syncWorker({ etcd, engine, registry, outcomeWriter, report, claim }, input, signals),
+    sync: (input, signals) =>
+      syncWorker({ etcd, engine, registry, outcomeWriter, report, claim, admitOutput }, input, signals),
     heartbeat: async (id, signal) => {
       const worker = await registry.find(id, signal);
       await registry.renew(worker, signal);
@@ -115,6 +123,8 @@ export const createExternalWorkers = (deps: ExternalWorkersDeps): ExternalWorker
       const worker = await registry.find(id, signal);
       const sizeError = checkResultSize(end);
       if (sizeError !== null) throw sizeError;
+      // An outcome is stored even if it does not fit, because the job would otherwise run again.
+      if (end.kind === 'succeeded') await admitOutput(estimateJsonBytes(end.result ?? undefined), signal);
       const isCancelled = end.kind === 'failed' && (await readCancelRequests(etcd, [jobId], signal)).length > 0;
       await outcomeWriter.end({
         worker,
@@ -128,7 +138,7 @@ export const createExternalWorkers = (deps: ExternalWorkersDeps): ExternalWorker
     unregister: async (id, signal) => {
       const worker = await registry.find(id, signal);
       // Invalidate any waiting claim request, so that it cannot claim more jobs.
-      await registry.call(worker, [], signal);
+      await registry.call(worker, { kinds: [] }, signal);
       for (const claim of (await readClaims(etcd, { worker: id }, signal)).claims)
         await Promise.all(
           claim.jobs.map((job) =>

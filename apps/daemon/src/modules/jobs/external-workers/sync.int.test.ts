@@ -97,6 +97,21 @@ describe('the reports of a sync request', () => {
     expect(await n1.readCounts()).toMatchObject({ succeeded: 501, running: 0 });
   });
 
+  it('are stored for a claim that another replica has changed, and never for the wrong worker', async () => {
+    const n1 = await start();
+    const n2 = await startApiReplica(server, { name: 'n2', hasWorker: false });
+    const other = await n1.api.workers.register({ name: 'other', lease: 300 });
+    const reports = (await n1.hold(3)).map((job) => toReport(job, { outcome: 'succeeded' }));
+    await n1.report(reports.slice(0, 1));
+    await n1.report(reports.slice(1, 2), n2.api);
+    const [foreign, own] = await Promise.all([
+      n1.api.workers.sync({ id: other.id, reports: reports.slice(2) }),
+      n1.report(reports),
+    ]);
+    expect([foreign.rejected, own.rejected]).toMatchObject([[{ error: { code: 'JOB_LEASE_LOST' } }], []]);
+    expect(await n1.readCounts()).toMatchObject({ succeeded: 3, running: 0 });
+  });
+
   it('release a job without using an attempt, and reject its stale token without failing other jobs', async () => {
     const n1 = await start();
     const [released, kept] = await n1.hold(2);
@@ -165,6 +180,31 @@ describe('a sync request that claims jobs', () => {
       claim: { kinds: [KIND], holding: [running?.id ?? ''] },
     });
     expect(jobs).toEqual([lost]);
+  });
+
+  it('rewrites the registration only after another replica has served the worker', async () => {
+    const n1 = await start();
+    const n2 = await startApiReplica(server, { name: 'n2', hasWorker: false });
+    const readRevision = async () => (await server.client.get(keys.jobs.worker(n1.id)))?.modRevision;
+    const holding = toIds(await n1.hold(1));
+    const revision = await readRevision();
+    await n1.enqueue(1);
+    holding.push(...toIds((await n1.claim({ holding })).jobs));
+    expect(await readRevision()).toBe(revision);
+    await n1.enqueue(1);
+    const lost = await n1.claim({ holding }, n2.api);
+    expect((await n1.claim({ holding })).jobs).toEqual(lost.jobs);
+  });
+
+  it('ends an earlier request that waits on the same replica', async () => {
+    const n1 = await start();
+    const holding = toIds(await n1.hold(1));
+    const earlier = n1.claim({ holding });
+    await waitForRequest(n1);
+    const later = n1.claim({ holding });
+    expect((await earlier).jobs).toEqual([]);
+    const ids = await n1.enqueue(1);
+    expect(toIds((await later).jobs)).toEqual(ids);
   });
 
   it('returns no jobs if its token was revoked while it waited', async () => {

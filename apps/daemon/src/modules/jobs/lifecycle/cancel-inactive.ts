@@ -8,14 +8,12 @@ import type { Clock } from '@quorate/kit/clock';
 import { keys } from '../../../platform/store/keys';
 import type { AnyJobKind, UndoRun } from '../job-kind';
 import { cancelInactiveJob, skipDelay } from '../store/changes-store';
-import type { Buckets } from '../store/expiry-buckets';
 import type { LaneWrite } from '../store/lane';
 import type { FoundJob } from '../store/read-store';
 import { deleteOp, joinWrites, unchanged } from '../store/records';
 
 type CancelDeps = {
   readonly kinds: ReadonlyMap<string, AnyJobKind>;
-  readonly buckets: Buckets;
   readonly clock: Pick<Clock, 'now'>;
 };
 
@@ -35,8 +33,7 @@ export const prepareCancellation = async (deps: CancelDeps, job: FoundJob, signa
       return joinWrites([dropRequest, isWaiting ? skipDelay(job) : {}]);
     }
   }
-  const nowMs = deps.clock.now();
-  return cancelInactiveJob(job, { nowMs, bucket: await deps.buckets('cancelled', nowMs, signal) });
+  return cancelInactiveJob(job, { nowMs: deps.clock.now() });
 };
 
 /** Returns true if nothing of the job is left to undo. */

@@ -14,7 +14,6 @@ import { keys } from '../../../platform/store/keys';
 import { defineJobKind, type JobRun } from '../job-kind';
 import { createJobsEngine } from '../queue/engine';
 import { createJobsService, type JobsService } from '../queue/jobs-service';
-import { createBuckets } from '../store/expiry-buckets';
 import { createLane } from '../store/lane';
 import { findJob } from '../store/read-store';
 import { joinWrites, putFinished } from '../store/records';
@@ -233,12 +232,8 @@ describe('releasing dependent jobs', () => {
   const finishWithoutNotifying = async (id: string, phase: 'succeeded' | 'failed') => {
     const found = await findJob(server.client, id, NEVER);
     if (found === null) throw new Error('no such job');
-    const bucket = await createBuckets(server.client)(phase, Date.now(), NEVER);
     const shutdown = { ...found.record, phase, startedAtMs: 1, endedAtMs: Date.now(), result: null, fence: '1' };
-    const step = joinWrites([
-      { ops: [{ kind: 'delete', key: found.kv.key }], counts: [] },
-      putFinished(id, shutdown, bucket),
-    ]);
+    const step = joinWrites([{ ops: [{ kind: 'delete', key: found.kv.key }], counts: [] }, putFinished(id, shutdown)]);
     await createLane(server.client, `dead-${id}`).write(step, { signal: NEVER, retryUntilKnown: false });
   };
 

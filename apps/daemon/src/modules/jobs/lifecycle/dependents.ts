@@ -21,8 +21,7 @@ import {
   readWaiting,
   watchEdges,
 } from '../store/dependents-store';
-import type { Buckets } from '../store/expiry-buckets';
-import { LANE_OPS_MAX, type Lane, type LaneWrite } from '../store/lane';
+import { LANE_BYTES_MAX, LANE_OPS_MAX, type Lane, type LaneWrite } from '../store/lane';
 import { joinWrites } from '../store/records';
 import type { JobsEtcd } from '../store/worker-store';
 
@@ -43,7 +42,6 @@ export type Dependents = {
 
 type DependentsDeps = {
   readonly etcd: JobsEtcd;
-  readonly buckets: Buckets;
   readonly clock: Clock;
   readonly logger: Pick<Logger, 'warn'>;
   readonly withLane: <T>(work: (lane: Lane) => Promise<T>) => Promise<T>;
@@ -234,7 +232,7 @@ const updateDependents = async (
  * finished.
  */
 const planDecision = async (
-  { etcd, buckets, clock }: DependentsDeps,
+  { etcd, clock }: DependentsDeps,
   id: string,
   signal: AbortSignal,
 ): Promise<Decision | null> => {
@@ -248,7 +246,7 @@ const planDecision = async (
     return {
       id,
       isCanceled: true,
-      write: cancelWaitingJob(waiting, { error, nowMs, bucket: await buckets('cancelled', nowMs, signal) }),
+      write: cancelWaitingJob(waiting, { error, nowMs }),
     };
   }
   const met = waiting.awaits.filter((dependency) => states.get(dependency) === 'succeeded');
@@ -270,11 +268,15 @@ export const formatDependencyError = (id: string, state: DependencyState | undef
 const splitIntoBatches = (decisions: readonly Decision[]): readonly (readonly Decision[])[] => {
   const batches: Decision[][] = [];
   let ops = LANE_OPS_MAX;
+  let bytes = 0;
   for (const decision of decisions) {
     // Each job can update the counters of two phases in a different queue.
     ops += decision.write.ops.length + 2;
-    if (ops > LANE_OPS_MAX) {
+    const size = decision.write.ops.reduce((sum, op) => sum + (op.kind === 'put' ? op.value.length : 0), 0);
+    bytes += size;
+    if (ops > LANE_OPS_MAX || bytes > LANE_BYTES_MAX) {
       batches.push([]);
+      bytes = size;
       ops = decision.write.ops.length + 2;
     }
     batches.at(-1)?.push(decision);

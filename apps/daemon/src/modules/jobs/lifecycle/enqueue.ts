@@ -5,27 +5,40 @@
  */
 import { isAppError } from '@quorate/core/errors/app-error';
 import { FAILOVER_QUEUE } from '@quorate/core/jobs/built-in-kinds';
-import { createPageNameGenerator, idInPage } from '@quorate/core/jobs/job-id';
-import type { JobRecord } from '@quorate/core/jobs/job-record';
-import { MAX_JOBS_PER_PAGE } from '@quorate/core/jobs/slots';
 import type { Compare, Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import { createBatcher } from '../store/batcher';
 import { LANE_OPS_MAX, type Lane, type LaneWrite } from '../store/lane';
 import { createBudget, type TxnBudget } from '../store/outcome-store';
-import { encodePage, fitsPage, getStorageKey, isSameHead, PAGE_CHARS, textInPage } from '../store/pages';
-import { encodeJson, joinWrites, putOpen, putReady, putWaiting } from '../store/records';
-import type { JobRef } from '../store/worker-store';
+import { joinWrites } from '../store/records';
+import { absent, type JobRef, type JobsEtcd } from '../store/worker-store';
 import type { JobMetricsSink } from './job-metrics';
 import type { OutcomeBatch } from './outcome-writer';
+import {
+  createCostEstimator,
+  createDraftBuilder,
+  isReady,
+  type NewJob,
+  type PageDraft,
+  putDraft,
+  putUnclaimed,
+  toJobRefs,
+  type WriteCost,
+} from './page-drafts';
 
-/** A validated job that has no ID yet. */
-export type NewJob = { readonly queueId: string; readonly priority: number; readonly record: JobRecord };
-/** The conditions under which jobs are created, and extra operations for the same transaction. */
+/**
+ * The conditions under which another feature creates jobs, and its operations for the same transaction. The writer
+ * cannot know their size or effects, so the call gets a transaction of its own.
+ */
 export type Guard = {
   readonly compares: readonly Compare[];
   readonly ops: (ids: readonly string[]) => readonly Op[];
 };
+/**
+ * Keys that are created with the jobs and must not exist yet. `ops` puts exactly these keys, with small values. Such
+ * calls share transactions.
+ */
+export type KeyGuard = Pick<Guard, 'ops'> & { readonly absentKeys: readonly string[] };
 
 /**
  * A claim that is written in the same transaction as its jobs. Exactly one of the three callbacks is called afterward.
@@ -54,9 +67,9 @@ export type LocalWorker = {
 export type Enqueuer = {
   /**
    * Writes jobs in one transaction and returns their IDs in order, or null if the guard's conditions fail. The jobs
-   * must need at most `ENQUEUE_OPS_MAX` operations. Throws on etcd errors.
+   * and the guard must need at most `ENQUEUE_OPS_MAX` operations. Throws on etcd errors.
    */
-  readonly enqueue: (jobs: readonly NewJob[], guard?: Guard | null) => Promise<readonly string[] | null>;
+  readonly enqueue: (jobs: readonly NewJob[], guard?: Guard | KeyGuard) => Promise<readonly string[] | null>;
   /** Offers new jobs to a waiting request of an external worker, until the returned function is called. */
   readonly offerTo: (propose: ProposeClaim) => () => void;
 };
@@ -65,55 +78,20 @@ export type Enqueuer = {
  */
 export type Writer = Enqueuer & { readonly setWorker: (worker: LocalWorker | null) => void; readonly wake: () => void };
 
-/** The operations reserved for a guard and for an immediate claim. */
+/** The operations and compares that are reserved for an immediate claim. */
 const SPARE_OPS = 9;
-/** The maximum number of operations for new jobs in one transaction, as counted by `createOpsEstimator`. */
+/** The maximum number of operations for new jobs and their keys in one transaction. */
 export const ENQUEUE_OPS_MAX = LANE_OPS_MAX - SPARE_OPS;
-/** The operations reserved for additional pages when the jobs of one call overflow the first page. */
-const MORE_PAGES_OPS = 10;
 
-const isReady = ({ runAtMs, awaits }: JobRecord): boolean => runAtMs === undefined && awaits === undefined;
-const canSharePage = (candidate: NewJob, other: NewJob): boolean =>
-  candidate.queueId === other.queueId &&
-  candidate.priority === other.priority &&
-  isSameHead(candidate.record, other.record);
-/**
- * Returns the operations for a job outside a page: its record, plus its due key, dependency edges or open entry.
- * Counter updates are not included.
- */
-const opsForOwnRecord = (record: JobRecord): number => 1 + Math.max(1, record.awaits?.length ?? 0);
-
-/**
- * Creates an estimator for the maximum number of etcd operations that a set of jobs needs. `add` adds a job to the set
- * and returns the new estimate. Every replica computes the same estimate for the same jobs.
- */
-export const createOpsEstimator = (): { readonly add: (job: NewJob) => number } => {
-  const queues = new Set<string>();
-  const heads: NewJob[] = [];
-  let ops = 0;
-  return {
-    add: (job) => {
-      queues.add(job.queueId);
-      if (!fitsPage(job.record)) ops += opsForOwnRecord(job.record);
-      else if (!heads.some((head) => canSharePage(head, job))) ops += heads.push(job) === 1 ? 2 + MORE_PAGES_OPS : 2;
-      return ops + queues.size;
-    },
+type EnqueueCall = Guard &
+  KeyGuard & {
+    readonly jobs: readonly NewJob[];
+    readonly cost: WriteCost;
+    /** The job IDs, which are assigned when the call is added to a batch. */
+    ids: readonly string[];
+    readonly resolve: (ids: readonly string[] | null) => void;
+    readonly reject: (error: unknown) => void;
   };
-};
-
-type EnqueueCall = {
-  readonly jobs: readonly NewJob[];
-  /** The serialized form of each job within a page. */
-  readonly texts: readonly string[];
-  readonly bytes: number;
-  readonly guard: Guard | null;
-  /** The job IDs, which are assigned when the call is added to a batch. */
-  ids: readonly string[];
-  readonly resolve: (ids: readonly string[] | null) => void;
-  readonly reject: (error: unknown) => void;
-};
-/** A page that is being assembled. If `texts` is null, the draft is a single job with its own record. */
-type PageDraft = NewJob & { readonly page: string; readonly texts: string[] | null; count: number; chars: number };
 type Batch = {
   readonly calls: readonly EnqueueCall[];
   readonly drafts: readonly PageDraft[];
@@ -122,78 +100,29 @@ type Batch = {
 };
 
 type WriterDeps = {
-  /** A call with a guard is written alone on separate lanes, so that a failed condition cannot fail other calls. */
-  readonly lanes: { readonly shared: readonly Lane[]; readonly guarded: readonly Lane[] };
+  readonly etcd: Pick<JobsEtcd, 'txn'>;
+  /** Failover jobs and calls with a `Guard` use the separate lanes, so that they never wait for the jobs of users. */
+  readonly lanes: { readonly shared: readonly Lane[]; readonly separate: readonly Lane[] };
   readonly clock: Pick<Clock, 'now'>;
   readonly signal: AbortSignal;
   readonly random: () => number;
   readonly metrics: Pick<JobMetricsSink, 'enqueued'>;
 };
 
-/** The approximate overhead in bytes per job, and per page for its keys and header. */
-const JOB_OVERHEAD_BYTES = 16;
-const PAGE_OVERHEAD_BYTES = 1_000;
+const NO_KEYS: KeyGuard = { absentKeys: [], ops: () => [] };
 /**
  * While a transaction with several callers is in flight, new calls wait for it for up to `ms`, or until they have
  * `jobs` jobs. One transaction costs about as much as five calls.
  */
 const BATCHING = { ms: 10, jobs: 64 };
 
-/**
- * Creates a function that removes as many waiting calls as fit in the budget, but at least one. The function groups
- * their jobs into page drafts and assigns the job IDs.
- */
-const createCallTaker = ({ clock, random }: Pick<WriterDeps, 'clock' | 'random'>) => {
-  const nextPageName = createPageNameGenerator(random);
-  return (waiting: EnqueueCall[], budget: TxnBudget): Pick<Batch, 'calls' | 'drafts'> => {
-    const drafts: PageDraft[] = [];
-    const queues = new Set<string>();
-    const nowMs = clock.now();
-    const addToDraft = (job: NewJob, text: string): string => {
-      const { queueId, priority, record } = job;
-      const isPaged = fitsPage(record);
-      let draft = isPaged
-        ? drafts.findLast((candidate) => candidate.texts !== null && canSharePage(candidate, job))
-        : undefined;
-      if (draft === undefined || draft.count >= MAX_JOBS_PER_PAGE || draft.chars >= PAGE_CHARS) {
-        draft = {
-          queueId,
-          priority,
-          record,
-          page: nextPageName({ queueId, priority, nowMs }),
-          texts: isPaged ? [] : null,
-          count: 0,
-          chars: 0,
-        };
-        drafts.push(draft);
-        budget.ops -= (isPaged ? 2 : opsForOwnRecord(record)) + (queues.has(queueId) ? 0 : 1);
-        budget.bytes -= PAGE_OVERHEAD_BYTES;
-        queues.add(queueId);
-      }
-      draft.texts?.push(text);
-      draft.chars += text.length;
-      draft.count += 1;
-      return idInPage(draft.page, draft.count - 1);
-    };
-    let callCount = 0;
-    for (const call of waiting) {
-      if (callCount > 0 && (call.guard !== null || call.bytes > budget.bytes || estimateOps(call.jobs) > budget.ops))
-        break;
-      call.ids = call.jobs.map((job, index) => addToDraft(job, call.texts[index] ?? ''));
-      budget.bytes -= call.bytes;
-      callCount += 1;
-    }
-    return { calls: waiting.splice(0, callCount), drafts };
-  };
-};
-
-export const createWriter = ({ lanes, clock, signal, random, metrics }: WriterDeps): Writer => {
-  const takeCalls = createCallTaker({ clock, random });
+export const createWriter = (deps: WriterDeps): Writer => {
+  const { draftCalls, commitBatch } = createCommitter(deps);
   let worker: LocalWorker | null = null;
   const externalWorkers = new Set<ProposeClaim>();
   let preferCalls = false;
   const shared: EnqueueCall[] = [];
-  const guarded: EnqueueCall[] = [];
+  const separate: EnqueueCall[] = [];
   /** The in-flight batches that have several callers, each with the timer that ends the wait for it. */
   const multiCallBatches = new Map<Batch, NodeJS.Timeout>();
   const shouldWaitForBatch = (): boolean =>
@@ -201,78 +130,100 @@ export const createWriter = ({ lanes, clock, signal, random, metrics }: WriterDe
     shared.length > 0 &&
     shared.reduce((sum, { jobs }) => sum + jobs.length, 0) < BATCHING.jobs;
 
-  const next = (waiting: EnqueueCall[]): Batch | null => {
-    const [first] = waiting;
+  const toBatch = (calls: readonly EnqueueCall[], outcomes: OutcomeBatch | null): Batch | null => {
+    if (calls.length === 0 && outcomes === null) return null;
+    const drafts = draftCalls(calls);
+    const canStart = drafts.length > 0 && drafts.every(({ record }) => isReady(record));
+    const immediateClaim = canStart ? findImmediateClaim(drafts, [worker?.propose, ...externalWorkers]) : null;
+    return { calls, drafts, outcomes, immediateClaim };
+  };
+
+  const nextShared = (): Batch | null => {
+    if (shouldWaitForBatch()) return null;
+    const [first] = shared;
     const budget = createBudget(ENQUEUE_OPS_MAX);
     // Outcomes go first. If they leave no space for the first call, the next transaction is reserved for calls, so that
     // neither side starves.
-    const outcomes =
-      waiting === shared && !(preferCalls && first !== undefined) ? (worker?.outcomes(budget) ?? null) : null;
-    const fits =
-      outcomes === null ||
-      first === undefined ||
-      (estimateOps(first.jobs) <= budget.ops && first.bytes <= budget.bytes);
-    if (waiting === shared) preferCalls = !fits;
-    const { calls, drafts } = takeCalls(
-      fits ? waiting : [],
-      outcomes === null ? createBudget(ENQUEUE_OPS_MAX) : budget,
-    );
-    if (calls.length === 0 && outcomes === null) return null;
-    const canStart = drafts.length > 0 && drafts.every(({ record }) => isReady(record));
-    return {
-      calls,
-      drafts,
-      outcomes,
-      immediateClaim: canStart ? findImmediateClaim(drafts, [worker?.propose, ...externalWorkers]) : null,
-    };
+    const outcomes = preferCalls && first !== undefined ? null : (worker?.outcomes(budget) ?? null);
+    preferCalls = outcomes !== null && first !== undefined && !fits(first, budget);
+    const calls = preferCalls ? [] : takeCalls(shared, outcomes === null ? createBudget(ENQUEUE_OPS_MAX) : budget);
+    return toBatch(calls, outcomes);
   };
 
   const send = async (lane: Lane, batch: Batch): Promise<void> => {
     const endBatchWait = (): void => {
       clearTimeout(multiCallBatches.get(batch));
-      if (multiCallBatches.delete(batch)) batcher.wake();
+      if (multiCallBatches.delete(batch)) sharedBatcher.wake();
     };
     if (batch.calls.length > 1) multiCallBatches.set(batch, setTimeout(endBatchWait, BATCHING.ms));
     try {
-      const isWritten = await writeBatch(batch, (write) => lane.write(write, { signal, retryUntilKnown: false }));
-      for (const { count } of isWritten ? batch.drafts : []) metrics.enqueued(count);
-      for (const { resolve, ids } of batch.calls) resolve(isWritten ? ids : null);
+      await commitBatch(lane, batch);
     } catch (error) {
       for (const { reject } of batch.calls) reject(error);
     }
     endBatchWait();
   };
 
-  const batcher = createBatcher(lanes.shared, { next: () => (shouldWaitForBatch() ? null : next(shared)), send });
-  const guardedBatcher = createBatcher(lanes.guarded, { next: () => next(guarded), send });
+  const sharedBatcher = createBatcher(deps.lanes.shared, { next: nextShared, send });
+  const separateBatcher = createBatcher(deps.lanes.separate, {
+    next: () => toBatch(separate.splice(0, 1), null),
+    send,
+  });
   return {
-    enqueue: (jobs, guard = null) =>
+    enqueue: (jobs, guard = NO_KEYS) =>
       new Promise((resolve, reject) => {
-        const texts = jobs.map(({ record }) => textInPage(record));
-        const bytes = texts.reduce((sum, text) => sum + JOB_OVERHEAD_BYTES + Buffer.byteLength(text), 0);
-        const call = { jobs, texts, bytes, guard, ids: [], resolve, reject };
-        if (guard === null) shared.push(call);
-        else if (jobs[0]?.record.queue === FAILOVER_QUEUE) guarded.unshift(call);
-        else guarded.push(call);
-        (guard === null ? batcher : guardedBatcher).wake();
+        const absentKeys = 'absentKeys' in guard ? guard.absentKeys : [];
+        const compares = 'compares' in guard ? guard.compares : absentKeys.map(absent);
+        const cost = estimateCost(jobs, absentKeys.length);
+        const call = { jobs, cost, absentKeys, compares, ops: guard.ops, ids: [], resolve, reject };
+        const isFailover = jobs[0]?.record.queue === FAILOVER_QUEUE;
+        const isShared = !isFailover && 'absentKeys' in guard;
+        if (isFailover) separate.unshift(call);
+        else (isShared ? shared : separate).push(call);
+        (isShared ? sharedBatcher : separateBatcher).wake();
       }),
     offerTo: (propose) => {
       externalWorkers.add(propose);
       return () => void externalWorkers.delete(propose);
     },
-    wake: batcher.wake,
+    wake: sharedBatcher.wake,
     setWorker: (current) => {
       worker = current;
     },
   };
 };
 
-const estimateOps = (jobs: readonly NewJob[]): number => {
-  if (jobs.length === 1 && jobs[0]?.record.awaits === undefined) return 3;
-  const load = createOpsEstimator();
-  let ops = 0;
-  for (const job of jobs) ops = load.add(job);
-  return ops;
+const estimateCost = (jobs: readonly NewJob[], keyCount: number): WriteCost => {
+  const addCost = createCostEstimator();
+  let cost: WriteCost = { ops: 0, bytes: 0 };
+  for (const job of jobs) cost = addCost(job);
+  return { ops: cost.ops + keyCount, bytes: cost.bytes };
+};
+
+const fits = ({ cost }: EnqueueCall, budget: TxnBudget): boolean =>
+  cost.ops <= budget.ops && cost.bytes <= budget.bytes;
+
+/**
+ * Removes and returns as many waiting calls as fit in the budget, but at least one. A transaction cannot create a key
+ * twice, so a call that repeats a key keeps waiting.
+ */
+const takeCalls = (waiting: EnqueueCall[], budget: TxnBudget): readonly EnqueueCall[] => {
+  const calls: EnqueueCall[] = [];
+  const skipped: EnqueueCall[] = [];
+  const usedKeys = new Set<string>();
+  for (const call of waiting) {
+    if (calls.length > 0 && !fits(call, budget)) break;
+    if (call.absentKeys.some((key) => usedKeys.has(key))) {
+      skipped.push(call);
+      continue;
+    }
+    for (const key of call.absentKeys) usedKeys.add(key);
+    budget.ops -= call.cost.ops;
+    budget.bytes -= call.cost.bytes;
+    calls.push(call);
+  }
+  waiting.splice(0, calls.length + skipped.length, ...skipped);
+  return calls;
 };
 
 /** Returns the claim of the first worker that takes all jobs of these drafts. */
@@ -287,51 +238,73 @@ const findImmediateClaim = (
   return null;
 };
 
-const toJobRefs = ({ page, texts, record: { timeoutMs } }: PageDraft): JobRef[] =>
-  texts?.map((_, slot) => ({ id: idInPage(page, slot), storage: 'page', attempt: 1, timeoutMs })) ?? [
-    { id: idInPage(page, 0), storage: 'standalone', attempt: 1, timeoutMs },
-  ];
+const createCommitter = (deps: WriterDeps) => {
+  const { signal, metrics } = deps;
+  const addToDrafts = createDraftBuilder(deps);
 
-/** Builds the put operation that stores the ready jobs of a draft. */
-const putDraft = ({ page, record, texts }: PageDraft): Extract<Op, { kind: 'put' }> => ({
-  kind: 'put',
-  key: getStorageKey({ id: idInPage(page, 0), storage: texts === null ? 'standalone' : 'page' }),
-  value: texts === null ? encodeJson(record) : encodePage(record, texts),
-});
+  /** Distributes the jobs of these calls over pages, and assigns the job IDs. */
+  const draftCalls = (calls: readonly EnqueueCall[]): readonly PageDraft[] => {
+    const drafts: PageDraft[] = [];
+    for (const call of calls) call.ids = call.jobs.map((job) => addToDrafts(drafts, job));
+    return drafts;
+  };
 
-/** Builds the write that stores the jobs of a draft without claiming them. */
-const putUnclaimed = (draft: PageDraft): Partial<LaneWrite> => {
-  const { page, queueId, record, count } = draft;
-  if (draft.texts === null)
-    return isReady(record) ? putReady(idInPage(page, 0), record) : putWaiting(idInPage(page, 0), record, 'scheduled');
-  const open = putOpen(page, { v: 1, kind: record.kind, timeoutMs: record.timeoutMs, slots: [[0, count]] });
-  return { ops: [putDraft(draft), open], counts: [{ queueId, phase: 'queued', by: count }] };
+  /**
+   * Commits a batch and resolves its calls. After a rejection, the calls whose guards hold are written again on the
+   * same lane, without the claim, the outcomes or any newer call, so that other callers cannot make them fail forever.
+   */
+  const commitBatch = async (lane: Lane, first: Batch): Promise<void> => {
+    let batch = first;
+    while (!(await writeBatch(batch, (write) => lane.write(write, { signal, retryUntilKnown: false })))) {
+      const rejected = new Set(await findRejectedCalls(deps, batch));
+      for (const { resolve } of rejected) resolve(null);
+      const calls = batch.calls.filter((call) => !rejected.has(call));
+      if (calls.length === 0) return;
+      const drafts = rejected.size === 0 ? batch.drafts : draftCalls(calls);
+      batch = { calls, drafts, immediateClaim: null, outcomes: null };
+    }
+    for (const { count } of batch.drafts) metrics.enqueued(count);
+    for (const { resolve, ids } of batch.calls) resolve(ids);
+  };
+
+  return { draftCalls, commitBatch };
 };
 
-/**
- * Commits a batch. Returns false if a guard's condition failed. If the immediate claim or the outcomes are rejected,
- * the jobs are written again without them and with the same IDs.
- */
+/** Returns the calls of a rejected batch whose guards failed. A failed claim or outcome rejects no call. */
+const findRejectedCalls = async ({ etcd, signal }: WriterDeps, batch: Batch): Promise<readonly EnqueueCall[]> => {
+  const guarded = batch.calls.filter(({ compares }) => compares.length > 0);
+  const hasOnlyCalls = batch.immediateClaim === null && batch.outcomes === null;
+  if (hasOnlyCalls && guarded.length === 1) return guarded;
+  const reads = guarded.flatMap(({ absentKeys }) => absentKeys.map((key): Op => ({ kind: 'get', key })));
+  const gets = reads.length === 0 ? [] : (await etcd.txn({ compares: [], then: reads }, { signal })).gets;
+  const existing = new Set(gets.flatMap((kv) => kv?.key ?? []));
+  const rejected = guarded.filter(({ absentKeys }) => absentKeys.some((key) => existing.has(key)));
+  // If the key has disappeared again, the failed guard is unknown. Callers with keys retry a limited number of times.
+  return hasOnlyCalls && rejected.length === 0 ? guarded : rejected;
+};
+
+/** Returns true if the outcomes release a unique key that a call creates. etcd rejects both in one transaction. */
+const releasesKeyOf = (calls: readonly EnqueueCall[], outcomes: Partial<LaneWrite>): boolean => {
+  const written = new Set(outcomes.ops?.map(({ key }) => key));
+  return written.size > 0 && calls.some(({ absentKeys }) => absentKeys.some((key) => written.has(key)));
+};
+
+/** Sends a batch once, and reports the result to its claim and its outcomes. Returns false if nothing was written. */
 const writeBatch = async (
   { calls, drafts, immediateClaim, outcomes }: Batch,
   write: (write: LaneWrite) => ReturnType<Lane['write']>,
 ): Promise<boolean> => {
-  const guards = () =>
-    calls.flatMap(({ guard, ids }) => (guard === null ? [] : [{ compares: guard.compares, ops: guard.ops(ids) }]));
-  const buildUnclaimedWrite = () => joinWrites([...drafts.map(putUnclaimed), ...guards()]);
-  if (immediateClaim === null && outcomes === null) return (await write(buildUnclaimedWrite())).ok;
   let isSent = false;
   try {
     const puts = immediateClaim === null ? [] : drafts.map(putDraft);
     const counts = drafts.map(({ queueId, count }) => ({ queueId, phase: 'running' as const, by: count }));
-    const jobsWrite =
-      immediateClaim === null
-        ? buildUnclaimedWrite()
-        : joinWrites([{ ops: puts, counts }, immediateClaim.write, ...guards()]);
-    const combinedWrite = outcomes === null ? jobsWrite : joinWrites([jobsWrite, await outcomes.prepare()]);
-    isSent = true;
-    const result = await write(combinedWrite);
-    if (result.ok) {
+    const jobs = immediateClaim === null ? drafts.map(putUnclaimed) : [{ ops: puts, counts }, immediateClaim.write];
+    const backlog = drafts.map(({ queueId, backlogBytes: by }) => ({ queueId, phase: 'backlogBytes' as const, by }));
+    const guards = calls.map(({ compares, ops, ids }) => ({ compares, ops: ops(ids) }));
+    const outcomesWrite = outcomes === null ? {} : await outcomes.prepare();
+    isSent = !releasesKeyOf(calls, outcomesWrite);
+    const result = isSent ? await write(joinWrites([...jobs, { counts: backlog }, ...guards, outcomesWrite])) : null;
+    if (result?.ok) {
       outcomes?.onWritten(result.revision);
       immediateClaim?.onCommitted(result.revision, new Map(puts.map(({ key, value }) => [key, value])));
       return true;
@@ -344,7 +317,7 @@ const writeBatch = async (
   }
   outcomes?.writeSeparately();
   immediateClaim?.onRejected();
-  return calls.length > 0 && (await write(buildUnclaimedWrite())).ok;
+  return false;
 };
 
 /** Returns true if the error guarantees that no copy of the transaction was applied. */

@@ -1,31 +1,35 @@
 /**
- * Writes the outcomes of external workers' attempts, on whichever replica receives them. Concurrent outcomes from one
- * worker share a transaction, which compares the registration and each claim. If two replicas change the same claim at
- * once, one of them reads the claim again and retries.
+ * Writes the outcomes of external workers' attempts, on whichever replica receives them. Concurrent outcomes share a
+ * transaction, which compares each registration and each claim. If the transaction is rejected, each worker's claims
+ * are read again, and its outcomes are retried in a transaction of their own.
  */
 import { AppError } from '@quorate/core/errors/app-error';
 import type { AttemptEnd } from '@quorate/core/jobs/end-attempt';
 import { parseJobId } from '@quorate/core/jobs/job-id';
+import type { JobRecord } from '@quorate/core/jobs/job-record';
 import type { Clock } from '@quorate/kit/clock';
 import { createBatcher } from '../store/batcher';
-import type { Buckets } from '../store/expiry-buckets';
 import type { ExternalWorker } from '../store/external-registry';
+import { findEvicted, jobEvictedError } from '../store/history-store';
 import { LANE_OPS_MAX, type Lane } from '../store/lane';
 import { readFreedStep } from '../store/limits-store';
 import { createBudget, fitOutcomes, planOutcomes } from '../store/outcome-store';
+import { type PayloadVault, redactFailure } from '../store/payload-vault';
 import { dropProgress, findJobsWithProgress } from '../store/progress-store';
 import { type FoundJob, findJobs } from '../store/read-store';
 import { joinWrites } from '../store/records';
 import {
   type FoundClaim,
+  getFencingToken,
   type JobsEtcd,
-  mapJobsToClaims,
   readClaims,
   readJobValues,
   registered,
 } from '../store/worker-store';
-import { loadClaim } from './claim';
+import { type LoadedClaim, loadClaim } from './claim';
+import type { ClaimCache } from './claim-cache';
 import type { JobMetricsSink } from './job-metrics';
+import type { Limits } from './limits';
 
 export type ExternalOutcome = {
   readonly worker: ExternalWorker;
@@ -49,11 +53,19 @@ const MAX_PROGRESS_DELETES = 50;
 export type ExternalOutcomeWriterDeps = {
   readonly etcd: JobsEtcd;
   readonly lanes: readonly Lane[];
-  readonly buckets: Buckets;
   readonly clock: Pick<Clock, 'now'>;
   readonly random: () => number;
   readonly signal: AbortSignal;
   readonly metrics: Pick<JobMetricsSink, 'finished'>;
+  /** Decrypts the secrets that must be removed from the errors that workers report. */
+  readonly vault?: Pick<PayloadVault, 'decrypt'>;
+  /** What this replica knows from the claim requests that it serves. Without it, everything is read from etcd. */
+  readonly local?: {
+    readonly claimCache: ClaimCache;
+    readonly limits: Pick<Limits, 'freed'>;
+    /** Called for each outcome that this writer has stored. */
+    readonly onEnded: (worker: ExternalWorker, jobId: string, fence: string) => void;
+  };
 };
 
 export type ExternalOutcomeWriter = {
@@ -64,19 +76,23 @@ export type ExternalOutcomeWriter = {
   readonly end: (ended: ExternalOutcome) => Promise<void>;
 };
 
-/** Creates the writer that batches outcomes by worker. Each worker has at most one transaction in flight. */
+/** Creates the writer that batches outcomes. Each worker has at most one transaction in flight. */
 export const createExternalOutcomeWriter = (deps: ExternalOutcomeWriterDeps): ExternalOutcomeWriter => {
   let waiting: PendingOutcome[] = [];
   const busy = new Set<string>();
 
   const next = (): readonly PendingOutcome[] | null => {
-    const first = waiting.find(({ worker }) => !busy.has(worker.registration.id));
+    const ready = waiting.filter((item) => !busy.has(getWorkerId(item)));
+    const [first] = ready;
     if (first === undefined) return null;
-    const { id } = first.worker.registration;
-    const batch = waiting.filter(({ worker }) => worker.registration.id === id);
+    // A worker whose write was rejected is retried alone, so that it cannot fail the outcomes of other workers again.
+    const rejected = new Set(ready.filter(({ tries }) => tries > 0).map(getWorkerId));
+    const batch = ready.filter((item) =>
+      rejected.has(getWorkerId(first)) ? getWorkerId(item) === getWorkerId(first) : !rejected.has(getWorkerId(item)),
+    );
     const selected = new Set(batch.slice(0, MAX_BATCH_SIZE));
     waiting = waiting.filter((item) => !selected.has(item));
-    busy.add(id);
+    for (const item of selected) busy.add(getWorkerId(item));
     return [...selected];
   };
 
@@ -90,7 +106,7 @@ export const createExternalOutcomeWriter = (deps: ExternalOutcomeWriterDeps): Ex
     } catch (error) {
       for (const { reject } of batch) reject(error);
     } finally {
-      busy.delete(id);
+      for (const item of batch) busy.delete(getWorkerId(item));
     }
   };
 
@@ -111,33 +127,70 @@ export const createExternalOutcomeWriter = (deps: ExternalOutcomeWriterDeps): Ex
   };
 };
 
+const getWorkerId = ({ worker }: ExternalOutcome): string => worker.registration.id;
+
+/**
+ * Returns the claims that the outcomes may belong to. A worker's claims are read unless all that it reports on are
+ * cached. `cached` holds the cached claims by key.
+ */
+const findClaims = async ({ etcd, local, signal }: ExternalOutcomeWriterDeps, batch: readonly PendingOutcome[]) => {
+  const fences = new Map<string, Set<string>>();
+  for (const item of batch) {
+    const worker = getWorkerId(item);
+    fences.set(worker, (fences.get(worker) ?? new Set<string>()).add(item.fence));
+  }
+  const cached = new Map<string, LoadedClaim>();
+  const findForWorker = async ([worker, tokens]: [string, Set<string>]): Promise<readonly FoundClaim[]> => {
+    const hits = [...tokens].flatMap((fence) => local?.claimCache.get(worker, fence) ?? []);
+    if (hits.length < tokens.size) return (await readClaims(etcd, { worker }, signal)).claims;
+    for (const hit of hits) cached.set(hit.claim.key, hit);
+    return hits.map(({ claim }) => claim);
+  };
+  return { claims: (await Promise.all([...fences].map(findForWorker))).flat(), cached };
+};
+
+/** Returns the claim as a write at `modRevision` has left it. */
+const keepJobs = ({ claim, jobs }: LoadedClaim, rest: FoundClaim['jobs'], modRevision: bigint): LoadedClaim => {
+  const ids = new Set(rest.map(({ id }) => id));
+  return { claim: { ...claim, jobs: rest, modRevision }, jobs: jobs.filter(({ id }) => ids.has(id)) };
+};
+
+const redactEnd = ({ vault }: ExternalOutcomeWriterDeps, end: AttemptEnd, record: JobRecord | null): AttemptEnd =>
+  'error' in end && vault !== undefined && record !== null
+    ? { ...end, error: redactFailure(vault, record, end.error) }
+    : end;
+
 /** Writes as many outcomes as possible in one transaction, and returns the outcomes that must be retried. */
 const writeOutcomes = async (
   deps: ExternalOutcomeWriterDeps & { readonly lane: Lane },
   batch: readonly PendingOutcome[],
 ): Promise<readonly PendingOutcome[]> => {
-  const { etcd, lane, signal } = deps;
-  const worker = batch[0]?.worker.registration;
-  if (worker === undefined) return [];
+  const { etcd, lane, local, signal } = deps;
   const ids = batch.map(({ jobId }) => jobId);
-  const [{ claims }, withProgress] = await Promise.all([
-    readClaims(etcd, { worker: worker.id }, signal),
+  const [{ claims, cached }, withProgress] = await Promise.all([
+    findClaims(deps, batch),
     findJobsWithProgress(etcd, ids, signal),
   ]);
   const { found, missing, postponed } = matchClaims(claims, batch, withProgress);
   await handleMissingClaims(etcd, missing, signal);
   const reported = claims.flatMap((claim) => {
-    const jobs = claim.jobs.filter(({ id }) => found.has(id));
+    const fence = getFencingToken(claim);
+    const jobs = claim.jobs.filter(({ id }) => found.get(id)?.fence === fence);
     return jobs.length === 0 ? [] : [{ claim, jobs }];
   });
-  const values = await readJobValues(etcd, { jobs: reported.flatMap(({ jobs }) => jobs) }, signal);
+  const unloaded = reported.flatMap(({ claim, jobs }) => (cached.has(claim.key) ? [] : jobs));
+  const values = await readJobValues(etcd, { jobs: unloaded }, signal);
   const budget = createBudget(LANE_OPS_MAX - Math.min(withProgress.size, MAX_PROGRESS_DELETES));
   const endedAtMs = deps.clock.now();
   const parts = reported.flatMap(({ claim, jobs }) => {
-    const all = loadClaim({ ...claim, jobs }, values).jobs.map((job) => {
-      const item = found.get(job.id) as PendingOutcome;
-      return { job, item, end: item.end, endedAtMs };
-    });
+    const reportedIds = new Set(jobs.map(({ id }) => id));
+    const loaded = (cached.get(claim.key) ?? loadClaim({ ...claim, jobs }, values)).jobs;
+    const all = loaded
+      .filter(({ id }) => reportedIds.has(id))
+      .map((job) => {
+        const item = found.get(job.id) as PendingOutcome;
+        return { job, item, end: redactEnd(deps, item.end, job.record), endedAtMs };
+      });
     const outcomes = fitOutcomes(all, budget);
     return outcomes.length === 0 ? [] : [{ claim, outcomes }];
   });
@@ -148,18 +201,28 @@ const writeOutcomes = async (
     for (const item of deferred) item.tries += 1;
     return deferred;
   }
-  const ended = await Promise.all(parts.map(({ claim, outcomes }) => planOutcomes(deps, claim, outcomes)));
+  const ended = parts.map(({ claim, outcomes }) => planOutcomes(deps, claim, outcomes));
   const queues = included.flatMap(({ job }) => job.record?.queue ?? []);
   const progressDeletes = included.flatMap(({ job }) => (withProgress.has(job.id) ? [dropProgress(job.id)] : []));
+  const workers = new Map(included.map(({ item }) => [getWorkerId(item), item.worker.registration]));
   const write = joinWrites([
-    { compares: [registered(worker)], ops: progressDeletes },
+    { compares: [...workers.values()].map(registered), ops: progressDeletes },
     ...ended.map((candidate) => candidate.write),
-    await readFreedStep(etcd, queues, signal),
+    // A replica that has claimed jobs watches the rules of the queues.
+    local !== undefined && cached.size > 0 ? local.limits.freed(queues) : await readFreedStep(etcd, queues, signal),
   ]);
-  if (!(await lane.write(write, { signal, retryUntilKnown: true })).ok) {
+  for (const { claim } of parts) local?.claimCache.delete(claim);
+  const result = await lane.write(write, { signal, retryUntilKnown: true });
+  if (!result.ok) {
     for (const { item } of included) item.tries += 1;
     return [...included.map(({ item }) => item), ...deferred];
   }
+  for (const [index, { claim }] of parts.entries()) {
+    const hit = cached.get(claim.key);
+    const rest = ended[index]?.rest ?? [];
+    if (hit !== undefined && rest.length > 0) local?.claimCache.set(keepJobs(hit, rest, result.revision));
+  }
+  for (const { item } of included) local?.onEnded(item.worker, item.jobId, item.fence);
   // Another replica's clock may have set the claim time, so the duration can be negative.
   for (const [index, { claim }] of parts.entries())
     for (const phase of ended[index]?.phases ?? [])
@@ -169,21 +232,25 @@ const writeOutcomes = async (
 };
 
 /**
- * Matches each outcome to a claim, by job ID and fencing token. An outcome is postponed to a later transaction if it is
- * the second one for its job, or if too many jobs have progress to delete.
+ * Matches each outcome to a claim, by worker, fencing token and job ID. An outcome is postponed to a later transaction
+ * if it is the second one for its job, or if too many jobs have progress to delete.
  */
 const matchClaims = (
   claims: readonly FoundClaim[],
   batch: readonly PendingOutcome[],
   withProgress: ReadonlySet<string>,
 ) => {
-  const tokens = mapJobsToClaims(claims);
+  const heldJobs = new Map<string, ReadonlySet<string>>(
+    claims.map(
+      (claim) => [`${claim.worker} ${getFencingToken(claim)}`, new Set(claim.jobs.map(({ id }) => id))] as const,
+    ),
+  );
   const found = new Map<string, PendingOutcome>();
   const missing: PendingOutcome[] = [];
   const postponed: PendingOutcome[] = [];
   let progressDeletes = 0;
   for (const item of batch) {
-    if (tokens.get(item.jobId)?.fence !== item.fence) missing.push(item);
+    if (!heldJobs.get(`${getWorkerId(item)} ${item.fence}`)?.has(item.jobId)) missing.push(item);
     else if (found.has(item.jobId)) postponed.push(item);
     else if (withProgress.has(item.jobId) && ++progressDeletes > MAX_PROGRESS_DELETES) postponed.push(item);
     else found.set(item.jobId, item);
@@ -199,7 +266,12 @@ const handleMissingClaims = async (
 ): Promise<void> => {
   const ids = outcomes.map(({ jobId }) => jobId).filter((id) => parseJobId(id) !== null);
   const jobs = new Map((await findJobs(etcd, ids, signal)).map((job) => [job.id, job]));
-  for (const outcome of outcomes) settleFromHistory(outcome, jobs.get(outcome.jobId));
+  const missing = ids.filter((id) => !jobs.has(id));
+  const evicted = await findEvicted(etcd, missing, signal);
+  for (const outcome of outcomes) {
+    if (evicted.has(outcome.jobId)) outcome.reject(jobEvictedError(outcome.jobId));
+    else settleFromHistory(outcome, jobs.get(outcome.jobId));
+  }
 };
 
 const settleFromHistory = (

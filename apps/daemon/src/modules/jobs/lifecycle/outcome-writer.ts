@@ -75,9 +75,7 @@ export const createOutcomeWriter = (deps: OutcomeWriterDeps) => {
   const createBatch = (parts: readonly ClaimOutcomes[]): OutcomeBatch => {
     let plans: readonly OutcomePlan[] | null = null;
     const prepare = async (): Promise<LaneWrite> => {
-      plans ??= await Promise.all(
-        parts.map(({ activeClaim, outcomes }) => planOutcomes(deps, activeClaim.claim, outcomes)),
-      );
+      plans ??= parts.map(({ activeClaim, outcomes }) => planOutcomes(deps, activeClaim.claim, outcomes));
       const queues = new Set<string>();
       for (const { outcomes } of parts) for (const { job } of outcomes) queues.add(job.record?.queue ?? '');
       return joinWrites([

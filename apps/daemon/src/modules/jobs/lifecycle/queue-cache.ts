@@ -20,7 +20,7 @@ const EMPTY_ROSTER: WorkerRoster = {
   workers: [],
   longWorkers: [],
   external: new Map(),
-  kinds: new Set(),
+  requests: new Map(),
   revision: 0n,
 };
 

@@ -1,11 +1,13 @@
 /** Tests `POST /v1/jobs/batch` against a real etcd. No worker runs, so jobs stay queued. */
 import { type EnqueueBatchOutput, JOB_PAYLOAD_MAX_BYTES } from '@quorate/core/api/jobs';
 import { AppError } from '@quorate/core/errors/app-error';
+import { getPageName } from '@quorate/core/jobs/job-id';
 import type { Json } from '@quorate/core/text/json-value';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { fromTrpcError } from '../../../platform/rpc/trpc-error';
+import { keys } from '../../../platform/store/keys';
 import { readQueues } from '../store/read-store';
 import { type ApiReplica, countCommits, startApiReplica } from '../testing/api-replica';
 
@@ -123,24 +125,39 @@ describe('a resent batch', () => {
     const runAtMs = Date.now() + 3_600_000;
     const n1 = await start('n1');
     const n2 = await start('n2', { ...systemClock, now: () => runAtMs + 1 });
-    const jobs = manyJobs(80, () => ({ runAt: new Date(runAtMs).toISOString() }));
+    const jobs = manyJobs(400, () => ({ runAt: new Date(runAtMs).toISOString() }));
     n1.state.beforeTxn = ({ then }) => {
       const count = then.filter((op) => op.kind === 'put' && op.key.includes('/due/')).length;
-      return count > 40 ? Promise.reject(new AppError('INTERNAL', { message: 'injected failure' })) : undefined;
+      // The first transaction has two pages, and the second has one.
+      return count > 1 ? Promise.reject(new AppError('INTERNAL', { message: 'injected failure' })) : undefined;
     };
     expect(await send(n1, jobs, 'request').catch(fromTrpcError)).toMatchObject({ data: { outcome: 'unknown' } });
     await expect.poll(countJobs).toBeGreaterThan(0);
     const results = await send(n2, jobs, 'request');
     expect(new Set(toStates(results))).toEqual(new Set(['new', 'existing']));
-    expect([new Set(toIds(results)).size, await countJobs()]).toEqual([80, 80]);
+    expect([new Set(toIds(results)).size, await countJobs()]).toEqual([400, 400]);
   });
 
-  it('reports a deleted job without failing the other jobs', async () => {
+  it('returns the ID of a deleted job, and does not create the job again', async () => {
     const replica = await start();
-    const [id = ''] = toIds(await send(replica, manyJobs(2), 'request'));
+    const ids = toIds(await send(replica, manyJobs(2), 'request'));
+    const [id = ''] = ids;
     await replica.api.jobs.cancel({ id });
     await replica.api.jobs.remove({ id });
-    expect(toStates(await send(replica, manyJobs(2), 'request'))).toEqual(['NOT_FOUND', 'existing']);
+    expect(await send(replica, manyJobs(2), 'request')).toEqual(ids.map((jobId) => ({ id: jobId, isNew: false })));
+    expect(await countJobs()).toBe(1);
+  });
+
+  it('returns the same duplicates, even if they have been deleted', async () => {
+    const replica = await start();
+    const [id = ''] = toIds(await send(replica, [job(0, { uniqueKey: 'a' })]));
+    const jobs = ['a', 'b', 'b'].map((uniqueKey, n) => job(n, { uniqueKey }));
+    const first = await send(replica, jobs, 'request');
+    expect(toStates(first)).toEqual(['existing', 'new', 'existing']);
+    expect(toIds(first)).toEqual([id, toIds(first)[1], toIds(first)[1]]);
+    await replica.api.jobs.cancel({ id });
+    await replica.api.jobs.remove({ id });
+    expect([toIds(await send(replica, jobs, 'request')), await countJobs()]).toEqual([toIds(first), 1]);
   });
 
   it('is rejected if its jobs have changed', async () => {
@@ -151,7 +168,48 @@ describe('a resent batch', () => {
   });
 });
 
+describe('concurrent requests with idempotency keys', () => {
+  it('create their jobs once, although some of them repeat a key', async () => {
+    const replica = await start();
+    const sendWithKey = (key: string) => send(replica, [job(0, { uniqueKey: key })], key);
+    const known = await sendWithKey('known');
+    const results = await Promise.all(['a', 'known', 'b', 'a', 'c'].map(sendWithKey));
+    const ids = results.flatMap(toIds);
+    expect(results.flatMap(toStates).toSorted()).toEqual(['existing', 'existing', 'new', 'new', 'new']);
+    expect([ids[1], ids[3]]).toEqual([toIds(known)[0], ids[0]]);
+    expect([await countJobs(), replica.state.metrics]).toEqual([4, { enqueued: 4 }]);
+  });
+
+  it('share commits', async () => {
+    const replica = await start();
+    await send(replica, [job(0)], 'first');
+    const sendAll = () => Promise.all(manyJobs(20).map((one, n) => send(replica, [one], `request-${n}`)));
+    expect(await countCommits(server, sendAll)).toBeLessThan(10);
+    expect(await countJobs()).toBe(21);
+  });
+});
+
+describe('a unique key whose job no longer exists', () => {
+  it('does not suppress a new job', async () => {
+    const n1 = await start('n1');
+    const n2 = await start('n2', { ...systemClock, now: () => Date.now() + 3_600_000 });
+    const jobs = [job(0, { uniqueKey: 'a' })];
+    const [id = ''] = toIds(await send(n1, jobs));
+    expect(toIds(await send(n2, jobs))).toEqual([id]);
+    await server.client.txn({ compares: [], then: [{ kind: 'delete', key: keys.jobs.open(getPageName(id)) }] });
+    expect(toStates(await send(n2, jobs))).toEqual(['new']);
+  });
+});
+
 describe('a large batch', () => {
+  it('needs one commit for 300 delayed jobs and 90 unique keys', async () => {
+    const replica = await start();
+    await send(replica, [job(0)], 'first');
+    const jobs = manyJobs(390, (n): Fields => (n < 300 ? { delay: '1h' } : { uniqueKey: `key-${n}` }));
+    expect(await countCommits(server, () => send(replica, jobs, 'request'))).toBe(1);
+    expect(await countJobs()).toBe(391);
+  });
+
   it.each([null, 'request'])('needs one commit for 1,000 jobs (idempotency key: %s)', async (key) => {
     const replica = await start();
     // The first request also creates the queue and the retention lease.
@@ -172,7 +230,8 @@ describe('a large batch', () => {
     ['multi-byte payloads', 1_000, () => ({ payload: { text: '語'.repeat(620) } })],
     ['large secrets', 8, () => ({ payload: { pin: 'x'.repeat(250_000) }, secrets: ['pin'] })],
     ['many queues and priorities', 200, (n) => ({ queue: `q${n % 45}`, priority: n % 10 })],
-    ['delayed jobs', 200, (n): Fields => (n % 4 === 0 ? {} : { delay: '1h' })],
+    ['distant run times', 1_000, (n): Fields => (n % 4 === 0 ? {} : { delay: `${n}h` })],
+    ['unique keys', 1_000, (n) => ({ uniqueKey: `${n}`.padStart(128, '語') })],
   ];
   describe.each(['the request', 'each job'])('with an idempotency key for %s', { tags: ['extended'] }, (scope) => {
     it.each(shapes)("stays within etcd's limits with %s", async (_name, count, fields) => {

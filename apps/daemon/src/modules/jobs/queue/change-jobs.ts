@@ -20,12 +20,11 @@ import {
   requestUndo,
   retryInactiveJob,
 } from '../store/changes-store';
-import type { Buckets } from '../store/expiry-buckets';
-import { createLane, LANE_OPS_MAX, type LaneWrite } from '../store/lane';
+import { createLane, type LaneWrite } from '../store/lane';
 import { createLaneMutex } from '../store/lane-mutex';
 import { planLogDeletion } from '../store/log-store';
 import { type FoundJob, findJob } from '../store/read-store';
-import { joinWrites, unchanged } from '../store/records';
+import { joinWrites } from '../store/records';
 import type { JobsEtcd } from '../store/worker-store';
 import type { JobsEngine } from './engine';
 import { toJob, waitsForReplica } from './job-view';
@@ -35,7 +34,6 @@ type ChangeDeps = {
   readonly clock: Clock;
   readonly engine: JobsEngine;
   readonly replica: string;
-  readonly buckets: Buckets;
 };
 
 /** How long a cancel call waits for the job to stop before it returns. */
@@ -43,12 +41,10 @@ const CANCEL_WAIT_MS = 1_500;
 const CANCEL_POLL_MS = 25;
 const MAX_TRIES = 20;
 /**
- * How often to try to cancel a queued job directly while workers claim from the same page. After that, a cancel request
- * is stored instead.
+ * How often to try to cancel a job directly while other jobs of its page are claimed or become due. After that, a
+ * cancel request is stored instead.
  */
 const CANCEL_TRIES = 3;
-/** The maximum number of log chunks that one transaction deletes. The last transaction also deletes the job record. */
-const MAX_DELETES_PER_TXN = LANE_OPS_MAX - 18;
 
 /** Commits a write. Returns false if something has changed since the job was read. */
 type Write = (write: LaneWrite) => Promise<boolean>;
@@ -58,7 +54,7 @@ type Write = (write: LaneWrite) => Promise<boolean>;
  * phase or kind forbids the action, `JOB_COMMITTED` for a cancellation after the commit point, and `CONFLICT` after
  * repeated conflicts.
  */
-export const createChangeJobs = ({ etcd, clock, engine, replica, buckets }: ChangeDeps) => {
+export const createChangeJobs = ({ etcd, clock, engine, replica }: ChangeDeps) => {
   const withLane = createLaneMutex(createLane(etcd, `${replica}-a0`));
 
   const find = async (id: string, signal: AbortSignal): Promise<FoundJob> => {
@@ -96,15 +92,14 @@ export const createChangeJobs = ({ etcd, clock, engine, replica, buckets }: Chan
   const cancelIfInactive = async (id: string, signal: AbortSignal): Promise<void> => {
     const job = await findJob(etcd, id, signal);
     if (job?.decision === undefined || job.phase === 'running') return;
-    const write = await prepareCancellation({ kinds: engine.kinds, buckets, clock }, job, signal);
+    const write = await prepareCancellation({ kinds: engine.kinds, clock }, job, signal);
     await withLane((lane) => lane.write(write, { signal, retryUntilKnown: false }));
   };
 
   const cancel = async (id: string, signal: AbortSignal): Promise<Job> => {
-    const before = await change({ id, action: 'cancel', signal }, async (job, write, tries) => {
-      const nowMs = clock.now();
-      return write(planCancel(job, { nowMs, bucket: await buckets('cancelled', nowMs, signal), tries }));
-    });
+    const before = await change({ id, action: 'cancel', signal }, (job, write, tries) =>
+      write(planCancel(job, { nowMs: clock.now(), tries })),
+    );
     if (hasCommitPoint(before.record.kind)) await cancelIfInactive(id, signal);
     const deadline = clock.monotonic() + CANCEL_WAIT_MS;
     let current = await findJob(etcd, id, signal);
@@ -118,8 +113,11 @@ export const createChangeJobs = ({ etcd, clock, engine, replica, buckets }: Chan
   };
 
   const retry = async (id: string, signal: AbortSignal): Promise<Job> => {
-    const before = await change({ id, action: 'retry', signal }, (job, write) => {
+    const before = await change({ id, action: 'retry', signal }, async (job, write) => {
       requireRetryable(job, engine.generation);
+      // A job that is waiting or quarantined is already part of the backlog.
+      const problem = job.over === null ? null : await engine.backlog.check([job]);
+      if (problem !== null) throw problem;
       if (job.isReadable) return write(retryInactiveJob(job));
       throw new AppError('JOB_NOT_ALLOWED', {
         message: `the record of job ${id} is unreadable`,
@@ -129,18 +127,11 @@ export const createChangeJobs = ({ etcd, clock, engine, replica, buckets }: Chan
     return toJob((await findJob(etcd, id, signal)) ?? before);
   };
 
-  /**
-   * Deletes a job and its log. A long log is deleted in several transactions, oldest lines first. If that is
-   * interrupted, the job still exists and can be deleted again.
-   */
+  /** Deletes a job and its log. */
   const remove = async (id: string, signal: AbortSignal): Promise<Job> => {
-    const before = await change({ id, action: 'delete', signal }, async (job, write) => {
-      let deletes = await planLogDeletion(etcd, id, signal);
-      for (; deletes.length > MAX_DELETES_PER_TXN; deletes = deletes.slice(MAX_DELETES_PER_TXN))
-        if (!(await write({ compares: [unchanged(job.kv)], ops: deletes.slice(0, MAX_DELETES_PER_TXN), counts: [] })))
-          return false;
-      return write(joinWrites([await deleteInactiveJob(etcd, job, signal), { ops: deletes }]));
-    });
+    const before = await change({ id, action: 'delete', signal }, async (job, write) =>
+      write(joinWrites([await deleteInactiveJob(etcd, job, signal), await planLogDeletion(etcd, id, signal)])),
+    );
     await engine.dependents.updateNow(id, signal);
     return toJob(before);
   };
@@ -159,9 +150,8 @@ const planCancel = (job: FoundJob, options: Parameters<typeof requestUndo>[1] & 
       data: { phase },
     });
   }
-  return phase === 'running' || (phase === 'queued' && options.tries >= CANCEL_TRIES)
-    ? putCancelRequest(id, options)
-    : cancelInactiveJob(job, options);
+  const isContended = (phase === 'queued' || job.storage === 'page') && options.tries >= CANCEL_TRIES;
+  return phase === 'running' || isContended ? putCancelRequest(id, options) : cancelInactiveJob(job, options);
 };
 
 const requireRetryable = ({ id, phase, record }: FoundJob, generation: number | undefined): void => {

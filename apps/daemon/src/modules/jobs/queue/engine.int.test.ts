@@ -174,7 +174,8 @@ describe('createJobsEngine', () => {
 
   it('quarantines an unreadable record and continues', async () => {
     const { engine } = start('n1', async () => 'done', { works: false });
-    const id = await enqueue(engine, 1, { uniqueKey: 'a record of its own' });
+    // A job with a list of dependencies has its own record.
+    const id = await enqueue(engine, 1, { after: [] });
     const other = await enqueue(engine, 2);
     await server.client.txn({
       compares: [],

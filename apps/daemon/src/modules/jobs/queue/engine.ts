@@ -10,13 +10,14 @@ import { createBackoff } from '@quorate/kit/backoff';
 import type { Clock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
 import type { Logger } from '@quorate/kit/logger';
+import { createSharedLease } from '../../../platform/store/records';
 import { type FenceOffset, NO_FENCE_OFFSET } from '../fencing/store';
 import type { AnyJobKind } from '../job-kind';
+import { type Backlog, createBacklog } from '../lifecycle/backlog';
 import { createDependents, type Dependents } from '../lifecycle/dependents';
 import { createWriter, type Enqueuer } from '../lifecycle/enqueue';
 import { type JobMetricsSink, NOOP_METRICS } from '../lifecycle/job-metrics';
 import { createQueueCache, type QueueCache } from '../lifecycle/queue-cache';
-import { createBuckets } from '../store/expiry-buckets';
 import { createLane } from '../store/lane';
 import { createLaneMutex } from '../store/lane-mutex';
 import { type PayloadVault, plaintextVault } from '../store/payload-vault';
@@ -27,6 +28,7 @@ import type { WorkerDeps } from '../worker/worker-deps';
 
 /** The lease of long jobs, as a multiple of the worker's lease. */
 const LONG_LEASE_FACTOR = 6;
+const FAILURE_KEPT_SECONDS = 30 * 24 * 3_600;
 
 export type EngineOptions = {
   readonly replica: string;
@@ -49,6 +51,9 @@ export type EngineDeps = {
   /** The fencing offset as last read. Null or absent means that none is stored. */
   readonly fenceOffset?: () => FenceOffset | null;
   readonly idleMarker?: WorkerDeps['idleMarker'];
+  /** The budgets of the backlog and the history. By default, neither is limited in size. */
+  readonly space?: WorkerDeps['space'];
+  readonly admitOutput?: WorkerDeps['admitOutput'];
   readonly events?: WorkerDeps['events'];
   readonly generation?: WorkerDeps['generation'];
   /** Returns a project's budgets from memory. By default, every project has the default budgets. */
@@ -59,6 +64,7 @@ export type EngineDeps = {
 
 export type JobsEngine = {
   readonly enqueuer: Enqueuer;
+  readonly backlog: Backlog;
   readonly kinds: ReadonlyMap<string, AnyJobKind>;
   /** Adds job kinds. Call it before `work` and `workInternalOnly`. */
   readonly registerKinds: (kinds: readonly AnyJobKind[]) => void;
@@ -131,23 +137,23 @@ export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): Jobs
   const { etcd, clock, logger, random, signal, metrics = NOOP_METRICS, vault = plaintextVault } = deps;
   const { replica } = options;
   const kinds = new Map(options.kinds.map((kind) => [kind.kind, kind]));
-  const buckets = createBuckets(etcd);
+  const failureLease = createSharedLease(etcd, FAILURE_KEPT_SECONDS);
   const lane = (index: number) => createLane(etcd, `${replica}-e${index}`);
   // Two shared lanes are enough. More lanes would only make each batch smaller.
-  const lanes = { shared: [0, 1].map(lane), guarded: [2, 3, 4, 5].map(lane) };
+  const lanes = { shared: [0, 1].map(lane), separate: [2, 3, 4, 5].map(lane) };
   let workerId = '';
   const fenceOffset = () => deps.fenceOffset?.() ?? NO_FENCE_OFFSET;
   const queueCache = createQueueCache({ etcd, clock, logger, signal, fenceOffset }, () => workerId);
   const dependents = createDependents(
-    { etcd, buckets, clock, logger, withLane: createLaneMutex(createLane(etcd, `${replica}-d0`)) },
+    { etcd, clock, logger, withLane: createLaneMutex(createLane(etcd, `${replica}-d0`)) },
     signal,
   );
   const queueIds = new Map<string, Promise<string>>();
-  const writer = createWriter({ lanes, clock, signal, random, metrics });
+  const writer = createWriter({ etcd, lanes, clock, signal, random, metrics });
 
   const { findProject = withDefaultBudgets } = deps;
   const runSessions = createSessionRunner(
-    { ...deps, buckets, dependents, vault, queueCache, writer, metrics, findProject },
+    { ...deps, failureLease, dependents, vault, queueCache, writer, metrics, findProject },
     options,
     (id) => {
       workerId = id;
@@ -165,6 +171,7 @@ export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): Jobs
     dependents,
     metrics,
     enqueuer: writer,
+    backlog: createBacklog(deps),
     findProject,
     queueId: (queue, { kind = null, replica: target = null, project, isLong } = {}) => {
       const key = `${queue}/${kind ?? ''}/${target ?? ''}/${project ?? ''}/${isLong ?? ''}`;

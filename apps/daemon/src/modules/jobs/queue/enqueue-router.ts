@@ -21,12 +21,13 @@ import { requireCreateJob } from '@quorate/core/jobs/job-access';
 import { z } from 'zod';
 import type { Actor } from '../../../platform/rpc/actor';
 import { toInputError } from '../../../platform/rpc/input-error';
-import { auditAccessDenied } from '../../../platform/rpc/mutation-middleware';
+import { auditAccessDenied, getCallerIdentity } from '../../../platform/rpc/mutation-middleware';
 import { countJobWrites, operatorProcedure } from '../../../platform/rpc/procedures';
-import type { BatchItem } from './accept-batch';
-import type { EnqueueCaller, EnqueueResult } from './accept-jobs';
+import type { BatchItem, BatchResult } from './accept-batch';
+import type { EnqueueCaller } from './accept-jobs';
 import { type ItemResult, mapAccepted, toItemError, toItemRejection } from './item-results';
 import { type JobContext, requireReadJobs } from './job-permissions';
+import { applyKeyBudget, requireKeyBudget } from './key-budget';
 
 type EnqueueCall = { readonly ctx: JobContext; readonly path: string; readonly signal: AbortSignal | undefined };
 
@@ -42,6 +43,7 @@ const enqueueChecked = async (call: EnqueueCall, jobs: readonly EnqueueJob[]) =>
     if (isAppError(error, 'FORBIDDEN')) await auditDeniedKinds(call, jobs, error);
     throw error;
   }
+  await requireKeyBudget(call, jobs);
   return ctx.services.jobs.enqueue(jobs, toEnqueueCaller(ctx, signal));
 };
 
@@ -59,8 +61,8 @@ export const enqueueJob = operatorProcedure
     },
     record: 'never',
   })
-  .input(EnqueueJobSchema.strict())
-  .output(EnqueuedSchema)
+  .input(z.compile(EnqueueJobSchema.strict()))
+  .output(z.compile(EnqueuedSchema))
   .mutation(async (call) => {
     const [accepted] = await enqueueChecked(call, [call.input]);
     if (accepted === undefined)
@@ -104,16 +106,11 @@ export const enqueueBatch = operatorProcedure
   .output(z.compile(EnqueueBatchOutputSchema))
   .mutation(async (call) => {
     const { ctx, input, signal } = call;
-    const results = await mapAccepted<BatchItem, EnqueueResult>(await checkBatch(call, input.jobs), (accepted) =>
-      ctx.services.jobs.enqueueBatch(accepted, toEnqueueCaller(ctx, signal)),
+    const items = await applyKeyBudget(call, await checkBatch(call, input.jobs));
+    const results = await mapAccepted<BatchItem, BatchResult>(items, (accepted) =>
+      ctx.services.jobs.enqueueBatch(accepted, { ...toEnqueueCaller(ctx, signal), includeJobs: input.includeJobs }),
     );
-    return {
-      results: results.map((result) => {
-        if (result instanceof AppError) return { error: toItemError(result) };
-        const { job, isNew } = result;
-        return input.includeJobs ? { id: job.id, isNew, job } : { id: job.id, isNew };
-      }),
-    };
+    return { results: results.map((result) => (result instanceof AppError ? { error: toItemError(result) } : result)) };
   });
 
 const batchJobSchema = z.compile(BatchJobSchema);
@@ -157,7 +154,7 @@ const toEnqueueCaller = (
   signal: AbortSignal | undefined,
 ): EnqueueCaller => ({
   by: actor.name,
-  identity: JSON.stringify([actor.kind, actor.id ?? actor.name]),
+  identity: getCallerIdentity({ actor }),
   idempotencyKey,
   signal: signal ?? closing,
 });

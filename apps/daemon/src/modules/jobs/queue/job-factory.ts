@@ -21,10 +21,15 @@ import { buildNewJob, type JobRequest } from './new-job';
 import { createWaitingBudget } from './waiting-budget';
 
 type JobFactoryDeps = {
-  readonly engine: Pick<JobsEngine, 'enqueuer' | 'findProject' | 'generation' | 'kinds' | 'queueId' | 'vault'>;
+  readonly engine: Pick<
+    JobsEngine,
+    'backlog' | 'enqueuer' | 'findProject' | 'generation' | 'kinds' | 'queueId' | 'vault'
+  >;
   readonly service: Pick<JobsService, 'enqueue'>;
   readonly etcd: JobsEtcd;
   readonly clock: Pick<Clock, 'now'>;
+  /** Throws `NO_SPACE` if the database is too full for a user's job. By default, all jobs are accepted. */
+  readonly admitJob?: (job: JobRequest) => Promise<void>;
 };
 type KindAndPayload = Pick<JobRequest, 'kind' | 'payload' | 'secrets'>;
 type Guard = {
@@ -52,23 +57,29 @@ const RELEASING_KINDS: readonly string[] = [
 ] satisfies BuiltInKind[];
 
 /** Creates the operations that write one job, within the budget of the job's project. */
-const createJobWrites = ({ engine, service, etcd, clock }: JobFactoryDeps) => {
+const createJobWrites = ({ admitJob, engine, service, etcd, clock }: JobFactoryDeps) => {
   const withinBudget = createWaitingBudget(etcd, engine.findProject);
   return {
     /**
      * Validates a job, and throws the same errors as enqueueing. The returned `enqueue` writes the job and returns its
      * ID, or null if the guard failed and nothing was written. It throws `QUOTA_EXCEEDED` if the job's project has too
-     * many waiting jobs, unless the guard has `ignoresBudget`, or the job stops or deletes something.
+     * many waiting jobs, unless the guard has `ignoresBudget`, or the job stops or deletes something. For a user's
+     * job, it also throws `JOB_BACKLOG_FULL`.
      */
     prepare: async (input: JobRequest, actorName: string) => {
       const job = await buildNewJob({ engine, clock }, input, actorName);
+      await admitJob?.(input);
       const { payload, ciphertext } = job.record;
       return {
         storedPayload: { payload, ...(ciphertext === undefined ? {} : { ciphertext }) },
         enqueue: ({ compares, ops, ignoresBudget }: Guard): Promise<string | null> =>
           withinBudget(
             ignoresBudget || RELEASING_KINDS.includes(input.kind) ? null : getChargedProject(job.record),
-            async () => (await engine.enqueuer.enqueue([job], { compares, ops: ([id = '']) => ops(id) }))?.[0] ?? null,
+            async () => {
+              const problem = await engine.backlog.check([job]);
+              if (problem !== null) throw problem;
+              return (await engine.enqueuer.enqueue([job], { compares, ops: ([id = '']) => ops(id) }))?.[0] ?? null;
+            },
           ),
       };
     },
@@ -90,8 +101,8 @@ const createJobWrites = ({ engine, service, etcd, clock }: JobFactoryDeps) => {
   };
 };
 
-export const createJobFactory = ({ engine, service, etcd, clock }: JobFactoryDeps) => ({
-  ...createJobWrites({ engine, service, etcd, clock }),
+export const createJobFactory = ({ engine, service, etcd, clock, ...checks }: JobFactoryDeps) => ({
+  ...createJobWrites({ engine, service, etcd, clock, ...checks }),
   /** Like `prepare`, for several jobs that are written in one transaction. `enqueue` returns their IDs in order. */
   prepareAll: async (inputs: readonly JobRequest[], actorName: string) => {
     const jobs = await Promise.all(inputs.map((input) => buildNewJob({ engine, clock }, input, actorName)));

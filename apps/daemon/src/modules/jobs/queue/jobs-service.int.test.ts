@@ -306,7 +306,7 @@ describe('a job whose record cannot be read', () => {
   const breakJson = (value: Uint8Array): string => Buffer.from(value).toString().replace('{"n":1}', 'torn');
   const corruptJob = async (id: string, corrupt: (value: Uint8Array) => string): Promise<void> => {
     const { kvs } = await server.client.range({ prefix: keys.jobs.root });
-    const kv = kvs.find(({ key }) => [keys.jobs.waiting(id), keys.jobs.page(getPageName(id))].includes(key));
+    const kv = kvs.find(({ key }) => key === keys.jobs.page(getPageName(id)));
     if (kv === undefined) throw new Error(`there is no ${id}`);
     await server.client.txn({
       compares: [],
@@ -315,13 +315,14 @@ describe('a job whose record cannot be read', () => {
   };
 
   it.each([
-    ['queued and nested too deeply', {}, nestTooDeeply],
-    ['delayed and nested too deeply', { delay: '1h' }, nestTooDeeply],
-    ['queued and not valid JSON', {}, breakJson],
-    ['delayed and of an unknown version', { delay: '1h' }, () => '{"v":7,"kind":"test.run"}'],
-  ] as const)('can be listed, canceled and deleted if it is %s', async (_title, overrides, corrupt) => {
+    ['queued and nested too deeply', {}, nestTooDeeply, {}],
+    ['delayed and nested too deeply', { delay: '1h' }, nestTooDeeply, { delay: '1h' }],
+    ['queued and not valid JSON', {}, breakJson, {}],
+    ['delayed and of an unknown version', { delay: '1h' }, () => '{"v":7,"kind":"test.run"}', { delay: '2h' }],
+  ] as const)('can be listed, canceled and deleted if it is %s', async (...testCase) => {
+    const [, overrides, corrupt, ofOther] = testCase;
     const jobs = start('n1', null);
-    const [result, other] = await jobs.enqueue([jobRequest(1, overrides), jobRequest(2, overrides)], caller());
+    const [result, other] = await jobs.enqueue([jobRequest(1, overrides), jobRequest(2, ofOther)], caller());
     const id = result?.job.id ?? '';
     await corruptJob(id, corrupt);
     const { jobs: listed } = await jobs.list({ limit: 50 }, NEVER);

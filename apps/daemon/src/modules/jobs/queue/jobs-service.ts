@@ -4,25 +4,26 @@
  */
 
 import type { JobLog, JobLogMessage, ReadJobLogInputSchema } from '@quorate/core/api/job-log';
-import type { EnqueueJob, Job, ListJobsOutputSchema, Queue } from '@quorate/core/api/jobs';
+import type { Job, ListJobsOutputSchema, Queue } from '@quorate/core/api/jobs';
 import { parseJobId } from '@quorate/core/jobs/job-id';
 import type { Clock } from '@quorate/kit/clock';
 import type { z } from 'zod';
+import { createRecordLeases } from '../../../platform/idempotency/retention';
 import { withBoundedRanges } from '../../../platform/store/bounded-ranges';
 import { withConsistency } from '../../../platform/store/local-reads';
-import { createBuckets } from '../store/expiry-buckets';
-import { createQueuesReader, findJobs, sumClasses } from '../store/read-store';
+import { createQueuesReader, findJobs } from '../store/read-store';
 import type { JobsIndex } from '../store/search-index';
 import type { JobsEtcd } from '../store/worker-store';
 import { readJobLog, watchJobLog } from '../worker/job-log';
-import { type BatchItem, createAcceptBatch } from './accept-batch';
+import { type BatchCaller, type BatchItem, type BatchResult, createAcceptBatch } from './accept-batch';
 import { createAcceptJobs, type EnqueueCaller, type EnqueueResult } from './accept-jobs';
 import { createChangeJobs } from './change-jobs';
 import type { JobsEngine } from './engine';
 import type { ItemResult } from './item-results';
 import { type ListInput, listJobs } from './list-jobs';
 import type { JobRequest } from './new-job';
-import { toQueue } from './queue-settings';
+import { createQueueList } from './queue-settings';
+import type { SpaceCheck } from './space-check';
 import { createWaitForJobs, type WaitForJobs } from './wait-for-jobs';
 import { loadJobView, watchJob } from './watch-job';
 
@@ -34,7 +35,7 @@ type ServiceDeps = {
   /** The index that speeds up searches. */
   readonly index?: JobsIndex;
   /** Throws `NO_SPACE` if the database is too full for these jobs. By default, all jobs are accepted. */
-  readonly requireSpace?: (jobs: readonly EnqueueJob[]) => void;
+  readonly admitJobs?: SpaceCheck['admitJobs'];
 };
 
 export type JobsService = {
@@ -43,8 +44,8 @@ export type JobsService = {
   /** Enqueues independent jobs, and returns one result or rejection for each. Throws only if the cluster fails. */
   readonly enqueueBatch: (
     items: readonly BatchItem[],
-    caller: EnqueueCaller,
-  ) => Promise<readonly ItemResult<EnqueueResult>[]>;
+    caller: BatchCaller,
+  ) => Promise<readonly ItemResult<BatchResult>[]>;
   readonly show: (id: string, signal: AbortSignal) => Promise<Job>;
   /** Returns the distinct kinds of these jobs. IDs that do not exist are ignored. */
   readonly getKinds: (ids: readonly string[], signal: AbortSignal) => Promise<readonly string[]>;
@@ -66,25 +67,18 @@ export type JobsService = {
   readonly queues: (signal: AbortSignal) => Promise<readonly Queue[]>;
 };
 
-export const createJobsService = ({ etcd, clock, engine, replica, index, requireSpace }: ServiceDeps): JobsService => {
-  const buckets = createBuckets(etcd);
-  const { find, cancel, retry, remove } = createChangeJobs({ etcd, clock, engine, replica, buckets });
+export const createJobsService = ({ etcd, clock, engine, replica, index, admitJobs }: ServiceDeps): JobsService => {
+  const leases = createRecordLeases(etcd, clock);
+  const { find, cancel, retry, remove } = createChangeJobs({ etcd, clock, engine, replica });
 
-  const accept = createAcceptJobs({ engine, etcd, clock, buckets });
-  const acceptBatch = createAcceptBatch({ engine, etcd, clock, buckets });
+  const acceptDeps = { engine, etcd, clock, leases, admitJobs };
   const nearEtcd = withBoundedRanges(etcd);
   const readQueueCounts = createQueuesReader(etcd);
   const readLocalQueueCounts = createQueuesReader(withConsistency(etcd, 'local'));
 
   return {
-    enqueue: async (jobs, caller) => {
-      requireSpace?.(jobs);
-      return accept(jobs, caller);
-    },
-    enqueueBatch: async (items, caller) => {
-      requireSpace?.(items.map(({ input }) => input));
-      return acceptBatch(items, caller);
-    },
+    enqueue: createAcceptJobs(acceptDeps),
+    enqueueBatch: createAcceptBatch(acceptDeps),
     show: async (id, signal) => loadJobView(etcd, await find(id, signal), signal),
     getKinds: async (ids, signal) => {
       const validIds = ids.filter((id) => parseJobId(id) !== null);
@@ -106,6 +100,6 @@ export const createJobsService = ({ etcd, clock, engine, replica, index, require
     cancel,
     retry,
     remove,
-    queues: async (signal) => sumClasses(await readQueueCounts(signal)).map(toQueue),
+    queues: createQueueList(etcd, readQueueCounts),
   };
 };

@@ -8,9 +8,11 @@ import { isBuiltInKind } from '@quorate/core/jobs/job-class';
 import { RETRY_DEFAULTS } from '@quorate/core/jobs/retry';
 import { formatBytes } from '@quorate/core/text/format';
 import type { Clock } from '@quorate/kit/clock';
-import type { NewJob } from '../lifecycle/enqueue';
+import type { NewJob } from '../lifecycle/page-drafts';
+import { measurePayload } from '../store/job-bytes';
 import type { StoredPayload } from '../store/payload-vault';
 import type { JobsEngine } from './engine';
+import { type ItemResult, toItemRejection } from './item-results';
 
 /** An enqueue request. A job from a schedule can include secrets that are already encrypted (`ciphertext`). */
 export type JobRequest = EnqueueJob & Pick<StoredPayload, 'ciphertext'>;
@@ -24,8 +26,46 @@ type NewJobDeps = {
  *
  * @throws AppError `INVALID_INPUT`, `PAYLOAD_TOO_LARGE` or `CA_KEY_MISSING`.
  */
-export const buildNewJob = async ({ engine, clock }: NewJobDeps, input: JobRequest, by: string): Promise<NewJob> => {
-  // The kind is null for jobs that external workers run.
+export const buildNewJob = async (deps: NewJobDeps, input: JobRequest, by: string): Promise<NewJob> => {
+  const job = validateJob(deps, input, by);
+  return { ...job, queueId: await job.queueId };
+};
+
+/** Like `buildNewJob` for each input, but returns the errors that are the fault of one job. */
+export const buildNewJobs = async (
+  deps: NewJobDeps,
+  inputs: readonly JobRequest[],
+  by: string,
+): Promise<readonly ItemResult<NewJob>[]> => {
+  const jobs = inputs.map((input) => {
+    try {
+      return validateJob(deps, input, by);
+    } catch (error) {
+      return toItemRejection(error);
+    }
+  });
+  // The engine returns the same promise for all jobs of a class.
+  const classes = new Set(jobs.flatMap((job) => (job instanceof AppError ? [] : [job.queueId])));
+  const resolved = new Map(
+    await Promise.all([...classes].map(async (pending) => [pending, await pending.catch(toItemRejection)] as const)),
+  );
+  return jobs.map((job) => {
+    if (job instanceof AppError) return job;
+    const queueId = resolved.get(job.queueId) as ItemResult<string>;
+    const { priority, record } = job;
+    return queueId instanceof AppError ? queueId : { queueId, priority, record };
+  });
+};
+
+/** A job whose class may still have to be created. */
+type ValidatedJob = Omit<NewJob, 'queueId'> & { readonly queueId: Promise<string> };
+
+/**
+ * Returns the job's kind, which is null for jobs that external workers run.
+ *
+ * @throws AppError `INVALID_INPUT` or `PAYLOAD_TOO_LARGE`.
+ */
+const checkRequest = (engine: NewJobDeps['engine'], input: JobRequest) => {
   const kind = engine.kinds.get(input.kind) ?? null;
   if (kind === null && isBuiltInKind(input.kind))
     throw new AppError('INVALID_INPUT', {
@@ -39,17 +79,22 @@ export const buildNewJob = async ({ engine, clock }: NewJobDeps, input: JobReque
     });
   if (input.delay !== undefined && input.runAt !== undefined)
     throw new AppError('INVALID_INPUT', { message: 'delay and runAt cannot be used together' });
-  const bytes = Buffer.byteLength(JSON.stringify(input.payload));
+  const bytes = measurePayload(input.payload);
   if (bytes > JOB_PAYLOAD_MAX_BYTES)
     throw new AppError('PAYLOAD_TOO_LARGE', {
       message: `the job payload (${formatBytes(bytes)}) exceeds the limit of ${formatBytes(JOB_PAYLOAD_MAX_BYTES)}`,
       hint: 'Store the data elsewhere, and pass a reference to it in the payload.',
     });
-  const { ciphertext } = input;
   // A payload with encrypted secrets was validated before it was encrypted.
-  const problem = ciphertext === undefined ? (kind?.problem(input.payload) ?? null) : null;
+  const problem = input.ciphertext === undefined ? (kind?.problem(input.payload) ?? null) : null;
   if (problem !== null)
     throw new AppError('INVALID_INPUT', { message: `invalid payload for ${input.kind}: ${problem}` });
+  return kind;
+};
+
+const validateJob = ({ engine, clock }: NewJobDeps, input: JobRequest, by: string): ValidatedJob => {
+  const kind = checkRequest(engine, input);
+  const { ciphertext } = input;
   const nowMs = clock.now();
   const runAtMs = input.runAt === undefined ? nowMs + (input.delay ?? 0) : Date.parse(input.runAt);
   const { attempts, firstMs: first, factor, capMs: cap } = RETRY_DEFAULTS;
@@ -57,16 +102,18 @@ export const buildNewJob = async ({ engine, clock }: NewJobDeps, input: JobReque
   const project = getChargedProject({ kind: input.kind, payload: input.payload, queue }) ?? undefined;
   const builtInClass = { replica: input.replica ?? null, project, isLong: builtInRule(input.kind)?.isLong };
   const generation = builtInRule(input.kind)?.queue === undefined ? undefined : engine.generation;
+  const stored =
+    ciphertext === undefined
+      ? engine.vault.encrypt(input.kind, input.payload, input.secrets)
+      : { payload: input.payload, ciphertext };
   return {
-    queueId: await engine.queueId(queue, kind === null ? { kind: input.kind } : builtInClass),
+    queueId: engine.queueId(queue, kind === null ? { kind: input.kind } : builtInClass),
     priority: input.priority,
     record: {
       v: 1,
       kind: input.kind,
       queue,
-      ...(ciphertext === undefined
-        ? engine.vault.encrypt(input.kind, input.payload, input.secrets)
-        : { payload: input.payload, ciphertext }),
+      ...stored,
       createdAtMs: nowMs,
       createdBy: by,
       ...(generation === undefined ? {} : { generation }),

@@ -18,7 +18,7 @@ import { keys } from '../../../platform/store/keys';
 import { defineJobKind, type JobResult, type JobRun } from '../job-kind';
 import { OFFERS_MAX } from '../lifecycle/offers';
 import { createLane } from '../store/lane';
-import { sweepPages } from '../store/maintenance-store';
+import { releaseDue } from '../store/maintenance-store';
 import { createJobsEngine } from './engine';
 import { createJobsService } from './jobs-service';
 
@@ -188,12 +188,77 @@ describe('jobs in pages', () => {
   });
 });
 
+describe('jobs with a unique key', () => {
+  it('share a page, and release their keys when they succeed in it', async () => {
+    const idle = start('n1', null);
+    const enqueue = () => idle.enqueue(20, (n) => ({ uniqueKey: `key-${n % 10}` }));
+    const ids = await enqueue();
+    expect([ids.slice(10), await enqueue()]).toEqual([ids.slice(0, 10), ids]);
+    expect((await readPrefix(keys.jobs.pages)).map(validateRecord)).toEqual([null]);
+    start('n2', () => null);
+    await idle.expectCounts({ succeeded: 10, queued: 0, running: 0 });
+    expect(await idle.jobs.show(ids[3] ?? '', NEVER)).toMatchObject({ uniqueKey: 'key-3', payload: { n: 3 } });
+    expect(await readPrefix(keys.jobs.finishedPrefix('succeeded'))).toEqual([]);
+    expect(await readPrefix(keys.jobs.unique(''))).toEqual([]);
+  });
+});
+
+describe('delayed jobs', () => {
+  it('share a page only with jobs that are due at about the same time', async () => {
+    const { enqueue, listAll } = start('n1', null);
+    const delays = ['1h', '3601s', '30d', undefined];
+    const ids = await enqueue(12, (n) => ({ delay: delays[n % 4] }));
+    const pages = ids.slice(0, 4).map(getPageName);
+    expect([pages[0] === pages[1], new Set(pages).size]).toEqual([true, 3]);
+    expect((await readPrefix(keys.jobs.waitingPrefix)).map(validateRecord)).toEqual([null, null]);
+    expect(await readPrefix(keys.jobs.duePrefix)).toHaveLength(2);
+    expect(toIds(await listAll('scheduled', 2)).toSorted()).toEqual(ids.filter((_, n) => n % 4 !== 3).toSorted());
+  });
+
+  it('are released one by one and never early, except for those that were canceled', async () => {
+    const { jobs, enqueue, listAll, expectCounts } = start('n1', null);
+    const firstAtMs = Date.now() + 3_600_000;
+    const ids = await enqueue(4, (n) => ({ runAt: new Date(firstAtMs + 1_000 * (3 - n)).toISOString() }));
+    const deps = { etcd: server.client, lane: createLane(server.client, 'releaser') };
+    const releaseAt = async (nowMs: number) => {
+      await releaseDue(deps, { nowMs, signal: NEVER });
+      return toIds(await listAll('queued'));
+    };
+    expect(await releaseAt(firstAtMs - 1)).toEqual([]);
+    expect(await releaseAt(firstAtMs)).toEqual([ids[3]]);
+    await jobs.cancel(ids[2] ?? '', NEVER);
+    expect(await releaseAt(firstAtMs + 1_999)).toEqual([ids[3]]);
+    expect(await releaseAt(firstAtMs + 2_999)).toEqual([ids[1], ids[3]]);
+    expect(await jobs.show(ids[0] ?? '', NEVER)).toMatchObject({
+      phase: 'scheduled',
+      runAt: new Date(firstAtMs + 3_000).toISOString(),
+    });
+    expect(await releaseAt(firstAtMs + 4_000)).toEqual([ids[0], ids[1], ids[3]]);
+    expect([await readPrefix(keys.jobs.waitingPrefix), await readPrefix(keys.jobs.duePrefix)]).toEqual([[], []]);
+    await expectCounts({ scheduled: 0, queued: 3, cancelled: 1 });
+  });
+
+  it('can be canceled although the entry of their page keeps changing', async () => {
+    const txn: EtcdClient['txn'] = async (one, call) => {
+      if (one.compares.some((compare) => 'key' in compare && compare.key.startsWith(keys.jobs.waitingPrefix)))
+        for (const { key, value } of await readPrefix(keys.jobs.waitingPrefix))
+          await server.client.txn({ compares: [], then: [{ kind: 'put', key, value }] });
+      return server.client.txn(one, call);
+    };
+    const { jobs, enqueue, expectCounts } = start('n1', null, { etcd: { ...server.client, txn } });
+    start('n2', () => null);
+    const [id = ''] = await enqueue(2, () => ({ delay: '1h' }));
+    await jobs.cancel(id, NEVER);
+    await expectCounts({ scheduled: 1, cancelled: 1 });
+  });
+});
+
 describe('enqueue calls that each fill a transaction', () => {
   it('do not starve the outcomes of finished jobs', async () => {
     const n1 = start('n1', () => Promise.reject(new Error('always')));
     let isStopped = false;
     const stream = async (): Promise<void> => {
-      while (!isStopped) await n1.enqueue(54, () => ({ delay: '1h' }));
+      while (!isStopped) await n1.enqueue(330, () => ({ delay: '1h' }));
     };
     const streams = Array.from({ length: 4 }, stream);
     await n1.enqueue(1, () => ({ retry: { attempts: 1 } }));
@@ -205,16 +270,24 @@ describe('enqueue calls that each fill a transaction', () => {
     await Promise.all(streams);
   });
 
+  it('stay within the size limit although every job has its own page with long names', async () => {
+    const { enqueue } = start('n1', null);
+    const name = '名'.repeat(128);
+    const payload = { text: 'x'.repeat(1_850) };
+    const ids = await enqueue(500, (n) => ({ kind: name, queue: name, payload, timeout: `${100_000 + n}ms` }));
+    expect(new Set(ids.map(getPageName)).size).toBe(500);
+  });
+
   it('are split in the same way when a request with an idempotency key is resent', async () => {
     const { jobs, expectCounts } = start('n1', null);
-    const requests = Array.from({ length: 100 }, (_, n) =>
-      EnqueueJobSchema.parse({ kind: 'test.run', payload: { n }, timeout: `${1 + n}s` }),
+    const requests = Array.from({ length: 340 }, (_, n) =>
+      EnqueueJobSchema.parse({ kind: 'test.run', payload: { n }, delay: '1h' }),
     );
     const send = () => jobs.enqueue(requests, { by: 'ada', identity: 'ada', idempotencyKey: 'once', signal: NEVER });
     const first = await send();
     expect((await readPrefix(keys.jobs.idempotencyKey(''))).length).toBeGreaterThan(1);
     expect(await send()).toMatchObject(first.map(({ job: { id } }) => ({ job: { id }, isNew: false })));
-    await expectCounts({ queued: 100 });
+    await expectCounts({ scheduled: 340 });
   });
 });
 
@@ -275,26 +348,26 @@ describe('a corrupt page', () => {
   });
 });
 
-describe('sweepPages', () => {
-  it('deletes pages whose results have expired, and keeps pages that are in use regardless of the clock', async () => {
+describe('a page', () => {
+  it('is deleted when its last job has left, and kept while a job in it is queued, delayed, running or successful', async () => {
     const n1 = start('n1', (n, run) => (n === 1 ? blockUntilAborted(n, run) : null));
-    const one = async (n: number, overrides: object = {}) =>
-      getPageName((await n1.enqueue(1, () => ({ payload: { n }, ...overrides })))[0] ?? '');
-    const expired = await one(0);
-    const kept = [await one(0), await one(1), await one(2, { replica: 'away' })];
-    await expect
-      .poll(async () => [(await n1.listAll('succeeded')).length, (await n1.listAll('running')).length], poll)
-      .toEqual([2, 1]);
-    await server.client.txn({
-      compares: [],
-      then: [{ kind: 'delete', key: `${keys.jobs.pageCompletions(expired ?? '')}0` }],
-    });
-    const lane = createLane(server.client, 'sweeper');
-    await sweepPages(
-      server.client,
-      { beforeMs: 2 * Date.now(), write: (write) => lane.write(write, { signal: NEVER, retryUntilKnown: false }) },
-      NEVER,
-    );
-    expect((await readPrefix(keys.jobs.pages)).map(({ key }) => key)).toEqual(kept.map(keys.jobs.page));
+    /** Enqueues two jobs in one page, and cancels the second unless it has already succeeded. */
+    const two = async (n: number, overrides: object = {}) => {
+      const ids = await n1.enqueue(2, () => ({ payload: { n }, ...overrides }));
+      await (n === 0 ? n1.expectCounts({ succeeded: 2 }) : n1.jobs.cancel(ids[1] ?? '', NEVER));
+      return ids[0] ?? '';
+    };
+    const kept = [await two(0), await two(1), await two(2, { replica: 'away' }), await two(2, { delay: '1h' })];
+    await n1.jobs.cancel(await two(2, { replica: 'away' }), NEVER);
+    await n1.expectCounts({ cancelled: 5 });
+    await expect.poll(() => readPrefix(keys.jobs.vacatedPrefix), poll).toEqual([]);
+    const pages = await readPrefix(keys.jobs.pages);
+    expect(pages.map(({ key }) => key)).toEqual(kept.map((id) => keys.jobs.page(getPageName(id))));
+    expect(pages.map(({ value }) => Buffer.from(value).toString().includes('\n[1]\n'))).toEqual([
+      false,
+      true,
+      true,
+      true,
+    ]);
   });
 });

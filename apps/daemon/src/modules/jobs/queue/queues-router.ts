@@ -26,7 +26,7 @@ const changeQueue = operatorProcedure
       method: 'PATCH',
       path: '/v1/queues/{name}',
       status: 200,
-      summary: 'Set the concurrency limits of a queue',
+      summary: 'Set the concurrency limits and the retention of a queue',
       tag: 'jobs',
     },
   })
@@ -103,7 +103,7 @@ const auditChange = ({ audit }: { readonly audit: AuditNotes }, { before, after 
 };
 
 /** Selects the fields for the audit log. Counts are excluded, because users do not change them. */
-const toAuditFields = ({ isPaused, concurrency }: Queue) => ({ isPaused, concurrency });
+const toAuditFields = ({ isPaused, concurrency, retention }: Queue) => ({ isPaused, concurrency, retention });
 
 export const queuesRouter = t.router({
   change: changeQueue,

@@ -1,5 +1,6 @@
 // The tRPC procedures and REST routes for jobs.
 
+import { canViewAllProjects } from '@quorate/core/access/project-access';
 import {
   type JobLogMessage,
   JobLogMessageSchema,
@@ -22,6 +23,7 @@ import { filterBySearch, SearchInputSchema } from '@quorate/core/api/search';
 import {
   canReadKind,
   type JobOwnership,
+  jobNotFoundError,
   requireCancelJob,
   requireChangeKind,
   requireReadJob,
@@ -32,6 +34,7 @@ import { getReadAge, operatorProcedure, viewerProcedure } from '../../../platfor
 import { includesOwner } from '../../../platform/rpc/project-scope';
 import { streamUntil } from '../../../platform/rpc/stream';
 import { enqueueBatch, enqueueJob, enqueueJobs } from './enqueue-router';
+import { toItemError } from './item-results';
 import { createJobOwnerLookup, type JobContext, requireReadJobs } from './job-permissions';
 import type { JobsService } from './jobs-service';
 
@@ -235,6 +238,8 @@ const watchJob = viewerProcedure
   })
   .input(WatchJobInputSchema.strict())
   .subscription(async function* ({ ctx, input, signal }): AsyncGenerator<TrackedEnvelope<Job>, void, unknown> {
+    // A project member must not be able to tell an evicted job from a hidden one.
+    if (!canViewAllProjects(ctx.actor)) await requireReadJobs(ctx, [input.id], signal);
     const withOwner = await createJobOwnerLookup(ctx, signal);
     let count = 0;
     const jobs = streamUntil({ closing: ctx.closing, signal }, (until) => ctx.services.jobs.watch(input.id, until));
@@ -269,7 +274,12 @@ const waitForJobs = viewerProcedure
     // The caller's token may have been revoked during the wait.
     const rejection = ctx.recheck();
     if (rejection !== null) throw rejection;
-    return output;
+    if (canViewAllProjects(actor)) return output;
+    // The owner of an evicted job is unknown, so a project member gets the same error as for a hidden job.
+    const rejected = output.rejected.map((item) =>
+      item.error.code === 'JOB_EVICTED' ? { ...item, error: toItemError(jobNotFoundError(item.id)) } : item,
+    );
+    return { ...output, rejected };
   });
 
 export const jobsRouter = t.router({

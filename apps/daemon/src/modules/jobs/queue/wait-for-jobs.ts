@@ -11,6 +11,7 @@ import { getJobProject, type JobOwnership, jobNotFoundError } from '@quorate/cor
 import { parseJobId } from '@quorate/core/jobs/job-id';
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import type { Clock } from '@quorate/kit/clock';
+import { findEvicted, jobEvictedError } from '../store/history-store';
 import { watchSettledJobs } from '../store/job-watch-store';
 import { type FoundJob, findJobs } from '../store/read-store';
 import type { JobsEtcd } from '../store/worker-store';
@@ -160,21 +161,29 @@ const collectOutcomes = async (
     // outdated read changes only an object that is no longer in the map.
     const entries: Tracker['unsettled'] = new Map(batch.map((id) => [id, unsettled.get(id) ?? { ownership: null }]));
     for (const [id, entry] of entries) unsettled.set(id, entry);
-    const validIds = batch.filter((id) => parseJobId(id) !== null);
-    const found = new Map((await findJobs(etcd, validIds, signal)).map((job) => [job.id, job]));
-    for (const [id, entry] of entries) {
-      const job = found.get(id);
-      if (job !== undefined && !isJobSettled(job.phase)) entry.ownership = toOwnership(job);
-      if (job === undefined) output.rejected.push({ id, error: toItemError(jobNotFoundError(id)) });
-      else if (mayRead(toOwnership(job)) && isJobSettled(job.phase)) {
-        const outcome = toOutcome(job);
-        output.jobs.push(outcome);
-        chars += JSON.stringify(outcome).length;
-      }
+    const { jobs, rejected } = await lookUpJobs(etcd, batch, signal);
+    output.rejected.push(...rejected);
+    for (const job of jobs) {
+      const entry = entries.get(job.id);
+      if (entry !== undefined && !isJobSettled(job.phase)) entry.ownership = toOwnership(job);
+      if (!mayRead(toOwnership(job)) || !isJobSettled(job.phase)) continue;
+      const outcome = toOutcome(job);
+      output.jobs.push(outcome);
+      chars += JSON.stringify(outcome).length;
     }
     forget(batch.filter((id) => entries.get(id)?.ownership === null));
   }
   return output;
+};
+
+/** Returns the jobs that exist, and a rejection for every other ID. */
+const lookUpJobs = async (etcd: JobsEtcd, ids: readonly string[], signal: AbortSignal) => {
+  const validIds = ids.filter((id) => parseJobId(id) !== null);
+  const jobs = await findJobs(etcd, validIds, signal);
+  const missing = ids.filter((id) => !jobs.some((job) => job.id === id));
+  const evicted = await findEvicted(etcd, missing, signal);
+  const toError = (id: string) => toItemError(evicted.has(id) ? jobEvictedError(id) : jobNotFoundError(id));
+  return { jobs, rejected: missing.map((id) => ({ id, error: toError(id) })) };
 };
 
 const toOwnership = ({ id, record }: FoundJob): JobOwnership => ({

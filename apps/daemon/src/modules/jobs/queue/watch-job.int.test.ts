@@ -4,6 +4,7 @@
 import { setMaxListeners } from 'node:events';
 import { JobLogMessageSchema, JobLogSchema } from '@quorate/core/api/job-log';
 import { EnqueueJobSchema, type Job, JobSchema } from '@quorate/core/api/jobs';
+import { getPageName } from '@quorate/core/jobs/job-id';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
@@ -135,7 +136,7 @@ describe('watching a job', () => {
     const id = await enqueue(jobs, { delay: '1h' });
     const watched = collect(jobs.watch(id, NEVER));
     await expect.poll(() => watched.seen.length, poll).toBe(1);
-    await server.client.txn({ compares: [], then: [{ kind: 'delete', key: keys.jobs.waiting(id) }] });
+    await server.client.txn({ compares: [], then: [{ kind: 'delete', key: keys.jobs.waiting(getPageName(id)) }] });
     await watched.done;
     expect(watched.seen).toHaveLength(1);
   });

@@ -4,6 +4,7 @@ import { jobNotFoundError } from '@quorate/core/jobs/job-access';
 import { parseJobId } from '@quorate/core/jobs/job-id';
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import type { Clock } from '@quorate/kit/clock';
+import { findEvicted, jobEvictedError } from '../store/history-store';
 import { watchJobKeys } from '../store/job-watch-store';
 import { readProgress } from '../store/progress-store';
 import { type FoundJob, findJob } from '../store/read-store';
@@ -27,7 +28,7 @@ export const loadJobView = async (etcd: JobsEtcd, found: FoundJob, signal: Abort
  * Yields the job immediately and after each change, until it is finished, quarantined or deleted. A claim is detected
  * by polling within a second, and all other changes by etcd watches.
  *
- * @throws AppError `NOT_FOUND` if the job does not exist at the start.
+ * @throws AppError `NOT_FOUND` if the job does not exist at the start, or `JOB_EVICTED`.
  */
 export async function* watchJob(
   { etcd, clock }: WatchDeps,
@@ -37,6 +38,7 @@ export async function* watchJob(
   let last: string | null = null;
   const read = async (until: AbortSignal) => {
     const job = await showJob(etcd, id, until);
+    if (job === null && (await findEvicted(etcd, [id], until)).size > 0) throw jobEvictedError(id);
     if (job === null && last === null) throw jobNotFoundError(id);
     return { value: job, isLast: job === null || isJobSettled(job.phase) };
   };

@@ -3,7 +3,7 @@
  * advances the schedule past the tick and writes the job. Therefore exactly one replica creates each tick's job, and a
  * crash loses no tick.
  */
-import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { ON_TIME_MS, planTicks, type TickStep } from '@quorate/core/schedules/plan-ticks';
 import { createTicks } from '@quorate/core/schedules/ticks';
@@ -101,12 +101,17 @@ const runStep = async (
   };
   const guard = (jobId: string) =>
     deps.store.buildGuard(stored.modRevision, { ...advanced, last: { tickMs: step.toMs, jobId } });
-  const created = await job.enqueue({
-    compares: [guard('').compare],
-    ops: (jobId) => [guard(jobId).op],
-    ignoresBudget: true,
-  });
-  return created === null ? 'lost' : 'created';
+  try {
+    const created = await job.enqueue({
+      compares: [guard('').compare],
+      ops: (jobId) => [guard(jobId).op],
+      ignoresBudget: true,
+    });
+    return created === null ? 'lost' : 'created';
+  } catch (error) {
+    if (!isAppError(error, 'JOB_BACKLOG_FULL')) throw error;
+    return skipTick({ code: error.code, message: error.message, atMs: deps.clock.now() });
+  }
 };
 
 /**
@@ -125,6 +130,8 @@ const prepareJob = async (
   } catch (error) {
     const reason = toAppError(error);
     const { http } = getErrorDefinition(reason.code);
+    // Waiting for space would delay the other schedules, which include backups.
+    if (reason.code === 'NO_SPACE') return reason;
     // Client errors are permanent. All other errors are temporary, so the tick is retried.
     if ((http >= 400 && http < 500 && http !== 429) || reason.code === 'UNSUPPORTED') return reason;
     throw error;

@@ -4,29 +4,33 @@
  */
 import { getJobQueueId, getJobSlot, getPageName } from '@quorate/core/jobs/job-id';
 import type { FinishedJobRecord, JobRecord } from '@quorate/core/jobs/job-record';
+import { PackedJobIdsSchema, packJobIds, unpackJobIds } from '@quorate/core/jobs/packed-job-ids';
 import { listSlots, toSlotRanges } from '@quorate/core/jobs/slots';
-import type { Op } from '@quorate/etcd/api';
+import type { KeyValue, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { createCodec } from '../../../platform/store/records';
 import { CANCELED, putDecision } from './decision-store';
-import { bucketName } from './expiry-buckets';
-import type { Bucket, LaneWrite } from './lane';
+import { dropHistoryEntry, getFinishedEntry } from './history-index';
+import { removeCompletions } from './history-store';
+import type { LaneWrite } from './lane';
 import { parseOpenEntry, takeFromEntries } from './open-store';
 import { getStorageKey, pageWithout } from './pages';
 import type { FoundJob } from './read-store';
 import {
   cancelledRecord,
+  countBacklog,
   deleteOp,
   dropWaiting,
   encodeJson,
-  endsCodec,
   getUniqueKey,
   joinWrites,
   putFinished,
   putReady,
+  putVacated,
   unchanged,
 } from './records';
+import { dropFromWaitingPage } from './waiting-pages';
 import { absent, type JobsEtcd } from './worker-store';
 
 /**
@@ -35,23 +39,16 @@ import { absent, type JobsEtcd } from './worker-store';
  */
 const removeFromLocation = ({ id, phase, record, over, kv, storage }: FoundJob): LaneWrite => {
   const compares = [unchanged(kv)];
-  if (phase === 'scheduled' || phase === 'retrying') return { compares, ...dropWaiting(id, record) };
-  const bucket = over === null ? {} : { bucket: { name: bucketName(over.phase, over.endedAtMs), lease: kv.lease } };
-  const counts = [{ queueId: getJobQueueId(id), phase, by: -1, ...bucket }];
-  if (storage === undefined) return { compares, counts, ops: [deleteOp(kv.key)] };
-  if (over !== null) {
-    const ends = endsCodec.decode(kv).value;
-    const jobs = ends.jobs.filter(([slot]) => slot !== getJobSlot(id));
-    return {
-      compares,
-      counts,
-      ops: [
-        jobs.length === 0
-          ? deleteOp(kv.key)
-          : { kind: 'put', key: kv.key, value: encodeJson({ ...ends, jobs }), lease: kv.lease },
-      ],
-    };
+  if (phase === 'scheduled' && storage === 'page') {
+    const ops = dropFromWaitingPage(kv, getJobSlot(id));
+    return { compares, ops, counts: [{ queueId: getJobQueueId(id), phase, by: -1 }] };
   }
+  if (phase === 'scheduled' || phase === 'retrying') return { compares, ...dropWaiting(id, record) };
+  if (over !== null && storage !== undefined) return removeCompletions(kv, [getJobSlot(id)]);
+  if (over !== null)
+    return joinWrites([{ compares, ops: [deleteOp(kv.key)] }, dropHistoryEntry(getFinishedEntry(id, over, kv.value))]);
+  const counts = [{ queueId: getJobQueueId(id), phase, by: -1 }];
+  if (storage === undefined) return { compares, counts, ops: [deleteOp(kv.key)] };
   const entry = parseOpenEntry(kv);
   const rest =
     storage === 'page' ? toSlotRanges(listSlots(entry?.slots ?? []).filter((slot) => slot !== getJobSlot(id))) : [];
@@ -61,11 +58,25 @@ const removeFromLocation = ({ id, phase, record, over, kv, storage }: FoundJob):
   ]);
 };
 
-/** Builds the write that cancels a job that is not running and deletes its cancel request. */
-export const cancelInactiveJob = (job: FoundJob, options: { nowMs: number; bucket: Bucket }): LaneWrite =>
+/** Like `removeFromLocation`, but also releases the job's line in its page and its bytes in the backlog. */
+const removeJob = (job: FoundJob): LaneWrite =>
   joinWrites([
     removeFromLocation(job),
-    putFinished(job.id, cancelledRecord(job.record, options.nowMs), options.bucket),
+    {
+      ops: job.storage === 'page' ? [putVacated(job.id)] : [],
+      counts: job.over === null ? [countBacklog(getJobQueueId(job.id), job.record, -1)] : [],
+    },
+  ]);
+
+/** Builds the write that removes a job from its location and queues it with this record. */
+const requeue = (job: FoundJob, record: JobRecord): LaneWrite =>
+  joinWrites([removeJob(job), putReady(job.id, record), { counts: [countBacklog(getJobQueueId(job.id), record, 1)] }]);
+
+/** Builds the write that cancels a job that is not running and deletes its cancel request. */
+export const cancelInactiveJob = (job: FoundJob, options: { nowMs: number }): LaneWrite =>
+  joinWrites([
+    removeJob(job),
+    putFinished(job.id, cancelledRecord(job.record, options.nowMs)),
     { ops: [deleteOp(keys.jobs.cancel(job.id))] },
   ]);
 
@@ -74,7 +85,7 @@ export const cancelInactiveJob = (job: FoundJob, options: { nowMs: number; bucke
  * job has committed or has moved since it was read. A job that is already being undone keeps its decision. Pass a
  * committed job only if it is not running, because its decision is replaced.
  */
-export const requestUndo = (job: FoundJob, options: { nowMs: number; bucket: Bucket }): LaneWrite => {
+export const requestUndo = (job: FoundJob, options: { nowMs: number }): LaneWrite => {
   const { id, claim, kv, decision } = job;
   return joinWrites([
     { compares: [unchanged(claim ?? kv), ...(decision === undefined ? [absent(keys.jobs.decision(id))] : [])] },
@@ -86,7 +97,7 @@ export const requestUndo = (job: FoundJob, options: { nowMs: number; bucket: Buc
 /** Builds the write that queues a waiting job now, and keeps its attempts. */
 export const skipDelay = (job: FoundJob): LaneWrite => {
   const { runAtMs: _runAtMs, awaits: _awaits, ...record } = job.record;
-  return joinWrites([removeFromLocation(job), putReady(job.id, record)]);
+  return requeue(job, record);
 };
 
 /**
@@ -100,12 +111,7 @@ export const retryInactiveJob = (job: FoundJob): LaneWrite => {
     over !== null && record.uniqueKey !== undefined
       ? [{ compares: [absent(key)], ops: [{ kind: 'put' as const, key, value: encodeUnique(id) }] }]
       : [];
-  return joinWrites([
-    removeFromLocation(job),
-    putReady(id, resetForRetry(record)),
-    { ops: [deleteOp(keys.jobs.cancel(id))] },
-    ...unique,
-  ]);
+  return joinWrites([requeue(job, resetForRetry(record)), { ops: [deleteOp(keys.jobs.cancel(id))] }, ...unique]);
 };
 
 /** Builds the write that deletes a finished or quarantined job and erases its payload from its page. */
@@ -120,10 +126,11 @@ export const deleteInactiveJob = async (
   const page = await etcd.get(keys.jobs.page(getPageName(job.id)), { signal });
   // Only an unreadable job can be quarantined with a decision.
   const decision = { ops: job.over === null ? [deleteOp(keys.jobs.decision(job.id))] : [] };
-  if (page === null) return joinWrites([removeFromLocation(job), unique, decision]);
-  const value = pageWithout(page.value, getJobSlot(job.id));
+  if (page === null) return joinWrites([removeJob(job), unique, decision]);
+  const value = pageWithout(page.value, [getJobSlot(job.id)]);
   return joinWrites([
-    removeFromLocation(job),
+    removeJob(job),
+    unique,
     decision,
     { compares: [unchanged(page)], ops: [value === null ? deleteOp(page.key) : { kind: 'put', key: page.key, value }] },
   ]);
@@ -161,7 +168,9 @@ const resetForRetry = (record: JobRecord | FinishedJobRecord): JobRecord => {
 const UniqueSchema = z.object({ v: z.literal(1), id: z.string() });
 const uniqueCodec = createCodec(UniqueSchema);
 /** Encodes the value of a unique key, which is the ID of the job that holds the key. */
-export const encodeUnique = (id: string): Uint8Array => uniqueCodec.encode({ v: 1, id });
+export const encodeUnique = (id: string): Uint8Array => encodeJson({ v: 1, id });
+/** Returns the ID of the job that holds a unique key. Throws `RECORD_UNREADABLE`. */
+export const decodeUnique = (kv: KeyValue): string => uniqueCodec.decode(kv).value.id;
 /** Returns the ID of the unfinished job with this unique key, or null if there is none. */
 export const findUnique = async (
   etcd: Pick<JobsEtcd, 'get'>,
@@ -169,11 +178,15 @@ export const findUnique = async (
   signal: AbortSignal,
 ): Promise<string | null> => {
   const kv = await etcd.get(getUniqueKey(record), { signal });
-  return kv === null ? null : uniqueCodec.decode(kv).value.id;
+  return kv === null ? null : decodeUnique(kv);
 };
 
-/** The record of an idempotency key: the IDs of the jobs that the request created, and the request's digest. */
-const idempotencyCodec = createCodec(z.object({ v: z.literal(1), digest: z.string(), ids: z.array(z.string()) }));
+/** The record of an idempotency key: the request's digest, and the ID that each job received, including duplicates. */
+const idempotencyCodec = createCodec(z.object({ v: z.literal(1), digest: z.string(), ids: PackedJobIdsSchema }));
+const decodeIdempotencyRecord = (kv: KeyValue): { digest: string; ids: readonly string[] } => {
+  const { digest, ids } = idempotencyCodec.decode(kv).value;
+  return { digest, ids: unpackJobIds(ids) };
+};
 /** Builds the operation that stores an idempotency record on the given lease. */
 export const putIdempotencyRecord = (
   key: string,
@@ -182,7 +195,7 @@ export const putIdempotencyRecord = (
 ): Op => ({
   kind: 'put',
   key: keys.jobs.idempotencyKey(key),
-  value: idempotencyCodec.encode({ v: 1, digest: record.digest, ids: [...record.ids] }),
+  value: encodeJson({ v: 1, digest: record.digest, ids: packJobIds(record.ids) }),
   lease,
 });
 /** Returns the record of an idempotency key, or null if there is none. */
@@ -192,10 +205,10 @@ export const findIdempotencyRecord = async (
   signal: AbortSignal,
 ): Promise<{ digest: string; ids: readonly string[] } | null> => {
   const kv = await etcd.get(keys.jobs.idempotencyKey(key), { signal });
-  return kv === null ? null : idempotencyCodec.decode(kv).value;
+  return kv === null ? null : decodeIdempotencyRecord(kv);
 };
 
-/** Like `findIdempotencyRecord`, for up to 128 keys. Returns one entry per key, in order. */
+/** Like `findIdempotencyRecord`, for up to `MAX_TXN_OPS` keys. Returns one entry per key, in order. */
 export const findIdempotencyRecords = async (
   etcd: Pick<JobsEtcd, 'txn'>,
   names: readonly string[],
@@ -203,14 +216,14 @@ export const findIdempotencyRecords = async (
 ): Promise<readonly ({ digest: string; ids: readonly string[] } | null)[]> => {
   const reads = names.map((name): Op => ({ kind: 'get', key: keys.jobs.idempotencyKey(name) }));
   const { gets } = await etcd.txn({ compares: [], then: reads }, { signal });
-  return gets.map((kv) => (kv === null ? null : idempotencyCodec.decode(kv).value));
+  return gets.map((kv) => (kv === null ? null : decodeIdempotencyRecord(kv)));
 };
 
 /**
  * Builds the write that stores a cancel request for a job that is running or may be claimed soon. The job's worker
  * watches these requests.
  */
-export const putCancelRequest = (id: string, options: { nowMs: number; bucket: Bucket }): LaneWrite =>
+export const putCancelRequest = (id: string, options: { nowMs: number }): LaneWrite =>
   joinWrites([
     {
       ops: [
@@ -218,7 +231,6 @@ export const putCancelRequest = (id: string, options: { nowMs: number; bucket: B
           kind: 'put',
           key: keys.jobs.cancel(id),
           value: encodeJson({ v: 1, atMs: options.nowMs }),
-          lease: options.bucket.lease,
         },
       ],
     },

@@ -3,6 +3,7 @@ import type { JobRecord } from '@quorate/core/jobs/job-record';
 import { describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
 import { cancelWaitingJob, dropEdge, meetDependencies, type WaitingJob } from './dependents-store';
+import { getBacklogBytes } from './job-bytes';
 import type { LaneWrite } from './lane';
 import { encodeJson, putWaiting } from './records';
 
@@ -91,7 +92,6 @@ describe('the writes for a job with dependencies', () => {
     const write = cancelWaitingJob(makeWaitingJob({ uniqueKey: 'nightly' }), {
       error,
       nowMs: 100,
-      bucket: { name: 'cancelled-1', lease: 9n },
     });
     expect(write.compares).toEqual(UNCHANGED_COMPARES);
     const { puts, deletes, counts } = summarize(write);
@@ -107,6 +107,8 @@ describe('the writes for a job with dependencies', () => {
     expect(counts).toEqual([
       ['scheduled', -1],
       ['cancelled', 1],
+      ['failedBytes', expect.any(Number)],
+      ['backlogBytes', -getBacklogBytes({ ...record, uniqueKey: 'nightly' })],
     ]);
   });
 

@@ -2,14 +2,16 @@
  * Stores job dependencies in etcd. Each unmet dependency is one key, called an edge. This file also builds the writes
  * that release or cancel a waiting job.
  */
+import { getJobQueueId } from '@quorate/core/jobs/job-id';
 import type { FinishedJobRecord } from '@quorate/core/jobs/job-record';
 import { FINISHED_JOB_PHASES } from '@quorate/core/jobs/phase';
 import type { KeyValue, Op } from '@quorate/etcd/api';
 import { keys } from '../../../platform/store/keys';
-import type { Bucket, LaneWrite } from './lane';
+import type { LaneWrite } from './lane';
 import { atOneRevision, locateJobs } from './read-store';
 import {
   cancelledRecord,
+  countBacklog,
   decodeJob,
   dropWaiting,
   encodeJson,
@@ -155,12 +157,13 @@ export const meetDependencies = (
 /** Builds the write that cancels a waiting job because a dependency did not succeed. */
 export const cancelWaitingJob = (
   { id, kv, record }: WaitingJob,
-  options: { error: FinishedJobRecord['error']; nowMs: number; bucket: Bucket },
+  options: { error: FinishedJobRecord['error']; nowMs: number },
 ): LaneWrite => {
   const finished = cancelledRecord(record, options.nowMs);
   return writeIfUnchanged(kv, [
     dropWaiting(id, record),
-    putFinished(id, options.error === undefined ? finished : { ...finished, error: options.error }, options.bucket),
+    putFinished(id, options.error === undefined ? finished : { ...finished, error: options.error }),
+    { ops: [], counts: [countBacklog(getJobQueueId(id), record, -1)] },
   ]);
 };
 

@@ -17,25 +17,25 @@ import { readOrNull, workerCodec } from './records';
 import {
   changeWorker,
   getWorkerProcess,
+  type JobRequests,
   type JobsEtcd,
   type Registration,
   readClaims,
   registerWorker,
 } from './worker-store';
 
-/** The maximum number of job kinds that are stored per worker. The most recently requested kinds are kept. */
+/** The maximum number of job kinds, and of queues, that are stored per worker. The latest requests are kept. */
 const KINDS_MAX = 256;
 const READ_PAGE_SIZE = 500;
 const MAX_TRIES = 5;
 
-export type ExternalWorker = {
+export type ExternalWorker = JobRequests & {
   readonly registration: Registration;
   /** The mod revision of the registration key. */
   readonly modRevision: bigint;
   readonly name: string;
   readonly startedAtMs: number;
   readonly leaseSeconds: number;
-  readonly kinds: readonly string[];
 };
 
 export type ExternalRegistry = {
@@ -49,11 +49,11 @@ export type ExternalRegistry = {
    */
   readonly find: (id: string, signal: AbortSignal) => Promise<ExternalWorker>;
   /**
-   * Rewrites the registration at the start of a claim request, which invalidates all earlier requests. Returns the
+   * Rewrites the registration before a claim request, which invalidates all earlier requests. Returns the
    * revision that the new request's claims must compare. Also stores the requested kinds, so that users can be warned
    * about kinds that no worker runs. Throws `WORKER_UNKNOWN`.
    */
-  readonly call: (worker: ExternalWorker, kinds: readonly string[], signal: AbortSignal) => Promise<bigint>;
+  readonly call: (worker: ExternalWorker, requests: JobRequests, signal: AbortSignal) => Promise<bigint>;
   /** Renews the lease. Throws `WORKER_UNKNOWN` if the lease has expired. */
   readonly renew: (worker: ExternalWorker, signal: AbortSignal) => Promise<void>;
   readonly list: (
@@ -84,14 +84,14 @@ export const createExternalRegistry = ({
     };
   },
   find: (id, signal) => findWorker(etcd, id, signal),
-  call: async (knownWorker, requestedKinds, signal) => {
+  call: async (knownWorker, requests, signal) => {
     let worker = knownWorker;
     for (let tries = 0; tries < MAX_TRIES; tries += 1) {
       const { registration, modRevision, name, startedAtMs, leaseSeconds } = worker;
       const external = {
         leaseSeconds,
         mark: randomHex(8),
-        kinds: [...new Set([...requestedKinds, ...worker.kinds])].slice(0, KINDS_MAX),
+        ...mergeRequests(worker, requests),
       };
       const revision = await changeWorker(
         etcd,
@@ -144,6 +144,22 @@ export const createExternalRegistry = ({
   },
 });
 
+/** Adds a claim request to what a worker has requested before. A request without kinds adds nothing. */
+const mergeRequests = (earlier: JobRequests, latest: JobRequests) => {
+  const requests = [latest, earlier].filter(({ kinds }) => kinds.length > 0);
+  const merge = (names: readonly string[]): string[] => [...new Set(names)].slice(0, KINDS_MAX);
+  const acceptsAnyQueue = requests.some(({ queues }) => queues === undefined);
+  return {
+    kinds: merge(requests.flatMap(({ kinds }) => kinds)),
+    queues: acceptsAnyQueue ? undefined : merge(requests.flatMap(({ queues }) => queues ?? [])),
+  };
+};
+
+/** Returns true if the worker's registration already lists the kinds and queues of a claim request. */
+export const hasRequested = ({ kinds, queues }: JobRequests, request: JobRequests): boolean =>
+  request.kinds.every((kind) => kinds.includes(kind)) &&
+  (queues === undefined || (request.queues?.every((queue) => queues.includes(queue)) ?? false));
+
 const findWorker = async (etcd: JobsEtcd, id: string, signal: AbortSignal): Promise<ExternalWorker> => {
   const kv = await etcd.get(keys.jobs.worker(id), { signal });
   const found = kv === null ? null : parseExternalWorker(kv);
@@ -177,7 +193,7 @@ const parseExternalWorker = (kv: KeyValue): ExternalWorker | null => {
   const record = readOrNull(kv, workerCodec.decode);
   if (record?.external === undefined) return null;
   const registration = { id: workerIdFromKey(kv), lease: kv.lease, fence: kv.createRevision };
-  const { leaseSeconds, kinds = [] } = record.external;
+  const { leaseSeconds, kinds = [], queues } = record.external;
   return {
     registration,
     modRevision: kv.modRevision,
@@ -185,6 +201,7 @@ const parseExternalWorker = (kv: KeyValue): ExternalWorker | null => {
     startedAtMs: record.startedAtMs,
     leaseSeconds,
     kinds,
+    queues,
   };
 };
 

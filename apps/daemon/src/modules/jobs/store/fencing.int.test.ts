@@ -6,7 +6,6 @@ import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-e
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
 import { cancelInactiveJob } from './changes-store';
-import { createBuckets } from './expiry-buckets';
 import { createLane, type LaneWrite } from './lane';
 import { readLostClaims, recoverClaim } from './maintenance-store';
 import { getEntryJobs, parseOpenEntry, takeFromEntries } from './open-store';
@@ -34,7 +33,7 @@ const ID = makeJobId({ queueId: 'abc1234', shard: '04', priority: 5, nowMs: 1, t
 const lane = (name: string) => createLane(server.client, name);
 const write = async (...parts: Partial<LaneWrite>[]): Promise<boolean> =>
   (await lane('any').write(joinWrites(parts), WRITE_OPTIONS)).ok;
-const endDeps = () => ({ buckets: createBuckets(server.client), random: () => 0.5, signal: NEVER });
+const endDeps = () => ({ random: () => 0.5, signal: NEVER });
 const failMissing = (): never => {
   throw new Error('the expected record does not exist');
 };
@@ -69,7 +68,7 @@ describe('a queued job', () => {
     const claimAs = await queueJob();
     const job = (await findJob(server.client, ID, NEVER)) ?? failMissing();
     await claimAs('w1');
-    expect(await write(cancelInactiveJob(job, { nowMs: 9, bucket: { name: 'cancelled-0', lease: 0n } }))).toBe(false);
+    expect(await write(cancelInactiveJob(job, { nowMs: 9 }))).toBe(false);
   });
 
   it('is recovered exactly once after its worker is gone, and that worker can no longer write an outcome', async () => {
@@ -87,7 +86,7 @@ describe('a queued job', () => {
     const job = { id: ID, storage: 'standalone' as const, attempt: 1, record, sizeBytes: 0, rest: null };
     expect(
       await write(
-        (await planOutcomes(endDeps(), claim, [{ job, end: { kind: 'succeeded', result: null }, endedAtMs: 9 }])).write,
+        planOutcomes(endDeps(), claim, [{ job, end: { kind: 'succeeded', result: null }, endedAtMs: 9 }]).write,
       ),
     ).toBe(false);
     expect(await findJob(server.client, ID, NEVER)).toMatchObject({

@@ -22,7 +22,8 @@ export const watchJobKeys = async (
   const prefixes = [
     keys.jobs.standalone(id),
     keys.jobs.pageCompletions(getPageName(id)),
-    keys.jobs.waiting(id),
+    // This prefix covers both the page's entry and the job's own record.
+    keys.jobs.waiting(getPageName(id)),
     keys.jobs.quarantined(id),
     ...FINISHED_JOB_PHASES.map((phase) => keys.jobs.finished(phase, id)),
     keys.jobs.progress(id),

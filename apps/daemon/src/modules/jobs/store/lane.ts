@@ -1,13 +1,14 @@
 /**
  * Every write of the job queue goes through a lane. A lane has one transaction in flight at a time, and each
  * transaction compares and updates the lane's own key. A transaction therefore applies at most once, even if a retried
- * copy reaches etcd after the job has finished. The same transaction updates the job counters per class and phase.
+ * copy reaches etcd after the job has finished. The same transaction updates each class's counters of jobs and bytes.
  *
  * Lanes are named after their replica, so restarts do not create new lanes.
  */
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { JobPhase } from '@quorate/core/jobs/phase';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
+import { MAX_TXN_OPS } from '@quorate/etcd/arguments';
 import { isTransient } from '@quorate/etcd/errors';
 import { systemClock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
@@ -15,23 +16,20 @@ import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { type CommitResult, commit } from '../../../platform/store/txn';
 
-/** The maximum number of operations per write. etcd allows 128, including the lane's own keys. */
-export const LANE_OPS_MAX = 118;
+/** The maximum number of operations, and of compares, per write. The rest is reserved for the lane's own keys. */
+export const LANE_OPS_MAX = MAX_TXN_OPS - 10;
 /** The maximum size of the values in one transaction. etcd allows 1.5 MiB. */
 export const LANE_BYTES_MAX = 1_000_000;
 const RETRY_DELAY_MS = 50;
 
-/** A shared lease on which records expire. See expiry-buckets.ts. */
-export type Bucket = { readonly name: string; readonly lease: bigint };
-/**
- * A change to the number of jobs in a phase. Finished jobs are counted per retention bucket, so that the count expires
- * with the jobs.
- */
+/** The bytes of a class's unfinished jobs, successful jobs, failed and canceled jobs, and logs. */
+export const BYTE_COUNTERS = ['backlogBytes', 'succeededBytes', 'failedBytes', 'logBytes'] as const;
+export type ByteCounter = (typeof BYTE_COUNTERS)[number];
+/** A change to the number of a class's jobs in a phase, or to one of its byte counters. */
 export type CountChange = {
   readonly queueId: string;
-  readonly phase: JobPhase;
+  readonly phase: JobPhase | ByteCounter;
   readonly by: number;
-  readonly bucket?: Bucket;
 };
 export type LaneWrite = {
   readonly compares: readonly Compare[];
@@ -53,7 +51,7 @@ export type Lane = {
 };
 
 const CountSchema = z.record(z.string(), z.number().int());
-type Counter = { values: Record<string, number>; lease: bigint };
+type Counter = Record<string, number>;
 type LaneState = { modRevision: bigint; counts: Map<string, Counter> };
 type LaneEtcd = Pick<EtcdClient, 'txn' | 'status' | 'get' | 'range'>;
 
@@ -76,7 +74,7 @@ export const createLane = (etcd: LaneEtcd, name: string): Lane => {
     const changed = changedCounts(current, name, counts);
     const laneUnchanged: Compare = { kind: 'mod-revision', key: laneKey, equals: current.modRevision };
     const countOps = [...changed].map(
-      ([key, { values, lease }]): Op => ({ kind: 'put', key, value: Buffer.from(JSON.stringify(values)), lease }),
+      ([key, values]): Op => ({ kind: 'put', key, value: Buffer.from(JSON.stringify(values)) }),
     );
     const txn = {
       compares: [laneUnchanged, ...compares],
@@ -140,7 +138,7 @@ const readState = async (etcd: LaneEtcd, name: string, signal: AbortSignal): Pro
   const counters = await etcd.range({ prefix: keys.jobs.laneCountsPrefix(name), revision }, { signal });
   const counts = counters.kvs.flatMap((kv): [string, Counter][] => {
     const parsed = CountSchema.safeParse(safeJson(kv));
-    return parsed.success ? [[kv.key, { values: parsed.data, lease: kv.lease }]] : [];
+    return parsed.success ? [[kv.key, parsed.data]] : [];
   });
   return { modRevision: kvs.find((kv) => kv.key === key)?.modRevision ?? 0n, counts: new Map(counts) };
 };
@@ -155,25 +153,21 @@ const safeJson = (kv: KeyValue): unknown => {
 
 const changedCounts = (state: LaneState, lane: string, changes: readonly CountChange[]): Map<string, Counter> => {
   const changed = new Map<string, Counter>();
-  // Group by bucket and then by class, to avoid building the long counter key for each of hundreds of changes.
-  const byBucket = new Map<string, Map<string, Counter>>();
-  for (const { queueId, phase, by, bucket } of changes) {
-    const name = bucket?.name ?? 'live';
-    const byClass = byBucket.get(name) ?? new Map<string, Counter>();
-    if (byClass.size === 0) byBucket.set(name, byClass);
-    let count = byClass.get(queueId);
-    if (count === undefined) {
-      const key = keys.jobs.count(lane, queueId, name);
-      count = { values: { ...state.counts.get(key)?.values }, lease: bucket?.lease ?? 0n };
-      byClass.set(queueId, count);
-      changed.set(key, count);
+  // Group by class, to avoid building the long counter key for each of hundreds of changes.
+  const byClass = new Map<string, Counter>();
+  for (const { queueId, phase, by } of changes) {
+    let counter = byClass.get(queueId);
+    if (counter === undefined) {
+      const key = keys.jobs.count(lane, queueId);
+      counter = { ...state.counts.get(key) };
+      byClass.set(queueId, counter);
+      changed.set(key, counter);
     }
-    count.values[phase] = (count.values[phase] ?? 0) + by;
+    counter[phase] = (counter[phase] ?? 0) + by;
   }
-  // Skip counters without a net change, which is common under steady load.
-  for (const [key, { values }] of changed)
-    if (Object.keys(values).every((phase) => values[phase] === state.counts.get(key)?.values[phase]))
-      changed.delete(key);
+  // Skip counters without a net change.
+  for (const [key, counter] of changed)
+    if (Object.keys(counter).every((name) => counter[name] === state.counts.get(key)?.[name])) changed.delete(key);
   return changed;
 };
 

@@ -6,7 +6,15 @@ import type { KeyValue } from '@quorate/etcd/api';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
 import { getEntryJobs, parseOpenEntry } from './open-store';
-import { type FoundJob, type JobLocation, loadJobsAt, toRunningLocation, toSucceededLocations } from './read-store';
+import {
+  type FoundJob,
+  type JobLocation,
+  loadJobsAt,
+  toRunningLocation,
+  toSucceededLocations,
+  toWaitingLocations,
+} from './read-store';
+import { isWaitingPageKey } from './waiting-pages';
 import { type JobsEtcd, readClaims } from './worker-store';
 
 export type JobsPageQuery = {
@@ -39,8 +47,9 @@ const MAX_CONCURRENT_RANGES = 256;
 const PAGE_ORDER_CHARS = 15;
 
 /**
- * Reads up to `limit` jobs after the position `after`. Finished jobs are ordered newest first, waiting and quarantined
- * jobs by ID, and queued and running jobs in claim order. `next` is the position to continue from, or null at the end.
+ * Reads up to `limit` jobs after the position `after`. Finished jobs are ordered newest first, waiting jobs oldest
+ * first, quarantined jobs by ID, and queued and running jobs in claim order. `next` is the position to continue from,
+ * or null at the end.
  */
 export const readPage = async (etcd: ListEtcd, query: JobsPageQuery, signal: AbortSignal): Promise<JobsPage> => {
   const { limit, after, phase } = query;
@@ -70,7 +79,11 @@ export const readPage = async (etcd: ListEtcd, query: JobsPageQuery, signal: Abo
     left < right ? -1 : 1,
   );
   const page = all.slice(0, limit);
-  const jobs = await loadJobsAt(etcd, { locations: page.map(([, location]) => location) }, signal);
+  // A job that waits in a page is never retrying, so its page need not be read.
+  const locations = page.flatMap(([, location]) =>
+    phase === 'retrying' && location.storage === 'page' ? [] : [location],
+  );
+  const jobs = await loadJobsAt(etcd, { locations }, signal);
   return {
     jobs: jobs.filter((job) => job.phase === phase),
     next: all.length > limit ? (page.at(-1)?.[0] ?? null) : null,
@@ -86,8 +99,15 @@ const planListing = async (
     ...{ prefix, shared: Number.MAX_SAFE_INTEGER },
     toLocations: (kv) => [{ id: kv.key.slice(kv.key.lastIndexOf('/') + 1), place, kv }],
   });
-  if (phase === 'scheduled' || phase === 'retrying')
-    return { sortKey: (id) => id, sources: [recordSource(keys.jobs.waitingPrefix, 'waiting')] };
+  if (phase === 'scheduled' || phase === 'retrying') {
+    const { prefix, toLocations } = recordSource(keys.jobs.waitingPrefix, 'waiting');
+    const source: Source = {
+      prefix,
+      shared: PAGE_ORDER_CHARS,
+      toLocations: (kv) => (isWaitingPageKey(kv.key) ? toWaitingLocations(kv) : toLocations(kv)),
+    };
+    return { sortKey: (id) => keys.jobs.waiting(id).slice(prefix.length), sources: [source] };
+  }
   if (phase === 'quarantined')
     return { sortKey: (id) => id, sources: [recordSource(keys.jobs.quarantinedPrefix, phase)] };
   if (phase !== 'queued' && phase !== 'running') {

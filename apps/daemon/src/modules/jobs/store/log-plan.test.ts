@@ -16,7 +16,7 @@ import {
 const ID = 'abc1234010000000000';
 const line = (text: string) => ({ atMs: 1, stream: 'out' as const, text });
 const append = (tail: LogTail, texts: readonly string[], overrides: { attempt?: number; lost?: number } = {}) =>
-  planAppend(tail, { id: ID, attempt: 1, lost: 0, lease: 7n, ...overrides, lines: texts.map(line) });
+  planAppend(tail, { id: ID, attempt: 1, lost: 0, ...overrides, lines: texts.map(line) });
 const getPuts = ({ ops }: ReturnType<typeof append>) =>
   ops.flatMap((op) =>
     op.kind === 'put'

@@ -4,10 +4,12 @@
  * oldest chunks.
  */
 import { JOB_LOG_MAX_BYTES, type JobLogLine } from '@quorate/core/api/job-log';
+import { getJobQueueId } from '@quorate/core/jobs/job-id';
 import type { Compare, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { createCodec } from '../../../platform/store/records';
+import type { CountChange } from './lane';
 
 /** The maximum size of a chunk, which is about the size of one flush. */
 export const LOG_CHUNK_BYTES = 16 * 1024;
@@ -15,6 +17,8 @@ export const LOG_CHUNK_BYTES = 16 * 1024;
 const EXTEND_BELOW_BYTES = 4 * 1024;
 /** The overhead per line, in addition to its text. */
 const LINE_BYTES = 24;
+/** The key and the header of a log's first chunk. */
+const LOG_OVERHEAD_BYTES = 120;
 /** The maximum number of chunks that one write deletes. This is more than a write adds. */
 export const LOG_TRIM_MAX = 8;
 
@@ -50,11 +54,11 @@ export type LogAppend = {
   readonly attempt: number;
   readonly lines: readonly LogLine[];
   readonly lost: number;
-  readonly lease: bigint;
 };
 export type LogPlan = {
   readonly compares: readonly Compare[];
   readonly ops: readonly Op[];
+  readonly counts: readonly CountChange[];
   /** Returns the new tail after the plan was committed at this revision. */
   readonly after: (revision: bigint) => LogTail;
 };
@@ -72,13 +76,24 @@ export const sizeOfLine = (text: string): number => Buffer.byteLength(text) + LI
 export const totalLogBytes = ({ last }: LogTail): number =>
   last === null ? 0 : last.chunk.before + sizeOfLines(last.chunk.lines);
 
+/** Returns the bytes that a log adds to the job history, given its last chunk, or null for an empty log. */
+export const getLogBytes = (last: LogChunk | null): number =>
+  last === null ? 0 : LOG_OVERHEAD_BYTES + Math.min(JOB_LOG_MAX_BYTES, last.before + sizeOfLines(last.lines));
+
+/** Returns the counter change for the log of the job with this ID. */
+export const countLogBytes = (id: string, by: number): CountChange => ({
+  queueId: getJobQueueId(id),
+  phase: 'logBytes',
+  by,
+});
+
 /** Plans the operations that append lines to a log. The compares fail if the log has changed since `tail` was read. */
 export const planAppend = (tail: LogTail, append: LogAppend): LogPlan => {
-  const { id, lease } = append;
+  const { id } = append;
   const chunks = buildChunks(tail, append);
   const first = chunks[0];
   const last = chunks.at(-1);
-  if (first === undefined || last === undefined) return { compares: [], ops: [], after: () => tail };
+  if (first === undefined || last === undefined) return { compares: [], ops: [], counts: [], after: () => tail };
   const isExtended = first.seq === tail.last?.seq;
   const positions = [
     ...tail.oldest,
@@ -93,7 +108,6 @@ export const planAppend = (tail: LogTail, append: LogAppend): LogPlan => {
       kind: 'put',
       key: keys.jobs.logChunk(id, seq),
       value: logChunkCodec.encode(chunk),
-      lease,
     }),
   );
   const compares: Compare[] = [
@@ -105,6 +119,7 @@ export const planAppend = (tail: LogTail, append: LogAppend): LogPlan => {
   return {
     compares,
     ops: [...puts, ...trimmed.map(({ seq }): Op => ({ kind: 'delete', key: keys.jobs.logChunk(id, seq) }))],
+    counts: [countLogBytes(id, getLogBytes(last.chunk) - getLogBytes(tail.last?.chunk ?? null))],
     after: (modRevision) => ({
       last: { ...last, modRevision },
       oldest: tail.isComplete ? positions.filter((position) => !trimmed.includes(position)) : [],

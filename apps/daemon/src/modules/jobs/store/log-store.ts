@@ -1,13 +1,15 @@
 /**
- * Reads job logs from etcd. A log is a series of chunks under the job's ID. Each chunk is attached to the retention
- * lease of its hour, so the log outlives the worker.
+ * Reads job logs from etcd. A log is a series of chunks under the job's ID. The chunks have no lease, and are
+ * deleted with the job.
  */
 import type { JobLogLine } from '@quorate/core/api/job-log';
 import { decodeTime } from '@quorate/core/jobs/job-id';
-import type { KeyValue, Op } from '@quorate/etcd/api';
+import type { KeyValue } from '@quorate/etcd/api';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
-import { EMPTY_LOG, LOG_TRIM_MAX, type LogTail, logChunkCodec } from './log-plan';
+import type { LaneWrite } from './lane';
+import { countLogBytes, EMPTY_LOG, getLogBytes, LOG_TRIM_MAX, type LogTail, logChunkCodec } from './log-plan';
+import { unchanged } from './records';
 import type { JobsEtcd } from './worker-store';
 
 type ReadEtcd = Pick<JobsEtcd, 'range' | 'status'>;
@@ -87,15 +89,24 @@ export const watchLogWrites = async function* (
     if (events.some(({ kind }) => kind === 'put')) yield 'changed' as const;
 };
 
-/** Returns the operations that delete a log, oldest chunk first. */
+/** Builds the step that deletes the log of a job that is not running. It has at most one operation. */
 export const planLogDeletion = async (
   etcd: Pick<JobsEtcd, 'range'>,
   id: string,
   signal: AbortSignal,
-): Promise<readonly Op[]> =>
-  (await etcd.range({ prefix: keys.jobs.logs(id), keysOnly: true }, { signal })).kvs.map(
-    ({ key }): Op => ({ kind: 'delete', key }),
-  );
+): Promise<Partial<LaneWrite>> => {
+  const prefix = keys.jobs.logs(id);
+  const [last] = (await etcd.range({ prefix, limit: 1, order: 'descending' }, { signal })).kvs;
+  return last === undefined ? {} : dropLog(id, last);
+};
+
+/** Like `planLogDeletion`, for a caller that has read the log's last chunk. */
+export const dropLog = (id: string, lastChunk: KeyValue): Partial<LaneWrite> => ({
+  // A user and the evictor may both delete the log, but only one of them may subtract its bytes.
+  compares: [unchanged(lastChunk)],
+  ops: [{ kind: 'delete', key: keys.jobs.logs(id), through: `${keys.jobs.logs(id)}~` }],
+  counts: [countLogBytes(id, -getLogBytes(decodeChunk(lastChunk)))],
+});
 
 const firstLineNumber = ({ key }: KeyValue): number => decodeTime(key.slice(key.lastIndexOf('/') + 1));
 

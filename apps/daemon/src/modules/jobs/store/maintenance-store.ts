@@ -1,11 +1,7 @@
-/**
- * The etcd operations for queue maintenance: recovering the jobs of lost workers, releasing due jobs and deleting
- * unused pages.
- */
-import { AppError } from '@quorate/core/errors/app-error';
-import { decodeTime, encodeTime, getPageName } from '@quorate/core/jobs/job-id';
+/** The etcd operations for queue maintenance: recovering the jobs of lost workers, and releasing due jobs. */
+import { decodeTime, isPageName } from '@quorate/core/jobs/job-id';
 import { decideRestoredJob, getObsoleteRunEnd } from '@quorate/core/jobs/restored-jobs';
-import type { KeyValue, Op } from '@quorate/etcd/api';
+import type { KeyValue } from '@quorate/etcd/api';
 import { keys } from '../../../platform/store/keys';
 import { LANE_BYTES_MAX, LANE_OPS_MAX, type Lane, type LaneWrite } from './lane';
 import { readFreedStep } from './limits-store';
@@ -21,10 +17,13 @@ import {
   readOrNull,
   unchanged,
 } from './records';
+import { releaseFromPage } from './waiting-pages';
 import { absent, type FoundClaim, type JobsEtcd, readClaims, readJobValues, readRoster } from './worker-store';
 
-/** The number of jobs per transaction. Each job needs up to five operations, including its counter. */
+/** The number of job records that are read together. Each can have several hundred kilobytes. */
 const BATCH_SIZE = 23;
+/** The number of due keys per transaction. Each needs up to five operations, including its counter. */
+const MAX_RELEASES = 150;
 
 type MaintenanceDeps = { readonly etcd: JobsEtcd; readonly lane: Lane };
 
@@ -67,7 +66,7 @@ export const recoverClaim = async (
       return { job, end: isObsolete ? getObsoleteRunEnd(record) : end, endedAtMs: options.nowMs };
     });
     const outcomes = fitOutcomes(all, createBudget(LANE_OPS_MAX));
-    const { write, rest } = await planOutcomes(deps, claim, outcomes);
+    const { write, rest } = planOutcomes(deps, claim, outcomes);
     const queues = outcomes.flatMap(({ job }) => job.record?.queue ?? []);
     const workerAbsent = { compares: [absent(keys.jobs.worker(claim.worker))] };
     const result = await lane.write(joinWrites([workerAbsent, write, await readFreedStep(etcd, queues, signal)]), {
@@ -88,25 +87,39 @@ export const releaseDue = async (
   { etcd, lane }: MaintenanceDeps,
   { nowMs, signal }: { nowMs: number; signal: AbortSignal },
 ): Promise<number | null> => {
-  const { kvs } = await etcd.range({ prefix: keys.jobs.duePrefix, limit: BATCH_SIZE }, { signal });
+  const { kvs } = await etcd.range({ prefix: keys.jobs.duePrefix, limit: MAX_RELEASES }, { signal });
   const waiting = kvs.map(({ key }) => ({ key, ...parseDueKey(key) }));
-  const due = waiting.filter(({ atMs }) => atMs <= nowMs);
+  let records = 0;
+  const due = waiting.filter(({ id, atMs }) => atMs <= nowMs && (isPageName(id) || ++records <= BATCH_SIZE));
   if (due.length === 0) return waiting[0]?.atMs ?? null;
-  const { gets } = await etcd.txn(
-    { compares: [], then: due.map(({ id }) => ({ kind: 'get', key: keys.jobs.waiting(id) })) },
-    { signal },
-  );
+  const then = due
+    .flatMap(({ id }) => [keys.jobs.waiting(id), keys.jobs.open(id)])
+    .map((key) => ({ kind: 'get' as const, key }));
+  const { gets } = await etcd.txn({ compares: [], then }, { signal });
   let bytes = 0;
   const writes = due.flatMap(({ key, id }, index) => {
-    const kv = gets[index] ?? null;
+    const kv = gets[2 * index] ?? null;
     bytes += kv?.value.length ?? 0;
-    const unchangedCheck = {
-      compares: [unchanged({ key: keys.jobs.waiting(id), modRevision: kv?.modRevision ?? 0n })],
-    };
-    return index > 0 && bytes > LANE_BYTES_MAX ? [] : [unchangedCheck, dueStep({ key, id }, kv)];
+    if (index > 0 && bytes > LANE_BYTES_MAX) return [];
+    if (isPageName(id))
+      return [releaseFromPage({ page: id, dueKey: key, waiting: kv, open: gets[2 * index + 1] ?? null }, nowMs)];
+    const compares = [unchanged({ key: keys.jobs.waiting(id), modRevision: kv?.modRevision ?? 0n })];
+    return [joinWrites([{ compares }, dueStep({ key, id }, kv)])];
   });
-  await lane.write(joinWrites(writes), { signal, retryUntilKnown: false });
+  await writeIndependently(lane, writes, signal);
   return nowMs;
+};
+
+/**
+ * Commits independent writes in one transaction. After a conflict, each half is tried separately, so that a page from
+ * which workers keep claiming cannot delay the others.
+ */
+const writeIndependently = async (lane: Lane, writes: readonly LaneWrite[], signal: AbortSignal): Promise<void> => {
+  const { ok } = await lane.write(joinWrites(writes), { signal, retryUntilKnown: false });
+  if (ok || writes.length === 1) return;
+  const middle = Math.ceil(writes.length / 2);
+  await writeIndependently(lane, writes.slice(0, middle), signal);
+  await writeIndependently(lane, writes.slice(middle), signal);
 };
 
 const dueStep = ({ key, id }: { key: string; id: string }, kv: KeyValue | null): Partial<LaneWrite> => {
@@ -134,50 +147,5 @@ export const watchDueTimes = async function* (
   for await (const { events } of etcd.watch({ prefix: keys.jobs.duePrefix, signal })) {
     const times = events.flatMap(({ kind, kv }) => (kind === 'put' ? [parseDueKey(kv.key).atMs] : []));
     if (times.length > 0) yield Math.min(...times);
-  }
-};
-
-const SWEEP_PAGE_SIZE = 2_000;
-const SWEEP_BATCH_SIZE = 50;
-
-/**
- * Deletes the pages from before `beforeMs` that no entry, claim or `completions/` record refers to. An unreferenced
- * page can never be referenced again, so a wrong clock cannot cause the loss of a job.
- *
- * @throws AppError `RECORD_UNREADABLE` if a claim is unreadable.
- */
-export const sweepPages = async (
-  etcd: JobsEtcd,
-  options: { beforeMs: number; write: (write: LaneWrite) => Promise<unknown> },
-  signal: AbortSignal,
-): Promise<void> => {
-  const prefix = keys.jobs.pages;
-  const before = `${keys.jobs.pages}${encodeTime(options.beforeMs)}`;
-  let from: string = prefix;
-  for (let hasMore = true; hasMore; ) {
-    const range = await etcd.range({ prefix, from, before, limit: SWEEP_PAGE_SIZE, keysOnly: true }, { signal });
-    from = `${range.kvs.at(-1)?.key}\0`;
-    hasMore = range.more;
-    for (let next = 0; next < range.kvs.length; next += SWEEP_BATCH_SIZE) {
-      const pages = range.kvs
-        .slice(next, next + SWEEP_BATCH_SIZE)
-        .map(({ key }) => key.slice(key.lastIndexOf('/') + 1));
-      const then = pages.flatMap((page): Op[] => [
-        { kind: 'get', key: keys.jobs.open(page) },
-        { kind: 'get', key: keys.jobs.pageCompletions(page), through: `${keys.jobs.pageCompletions(page)}~` },
-      ]);
-      const { gets, revision } = await etcd.txn({ compares: [], then }, { signal });
-      const { claims, isComplete } = await readClaims(etcd, { revision }, signal);
-      if (!isComplete)
-        throw new AppError('RECORD_UNREADABLE', {
-          message: `job cleanup is paused because a record under ${keys.jobs.claims} is unreadable`,
-        });
-      const claimed = new Set(claims.flatMap(({ jobs }) => jobs.map(({ id }) => getPageName(id))));
-      const unreferenced = pages.filter(
-        (page, index) => !gets[2 * index] && !gets[2 * index + 1] && !claimed.has(page),
-      );
-      if (unreferenced.length > 0)
-        await options.write(joinWrites([{ ops: unreferenced.map((page) => deleteOp(keys.jobs.page(page))) }]));
-    }
   }
 };

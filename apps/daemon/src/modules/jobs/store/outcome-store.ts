@@ -6,7 +6,8 @@ import { isTooDeep } from '@quorate/core/api/depth';
 import { builtInRule } from '@quorate/core/jobs/built-in-kinds';
 import { hasCommitPoint } from '@quorate/core/jobs/commit-points';
 import { type AttemptEnd, endAttempt } from '@quorate/core/jobs/end-attempt';
-import { getJobQueueId, getJobSlot, getPageName } from '@quorate/core/jobs/job-id';
+import { MAX_FAILURE_BYTES } from '@quorate/core/jobs/job-failure';
+import { getJobQueueId, getJobSlot, getPageName, idInPage } from '@quorate/core/jobs/job-id';
 import {
   type FinishedJobRecord,
   type JobRecord,
@@ -14,11 +15,14 @@ import {
   toFinishedJobRecord,
 } from '@quorate/core/jobs/job-record';
 import { isReported } from '@quorate/core/jobs/settled-job';
+import { toSlotRanges } from '@quorate/core/jobs/slots';
 import { keys } from '../../../platform/store/keys';
-import type { Buckets } from './expiry-buckets';
+import { putHistoryEntry } from './history-index';
+import { estimateJsonBytes, getBacklogBytes, getPayloadBytes } from './job-bytes';
 import { LANE_BYTES_MAX, type LaneWrite } from './lane';
 import { getStorageKey, type LoadedJob } from './pages';
 import {
+  countBacklog,
   deleteOp,
   encodeJson,
   getUniqueKey,
@@ -26,6 +30,7 @@ import {
   putFinished,
   putQuarantined,
   putReady,
+  putVacated,
   putWaiting,
   unchanged,
 } from './records';
@@ -38,9 +43,12 @@ export type AttemptOutcome = { readonly job: JobRef & LoadedJob; readonly end: A
 /** A job with a larger result gets its own record, so that the results of a page fit in one value. */
 const RESULT_CHARS = 1_024;
 /** The maximum number of bytes that an attempt adds to a record, which stores the error twice. */
-const ATTEMPT_BYTES = 12_000;
+const ATTEMPT_BYTES = 2 * MAX_FAILURE_BYTES + 1_000;
 /** The maximum size of the record from which a job's outcome is reported. */
 const REPORT_BYTES = 4_000;
+
+/** The keys and headers of a page, a record in `completions/` and its history entry, and each job's share of them. */
+const COMPLETION_OVERHEAD_BYTES = { record: 750, job: 32 };
 
 const staysInPage = ({ job, end }: AttemptOutcome): boolean =>
   job.storage === 'page' &&
@@ -72,6 +80,7 @@ export const fitOutcomes = <T extends AttemptOutcome>(outcomes: readonly T[], bu
       budget.ops -= 1;
       budget.bytes -= REPORT_BYTES;
     }
+    if (isInPage && job.record?.uniqueKey !== undefined) budget.ops -= 1;
     if (!isInPage || !job.id.startsWith(page)) {
       chargeBudget(budget, outcome, isInPage);
       if (isInPage) page = getPageName(job.id);
@@ -83,16 +92,19 @@ export const fitOutcomes = <T extends AttemptOutcome>(outcomes: readonly T[], bu
 
 /** Subtracts the cost of one shared `completions/` record or of one job's own record. */
 const chargeBudget = (budget: TxnBudget, { job, end }: AttemptOutcome, isInPage: boolean): void => {
-  // Each class needs one counter for unfinished jobs, one per final phase, and the freed-capacity signal.
-  if (!budget.classes.has(getJobQueueId(job.id))) budget.ops -= 5;
+  // Each class needs its counter and the freed-capacity signal.
+  if (!budget.classes.has(getJobQueueId(job.id))) budget.ops -= 2;
   budget.classes.add(getJobQueueId(job.id));
-  budget.ops -= isInPage ? 1 : end.kind === 'succeeded' && job.record?.uniqueKey === undefined ? 2 : 4;
+  budget.ops -= isInPage ? 2 : end.kind === 'succeeded' && job.record?.uniqueKey === undefined ? 3 : 5;
   if (job.record !== null && hasCommitPoint(job.record.kind)) budget.ops -= 1;
   if (!isInPage)
     budget.bytes -= Math.min(job.sizeBytes, LANE_BYTES_MAX / 2) + (end.kind === 'succeeded' ? 0 : ATTEMPT_BYTES);
 };
 
-export type OutcomeDeps = { readonly buckets: Buckets; readonly random: () => number; readonly signal: AbortSignal };
+export type OutcomeDeps = {
+  readonly random: () => number;
+  readonly signal: AbortSignal;
+};
 export type OutcomePlan = {
   /** The write, which fails if the claim has changed. */
   readonly write: LaneWrite;
@@ -102,57 +114,32 @@ export type OutcomePlan = {
   readonly phases: readonly (FinishedJobRecord['phase'] | null)[];
 };
 
-/**
- * Builds the write that records the outcomes and removes their jobs from the claim. Throws on etcd errors, because it
- * may have to create a retention lease.
- */
-export const planOutcomes = async (
-  deps: OutcomeDeps,
+/** Builds the write that records the outcomes and removes their jobs from the claim. */
+export const planOutcomes = (
+  deps: Pick<OutcomeDeps, 'random'>,
   claim: FoundClaim,
   outcomes: readonly AttemptOutcome[],
-): Promise<OutcomePlan> => {
-  const { replica, worker, claimedAtMs: startedAtMs } = claim;
+): OutcomePlan => {
   const steps: Partial<LaneWrite>[] = [];
   const phases: OutcomePlan['phases'][number][] = [];
-  const resultsByPage = new Map<string, PageResultsRecord['jobs']>();
+  const resultsByPage = new Map<string, AttemptOutcome[]>();
   for (const outcome of outcomes) {
     const { job, end, endedAtMs } = outcome;
     if (end.kind === 'succeeded' && staysInPage(outcome)) {
       const page = getPageName(job.id);
-      const result: PageResultsRecord['jobs'][number] = [getJobSlot(job.id), endedAtMs - startedAtMs, end.result];
-      if (resultsByPage.get(page)?.push(result) === undefined) resultsByPage.set(page, [result]);
+      if (resultsByPage.get(page)?.push(outcome) === undefined) resultsByPage.set(page, [outcome]);
       phases.push('succeeded');
+      if (job.record?.uniqueKey !== undefined) steps.push({ ops: [deleteOp(getUniqueKey(job.record))] });
       if (job.record !== null && isReported(job.record, 'succeeded'))
         steps.push({ ops: putUnreported(job.record, { id: job.id, phase: 'succeeded', endedAtMs }) });
       continue;
     }
     const { step, phase } =
-      job.record === null
-        ? quarantineUnreadable(job)
-        : await planTransition(deps, claim, { ...outcome, record: job.record });
+      job.record === null ? quarantineUnreadable(job) : planTransition(deps, claim, { ...outcome, record: job.record });
     steps.push(step);
     phases.push(phase);
   }
-  for (const [page, jobs] of resultsByPage) {
-    const bucket = await deps.buckets('succeeded', startedAtMs + (jobs.at(-1)?.[1] ?? 0), deps.signal);
-    const value = encodeJson({
-      v: 1,
-      replica,
-      worker,
-      fence: getFencingToken(claim),
-      startedAtMs,
-      jobs,
-    } satisfies PageResultsRecord);
-    const queueId = getJobQueueId(page);
-    const jobCount = jobs.length;
-    steps.push({
-      ops: [{ kind: 'put', key: `${keys.jobs.pageCompletions(page)}${jobs[0]?.[0]}`, value, lease: bucket.lease }],
-      counts: [
-        { queueId, phase: 'running', by: -jobCount },
-        { queueId, phase: 'succeeded', by: jobCount, bucket },
-      ],
-    });
-  }
+  for (const [page, succeeded] of resultsByPage) steps.push(putCompletions(claim, page, succeeded));
   const endedIds = outcomes.length === claim.jobs.length ? null : new Set(outcomes.map(({ job }) => job.id));
   const rest = endedIds === null ? [] : claim.jobs.filter(({ id }) => !endedIds.has(id));
   return {
@@ -162,11 +149,48 @@ export const planOutcomes = async (
   };
 };
 
+/** Builds the step that stores the jobs of one page that have succeeded under a claim, with their history entry. */
+const putCompletions = (claim: FoundClaim, page: string, outcomes: readonly AttemptOutcome[]): LaneWrite => {
+  const { replica, worker, claimedAtMs: startedAtMs } = claim;
+  const queueId = getJobQueueId(page);
+  const jobs: PageResultsRecord['jobs'] = [];
+  const indexed = { endedAtMs: 0, bytes: COMPLETION_OVERHEAD_BYTES.record };
+  let backlogBytes = 0;
+  for (const { job, end, endedAtMs } of outcomes) {
+    if (end.kind !== 'succeeded' || job.record === null) continue;
+    jobs.push([getJobSlot(job.id), endedAtMs - startedAtMs, end.result]);
+    indexed.endedAtMs = Math.max(indexed.endedAtMs, endedAtMs);
+    indexed.bytes += COMPLETION_OVERHEAD_BYTES.job + getPayloadBytes(job.record) + estimateJsonBytes(end.result);
+    backlogBytes += getBacklogBytes(job.record);
+  }
+  const record: PageResultsRecord = {
+    v: 1,
+    replica,
+    worker,
+    fence: getFencingToken(claim),
+    startedAtMs,
+    jobs,
+    indexed,
+  };
+  const firstSlot = jobs[0]?.[0] ?? 0;
+  const slots = toSlotRanges(jobs.map(([slot]) => slot).sort((left, right) => left - right));
+  return joinWrites([
+    {
+      ops: [{ kind: 'put', key: `${keys.jobs.pageCompletions(page)}${firstSlot}`, value: encodeJson(record) }],
+      counts: [
+        { queueId, phase: 'running', by: -jobs.length },
+        { queueId, phase: 'backlogBytes', by: -backlogBytes },
+      ],
+    },
+    putHistoryEntry({ id: idInPage(page, firstSlot), phase: 'succeeded', slots, ...indexed }),
+  ]);
+};
+
 type JobTransition = { readonly step: Partial<LaneWrite>; readonly phase: FinishedJobRecord['phase'] | null };
 
-/** Deletes the job's own record, if it has one, and decrements the running count. */
+/** Removes the job from its page or deletes its own record, and decrements the running count. */
 const removeRunningJob = (job: JobRef): Partial<LaneWrite> => ({
-  ops: job.storage === 'page' ? [] : [deleteOp(getStorageKey(job))],
+  ops: [job.storage === 'page' ? putVacated(job.id) : deleteOp(getStorageKey(job))],
   counts: [{ queueId: getJobQueueId(job.id), phase: 'running', by: -1 }],
 });
 
@@ -176,26 +200,28 @@ const quarantineUnreadable = (job: AttemptOutcome['job']): JobTransition => ({
   phase: null,
 });
 
-const planTransition = async (
-  { buckets, random, signal }: OutcomeDeps,
+const planTransition = (
+  { random }: Pick<OutcomeDeps, 'random'>,
   claim: FoundClaim,
   { job, record, end, endedAtMs }: AttemptOutcome & { record: JobRecord },
-): Promise<JobTransition> => {
+): JobTransition => {
   const { replica, worker, claimedAtMs: startedAtMs } = claim;
   const { id } = job;
   const fence = getFencingToken(claim);
-  const removal = removeRunningJob(job);
   const ended = endAttempt(
     record,
     { attempt: { number: job.attempt, replica, worker, startedAtMs, fence }, end, nowMs: endedAtMs },
     random(),
   );
+  const queueId = getJobQueueId(id);
+  const backlog = [countBacklog(queueId, record, -1)];
+  if (!('result' in ended)) backlog.push(countBacklog(queueId, ended.record, 1));
+  const removal = joinWrites([removeRunningJob(job), { counts: backlog }]);
   if ('result' in ended) {
     const { phase, result } = ended;
     const putRecord = putFinished(
       id,
       toFinishedJobRecord(ended.record, { phase, startedAtMs, endedAtMs, result, fence }),
-      await buckets(phase, endedAtMs, signal),
     );
     const ops =
       phase === 'cancelled' ? [deleteOp(keys.jobs.cancel(id))] : putUnreported(ended.record, { id, phase, endedAtMs });
@@ -203,7 +229,7 @@ const planTransition = async (
   }
   if (ended.phase === 'queued')
     return {
-      step: joinWrites([{ ...removal, ops: [] }, putReady(id, ended.record)]),
+      step: joinWrites([job.storage === 'page' ? removal : { ...removal, ops: [] }, putReady(id, ended.record)]),
       phase: null,
     };
   return {
@@ -220,8 +246,10 @@ const planTransition = async (
 /** A job of Quorate releases its unique key, which would otherwise block all later backups of a VM, for example. */
 const quarantine = (id: string, record: JobRecord, endedAtMs: number): LaneWrite => {
   const releasesKey = record.uniqueKey !== undefined && builtInRule(record.kind)?.queue !== undefined;
+  const stored = releasesKey ? { ...record, uniqueKey: undefined } : record;
   return joinWrites([
-    putQuarantined(id, encodeJson(releasesKey ? { ...record, uniqueKey: undefined } : record)),
+    putQuarantined(id, encodeJson(stored)),
+    { counts: [countBacklog(getJobQueueId(id), record, -1), countBacklog(getJobQueueId(id), stored, 1)] },
     { ops: releasesKey ? [deleteOp(getUniqueKey(record))] : [] },
     { ops: putUnreported(record, { id, phase: 'quarantined', endedAtMs }) },
   ]);

@@ -1,7 +1,7 @@
 /**
- * Encodes and decodes pages. A page is one etcd value that holds jobs from one commit that differ only in payload and
- * creation time. It is JSON with one line per job, so one job can be parsed alone and a corrupt line affects no other
- * job. Each line starts with its slot number, so corruption cannot give a job another job's payload.
+ * Encodes and decodes pages. A page is one etcd value that holds jobs from one commit that differ only in payload,
+ * unique key and times. It is JSON with one line per job, so one job can be parsed alone and a corrupt line affects no
+ * other job. Each line starts with its slot number, so corruption cannot give a job another job's payload.
  */
 import { isTooDeep } from '@quorate/core/api/depth';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -10,6 +10,7 @@ import { type JobRecord, type PageHead, PageHeadSchema } from '@quorate/core/job
 import { tryParseJson } from '@quorate/core/text/json';
 import type { KeyValue } from '@quorate/etcd/api';
 import { keys } from '../../../platform/store/keys';
+import { measurePayload } from './job-bytes';
 import { asStored, decodeJob, encodeJson, isRecord, type JobStorage, readOrNull } from './records';
 
 /** A page accepts no more jobs once its lines have this many characters. */
@@ -17,12 +18,9 @@ export const PAGE_CHARS = 128_000;
 const JOBS_START = ',"jobs":[';
 const JOBS_END = ']}';
 
-/**
- * Returns true if a job can be stored in a page, which requires that it has no run time, dependencies, unique key or
- * earlier attempts.
- */
-export const fitsPage = ({ runAtMs, awaits, after, uniqueKey, attempts }: JobRecord): boolean =>
-  runAtMs === undefined && awaits === undefined && after === undefined && uniqueKey === undefined && attempts === 0;
+/** Returns true if a job can be stored in a page, which requires that it has no dependencies or earlier attempts. */
+export const fitsPage = ({ awaits, after, attempts }: JobRecord): boolean =>
+  awaits === undefined && after === undefined && attempts === 0;
 
 /** Returns true if two jobs of the same class can share a page header. */
 export const isSameHead = (left: PageHead, right: PageHead): boolean =>
@@ -35,9 +33,14 @@ export const isSameHead = (left: PageHead, right: PageHead): boolean =>
   left.retry.factor === right.retry.factor &&
   left.retry.cap === right.retry.cap;
 
-/** Serializes a job's line in a page, without the slot number. */
-export const textInPage = ({ createdAtMs, payload, ciphertext }: JobRecord): string =>
-  `${createdAtMs},${JSON.stringify(payload)}${ciphertext === undefined ? '' : `,${JSON.stringify(ciphertext)}`}`;
+/**
+ * Serializes a job's line in a page, without the slot number. The fields are the creation time, the payload, and an
+ * object with the optional fields if the job has any.
+ */
+export const textInPage = ({ createdAtMs, ciphertext, uniqueKey, runAtMs }: JobRecord, payloadJson: string): string =>
+  ciphertext === undefined && uniqueKey === undefined && runAtMs === undefined
+    ? `${createdAtMs},${payloadJson}`
+    : `${createdAtMs},${payloadJson},${JSON.stringify({ ciphertext, uniqueKey, runAtMs })}`;
 
 /** Encodes a page. `texts` are the results of `textInPage`, in slot order. */
 export const encodePage = (
@@ -72,18 +75,17 @@ const findLine = (lines: readonly string[], slot: number): string => {
   return line?.startsWith(prefix) ? line : (lines.find((candidate) => candidate.startsWith(prefix)) ?? '');
 };
 
+/** Decodes a job as it is once it is ready. The entry in `waiting/` shows whether a delayed job still waits. */
 const decodeJobLine = (head: PageHead | null, line: string, slot: number): JobRecord | null => {
-  const { 1: createdAtMs, 2: payload, 3: ciphertext } = parseLine(line, slot) ?? [];
-  if (
-    head === null ||
-    typeof createdAtMs !== 'number' ||
-    !isRecord(payload) ||
-    (ciphertext !== undefined && typeof ciphertext !== 'string')
-  )
-    return null;
+  const { 1: createdAtMs, 2: payload, 3: optional = {} } = parseLine(line, slot) ?? [];
+  if (head === null || typeof createdAtMs !== 'number' || !isRecord(payload) || !isRecord(optional)) return null;
+  const { ciphertext, uniqueKey, runAtMs } = optional;
+  if (ciphertext !== undefined && typeof ciphertext !== 'string') return null;
+  if (uniqueKey !== undefined && typeof uniqueKey !== 'string') return null;
+  if (runAtMs !== undefined && typeof runAtMs !== 'number') return null;
   const { v, kind, queue, createdBy, generation, retry, timeoutMs, replica } = head;
   // The payload was parsed from JSON, so the cast is safe.
-  return {
+  const record: JobRecord = {
     v,
     kind,
     queue,
@@ -95,8 +97,14 @@ const decodeJobLine = (head: PageHead | null, line: string, slot: number): JobRe
     attempts: 0,
     retry,
     timeoutMs,
+    uniqueKey,
     replica,
+    readyAtMs: runAtMs,
   };
+  const optionalChars = textInPage({ ...record, runAtMs }, '').length - `${createdAtMs},`.length;
+  const payloadJson = line.slice(`[${slot},${createdAtMs},`.length, line.lastIndexOf(']') - optionalChars);
+  measurePayload(record.payload, payloadJson);
+  return record;
 };
 
 /**
@@ -116,12 +124,14 @@ export const checkPage = ({ key, value }: KeyValue): void => {
     throw new AppError('RECORD_UNREADABLE', { message: `the stored job batch ${key} is corrupt`, data: { key } });
 };
 
-/** Returns the page with the job in `slot` erased, or null if no jobs remain. */
-export const pageWithout = (value: Uint8Array, slot: number): Uint8Array | null => {
+/** Returns the page with the jobs in these slots erased, or null if no jobs remain. */
+export const pageWithout = (value: Uint8Array, slots: readonly number[]): Uint8Array | null => {
   const { lines } = parsePage(value);
-  const updatedLines = lines.map((line, index) =>
-    line.startsWith(`[${slot},`) && index > 0 ? `[${slot}]${line.endsWith(',') ? ',' : ''}` : line,
-  );
+  const starts = new Set(slots.map((slot) => `[${slot},`));
+  const updatedLines = lines.map((line, index) => {
+    const start = line.slice(0, line.indexOf(',') + 1);
+    return starts.has(start) && index > 0 ? `${start.slice(0, -1)}]${line.endsWith(',') ? ',' : ''}` : line;
+  });
   const isEmpty = updatedLines.length > 2 && updatedLines.slice(1, -1).every((line) => /^\[\d+\],?$/.test(line));
   return isEmpty ? null : Buffer.from(updatedLines.join('\n'));
 };
@@ -134,7 +144,7 @@ export const getStorageKey = ({ id, storage }: StoredJobRef): string =>
 
 /**
  * A loaded job. If the job is unreadable, `record` is null and `rest` holds the remaining bytes. `rest` is also null if
- * the job's own key no longer exists.
+ * the job's key no longer exists, or its line was erased.
  */
 export type LoadedJob = {
   readonly record: JobRecord | null;
@@ -165,11 +175,13 @@ export const createLoader = (values: ReadonlyMap<string, Uint8Array>): ((job: St
     const slot = getJobSlot(job.id);
     const line = findLine(page.lines, slot);
     const record = decodeJobLine(page.head, line, slot);
+    const isErased = (): boolean =>
+      page.lines.length === 0 || parseLine(page.lines[slot + 1] ?? '', slot)?.length === 1;
     // A UTF-16 code unit needs at most three bytes in UTF-8.
     return {
       record,
       sizeBytes: 3 * line.length,
-      rest: record === null ? encodeJson({ ...page.head, page: name, line }) : null,
+      rest: record === null && !isErased() ? encodeJson({ ...page.head, page: name, line }) : null,
     };
   };
 };

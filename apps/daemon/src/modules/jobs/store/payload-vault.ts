@@ -4,7 +4,9 @@
  */
 
 import { AppError } from '@quorate/core/errors/app-error';
-import { type Payload, splitPayload } from '@quorate/core/jobs/payload-secrets';
+import { type JobFailure, mapFailureTexts } from '@quorate/core/jobs/job-failure';
+import { listHiddenValues, type Payload, splitPayload } from '@quorate/core/jobs/payload-secrets';
+import { redactValues } from '@quorate/core/text/redact-text';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';
 
 /** A stored payload. `payload` is redacted, and `ciphertext` holds the encrypted secrets, if there are any. */
@@ -58,6 +60,22 @@ export const createPayloadVault = ({ key }: VaultDeps): PayloadVault => {
             ...(JSON.parse(sealer().decrypt(ciphertext, payloadContext(kind)).toString('utf8')) as Payload),
           },
   };
+};
+
+/** Removes the secret values of a job's payload from an error, which every viewer of the job can read. */
+export const redactFailure = (
+  vault: Pick<PayloadVault, 'decrypt'>,
+  job: StoredPayload & { readonly kind: string },
+  failure: JobFailure,
+): JobFailure => {
+  if (job.ciphertext === undefined) return failure;
+  try {
+    const secrets = listHiddenValues(vault.decrypt(job.kind, job), job.payload);
+    return mapFailureTexts(failure, (text, maxBytes) => redactValues(text.slice(0, maxBytes), secrets));
+  } catch {
+    const message = "the error was not stored, because the job's secrets could not be decrypted to redact it";
+    return { code: 'FAILED', message };
+  }
 };
 
 /** Returns the encryption context for the payload secrets of a job kind. */

@@ -120,7 +120,7 @@ export const findQueue = async (
   return kv === null ? null : decodeQueue(kv);
 };
 
-export type QueueRules = Pick<QueueRecord, 'isPaused' | 'replicaLimit' | 'clusterLimit'>;
+export type QueueRules = Pick<QueueRecord, 'isPaused' | 'replicaLimit' | 'clusterLimit' | 'retention'>;
 
 /** Updates a queue's rules. Returns null and writes nothing if the record has changed since it was read. */
 export const changeQueue = async (

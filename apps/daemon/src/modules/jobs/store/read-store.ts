@@ -23,6 +23,7 @@ import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
 import { createMirror } from '../../../platform/store/mirror';
 import { readDecisions } from './decision-store';
+import { BYTE_COUNTERS, type ByteCounter } from './lane';
 import { parseOpenEntry } from './open-store';
 import { createLoader, type LoadedJob } from './pages';
 import {
@@ -35,20 +36,23 @@ import {
   readOrNull,
   waitingPhase,
 } from './records';
+import { listWaitingJobs } from './waiting-pages';
 import { type FoundClaim, type JobRef, type JobsEtcd, readClaims, readJobValues } from './worker-store';
 
 export type JobLocation = {
   readonly id: string;
   readonly place: Exclude<JobPhase, 'scheduled' | 'retrying'> | 'waiting';
   /**
-   * The key that proves the location, which the next write must compare: the job's record, its entry in `open/`, its
-   * claim or its record in `completions/`.
+   * The key that proves the location, which the next write must compare: the job's record, its entry in `open/` or
+   * `waiting/`, its claim or its record in `completions/`.
    */
   readonly kv: KeyValue;
   /** Where the job's record is stored. If absent, `kv` is the record. */
   readonly storage?: JobStorage;
   readonly claim?: FoundClaim;
   readonly ends?: PageResultsRecord;
+  /** The run time of a job that waits in a page. */
+  readonly runAtMs?: number;
 };
 
 export type FoundJob = Pick<JobLocation, 'id' | 'kv' | 'storage'> & {
@@ -70,6 +74,7 @@ const INACTIVE_PLACES = ['waiting', 'quarantined', 'succeeded', 'failed', 'cance
 const getPossibleKeys = (id: string): readonly string[] => [
   keys.jobs.open(id),
   keys.jobs.open(getPageName(id)),
+  keys.jobs.waiting(getPageName(id)),
   ...INACTIVE_PLACES.map((place) =>
     place === 'waiting' || place === 'quarantined' ? keys.jobs[place](id) : keys.jobs.finished(place, id),
   ),
@@ -82,6 +87,10 @@ export const toRunningLocation = (claim: FoundClaim, { id, storage }: JobRef): J
   claim,
   kv: asStored(claim.key, new Uint8Array()),
 });
+
+/** Returns the locations of the jobs in a page's entry in `waiting/`. */
+export const toWaitingLocations = (kv: KeyValue): readonly JobLocation[] =>
+  listWaitingJobs(kv).map(({ id, runAtMs }) => ({ id, place: 'waiting', storage: 'page', runAtMs, kv }));
 
 /** Returns the locations of the jobs in a `completions/` record. */
 export const toSucceededLocations = (kv: KeyValue): readonly JobLocation[] => {
@@ -115,12 +124,14 @@ export const locateJobs = async (
   const succeededByPage = new Map<string, Promise<readonly JobLocation[]>>();
   const keysPerJob = gets.length / ids.length;
   const locate = async (id: string, index: number): Promise<JobLocation | null> => {
-    const [standalone, page, ...inactive] = gets.slice(index * keysPerJob, (index + 1) * keysPerJob);
+    const [standalone, page, waitingPage, ...inactive] = gets.slice(index * keysPerJob, (index + 1) * keysPerJob);
     if (standalone) return { id, place: 'queued', storage: 'standalone', kv: standalone };
     for (const [index, place] of INACTIVE_PLACES.entries())
       if (inactive[index]) return { id, place, kv: inactive[index] };
     if (page && listSlots(parseOpenEntry(page)?.slots ?? []).includes(getJobSlot(id)))
       return { id, place: 'queued', storage: 'page', kv: page };
+    const waiting = waitingPage ? toWaitingLocations(waitingPage).find((location) => location.id === id) : undefined;
+    if (waiting !== undefined) return waiting;
     const prefix = keys.jobs.pageCompletions(getPageName(id));
     if (!succeededByPage.has(prefix))
       succeededByPage.set(
@@ -151,7 +162,8 @@ export const loadJobsAt = async (
   return decisions.size === 0 ? found : found.map((job) => ({ ...job, decision: decisions.get(job.id) }));
 };
 
-const toFoundJob = ({ id, place, kv, storage, claim, ends }: JobLocation, loaded: LoadedJob | null): FoundJob => {
+const toFoundJob = (location: JobLocation, loaded: LoadedJob | null): FoundJob => {
+  const { id, place, kv, storage, claim, ends, runAtMs } = location;
   const base = { id, kv, claim: claim ?? null, over: null, ...(storage === undefined ? {} : { storage }) };
   if (loaded === null && (place === 'succeeded' || place === 'failed' || place === 'cancelled')) {
     const decoded = decodeFinishedJobLeniently(id, place, kv);
@@ -160,6 +172,8 @@ const toFoundJob = ({ id, place, kv, storage, claim, ends }: JobLocation, loaded
   const decoded = loaded?.record
     ? { record: loaded.record, isReadable: true }
     : decodeJobLeniently(id, loaded === null ? kv : asStored(id, loaded.rest ?? new Uint8Array()));
+  if (runAtMs !== undefined)
+    return { ...base, ...decoded, phase: 'scheduled', record: { ...decoded.record, runAtMs, readyAtMs: undefined } };
   if (ends === undefined)
     return { ...base, ...decoded, phase: place === 'waiting' ? waitingPhase(decoded.record) : place };
   const { replica, worker, fence, startedAtMs } = ends;
@@ -186,7 +200,7 @@ export const atOneRevision = <T>(read: () => Promise<T>): Promise<T> =>
     throw error;
   });
 
-/** The number of jobs that are looked up in one transaction. Each job has seven possible keys. */
+/** The number of jobs that are looked up in one transaction. Each job has eight possible keys. */
 const FIND_BATCH_SIZE = 15;
 
 /** Finds jobs by ID, in order. Jobs that do not exist are omitted. */
@@ -207,7 +221,7 @@ export const findJobs = async (
   return found;
 };
 
-/** Finds a job by ID. Returns null if the job does not exist or has expired. */
+/** Finds a job by ID. Returns null if the job does not exist or was evicted. */
 export const findJob = async (etcd: ReadEtcd, id: string, signal: AbortSignal): Promise<FoundJob | null> =>
   (await findJobs(etcd, [id], signal))[0] ?? null;
 
@@ -215,40 +229,54 @@ export type QueueCounts = {
   readonly queueId: string;
   readonly record: QueueRecord;
   readonly counts: Readonly<Record<JobPhase, number>>;
+  readonly bytes: Readonly<Record<ByteCounter, number>>;
   /** The last revision at which a count of this class was written. */
   readonly changedAtRevision: bigint;
 };
 
+/** Reads all job classes. Throws `RECORD_UNREADABLE` for a corrupt record, unless `skipsUnreadable` is set. */
 export const readClasses = async (
   etcd: ReadEtcd,
   signal: AbortSignal,
+  { skipsUnreadable = false } = {},
 ): Promise<readonly Pick<QueueCounts, 'queueId' | 'record'>[]> => {
   const { kvs } = await confirmedRead(etcd, () => etcd.range({ prefix: keys.jobs.queues }, { signal }));
-  return kvs.map((kv) => ({ queueId: kv.key.slice(keys.jobs.queues.length), record: queueCodec.decode(kv).value }));
+  return kvs.flatMap((kv) => {
+    const record = skipsUnreadable ? readOrNull(kv, queueCodec.decode) : queueCodec.decode(kv).value;
+    return record === null ? [] : [{ queueId: kv.key.slice(keys.jobs.queues.length), record }];
+  });
 };
 
 /** The page size for counters, which are small. */
 const COUNTS_PAGE_SIZE = 5_000;
 
 /**
- * Creates a cached version of `readQueues` for repeated calls. There is one counter per lane, class and hour of the
- * last month, and few of them change.
+ * Creates a cached version of `readQueues` for repeated calls. There is one counter per lane and class, and few
+ * of them change.
  */
-export const createQueuesReader = (etcd: ReadEtcd): ((signal: AbortSignal) => Promise<readonly QueueCounts[]>) => {
+export const createQueuesReader = (
+  etcd: ReadEtcd,
+  options: Parameters<typeof readClasses>[2] = {},
+): ((signal: AbortSignal) => Promise<readonly QueueCounts[]>) => {
   const keep = (kv: KeyValue): Counter => ({
-    queueId: kv.key.split('/').at(-2) ?? '',
+    queueId: kv.key.split('/').at(-1) ?? '',
     by: CountsSchema.safeParse(tryParseJson(decodeText(kv))).data ?? {},
     modRevision: kv.modRevision,
   });
   const counters = createMirror(etcd, { prefix: keys.jobs.counts, pageSize: COUNTS_PAGE_SIZE, keep });
   const getSums = memoizeLast(sumCounts);
   return async (signal) => {
-    const [classes, sums] = await Promise.all([readClasses(etcd, signal), counters.read(signal).then(getSums)]);
+    const [classes, sums] = await Promise.all([
+      readClasses(etcd, signal, options),
+      counters.read(signal).then(getSums),
+    ]);
     return classes.map(({ queueId, record }) => {
       const counts = Object.fromEntries(
         JOB_PHASES.map((phase) => [phase, Math.max(0, sums.get(queueId)?.by[phase] ?? 0)]),
       ) as Record<JobPhase, number>;
-      return { queueId, record, counts, changedAtRevision: sums.get(queueId)?.modRevision ?? 0n };
+      // A byte counter that has drifted can be negative. The evictor needs its true value to correct it.
+      const bytes = toByteCounters((name) => sums.get(queueId)?.by[name] ?? 0);
+      return { queueId, record, counts, bytes, changedAtRevision: sums.get(queueId)?.modRevision ?? 0n };
     });
   };
 };
@@ -287,10 +315,14 @@ export const sumClasses = (queues: readonly QueueCounts[]): readonly QueueCounts
     const counts = Object.fromEntries(
       JOB_PHASES.map((phase) => [phase, sum.counts[phase] + queue.counts[phase]]),
     ) as Record<JobPhase, number>;
-    sums.set(name, { ...(isDefaultClass(queue.record) ? queue : sum), counts });
+    const bytes = toByteCounters((counter) => sum.bytes[counter] + queue.bytes[counter]);
+    sums.set(name, { ...(isDefaultClass(queue.record) ? queue : sum), counts, bytes });
   }
   return [...sums.values()];
 };
+
+const toByteCounters = (getValue: (name: ByteCounter) => number): QueueCounts['bytes'] =>
+  Object.fromEntries(BYTE_COUNTERS.map((name) => [name, getValue(name)])) as QueueCounts['bytes'];
 
 const CountsSchema = z.record(z.string(), z.number());
 

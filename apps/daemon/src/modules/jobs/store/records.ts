@@ -2,7 +2,7 @@
  * Encodes and decodes job records, and builds the etcd operations for each step of a job's lifecycle. The decisions are
  * made in `@quorate/core/jobs`.
  */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { isTooDeep } from '@quorate/core/api/depth';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { hasCommitPoint } from '@quorate/core/jobs/commit-points';
@@ -19,12 +19,15 @@ import {
   QueueRecordSchema,
   WorkerRecordSchema,
 } from '@quorate/core/jobs/job-record';
+import type { Slots } from '@quorate/core/jobs/slots';
 import { tryParseJson } from '@quorate/core/text/json';
 import { withUnknownFields } from '@quorate/core/versions/unknown-fields';
 import type { Compare, KeyValue, Op } from '@quorate/etcd/api';
 import { keys } from '../../../platform/store/keys';
 import { createCodec, type Stored } from '../../../platform/store/records';
-import type { Bucket, CountChange, LaneWrite } from './lane';
+import { getFinishedEntry, putHistoryEntry } from './history-index';
+import { getBacklogBytes } from './job-bytes';
+import type { CountChange, LaneWrite } from './lane';
 
 /**
  * Encodes a record without validating it. At tens of thousands of records per second, validation would cost more than
@@ -148,11 +151,7 @@ export const workerCodec = createCodec(WorkerRecordSchema);
 
 /** Returns the etcd key that records which unfinished job holds a unique key. */
 export const getUniqueKey = ({ kind, uniqueKey = '' }: Pick<JobRecord, 'kind' | 'uniqueKey'>): string =>
-  keys.jobs.unique(
-    createHash('sha256')
-      .update(JSON.stringify([kind, uniqueKey]))
-      .digest('hex'),
-  );
+  keys.jobs.unique(hash('sha256', JSON.stringify([kind, uniqueKey])));
 
 /** The operations and counter changes for one state change of a job. */
 export type Step = { readonly ops: readonly Op[]; readonly counts: readonly CountChange[] };
@@ -204,14 +203,39 @@ export const dropWaiting = (id: string, record: JobRecord): Step => ({
   counts: [{ queueId: getJobQueueId(id), phase: waitingPhase(record), by: -1 }],
 });
 
-/** Builds the step that stores a finished job on its bucket's lease, and deletes its unique key and decision. */
-export const putFinished = (id: string, finished: FinishedJobRecord, bucket: Bucket): Step => ({
-  ops: [
-    { kind: 'put', key: keys.jobs.finished(finished.phase, id), value: encodeJson(finished), lease: bucket.lease },
-    ...(finished.uniqueKey === undefined ? [] : [{ kind: 'delete' as const, key: getUniqueKey(finished) }]),
-    ...(hasCommitPoint(finished.kind) ? [deleteOp(keys.jobs.decision(id))] : []),
-  ],
-  counts: [{ queueId: getJobQueueId(id), phase: finished.phase, by: 1, bucket }],
+/** Builds the step that stores a finished job with its history entry, and deletes its unique key and decision. */
+export const putFinished = (id: string, finished: FinishedJobRecord): Step => {
+  const value = encodeJson(finished);
+  return joinWrites([
+    {
+      ops: [
+        { kind: 'put', key: keys.jobs.finished(finished.phase, id), value },
+        ...(finished.uniqueKey === undefined ? [] : [deleteOp(getUniqueKey(finished))]),
+        ...(hasCommitPoint(finished.kind) ? [deleteOp(keys.jobs.decision(id))] : []),
+      ],
+    },
+    putHistoryEntry(getFinishedEntry(id, finished, value)),
+  ]);
+};
+
+/**
+ * Returns the counter change for a job that joins (1) or leaves (-1) the backlog. Moving an unfinished job to another
+ * key needs no change.
+ */
+export const countBacklog = (queueId: string, record: JobRecord, direction: 1 | -1): CountChange => ({
+  queueId,
+  phase: 'backlogBytes',
+  by: direction * getBacklogBytes(record),
+});
+
+/**
+ * Builds the operation that reports to the evictor that a job's line in its page is no longer needed. With `slots`, it
+ * covers the lines of several jobs, of which `id` is the first.
+ */
+export const putVacated = (id: string, slots?: Slots): Op => ({
+  kind: 'put',
+  key: keys.jobs.vacated(id),
+  value: encodeJson({ v: 1, slots }),
 });
 
 /** Builds the final record of a job that was canceled while it was not running. */

@@ -14,6 +14,7 @@ import { mapIndex } from '../../../platform/store/log-indexes';
 import { toSearchText } from '../../../platform/store/records';
 import { createSearchIndex, type IndexDeps, type SearchIndex } from '../../../platform/store/search-index';
 import { decodeFinishedJobLeniently, decodeJobLeniently } from './records';
+import { isWaitingPageKey } from './waiting-pages';
 
 /**
  * Returns the next position at or after `after` that can hold a match in a phase, or null if there is none. Positions
@@ -41,19 +42,22 @@ export const createJobsIndex = (deps: IndexDeps): JobsIndex => {
       from: first.slice(prefix.length, -1),
       to: last.slice(prefix.length),
     }));
-    // Pages are stored oldest first, but succeeded jobs are listed newest first.
-    const toListPosition = (key: string): string => newestFirst(key.slice(jobs.pages.length).split('/')[0] ?? '');
     const pageRanges =
-      phase === 'succeeded'
-        ? matchingRanges(jobs.pages).map(({ first, last }) => ({
-            from: toListPosition(last),
-            to: `${toListPosition(first)}~`,
-          }))
+      phase === 'succeeded' || phase === 'scheduled'
+        ? matchingRanges(jobs.pages).map(({ first, last }) =>
+            toListRange(phase, getPageOrder(first), getPageOrder(last)),
+          )
         : [];
     const [next] = [...recordRanges, ...pageRanges].flatMap(({ from, to }) => (to > after ? [from] : [])).sort();
     return next === undefined ? null : maxKey(next, after);
   });
 };
+
+const getPageOrder = (key: string): string => key.slice(jobs.pages.length).split('/')[0] ?? '';
+
+/** Pages are stored and scheduled jobs are listed oldest first, but succeeded jobs are listed newest first. */
+const toListRange = (phase: 'succeeded' | 'scheduled', first: string, last: string) =>
+  phase === 'scheduled' ? { from: first, to: `${last}~` } : { from: newestFirst(last), to: `${newestFirst(first)}~` };
 
 /** Returns the searchable text of a key. Records are decoded and redacted as in a listing. */
 const getSearchText = (kv: KeyValue): string => {
@@ -65,6 +69,7 @@ const getSearchText = (kv: KeyValue): string => {
     );
     return [text, name, ...ids].join(' ');
   }
+  if (kv.key.startsWith(jobs.waitingPrefix) && isWaitingPageKey(kv.key)) return '';
   const phase = FINISHED_JOB_PHASES.find((candidate) => kv.key.startsWith(jobs.finishedPrefix(candidate)));
   const { record } = phase === undefined ? decodeJobLeniently(name, kv) : decodeFinishedJobLeniently(name, phase, kv);
   const { kind, queue, uniqueKey, createdBy, error } = record;

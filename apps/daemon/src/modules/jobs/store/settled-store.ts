@@ -35,16 +35,35 @@ export const readUnreported = async (etcd: Pick<JobsEtcd, 'range'>, limit: numbe
 export const getFailureKey = (work: string): string =>
   keys.jobs.failure(createHash('sha256').update(work).digest('hex'));
 
+/** Reads the records in `failures/`, newest first, including those whose job was retried or deleted since. */
+const readFailureRecords = async (etcd: Pick<JobsEtcd, 'range'>, signal: AbortSignal): Promise<SettledJob[]> => {
+  const { kvs } = await etcd.range({ prefix: keys.jobs.failuresPrefix }, { signal });
+  return kvs
+    .flatMap((kv) => readOrNull(kv, codec.decode) ?? [])
+    .sort((first, second) => second.endedAtMs - first.endedAtMs);
+};
+
+/**
+ * Reads the IDs of the jobs that are not reported yet, or that `JOBS_FAILING` reports. The result covers only the jobs
+ * that ended up to `revision`.
+ */
+export const readReportedIds = async (
+  etcd: Pick<JobsEtcd, 'range'>,
+  signal: AbortSignal,
+): Promise<{ readonly ids: ReadonlySet<string>; readonly revision: bigint }> => {
+  // A job moves from `unreported/` to `failures/`, so the opposite order of these reads could miss it.
+  const { kvs, revision } = await etcd.range({ prefix: keys.jobs.unreportedPrefix, keysOnly: true }, { signal });
+  const failures = await readFailureRecords(etcd, signal);
+  const unreportedIds = kvs.map(({ key }) => key.slice(key.lastIndexOf('/') + 1));
+  return { ids: new Set([...unreportedIds, ...failures.map(({ id }) => id)]), revision };
+};
+
 /**
  * Reads the latest failures of recurring work, newest first. A failed job that was retried or deleted since is left
  * out, and so is a stuck job that has ended.
  */
 export const readFailures = async (etcd: JobsEtcd, signal: AbortSignal): Promise<SettledJob[]> => {
-  const { kvs } = await etcd.range({ prefix: keys.jobs.failuresPrefix }, { signal });
-  const latest = kvs
-    .flatMap((kv) => readOrNull(kv, codec.decode) ?? [])
-    .sort((first, second) => second.endedAtMs - first.endedAtMs)
-    .slice(0, MAX_FAILURES);
+  const latest = (await readFailureRecords(etcd, signal)).slice(0, MAX_FAILURES);
   const jobs = await findJobs(
     etcd,
     latest.map(({ id }) => id),

@@ -91,6 +91,8 @@ export const changeWorker = async (
 export const unregisterWorker = (etcd: JobsEtcd, { lease }: Registration, signal: AbortSignal): Promise<void> =>
   etcd.leaseRevoke(lease, { signal });
 
+export type JobRequests = { readonly kinds: readonly string[]; readonly queues?: readonly string[] | undefined };
+
 /** The registered workers at one revision. */
 export type WorkerRoster = {
   /**
@@ -102,8 +104,8 @@ export type WorkerRoster = {
   readonly longWorkers: readonly string[];
   /** The external workers and unreadable registrations, each with its mod revision. */
   readonly external: ReadonlyMap<string, bigint>;
-  /** The job kinds that external workers have requested. */
-  readonly kinds: ReadonlySet<string>;
+  /** What each external worker has requested, by worker ID. A worker without `queues` accepts any queue. */
+  readonly requests: ReadonlyMap<string, JobRequests>;
   readonly revision: bigint;
 };
 
@@ -118,12 +120,15 @@ const buildRoster = (entries: readonly WorkerEntry[], revision: bigint): WorkerR
   const all = entries.toSorted((left, right) => Number(left.kv.createRevision - right.kv.createRevision));
   const builtIn = all.filter(({ record }) => record !== null && record.external === undefined);
   const others = all.filter(({ record }) => record === null || record.external !== undefined);
-  const kinds = new Set(others.flatMap(({ record }) => record?.external?.kinds ?? []));
+  const toRequests = ({ record }: WorkerEntry): JobRequests => ({
+    kinds: record?.external?.kinds ?? [],
+    queues: record?.external?.queues,
+  });
   return {
     workers: builtIn.flatMap(({ id, record }) => (record?.isLong ? [] : [id])),
     longWorkers: builtIn.flatMap(({ id, record }) => (record?.isLong ? [id] : [])),
     external: new Map(others.map(({ id, kv }) => [id, kv.modRevision])),
-    kinds,
+    requests: new Map(others.map((entry) => [entry.id, toRequests(entry)])),
     revision,
   };
 };

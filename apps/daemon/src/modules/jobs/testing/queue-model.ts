@@ -20,7 +20,6 @@ import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { createExternalWorkers, type ExternalWorkers } from '../external-workers/external-workers';
 import { defineJobKind, type JobRun } from '../job-kind';
-import type { EnqueueResult } from '../queue/accept-jobs';
 import { createJobsEngine } from '../queue/engine';
 import { createJobsService, type JobsService } from '../queue/jobs-service';
 import { createQueueSettings } from '../queue/queue-settings';
@@ -158,7 +157,7 @@ const randomJobRequest = (random: () => number): EnqueueJob =>
     priority: Math.floor(random() * 10),
     retry: { attempts: 3, first: '20ms', factor: 2, cap: '100ms' },
     ...(random() < 0.2 ? { delay: `${Math.floor(random() * 800)}ms` } : {}),
-    ...(random() < 0.2 ? { uniqueKey: `u${Math.floor(random() * 4)}` } : {}),
+    ...(random() < 0.2 ? { uniqueKey: `u${Math.floor(random() * 12)}` } : {}),
   });
 
 const enqueue = async (world: World, service: JobsService): Promise<void> => {
@@ -166,21 +165,17 @@ const enqueue = async (world: World, service: JobsService): Promise<void> => {
   const roll = random();
   // Some batches have identical settings and share a page, and some of those are for external workers.
   const template =
-    roll < 0.4
-      ? {
-          ...randomJobRequest(random),
-          uniqueKey: undefined,
-          delay: undefined,
-          kind: roll < 0.1 ? 'model.outside' : 'model.work',
-        }
-      : null;
+    roll < 0.4 ? { ...randomJobRequest(random), kind: roll < 0.1 ? 'model.outside' : 'model.work' } : null;
   const count = roll < 0.1 ? 25 : 1 + Math.floor(random() * 8);
-  const requests = Array.from({ length: count }, () => randomJobRequest(random)).map((request) =>
-    template === null ? request : { ...template, payload: request.payload },
-  );
-  const accepted =
-    random() < 0.5 ? await service.enqueue(requests, CALLER) : await enqueueBatchTwice(world, service, requests);
-  for (const { job } of accepted) world.acknowledged.add(job.id);
+  const requests = Array.from({ length: count }, () => randomJobRequest(random)).map((request) => {
+    const { payload, uniqueKey, delay } = request;
+    return template === null ? request : { ...template, payload, uniqueKey, delay };
+  });
+  const ids =
+    random() < 0.5
+      ? (await service.enqueue(requests, CALLER)).map(({ job }) => job.id)
+      : await enqueueBatchTwice(world, service, requests);
+  for (const id of ids) world.acknowledged.add(id);
 };
 
 /** Sends a batch and resends it to a random replica, which must return the same jobs. */
@@ -198,8 +193,8 @@ const enqueueBatchTwice = async (
     const resent = second[index];
     if (result instanceof AppError) ignoreExpectedError(result);
     else if (resent instanceof AppError) ignoreExpectedError(resent);
-    else if (resent !== undefined && result.isNew) expect(resent).toMatchObject({ job: { id: result.job.id } });
-    return [result, resent].filter((item): item is EnqueueResult => item !== undefined && 'job' in item);
+    else if (resent !== undefined) expect(resent).toEqual({ id: result.id, isNew: false });
+    return [result, resent].flatMap((item) => (item === undefined || item instanceof AppError ? [] : [item.id]));
   });
 };
 
@@ -365,6 +360,9 @@ const runAndVerify = async (world: World, corruptIds: readonly string[]): Promis
   const counts = await readTotalCounts(server);
   for (const phase of JOB_PHASES)
     expect([phase, counts[phase] ?? 0]).toEqual([phase, jobs.filter((job) => job.phase === phase).length]);
-  for (const prefix of [keys.jobs.claims, keys.jobs.openPrefix, keys.jobs.standalone('')])
+  const { claims, openPrefix, waitingPrefix, duePrefix } = keys.jobs;
+  for (const prefix of [claims, openPrefix, waitingPrefix, duePrefix, keys.jobs.standalone('')])
     expect((await server.client.range({ prefix })).kvs).toEqual([]);
+  const holders = jobs.filter(({ phase, uniqueKey }) => phase === 'quarantined' && uniqueKey !== null);
+  expect((await server.client.range({ prefix: keys.jobs.unique('') })).kvs).toHaveLength(holders.length);
 };

@@ -128,12 +128,12 @@ export const startExternalMonitor = (
   deps: WorkerDeps,
   { options, worker, mayHaveMissed, signal }: WorkerSession,
 ): Loop => {
-  const { etcd, clock, logger, buckets, random, metrics, queueCache } = deps;
+  const { etcd, clock, logger, random, metrics, queueCache } = deps;
   const lane = createLane(etcd, `${options.replica}-x9`);
   const run = createExternalMonitor({
     ...{ etcd, clock, logger, mayHaveMissed },
     registry: createExternalRegistry({ etcd, clock }),
-    outcomeWriter: createExternalOutcomeWriter({ etcd, lanes: [lane], buckets, clock, random, signal, metrics }),
+    outcomeWriter: createExternalOutcomeWriter({ etcd, lanes: [lane], clock, random, signal, metrics }),
     isPrimary: () => queueCache.roster().workers[0] === worker.id,
     external: () => [...queueCache.roster().external.keys()],
     isCancelled: (id) => queueCache.cancelRequests().has(id),

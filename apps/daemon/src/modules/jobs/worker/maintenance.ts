@@ -1,7 +1,7 @@
 /**
  * The maintenance loops of a built-in worker. Every worker recovers the jobs of lost workers. The primary
  * (longest-registered) worker also releases due jobs, applies cancel requests, checks dependencies, reports outcomes
- * and deletes unused pages.
+ * and evicts finished jobs.
  */
 import { PHASES_BY_JOB_ACTION } from '@quorate/core/jobs/phase';
 import { chooseByWeight } from '@quorate/core/jobs/rendezvous';
@@ -12,10 +12,11 @@ import { prepareCancellation } from '../lifecycle/cancel-inactive';
 import { isExternalId } from '../store/external-registry';
 import { createLane, type Lane, type LaneWrite } from '../store/lane';
 import { createLaneMutex } from '../store/lane-mutex';
-import { readLostClaims, recoverClaim, releaseDue, sweepPages, watchDueTimes } from '../store/maintenance-store';
+import { readLostClaims, recoverClaim, releaseDue, watchDueTimes } from '../store/maintenance-store';
 import { findJob } from '../store/read-store';
 import { deleteOp, joinWrites, unchanged } from '../store/records';
 import { getWorkerProcess, readClaims } from '../store/worker-store';
+import { startEviction } from './eviction';
 import { reportOutcomes, watchUnreported } from './report-outcomes';
 import type { WorkerDeps, WorkerSession } from './worker-deps';
 
@@ -33,9 +34,8 @@ const RECOVERY_EVERY_MS = 1_000;
 /** The polling interval while cancel requests exist. */
 const CANCEL_INTERVAL_MS = 200;
 const DUE_RETRY = { baseMs: 200, maxMs: 30_000 };
-const SWEEP_EVERY_MS = 3_600_000;
-/** The retention of a page's results. A younger page is not worth checking. */
-const PAGE_AGE_MS = 7 * 24 * 3_600_000;
+/** The polling interval of a loop that has nothing to do until a watch wakes it. */
+const IDLE_INTERVAL_MS = 3_600_000;
 
 /** Starts the maintenance loops, which stop when the worker session ends. */
 export const startMaintenance = (workerDeps: WorkerDeps, session: WorkerSession): readonly Loop[] => {
@@ -73,12 +73,10 @@ export const startMaintenance = (workerDeps: WorkerDeps, session: WorkerSession)
   });
   const cancelLoop = runOnPrimary(
     'job cancellations',
-    () => (queueCache.cancelRequests().size > 0 ? CANCEL_INTERVAL_MS : SWEEP_EVERY_MS),
+    () => (queueCache.cancelRequests().size > 0 ? CANCEL_INTERVAL_MS : IDLE_INTERVAL_MS),
     () => applyCancelRequests(deps, write),
   );
-  const sweepLoop = runOnPrimary('job storage cleanup', SWEEP_EVERY_MS, () =>
-    sweepPages(etcd, { beforeMs: clock.now() - PAGE_AGE_MS, write }, signal),
-  );
+  const evictionLoop = startEviction(workerDeps, session, isPrimary);
   const reportLoop = runLoop({
     ...common,
     name: 'job outcomes',
@@ -96,7 +94,7 @@ export const startMaintenance = (workerDeps: WorkerDeps, session: WorkerSession)
       !latest.external.has(id) && !latest.workers.includes(id) && !latest.longWorkers.includes(id);
     if (latest !== roster && [...roster.workers, ...roster.longWorkers, ...roster.external.keys()].some(isGone))
       recoveryLoop.wake();
-    if (isPrimary() && !wasPrimary) for (const loop of [dueLoop, cancelLoop, sweepLoop, reportLoop]) loop.wake();
+    if (isPrimary() && !wasPrimary) for (const loop of [dueLoop, cancelLoop, evictionLoop, reportLoop]) loop.wake();
     if (queueCache.cancelRequests().size > cancelRequestCount) cancelLoop.wake();
     roster = latest;
     wasPrimary = isPrimary();
@@ -110,7 +108,7 @@ export const startMaintenance = (workerDeps: WorkerDeps, session: WorkerSession)
     idleMarker: () => (workerDeps.dependents.isAnyWaiting() ? null : calm()),
     run: () => isPrimary() && workerDeps.dependents.sweep(signal),
   });
-  return [recoveryLoop, dueLoop, cancelLoop, sweepLoop, reportLoop, dependencyLoop];
+  return [recoveryLoop, dueLoop, cancelLoop, evictionLoop, reportLoop, dependencyLoop];
 };
 
 /**
@@ -118,7 +116,7 @@ export const startMaintenance = (workerDeps: WorkerDeps, session: WorkerSession)
  * running job is aborted by its own worker.
  */
 const applyCancelRequests = async (
-  { etcd, queueCache, buckets, clock, dependents, kinds, signal }: MaintenanceDeps,
+  { etcd, queueCache, clock, dependents, kinds, signal }: MaintenanceDeps,
   write: (change: LaneWrite) => Promise<unknown>,
 ): Promise<void> => {
   if (queueCache.cancelRequests().size === 0) return;
@@ -128,9 +126,7 @@ const applyCancelRequests = async (
     const key = keys.jobs.cancel(id);
     if (job?.phase === 'running') continue;
     const isCancelable = job !== null && PHASES_BY_JOB_ACTION.cancel.some((phase) => phase === job.phase);
-    const step = isCancelable
-      ? await prepareCancellation({ kinds, buckets, clock }, job, signal)
-      : { ops: [deleteOp(key)] };
+    const step = isCancelable ? await prepareCancellation({ kinds, clock }, job, signal) : { ops: [deleteOp(key)] };
     await write(joinWrites([{ compares: [unchanged({ key, modRevision })] }, step]));
     dependents.notifyFinished([id]);
   }
@@ -156,7 +152,6 @@ const createRecovery = ({
   clock,
   logger,
   withLane,
-  buckets,
   random,
   generation,
 }: MaintenanceDeps): Recovery => {
@@ -175,7 +170,7 @@ const createRecovery = ({
       // After an outage, an external worker was probably healthy and only unable to reach the cluster.
       const wasClusterAway = isExternalId(claim.worker) && mayHaveMissed(claim.createRevision, OUTAGE_GRACE_MS);
       const recovered = await withLane((lane) =>
-        recoverClaim({ etcd, lane, buckets, random, generation, signal }, claim, {
+        recoverClaim({ etcd, lane, random, generation, signal }, claim, {
           nowMs: clock.now(),
           wasClusterAway,
           hasSurvived,

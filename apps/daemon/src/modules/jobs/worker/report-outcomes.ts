@@ -36,15 +36,15 @@ export const reportOutcomes = async (deps: WorkerDeps, signal: AbortSignal): Pro
   }
 };
 
-/** Any success clears the failure. A failure is kept for as long as its job, if no user has seen it. */
+/** Any success clears the failure. A failure that no user has seen is kept for 30 days. */
 const planFailureUpdate = async (
-  { buckets, clock }: WorkerDeps,
+  { failureLease }: WorkerDeps,
   { job, key }: { readonly job: SettledJob; readonly key: string },
   signal: AbortSignal,
 ): Promise<Op | null> => {
   if (job.phase === 'succeeded') return deleteOp(key);
   if (job.phase === 'quarantined' || (job.phase === 'failed' && !isUnattended(job))) return null;
-  return { kind: 'put', key, value: encodeJson(job), lease: (await buckets('failed', clock.now(), signal)).lease };
+  return { kind: 'put', key, value: encodeJson(job), lease: await failureLease.now({ signal }) };
 };
 
 /** Yields when a job has to be reported, until the signal aborts. */

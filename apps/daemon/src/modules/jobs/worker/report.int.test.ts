@@ -9,7 +9,6 @@ import { randomHex } from '@quorate/kit/ids';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
-import { createBuckets } from '../store/expiry-buckets';
 import { createLane } from '../store/lane';
 import { readLog } from '../store/log-store';
 import { readProgress } from '../store/progress-store';
@@ -40,7 +39,6 @@ const register = (name: string) =>
   );
 const makeDeps = (name: string) => ({
   etcd: server.client,
-  buckets: createBuckets(server.client),
   clock: systemClock,
   logger: silentLogger,
   lane: makeLane(name),
@@ -57,6 +55,20 @@ const readLines = async (id: string, after = 0, limit = 1_000) => readLog(server
 const readTexts = async (id: string) => (await readLines(id)).lines.map(({ text }) => text);
 
 describe('log lines from a handler', () => {
+  it("are dropped for users' jobs, but not for Quorate's own, while the database is full", async () => {
+    const session = new AbortController();
+    cleanups.push(() => session.abort());
+    const deps = { ...makeDeps('full'), worker: await register('full'), admitOutput: async () => false };
+    const reporter = createReporter(deps, session.signal);
+    for (const isUserJob of [true, false]) {
+      const id = newId();
+      const report = reporter.open({ id, number: 1, isFirst: true, isUserJob });
+      report.log('one');
+      await report.end();
+      expect(await readTexts(id)).toEqual(isUserJob ? [] : ['one']);
+    }
+  });
+
   it('are stored in order, with the first line written immediately, and continue across attempts', async () => {
     const { reporter } = await start('n1');
     const id = newId();
@@ -166,7 +178,7 @@ describe('log lines from a handler', () => {
 });
 
 describe('the job log', () => {
-  it("is attached to the hourly retention lease, not to the worker's lease", async () => {
+  it("is not attached to the worker's lease", async () => {
     const { worker, reporter } = await start('n1');
     const id = newId();
     const report = reporter.open({ id, number: 1, isFirst: true });
@@ -175,10 +187,7 @@ describe('the job log', () => {
     await unregisterWorker(server.client, worker, NEVER);
     expect(await readTexts(id)).toEqual(['last words']);
     const [chunk] = (await server.client.range({ prefix: keys.jobs.logs(id) })).kvs;
-    const { lease } = await createBuckets(server.client)('log', Date.now(), NEVER);
-    expect(chunk?.lease).toBe(lease);
-    const { ttlSeconds } = await server.client.leaseKeepAliveOnce(lease);
-    expect(ttlSeconds).toBeGreaterThan(29 * 24 * 3_600);
+    expect(chunk?.lease).toBe(0n);
   });
 
   it('accepts no lines from a worker that has lost its lease', async () => {

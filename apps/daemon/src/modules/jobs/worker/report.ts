@@ -10,7 +10,6 @@ import type { JobLogLine } from '@quorate/core/api/job-log';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { createBatcher } from '../store/batcher';
-import type { Buckets } from '../store/expiry-buckets';
 import { LANE_BYTES_MAX, LANE_OPS_MAX, type Lane, type LaneResult } from '../store/lane';
 import {
   EMPTY_LOG,
@@ -22,11 +21,13 @@ import {
   type LogPlan,
   type LogTail,
   planAppend,
+  sizeOfLine,
 } from '../store/log-plan';
 import { readLogTail } from '../store/log-store';
 import { dropProgress, type Progress, putProgress } from '../store/progress-store';
 import { type JobsEtcd, type Registration, registered } from '../store/worker-store';
 import { createPendingLines, createTokenBucket, PENDING_MAX_BYTES, type PendingLines } from './log-buffer';
+import type { WorkerDeps } from './worker-deps';
 
 /** How long lines are buffered, unless they fill a chunk first. */
 const BUFFER_MS = 250;
@@ -52,23 +53,32 @@ export type OpenReport = AttemptReport & {
   readonly end: () => Promise<void> | null;
 };
 export type Reporter = {
-  /** Opens the report for an attempt. `isFirst` means that the job has never run and has no log yet. */
-  readonly open: (attempt: { readonly id: string; readonly number: number; readonly isFirst: boolean }) => OpenReport;
+  /**
+   * Opens the report for an attempt. `isFirst` means that the job has never run and has no log yet. With `isUserJob`,
+   * lines are dropped while the database has no space for users' data.
+   */
+  readonly open: (attempt: {
+    readonly id: string;
+    readonly number: number;
+    readonly isFirst: boolean;
+    readonly isUserJob?: boolean;
+  }) => OpenReport;
 };
 
 type ReportDeps = {
   readonly etcd: Pick<JobsEtcd, 'range' | 'get'>;
   readonly lane: Lane;
   readonly worker: Registration;
-  readonly buckets: Buckets;
   readonly clock: Clock;
   readonly logger: Pick<Logger, 'warn'>;
+  readonly admitOutput?: WorkerDeps['admitOutput'];
 };
 
 /** The state of an attempt that has reported something. */
 type AttemptState = {
   readonly id: string;
   readonly attempt: number;
+  readonly isUserJob: boolean;
   readonly pending: PendingLines;
   /** The cached tail of the log, or null if it must be read before the next write. */
   tail: LogTail | null;
@@ -141,7 +151,8 @@ export const createReporter = (deps: ReportDeps, signal: AbortSignal): Reporter 
     entry.end?.();
   };
 
-  const send = async (_lane: Lane, parts: readonly PendingWrite[]): Promise<void> => {
+  const send = async (_lane: Lane, offered: readonly PendingWrite[]): Promise<void> => {
+    const parts = await admitLines(deps, offered, signal);
     let isWritten = true;
     try {
       await write({ ...deps, lane }, parts, signal);
@@ -181,7 +192,7 @@ type OpenReportDeps = {
 };
 
 const openReport = (
-  { id, number, isFirst }: Parameters<Reporter['open']>[0],
+  { id, number, isFirst, isUserJob = false }: Parameters<Reporter['open']>[0],
   { clock, signal, markDirty }: OpenReportDeps,
 ): OpenReport => {
   // Most jobs report nothing, so the entry is created lazily.
@@ -192,6 +203,7 @@ const openReport = (
       ...{
         id,
         attempt: number,
+        isUserJob,
         pending: createPendingLines(),
         tail: isFirst ? EMPTY_LOG : null,
         progress: null,
@@ -229,6 +241,22 @@ const openReport = (
   };
 };
 
+/** Drops the lines of users' jobs if they do not fit in the database. A later write notes their number in the log. */
+const admitLines = async (
+  { admitOutput }: ReportDeps,
+  parts: readonly PendingWrite[],
+  signal: AbortSignal,
+): Promise<readonly PendingWrite[]> => {
+  const lines = parts.flatMap((part) => (part.entry.isUserJob ? part.lines : []));
+  const bytes = lines.reduce((sum, { text }) => sum + sizeOfLine(text), 0);
+  if (admitOutput === undefined || (await admitOutput(bytes, signal))) return parts;
+  return parts.map((part) => {
+    if (!part.entry.isUserJob) return part;
+    part.entry.pending.lose(part.lines.length + part.lost);
+    return { ...part, lines: [], lost: 0 };
+  });
+};
+
 const isDue = (entry: AttemptState, now: number): boolean => {
   const bytes = entry.pending.bytes();
   if (entry.end !== null) return true;
@@ -252,11 +280,10 @@ const write = async (deps: ReportDeps, parts: readonly PendingWrite[], signal: A
 };
 
 const writeOnce = async (
-  { etcd, lane, worker, buckets, clock }: ReportDeps,
+  { etcd, lane, worker }: ReportDeps,
   parts: readonly PendingWrite[],
   signal: AbortSignal,
 ): Promise<LaneResult> => {
-  const { lease } = await buckets('log', clock.now(), signal);
   const plans = await Promise.all(
     parts.map(async ({ entry, lines, lost, progress }) => {
       const { id, attempt } = entry;
@@ -273,7 +300,7 @@ const writeOnce = async (
         entry,
         storesProgress,
         ops,
-        log: tail === null ? null : planAppend(tail, { id, attempt, lines, lost, lease }),
+        log: tail === null ? null : planAppend(tail, { id, attempt, lines, lost }),
       };
     }),
   );
@@ -281,7 +308,8 @@ const writeOnce = async (
   const ops = [...logs.flatMap((log) => log.ops), ...plans.flatMap((plan) => plan.ops)];
   if (ops.length === 0) return { ok: true, revision: 0n };
   const compares = [registered(worker), ...logs.flatMap((log) => log.compares)];
-  const result = await lane.write({ compares, ops, counts: [] }, { signal, retryUntilKnown: true });
+  const counts = logs.flatMap((log) => log.counts);
+  const result = await lane.write({ compares, ops, counts }, { signal, retryUntilKnown: true });
   if (!result.ok) return result;
   for (const { entry, log, storesProgress, ops: progressOps } of plans) {
     if (log !== null) entry.tail = log.after(result.revision);

@@ -2,7 +2,9 @@
 
 import { JOB_RESULT_MAX_BYTES } from '@quorate/core/api/jobs';
 import { AppError, errorChain, isAppError, toAppError } from '@quorate/core/errors/app-error';
+import { builtInRule } from '@quorate/core/jobs/built-in-kinds';
 import type { AttemptEnd } from '@quorate/core/jobs/end-attempt';
+import { describeThrown } from '@quorate/core/jobs/job-failure';
 import type { JobRecord } from '@quorate/core/jobs/job-record';
 import { formatBytes, formatElapsed } from '@quorate/core/text/format';
 import { getRetryAfterMs } from '@quorate/kit/retry-after';
@@ -16,6 +18,8 @@ import type { Stopper } from './stopper';
  * still runs.
  */
 export const GRACE_MS = 5_000;
+/** The longest delay that `setTimeout` supports, about 25 days. A longer delay would fire immediately. */
+const MAX_TIMER_MS = 2 ** 31 - 1;
 
 /** A job that this worker has claimed. */
 export type RunningJob = {
@@ -60,7 +64,12 @@ export const runAttempt = async (
   let isFinished = false;
   const report = (): AttemptReport => {
     if (isFinished) return opened ?? NOOP_REPORT;
-    opened ??= reporter.open({ id: job.id, number: job.number, isFirst: job.record.history === undefined });
+    opened ??= reporter.open({
+      id: job.id,
+      number: job.number,
+      isFirst: job.record.history === undefined,
+      isUserJob: builtInRule(job.record.kind)?.queue === undefined,
+    });
     return opened;
   };
   const end = await runHandler(kind, job, { report, vault, graceMs });
@@ -106,7 +115,7 @@ const runHandler = (
               stopper.abort(
                 new AppError('TIMEOUT', { message: `the attempt exceeded its timeout of ${formatElapsed(timeoutMs)}` }),
               ),
-            timeoutMs,
+            Math.min(timeoutMs, MAX_TIMER_MS),
           );
     const finish = (end: AttemptEnd | null): void => {
       // Removing the listener also helps garbage collection. A Map can retain a deleted stopper for a while, and the
@@ -192,9 +201,14 @@ const errorToOutcome = (abortReason: Error | null, error: unknown): AttemptEnd |
   return failed(reason, reason.data.isFinal === true);
 };
 
-const failed = (error: AppError, isFinal: boolean): AttemptEnd => ({
-  kind: 'failed',
-  error: { code: error.code, message: errorChain(error).join(': '), hint: error.hint },
-  isFinal,
-  retryAfterMs: getRetryAfterMs(error),
-});
+/** The message includes the causes. Only an unexpected error has a stack trace, because the others are not bugs. */
+const failed = (error: AppError, isFinal: boolean): AttemptEnd => {
+  const { code, hint } = error;
+  const details = code === 'INTERNAL' ? describeThrown(error.cause ?? error) : {};
+  return {
+    kind: 'failed',
+    error: { ...details, code, message: errorChain(error).join(': '), hint },
+    isFinal,
+    retryAfterMs: getRetryAfterMs(error),
+  };
+};

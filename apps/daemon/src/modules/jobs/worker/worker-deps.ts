@@ -3,12 +3,13 @@ import type { BudgetedProject } from '@quorate/core/compute/budgets';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import type { EventLog } from '../../../platform/events/event-log';
+import type { SharedLease } from '../../../platform/store/records';
 import type { AnyJobKind } from '../job-kind';
 import type { Dependents } from '../lifecycle/dependents';
 import type { Writer } from '../lifecycle/enqueue';
+import type { JobSpace } from '../lifecycle/evictor';
 import type { JobMetricsSink } from '../lifecycle/job-metrics';
 import type { QueueCache } from '../lifecycle/queue-cache';
-import type { Buckets } from '../store/expiry-buckets';
 import type { PayloadVault } from '../store/payload-vault';
 import type { JobsEtcd, Registration } from '../store/worker-store';
 import type { WorkerCapacity } from './capacity';
@@ -18,7 +19,8 @@ export type WorkerDeps = {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly random: () => number;
-  readonly buckets: Buckets;
+  /** The lease on which the records in `failures/` expire. */
+  readonly failureLease: SharedLease;
   readonly dependents: Dependents;
   readonly kinds: ReadonlyMap<string, AnyJobKind>;
   readonly vault: Pick<PayloadVault, 'decrypt'>;
@@ -30,6 +32,10 @@ export type WorkerDeps = {
   readonly capacities: Set<WorkerCapacity>;
   /** The generation of the cluster's data. Without it, jobs get no generation and never become obsolete. */
   readonly generation?: number | undefined;
+  /** The budget of the job history. Without it, only the retention of queues evicts jobs. */
+  readonly space?: JobSpace | undefined;
+  /** Returns whether log lines of users' jobs fit in the database, and never rejects. By default, all lines fit. */
+  readonly admitOutput?: ((bytes: number, signal: AbortSignal) => Promise<boolean>) | undefined;
   /** Receives the events about failed jobs. Without it, no events are recorded. */
   readonly events?: Pick<EventLog, 'toPut'> | undefined;
   /** Returns a value that stays the same while nothing is written to etcd, so that loops can skip idle iterations. */

@@ -66,7 +66,7 @@ const trackCapacity = ({ kinds, capacities }: WorkerDeps, { options, signal }: W
 
 /** Creates a session's outcome writer. The outcomes of long jobs are rare, and share no transaction with new jobs. */
 const createSessionOutcomes = (
-  { etcd, clock, random, buckets, metrics, queueCache, writer }: WorkerDeps,
+  { etcd, clock, random, metrics, queueCache, writer }: WorkerDeps,
   { options, worker, lost, signal }: WorkerSession,
   onOutcomesWritten: (outcomes: readonly AttemptOutcome[]) => void,
 ) => {
@@ -75,7 +75,6 @@ const createSessionOutcomes = (
     etcd,
     lane: createLane(etcd, getLaneName(options, 's0')),
     worker,
-    buckets,
     clock,
     random,
     signal,
@@ -90,12 +89,12 @@ const createSessionOutcomes = (
 
 /** Starts claiming jobs and starts the maintenance loops. Everything stops when the session's signal aborts. */
 export const startWorkerPool = (deps: WorkerDeps, session: WorkerSession) => {
-  const { etcd, clock, logger, buckets, generation, metrics, queueCache } = deps;
+  const { etcd, clock, logger, generation, metrics, queueCache } = deps;
   const { options, worker, signal } = session;
   const capacity = trackCapacity(deps, session);
   const running = new Map<string, Pick<Stopper, 'abort'>>();
   const reporter = createReporter(
-    { etcd, lane: createLane(etcd, getLaneName(options, 'l0')), worker, buckets, clock, logger },
+    { etcd, lane: createLane(etcd, getLaneName(options, 'l0')), worker, clock, logger, admitOutput: deps.admitOutput },
     signal,
   );
   const runDeps = { reporter, vault: deps.vault, etcd, generation, worker, signal };

@@ -3,9 +3,10 @@ import { VM_BACKUP_KIND, VmBackupRetentionSchema } from '@quorate/core/api/vm-ba
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
 import { builtInRule } from '@quorate/core/jobs/built-in-kinds';
 import { canReadKind, requireChangeSchedule } from '@quorate/core/jobs/job-access';
-import { redactPayload, SECRET_PLACEHOLDER } from '@quorate/core/jobs/payload-secrets';
+import { redactPayload } from '@quorate/core/jobs/payload-secrets';
 import type { ManifestSpec } from '@quorate/core/manifests/documents';
 import { formatDuration } from '@quorate/core/text/duration';
+import { SECRET_PLACEHOLDER } from '@quorate/core/text/redact-text';
 import { vmResource } from '../../compute/definitions/vm';
 import type { ScheduleRecord } from '../../jobs/schedules/store';
 import type { Described, KindHandler, PlanContext } from '../kind-handler';

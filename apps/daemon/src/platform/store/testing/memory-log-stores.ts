@@ -1,12 +1,14 @@
 /** In-memory stores for events, the audit log and join tokens, for tests that run those services without etcd. */
 
-import { GENESIS, GENESIS_HASH, withEntryHash } from '@quorate/core/audit/chain';
-import { type AuditEntry, AuditEntrySchema } from '@quorate/core/audit/entry';
+import { GENESIS } from '@quorate/core/audit/chain';
+import { type AuditClass, type AuditEntry, AuditEntrySchema } from '@quorate/core/audit/entry';
 import type { QuorateEvent } from '@quorate/core/events/event';
 import type { Op } from '@quorate/etcd/api';
 import { createFeed } from '@quorate/kit/feed';
 import type { JoinTokenRecord, JoinTokensStore } from '../../../modules/cluster/join/tokens-store';
-import { type AuditDraft, type AuditStore, sha256Hex } from '../../audit/store';
+import { EMPTY_HEAD, linkEntries } from '../../audit/appender';
+import type { AuditLogStore } from '../../audit/audit-log';
+import type { AuditDraft } from '../../audit/records';
 import type { EventsStore } from '../../events/store';
 import type { Stored } from '../records';
 import type { WriteOutcome } from '../txn';
@@ -28,6 +30,7 @@ export const createMemoryEventsStore = (): EventsStore => {
       await append(event);
       return NO_OP;
     },
+    count: async () => events.length,
     toRestorePut: async () => NO_OP,
     remove: () => Promise.reject(new Error('the in-memory store keeps all events')),
     page: async ({ limit, before }) => {
@@ -52,18 +55,11 @@ export const createMemoryEventsStore = (): EventsStore => {
 };
 
 /** Creates an in-memory audit store, which adds pending entries to the hash chain immediately. */
-export const createMemoryAuditStore = (): Omit<AuditStore, 'trim' | 'markPending'> => {
+export const createMemoryAuditStore = (auditClass: AuditClass): AuditLogStore => {
   const entries: AuditEntry[] = [];
   const add = (draft: AuditDraft): void => {
     // Parsing gives the entry the same fields and key order as an entry that is read from etcd.
-    entries.push(
-      AuditEntrySchema.parse(
-        withEntryHash(
-          { v: 1, ...draft, seq: entries.length + 1, prevHash: entries.at(-1)?.hash ?? GENESIS_HASH },
-          sha256Hex,
-        ),
-      ),
-    );
+    entries.push(AuditEntrySchema.parse(linkEntries(entries.at(-1) ?? EMPTY_HEAD, [draft], auditClass)[0]));
   };
   return {
     append: async (draft) => {
@@ -76,7 +72,8 @@ export const createMemoryAuditStore = (): Omit<AuditStore, 'trim' | 'markPending
     },
     chainPending: async () => 0,
     head: async () => entries.at(-1) ?? null,
-    anchor: async () => ({ start: GENESIS, modRevision: 0n }),
+    anchor: async () => ({ start: GENESIS, totalBytes: 0, modRevision: 0n }),
+    revision: async () => 0n,
     search: async (fromSeq, limit) => entries.slice(fromSeq - 1, fromSeq - 1 + limit),
     range: async (fromSeq, limit) => ({ entries: entries.slice(fromSeq - 1, fromSeq - 1 + limit), unreadable: null }),
   };
