@@ -5,7 +5,7 @@ import { childEnv } from './paths';
 import type { Replica } from './replica';
 import { expectSuccess, runCommand } from './run-command';
 
-/** etcd allows at most 128 operations per transaction. */
+/** The number of events per transaction. It stays below etcd's limit, `MAX_TXN_OPS`. */
 const BATCH_SIZE = 120;
 const SAMPLE_EVENTS: readonly (readonly [EventType, string])[] = [
   ['token.created', 'by the drill'],

@@ -31,7 +31,7 @@ export const createEventsPage = (page: Page): EventsPage => {
     scrollToEnd: async () => {
       await scrollArea.evaluate(async (element) => {
         const deadline = Date.now() + 120_000;
-        while (!element.textContent?.includes('Events are kept for 30 days') && Date.now() < deadline) {
+        while (!element.textContent?.includes('Events are kept for up to 30 days') && Date.now() < deadline) {
           element.scrollTop = element.scrollHeight;
           await new Promise(requestAnimationFrame);
         }

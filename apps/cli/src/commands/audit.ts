@@ -1,4 +1,4 @@
-// Implements `quorate audit`, which lists and exports the audit log and verifies its hash chain.
+// Implements `quorate audit`, which lists and exports the audit log and verifies its hash chains.
 
 import { createReadStream, createWriteStream } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';

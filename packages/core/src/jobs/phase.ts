@@ -74,7 +74,7 @@ export const nextJobPhase = (phase: JobPhase, event: JobEvent): JobPhase | null 
   return row[event] ?? null;
 };
 
-/** The phases of a finished job. Its record is kept for the retention period and then deleted. */
+/** The phases of a finished job. Its record is kept in the history until it is evicted. */
 export const FINISHED_JOB_PHASES = ['succeeded', 'failed', 'cancelled'] as const satisfies readonly JobPhase[];
 export type FinishedJobPhase = (typeof FINISHED_JOB_PHASES)[number];
 

@@ -256,7 +256,7 @@ const fillForeign = async (etcd: EtcdClient, upToBytes: number): Promise<void> =
 
 /**
  * Creates events. This runs last and writes only two events per transaction, to leave a realistic Raft log. etcd keeps
- * up to 100,000 log entries in memory, reads them at each start and sends them to joining members. After years of use,
+ * its latest log entries in memory, reads them at each start and sends them to lagging members. After years of use,
  * those entries are small, unlike the bulk writes of the other steps.
  */
 const fillEvents = (etcd: EtcdClient, total: number): Promise<void> => {

@@ -12,7 +12,10 @@ import { createRecords, createSharedLease, createTextPrefilter, type RecordsEtcd
 import type { Span } from '../store/search-index';
 import type { CommitOptions } from '../store/txn';
 
-/** Events are kept for 30 days. The events of one hour share a lease, so expiry does not depend on a wall clock. */
+/**
+ * Events are kept for 30 days, unless `trim.ts` deletes them earlier. The events of one hour share a lease, so expiry
+ * does not depend on a wall clock.
+ */
 const EVENT_TTL_SECONDS = 30 * 24 * 3600;
 
 export const createEventsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant' | 'watch'>) => {

@@ -27,7 +27,7 @@ const listAudit = operatorProcedure
   .output(ListAuditOutputSchema)
   .query(({ ctx, input, signal }) => ctx.services.audit.list(input, signal ?? ctx.closing));
 
-/** Verifies the whole hash chain, and stops early if the client disconnects. */
+/** Verifies the hash chain of each class, and stops early if the client disconnects. */
 const verifyAudit = operatorProcedure
   .meta({
     rest: {

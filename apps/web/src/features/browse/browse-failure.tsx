@@ -59,7 +59,7 @@ const getHint = (code: string, canSwitchReplica: boolean): string | null => {
     return canSwitchReplica
       ? 'Another replica has a separate copy, which may be intact.'
       : 'No other replica currently has a copy. See the verification results on the Cluster backups page.';
-  if (code === 'STALE_EDIT') return 'etcd keeps the revision history for only one hour.';
+  if (code === 'STALE_EDIT') return 'etcd keeps the revision history for at most one hour.';
   return null;
 };
 

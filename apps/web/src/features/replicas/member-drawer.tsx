@@ -125,7 +125,7 @@ const MemberEvents = ({ name }: { readonly name: string }) => {
     <div className="flex flex-col gap-2">
       <ReadFailure error={query.error} subject="The events of this replica" />
       {query.data && events.length === 0 && (
-        <p className="text-soft">There are no events for {name}. Events are kept for 30 days.</p>
+        <p className="text-soft">There are no events for {name}. Events are kept for up to 30 days.</p>
       )}
       {events.length > 0 && (
         <ol aria-label={`Events of ${name}`} className="flex flex-col gap-2 border-l border-line pl-4">

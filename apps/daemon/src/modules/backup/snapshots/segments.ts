@@ -104,7 +104,7 @@ type ReplaySource = {
   readonly keepsKeys?: boolean;
 };
 
-/** The replay compacts the history after this many bytes. The original cluster also kept only an hour of history. */
+/** The replay compacts the history after this many bytes. The original cluster also kept at most an hour of it. */
 const COMPACT_EVERY_BYTES = 64 * 1024 * 1024;
 const COMPACT_TIMEOUT_MS = 300_000;
 

@@ -38,7 +38,7 @@ type OtherServices = Pick<VmsService, 'countUnmanagedVms'> &
 type Deps = Pick<ServiceContext, 'clock' | 'etcd' | 'resources' | 'events' | 'signal'> &
   OtherServices & { readonly store: NodesStore; readonly links: NodeLinks };
 
-/** The number of VM records deleted per transaction. etcd allows at most 128 operations in a transaction. */
+/** The number of VM records deleted per transaction. It stays well below etcd's limit, `MAX_TXN_OPS`. */
 const DELETE_BATCH_SIZE = 50;
 const FREE_SPACE_MAX_AGE_MS = 10_000;
 const ALIVE = { status: 'true', reason: 'HeartbeatReceived', message: '' } as const;

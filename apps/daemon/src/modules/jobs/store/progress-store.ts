@@ -18,7 +18,7 @@ const codec = createCodec(ProgressSchema);
 export type Progress = { readonly percent: number | null; readonly message: string };
 
 const MAX_MESSAGE_LENGTH = 256;
-/** The number of gets per transaction. etcd allows 128 operations. */
+/** The number of gets per transaction. It stays below etcd's limit, `MAX_TXN_OPS`. */
 const READ_BATCH_SIZE = 100;
 
 /** Builds the operation that stores progress. It clamps the percentage and truncates the message. */

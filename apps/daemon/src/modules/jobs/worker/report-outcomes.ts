@@ -9,7 +9,7 @@ import { deleteOp, encodeJson, unchanged } from '../store/records';
 import { getFailureKey, readUnreported } from '../store/settled-store';
 import type { WorkerDeps } from './worker-deps';
 
-/** A job needs up to three operations, and etcd allows 128. */
+/** A job needs up to three operations, and a batch must stay below etcd's limit, `MAX_TXN_OPS`. */
 const BATCH_SIZE = 40;
 const REWATCH_DELAY_MS = 1_000;
 

@@ -12,7 +12,7 @@ type TrimDeps = Pick<VmsDeps, 'etcd' | 'fencing' | 'links' | 'nodes' | 'store'>;
 /** The newest tombstones stay, because a node that was removed from the cluster can join again with its VMs. */
 const KEPT_TOMBSTONES = 10_000;
 const TRIM_INTERVAL_MS = 3_600_000;
-/** etcd allows 128 operations in a transaction. */
+/** The number of tombstones deleted per transaction. It stays below etcd's limit, `MAX_TXN_OPS`. */
 const BATCH_SIZE = 100;
 
 /** Starts the hourly loop. Replicas may run it concurrently. */
