@@ -31,7 +31,7 @@ type VersionOption = { readonly ifVersion?: string };
 
 const parseVersionCondition = ({ ifVersion }: VersionOption): { readonly ifVersion?: number } => {
   if (ifVersion === undefined) return {};
-  if (/^\d{1,15}$/.test(ifVersion)) return { ifVersion: Number(ifVersion) };
+  if (/^\d+$/.test(ifVersion) && Number.isSafeInteger(Number(ifVersion))) return { ifVersion: Number(ifVersion) };
   throw new AppError('INVALID_INPUT', {
     message: `--if-version ${JSON.stringify(ifVersion)} is not a whole number`,
     hint: 'Run "quorate kv get KEY --json" to see the current version.',
