@@ -30,7 +30,7 @@ export type LongRunResult = {
   readonly lostJobs: number;
   /** The number of VM backups that succeeded, or null without QEMU. A failed backup ends the run. */
   readonly vmBackups: number | null;
-  /** The codes of the database's health checks that failed at any time. */
+  /** The codes and messages of the database's health checks that failed at any time. */
   readonly warnings: readonly string[];
   readonly samples: readonly LongRunSample[];
 };
@@ -76,7 +76,7 @@ export const runLongRun = async (cluster: Cluster, totalBytes: number): Promise<
   const warnings = new Set<string>();
   const takeSample = async (): Promise<void> => {
     const { members, healthChecks } = ClusterStatusSchema.parse(await replica.query('cluster.status'));
-    for (const { code } of healthChecks) if (DATABASE_CHECKS.includes(code)) warnings.add(code);
+    for (const { code, title } of healthChecks) if (DATABASE_CHECKS.includes(code)) warnings.add(`${code}: ${title}`);
     samples.push({
       progress: state.finished / hasRun.length,
       fileBytes: Math.max(...members.map(({ dbSizeBytes }) => dbSizeBytes ?? 0)),

@@ -61,6 +61,7 @@ const SHORTAGE_MESSAGES = {
 /** Starts to measure and compact the database, until the signal aborts. An idle replica sends no requests for this. */
 export const startDatabaseSpace = (deps: SpaceDeps) => {
   const { clock, quotaBytes } = deps;
+  const budgets = getDatabaseBudgets(quotaBytes);
   const meter = startMeter(deps, () => compaction.wake());
   /** The current period in which writes have been waiting or rejected, or null if the last write was admitted. */
   let shortage: { readonly sinceMs: number; readonly lastMs: number } | null = null;
@@ -92,11 +93,14 @@ export const startDatabaseSpace = (deps: SpaceDeps) => {
   };
 
   return {
-    budgets: getDatabaseBudgets(quotaBytes),
+    budgets,
     admit,
     excessBytes: compaction.excessBytes,
-    /** Returns the space that compaction could not free, or 0 if the database never needed a full compaction. */
-    liveBytes: compaction.liveBytes,
+    /**
+     * Returns the space that neither compaction nor the eviction of jobs can free, or 0 if the database never needed a
+     * full compaction. The job history counts as free until it has had to give up its whole budget.
+     */
+    liveBytes: (): number => Math.max(0, compaction.liveBytes() - (budgets.jobHistory - compaction.excessBytes())),
     /** Makes compaction wait for a reader that must see every revision, until a write has waited for two seconds. */
     keepRevisionsFor: (find: FindNeededRevision): void => {
       findNeededRevision = find;
