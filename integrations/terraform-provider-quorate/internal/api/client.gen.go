@@ -182,9 +182,11 @@ type ImageTask struct {
 
 // JobError defines model for JobError.
 type JobError struct {
-	Code    string  `json:"code"`
-	Hint    *string `json:"hint,omitempty"`
-	Message string  `json:"message"`
+	Causes  *[]string `json:"causes,omitempty"`
+	Code    string    `json:"code"`
+	Hint    *string   `json:"hint,omitempty"`
+	Message string    `json:"message"`
+	Stack   *string   `json:"stack,omitempty"`
 }
 
 // LoadBalancer defines model for LoadBalancer.
@@ -712,11 +714,13 @@ type VmStatus struct {
 	Detail     nullable.Nullable[string] `json:"detail"`
 	Disks      []VmDisk                  `json:"disks"`
 	Failure    nullable.Nullable[struct {
-		Code    string  `json:"code"`
-		Hint    *string `json:"hint,omitempty"`
-		JobId   string  `json:"jobId"`
-		Kind    string  `json:"kind"`
-		Message string  `json:"message"`
+		Causes  *[]string `json:"causes,omitempty"`
+		Code    string    `json:"code"`
+		Hint    *string   `json:"hint,omitempty"`
+		JobId   string    `json:"jobId"`
+		Kind    string    `json:"kind"`
+		Message string    `json:"message"`
+		Stack   *string   `json:"stack,omitempty"`
 	}] `json:"failure"`
 	HasGuestAgent   bool `json:"hasGuestAgent"`
 	IsRestartNeeded bool `json:"isRestartNeeded"`
