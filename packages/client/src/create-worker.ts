@@ -1,5 +1,6 @@
 /** Starts workers for typed queues. `runWorker` in `worker.ts` claims the jobs and reports their outcomes. */
 import { toClientError } from './client-error';
+import { createOptionCheck } from './known-options';
 import type { CreateHandler, CreateWorker, Json, QuorateError } from './published';
 import { andThen, toJsonText, validate } from './validate';
 import { runWorker } from './worker';
@@ -8,6 +9,8 @@ import type { WorkerApi, WorkerHandler } from './worker-api';
 const CLOSE_TIMEOUT_MS = 30_000;
 /** The longest delay that `setTimeout` supports. A longer delay would fire immediately. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
+const WORKER_OPTIONS = ['name', 'concurrency', 'prefetch', 'leaseSeconds', 'graceMs', 'onError'];
+const checkWorkerOptions = createOptionCheck('createWorker', WORKER_OPTIONS);
 
 /** A handler throws this error to fail its job without further attempts. The job stores the code and the hint. */
 export class NonRetryableError extends Error {
@@ -43,7 +46,9 @@ export const createHandler: CreateHandler = ({ kind, schemas }, handler) => {
 };
 
 /** Starts a worker that runs the jobs of a queue. `Worker` in `published.ts` documents how the worker stops. */
-export const createWorker: CreateWorker = (queue, handler, { name, onError = printError, ...limits } = {}) => {
+export const createWorker: CreateWorker = (queue, handler, options = {}) => {
+  checkWorkerOptions(options);
+  const { name, onError = printError, ...limits } = options;
   const draining = new AbortController();
   const stopping = new AbortController();
   const closed = runWorker({

@@ -221,7 +221,7 @@ const deletedJobError = (id: string): AppError =>
   new AppError('NOT_FOUND', {
     message: `this request was already accepted as job ${id}, which has been deleted since`,
     hint: 'No second job was created. To run the job again, use a new idempotency key.',
-    data: { id },
+    data: { id, isAccepted: true },
   });
 
 const abortedError = (cause: unknown): AppError =>

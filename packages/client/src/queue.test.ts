@@ -1,6 +1,6 @@
 import { describe, expect, expectTypeOf, it } from 'vitest';
 import { z } from 'zod';
-import { createHandler, NonRetryableError } from './create-worker';
+import { createHandler, createWorker, NonRetryableError } from './create-worker';
 import type { WorkerRun } from './published';
 import { createQueue } from './queue';
 import { createQuorateClient } from './quorate-client';
@@ -60,6 +60,25 @@ describe('enqueue', () => {
       code: 'INVALID_INPUT',
       message: expect.stringContaining('payload.to: '),
     });
+    expect(bodies()).toEqual([]);
+  });
+});
+
+describe('an unknown option', () => {
+  it.each([
+    [{ jobId: 'x' }, 'Use idempotencyKey'],
+    [{ startAfter: 60 }, 'Use delay'],
+    [{ attempts: 3 }, 'Use retry: { attempts }'],
+    [{ retry: { limit: 3 } }, 'Valid options: attempts, first'],
+  ])('is rejected before anything is sent: %j', async (options: object, hint) => {
+    const { client, bodies } = setUp(accept);
+    const queue = createQueue(client, { kind });
+    const error = { code: 'INVALID_INPUT', hint: expect.stringContaining(hint) };
+    await expect(queue.enqueue({}, options)).rejects.toMatchObject(error);
+    expect(await queue.enqueueMany([{ payload: {}, ...options }])).toMatchObject([{ ok: false, error }]);
+    await expect(queue.enqueueMany([{ payload: {} }], options)).rejects.toThrow('enqueueMany has no option');
+    expect(() => createQueue(client, { kind, defaults: options })).toThrow('has no option');
+    expect(() => createWorker(queue, () => null, options)).toThrow('createWorker has no option');
     expect(bodies()).toEqual([]);
   });
 });

@@ -2,6 +2,7 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import { toClientError } from './client-error';
 import type { Enqueue, Enqueued } from './enqueue-batcher';
+import { createOptionCheck } from './known-options';
 import type {
   CreateQueue,
   Duration,
@@ -33,8 +34,21 @@ type CallOptions = JobOptions & { readonly signal?: AbortSignal | undefined };
 /** How much `enqueueMany` sends before it waits for the outcomes. This is about one request. */
 const CHUNK_LIMITS = { jobs: 500, chars: 500_000 } as const;
 
+const DEFAULT_OPTIONS = ['priority', 'delay', 'retry', 'timeout', 'secrets'];
+const CALL_OPTIONS = [...DEFAULT_OPTIONS, 'runAt', 'uniqueKey', 'after', 'idempotencyKey', 'signal'];
+const checkQueueOptions = createOptionCheck('createQueue', ['kind', 'queue', 'payload', 'result', 'defaults']);
+const checkDefaults = createOptionCheck('defaults', DEFAULT_OPTIONS);
+const checkRetry = createOptionCheck('retry', ['attempts', 'first', 'factor', 'cap']);
+const checkCallOptions = createOptionCheck('enqueue', CALL_OPTIONS);
+const checkListedJob = createOptionCheck('a job of enqueueMany', ['payload', ...CALL_OPTIONS]);
+const checkManyOptions = createOptionCheck('enqueueMany', ['signal']);
+
 /** Creates a typed queue for the jobs of one kind. `Queue` in `published.ts` documents its methods. */
-export const createQueue: CreateQueue = (client, { kind, queue, payload: payloadSchema, result, defaults = {} }) => {
+export const createQueue: CreateQueue = (client, queueOptions) => {
+  const { kind, queue, payload: payloadSchema, result, defaults = {} } = queueOptions;
+  checkQueueOptions(queueOptions);
+  checkDefaults(defaults);
+  checkRetry(defaults.retry);
   const { api, enqueue, waitForJob } = client as unknown as QueueClient;
   const payloadSubject = { kind, part: 'payload' } as const;
 
@@ -49,7 +63,13 @@ export const createQueue: CreateQueue = (client, { kind, queue, payload: payload
     waitForResult: (options) => waitForResult(id, options),
   });
   /** Sends the input of the schema and not its output, because the worker applies the schema's transforms. */
-  const enqueueOne = async (payload: unknown, options: CallOptions = {}): Promise<EnqueuedJob<unknown>> => {
+  const enqueueOne = async (
+    payload: unknown,
+    options: CallOptions = {},
+    checkOptions = checkCallOptions,
+  ): Promise<EnqueuedJob<unknown>> => {
+    checkOptions(options);
+    checkRetry(options.retry);
     const job = { kind, queue, payload, ...toApiOptions(options, defaults) };
     const send = () => enqueue(job, { idempotencyKey: options.idempotencyKey?.toString(), signal: options.signal });
     // An `await` here would keep the payload and its copies in memory while the call waits, outside the buffer's limit.
@@ -66,8 +86,11 @@ export const createQueue: CreateQueue = (client, { kind, queue, payload: payload
     kind,
     name: queue ?? 'default',
     schemas: { payload: payloadSchema, result },
-    enqueue: enqueueOne,
-    enqueueMany: (jobs, options) => enqueueInChunks(jobs, (job) => enqueueOne(job.payload, job), options?.signal),
+    enqueue: (payload, options) => enqueueOne(payload, options),
+    enqueueMany: async (jobs, options) => {
+      checkManyOptions(options);
+      return enqueueInChunks(jobs, (job) => enqueueOne(job.payload, job, checkListedJob), options?.signal);
+    },
     waitForResult,
     get: (id) =>
       api.jobs.show.query({ id }).catch((thrown: unknown) => {
