@@ -108,7 +108,8 @@ describe('quorate audit export', () => {
     const verified = await runCommand(['audit', 'verify', '--file', file]);
     expect([verified.status, verified.out]).toEqual([
       0,
-      `The audit log is intact (2000 entries, 1 to 2000).\nLatest hash: ${entries.at(-1)?.hash}\n`,
+      `The audit log of the class security is intact (2000 entries, 1 to 2000).\n` +
+        `Latest hash: ${entries.at(-1)?.hash}\n`,
     ]);
   });
 

@@ -105,7 +105,7 @@ describe('a new administrator', () => {
     const out = await withToken(
       'quorate certificate list && quorate settings show && quorate metrics && quorate audit list --limit 3 && quorate audit verify',
     );
-    expect(out).toMatch(/cluster-ca +in [\s\S]*quorate \d+\.\d+\.\d+, etcd 3\.[\s\S]*audit log is intact/);
+    expect(out).toMatch(/cluster-ca +in [\s\S]*quorate \d+\.\d+\.\d+, etcd 3\.[\s\S]*security is intact/);
   });
 });
 

@@ -66,7 +66,7 @@ describe('quorate job', () => {
     expect([waited.status, waited.out]).toEqual([0, expect.stringMatching(new RegExp(`^${id}  succeeded`))]);
     const shown = await quorate('job', 'show', id);
     expect(shown.out).toMatch(
-      /kind +http\.request\nqueue +hooks, priority 5\nphase +succeeded\nattempts +1 of [\s\S]*ATTEMPT +REPLICA[\s\S]*1 +n1 .*succeeded/,
+      /kind +http\.request\nqueue +hooks, priority 5\nphase +succeeded\nattempts +1 of [\s\S]*ATTEMPT +WORKER[\s\S]*1 +n1 .*succeeded/,
     );
     expect((await quorate('job', 'logs', id, '--follow')).status).toBe(0);
     expect(

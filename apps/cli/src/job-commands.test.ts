@@ -118,6 +118,17 @@ describe('quorate job enqueue', () => {
     expect(enqueued()).toHaveLength(2);
   });
 
+  it('succeeds for a repeated request whose job has left the history, unless it must wait', async () => {
+    const removed = new AppError('NOT_FOUND', { message: 'deleted', data: { id: 'jobold01', isAccepted: true } });
+    useJobs([], { enqueue: () => Promise.reject(removed) });
+    const repeat = (...args: string[]) => quorate(['job', 'enqueue', '--idempotency-key', 'import-7', ...args]);
+    expect(await repeat('a.b')).toMatchObject({ status: 0, out: expect.stringMatching(/^jobold01 .*job history/) });
+    expect(JSON.parse((await repeat('a.b', '--json')).out)).toMatchObject({ job: { id: 'jobold01' }, isNew: false });
+    expect((await repeat('a.b', '--wait')).status).toBe(65);
+    const file = await createFile('old.jsonl', '{"kind": "a.b"}\n');
+    expect((await repeat('--file', file)).out).toBe('enqueued 0 jobs; skipped 1 duplicate\n');
+  });
+
   it('names an invalid option without sending a request', async () => {
     const wrong = async (...args: string[]) => (await quorate(['job', 'enqueue', 'a.b', ...args])).err.split('\n')[0];
     expect(await wrong('--priority', '11')).toMatch(/^error INVALID_INPUT: --priority must /);
@@ -249,7 +260,7 @@ describe('quorate job list and show', () => {
     ]);
     expect(
       (await quorate(['job', 'list'])).out,
-    ).toBe(`ID        KIND          QUEUE    PHASE      ENQUEUED  ATTEMPTS  REPLICA       STATUS
+    ).toBe(`ID        KIND          QUEUE    PHASE      ENQUEUED  ATTEMPTS  WORKER        STATUS
 jobrun01  http.request  default  running    10 s ago      2/25  n1            40%, 12 of 30 files
 jobsch01  http.request  default  scheduled  10 s ago      0/25                in 1 min
 jobdep01  http.request  default  scheduled  10 s ago      0/25                after jobrun01
@@ -297,6 +308,19 @@ jobpin01  http.request  default  queued     10 s ago      0/25  pinned to n3
     expect(cursors).toEqual([undefined, 'c1', 'c2']);
   });
 
+  it('fills a short page up to the limit', async () => {
+    const limits: number[] = [];
+    useJobs([], {
+      list: async ({ limit }) => {
+        limits.push(limit);
+        return { jobs: limits.length === 2 ? [] : [job()], nextCursor: `c${limits.length}` };
+      },
+    });
+    const { out } = await quorate(['job', 'list', '--limit', '2', '--json']);
+    expect(JSON.parse(out)).toMatchObject({ jobs: [{ id: 'jobone01' }, { id: 'jobone01' }], nextCursor: 'c3' });
+    expect(limits).toEqual([2, 1, 1]);
+  });
+
   it('shows a job with its attempts and removes control characters', async () => {
     useJobs([running]);
     const { out } = await quorate(['job', 'show', 'jobrun01']);
@@ -304,7 +328,7 @@ jobpin01  http.request  default  queued     10 s ago      0/25  pinned to n3
       /phase +running\ncancelable +yes\nprogress +40%, 12 of 30 files\nattempts +2 of 25\nenqueued +2026-01-0\d \d\d:\d\d:05 \S+ \(10 s ago\) by ada/,
     );
     expect(out).toMatch(
-      /ATTEMPT +REPLICA[\s\S]*1 +n2 .* 250 ms +failed +HTTP_503: not {2}\[31mnow\n +2 +n1 .* 5 s +running/,
+      /ATTEMPT +WORKER[\s\S]*1 +n2 .* 250 ms +failed +HTTP_503: not {2}\[31mnow\n +2 +n1 .* 5 s +running/,
     );
     expect(JSON.parse((await quorate(['job', 'show', 'jobrun01', '--json'])).out)).toEqual(running);
     expect((await quorate(['job', 'show', 'nojob001'])).status).toBe(65);
@@ -507,6 +531,8 @@ describe('quorate queue', () => {
     expect((await quorate(['queue', 'set', 'mail'])).err).toContain('no changes were specified');
     expect((await quorate(['queue', 'set', 'mail', '--cluster-limit', '0'])).status).toBe(64);
     expect((await quorate(['queue', 'set', 'mail', '--cluster-limit', 'few'])).status).toBe(64);
+    expect((await quorate(['queue', 'set', 'mail', '--failed-age', 'soon'])).err).toContain('--failed-age must be');
+    expect((await quorate(['queue', 'set', 'mail', '--failed-age', '5 minutes'])).status).toBe(0);
     expect((await quorate(['queue', 'pause', 'mail'])).out).toBe('paused queue mail (1 job still running)\n');
     expect((await quorate(['queue', 'resume', 'mail'])).out).toBe('resumed queue mail (2 jobs queued)\n');
     expect(await quorate(['queue', 'drain', 'mail'])).toMatchObject({
@@ -519,6 +545,7 @@ describe('quorate queue', () => {
     });
     expect(requests).toEqual([
       { name: 'mail', cluster: 10, replica: null },
+      { name: 'mail', retention: { failed: { age: 300_000 } } },
       { name: 'mail', wait: 5_000 },
       { name: 'mail', wait: 5_000 },
       { name: 'mail', wait: 0 },

@@ -21,6 +21,7 @@ import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import { count } from '../view/format';
 import { formatEnqueuedJob } from '../view/jobs';
+import { sanitizeLine } from '../view/table';
 import { type CommandFactory, defineCommand, parseWholeNumber, printResult, validateInput } from './command';
 import { waitForJobs } from './job-wait';
 
@@ -152,9 +153,9 @@ const enqueueFile = async (
         jobs,
         key: idempotencyKey === null ? null : `${idempotencyKey}.${totals.batches}`,
       });
-      totals.jobs += response.jobs.length;
-      totals.duplicates += response.jobs.filter(({ isNew }) => !isNew).length;
-      if (isJson) terminal.out(session.serialize(response));
+      totals.jobs += jobs.length;
+      totals.duplicates += response === null ? jobs.length : response.jobs.filter(({ isNew }) => !isNew).length;
+      if (isJson) terminal.out(session.serialize(response ?? { jobs: [], isRemoved: true }));
       else if (performance.now() - lastProgressAt > PROGRESS_INTERVAL_MS) {
         lastProgressAt = performance.now();
         terminal.err(`${count(totals.jobs, 'job')} enqueued so far\n`);
@@ -225,12 +226,12 @@ type Batch = { readonly client: QuorateClient; readonly jobs: readonly JobInput[
 
 /**
  * Sends one batch and retries while the cluster applies backpressure. The idempotency key, if any, ensures that the
- * batch is applied only once.
+ * batch is applied only once. Returns null if the batch was accepted earlier and one of its jobs has been removed.
  */
 const enqueueBatch = async (
   { signal }: Session,
   { client, jobs, key }: Batch,
-): Promise<z.output<typeof EnqueuedJobsSchema>> => {
+): Promise<z.output<typeof EnqueuedJobsSchema> | null> => {
   for (let attempts = 1; ; attempts += 1) {
     try {
       const context = key === null ? {} : { idempotencyKey: key };
@@ -241,6 +242,7 @@ const enqueueBatch = async (
         ),
       );
     } catch (thrown) {
+      if (getRemovedJobId(thrown) !== null) return null;
       if (getOverloadDelayMs(toAppError(thrown)) === null || attempts === MAX_BUSY_ATTEMPTS) throw thrown;
       await sleep(BUSY_RETRY_DELAY_MS, undefined, { signal });
     }
@@ -314,13 +316,29 @@ const enqueue = async (session: Session, options: EnqueueOptions, kind: string |
   });
   const client = await session.connect();
   const context = idempotencyKey === undefined ? {} : { idempotencyKey };
-  const enqueued = await client.request(EnqueuedSchema, (api, callOptions) =>
-    api.jobs.enqueue.mutate(job, { ...callOptions, context: { ...callOptions.context, ...context } }),
-  );
+  let enqueued: z.output<typeof EnqueuedSchema>;
+  try {
+    enqueued = await client.request(EnqueuedSchema, (api, callOptions) =>
+      api.jobs.enqueue.mutate(job, { ...callOptions, context: { ...callOptions.context, ...context } }),
+    );
+  } catch (thrown) {
+    const id = getRemovedJobId(thrown);
+    // The outcome of a removed job is unknown, so `--wait` must not report success.
+    if (id === null || options.wait === true) throw thrown;
+    const text = `${sanitizeLine(id)}  already accepted and no longer in the job history; no new job was enqueued\n`;
+    return printResult(session, { job: { id }, isNew: false, isRemoved: true }, () => text);
+  }
   if (options.wait !== true)
     return printResult(session, enqueued, () => formatEnqueuedJob(enqueued, session.terminal.now()));
   if (!session.isJson) session.terminal.err(formatEnqueuedJob(enqueued, session.terminal.now()));
   return waitForJobs(session, { client, ids: [enqueued.job.id], timeoutMs: null });
+};
+
+/** Returns the job's ID if the error says that the request was accepted earlier and its job has been removed. */
+const getRemovedJobId = (thrown: unknown): string | null => {
+  const { code, data } = toAppError(thrown);
+  const { id, isAccepted } = data;
+  return code === 'NOT_FOUND' && isAccepted === true && typeof id === 'string' ? id : null;
 };
 
 /** Rejects options that cannot be combined with `--file`, and returns the idempotency key or null. */

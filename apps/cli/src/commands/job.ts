@@ -1,12 +1,11 @@
 // Implements `quorate job`, which lists, inspects, cancels, retries and deletes background jobs.
 
 import { type JobLog, type JobLogLine, JobLogMessageSchema, JobLogSchema } from '@quorate/core/api/job-log';
-import { type Job, JobSchema, type ListJobsInputSchema, ListJobsOutputSchema } from '@quorate/core/api/jobs';
+import { type Job, JobSchema, ListJobsOutputSchema } from '@quorate/core/api/jobs';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { JOB_PHASES, type JobPhase } from '@quorate/core/jobs/phase';
 import { parseDurationMs } from '@quorate/core/text/duration';
 import { Option } from 'commander';
-import type { z } from 'zod';
 import type { Api, QuorateClient } from '../client';
 import { formatErrorJson, formatErrorText } from '../print-error';
 import type { Session } from '../session';
@@ -28,7 +27,7 @@ import { findVmId } from './find-vm-id';
 import { jobEnqueueCommand } from './job-enqueue';
 import { followJob, waitForJobs } from './job-wait';
 import { LOCAL_OPTION, type LocalOption, toConsistencyInput } from './local-read';
-import { type ListOptions, printPages, withPagingAndSearch } from './paging';
+import { type ListOptions, type PageInput, printPages, withPagingAndSearch } from './paging';
 import { CLEAR_SCREEN, createDisconnectReporter } from './watch';
 
 type JobAction = {
@@ -115,7 +114,9 @@ type JobListOptions = ListOptions & {
   readonly kind?: string;
   readonly vm?: string;
 };
-type Page = Pick<z.input<typeof ListJobsInputSchema>, 'limit' | 'cursor' | 'search'>;
+
+/** The maximum number of additional requests that fill a page which already has a job. */
+const MAX_FILL_REQUESTS = 20;
 
 const jobListCommand: CommandFactory = (run) =>
   withPagingAndSearch(
@@ -151,13 +152,13 @@ Examples:
             value === undefined ? [] : [`--${name} ${shellQuote(value)}`],
           );
           return printPages(session, options, {
-            read: async (page: Page) => {
+            read: async (page: PageInput) => {
               // The payload of a job contains the ID of its VM.
               const search = vmId === undefined ? page.search : `${vmId} ${page.search ?? ''}`.trim();
-              const fetchPage = (cursor: string | undefined) =>
+              const fetchPage = (cursor: string | undefined, limit = page.limit) =>
                 client.request(ListJobsOutputSchema, (api, callOptions) =>
                   api.jobs.list.query(
-                    { ...page, search, cursor, phase, queue, kind, stranded, ...toConsistencyInput(options) },
+                    { limit, search, cursor, phase, queue, kind, stranded, ...toConsistencyInput(options) },
                     callOptions,
                   ),
                 );
@@ -165,6 +166,11 @@ Examples:
               // A replica scans a limited number of jobs per request, so an empty page does not mean that no job
               // matches.
               while (found.jobs.length === 0 && found.nextCursor !== null) found = await fetchPage(found.nextCursor);
+              for (let requests = 0; requests < MAX_FILL_REQUESTS; requests += 1) {
+                if (found.nextCursor === null || found.jobs.length >= page.limit) break;
+                const next = await fetchPage(found.nextCursor, page.limit - found.jobs.length);
+                found = { ...next, jobs: [...found.jobs, ...next.jobs] };
+              }
               return found;
             },
             merge: (previous, next) => ({ ...next, jobs: [...previous.jobs, ...next.jobs] }),

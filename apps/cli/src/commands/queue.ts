@@ -4,6 +4,7 @@ import { ListQueuesOutputSchema, type Queue, QueueSchema } from '@quorate/core/a
 import { ChangeQueueInputSchema, type DrainQueueOutput, DrainQueueOutputSchema } from '@quorate/core/api/queues';
 import { AppError } from '@quorate/core/errors/app-error';
 import { parseDurationMs } from '@quorate/core/text/duration';
+import { parseJobDurationMs } from '@quorate/core/text/job-duration';
 import type { QuorateClient } from '../client';
 import { count } from '../view/format';
 import { formatQueue, formatQueues } from '../view/queues';
@@ -181,10 +182,14 @@ const queueSetCommand: CommandFactory = (run) =>
 const parseLimit = (option: string, text: string): number | null =>
   text === 'none' ? null : parseWholeNumber(option, text);
 
-const toRetentionRule = (group: string, age: string | undefined, limit: string | undefined) =>
-  age === undefined && limit === undefined
-    ? undefined
-    : { age, count: limit === undefined ? undefined : parseLimit(`--${group}-count`, limit) };
+const toRetentionRule = (group: string, age: string | undefined, limit: string | undefined) => {
+  if (age === undefined && limit === undefined) return undefined;
+  if (age !== undefined && (parseJobDurationMs(age) ?? 0) === 0)
+    throw new AppError('INVALID_INPUT', {
+      message: `--${group}-age must be a duration longer than 0, such as 15m, 6h or 7d, but is ${JSON.stringify(age)}`,
+    });
+  return { age, count: limit === undefined ? undefined : parseLimit(`--${group}-count`, limit) };
+};
 
 const queueShowCommand: CommandFactory = (run) =>
   defineCommand('show', "Show a queue's state, job counts, limits, retention and size.", [

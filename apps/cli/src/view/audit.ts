@@ -33,7 +33,7 @@ export const formatAuditEntries = ({ entries, nextCursor, searched }: ListAuditO
 /** Formats the summary of an audit log whose hash chains are intact. */
 export const formatAuditVerification = ({ chains }: VerifyAuditOutput): string => {
   const lines = chains.map(({ class: name, entries, firstSeq, lastSeq, lastHash }) => {
-    const subject = name === 'security' ? 'The audit log' : `The audit log of the class ${name}`;
+    const subject = `The audit log of the class ${name}`;
     return `${subject} is intact (${entries} ${entries === 1 ? 'entry' : 'entries'}, ${firstSeq} to ${lastSeq}).\nLatest hash: ${lastHash}\n`;
   });
   return lines.length === 0 ? 'The audit log is empty.\n' : lines.join('');

@@ -52,7 +52,7 @@ const formatAttempts = (history: Job['history'], nowMs: number): string =>
   formatTable<Job['history'][number]>(
     [
       { title: 'ATTEMPT', cell: ({ number }) => String(number), align: 'right' },
-      { title: 'REPLICA', cell: ({ replica }) => replica },
+      { title: 'WORKER', cell: ({ replica }) => replica },
       { title: 'STARTED', cell: ({ startedAt }) => formatTime(startedAt) },
       { title: 'DURATION', cell: ({ startedAt, endedAt }) => formatElapsed(startedAt, endedAt, nowMs), align: 'right' },
       { title: 'OUTCOME', cell: ({ outcome }) => (outcome === 'released' ? 'released' : outcome) },

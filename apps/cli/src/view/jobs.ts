@@ -15,7 +15,7 @@ export const formatJobs = (jobs: readonly Job[], nowMs: number, display?: Displa
           { title: 'PHASE', cell: (job) => job.phase },
           { title: 'ENQUEUED', cell: (job) => formatTimeAgo(job.createdAt, nowMs) },
           { title: 'ATTEMPTS', cell: (job) => `${job.attempts}/${job.maxAttempts}`, align: 'right' },
-          { title: 'REPLICA', cell: formatReplica },
+          { title: 'WORKER', cell: formatReplica },
           { title: 'PRIORITY', cell: (job) => String(job.priority), align: 'right', isWideOnly: true },
           { title: 'CREATED BY', cell: (job) => job.createdBy, isWideOnly: true },
           { title: 'STATUS', cell: (job) => formatJobStatus(job, nowMs) },

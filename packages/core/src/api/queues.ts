@@ -1,12 +1,13 @@
 /** API schemas for changing, pausing and draining queues. `QueueSchema` in `jobs.ts` describes the queue itself. */
 import { z } from 'zod';
 import { DurationSchema } from '../text/duration';
+import { JobDurationSchema } from '../text/job-duration';
 import { QueueNameSchema, QueueSchema } from './jobs';
 
 const LimitSchema = z.number().int().min(1).max(100_000).nullable();
 
 const RetentionRuleInputSchema = z.strictObject({
-  age: DurationSchema.refine((ms) => ms > 0, 'must be longer than 0')
+  age: JobDurationSchema.refine((ms) => ms > 0, 'must be longer than 0')
     .optional()
     .describe('How long a job is kept after it has finished.'),
   count: z.number().int().min(0).nullable().optional().describe('How many jobs are kept. Use null for no limit.'),

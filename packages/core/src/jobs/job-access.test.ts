@@ -23,7 +23,7 @@ describe('job kind permissions', () => {
     expect(() => requireChangeKind({ ...admin, scopes: SCOPES }, kind)).toThrow('requires all scopes');
     expect(() => requireChangeKind({ ...admin, role: 'operator' }, kind)).toThrow('requires the role admin');
     expect(() => requireChangeKind(admin, kind)).not.toThrow();
-    expect(() => requireCreateJob(admin, { kind, queue: 'default' })).toThrow('unknown job kind');
+    expect(() => requireCreateJob(admin, { kind, queue: 'default' })).toThrow('the prefix "vm" is reserved');
   });
 
   it('treat the name of an object property as an external kind', () => {

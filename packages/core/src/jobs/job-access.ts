@@ -148,6 +148,13 @@ export const requireControlQueue = (caller: JobCaller, queue: string): void => {
     requirePermission(caller, permission, subject);
 };
 
+/** Creates the error for a kind that has a reserved prefix but is not one of the `available` built-in kinds. */
+export const reservedKindError = (kind: string, available: readonly string[]): AppError =>
+  new AppError('INVALID_INPUT', {
+    message: `the prefix "${kind.split('.')[0]}" is reserved for built-in job kinds, and ${kind} is not one of them`,
+    hint: `For your own jobs, use another prefix, such as "app.${kind}". Built-in job kinds: ${available.join(', ')}.`,
+  });
+
 /**
  * Checks that the caller may enqueue or schedule a job.
  *
@@ -159,10 +166,7 @@ export const requireCreateJob = (caller: JobCaller, job: { readonly kind: string
   const rule = builtInRule(kind);
   if (rule === null && isBuiltInKind(kind)) {
     const available = Object.keys(BUILT_IN_KINDS).filter((name) => builtInRule(name)?.command === undefined);
-    throw new AppError('INVALID_INPUT', {
-      message: `unknown job kind ${kind}`,
-      hint: `Known kinds: ${available.join(', ')}.`,
-    });
+    throw reservedKindError(kind, available);
   }
   requireChangeKind(caller, kind);
   if (rule?.command !== undefined)

@@ -38,6 +38,11 @@ describe('describeThrown', () => {
     expect(stack).toMatch(/^TypeError: fetch failed\n\s+at .*job-failure\.test\.ts/);
   });
 
+  it('lists the cause of a member before the next member, and keeps a null member', () => {
+    const error = new AggregateError([new Error('a', { cause: 'deep' }), 'b', null], 'all failed', { cause: null });
+    expect(describeThrown(error).causes).toEqual(['Error: a', 'deep', 'b', 'the value null was thrown']);
+  });
+
   it('recognizes an error from another realm by its fields', () => {
     const stack = 'Error: gone\n    at read (a.js:1:2)';
     expect(describeThrown({ name: 'Error', message: 'gone', code: 'ENOENT', stack })).toEqual({

@@ -106,17 +106,22 @@ const readText = (value: unknown, field: string): string | undefined => {
   return typeof text === 'string' && text !== '' ? text : undefined;
 };
 
-/** Lists the underlying errors breadth first, each once. */
+/** Lists the underlying errors depth first, each once, so that a cause directly follows its error. */
 const listCauses = (thrown: unknown): unknown[] => {
   const found = new Set([thrown]);
-  for (const error of found) {
+  const visit = (error: unknown): void => {
     const members = read(error, 'errors');
     const nested = Array.from({ length: MAX_CAUSES }, (_, index) =>
       typeof members === 'object' ? read(members, String(index)) : undefined,
     );
-    for (const cause of [read(error, 'cause'), ...nested])
-      if (cause !== undefined && cause !== null && found.size <= MAX_CAUSES) found.add(cause);
-  }
+    // A null `cause` means that there is none, but a null member is a value that was thrown.
+    for (const cause of [read(error, 'cause') ?? undefined, ...nested]) {
+      if (cause === undefined || found.has(cause) || found.size > MAX_CAUSES) continue;
+      found.add(cause);
+      visit(cause);
+    }
+  };
+  visit(thrown);
   return [...found].slice(1);
 };
 

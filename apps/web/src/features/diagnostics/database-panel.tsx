@@ -45,6 +45,10 @@ export const DatabasePanel = () => {
               <BudgetRow key={budget.name} budget={budget} />
             ))}
           </Table>
+          <p className="border-t border-line p-4 text-sm text-soft">
+            The budgets and the reserve add up to more than the quota, because the job history shrinks when other data
+            needs the space.
+          </p>
         </ListState>
       </Panel>
       {usage && <RecordTypes usage={usage} />}

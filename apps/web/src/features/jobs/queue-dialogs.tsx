@@ -279,9 +279,14 @@ const RetentionDialog = ({ queue, disabledReason, onClose, onDone }: QueueDialog
         }
       >
         <FormText control={control} name="retention.succeeded.age" {...age} label="Keep successful jobs for" />
-        <FormText control={control} name="retention.succeeded.count" {...count} label="Most successful jobs to keep" />
+        <FormText
+          control={control}
+          name="retention.succeeded.count"
+          {...count}
+          label="Maximum number of successful jobs"
+        />
         <FormText control={control} name="retention.failed.age" {...age} label="Keep failed jobs for" />
-        <FormText control={control} name="retention.failed.count" {...count} label="Most failed jobs to keep" />
+        <FormText control={control} name="retention.failed.count" {...count} label="Maximum number of failed jobs" />
       </Form>
       {mutation.failure && <FailureNotice failure={mutation.failure} errorTitle="Failed to update the retention" />}
     </Dialog>

@@ -3,7 +3,7 @@
 import { type EnqueueJob, JOB_PAYLOAD_MAX_BYTES } from '@quorate/core/api/jobs';
 import { AppError } from '@quorate/core/errors/app-error';
 import { builtInRule, effectiveQueue } from '@quorate/core/jobs/built-in-kinds';
-import { getChargedProject } from '@quorate/core/jobs/job-access';
+import { getChargedProject, reservedKindError } from '@quorate/core/jobs/job-access';
 import { isBuiltInKind } from '@quorate/core/jobs/job-class';
 import { RETRY_DEFAULTS } from '@quorate/core/jobs/retry';
 import { formatBytes } from '@quorate/core/text/format';
@@ -67,11 +67,7 @@ type ValidatedJob = Omit<NewJob, 'queueId'> & { readonly queueId: Promise<string
  */
 const checkRequest = (engine: NewJobDeps['engine'], input: JobRequest) => {
   const kind = engine.kinds.get(input.kind) ?? null;
-  if (kind === null && isBuiltInKind(input.kind))
-    throw new AppError('INVALID_INPUT', {
-      message: `unknown job kind ${input.kind}`,
-      hint: `Built-in job kinds: ${[...engine.kinds.keys()].join(', ')}.`,
-    });
+  if (kind === null && isBuiltInKind(input.kind)) throw reservedKindError(input.kind, [...engine.kinds.keys()]);
   if (kind === null && input.replica !== undefined)
     throw new AppError('INVALID_INPUT', {
       message: `${input.kind} jobs are run by external workers and cannot be assigned to a replica`,
