@@ -41,7 +41,9 @@ it('keeps the revisions that a reader needs, but does not reject writes for a re
     compactions += 1;
     return revision;
   });
-  while (compactions < 2) await putAsUser('overwritten');
+  // A write that reaches the limit for users ends the hold, so the data must grow slower than compactions repeat.
+  const writeAndCount = () => putAsUser('overwritten').then(() => compactions);
+  await expect.poll(writeAndCount, { ...POLL, interval: 50 }).toBeGreaterThan(1);
   expect((await readHeld()).kvs).toHaveLength(1);
 
   for (let bytes = 0; bytes < QUOTA_BYTES / 2; bytes += VALUE.length) await putAsUser('overwritten');
