@@ -35,7 +35,7 @@ export const isSameHead = (left: PageHead, right: PageHead): boolean =>
 
 /**
  * Serializes a job's line in a page, without the slot number. The fields are the creation time, the payload, and an
- * object with the optional fields if the job has any.
+ * object with `ciphertext`, `uniqueKey` and `runAtMs`. The object is omitted if the job has none of these.
  */
 export const textInPage = ({ createdAtMs, ciphertext, uniqueKey, runAtMs }: JobRecord, payloadJson: string): string =>
   ciphertext === undefined && uniqueKey === undefined && runAtMs === undefined
