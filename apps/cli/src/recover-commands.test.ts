@@ -73,6 +73,7 @@ describe('quorate recover report and plan', () => {
     expect(status).toBe(0);
     expect(out).toContain('n1 will become the only replica of cluster c0ffee00c0ffee00 (generation 1 → 2)');
     expect(out).toContain('- writes acknowledged only by n2 and n3');
+    expect(out).toMatch(/Warning: .* accepts credentials that you revoke .* Keep the old hosts stopped/);
     expect(out).not.toContain('In the way');
   });
 

@@ -35,7 +35,7 @@ export const decodeSnapshotFile = async (
   const free = await freeBytes(directory);
   if (free < neededBytes)
     throw new AppError('NO_SPACE', {
-      message: `${to} requires ${formatBytes(neededBytes)}, but only ${formatBytes(free)} is free on that disk`,
+      message: `${to} requires ${formatBytes(neededBytes)}, but only ${formatBytes(free)} is available on that disk (excluding reserved space)`,
       hint: 'Free up disk space, or write the file to another disk.',
     });
   const partialFile = `${to}.${randomHex(6)}.part`;

@@ -7,6 +7,7 @@ import type {
   RecoveryStatus,
   Survivor,
 } from '@quorate/core/api/recovery';
+import { describeOldQuorumRisk } from '@quorate/core/recovery/generation';
 import { formatTime } from '@quorate/core/text/format';
 import { RECOVERY_PHASE_TEXT } from '@quorate/kit/terminal/phase-text';
 import { formatSeconds } from './format';
@@ -27,6 +28,7 @@ export const formatRecoveryPlan = (plan: RecoveryPlanOutput): string => {
     plan.replicasToStop.length === 0
       ? ''
       : `Replicas that will be stopped: ${sanitizeLine(plan.replicasToStop.join(', '))}\n`,
+    `Warning: ${describeOldQuorumRisk(sanitizeLine(plan.memberName))}\n`,
     plan.pauseWarning === null ? '' : `Warning: ${sanitizeLine(plan.pauseWarning)}\n`,
     plan.blockers.length === 0
       ? ''

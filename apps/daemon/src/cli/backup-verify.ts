@@ -4,7 +4,6 @@ import { dirname, join, resolve } from 'node:path';
 import { isVerified, type Verification } from '@quorate/core/backup/verification';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { createSnapshotOpener, removeLeftoverSnapshotDirs } from '@quorate/etcd/open-snapshot';
-import { freeBytes } from '@quorate/host/disk';
 import { findEtcd, findEtcdutl } from '@quorate/host/executable';
 import { systemClock } from '@quorate/kit/clock';
 import { readEnvironment } from '@quorate/kit/environment';
@@ -19,6 +18,7 @@ import { withInterruptSignal } from './interrupt';
 import { type KeyOption, loadSnapshotKeys, withKeyOption } from './key-option';
 import { loadConfigFromOptions } from './options';
 import { runCommand } from './print-error';
+import { readSpareBytesForCommand } from './spare-bytes';
 
 type VerifyOptions = KeyOption & { readonly scratch?: string; readonly json?: boolean };
 
@@ -55,7 +55,7 @@ const verify = async (file: string, options: VerifyOptions): Promise<void> => {
     directory,
     tools: async () => ({ etcd, etcdutl }),
     path,
-    freeBytes,
+    freeBytes: (dir) => readSpareBytesForCommand(options, dir),
     keys,
     logger: silentLogger,
   });

@@ -11,7 +11,6 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { decodeSnapshotFile } from '@quorate/etcd/decode-snapshot';
-import { freeBytes } from '@quorate/host/disk';
 import { readEnvironment } from '@quorate/kit/environment';
 import { requestJson } from '@quorate/kit/http-json';
 import { Command } from 'commander';
@@ -36,6 +35,7 @@ import { recoverCommand } from './recover';
 import { recoveryKitCommand } from './recovery-kit';
 import { restoreCommand } from './restore';
 import { withRestoreSubcommands } from './restore-undo';
+import { readSpareBytesForCommand } from './spare-bytes';
 import { uninstallCommand } from './uninstall';
 import { userCommand } from './user';
 
@@ -159,7 +159,7 @@ const decode = async (file: string, options: DecodeOptions): Promise<void> => {
   const to = resolve(options.to);
   const keys = await loadSnapshotKeys(options);
   const { sizeBytes, sha256 } = await withInterruptSignal((signal) =>
-    decodeSnapshotFile({ keys, freeBytes }, { file, to }, signal),
+    decodeSnapshotFile({ keys, freeBytes: (dir) => readSpareBytesForCommand(options, dir) }, { file, to }, signal),
   );
   process.stdout.write(
     options.json

@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
-import { describeUndoStartOrder } from '@quorate/core/recovery/generation';
+import { describeOldQuorumRisk, describeUndoStartOrder } from '@quorate/core/recovery/generation';
 import type { RecoveryPlan } from '@quorate/core/recovery/recovery-plan';
 import type { SurvivorReport } from '@quorate/core/recovery/survivor-report';
 import { formatTime } from '@quorate/core/text/format';
@@ -261,6 +261,8 @@ const describePlan = (plan: HostRecoveryPlan): string =>
     ...(plan.losses.length === 0
       ? ['No acknowledged writes will be lost.']
       : ['Possible data loss:', ...plan.losses.map((loss) => `  ${loss}`), LOST_REVOCATIONS_NOTE]),
+    '',
+    `warning: ${describeOldQuorumRisk(plan.memberName)}`,
     '',
     ...(plan.pauseWarning === null ? [] : [`warning: ${plan.pauseWarning}`, '']),
     ...plan.blockers.flatMap(({ text, fix }) => [`blocker  ${text}`, `    fix  ${fix}`]),

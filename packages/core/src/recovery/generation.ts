@@ -65,6 +65,10 @@ export const GenerationQuerySchema = z.object({
   awaitedReviewId: PeerUndoSchema.shape.reviewId.optional(),
 });
 
+/** Warns of the old replicas that a recovery on the replica `name` cannot fence, and says what to do with them. */
+export const describeOldQuorumRisk = (name: string): string =>
+  `If a majority of the old voters starts and cannot reach ${name}, it forms a separate cluster that accepts credentials that you revoke after the recovery. Keep the old hosts stopped until they can reach ${name}, or wipe their data if you will not undo the recovery.`;
+
 /** Says in which order to start the hosts after the recovery of the replica `name` is undone. */
 export const describeUndoStartOrder = (name: string): string =>
   `Start the other replicas only while ${name} is running and reachable. Until they learn of the undo, they accept credentials that were revoked after the recovery.`;

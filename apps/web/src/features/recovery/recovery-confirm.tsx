@@ -2,6 +2,7 @@
 
 import type { RecoveryPlanOutput, RecoveryStatus } from '@quorate/core/api/recovery';
 import { ApplyRecoveryInputSchema } from '@quorate/core/api/recovery';
+import { describeOldQuorumRisk } from '@quorate/core/recovery/generation';
 import { LifeBuoy } from 'lucide-react';
 import { FailureNotice } from '../../components/failure-notice';
 import { FormCheckbox, FormText } from '../../components/form/fields';
@@ -47,9 +48,10 @@ export const RecoveryConfirm = ({ status, plan, currentUser }: RecoveryConfirmPr
           {plan.toGeneration}). The cluster cannot tolerate a failure until you add replicas.
         </li>
         <li>
-          If replicas of generation {plan.fromGeneration} come back online, they stop automatically and must rejoin the
-          cluster.
+          If replicas of generation {plan.fromGeneration} come back online and reach {plan.memberName}, they stop
+          automatically and must rejoin the cluster.
         </li>
+        <li>{describeOldQuorumRisk(plan.memberName)}</li>
         <li>
           The recovery runs on a copy of the data and verifies that the copy starts. The original data is kept, so you
           can undo the recovery until another replica joins.
