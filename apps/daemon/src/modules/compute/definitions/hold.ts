@@ -25,6 +25,7 @@ import { FILTER_KINDS, getHeldFiltersCache, type HeldFilters } from '../../backu
 import { type LoadBalancerRecord, loadBalancerResource } from './load-balancer';
 import { DENY_ALL, isDefaultNetwork, networkResource } from './network';
 import {
+  isDenyingAll,
   type ListOpenings,
   listBalancerOpenings,
   listGroupOpenings,
@@ -34,7 +35,7 @@ import {
   type VmFilterInputs,
 } from './restored-access';
 import { securityGroupResource, UNREADABLE_GROUP_SPEC } from './security-group';
-import { type VmRecord, type VmResource, vmResource } from './vm';
+import { createVmsStore, type VmRecord, type VmResource, vmResource } from './vm';
 
 /** The versions in force, by full name. Null means that the resource did not exist before the restore. */
 type Held<Value> = ReadonlyMap<string, Value | null>;
@@ -130,9 +131,45 @@ type Change<R extends ResourceRecord> = {
 /** The specs of a resource before and after a write. They have the type of the resource's kind, or are null. */
 type SpecChange = { readonly name: string; readonly before: unknown; readonly after: unknown };
 
+const getRules = (spec: unknown): NetworkRules => (spec as { rules?: NetworkRules } | null)?.rules ?? NO_RULES;
+
+/**
+ * Returns true if a write would replace restrictions that only the nodes know: the deny rules of a network, or the
+ * selector and the restricted directions of a group. The hold must be incomplete, and the resource not released.
+ */
+const replacesUnknownFilters = async (
+  { resources, hold, signal }: { readonly resources: Resources; readonly hold: Hold; readonly signal: AbortSignal },
+  plural: string,
+  { name, before, after }: SpecChange,
+): Promise<boolean> => {
+  if (plural === 'security-groups') return before !== null && after !== null;
+  if (plural !== 'networks' || isDenyingAll(getRules(after))) return false;
+  // Nodes keep nothing for a project that was created after the restore.
+  if (isDefaultNetwork(name)) return !hold.released.has(`project/${name}`);
+  if (after === null) return false;
+  if (before !== null) return true;
+  // A network that has VMs before its creation is not new. The restore has lost its record.
+  const nics = (await createVmsStore(resources).read(signal)).all().flatMap(({ value }) => value.spec.nics);
+  return nics.some(({ network }) => network.name === name && network.type === 'overlay');
+};
+
+const stillListingError = ({ id }: Hold): AppError =>
+  new AppError('STARTING', { message: `the changes of restore ${id} are still being listed` });
+
+const unknownFiltersError = (hold: Hold, plural: string, subject: string): AppError => {
+  if (hold.isProvisional) return stillListingError(hold);
+  const alternative =
+    plural === 'networks'
+      ? 'first replace all rules with "deny 0.0.0.0/0", and then set the rules that you need'
+      : 'create a group with another name, and then delete this group';
+  return new AppError('IN_USE', {
+    message: `cannot change ${subject}, because nodes may enforce restrictions that the restore has lost, and the change would replace them`,
+    hint: `Ask an administrator to review "quorate restore changes" and run "quorate restore accept ${hold.id}". To replace the restrictions now, ${alternative}.`,
+  });
+};
+
 /** Lists the restored settings that can open access and that a write would put into force. */
 const listActivatedOpenings = (hold: Hold, plural: string, { name, before, after }: SpecChange): string[] => {
-  if (hold.released.has(`${FILTER_KINDS[plural]}/${name}`)) return [];
   /** `held` is undefined if the hold has no other version. If only the nodes know it, every restored rule is suspect. */
   const compare = <Spec>(list: ListOpenings<Spec>, held: Spec | null | undefined, read: (spec: unknown) => Spec) => {
     const specs = { before: before === null ? null : read(before), after: after === null ? null : read(after) };
@@ -143,7 +180,7 @@ const listActivatedOpenings = (hold: Hold, plural: string, { name, before, after
     const held = hold.rules.get(name);
     // A default network also exists without a record. Any other network that only the backup has is already in force.
     if (!isDefaultNetwork(name) && (after === null || held === null)) return [];
-    return compare(listNetworkOpenings, held, (spec) => (spec as { rules?: NetworkRules }).rules ?? NO_RULES);
+    return compare(listNetworkOpenings, held, getRules);
   }
   if (after === null) return [];
   if (plural === 'security-groups') {
@@ -170,7 +207,8 @@ const requireNoOpenings = ({ id }: Hold, subject: string, openings: readonly str
  * Returns the operations that put a user's write of a security group, a network or a load balancer into force. They
  * belong in the transaction of that write. There are none for other kinds, or if the spec stays the same.
  *
- * @throws AppError `IN_USE` if the write keeps a restored setting that can open access.
+ * @throws AppError `IN_USE` if the write keeps a restored setting that can open access, or replaces restrictions that
+ *   only the nodes know. The latter is `STARTING` while the review is provisional.
  */
 export const planRelease = async <R extends ResourceRecord>(
   resources: Resources,
@@ -183,11 +221,17 @@ export const planRelease = async <R extends ResourceRecord>(
   const hold = await createHoldStore(resources).read(signal);
   if (hold === null) return [];
   const specs = { name, before: before && getSpec(before), after: after && getSpec(after) };
-  requireNoOpenings(hold, `${kind.noun} ${name}`, listActivatedOpenings(hold, kind.plural, specs));
+  const markerName = `${FILTER_KINDS[kind.plural]}/${name}`;
+  if (!hold.released.has(markerName)) {
+    const subject = `${kind.noun} ${name}`;
+    if (!hold.isComplete && (await replacesUnknownFilters({ resources, hold, signal }, kind.plural, specs)))
+      throw unknownFiltersError(hold, kind.plural, subject);
+    requireNoOpenings(hold, subject, listActivatedOpenings(hold, kind.plural, specs));
+  }
   // Otherwise, creating and deleting resources would fill etcd with markers.
   const isGone = after === null && before !== null && isNewerThanHold(hold, getIdentity(before));
   const action = isGone && !hold.isProvisional ? 'delete' : 'put';
-  const marker = writeMarker(hold, `${FILTER_KINDS[kind.plural]}/${name}`, action);
+  const marker = writeMarker(hold, markerName, action);
   return [deleteHeld(hold, kind.plural, name), ...marker];
 };
 
@@ -199,8 +243,7 @@ export const planRelease = async <R extends ResourceRecord>(
 export const planProjectRelease = async (resources: Resources, project: string, signal: AbortSignal): Promise<Op[]> => {
   const hold = await createHoldStore(resources).read(signal);
   if (hold === null) return [];
-  if (hold.isProvisional)
-    throw new AppError('STARTING', { message: `the changes of restore ${hold.id} are still being listed` });
+  if (hold.isProvisional) throw stillListingError(hold);
   const held: readonly Held<unknown>[] = [hold.groups, hold.rules, hold.balancers];
   if (held.some((kind) => [...kind].some(([name, value]) => value !== null && parseFullName(name).project === project)))
     throw new AppError('IN_USE', {

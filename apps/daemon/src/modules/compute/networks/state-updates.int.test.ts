@@ -24,7 +24,8 @@ import { keyToPath } from '../../../platform/store/walk-records';
 import { reviewCodec } from '../../backup/review/store';
 import { restoreReview } from '../../backup/review/testing/reviews';
 import { admitNetworkState, admitVmNetworks } from '../admission/network-budgets';
-import { planProjectRelease, planVmRelease } from '../definitions/hold';
+import { planProjectRelease, planRelease, planVmRelease } from '../definitions/hold';
+import { DENY_ALL, type NetworkRecord, networkResource } from '../definitions/network';
 import { buildNodeRecord, createNodesStore } from '../definitions/node';
 import { createSecurityGroupsStore, securityGroupResource } from '../definitions/security-group';
 import { createVmsStore, type VmRecord } from '../definitions/vm';
@@ -335,10 +336,10 @@ it('ignores the state of a replica that lags behind, and removes a network that 
 describe('while a restore awaits acceptance', () => {
   const { id } = restoreReview();
   const SSH = ['tcp:22 from app=web'];
-  const putReview = (fields: Parameters<typeof restoreReview>[0]): Op => ({
+  const putReview = (fields: Parameters<typeof restoreReview>[0], isProvisional = false): Op => ({
     kind: 'put',
     key: keys.reviewState,
-    value: reviewCodec.encode({ v: 1, ...restoreReview(fields), mergedRevision: null }),
+    value: reviewCodec.encode({ v: 1, ...restoreReview(fields), mergedRevision: null, isProvisional }),
   });
   const toHeld = (op: Op): Op =>
     op.kind === 'put' ? { ...op, key: `${keys.reviewFilters(id)}${keyToPath(op.key)}` } : op;
@@ -408,7 +409,11 @@ describe('while a restore awaits acceptance', () => {
     expect(await readGroups(a, 'vm-21')).toEqual({ late: 0 });
     expect(await readStatus('safe', 'default')).toMatchObject({ status: 'false', reason: 'RestorePending' });
     await expect(setRules('safe', SSH)).rejects.toMatchObject({ code: 'IN_USE' });
-    await setRules('safe', []);
+    await expect(setRules('safe', [])).rejects.toThrow('restrictions that the restore has lost');
+    // A deletion releases the group, so a new group with its name takes effect.
+    const safe = buildGroup('safe', 'default');
+    const deletion = { definition: securityGroupResource, name: 'safe', before: safe, after: null };
+    await write(...(await planRelease(getResources(), deletion, signal)), putGroup(safe));
     expect(await readGroups(a, 'vm-22')).toEqual({ safe: 0 });
     // The review can store the held version after the user's change.
     await write(toHeld(putGroup(buildGroup('safe', 'default', SSH))));
@@ -416,6 +421,36 @@ describe('while a restore awaits acceptance', () => {
     await write(putReview({ state: 'accepted' }));
     await expect.poll(() => a.list('group').map((group) => group.id), POLL).not.toContain('late');
     await expect.poll(() => readStatus('safe', 'default'), POLL).toMatchObject({ status: 'true' });
+  });
+
+  it('a change of a network cannot replace deny rules that only the nodes know', async () => {
+    const build = (name: string, rules?: NetworkRecord['rules']): NetworkRecord => ({
+      ...DEFAULT_NETWORK,
+      v: 1,
+      ...{ id: name, name, project: 'default', createdAt: '', createdBy: '', rules },
+    });
+    const plan = (name: string, before: NetworkRecord | null, after: NetworkRecord | null) =>
+      planRelease(getResources(), { definition: networkResource, name, before, after }, signal);
+    const rules = { allow: [], deny: ['192.0.2.5'] };
+    const edit = (name: string) => plan(name, build(name), build(name, rules));
+    const rejection = { code: 'IN_USE', message: expect.stringContaining('restrictions that the restore has lost') };
+    const vm = buildVm(23);
+    const nics = vm.spec.nics.map((nic) => ({ ...nic, network: { ...nic.network, name: 'lost' } }));
+    const vms = createVmsStore(getResources());
+    await write(putReview({ newerState: 'lost' }, true));
+    await expect(edit('lab')).rejects.toMatchObject({ code: 'STARTING' });
+    await write(putReview({ newerState: 'partial' }), vms.put({ ...vm, spec: { ...vm.spec, nics } }));
+    await expect(edit('lab')).rejects.toMatchObject(rejection);
+    await expect(plan('default', null, build('default', rules))).rejects.toMatchObject(rejection);
+    await expect(plan('default', build('default', rules), null)).rejects.toMatchObject(rejection);
+    await expect(plan('lost', null, build('lost'))).rejects.toMatchObject(rejection);
+
+    await write(...(await plan('new', null, build('new'))));
+    await write(...(await plan('lab', build('lab'), build('lab', DENY_ALL))));
+    await write(...(await planProjectRelease(getResources(), 'fresh', signal)));
+    for (const name of ['new', 'lab', 'default.fresh']) expect(await edit(name)).not.toEqual([]);
+    await write(putReview({ state: 'accepted' }), ...vms.remove('vm-23'));
+    expect(await edit('default')).toEqual([]);
   });
 });
 

@@ -49,7 +49,7 @@ import { planRebalanceWithMethods } from './migration/rebalance';
 import { createPlacementQueries } from './placement/placement-queries';
 import { createLostVmOperations, createRecoverHandler } from './restore/recover';
 import { createRestoreInPlaceHandler, createRestoreInPlaceOperations } from './restore/restore-in-place';
-import { isAdoptableHaVm } from './state/adopt-signed';
+import { checkUnrecordedHaVm } from './state/adopt-signed';
 import { createAllocations } from './state/allocations';
 import { confirmRecord, isConfirmed } from './state/confirm-restored-records';
 import type { VmsContext, VmsDeps, VmsServiceDeps } from './state/deps';
@@ -85,9 +85,9 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
   const { links } = services;
   const store = createVmsStore(context.resources);
   const unmanaged = createUnmanagedVms(store, services.reportUnmanaged);
-  const awaitsAdoption = (id: string, { node, signal }: Requester): Promise<boolean> =>
-    isAdoptableHaVm(deps, { id, node }, signal);
-  const claims = createClaims({ ...context, ...services, store, awaitsAdoption });
+  const checkUnrecorded = (id: string, { node, signal }: Requester): Promise<'signed' | 'unverified' | null> =>
+    checkUnrecordedHaVm(deps, { id, node }, signal);
+  const claims = createClaims({ ...context, ...services, store, checkUnrecorded });
   const base = { ...context, ...services, logger: context.logger.child({ component: 'vms' }), store, claims };
   const deps: VmsDeps = {
     ...base,

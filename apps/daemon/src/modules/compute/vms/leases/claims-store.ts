@@ -15,14 +15,24 @@ const OPEN = keysForKind('compute/claims-open');
 const CLOSED = keysForKind('compute/claims-closed').getKey('all');
 
 /** `run` identifies the QEMU process. `by` is a random value that distinguishes one write from another. */
-const ClaimSchema = z.object({ v: z.literal(1), node: z.string(), run: z.string(), by: z.string() });
+const ClaimSchema = z.object({
+  v: z.literal(1),
+  node: z.string(),
+  run: z.string(),
+  by: z.string(),
+  /** True if neither a record nor a valid signature assigned the VM to the node. */
+  isUnverified: z.boolean().optional(),
+});
 export const claimCodec = createCodec(ClaimSchema);
 type ClaimRequest = {
   readonly id: string;
   readonly node: string;
   readonly run: string;
   readonly ttlSeconds: number;
-  readonly precondition: Compare;
+  readonly precondition?: Compare | undefined;
+  readonly isUnverified?: boolean;
+  /** The create revision of the claim to replace. Its holder could keep changing the mod revision. */
+  readonly replaces?: bigint | undefined;
 };
 
 export const createClaimsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant' | 'watch'>) => {
@@ -38,18 +48,15 @@ export const createClaimsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
       );
       return { ids: new Set(kvs.map(({ key }) => key.slice(CLAIMS.prefix.length))), revision };
     },
-    /** Creates a claim. Returns false if the VM already has one, or if `precondition` fails. */
-    take: async ({ id, node, run, ttlSeconds, precondition }: ClaimRequest, signal: AbortSignal): Promise<boolean> => {
+    /** Creates a claim. Returns false if the VM's claim is not the one in `replaces`, or if `precondition` fails. */
+    take: async (request: ClaimRequest, signal: AbortSignal): Promise<boolean> => {
+      const { id, node, run, ttlSeconds, precondition, isUnverified, replaces = 0n } = request;
       const key = CLAIMS.getKey(id);
-      const value = records.codec.encode({ v: 1, node, run, by: randomUUID() });
+      const value = records.codec.encode({ v: 1, node, run, by: randomUUID(), ...(isUnverified && { isUnverified }) });
       const lease = await grantLease({ etcd }, ttlSeconds, { signal });
-      return (
-        await commit(
-          { etcd },
-          { compares: [absent(key), precondition], then: [{ kind: 'put', key, value, lease }] },
-          { signal },
-        )
-      ).ok;
+      const compares: Compare[] = [{ kind: 'create-revision', key, equals: replaces }];
+      if (precondition !== undefined) compares.push(precondition);
+      return (await commit({ etcd }, { compares, then: [{ kind: 'put', key, value, lease }] }, { signal })).ok;
     },
     /** Deletes a claim. Returns false if the claim was written after this revision. Other claims may share its lease. */
     remove: async (id: string, modRevision: bigint, signal: AbortSignal): Promise<boolean> => {

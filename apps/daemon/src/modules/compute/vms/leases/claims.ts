@@ -15,8 +15,8 @@ type Deps = Pick<ServiceContext, 'clock' | 'config' | 'etcd' | 'gate' | 'generat
   readonly store: VmsStore;
   /** Returns false while the claims of an undone recovery may be in use without this cluster knowing it. */
   readonly mayGrantClaims: (signal: AbortSignal) => Promise<boolean>;
-  /** Returns true if the node runs an HA VM of this cluster that has lost its record in a restore. */
-  readonly awaitsAdoption: (id: string, requester: Requester) => Promise<boolean>;
+  /** Returns the node's evidence that it runs an HA VM whose record a restore has lost, or null if it has none. */
+  readonly checkUnrecorded: (id: string, requester: Requester) => Promise<'signed' | 'unverified' | null>;
 };
 
 export const createClaims = (deps: Deps) => {
@@ -54,19 +54,19 @@ export const createClaims = (deps: Deps) => {
       );
   };
 
-  /** Checks that a node may acquire a VM's claim, and returns the comparison that keeps this true. */
+  /** Checks that a node may acquire a VM's claim, and returns the conditions for `take`. */
   const requireAssigned = async ({ id, isHeld }: { id: string; isHeld: boolean }, { node, signal }: Requester) => {
     const stored = (await store.read(signal)).find('id', id)[0];
     // After a restore, the adoption can take longer than the lease, or wait for an administrator.
-    if (stored === undefined && isHeld && (await deps.awaitsAdoption(id, { node, signal })))
-      return claims.unclaimed(id);
+    const evidence = stored === undefined && isHeld ? await deps.checkUnrecorded(id, { node, signal }) : null;
+    if (evidence !== null) return { isUnverified: evidence === 'unverified' };
     if (stored?.value.node !== node || (!isHeld && mustStayStopped(stored.value)))
       throw new AppError('JOB_LEASE_LOST', {
         message: `this VM must remain stopped or is not assigned to node ${node}`,
       });
     // A process that is still within its deadline is itself the previous holder, so it does not have to wait.
     if (!isHeld) await requirePreviousClaimsExpired(stored.name, signal);
-    return store.unchanged(stored.name, stored.modRevision);
+    return { isUnverified: false, precondition: store.unchanged(stored.name, stored.modRevision) };
   };
 
   /** Acquires or renews one claim. */
@@ -76,22 +76,18 @@ export const createClaims = (deps: Deps) => {
   ): Promise<{ ttlSeconds: number }> => {
     for (;;) {
       const found = await claims.get(id, signal);
-      if (found !== null && (found.value.node !== node || found.value.run !== run))
-        throw vmBusyError(`node ${found.value.node} holds the HA lease of this VM`);
-      if (found !== null) {
+      if (found?.value.node === node && found.value.run === run) {
         const renewedSeconds = await nodeLeases.renewOne({ id, run }, { node, signal });
         if (renewedSeconds !== null) return { ttlSeconds: renewedSeconds };
         throw new AppError('JOB_LEASE_LOST', { message: "the VM's HA lease has expired" });
       }
-      const precondition = await requireAssigned({ id, isHeld }, { node, signal });
-      if (await claims.take({ id, node, run, ttlSeconds, precondition }, signal)) return { ttlSeconds };
-    }
-  };
-  const release = async ({ id, run }: ProcessRef, { node, signal }: Requester): Promise<Record<string, never>> => {
-    for (;;) {
-      const found = await claims.get(id, signal);
-      if (found?.value.node !== node || found.value.run !== run) return {};
-      if (await claims.remove(id, found.modRevision, signal)) return {};
+      // Only one process can be within its deadline, so a verified one shows that an unverified claim is false.
+      const mayReplace = isHeld && found?.value.isUnverified === true && found.value.node !== node;
+      if (found !== null && !mayReplace) throw heldByError(found.value.node);
+      const grant = await requireAssigned({ id, isHeld }, { node, signal });
+      if (found !== null && grant.isUnverified) throw heldByError(found.value.node);
+      const request = { ...grant, id, node, run, ttlSeconds, replaces: found?.createRevision };
+      if (await claims.take(request, signal)) return { ttlSeconds };
     }
   };
 
@@ -113,7 +109,7 @@ export const createClaims = (deps: Deps) => {
   return {
     hold,
     renew: nodeLeases.renewAll,
-    release,
+    release: (process: ProcessRef, requester: Requester) => releaseClaim(claims, process, requester),
     havePreviousClaimsExpired,
     requirePreviousClaimsExpired,
     requireUnclaimed,
@@ -126,9 +122,23 @@ export const createClaims = (deps: Deps) => {
 };
 export type Claims = ReturnType<typeof createClaims>;
 
+const releaseClaim = async (
+  claims: ReturnType<typeof createClaimsStore>,
+  { id, run }: ProcessRef,
+  { node, signal }: Requester,
+): Promise<Record<string, never>> => {
+  for (;;) {
+    const found = await claims.get(id, signal);
+    if (found?.value.node !== node || found.value.run !== run) return {};
+    if (await claims.remove(id, found.modRevision, signal)) return {};
+  }
+};
+
 /** Returns true if the VM must not start. A superseded start call may still be on its way to the node. */
 const mustStayStopped = ({ desired, task }: VmRecord): boolean =>
   desired === 'stopped' && (task === null || task.isDone || hasTaskTrait(task.kind, 'stopsVm'));
+
+const heldByError = (node: string): AppError => vmBusyError(`node ${node} holds the HA lease of this VM`);
 
 const vmBusyError = (message: string): AppError =>
   new AppError('VM_BUSY', { message, hint: "Retry after the VM's HA lease has expired.", data: { isFinal: false } });

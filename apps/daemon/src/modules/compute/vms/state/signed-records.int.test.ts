@@ -261,6 +261,26 @@ describe('after a restore', () => {
     await expect(hold(own, true)).resolves.toBeDefined();
   });
 
+  it('a running HA VM with a valid signature takes its lease from a node that has forged a copy', async () => {
+    const spec = buildSpec({ ha: true });
+    const record: VmRecord = { v: 1, spec, node: 'n1', desired: 'running', task: null };
+    const forgedKey = clusterKeyFromBytes(Buffer.alloc(32, 3));
+    const forged = signVm(forgedKey, record, { order: 5n, projectId: null, generation: 1 });
+    runSignedVm(n1, spec).signed = { ...forged, clusterId: 'fake-cluster' };
+    const replica = start(2);
+    await expect.poll(() => listUnmanaged(replica), POLL).toHaveLength(1);
+    const process = { id: spec.id, run: 'a' };
+    const hold = (node: string, isHeld = true) => replica.hold(node, { ...process, isHeld });
+    await hold('n1');
+    await expect(hold('n2')).rejects.toThrow('not assigned');
+    runSignedVm(n2, spec);
+    await expect(hold('n2', false)).rejects.toMatchObject({ code: 'VM_BUSY' });
+    await hold('n2');
+    await expect(hold('n1')).rejects.toThrow('node n2 holds the HA lease');
+    expect(await replica.renew('n1', [process])).toEqual({ renewed: [] });
+    expect(await replica.renew('n2', [process])).toMatchObject({ renewed: [{ id: spec.id }] });
+  });
+
   it('neither project gets a VM whose move was signed with an unknown key', async () => {
     const projectId = await recordShop();
     const spec = { ...(await recordVm(buildSpec())), name: 'web.shop', project: 'shop' };
