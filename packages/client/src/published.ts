@@ -191,7 +191,7 @@ export type JobOptions = {
   readonly retry?:
     | { readonly attempts?: number; readonly first?: Duration; readonly factor?: number; readonly cap?: Duration }
     | undefined;
-  /** The time limit for each attempt. By default, and with the number 0 or `Infinity`, there is no limit. */
+  /** The time limit for each attempt, 15 minutes by default. With 0 or `Infinity`, there is no limit. */
   readonly timeout?: Duration | undefined;
   /** The names of payload fields that are stored encrypted and revealed only to the worker. */
   readonly secrets?: readonly string[] | undefined;

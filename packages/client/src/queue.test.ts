@@ -45,7 +45,7 @@ describe('enqueue', () => {
     await queue.enqueue({}, { delay: -5.5, uniqueKey: 42, retry: { attempts: 0 }, timeout: 0 });
     await queue.enqueue({}, { runAt: 1_000 });
     expect(bodies()).toEqual([
-      { kind, payload: {}, delay: '0ms', uniqueKey: '42', retry: { attempts: 1 } },
+      { kind, payload: {}, delay: '0ms', uniqueKey: '42', retry: { attempts: 1 }, timeout: '0ms' },
       { kind, payload: {}, runAt: '1970-01-01T00:00:01.000Z' },
     ]);
   });

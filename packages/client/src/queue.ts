@@ -120,7 +120,7 @@ const toApiOptions = (options: JobOptions, defaults: JobOptions) => {
       first: toApiDuration(retry.first),
       cap: toApiDuration(retry.cap),
     },
-    timeout: timeout === 0 || timeout === Number.POSITIVE_INFINITY ? undefined : toApiDuration(timeout),
+    timeout: toApiDuration(timeout === Number.POSITIVE_INFINITY ? 0 : timeout),
     // A job's own secrets do not replace the defaults, which would store those fields unencrypted.
     secrets: options.secrets ? [...new Set([...(defaults.secrets ?? []), ...options.secrets])] : defaults.secrets,
   };

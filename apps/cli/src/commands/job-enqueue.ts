@@ -104,7 +104,7 @@ export const withJobOptions = (command: Command): Command =>
       '--attempts <n>',
       'maximum number of attempts, including the first (default: depends on the job kind, usually 25)',
     )
-    .option('--timeout <duration>', 'time limit for each attempt, such as 30s or 10m');
+    .option('--timeout <duration>', 'time limit for each attempt, such as 30s (external workers: 15m by default)');
 
 /**
  * Builds the API input for a job from its kind and options.

@@ -67,7 +67,9 @@ export const EnqueueJobSchema = z.object({
       'Deduplication key. If an unfinished job of the same kind has this key, that job is returned and no new job is created.',
     ),
   retry: RetryPolicySchema.optional().describe('Retry policy. Overrides the default policy of the job kind.'),
-  timeout: JobDurationSchema.optional().describe('Timeout for each attempt.'),
+  timeout: JobDurationSchema.optional().describe(
+    'Timeout for each attempt. For external workers, the default is 15 minutes and "0s" means no timeout.',
+  ),
   replica: MemberNameSchema.optional().describe(
     'Run the job only on this replica. The job waits while the replica is unavailable.',
   ),

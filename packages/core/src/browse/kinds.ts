@@ -199,6 +199,7 @@ const KINDS = {
   'jobs/log': {},
   'jobs/cancels': { category: 'internal' },
   'jobs/claimed': { category: 'internal' },
+  'jobs/class-epoch': { category: 'internal' },
   'jobs/counts': { category: 'internal' },
   'jobs/decisions': { category: 'internal' },
   'jobs/dependents': { category: 'internal' },

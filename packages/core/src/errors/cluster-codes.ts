@@ -68,7 +68,7 @@ export const clusterErrors = {
     http: 404,
     trpc: 'NOT_FOUND',
     exit: 66,
-    remedy: 'The job has finished, but its outcome is no longer kept. Check the retention with "quorate queue show".',
+    remedy: 'The job was evicted from the history or deleted. Check the retention with "quorate queue show".',
   },
   NO_SPACE: {
     http: 507,

@@ -300,6 +300,8 @@ export const QueueRecordSchema = z.object({
   clusterLimit: z.number().int().positive().nullable().default(null),
   /** Absent for the default retention. `failed` also applies to canceled jobs. */
   retention: z.object({ succeeded: RetentionRuleSchema, failed: RetentionRuleSchema }).optional(),
+  /** Set before the unused class is removed. Clearing it prevents the removal. */
+  isRemoving: z.literal(true).optional(),
   /** A random value that changes with each update, so that no two updates write identical bytes. */
   mark: z.string().optional(),
 });

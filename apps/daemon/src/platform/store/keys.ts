@@ -218,11 +218,14 @@ export const keys = {
     decision: (id: string) => `${JOBS}/decisions/${id}`,
     queues: `${JOBS}/queues/`,
     queue: (queueId: string) => `${JOBS}/queues/${queueId}`,
+    /** Updated whenever classes are marked for removal or removed. Every write of a lane compares it. */
+    classEpoch: `${JOBS}/class-epoch`,
     /** Updated by every claim from a queue that has a cluster-wide concurrency limit. */
     limit: (queue: string) => `${JOBS}/limits/${queue}`,
     freedPrefix: `${JOBS}/freed/`,
     /** Updated when jobs of a queue with a cluster-wide concurrency limit finish. */
     freed: (queue: string) => `${JOBS}/freed/${queue}`,
+    lanes: `${JOBS}/lanes/`,
     lane: (lane: string) => `${JOBS}/lanes/${lane}`,
     counts: `${JOBS}/counts/`,
     laneCountsPrefix: (lane: string) => `${JOBS}/counts/${lane}/`,

@@ -67,6 +67,16 @@ const toReport = (job: AssignedJob | undefined, fields: Partial<Report>): Report
 const readKeys = async (prefix: string) => (await server.client.range({ prefix })).kvs;
 const waitForRequest = ({ state }: ApiReplica) => expect.poll(() => state.waitingRequests, OFTEN).toBe(1);
 
+describe('a job for an external worker', () => {
+  it('has a timeout unless its caller chooses none', async () => {
+    const n1 = await start();
+    const ids = [...(await n1.enqueue(1)), ...(await n1.enqueue(1, { timeout: '0s' }))];
+    const held: AssignedJob[] = [];
+    while (held.length < 2) held.push(...(await n1.claim({ holding: toIds(held) })).jobs);
+    expect(ids.map((id) => held.find((job) => job.id === id)?.timeoutMs)).toEqual([900_000, null]);
+  });
+});
+
 describe('the reports of a sync request', () => {
   it('store 500 mixed outcomes once, even if the request is resent to another replica', async () => {
     const n1 = await start();

@@ -12,6 +12,7 @@ import { LANE_OPS_MAX, type Lane, type LaneWrite } from '../store/lane';
 import { createBudget, type TxnBudget } from '../store/outcome-store';
 import { joinWrites } from '../store/records';
 import { absent, type JobRef, type JobsEtcd } from '../store/worker-store';
+import type { ClassIds } from './class-ids';
 import type { JobMetricsSink } from './job-metrics';
 import type { OutcomeBatch } from './outcome-writer';
 import {
@@ -107,6 +108,7 @@ type WriterDeps = {
   readonly signal: AbortSignal;
   readonly random: () => number;
   readonly metrics: Pick<JobMetricsSink, 'enqueued'>;
+  readonly confirmClasses: ClassIds['confirm'];
 };
 
 const NO_KEYS: KeyGuard = { absentKeys: [], ops: () => [] };
@@ -255,7 +257,8 @@ const createCommitter = (deps: WriterDeps) => {
    */
   const commitBatch = async (lane: Lane, first: Batch): Promise<void> => {
     let batch = first;
-    while (!(await writeBatch(batch, (write) => lane.write(write, { signal, retryUntilKnown: false })))) {
+    const prepare = (epoch: bigint) => deps.confirmClasses(batch.drafts, epoch);
+    while (!(await writeBatch(batch, (write) => lane.write(write, { signal, retryUntilKnown: false, prepare })))) {
       const rejected = new Set(await findRejectedCalls(deps, batch));
       for (const { resolve } of rejected) resolve(null);
       const calls = batch.calls.filter((call) => !rejected.has(call));

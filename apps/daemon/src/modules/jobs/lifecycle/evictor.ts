@@ -24,6 +24,7 @@ import { joinWrites } from '../store/records';
 import { readReportedIds } from '../store/settled-store';
 import type { JobsEtcd } from '../store/worker-store';
 import type { Dependents } from './dependents';
+import { createClassRemover } from './unused-classes';
 
 /** The source of the budgets for the backlog and the history. */
 export type JobSpace = Pick<DatabaseSpace, 'budgets' | 'excessBytes'>;
@@ -56,6 +57,7 @@ export const createEvictor = (deps: EvictorDeps): (() => Promise<EvictionStatus>
   const readClasses = createQueuesReader(etcd, { skipsUnreadable: true });
   const readLists = createHistoryReader(etcd);
   const evictEntries = createEvictEntries(deps);
+  const removeUnusedClasses = createClassRemover(deps);
   const readTime = createTimeReader(clock);
   const pageDeps = { ...deps, etcd: near };
 
@@ -121,6 +123,7 @@ export const createEvictor = (deps: EvictorDeps): (() => Promise<EvictionStatus>
     }
     let hasMore = steps === MAX_SPACE_STEPS;
     for (const goal of planRetention(lists, nowMs, steadyMs)) if ((await applyGoal(goal)).hasMore) hasMore = true;
+    await removeUnusedClasses(classes);
     if ((await reclaimPages(pageDeps)) || hasMore) return 'more';
     return steps > 0 ? 'pressure' : 'done';
   };

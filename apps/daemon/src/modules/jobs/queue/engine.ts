@@ -14,6 +14,7 @@ import { createSharedLease } from '../../../platform/store/records';
 import { type FenceOffset, NO_FENCE_OFFSET } from '../fencing/store';
 import type { AnyJobKind } from '../job-kind';
 import { type Backlog, createBacklog } from '../lifecycle/backlog';
+import { createClassIds } from '../lifecycle/class-ids';
 import { createDependents, type Dependents } from '../lifecycle/dependents';
 import { createWriter, type Enqueuer } from '../lifecycle/enqueue';
 import { type JobMetricsSink, NOOP_METRICS } from '../lifecycle/job-metrics';
@@ -21,7 +22,6 @@ import { createQueueCache, type QueueCache } from '../lifecycle/queue-cache';
 import { createLane } from '../store/lane';
 import { createLaneMutex } from '../store/lane-mutex';
 import { type PayloadVault, plaintextVault } from '../store/payload-vault';
-import { ensureQueue } from '../store/queues-store';
 import { formatWorkerId, type JobsEtcd } from '../store/worker-store';
 import { runWorkerSession, type WorkPass } from '../worker/worker';
 import type { WorkerDeps } from '../worker/worker-deps';
@@ -148,8 +148,8 @@ export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): Jobs
     { etcd, clock, logger, withLane: createLaneMutex(createLane(etcd, `${replica}-d0`)) },
     signal,
   );
-  const queueIds = new Map<string, Promise<string>>();
-  const writer = createWriter({ etcd, lanes, clock, signal, random, metrics });
+  const classIds = createClassIds({ etcd, clock, signal });
+  const writer = createWriter({ etcd, lanes, clock, signal, random, metrics, confirmClasses: classIds.confirm });
 
   const { findProject = withDefaultBudgets } = deps;
   const runSessions = createSessionRunner(
@@ -173,15 +173,8 @@ export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): Jobs
     enqueuer: writer,
     backlog: createBacklog(deps),
     findProject,
-    queueId: (queue, { kind = null, replica: target = null, project, isLong } = {}) => {
-      const key = `${queue}/${kind ?? ''}/${target ?? ''}/${project ?? ''}/${isLong ?? ''}`;
-      const cached = queueIds.get(key);
-      if (cached !== undefined) return cached;
-      const creating = ensureQueue(etcd, { queue, kind, replica: target, project, isLong }, signal);
-      queueIds.set(key, creating);
-      creating.catch(() => queueIds.delete(key));
-      return creating;
-    },
+    queueId: (queue, { kind = null, replica: target = null, project, isLong } = {}) =>
+      classIds.get({ queue, kind, replica: target, project, isLong }),
     work: async (stop) => {
       const hasLongKinds = [...kinds.keys()].some((kind) => builtInRule(kind)?.isLong);
       await Promise.all([runSessions(stop, kinds, false), hasLongKinds && runSessions(stop, kinds, true)]);

@@ -14,6 +14,7 @@ import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { defineJobKind } from '../job-kind';
 import { createEvictor, type JobSpace } from '../lifecycle/evictor';
+import { createClassRemover } from '../lifecycle/unused-classes';
 import { createLane, type LaneWrite } from '../store/lane';
 import { readQueues } from '../store/read-store';
 import { readFailures } from '../store/settled-store';
@@ -234,6 +235,56 @@ describe('a dependency', () => {
     const compares = checked.horizon === undefined ? [] : [checked.horizon];
     expect(await engine.enqueuer.enqueue(checked.jobs, { compares, ops: () => [] })).toBeNull();
     await expect(enqueue([{ after: [first] }])).rejects.toMatchObject({ code: 'JOB_EVICTED' });
+  });
+});
+
+describe('an unused queue', () => {
+  /** Runs the remover three hours after its first round. `beforeDeletion` runs between the mark and the deletion. */
+  const removeUnused = async (write: ReturnType<typeof start>['write'], beforeDeletion?: () => Promise<unknown>) => {
+    let nowMs = 0;
+    const remove = createClassRemover({
+      etcd: server.client,
+      clock: { monotonic: () => nowMs },
+      signal: NEVER,
+      write: async (change) => {
+        if (change.ops.some((op) => op.kind === 'delete')) await beforeDeletion?.();
+        return write(change);
+      },
+    });
+    await remove(await readQueues(server.client, NEVER));
+    nowMs = 180 * MINUTE_MS;
+    await remove(await readQueues(server.client, NEVER));
+  };
+  const startWithEmptyQueue = async () => {
+    const started = start({ hasWorker: false });
+    const [id = ''] = await started.enqueue([{ queue: 'day-1' }]);
+    await started.jobs.cancel(id, NEVER);
+    await started.evict(31 * DAY_MS);
+    await started.expectCounts({ queued: 0, cancelled: 0 });
+    return started;
+  };
+
+  it('is removed with its counters, and returns with exact counts for its next job', async () => {
+    const { jobs, enqueue, readQueue, write } = await startWithEmptyQueue();
+    await removeUnused(write);
+    for (const family of ['queues', 'counts', 'evicted'])
+      expect([family, await countKeys(`${keys.jobs.root}${family}/`)]).toEqual([family, 0]);
+    const [id = ''] = await enqueue([{ queue: 'day-1' }, { queue: 'day-1' }]);
+    await jobs.cancel(id, NEVER);
+    expect(await readQueue()).toMatchObject({ name: 'day-1', counts: { queued: 1, cancelled: 1 } });
+  });
+
+  it('stays if a job arrives during its removal', async () => {
+    const { enqueue, readQueue, write } = await startWithEmptyQueue();
+    await removeUnused(write, () => enqueue([{ queue: 'day-1' }]));
+    expect(await readQueue()).toMatchObject({ name: 'day-1', counts: { queued: 1 } });
+  });
+
+  it('stays while it has settings', async () => {
+    const { readQueue, write } = await startWithEmptyQueue();
+    await createQueueSettings({ etcd: server.client, clock: systemClock }).pause('day-1', NEVER);
+    await removeUnused(write);
+    expect(await readQueue()).toMatchObject({ name: 'day-1', isPaused: true });
   });
 });
 

@@ -21,6 +21,9 @@ type NewJobDeps = {
   readonly clock: Pick<Clock, 'now'>;
 };
 
+/** The default timeout of an external worker's attempt, so that a handler that never returns frees its slot. */
+const EXTERNAL_TIMEOUT_MS = 15 * 60_000;
+
 /**
  * Builds a job from a request: applies defaults, encrypts secrets and resolves the job class.
  *
@@ -98,6 +101,8 @@ const validateJob = ({ engine, clock }: NewJobDeps, input: JobRequest, by: strin
   const project = getChargedProject({ kind: input.kind, payload: input.payload, queue }) ?? undefined;
   const builtInClass = { replica: input.replica ?? null, project, isLong: builtInRule(input.kind)?.isLong };
   const generation = builtInRule(input.kind)?.queue === undefined ? undefined : engine.generation;
+  // With zero, no timeout is stored. An external job then has none, and a built-in job has the timeout of its kind.
+  const timeoutMs = input.timeout ?? (kind === null ? EXTERNAL_TIMEOUT_MS : 0);
   const stored =
     ciphertext === undefined
       ? engine.vault.encrypt(input.kind, input.payload, input.secrets)
@@ -115,7 +120,7 @@ const validateJob = ({ engine, clock }: NewJobDeps, input: JobRequest, by: strin
       ...(generation === undefined ? {} : { generation }),
       attempts: 0,
       retry: input.retry ?? kind?.retry ?? { attempts, first, factor, cap },
-      ...(input.timeout === undefined ? {} : { timeoutMs: input.timeout }),
+      ...(timeoutMs === 0 ? {} : { timeoutMs }),
       ...(input.uniqueKey === undefined ? {} : { uniqueKey: input.uniqueKey }),
       ...(input.replica === undefined ? {} : { replica: input.replica }),
       ...(input.after.length === 0 ? {} : { after: [...new Set(input.after)] }),

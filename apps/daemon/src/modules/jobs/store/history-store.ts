@@ -244,8 +244,8 @@ export const findEvicted = async (
 
 export const jobEvictedError = (id: string): AppError =>
   new AppError('JOB_EVICTED', {
-    message: `job ${id} has finished, but it is no longer in the job history, so its outcome is unknown`,
-    hint: 'Read outcomes sooner, raise the retention with "quorate queue set", or increase etcd.quota_backend_bytes.',
+    message: `job ${id} was evicted from the job history or deleted, so its outcome is unknown`,
+    hint: 'To keep jobs longer, raise the retention with "quorate queue set", or increase etcd.quota_backend_bytes.',
     data: { id },
   });
 

@@ -42,17 +42,20 @@ export type Lane = {
   /**
    * Commits the write, or returns `{ ok: false }` if a compare failed and nothing was written. With `retryUntilKnown`,
    * transient errors are retried until the result is known or the signal aborts. Otherwise, errors from `commit` are
-   * thrown. Calls must not overlap.
+   * thrown. Calls must not overlap. `prepare` runs before each try, which commits only while the mod revision of the
+   * class epoch is still `epoch`.
    */
-  readonly write: (
-    write: LaneWrite,
-    options: { readonly signal: AbortSignal; readonly retryUntilKnown: boolean },
-  ) => Promise<LaneResult>;
+  readonly write: (write: LaneWrite, options: WriteOptions) => Promise<LaneResult>;
+};
+type WriteOptions = {
+  readonly signal: AbortSignal;
+  readonly retryUntilKnown: boolean;
+  readonly prepare?: (epoch: bigint) => Promise<void>;
 };
 
 const CountSchema = z.record(z.string(), z.number().int());
 type Counter = Record<string, number>;
-type LaneState = { modRevision: bigint; counts: Map<string, Counter> };
+type LaneState = { modRevision: bigint; epoch: bigint; counts: Map<string, Counter> };
 type LaneEtcd = Pick<EtcdClient, 'txn' | 'status' | 'get' | 'range'>;
 
 /** Creates a lane. The name must start with the replica's name and be used by only one lane at a time. */
@@ -67,19 +70,21 @@ export const createLane = (etcd: LaneEtcd, name: string): Lane => {
   const attempt = async (
     { compares, ops, counts }: LaneWrite,
     marker: Uint8Array,
-    signal: AbortSignal,
+    { signal, prepare }: WriteOptions,
   ): Promise<LaneResult | 'again'> => {
     const current = state ?? (await readState(etcd, name, signal));
     state = current;
+    if (prepare !== undefined) await prepare(current.epoch);
     const changed = changedCounts(current, name, counts);
     const laneUnchanged: Compare = { kind: 'mod-revision', key: laneKey, equals: current.modRevision };
+    const epochUnchanged: Compare = { kind: 'mod-revision', key: keys.jobs.classEpoch, equals: current.epoch };
     const countOps = [...changed].map(
       ([key, values]): Op => ({ kind: 'put', key, value: Buffer.from(JSON.stringify(values)) }),
     );
     const txn = {
-      compares: [laneUnchanged, ...compares],
+      compares: [laneUnchanged, epochUnchanged, ...compares],
       then: [{ kind: 'put' as const, key: laneKey, value: marker }, ...ops, ...countOps],
-      reads: [laneKey],
+      reads: [laneKey, keys.jobs.classEpoch],
     };
     const markApplied = (revision: bigint): LaneResult => {
       for (const [key, count] of changed) current.counts.set(key, count);
@@ -95,14 +100,16 @@ export const createLane = (etcd: LaneEtcd, name: string): Lane => {
     if (result.ok) return { ...result, ...markApplied(result.revision) };
     const found = result.reads[0] ?? null;
     if (hasValue(found, marker)) return markApplied(found?.modRevision ?? 0n);
-    if ((found?.modRevision ?? 0n) === current.modRevision) return { ok: false };
-    // A delayed write from a previous process of this replica has changed the lane's key.
+    const epoch = result.reads[1]?.modRevision ?? 0n;
+    if ((found?.modRevision ?? 0n) === current.modRevision && epoch === current.epoch) return { ok: false };
+    // A delayed write from a previous process has changed the lane's key, or the counters of classes may be gone.
     state = null;
     return 'again';
   };
 
   return {
-    write: async (write, { signal, retryUntilKnown }) => {
+    write: async (write, options) => {
+      const { signal, retryUntilKnown } = options;
       if (isBusy)
         throw new AppError('INTERNAL', {
           message: 'a job writer received a second write before the first one finished',
@@ -113,7 +120,7 @@ export const createLane = (etcd: LaneEtcd, name: string): Lane => {
       const marker = Buffer.from(JSON.stringify({ v: 1, mark: `${instanceId}-${writes}` }));
       try {
         for (;;) {
-          const result = await attempt(write, marker, signal).catch((error: unknown) => {
+          const result = await attempt(write, marker, options).catch((error: unknown) => {
             if (retryUntilKnown && !signal.aborted && isTransient(error)) return 'again' as const;
             throw error;
           });
@@ -131,17 +138,21 @@ export const createLane = (etcd: LaneEtcd, name: string): Lane => {
   };
 };
 
-/** Reads the lane's key and counters at one revision. */
+/** Reads the lane's key and counters at one revision. The epoch is read first, so it is never newer than them. */
 const readState = async (etcd: LaneEtcd, name: string, signal: AbortSignal): Promise<LaneState> => {
   const key = keys.jobs.lane(name);
+  const epoch = (await etcd.get(keys.jobs.classEpoch, { signal }))?.modRevision ?? 0n;
   const { kvs, revision } = await etcd.range({ prefix: key }, { signal });
   const counters = await etcd.range({ prefix: keys.jobs.laneCountsPrefix(name), revision }, { signal });
   const counts = counters.kvs.flatMap((kv): [string, Counter][] => {
-    const parsed = CountSchema.safeParse(safeJson(kv));
-    return parsed.success ? [[kv.key, parsed.data]] : [];
+    const counter = parseCounter(kv);
+    return counter === null ? [] : [[kv.key, counter]];
   });
-  return { modRevision: kvs.find((kv) => kv.key === key)?.modRevision ?? 0n, counts: new Map(counts) };
+  return { modRevision: kvs.find((kv) => kv.key === key)?.modRevision ?? 0n, epoch, counts: new Map(counts) };
 };
+
+/** Returns a lane's counts for one class by phase and byte counter, or null if the record is corrupt. */
+export const parseCounter = (kv: KeyValue): Counter | null => CountSchema.safeParse(safeJson(kv)).data ?? null;
 
 const safeJson = (kv: KeyValue): unknown => {
   try {

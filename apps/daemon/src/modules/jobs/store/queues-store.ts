@@ -11,7 +11,7 @@ import type { Compare, KeyValue } from '@quorate/etcd/api';
 import { randomHex } from '@quorate/kit/ids';
 import { keys } from '../../../platform/store/keys';
 import { commit } from '../../../platform/store/txn';
-import { queueCodec } from './records';
+import { queueCodec, unchanged } from './records';
 import { absent, type JobsEtcd } from './worker-store';
 
 /** Returns the ID of a queue's default class, whose jobs any built-in worker may run. */
@@ -42,7 +42,8 @@ const DEFAULT_RULES = { isPaused: false, replicaLimit: null, clusterLimit: null 
 export type KnownQueue = QueueRecord & { readonly modRevision: bigint };
 
 /**
- * Creates the records of a class and of its queue if they do not exist, and returns the class ID.
+ * Creates the records of a class and of its queue if they do not exist, and returns the class ID. A removal of
+ * these records that has already started can no longer succeed.
  *
  * @throws AppError `CONFLICT` if another class has the same ID (a chance of 1 in 78 billion).
  */
@@ -63,12 +64,18 @@ export const ensureQueue = async (
     { signal },
   );
   const found = result.ok ? null : (result.reads[0] ?? null);
-  if (found !== null && !isSameClass(toJobClass(queueCodec.decode(found).value), jobClass))
+  if (found === null) return queueId;
+  const existing = queueCodec.decode(found).value;
+  if (!isSameClass(toJobClass(existing), jobClass))
     throw new AppError('CONFLICT', {
       message: `the queue name ${queue} has the same hash as an existing queue`,
       hint: 'Choose another name for the queue.',
     });
-  return queueId;
+  if (existing.isRemoving === undefined) return queueId;
+  const value = queueCodec.encode({ ...existing, isRemoving: undefined });
+  const compares = [unchanged(found)];
+  const kept = await commit({ etcd }, { compares, then: [{ kind: 'put', key, value }] }, { signal });
+  return kept.ok ? queueId : ensureQueue(etcd, jobClass, signal);
 };
 
 /**
