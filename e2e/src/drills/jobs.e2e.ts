@@ -103,6 +103,20 @@ describe(`jobs under constant load (${isolated ? 'network partition' : 'frozen p
     );
   };
 
+  /** A replica is ready before it claims jobs, and the next fault needs a replica that has jobs to lose. */
+  const waitForNewAttempt = async (replica: Replica): Promise<void> => {
+    const sinceMs = Date.now();
+    await waitFor(
+      async () =>
+        (await listAllJobs(replica, getCluster().adminToken())).some(
+          ({ kind, history }) =>
+            kind !== EXTERNAL_JOB_KIND &&
+            history.some((item) => item.replica === replica.name && Date.parse(item.endedAt ?? '') >= sinceMs),
+        ),
+      { timeoutMs: 40_000, everyMs: 500, description: `${replica.name} to run jobs again` },
+    );
+  };
+
   it('are accepted and run by all three replicas', { timeout: 120_000 }, async () => {
     const cluster = getCluster();
     await cluster.bootstrap();
@@ -146,6 +160,7 @@ describe(`jobs under constant load (${isolated ? 'network partition' : 'frozen p
     await waitForLostJobs(victim);
     victim.start();
     await victim.waitReady();
+    await waitForNewAttempt(victim);
   });
 
   it('are reassigned from a replica that is frozen for longer than its lease', { timeout: 120_000 }, async () => {
@@ -158,6 +173,7 @@ describe(`jobs under constant load (${isolated ? 'network partition' : 'frozen p
       timeoutMs: 30_000,
       description: `${victim.name} to be ready again`,
     });
+    await waitForNewAttempt(victim);
   });
 
   it('continue when the leader is partitioned', { timeout: 120_000 }, async () => {
