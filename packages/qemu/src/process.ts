@@ -74,10 +74,21 @@ export const connectMonitor = async (dir: string, qemu: QemuProcess, signal: Abo
   }
 };
 
-/** Waits for the process to exit, and returns false if it is still running after `timeoutMs`. */
+/** A thread that waits for a hung pool may never end, so the wait for a dead process's threads is limited. */
+const THREAD_EXIT_TIMEOUT_MS = 2_000;
+
+/** The main thread can exit first. The other threads then still hold the locks of the disks. */
+const hasExitingThreads = ({ pid }: QemuProcess): boolean => {
+  const status = readOrEmpty(`/proc/${pid}/status`);
+  return /^State:\s*Z/m.test(status) && !/^Threads:\s*[01]$/m.test(status);
+};
+
+/** Waits for the process to exit and release its files, and returns false if it is still running after `timeoutMs`. */
 export const waitForProcessExit = async (qemu: QemuProcess, timeoutMs: number): Promise<boolean> => {
   for (const since = performance.now(); await isAlive(qemu); await delay(pollDelayMs(since)))
     if (performance.now() - since > timeoutMs) return false;
+  for (const since = performance.now(); hasExitingThreads(qemu); await delay(pollDelayMs(since)))
+    if (performance.now() - since > THREAD_EXIT_TIMEOUT_MS) break;
   return true;
 };
 
