@@ -30,16 +30,16 @@ describe.runIf(hasQemu())('a restore', { timeout: 240_000 }, () => {
     await drill.expectIntactRepository();
   });
 
-  it.each(SERVICES)('finishes if %s is killed while restic is reading', async (victim) => {
-    const [, id] = await Promise.all([drill.waitForChild(drill.source(), 'restic'), drill.startRestore()]);
+  it.each(SERVICES)('finishes if %s is killed while a disk is being written', async (victim) => {
+    const [, id] = await Promise.all([drill.waitForChild(drill.source(), 'qemu-nbd'), drill.startRestore()]);
     await drill.crash(victim);
     await drill.finishRestore(id);
     await drill.expectIntactRepository();
   });
 
-  it.each(['restic', 'qemu-nbd'])('leaves no VM behind and can be repeated if %s is killed', async (program) => {
-    const [, id] = await Promise.all([drill.waitForChild(drill.source(), 'restic'), drill.startRestore()]);
-    sendSignal(await drill.waitForChild(drill.source(), program), 'SIGKILL');
+  it('leaves no VM behind and can be repeated if qemu-nbd is killed', async () => {
+    const killServer = async () => sendSignal(await drill.waitForChild(drill.source(), 'qemu-nbd'), 'SIGKILL');
+    const [, id] = await Promise.all([killServer(), drill.startRestore()]);
     expect(await drill.waitForEnd(id)).toMatchObject({ phase: 'failed' });
     await expect.poll(() => drill.vms().vm('restored').catch(String), POLL).toContain('NOT_FOUND');
     await drill.finishRestore(await drill.startRestore());

@@ -24,7 +24,7 @@ export type Backend = {
 };
 
 export const CONFIG_FILE: FileHandle = { type: 'config', name: '' };
-/** Files are held in memory, so their size is limited. A tree needs up to 17 MiB for each disk of up to 4 TiB. */
+/** Files are held in memory, so their size is limited. A root tree needs up to 17 MiB for each disk. */
 export const MAX_FILE_BYTES = 384 * 2 ** 20;
 
 /** Returns true if the name is a SHA-256 hash. Any other name in restic's directories is a temporary file. */

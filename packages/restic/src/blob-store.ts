@@ -1,10 +1,17 @@
 /** Deduplicates blobs against the repository's index, and writes new blobs to packs and index files. */
 import { createMutex } from '@quorate/kit/mutex';
 import { listIds, requireSupportedSize } from './backend';
+import { listIndexFiles, loadIndex } from './blob-index';
 import { createCompressor, decompress } from './compression';
 import { computeId, decrypt, encrypt } from './crypto';
 import { createIdSet } from './id-set';
-import { corruptPacksError, createSizeCheck, type IndexEntry, type IndexedPack, loadIndexFile } from './pack-index';
+import {
+  corruptPacksError,
+  createSizeCheck,
+  type IndexEntry,
+  type IndexedPack,
+  requireIntactPacks,
+} from './pack-index';
 import { encodeJson, type Repository } from './repository';
 
 type Pack = { buffer: Buffer; readonly blobs: IndexEntry[]; sizeBytes: number };
@@ -31,52 +38,64 @@ export const decodeBlob = async ({ key }: Repository, entry: IndexEntry, stored:
  */
 export const openBlobStore = async (repository: Repository, purpose: 'backup' | 'restore') => {
   const { backend, signal } = repository;
-  const dataIds = createIdSet();
-  const trees = new Map<string, IndexEntry & { readonly pack: string }>();
-  const indexNames = await listIds(backend, 'index', signal);
-  const isIncomplete = purpose === 'backup' ? await createSizeCheck(repository) : () => false;
-  for (const name of indexNames) {
-    for (const pack of await loadIndexFile(repository, name)) {
-      if (isIncomplete(pack)) throw corruptPacksError(repository, [pack.id]);
-      for (const blob of pack.blobs)
-        if (blob.type === 'data') dataIds.add(blob.id);
-        else trees.set(blob.id, { ...blob, pack: pack.id });
-    }
+  const indexFiles = await listIndexFiles(repository);
+  const index = await loadIndex(repository, indexFiles, 'throw');
+  if (purpose === 'backup') {
+    const isIncomplete = await createSizeCheck(repository);
+    for (const pack of index.listPacks()) if (isIncomplete(pack)) throw corruptPacksError(repository, [pack.id]);
   }
+  const addedDataIds = createIdSet();
+  /** The trees that this store has read or written. The index alone does not show that a tree is readable. */
+  const intactTreeIds = new Set<string>();
   const packer = createPacker(repository);
+  const hasData = (id: string): boolean => index.has(id, 'data') || addedDataIds.has(id);
   /** Returns a tree blob, or null if it is missing or corrupt. */
   const loadTree = async (id: string): Promise<Buffer | null> => {
-    const entry = trees.get(id);
-    if (entry === undefined) return null;
-    const stored = await backend.load({ type: 'data', name: entry.pack }, signal, entry);
-    return stored === null ? null : decodeBlob(repository, entry, stored);
+    for (const entry of index.find(id, 'tree')) {
+      const stored = await backend.load({ type: 'data', name: entry.pack }, signal, entry);
+      const tree = stored && (await decodeBlob(repository, entry, stored));
+      if (tree === null) {
+        // A second copy would not be enough, because a prune may keep the corrupt copy.
+        if (purpose === 'backup') await requireIntactPacks(repository, ({ id: packId }) => packId === entry.pack);
+        continue;
+      }
+      intactTreeIds.add(id);
+      return tree;
+    }
+    return null;
+  };
+  /** Stores a tree blob unless a readable copy exists, and returns its ID. */
+  const saveTree = async (tree: Buffer): Promise<string> => {
+    // A larger tree could be stored in compressed form, but not read.
+    requireSupportedSize(tree.length);
+    const id = computeId(tree);
+    if (intactTreeIds.has(id) || (await loadTree(id)) !== null) return id;
+    intactTreeIds.add(id);
+    await packer.add({ id, type: 'tree' }, tree);
+    return id;
   };
   return {
     close: packer.close,
-    hasData: dataIds.has,
+    hasData,
     loadTree,
+    saveTree,
     /** Stores a data blob unless it exists, and returns its ID. The caller may reuse `content` afterward. */
     saveData: async (content: Uint8Array): Promise<string> => {
       const id = computeId(content);
-      if (dataIds.has(id)) return id;
-      dataIds.add(id);
+      if (hasData(id)) return id;
+      addedDataIds.add(id);
       await packer.add({ id, type: 'data' }, content);
       return id;
     },
     /** Stores the root tree, and returns when all packs and then their index are durable. */
-    finish: async (tree: Buffer): Promise<{ readonly treeId: string; readonly addedBytes: number }> => {
-      // A larger tree could be stored in compressed form, but not read.
-      requireSupportedSize(tree.length);
-      const treeId = computeId(tree);
-      // A pack must not contain both data and trees.
-      await packer.closePack();
-      if ((await loadTree(treeId)) === null) await packer.add({ id: treeId, type: 'tree' }, tree);
-      return { treeId, addedBytes: await packer.finish() };
-    },
+    finish: async (tree: Buffer): Promise<{ readonly treeId: string; readonly addedBytes: number }> => ({
+      treeId: await saveTree(tree),
+      addedBytes: await packer.finish(),
+    }),
     /** Returns false if an index file that was used for deduplication has been removed. */
     isIndexIntact: async (): Promise<boolean> => {
       const currentNames = new Set(await listIds(backend, 'index', signal));
-      return indexNames.every((name) => currentNames.has(name));
+      return indexFiles.every(({ name }) => currentNames.has(name));
     },
   };
 };
@@ -86,7 +105,8 @@ export const createPacker = ({ backend, key, signal }: Repository) => {
   const serialize = createMutex();
   const unindexed: IndexedPack[] = [];
   const compressor = createCompressor();
-  let pack: Pack = { buffer: Buffer.alloc(0), blobs: [], sizeBytes: 0 };
+  // A pack must not contain both data and trees.
+  const openPacks = { data: createPack(Buffer.alloc(0)), tree: createPack(Buffer.alloc(0)) };
   let uploadBuffer: Buffer = Buffer.alloc(0);
   let uploading = Promise.resolve();
   let addedBytes = 0;
@@ -108,36 +128,39 @@ export const createPacker = ({ backend, key, signal }: Repository) => {
     const blobCount = unindexed.reduce((sum, entry) => sum + entry.blobs.length, 0);
     if (blobCount >= INDEX_LIMITS.blobs || unindexed.length >= INDEX_LIMITS.packs) await saveIndex();
   };
-  const closePack = async (): Promise<void> => {
+  const closePack = async (type: IndexEntry['type']): Promise<void> => {
     await uploading;
+    const pack = openPacks[type];
     if (pack.blobs.length === 0) return;
     uploading = upload(pack);
     // The next call of `closePack` or `finish` throws the error.
     uploading.catch(() => undefined);
-    const freeBuffer = uploadBuffer;
+    openPacks[type] = createPack(uploadBuffer);
     uploadBuffer = pack.buffer;
-    pack = { buffer: freeBuffer, blobs: [], sizeBytes: 0 };
   };
   return {
-    closePack,
     close: compressor.close,
     add: (blob: Pick<IndexEntry, 'id' | 'type'>, content: Uint8Array): Promise<void> =>
       serialize(async () => {
         const compressed = await compressor.compress(content);
+        const pack = openPacks[blob.type];
         const offset = pack.sizeBytes;
         append(pack, await encrypt(key, ...(compressed ?? [content])));
         const uncompressedLength = compressed === null ? undefined : content.length;
         pack.blobs.push({ ...blob, offset, length: pack.sizeBytes - offset, uncompressed_length: uncompressedLength });
-        if (pack.sizeBytes >= PACK_BYTES || pack.blobs.length >= INDEX_LIMITS.blobs) await closePack();
+        if (pack.sizeBytes >= PACK_BYTES || pack.blobs.length >= INDEX_LIMITS.blobs) await closePack(blob.type);
       }, signal),
     finish: async (): Promise<number> => {
-      await closePack();
+      await closePack('data');
+      await closePack('tree');
       await uploading;
       await saveIndex();
       return addedBytes;
     },
   };
 };
+
+const createPack = (buffer: Buffer): Pack => ({ buffer, blobs: [], sizeBytes: 0 });
 
 const append = (pack: Pack, parts: readonly Buffer[]): void => {
   const neededBytes = parts.reduce((sum, part) => sum + part.length, pack.sizeBytes);

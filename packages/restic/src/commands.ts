@@ -1,5 +1,5 @@
 /**
- * Runs the real restic to read and maintain a repository. Every command takes the repository's lock, and throws
+ * Runs the real restic to maintain a repository. Every command takes the repository's lock, and throws
  * `RESTIC_FAILED`, `REPOSITORY_LOCKED` or an error of the backend. `program` is the path from `requireRestic`.
  */
 import { accessSync, constants } from 'node:fs';
@@ -9,19 +9,13 @@ import type { ResticSnapshot } from '@quorate/core/compute/repository-calls';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { execStream } from '@quorate/kit/exec-stream';
 import { type Backend, listIds } from './backend';
-import { type Gateway, startGateway, withReadAhead } from './gateway';
+import { removeFalseDuplicates } from './false-duplicates';
+import { type Gateway, startGateway } from './gateway';
 import { acquireLock, type LockMode, withLock } from './lock';
 import { requireIntactPacks } from './pack-index';
-import type { Repository } from './repository';
+import { openRepository, type Repository } from './repository';
 import type { Permission } from './rest-server';
 import { findSnapshots, getSnapshot } from './snapshots';
-
-export type SnapshotFile = {
-  readonly snapshotId: string;
-  readonly name: string;
-  /** If set, the snapshot must have this root tree. restic verifies all content against it. */
-  readonly treeId?: string | undefined;
-};
 
 type Session = Omit<Gateway, 'close'> & { readonly password: string; readonly close: () => Promise<void> };
 type Command = { readonly args: readonly string[]; readonly session: Session; readonly source?: Session };
@@ -52,40 +46,6 @@ export const requireRestic = (searchPath: string): string => {
   });
 };
 
-/** Returns a snapshot's root tree. Throws `NOT_FOUND`, or `REPOSITORY_CORRUPT` if `file` requires another tree. */
-export const getVerifiedTreeId = async (repository: Repository, file: SnapshotFile): Promise<string> => {
-  const { treeId } = await getSnapshot(repository, file.snapshotId);
-  if (file.treeId !== undefined && file.treeId !== treeId)
-    throw new AppError('REPOSITORY_CORRUPT', {
-      message: `snapshot ${file.snapshotId.slice(0, 8)} does not have the content that was recorded for the backup`,
-      data: { isFinal: true },
-    });
-  return treeId;
-};
-
-/**
- * Streams one file of a snapshot. The content is complete only if the iteration finishes without an error.
- *
- * @throws AppError `NOT_FOUND` if the snapshot does not exist, or `REPOSITORY_CORRUPT` if the snapshot has another
- *   tree or restic cannot read the file although the destination is reachable.
- */
-export async function* dumpFile(program: string, repository: Repository, file: SnapshotFile): AsyncGenerator<Buffer> {
-  await getVerifiedTreeId(repository, file);
-  const session = await openSession(
-    { ...repository, backend: withReadAhead(failOnMissingPack(repository.backend)) },
-    'optional',
-    'read',
-  );
-  try {
-    yield* stream(program, { session, args: ['dump', '--quiet', '--no-lock', file.snapshotId, `/${file.name}`] });
-  } catch (error) {
-    if (!isReportedByRestic(error)) throw error;
-    throw new AppError('REPOSITORY_CORRUPT', { message: `cannot read ${file.name} from the backup`, cause: error });
-  } finally {
-    await session.close();
-  }
-}
-
 /**
  * Removes unused data. If there is no space for repacking, only completely unused packs are removed.
  *
@@ -101,6 +61,7 @@ export const pruneRepository = async (program: string, repository: Repository, p
     try {
       await prepare?.();
       previousBytes ??= await measure();
+      await removeFalseDuplicates({ ...repository, signal: session.signal });
       await run(program, { session, args: ['prune', ...options] });
       const sizeBytes = await measure();
       return { freedBytes: Math.max(0, previousBytes - sizeBytes), sizeBytes };
@@ -114,13 +75,19 @@ export const pruneRepository = async (program: string, repository: Repository, p
   });
 };
 
+type CheckOptions = { readonly readData: boolean; readonly ignoredSnapshotIds?: readonly string[] | undefined };
+
 /** Verifies the structure of the repository, and with `readData` also every blob. `output` is restic's report. */
 export const checkRepository = async (
   program: string,
   repository: Repository,
-  { readData }: { readonly readData: boolean },
+  { readData, ignoredSnapshotIds = [] }: CheckOptions,
 ): Promise<{ readonly isIntact: boolean; readonly output: string }> => {
-  const session = await openSession(repository, 'exclusive', 'read');
+  const list: Backend['list'] = async (type, signal) => {
+    const files = await repository.backend.list(type, signal);
+    return type === 'snapshots' ? files.filter(({ name }) => !ignoredSnapshotIds.includes(name)) : files;
+  };
+  const session = await openSession({ ...repository, backend: { ...repository.backend, list } }, 'exclusive', 'read');
   try {
     const args = ['check', '--no-lock', ...(readData ? ['--read-data'] : [])];
     return { isIntact: true, output: await run(program, { session, args }) };
@@ -169,21 +136,11 @@ export const copySnapshot = async (
 const isReportedByRestic = (error: unknown): error is AppError =>
   isAppError(error, 'RESTIC_FAILED') && error.data['isReported'] === true;
 
-/** restic 0.14 would retry the download of a missing pack for about a minute. */
-const failOnMissingPack = (backend: Backend): Backend => ({
-  ...backend,
-  load: async (file, signal, range) => {
-    const content = await backend.load(file, signal, range);
-    if (content !== null || file.type !== 'data') return content;
-    throw new AppError('REPOSITORY_CORRUPT', {
-      message: `pack ${file.name.slice(0, 8)} is missing from the backup repository ${backend.location}`,
-    });
-  },
-});
-
 const openSession = async (repository: Repository, mode: LockMode, permission: Permission): Promise<Session> => {
   const lock = await acquireLock(repository, mode);
   try {
+    // The password may have changed during the wait, which restic would report like corrupt data.
+    await openRepository(repository);
     const gateway = await startGateway(repository.backend, lock, permission);
     const close = (): Promise<void> => {
       gateway.close();
@@ -213,7 +170,7 @@ async function* stream(program: string, { args, session, source }: Command): Asy
   } catch (error) {
     signal.throwIfAborted();
     const exitCode = error instanceof Error && 'exitCode' in error ? error.exitCode : null;
-    // Status 2 is a crash with a stack trace, except that `dump` of restic 0.14 also uses it for ordinary errors.
+    // Status 2 is a crash with a stack trace, except that restic 0.14 also uses it for some ordinary errors.
     const isReported = exitCode === 1 || (exitCode === 2 && !stderr.includes('.go:'));
     throw new AppError('RESTIC_FAILED', {
       message: `restic ${args[0]} failed: ${stderr.trim() || 'no output'}`,

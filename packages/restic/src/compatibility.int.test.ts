@@ -1,19 +1,21 @@
+import { execFile } from 'node:child_process';
 import { randomBytes, randomInt } from 'node:crypto';
 import { readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import zlib from 'node:zlib';
+import { readEnvironment } from '@quorate/kit/environment';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { type Backend, listIds, readAll, toRelativePath } from './backend';
-import { checkRepository, copySnapshot, dumpFile, pruneRepository } from './commands';
+import { type Backend, listIds, toRelativePath } from './backend';
+import { checkRepository, copySnapshot, pruneRepository } from './commands';
 import { computeId } from './crypto';
 import { createDirectoryBackend } from './directory-backend';
-import { dropCorruptPacks } from './drop-corrupt-packs';
 import { withLock } from './lock';
-import { initRepository, openRepository, type Repository } from './repository';
+import { repairIndex } from './repair-index';
+import { initRepository, openRepository } from './repository';
 import { forgetSnapshots } from './snapshots';
-import { dumpDisk } from './sparse-dump';
 import { installedRestic, resticVersions, runStockRestic } from './testing/installed';
-import { backUp, createTestLocation, createTestRepository, MIB } from './testing/test-repository';
+import { backUp, createTestLocation, createTestRepository, MIB, openDisk, readDisk } from './testing/test-repository';
 
 const CHUNK = MIB / 4;
 const extended = { tags: ['extended'] };
@@ -39,8 +41,8 @@ describe.skipIf(installedRestic === null).each(programs)(
   ({ program, version }) => {
     const stock = (location: { path: string; password: string }, ...args: string[]) =>
       runStockRestic({ program, ...location }, args);
-    const hashDump = async (repository: Repository, file: { snapshotId: string; treeId?: string }) =>
-      computeId(await readAll(dumpFile(program, repository, { ...file, name: 'disk0.raw' })));
+    const hashDump = async (location: { path: string; password: string }, { snapshotId }: { snapshotId: string }) =>
+      computeId(await stock(location, 'dump', '--no-lock', snapshotId, '/disk0.raw'));
 
     it('checks and restores an incremental backup after its parent was pruned', async () => {
       const repository = await createTestRepository();
@@ -69,20 +71,19 @@ describe.skipIf(installedRestic === null).each(programs)(
       expect(withoutParent.addedBytes).toBeLessThan(10_000);
     });
 
-    it('dumps a disk without its holes, and without changing the repository', extended, async () => {
+    it('moves the chunks of an open disk in a prune without disturbing its reader', async () => {
       const repository = await createTestRepository();
-      const listFiles = () => readdirSync(repository.path, { recursive: true }).sort();
-      for (const disk of [createDisk(), Buffer.alloc(8 * MIB)]) {
-        const file = { ...(await backUp(repository, disk)), name: 'disk0.raw', sizeBytes: disk.length };
-        const files = listFiles();
-        const restored = Buffer.alloc(disk.length);
-        let dumpedBytes = 0;
-        for await (const { offset, data } of dumpDisk(program, repository, file))
-          dumpedBytes += data.copy(restored, offset);
-        expect(computeId(restored)).toBe(computeId(disk));
-        expect(dumpedBytes).toBeLessThan(3 * MIB);
-        expect(listFiles()).toEqual(files);
-      }
+      const disk = randomBytes(MIB);
+      const obsolete = await backUp(repository, Buffer.concat([disk, randomBytes(MIB)]));
+      const kept = await backUp(repository, disk);
+      const deleted = await openDisk(repository, obsolete, 2 * MIB);
+      const moved = await openDisk(repository, kept, MIB);
+      await forgetSnapshots(repository, [obsolete.snapshotId]);
+      expect((await pruneRepository(program, repository)).sizeBytes).toBeLessThan(1.1 * MIB);
+      const content = Buffer.alloc(MIB);
+      await moved.read(content, 0);
+      expect(computeId(content)).toBe(computeId(disk));
+      await expect(deleted.read(content, MIB)).rejects.toMatchObject({ code: 'NOT_FOUND' });
     });
 
     it('restores a disk that fills several packs', extended, async () => {
@@ -106,23 +107,39 @@ describe.skipIf(installedRestic === null).each(programs)(
       }
     });
 
-    it('reads an incremental backup of a disk with larger chunks', extended, async () => {
-      const repository = await createTestRepository();
-      const start = Buffer.concat([Buffer.alloc(2 * MIB), randomBytes(2 * MIB)]);
-      const large = { sizeBytes: 65 * 2 ** 30 + MIB / 2, allocated: [{ offset: 0, length: start.length }] };
-      const first = await backUp(repository, start, large);
-      start.fill(1, 0, 1);
-      const parent = { ...first, changed: [{ offset: 0, length: 1 }] };
-      const second = await backUp(repository, start, { ...large, parent });
-      expect(second.readBytes).toBe(MIB);
-      let dumped = Buffer.alloc(0);
-      for await (const chunk of dumpFile(program, repository, { ...second, name: 'disk0.raw' })) {
-        dumped = Buffer.concat([dumped, chunk]);
-        if (dumped.length >= start.length) break;
-      }
-      expect(computeId(dumped.subarray(0, start.length))).toBe(computeId(start));
-      // The check needs an exclusive lock, so it also shows that the interrupted dump released its lock.
-      await stock(repository, 'check', '--read-data');
+    it('prunes, copies, checks and dumps a disk that is split into parts', extended, async () => {
+      const from = await createTestRepository();
+      const data = randomBytes(MIB);
+      // The data crosses the end of the second part, and the first part is a hole.
+      const offset = 512 * MIB - MIB / 2;
+      const sizeBytes = 65 * 2 ** 30 + MIB / 2;
+      const read = async (target: Buffer, at: number) => void data.copy(target, 0, at - offset);
+      const large = { sizeBytes, read, allocated: [{ offset, length: data.length }] };
+      const first = await backUp(from, data, large);
+      data.fill(1, 0, 1);
+      const second = await backUp(from, data, { ...large, parent: { ...first, changed: [{ offset, length: 1 }] } });
+      expect(second.readBytes).toBe(CHUNK);
+      await forgetSnapshots(from, [first.snapshotId]);
+      await pruneRepository(program, from);
+      const to = await createTestRepository();
+      const copy = await copySnapshot(program, { from, to, snapshotId: second.snapshotId });
+      for (const repository of [from, to]) await stock(repository, 'check', '--read-data');
+
+      const listed = String(await stock(to, 'ls', 'latest')).match(/^\/disk0\.raw\.parts\/.*\/data$/gm);
+      expect(listed).toHaveLength(Math.ceil(sizeBytes / (256 * MIB)));
+      expect(listed).toEqual(listed?.toSorted());
+      // The guide's command would write 65 GiB of zeros, so `head` ends it after the data.
+      const guide = readFileSync(join(import.meta.dirname, '../../../docs/guides/vm-backup-repositories.md'), 'utf8');
+      const [dump = 'false'] = /^restic dump .*\.parts \| tar [^|]+/m.exec(guide) ?? [];
+      const command = dump.replace('restic', '"$0" --no-cache').replace('web1', 'web');
+      const script = `${command} | head -c ${offset + MIB} | tail -c ${MIB}`;
+      const env = { PATH: readEnvironment().PATH, RESTIC_REPOSITORY: to.path, RESTIC_PASSWORD: to.password };
+      const options = { env, encoding: 'buffer', maxBuffer: 2 * MIB } as const;
+      const { stdout } = await promisify(execFile)('sh', ['-c', script, program], options);
+      expect(computeId(stdout)).toBe(computeId(data));
+      const restored = Buffer.alloc(MIB);
+      await (await openDisk(to, { snapshotId: copy.id, treeId: second.treeId }, sizeBytes)).read(restored, offset);
+      expect(computeId(restored)).toBe(computeId(data));
     });
 
     it('shares a compressed repository with a Node.js version that has no zstd', extended, async () => {
@@ -147,7 +164,8 @@ describe.skipIf(installedRestic === null).each(programs)(
       expect(second.readBytes).toBe(CHUNK);
       expect(second.addedBytes).toBeGreaterThan(CHUNK);
       expect(await checkRepository(program, repository, { readData: true })).toMatchObject({ isIntact: true });
-      expect(await hashDump(repository, second)).toBe(computeId(disk));
+      expect(await hashDump(location, second)).toBe(computeId(disk));
+      expect(computeId(await readDisk(repository, second, disk.length))).toBe(computeId(disk));
     });
 
     it('reports corrupt and missing packs, and a later backup stores their chunks again', extended, async () => {
@@ -155,17 +173,22 @@ describe.skipIf(installedRestic === null).each(programs)(
       const disk = createDisk();
       const first = await backUp(repository, disk);
       const corrupt = { code: 'REPOSITORY_CORRUPT' };
-      await expect(hashDump(repository, { ...first, treeId: first.snapshotId })).rejects.toMatchObject(corrupt);
+      await expect(readDisk(repository, { ...first, treeId: first.snapshotId }, disk.length)).rejects.toMatchObject(
+        corrupt,
+      );
       const name =
         (await repository.backend.list('data', repository.signal)).find(({ size }) => size > MIB)?.name ?? '';
       const pack = join(repository.path, toRelativePath({ type: 'data', name }));
       writeFileSync(pack, readFileSync(pack).fill(0, 5_000, 5_016));
-      await expect(hashDump(repository, first)).rejects.toMatchObject(corrupt);
+      await expect(readDisk(repository, first, disk.length)).rejects.toMatchObject(corrupt);
       expect(await checkRepository(program, repository, { readData: true })).toMatchObject({ isIntact: false });
       rmSync(pack);
-      await expect(hashDump(repository, first)).rejects.toMatchObject(corrupt);
+      await expect(readDisk(repository, first, disk.length)).rejects.toMatchObject(corrupt);
 
       await stock(repository, 'rebuild-index');
+      expect(await checkRepository(program, repository, { readData: false })).toMatchObject({ isIntact: false });
+      const ignoring = { readData: false, ignoredSnapshotIds: [first.snapshotId] };
+      expect(await checkRepository(program, repository, ignoring)).toMatchObject({ isIntact: true });
       const second = await backUp(repository, disk, { parent: { ...first, changed: [] } });
       expect(second.isIncremental).toBe(true);
       expect(await hashDump(repository, second)).toBe(computeId(disk));
@@ -188,9 +211,8 @@ describe.skipIf(installedRestic === null).each(programs)(
           error,
         );
 
-        expect(await dropCorruptPacks(repository, await listIds(repository.backend, 'data', repository.signal))).toBe(
-          1,
-        );
+        const packIds = await listIds(repository.backend, 'data', repository.signal);
+        expect(await repairIndex(repository, packIds)).toMatchObject({ droppedPacks: 1 });
         expect(await backUp(repository, disk, { parent, readData })).toMatchObject({ readBytes: lostChunks * CHUNK });
         await stock(repository, 'restore', '--no-lock', 'latest', '--target', repository.dir);
         expect(computeId(readFileSync(join(repository.dir, 'disk0.raw')))).toBe(computeId(disk));

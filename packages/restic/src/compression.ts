@@ -1,12 +1,12 @@
 /**
  * Provides zstd, which Node.js has since 22.15. An older version writes uncompressed data, and uses fzstd to read the
- * indexes and trees that restic or another node has compressed.
+ * data that restic or another node has compressed.
  */
 import type { Transform } from 'node:stream';
 import { promisify } from 'node:util';
 import zlib from 'node:zlib';
 import { Decompress } from 'fzstd';
-import { MAX_FILE_BYTES, requireSupportedSize } from './backend';
+import { MAX_FILE_BYTES } from './backend';
 
 type ZstdApi = {
   createZstdCompress: (options: zlib.ZlibOptions & { params: Record<number, number> }) => Transform;
@@ -57,15 +57,19 @@ export const createCompressor = () => {
   };
 };
 
-/** Decompresses at most `MAX_FILE_BYTES`. Throws if the input is invalid or the output is larger. */
-export const decompress = async (compressed: Buffer): Promise<Buffer> => {
+/** Returns false if `decompress` has to use fzstd. */
+export const hasBuiltInZstd = (): boolean => builtIn.zstdDecompress !== undefined;
+
+/** Decompresses in the thread pool. Throws if the input is invalid or the output is larger than `maxBytes`. */
+export const decompress = async (compressed: Buffer, maxBytes = MAX_FILE_BYTES): Promise<Buffer> => {
+  // With the additional byte, a chunk of a disk needs only one output buffer and one call of zstd.
   if (builtIn.zstdDecompress !== undefined)
-    return promisify(builtIn.zstdDecompress)(compressed, { maxOutputLength: MAX_FILE_BYTES, chunkSize: 2 ** 18 });
+    return promisify(builtIn.zstdDecompress)(compressed, { maxOutputLength: maxBytes, chunkSize: 2 ** 18 + 1 });
   const chunks: Buffer[] = [];
   let sizeBytes = 0;
   new Decompress((chunk) => {
     sizeBytes += chunk.length;
-    requireSupportedSize(sizeBytes);
+    if (sizeBytes > maxBytes) throw new RangeError('the decompressed data is too large');
     chunks.push(Buffer.from(chunk));
   }).push(compressed, true);
   return Buffer.concat(chunks);

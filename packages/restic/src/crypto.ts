@@ -39,8 +39,15 @@ export const decrypt = async (key: Key, message: Buffer): Promise<Buffer | null>
   const nonce = message.subarray(0, NONCE_BYTES);
   const ciphertext = message.subarray(NONCE_BYTES, -MAC_BYTES);
   if (!timingSafeEqual(await computeMac(key, nonce, [ciphertext]), message.subarray(-MAC_BYTES))) return null;
+  return decryptWithoutMac(key, message);
+};
+
+/** Returns the plaintext, which the caller must authenticate by its hash, or null if the message is too short. */
+export const decryptWithoutMac = (key: Key, message: Buffer): Buffer | null => {
+  if (message.length < NONCE_BYTES + MAC_BYTES) return null;
   // In CTR mode, decryption is the same operation as encryption.
-  return createCipheriv('aes-256-ctr', key.encrypt, nonce).update(ciphertext);
+  const cipher = createCipheriv('aes-256-ctr', key.encrypt, message.subarray(0, NONCE_BYTES));
+  return cipher.update(message.subarray(NONCE_BYTES, -MAC_BYTES));
 };
 
 const computeMac = async ({ k, r }: Key, nonce: Buffer, ciphertext: readonly Buffer[]): Promise<Buffer> => {

@@ -23,8 +23,6 @@ export type Gateway = {
   readonly close: () => void;
 };
 
-const READ_AHEAD = { bytes: 2 * 2 ** 20, windows: 16 };
-
 /** Starts the server. The caller must close it before releasing the lock. */
 export const startGateway = async (backend: Backend, lock: Lock, permission: Permission): Promise<Gateway> => {
   const controller = new AbortController();
@@ -48,26 +46,6 @@ export const startGateway = async (backend: Backend, lock: Lock, permission: Per
       controller.abort();
       server.close();
       server.closeAllConnections();
-    },
-  };
-};
-
-/** Reads packs in larger windows, because `restic dump` would otherwise cause one remote request for each blob. */
-export const withReadAhead = (backend: Backend): Backend => {
-  let windows: { readonly name: string; readonly offset: number; readonly content: Promise<Buffer | null> }[] = [];
-  return {
-    ...backend,
-    load: async (file, signal, range) => {
-      if (file.type !== 'data' || range === undefined || range.length > READ_AHEAD.bytes / 2)
-        return backend.load(file, signal, range);
-      const { offset, length } = range;
-      const window = windows.find(
-        (other) =>
-          other.name === file.name && other.offset <= offset && offset + length <= other.offset + READ_AHEAD.bytes,
-      ) ?? { name: file.name, offset, content: backend.load(file, signal, { offset, length: READ_AHEAD.bytes }) };
-      windows = [window, ...windows.filter((other) => other !== window)].slice(0, READ_AHEAD.windows);
-      const start = offset - window.offset;
-      return (await window.content)?.subarray(start, start + length) ?? null;
     },
   };
 };

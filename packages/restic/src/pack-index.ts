@@ -9,13 +9,13 @@ import { loadJson, type Repository } from './repository';
 const IndexEntrySchema = z.object({
   id: ResticIdSchema,
   type: z.enum(['data', 'tree']),
-  offset: z.number(),
-  length: z.number(),
+  offset: z.uint32(),
+  length: z.uint32(),
   /** Present only if the blob is compressed. */
-  uncompressed_length: z.number().optional(),
+  uncompressed_length: z.uint32().optional(),
 });
 const IndexedPackSchema = z.object({ id: ResticIdSchema, blobs: z.array(IndexEntrySchema) });
-const IndexFileSchema = z.object({ packs: z.array(IndexedPackSchema).nullish() });
+export const IndexFileSchema = z.object({ packs: z.array(IndexedPackSchema).nullish() });
 export type IndexEntry = z.infer<typeof IndexEntrySchema>;
 export type IndexedPack = z.infer<typeof IndexedPackSchema>;
 
@@ -26,19 +26,24 @@ const HEADER_BYTES = { fixed: 36, plainEntry: 37, compressedEntry: 41 };
 export const loadIndexFile = async (repository: Repository, name: string): Promise<IndexedPack[]> =>
   (await loadJson(repository, { type: 'index', name }, IndexFileSchema))?.packs ?? [];
 
+/** Returns the size that a pack needs for its blobs and its header. */
+export const getPackBytes = ({ blobs }: IndexedPack): number => {
+  const getStoredBytes = (blob: IndexEntry): number =>
+    blob.length + (blob.uncompressed_length ? HEADER_BYTES.compressedEntry : HEADER_BYTES.plainEntry);
+  return blobs.reduce((sum, blob) => sum + getStoredBytes(blob), HEADER_BYTES.fixed);
+};
+
 /**
  * Lists the packs, and returns a function that is true for a missing or truncated pack. List the index files first,
  * because a concurrent backup stores its packs before their index.
  */
 export const createSizeCheck = async ({ backend, signal }: Repository) => {
   const sizes = new Map((await backend.list('data', signal)).map(({ name, size }) => [name, size]));
-  const getStoredBytes = (blob: IndexEntry): number =>
-    blob.length + (blob.uncompressed_length ? HEADER_BYTES.compressedEntry : HEADER_BYTES.plainEntry);
-  return ({ id, blobs }: IndexedPack): boolean =>
-    (sizes.get(id) ?? 0) < blobs.reduce((sum, blob) => sum + getStoredBytes(blob), HEADER_BYTES.fixed);
+  return (pack: IndexedPack | { readonly id: string; readonly sizeBytes: number }): boolean =>
+    (sizes.get(pack.id) ?? 0) < ('blobs' in pack ? getPackBytes(pack) : pack.sizeBytes);
 };
 
-/** Builds the error whose `data.packIds` the caller passes to `dropCorruptPacks`. */
+/** Builds the error whose `data.packIds` the caller passes to `repairIndex`. */
 export const corruptPacksError = ({ backend }: Repository, packIds: readonly string[]): AppError =>
   new AppError('REPOSITORY_CORRUPT', {
     message: `the backup repository ${backend.location} has missing or corrupt packs, such as ${packIds[0]?.slice(0, 8)}`,

@@ -7,6 +7,7 @@ import { z } from 'zod';
 import { type Backend, CONFIG_FILE, type FileHandle, listIds, toRelativePath } from './backend';
 import { createCompressor, decompress } from './compression';
 import { computeId, decrypt, encrypt, KEY_BYTES, type Key, toKey } from './crypto';
+import type { IndexCache } from './index-cache';
 
 export type RepositoryOptions = {
   readonly backend: Backend;
@@ -15,6 +16,8 @@ export type RepositoryOptions = {
   readonly clock: Clock;
   /** Cancels every operation on the open repository. */
   readonly signal: AbortSignal;
+  /** Without a cache, every backup and every reader loads the whole index from the backend. */
+  readonly indexCache?: IndexCache | undefined;
 };
 export type Repository = RepositoryOptions & { readonly key: Key };
 
@@ -74,13 +77,15 @@ export const requireRepository = async (backend: Backend, signal: AbortSignal): 
  * Not every object store can create a file only if it is absent. The master key is therefore derived from the password,
  * so that nodes that initialize a repository concurrently write equivalent files.
  *
+ * @param keySalt - A random value that is not stored in the repository. With it, a password that has been replaced does
+ *   not reveal the master key.
  * @returns True if the repository did not exist.
  * @throws AppError `REPOSITORY_PASSWORD_INVALID` if the location already has a key file for another master key.
  */
-export const initRepository = async (options: RepositoryOptions): Promise<boolean> => {
+export const initRepository = async (options: RepositoryOptions, keySalt = ''): Promise<boolean> => {
   const { backend, password, signal } = options;
   if ((await backend.load(CONFIG_FILE, signal)) !== null) return false;
-  const derive = (purpose: string) => Buffer.from(hkdfSync('sha256', password, '', purpose, KEY_BYTES));
+  const derive = (purpose: string) => Buffer.from(hkdfSync('sha256', password, keySalt, purpose, KEY_BYTES));
   const key = toKey(derive('quorate restic master key'));
   const keyFile = await saveKeyFile(options, key);
   for (const name of await listIds(backend, 'keys', signal)) {
@@ -105,17 +110,22 @@ export const encodeJson = async (key: Key, value: object): Promise<Buffer> => {
 };
 
 /** Reads an encrypted JSON file. Returns null if the file does not exist. Throws `REPOSITORY_CORRUPT`. */
-export const loadJson = async <T>(
+export const loadJson = async <T>(repository: Repository, file: FileHandle, schema: z.ZodType<T>): Promise<T | null> =>
+  loadDecoded(repository, file, (json) => parseJson(json, schema));
+
+/** Like `loadJson`, but `decode` receives the JSON text, and returns null if that is invalid. */
+export const loadDecoded = async <T>(
   { backend, key, signal }: Repository,
   file: FileHandle,
-  schema: z.ZodType<T>,
+  decode: (json: Buffer) => T | null,
 ): Promise<T | null> => {
   const content = await backend.load(file, signal);
   if (content === null) return null;
   const matchesName = file.type === 'config' || computeId(content) === file.name;
   const plaintext = matchesName ? await decrypt(key, content) : null;
   const isCompressed = plaintext?.[0] === COMPRESSED_MARKER;
-  const value = parseJson(isCompressed ? await decompress(plaintext.subarray(1)).catch(() => null) : plaintext, schema);
+  const json = isCompressed ? await decompress(plaintext.subarray(1)).catch(() => null) : plaintext;
+  const value = json === null ? null : decode(json);
   if (value !== null) return value;
   throw new AppError('REPOSITORY_CORRUPT', {
     message: `the file ${toRelativePath(file)} of the backup repository ${backend.location} is corrupt`,
@@ -135,7 +145,9 @@ const deriveUserKey = (password: string, { salt, N, r, p }: typeof SCRYPT_PARAME
     );
   });
 
-const saveKeyFile = async ({ backend, password, clock, signal }: RepositoryOptions, key: Key): Promise<FileHandle> => {
+/** Stores the master key in a new key file, encrypted with the password. */
+export const saveKeyFile = async (options: RepositoryOptions, key: Key): Promise<FileHandle> => {
+  const { backend, password, clock, signal } = options;
   const salt = randomBytes(64);
   const userKey = await deriveUserKey(password, { ...SCRYPT_PARAMETERS, salt });
   const mac = { k: key.k.toString('base64'), r: key.r.toString('base64') };
@@ -154,7 +166,8 @@ const saveKeyFile = async ({ backend, password, clock, signal }: RepositoryOptio
 };
 
 /** Returns the master key, or null if the key file is invalid or has another password. */
-const openKeyFile = async ({ backend, password, signal }: RepositoryOptions, name: string): Promise<Key | null> => {
+export const openKeyFile = async (options: RepositoryOptions, name: string): Promise<Key | null> => {
+  const { backend, password, signal } = options;
   const file = parseJson(await backend.load({ type: 'keys', name }, signal), KeyFileSchema);
   if (file === null) return null;
   const userKey = await deriveUserKey(password, file).catch(() => null);
@@ -162,7 +175,8 @@ const openKeyFile = async ({ backend, password, signal }: RepositoryOptions, nam
   return masterKey === null ? null : { encrypt: masterKey.encrypt, ...masterKey.mac };
 };
 
-const wrongPasswordError = ({ location }: Backend): AppError =>
+/** Builds the error `REPOSITORY_PASSWORD_INVALID`. */
+export const wrongPasswordError = ({ location }: Backend): AppError =>
   new AppError('REPOSITORY_PASSWORD_INVALID', {
     message: `the password does not open the backup repository ${location}`,
   });

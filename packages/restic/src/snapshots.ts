@@ -5,6 +5,12 @@ import { z } from 'zod';
 import { withLock } from './lock';
 import { loadJson, type Repository } from './repository';
 
+export type SnapshotReference = {
+  readonly snapshotId: string;
+  /** If set, the snapshot must have this root tree, against which all content is verified. */
+  readonly treeId?: string | undefined;
+};
+
 const SnapshotFileSchema = z.object({
   time: z.string().transform(Date.parse).pipe(z.number()),
   tree: ResticIdSchema,
@@ -18,9 +24,20 @@ export const getSnapshot = async (repository: Repository, id: string): Promise<R
   if (file === null)
     throw new AppError('NOT_FOUND', {
       message: `snapshot ${id.slice(0, 8)} does not exist in the backup repository ${repository.backend.location}`,
-      data: { isFinal: true },
+      data: { isFinal: true, snapshotId: id },
     });
   return { id, treeId: file.tree, timeMs: file.time, hostname: file.hostname, tags: file.tags ?? [] };
+};
+
+/** Returns a snapshot's root tree. Throws `NOT_FOUND`, or `REPOSITORY_CORRUPT` if `snapshot` requires another tree. */
+export const getVerifiedTreeId = async (repository: Repository, snapshot: SnapshotReference): Promise<string> => {
+  const { treeId } = await getSnapshot(repository, snapshot.snapshotId);
+  if (snapshot.treeId !== undefined && snapshot.treeId !== treeId)
+    throw new AppError('REPOSITORY_CORRUPT', {
+      message: `snapshot ${snapshot.snapshotId.slice(0, 8)} does not have the content that was recorded for the backup`,
+      data: { isFinal: true },
+    });
+  return treeId;
 };
 
 /** Reads snapshots, and omits those that are missing or corrupt. */

@@ -1,19 +1,15 @@
 /** Writes a snapshot whose root directory contains disks and small files. */
-import { ResticIdSchema } from '@quorate/core/compute/repository-calls';
-import { z } from 'zod';
+import { AppError } from '@quorate/core/errors/app-error';
 import { type BlobStore, openBlobStore } from './blob-store';
 import { computeId } from './crypto';
 import { saveDisk } from './disk-chunks';
+import { encodeTree, findParts, forEachBlobId, loadNodes, type TreeNode } from './disk-tree';
 import { createIdSet } from './id-set';
 import { lockLostError, withLock } from './lock';
 import { requireIntactPacks } from './pack-index';
-import { encodeJson, parseJson, type Repository } from './repository';
+import { encodeJson, type Repository } from './repository';
 import type { DiskSource, SnapshotWriter } from './snapshot-writer';
 import { findSnapshots } from './snapshots';
-
-const FileNodeSchema = z.object({ name: z.string(), size: z.number(), content: z.array(ResticIdSchema) });
-const TreeSchema = z.object({ nodes: z.array(FileNodeSchema) });
-type FileNode = z.infer<typeof FileNodeSchema>;
 
 const CLEANUP_TIMEOUT_MS = 5_000;
 
@@ -28,11 +24,11 @@ export const writeSnapshot = <T>(unlocked: Repository, use: (writer: SnapshotWri
     const repository = { ...unlocked, signal: lock.signal };
     const { backend, key, signal } = repository;
     const blobs = await openBlobStore(repository, 'backup');
-    const files = new Map<string, FileNode>();
+    const files = new Map<string, TreeNode>();
     const addDisk: SnapshotWriter['addDisk'] = async (disk) => {
-      const parentContent = await findParentContent(repository, blobs, disk);
-      const { content, ...result } = await saveDisk(blobs, disk, { parentContent, signal });
-      files.set(disk.name, { name: disk.name, size: disk.sizeBytes, content });
+      const parentParts = await findParentParts(repository, blobs, disk);
+      const { node, ...result } = await saveDisk(blobs, disk, { parentParts, signal });
+      files.set(disk.name, node);
       return result;
     };
     return use({
@@ -45,7 +41,7 @@ export const writeSnapshot = <T>(unlocked: Repository, use: (writer: SnapshotWri
       commit: async ({ hostname, tags, timeMs, readData }) => {
         const time = new Date(timeMs).toISOString();
         const { treeId, addedBytes } = await blobs.finish(encodeTree([...files.values()], time));
-        if (readData) await requireIntactContent(repository, files.values());
+        if (readData) await requireIntactContent(repository, treeId);
         const content = await encodeJson(key, {
           time,
           tree: treeId,
@@ -70,31 +66,21 @@ export const writeSnapshot = <T>(unlocked: Repository, use: (writer: SnapshotWri
     }).finally(blobs.close);
   });
 
-const requireIntactContent = (repository: Repository, files: Iterable<FileNode>): Promise<void> => {
+const requireIntactContent = async (repository: Repository, treeId: string): Promise<void> => {
+  // Only a new store finds the trees that were just written.
+  const stored = await openBlobStore(repository, 'restore');
   const usedIds = createIdSet();
-  for (const { content } of files) for (const id of content) usedIds.add(id);
-  return requireIntactPacks(repository, ({ blobs }) => blobs.some(({ id }) => usedIds.has(id)));
+  const isComplete = await forEachBlobId(stored, treeId, usedIds.add).finally(stored.close);
+  await requireIntactPacks(repository, ({ blobs }) => blobs.some(({ id }) => usedIds.has(id)));
+  if (isComplete) return;
+  throw new AppError('REPOSITORY_CORRUPT', {
+    message: `the new snapshot cannot be read from the backup repository ${repository.backend.location}`,
+  });
 };
 
-const findParentContent = async (repository: Repository, blobs: BlobStore, disk: DiskSource) => {
+const findParentParts = async (repository: Repository, blobs: BlobStore, disk: DiskSource) => {
   if (disk.parent === undefined) return null;
   const [snapshot] = await findSnapshots(repository, [disk.parent.snapshotId]);
-  return snapshot === undefined ? null : findFileContent(blobs, snapshot.treeId, disk);
-};
-
-/** Returns the blob IDs of a file in a tree, or null if the tree is unreadable or has no file of this name and size. */
-export const findFileContent = async (
-  blobs: BlobStore,
-  treeId: string,
-  disk: Pick<DiskSource, 'name' | 'sizeBytes'>,
-) => {
-  const tree = parseJson(await blobs.loadTree(treeId), TreeSchema);
-  return tree?.nodes.find(({ name, size }) => name === disk.name && size === disk.sizeBytes)?.content ?? null;
-};
-
-/** Encodes a directory of files. restic requires the nodes of a tree to be sorted by name. */
-export const encodeTree = (files: readonly FileNode[], time: string): Buffer => {
-  const attributes = { type: 'file', mode: 0o600, mtime: time, atime: time, ctime: time, uid: 0, gid: 0 };
-  const nodes = files.toSorted((a, b) => (a.name < b.name ? -1 : 1)).map((file) => ({ ...attributes, ...file }));
-  return Buffer.from(`${JSON.stringify({ nodes })}\n`);
+  const rootNodes = snapshot === undefined ? null : await loadNodes(blobs, snapshot.treeId);
+  return rootNodes && findParts(blobs, rootNodes, disk);
 };

@@ -1,62 +1,91 @@
-/** Streams the files of a backup from restic into disks, without a temporary copy. */
+/** Copies the files of a backup into disks, without a temporary copy. */
 import type { BackupFile, backupCalls } from '@quorate/core/compute/backup-calls';
 import type { PoolLocation } from '@quorate/core/compute/vm';
 import { withDiskServer } from '@quorate/qemu/backup/disk-server';
 import type { DiskLocation } from '@quorate/qemu/disk-location';
+import type { SnapshotReader } from '@quorate/restic/snapshot-reader';
+import type { Extent } from '@quorate/restic/snapshot-writer';
 import type { z } from 'zod';
 import type { CallContext } from '../context';
 import type { BackupContext } from './deps';
 
 type Input = z.output<typeof backupCalls.restore.input>;
 /** `target` is an empty disk of the file's size in `pool`. */
-type FileRequest = Omit<Input, 'files'> & {
+type FileCopy = {
+  readonly reader: SnapshotReader;
   readonly file: BackupFile;
   readonly target: DiskLocation;
   readonly pool: PoolLocation;
-  /** Called before each write, and throws to end the restore. */
-  readonly charge?: (bytes: number) => void;
 };
 
 /** The size of a qcow2 cluster. A block of zeros stays a hole. */
 const BLOCK_BYTES = 64 * 1_024;
 const ZERO_BLOCK = Buffer.alloc(BLOCK_BYTES);
-/** The amount of data is not known in advance, so the free space is checked for this many bytes at a time. */
+/** The size of one write. The reader fetches and verifies the following chunks in the meantime. */
+const PIECE_BYTES = 2 ** 20;
+/** Guests fill the same pool during a restore, so the free space is checked for this many bytes at a time. */
 const SPACE_CHECK_BYTES = 64 * 2 ** 20;
 
-/** Implements `backupCalls.restore`. */
-export const restoreBackup = async (context: BackupContext, { files, ...snapshot }: Input, call: CallContext) => {
-  for (const { volume, ...file } of files) {
-    const fill = (target: DiskLocation) => restoreFile(context, { ...snapshot, file, target, pool: volume.pool }, call);
-    await context.pools.getDriver(volume.pool).createDisk({ ...volume, sizeBytes: file.sizeBytes, fill }, call.signal);
+/**
+ * Implements `backupCalls.restore`.
+ *
+ * @throws AppError `POOL_FULL` before a pool's reserve is used, `REPOSITORY_CORRUPT`, or another error of the reader.
+ */
+export const restoreBackup = async (context: BackupContext, input: Input, call: CallContext): Promise<void> => {
+  const { repository, snapshotId, treeId, files } = input;
+  const reader = await context.repositories.openSnapshot(repository, { snapshotId, treeId }, call.signal);
+  try {
+    for (const { volume, ...file } of files) {
+      const fill = (target: DiskLocation) => copyFile(context, { reader, file, target, pool: volume.pool }, call);
+      const driver = context.pools.getDriver(volume.pool);
+      await driver.createDisk({ ...volume, sizeBytes: file.sizeBytes, fill }, call.signal);
+    }
+  } finally {
+    await reader.close();
   }
 };
 
-/**
- * Writes one file of a backup to an empty disk, and flushes the disk.
- *
- * @throws AppError `POOL_FULL` before the pool's reserve is used, `REPOSITORY_CORRUPT`, or another error of the dump.
- */
-export const restoreFile = (
+const copyFile = async (
   context: BackupContext,
-  { repository, snapshotId, treeId, file: { name, sizeBytes }, target, pool, charge }: FileRequest,
+  { reader, file, target, pool }: FileCopy,
   { signal, progress }: CallContext,
-): Promise<void> =>
-  withDiskServer({ ...context, signal }, { ...target, isWritable: true }, async (disk) => {
-    const chunks = context.repositories.dump(repository, { snapshotId, treeId, name, sizeBytes }, signal);
+): Promise<void> => {
+  const source = await reader.openDisk(file);
+  const totalBytes = source.extents.reduce((sum, { length }) => sum + length, 0);
+  await withDiskServer({ ...context, signal }, { ...target, isWritable: true }, async (disk) => {
     let allowedBytes = 0;
-    for await (const { offset, data, percent } of chunks) {
+    let copiedBytes = 0;
+    const write = async (data: Buffer, offset: number): Promise<void> => {
       if (allowedBytes < data.length) {
-        allowedBytes = Math.min(SPACE_CHECK_BYTES, sizeBytes - offset);
+        allowedBytes = Math.min(SPACE_CHECK_BYTES, file.sizeBytes - offset);
         await context.pools.getDriver(pool).requireSpace(allowedBytes);
       }
       allowedBytes -= data.length;
-      for (const { start, end } of findData(data)) {
-        charge?.(end - start);
-        await disk.write(data.subarray(start, end), offset + start);
-      }
-      progress({ percent, message: `restoring ${name}` });
+      for (const { start, end } of findData(data)) await disk.write(data.subarray(start, end), offset + start);
+      copiedBytes += data.length;
+      progress({ percent: Math.floor((100 * copiedBytes) / totalBytes), message: `restoring ${file.name}` });
+    };
+    // One buffer is filled while the other is written.
+    let readBuffer = Buffer.alloc(PIECE_BYTES);
+    let writeBuffer = Buffer.alloc(PIECE_BYTES);
+    let writing = Promise.resolve();
+    for (const { offset, length } of splitExtents(source.extents)) {
+      const data = readBuffer.subarray(0, length);
+      await Promise.all([source.read(data, offset), writing]);
+      writing = write(data, offset);
+      const filledBuffer = readBuffer;
+      readBuffer = writeBuffer;
+      writeBuffer = filledBuffer;
     }
+    await writing;
   });
+};
+
+function* splitExtents(extents: readonly Extent[]): Generator<Extent> {
+  for (const { offset, length } of extents)
+    for (let start = 0; start < length; start += PIECE_BYTES)
+      yield { offset: offset + start, length: Math.min(PIECE_BYTES, length - start) };
+}
 
 /** Returns the runs of blocks that are not entirely zero. */
 const findData = (chunk: Buffer) => {

@@ -8,7 +8,7 @@ import { CONFIG_FILE } from '@quorate/restic/backend';
 import { computeId } from '@quorate/restic/crypto';
 import { createRestBackend } from '@quorate/restic/rest-backend';
 import { installedRestic, runStockRestic } from '@quorate/restic/testing/installed';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { z } from 'zod';
 import { withRemoteRepository } from '../client/remote-repository';
 import { createPoolService } from '../pools/service';
@@ -41,9 +41,9 @@ const startNode = (options: Parameters<typeof linkInMemory>[0] = {}) => {
       }),
     hashDump: async (destination: RepositoryDestination, snapshotId: string) => {
       const restored = Buffer.alloc(disk.length);
-      const file = { snapshotId, name: 'disk0.raw', sizeBytes: disk.length };
-      for await (const { offset, data } of repositories.dump({ destination, password }, file, signal))
-        data.copy(restored, offset);
+      const reader = await repositories.openSnapshot({ destination, password }, { snapshotId }, signal);
+      onTestFinished(reader.close);
+      await (await reader.openDisk({ name: 'disk0.raw', sizeBytes: disk.length })).read(restored, 0);
       return computeId(restored);
     },
   };
@@ -73,7 +73,10 @@ describe.skipIf(installedRestic === null)('backup repositories', () => {
       code: 'POOL_UNUSABLE',
     });
     expect(readdirSync(path)).toEqual([]);
-    await expect(startNode({ searchPath: '' }).init(local)).rejects.toMatchObject({ code: 'RESTIC_MISSING' });
+    const withoutRestic = startNode({ searchPath: '' });
+    await withoutRestic.init(local);
+    const pruning = withoutRestic.call(repositoryCalls.prune, { repository: { destination: local, password } });
+    await expect(pruning).rejects.toMatchObject({ code: 'RESTIC_MISSING' });
   });
 
   it('writes, pages and removes side files', async () => {
@@ -154,6 +157,20 @@ describe.skipIf(installedRestic === null)('backup repositories', () => {
       return backend;
     });
     await expect.poll(() => expired.load(snapshot, signal).catch(() => 'rejected')).toBe('rejected');
+  });
+
+  it('continues a backup after the other node has reconnected', async () => {
+    const { client, server, grant } = await startTwoNodes();
+    const reconnect = vi.fn().mockImplementationOnce(server.reconnect);
+    const { snapshotId } = await grant('append', (destination) =>
+      client.repositories.write({ destination, password, onOutage: reconnect }, signal, async (writer) => {
+        await server.disconnect();
+        await writer.addFile('disk0.raw', disk);
+        return writer.commit({ hostname: 'web', tags: [], timeMs: 1_000 });
+      }),
+    );
+    expect(reconnect).toHaveBeenLastCalledWith(null);
+    expect(await server.hashDump(local, snapshotId)).toBe(computeId(disk));
   });
 
   it('removes its lock from another node when a backup is canceled', async () => {

@@ -1,28 +1,32 @@
 /**
- * Handles the calls for the restic repositories that store VM backups. The service keeps no state: each call brings the
- * destination and the password, and neither is written to disk.
+ * Handles the calls for the restic repositories that store VM backups. Each call brings the destination and the
+ * password, and neither is written to disk. The service's only state is a cache of the repositories' indexes.
  */
+import { join } from 'node:path';
 import {
   REPOSITORY_PAGE_SIZE,
   type RepositoryAccess,
   type RepositoryDestination,
   repositoryCalls,
-  repositoryStreams,
   SideFileSchema,
 } from '@quorate/core/compute/repository-calls';
 import { randomHex } from '@quorate/kit/ids';
 import { DIRECT } from '@quorate/kit/proxy-settings';
 import { listIds } from '@quorate/restic/backend';
 import { checkRepository, copySnapshot, pruneRepository, requireRestic } from '@quorate/restic/commands';
-import { dropCorruptPacks } from '@quorate/restic/drop-corrupt-packs';
+import { createIndexCache } from '@quorate/restic/index-cache';
+import { type OutageListener, withOutageRetries } from '@quorate/restic/outage-retry';
 import { initRepository, openRepository, type Repository, requireRepository } from '@quorate/restic/repository';
-import { openRestConnection } from '@quorate/restic/rest-server';
+import { openSnapshotReader, type SnapshotReader } from '@quorate/restic/snapshot-reader';
 import type { SnapshotWriter } from '@quorate/restic/snapshot-writer';
-import { findSnapshots, forgetSnapshots } from '@quorate/restic/snapshots';
-import { dumpDisk, type SnapshotDisk } from '@quorate/restic/sparse-dump';
+import { findSnapshots, forgetSnapshots, type SnapshotReference } from '@quorate/restic/snapshots';
+import { removeUnusedPacks } from '@quorate/restic/unused-packs';
 import { writeSnapshot } from '@quorate/restic/write-snapshot';
 import type { AgentContext } from '../context';
+import { registerObjectStream } from '../pools/remote-object';
+import { registerAccessCalls, registerGrants } from './access';
 import { type DestinationDeps, listSiblings, type OpenBackend, openDestination } from './destinations';
+import { registerRepairCalls } from './repair-calls';
 
 type RepositoryContext = Pick<
   AgentContext,
@@ -33,6 +37,7 @@ type WithBackend = <T>(
   signal: AbortSignal,
   use: (backend: OpenBackend) => Promise<T>,
 ) => Promise<T>;
+type WriteAccess = RepositoryAccess & { readonly onOutage?: OutageListener };
 export type Repositories = ReturnType<typeof createRepositoryService>;
 
 /** A page of side files ends at this size, so that the response fits into one frame of the link. */
@@ -45,6 +50,7 @@ export const createRepositoryService = (
 ) => {
   const { clock, handle, searchPath } = context;
   const deps = { ...context, pools, proxySettings };
+  const indexCache = createIndexCache(join(context.dir, 'index-cache'));
   const withBackend: WithBackend = async (destination, signal, use) => {
     const backend = await openDestination(deps, destination, signal);
     return use(backend).finally(backend.close);
@@ -55,12 +61,12 @@ export const createRepositoryService = (
     use: (repository: Repository, backend: OpenBackend) => Promise<T>,
   ): Promise<T> =>
     withBackend(destination, signal, async (backend) =>
-      use(await openRepository({ backend, password, clock, signal }), backend),
+      use(await openRepository({ backend, password, clock, signal, indexCache }), backend),
     );
 
-  context.serve(repositoryStreams.rest, async ({ destination, permission }, signal) =>
-    openRestConnection(await openDestination(deps, destination, signal), permission),
-  );
+  registerGrants(deps);
+  registerAccessCalls(context, withRepository);
+  registerObjectStream(deps);
   handle(repositoryCalls.measure, ({ destination }, { signal }) =>
     withBackend(destination, signal, async (backend) => ({
       sizeBytes: (await backend.list('data', signal)).reduce((sum, { size }) => sum + size, 0),
@@ -83,19 +89,17 @@ export const createRepositoryService = (
     await withRepository(access, signal, (repository) => forgetSnapshots(repository, snapshotIds));
     return {};
   });
-  handle(repositoryCalls.prune, ({ repository: access }, { signal }) =>
+  handle(repositoryCalls.prune, ({ repository: access, corruptSnapshotIds = [] }, { signal }) =>
     withRepository(access, signal, (repository, backend) =>
-      pruneRepository(requireRestic(searchPath), repository, async () => backend.removeIncompletePacks?.(signal)),
+      corruptSnapshotIds.length > 0
+        ? removeUnusedPacks(repository, corruptSnapshotIds)
+        : pruneRepository(requireRestic(searchPath), repository, async () => backend.removeIncompletePacks?.(signal)),
     ),
   );
-  handle(repositoryCalls.check, ({ repository: access, readData }, { signal }) =>
-    withRepository(access, signal, (repository) =>
-      checkRepository(requireRestic(searchPath), repository, { readData }),
-    ),
+  handle(repositoryCalls.check, ({ repository: access, ...options }, { signal }) =>
+    withRepository(access, signal, (repository) => checkRepository(requireRestic(searchPath), repository, options)),
   );
-  handle(repositoryCalls.dropCorruptPacks, async ({ repository: access, packIds }, { signal }) => ({
-    droppedPacks: await withRepository(access, signal, (repository) => dropCorruptPacks(repository, packIds)),
-  }));
+  registerRepairCalls(context, withRepository);
   handle(repositoryCalls.copy, ({ snapshotId, readData, ...access }, { signal }) =>
     withRepository(access.from, signal, (from) =>
       withRepository(access.to, signal, (to) =>
@@ -105,36 +109,47 @@ export const createRepositoryService = (
   );
   return {
     /** Locks the repository, reads its index, and calls `use` to write one snapshot. See `writeSnapshot`. */
-    write: <T>(access: RepositoryAccess, signal: AbortSignal, use: (writer: SnapshotWriter) => Promise<T>) =>
-      withRepository(access, signal, (repository) => writeSnapshot(repository, use)),
-    /** Streams one file of a snapshot with restic, without its holes. See `dumpDisk`. */
-    dump: async function* ({ destination, password }: RepositoryAccess, file: SnapshotDisk, signal: AbortSignal) {
-      const program = requireRestic(searchPath);
-      const backend = await openDestination(deps, destination, signal);
-      try {
-        yield* dumpDisk(program, await openRepository({ backend, password, clock, signal }), file);
-      } finally {
-        backend.close?.();
-      }
-    },
+    write: <T>(access: WriteAccess, signal: AbortSignal, use: (writer: SnapshotWriter) => Promise<T>) =>
+      withRepository(access, signal, (opened) =>
+        withOutageRetries(opened, access.onOutage, (repository) => writeSnapshot(repository, use)),
+      ),
+    /** Opens a snapshot for random access until `signal` aborts. The caller must close it. See `openSnapshotReader`. */
+    openSnapshot: (access: RepositoryAccess, snapshot: SnapshotReference, signal: AbortSignal) =>
+      openSnapshot({ ...deps, indexCache }, { access, snapshot }, signal),
   };
 };
 
-const registerInit = ({ clock, handle, searchPath }: RepositoryContext, withBackend: WithBackend): void =>
-  handle(repositoryCalls.init, ({ repository: { destination, password }, create }, { signal }) => {
-    requireRestic(searchPath);
-    return withBackend(destination, signal, async (backend) => {
+const openSnapshot = async (
+  deps: DestinationDeps & Pick<Repository, 'indexCache'>,
+  { access, snapshot }: { readonly access: RepositoryAccess; readonly snapshot: SnapshotReference },
+  signal: AbortSignal,
+): Promise<SnapshotReader> => {
+  const { clock, indexCache } = deps;
+  const backend = await openDestination(deps, access.destination, signal);
+  try {
+    const repository = await openRepository({ backend, password: access.password, clock, signal, indexCache });
+    const reader = await openSnapshotReader(repository, snapshot);
+    return { ...reader, close: () => reader.close().finally(backend.close) };
+  } catch (error) {
+    backend.close?.();
+    throw error;
+  }
+};
+
+const registerInit = ({ clock, handle }: RepositoryContext, withBackend: WithBackend): void =>
+  handle(repositoryCalls.init, ({ repository: { destination, password }, create, keySalt }, { signal }) =>
+    withBackend(destination, signal, async (backend) => {
       const options = { backend, password, clock, signal };
       if (create) await backend.createDirectories?.(signal);
-      const wasCreated = create && (await initRepository(options));
+      const wasCreated = create && (await initRepository(options, keySalt));
       await openRepository(options);
       // A lock would test the same permissions, but would have to wait for a running prune.
       const probe = { type: 'quorate', name: `.write-test-${randomHex(8)}` } as const;
       await backend.save(probe, Buffer.from('\n'), signal);
       await backend.remove(probe, signal);
       return { wasCreated };
-    });
-  });
+    }),
+  );
 
 const registerSideFileCalls = ({ handle }: RepositoryContext, withBackend: WithBackend): void => {
   handle(repositoryCalls.writeSideFile, ({ destination, name, text }, { signal }) =>

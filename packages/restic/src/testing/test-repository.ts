@@ -7,7 +7,9 @@ import { systemClock } from '@quorate/kit/clock';
 import { onTestFinished } from 'vitest';
 import { createDirectoryBackend } from '../directory-backend';
 import { initRepository, openRepository, type Repository } from '../repository';
+import { openSnapshotReader } from '../snapshot-reader';
 import type { DiskSource } from '../snapshot-writer';
+import type { SnapshotReference } from '../snapshots';
 import { writeSnapshot } from '../write-snapshot';
 
 export const MIB = 2 ** 20;
@@ -47,3 +49,30 @@ export const backUp = (
     const disk = await writer.addDisk({ name: 'disk0.raw', sizeBytes: content.length, read, ...overrides });
     return { ...disk, ...(await writer.commit({ hostname: 'web', tags: ['test'], timeMs: Date.now(), readData })) };
   });
+
+/** Opens `disk0.raw` of a snapshot until the test finishes. */
+export const openDisk = async (repository: Repository, snapshot: SnapshotReference, sizeBytes: number) => {
+  const reader = await openSnapshotReader(repository, snapshot);
+  onTestFinished(reader.close);
+  return reader.openDisk({ name: 'disk0.raw', sizeBytes });
+};
+
+/** Reads all of `disk0.raw` from start to end, as a restore does. */
+export const readDisk = async (repository: Repository, snapshot: SnapshotReference, sizeBytes: number) => {
+  const disk = await openDisk(repository, snapshot, sizeBytes);
+  const content = Buffer.alloc(sizeBytes, 'not read');
+  for (let offset = 0; offset < sizeBytes; offset += MIB)
+    await disk.read(content.subarray(offset, offset + MIB), offset);
+  return content;
+};
+
+/** Returns a view of a repository, and a list to which the view adds the size of each file or range that it loads. */
+export const recordLoads = (repository: Repository, type: 'data' | 'index') => {
+  const sizes: number[] = [];
+  const load: Repository['backend']['load'] = async (file, signal, range) => {
+    const content = await repository.backend.load(file, signal, range);
+    if (file.type === type) sizes.push(content?.length ?? 0);
+    return content;
+  };
+  return { ...repository, backend: { ...repository.backend, load }, sizes };
+};

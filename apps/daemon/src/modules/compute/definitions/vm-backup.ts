@@ -4,7 +4,7 @@
  */
 
 import { JobIdSchema } from '@quorate/core/api/jobs';
-import { BackupRepositorySchema } from '@quorate/core/api/vm-backups';
+import { BackupDamageSchema, BackupRepositorySchema } from '@quorate/core/api/vm-backups';
 import { BackupFileSchema, VerificationOutcomeSchema } from '@quorate/core/compute/backup-calls';
 import { FirmwareVolumeKindSchema } from '@quorate/core/compute/firmware';
 import { ResticIdSchema } from '@quorate/core/compute/repository-calls';
@@ -17,7 +17,7 @@ import { createRecordStore } from './pool';
 import { BackupDevicesSchema } from './vm-backup-devices';
 
 /** The format version of manifests and records. Backups with a lower version are from before Quorate 0.5.0. */
-export const BACKUP_FORMAT_VERSION = 3;
+export const BACKUP_FORMAT_VERSION = 4;
 
 const LocationSchema = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('node'), node: z.string(), pool: PoolLocationSchema }),
@@ -98,16 +98,22 @@ export const ManifestSchema = DescriptionFieldsSchema.extend({
 export type Manifest = z.infer<typeof ManifestSchema>;
 
 const VmBackupRecordSchema = ManifestSchema.extend({
-  /** Only a backup in the phase `kept` is complete and usable. */
-  phase: z.enum(['creating', 'kept', 'deleting']),
+  /** Only a backup in the phase `kept` is usable. One in the phase `deleted` is complete, and can be undeleted. */
+  phase: z.enum(['creating', 'kept', 'deleting', 'deleted']),
+  /** In the phase `deleted`, the end of the recovery period in Unix milliseconds. 0 once the removal has started. */
+  recoverableUntilMs: z.number().optional(),
+  /** Retention ignores an undeleted backup until this time, in Unix milliseconds. */
+  keptUntilMs: z.number().optional(),
   place: LocationSchema,
   /**
-   * The job that is using the backup, and the cluster generation in which that job ran. `hasFailedCleanup` is set once
+   * The job that creates or deletes the backup, and the cluster generation in which that job ran. `hasFailedCleanup` is set once
    * a failed cleanup after that job was reported.
    */
   work: z
     .object({ jobId: z.string(), generation: z.number().int(), hasFailedCleanup: z.boolean().optional() })
     .nullable(),
+  /** The jobs that read the backup. An entry has no effect once its job has ended. */
+  readers: z.array(z.string()).optional(),
   repository: z.string(),
   /** The most that the backup can add to a pool. It counts toward the project's share in the phase `creating`. */
   reservedBytes: z.number().optional(),
@@ -116,11 +122,31 @@ const VmBackupRecordSchema = ManifestSchema.extend({
   verification: z
     .object({ at: z.string(), outcome: VerificationOutcomeSchema, message: z.string(), consoleText: z.string() })
     .nullable(),
+  /**
+   * Set while the backup cannot be restored completely, null after its repair, and absent if it was never corrupt. See
+   * "Corrupt repositories" in the design of VM backups.
+   */
+  damage: BackupDamageSchema.nullish(),
 });
 export type VmBackupRecord = z.infer<typeof VmBackupRecordSchema>;
 /** The record of a backup whose snapshot has been stored. */
 export type StoredVmBackup = VmBackupRecord & Manifest;
 export const vmBackupCodec = createCodec(VmBackupRecordSchema);
+
+/** The state of the job `vm.backup-scrub` for one repository. Times are in Unix milliseconds. */
+const ScrubStateSchema = z.object({
+  /** The next step of the rotation through the packs. See `scrub-plan.ts`. */
+  nextStep: z.number().int(),
+  /** When the last daily run finished. */
+  finishedAtMs: z.number(),
+  /** The number of requests for an additional run since the last run that served all requests. */
+  requests: z.number().int(),
+  /** Not null from a failed read until all packs were read. It lists the packs that the reader has named. */
+  suspectPacks: z.array(ResticIdSchema).nullable(),
+  /** The latest job, and the time before which no other job replaces it if it fails. */
+  job: z.object({ id: z.string(), retryAtMs: z.number() }).nullable(),
+});
+export type ScrubState = z.infer<typeof ScrubStateSchema>;
 
 const RepositoryRecordSchema = BackupRepositorySchema.pick({
   id: true,
@@ -137,6 +163,12 @@ const RepositoryRecordSchema = BackupRepositorySchema.pick({
   place: LocationSchema,
   /** Encrypted with the cluster key. */
   password: z.string(),
+  /** The new password while a change is in progress, encrypted with the cluster key. */
+  nextPassword: z.string().optional(),
+  /** A random value from which, together with the password, a new repository's master key is derived. */
+  keySalt: z.string().optional(),
+  /** Absent until the first run is enqueued. */
+  scrub: ScrubStateSchema.optional(),
 });
 export type RepositoryRecord = z.infer<typeof RepositoryRecordSchema>;
 export const repositoryCodec = createCodec(RepositoryRecordSchema);
@@ -155,6 +187,10 @@ export type RepositoriesStore = ReturnType<typeof createRepositoriesStore>;
 /** Returns true for a backup that a tick of a policy or a schedule has created. A manual run and a copy are not. */
 export const isScheduledBackup = ({ policy, takenBy, copyOf }: VmBackupRecord): boolean =>
   copyOf === undefined && (policy !== undefined || /^schedule:[^/]+$/.test(takenBy));
+
+/** Returns true for a listed backup that is not corrupt and has not failed verification. Only these are coverage. */
+export const isProtecting = ({ phase, damage, verification }: VmBackupRecord): boolean =>
+  phase === 'kept' && !damage && verification?.outcome !== 'failed';
 
 /** Returns true for a backup whose restic snapshot has been stored. */
 export const hasSnapshot = (record: VmBackupRecord): record is StoredVmBackup => record.content !== null;
