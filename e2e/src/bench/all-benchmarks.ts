@@ -31,6 +31,7 @@ import { startupCpuBenchmark } from './startup-cpu';
 import { threeReplicasBenchmark } from './three-replicas';
 import { virtualIpBenchmark } from './virtual-ip';
 import { vmBackupsBenchmark } from './vm-backups';
+import { VM_RECOVERY_BENCHMARKS } from './vm-recovery';
 import { vmOperationsBenchmark, vmStartBenchmark } from './vms';
 import { largeDatabaseBenchmark } from './years';
 
@@ -63,6 +64,7 @@ export const BENCHMARKS: readonly Benchmark[] = [
   dashboardsBenchmark,
   etcdUpgradeBenchmark,
   vmBackupsBenchmark,
+  ...VM_RECOVERY_BENCHMARKS,
   vmStartBenchmark,
   vmOperationsBenchmark,
   imagesBenchmark,

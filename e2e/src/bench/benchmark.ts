@@ -26,7 +26,7 @@ export type BenchEnvironment = {
 export type BenchContext = BenchEnvironment & {
   /** The number of times to repeat each measurement. */
   readonly rounds: number;
-  /** The fraction of its data that "years" or "vm-backups" creates, from 0 to 1. The default is 1. */
+  /** The fraction of its data that "years" or a VM backup benchmark creates, from 0 to 1. The default is 1. */
   readonly share?: number;
   /** The build from `--beside`, or null. With a baseline build, only benchmarks that set `supportsBaseline` run. */
   readonly baseline: Build | null;

@@ -1,7 +1,7 @@
-/** Creates the disk and the changes that the "vm-backups" benchmark backs up. */
+/** Creates the disk and the changes that the VM backup benchmarks back up. */
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { copyFile, mkdir, open, rm, writeFile } from 'node:fs/promises';
+import { copyFile, mkdir, open, readFile, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { promisify } from 'node:util';
 
@@ -9,19 +9,43 @@ import { promisify } from 'node:util';
 export type DiskWrite = { readonly file: string; readonly offset: number; readonly length: number };
 
 const BLOCK_BYTES = 64 * 1_024;
+const SAMPLE_BYTES = 256 * 2 ** 20;
 const run = promisify(execFile);
+
+const listHostFiles = async (): Promise<{ readonly source: string; readonly sizeBytes: number }[]> => {
+  const filter = ['!', '-readable', '-prune', '-o', '-type', 'f', '-links', '1', '-size', '+16k', '-size', '-64M'];
+  const { stdout } = await run('find', ['/usr', ...filter, '-printf', '%p\t%s\n'], { maxBuffer: 2 ** 28 });
+  const lines = stdout.trim().split('\n').sort();
+  return lines.map((line) => line.split('\t')).map(([source = '', size]) => ({ source, sizeBytes: Number(size) }));
+};
+
+/**
+ * Fills up to 64 GiB of a qcow2 disk that no VM is using with the content of files in /usr. After every 256 MiB, the
+ * content repeats with other byte values, so it is unique but equally compressible. `dir` receives a temporary file.
+ */
+export const fillDisk = async (image: string, range: Omit<DiskWrite, 'file'>, dir: string): Promise<void> => {
+  const sample = Buffer.alloc(Math.min(SAMPLE_BYTES, range.length));
+  let filledBytes = 0;
+  for (const { source } of await listHostFiles())
+    if (filledBytes < sample.length) filledBytes += (await readFile(source)).copy(sample, filledBytes);
+  if (filledBytes < sample.length) throw new Error('/usr does not contain enough files; use --share');
+  const file = path.join(dir, 'sample');
+  for (let done = 0, variant = 0; done < range.length; done += sample.length, variant += 1) {
+    const content = sample.subarray(0, range.length - done).map((byte) => byte ^ variant);
+    await writeFile(file, content);
+    await applyChange(image, 'qcow2', [{ file, offset: range.offset + done, length: content.length }]);
+  }
+  await rm(file);
+};
 
 /** Creates a raw ext4 disk that is half full, with `dataBytes` of the files in /usr. Its boot sector halts the CPU. */
 export const createDisk = async (file: string, dataBytes: number): Promise<void> => {
   const tree = `${file}.files`;
   await mkdir(tree);
-  const filter = ['!', '-readable', '-prune', '-o', '-type', 'f', '-links', '1', '-size', '+16k', '-size', '-64M'];
-  const { stdout } = await run('find', ['/usr', ...filter, '-printf', '%p\t%s\n'], { maxBuffer: 2 ** 28 });
   let remainingBytes = dataBytes;
-  for (const [index, line] of stdout.trim().split('\n').sort().entries()) {
-    const [source = '', size] = line.split('\t');
-    if (Number(size) > remainingBytes) continue;
-    remainingBytes -= Number(size);
+  for (const [index, { source, sizeBytes }] of (await listHostFiles()).entries()) {
+    if (sizeBytes > remainingBytes) continue;
+    remainingBytes -= sizeBytes;
     await copyFile(source, path.join(tree, String(index)));
   }
   if (remainingBytes > dataBytes / 100) throw new Error('/usr does not contain enough files; use --share');

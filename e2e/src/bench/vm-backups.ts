@@ -4,20 +4,18 @@
  * with the build from `--beside`. docs/benchmarks/vm-backups.md describes the method.
  */
 import { execFile } from 'node:child_process';
-import { chmodSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { z } from 'zod';
 import type { Cluster } from '../harness/cluster';
-import { exitedChildrenCpuMs, treeCpuMs } from '../harness/cpu-time';
-import { createNodeHosts, createVmHelpers, getLocalAgentCommand, type NodeHost } from '../harness/node-host';
+import { exitedChildrenCpuMs } from '../harness/cpu-time';
+import { createVmHelpers } from '../harness/node-host';
 import { childEnv } from '../harness/paths';
-import { listChildPids } from '../harness/process-tree';
 import { expectSuccess } from '../harness/run-command';
-import { findNodeProcesses, hasQemu, withSpareMonitor } from '../harness/vm-processes';
+import { hasQemu, withSpareMonitor } from '../harness/vm-processes';
 import { runVmRequest, toNewVm } from '../harness/vm-requests';
-import { withBenchCluster } from './bench-cluster';
 import {
   type BenchContext,
   type Benchmark,
@@ -27,13 +25,13 @@ import {
   rowWithoutTarget,
 } from './benchmark';
 import { formatMs } from './stats';
+import { createCpuReader, type Nodes, restoreCompletely, withBackupCluster } from './vm-backup-cluster';
 import { applyChange, createChange, createDisk, type DiskWrite, toQemuIoCommand } from './vm-backup-disk';
 
 type Cost = { readonly cpuMs: number; readonly wallMs: number; readonly storedBytes: number };
 type Costs = { readonly name: string; readonly first: Cost; readonly second: Cost };
 /** `image` is the original disk, and `disk` becomes the disk after `change`. */
 type Workload = Awaited<ReturnType<typeof createWorkload>>;
-type Nodes = Record<'source' | 'storage', NodeHost>;
 type Steps = ReturnType<typeof createSteps>;
 
 const MIB = 2 ** 20;
@@ -118,26 +116,13 @@ const measureRestic = async (name: string, { dir, disk, change }: Workload): Pro
   return { name, first, second: await backUp() };
 };
 
-/** Starts one replica and two nodes, gives each node a pool with the node's name, and imports the image. */
+/** Starts the cluster, and imports the image. */
 const withCluster = <T>(context: BenchContext, workload: Workload, use: (steps: Steps) => Promise<T>): Promise<T> =>
-  withBenchCluster(context, { voters: 1 }, async (cluster) => {
-    const replica = cluster.replica(0);
-    const hosts = createNodeHosts(() => getLocalAgentCommand().with(0, context.build.binaries.executable('quorated')));
-    try {
-      const nodes = { source: await hosts.add(cluster, 'source'), storage: await hosts.add(cluster, 'storage') };
-      for (const name of Object.keys(nodes)) {
-        await createVmHelpers(replica).waitForNodeState(name, 'ready');
-        const poolDir = path.join(cluster.dir, 'backups', name);
-        mkdirSync(poolDir, { recursive: true });
-        await replica.mutate('pools.create', { metadata: { name }, spec: { path: poolDir, nodes: [name] } });
-      }
-      const importArgs = ['image', 'create', 'files', '--file', workload.image];
-      expectSuccess('the image import', await replica.quorate(importArgs, { timeoutMs: TIMEOUT_MS }));
-      return await use(createSteps(cluster, nodes, workload));
-    } finally {
-      await hosts.close();
-    }
-  }).finally(() => rmSync(context.dir, { recursive: true, force: true, maxRetries: 5 }));
+  withBackupCluster(context, async (cluster, nodes) => {
+    const importArgs = ['image', 'create', 'files', '--file', workload.image];
+    expectSuccess('the image import', await cluster.replica(0).quorate(importArgs, { timeoutMs: TIMEOUT_MS }));
+    return use(createSteps(cluster, nodes, workload));
+  });
 
 const createSteps = (cluster: Cluster, nodes: Nodes, workload: Workload) => {
   const replica = cluster.replica(0);
@@ -147,16 +132,10 @@ const createSteps = (cluster: Cluster, nodes: Nodes, workload: Workload) => {
   const { vm: getVm } = createVmHelpers(replica);
   const getDiskPath = async (name: string) =>
     path.join(nodes.source.dir, 'node/pools/local', (await getVm(name)).status.disks[0]?.volume ?? '');
-  const measureRequest = (procedure: string, input: object) => {
-    const daemons = [replica.pid(), nodes.source.agent().pid, nodes.storage.agent().pid].map(Number);
-    const children = daemons.flatMap(listChildPids);
-    const detached = findNodeProcesses(nodes.source.dir).filter(({ pid, isVm }) => isVm && !children.includes(pid));
-    const pids = [...daemons, ...detached.map(({ pid }) => pid)];
-    const readCpuMs = () => pids.reduce((sum, pid) => sum + treeCpuMs(pid), 0);
-    return measure(path.join(cluster.dir, 'backups'), readCpuMs, () => request(procedure, input));
-  };
+  const measureCluster = (work: () => Promise<void>) =>
+    measure(path.join(cluster.dir, 'backups'), createCpuReader(cluster, nodes), work);
   const backUp = (vm: string, node: keyof Nodes) =>
-    measureRequest('vmBackups.create', { vm, node, pool: node, verify: false });
+    measureCluster(() => request('vmBackups.create', { vm, node, pool: node, verify: false }));
   return {
     backUpTwice: async (name: string, node: keyof Nodes): Promise<Costs> => {
       const vm = `to-${node}`;
@@ -171,7 +150,7 @@ const createSteps = (cluster: Cluster, nodes: Nodes, workload: Workload) => {
     },
     restoreLatest: async (): Promise<Cost> => {
       const [latest] = BackupListSchema.parse(await replica.query('vmBackups.list', {})).backups;
-      const cost = await measureRequest('vmBackups.restore', { id: latest?.id, as: 'restored', node: 'source' });
+      const cost = await measureCluster(() => restoreCompletely(cluster, { id: latest?.id, node: 'source' }));
       // This comparison fails unless the VM received the change and the second backup contains it.
       await run('qemu-img', [
         'compare',
@@ -198,9 +177,10 @@ const createSteps = (cluster: Cluster, nodes: Nodes, workload: Workload) => {
   };
 };
 
-const formatTimes = ({ cpuMs, wallMs }: Cost): string => `${formatMs(cpuMs)} CPU, ${formatMs(wallMs)} elapsed`;
-const formatMib = (bytes: number): string => `${(bytes / MIB).toFixed(1)} MiB`;
-const formatRatio = (ratio: number): string => (ratio < 0.3 ? `1/${(1 / ratio).toFixed(1)}` : ratio.toFixed(2));
+export const formatTimes = ({ cpuMs, wallMs }: Omit<Cost, 'storedBytes'>): string =>
+  `${formatMs(cpuMs)} CPU, ${formatMs(wallMs)} elapsed`;
+export const formatMib = (bytes: number): string => `${(bytes / MIB).toFixed(1)} MiB`;
+export const formatRatio = (ratio: number): string => (ratio < 0.3 ? `1/${(1 / ratio).toFixed(1)}` : ratio.toFixed(2));
 
 const toTargetRows = ({ name, first, second }: Costs, restic: Costs, baseline: Costs | null): ResultRow[] => {
   const row = (label: string, ratio: number | null, limit: number): ResultRow =>

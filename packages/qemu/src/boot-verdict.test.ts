@@ -25,6 +25,7 @@ describe('decideBootVerdict', () => {
 
   it.each<[string, Partial<BootObservation>]>([
     ['login prompt', { consoleText: 'web login: ' }],
+    ['wrote 1', { writtenBytes: 2 ** 30, sinceOsWriteMs: 1_000 }],
     ['wrote 4', { writtenBytes: 4 * 2 ** 20, sinceOsWriteMs: 31_000 }],
   ])('passes with "%s"', (message, seen) =>
     expect(decide(seen)).toEqual({ outcome: 'passed', message: expect.stringContaining(message) }),

@@ -29,6 +29,8 @@ export type BootVerdict = { readonly outcome: VerificationOutcome; readonly mess
 
 /** Boot loaders write a few KiB of status. Writing this much takes an operating system with a mounted file system. */
 export const OS_WRITE_BYTES = 2 ** 20;
+/** Ends the test of a guest that writes a lot, which limits the space that the test needs. */
+const MAX_WRITE_BYTES = 2 ** 30;
 const WATCH_SECONDS = 30;
 const IDLE_TIMEOUT_MS = 120_000;
 const TOTAL_TIMEOUT_MS = 900_000;
@@ -57,6 +59,8 @@ export const decideBootVerdict = (seen: BootObservation): BootVerdict | null => 
     return pass('the test VM booted and printed its startup message on the serial console');
   if (/ login: *$/m.test(consoleText))
     return pass('the test VM booted and showed a login prompt on the serial console');
+  if (seen.writtenBytes >= MAX_WRITE_BYTES)
+    return pass(`the guest wrote ${formatBytes(seen.writtenBytes)} to its disks without a panic`);
   if (sinceOsWriteMs !== null)
     return sinceOsWriteMs > WATCH_SECONDS * 1_000
       ? pass(

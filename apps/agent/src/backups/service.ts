@@ -7,8 +7,10 @@ import { mkdir, rm } from '@quorate/kit/isolated-fs';
 import { createMutex } from '@quorate/kit/mutex';
 import { BOOT_TEST_DIR } from '@quorate/qemu/boot-test';
 import type { AgentContext, CallContext } from '../context';
+import { cloneVm } from './clone';
 import { createBackup } from './create';
 import { type BackupContext, type BackupDeps, LOCAL_POOL_LOCATION } from './deps';
+import { registerInstantRestoreCalls } from './instant-restore';
 import { restoreBackup } from './restore';
 import { removeBootTests, verifyBackup } from './verify';
 
@@ -34,16 +36,18 @@ export const startBackupService = async (
   await rm(scratch, { recursive: true, force: true });
   await mkdir(scratch, { recursive: true, mode: 0o700 });
   await removeBootTests(context);
-  // An interrupted verification or restore can leave very large files behind.
+  // An interrupted restore can leave very large files behind.
   void deps.pools
     .getDriver(LOCAL_POOL_LOCATION)
     .sweep()
     .catch((err: unknown) => logger.warn({ err }, 'failed to remove temporary files from the local pool'));
+  handle(backupCalls.clone, (input, call) => cloneVm(context, input, limitProgress(call)));
   handle(backupCalls.create, (input, call) => createBackup(context, input, limitProgress(call)));
   handle(backupCalls.restore, async (input, call) => {
     await restoreBackup(context, input, limitProgress(call));
     return {};
   });
+  registerInstantRestoreCalls(handle, context);
   // Boot tests run one at a time, because each uses memory that VM placement has not accounted for.
   const withBootTestLock = createMutex();
   handle(backupCalls.verify, (input, call) =>

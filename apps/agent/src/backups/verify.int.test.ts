@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { BACKUP_FILES, backupCalls } from '@quorate/core/compute/backup-calls';
 import { firmwareCalls } from '@quorate/core/compute/firmware';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
@@ -31,6 +31,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('backup veri
     const verify = (changes = {}) => node.call(backupCalls.verify, { ...TEST_VM, ...backup, ...changes });
 
     expect(await verify()).toMatchObject({ outcome: 'passed', consoleText: expect.stringContaining(TINY_GREETING) });
+    await expect(verify({ maxBytes: 0 })).rejects.toMatchObject({ code: 'QUOTA_EXCEEDED' });
     const settings = { hardwareVersion: 2, profile: 'windows' };
     expect(await verify({ settings, disks: [{ slot: 1 }] })).toMatchObject(failure('no bootable disk'));
     expect(await verify({ treeId: '0'.repeat(64) })).toMatchObject(failure('cannot be restored'));
@@ -42,7 +43,13 @@ describe.skipIf(installedQemu === null || installedRestic === null)('backup veri
     const corrupt = readFileSync(pack).fill(0, 100_000, 100_016);
     rmSync(pack);
     writeFileSync(pack, corrupt);
-    expect(await verify()).toMatchObject(failure('seed.raw cannot be restored'));
+    const corruption = { ...failure('cannot be restored'), isRepositoryCorrupt: true, packIds: [basename(pack)] };
+    expect(await verify()).toMatchObject(corruption);
+    // Data that counts as verified is not read back, but the boot test still notices if its own data is gone.
+    const { snapshotId, treeId } = backup;
+    expect(await verify({ verified: { snapshotId, treeId } })).toMatchObject({ outcome: 'passed' });
+    rmSync(pack);
+    expect(await verify({ verified: { snapshotId, treeId } })).toMatchObject(corruption);
     // An unavailable destination says nothing about the backup.
     renameSync(repository, `${repository}-unmounted`);
     await expect(verify()).rejects.toMatchObject({ code: 'REPOSITORY_MISSING' });

@@ -1,4 +1,4 @@
-/** Verifies a VM backup: checks all of its data, and then boots a temporary VM without a network from it. */
+/** Verifies a VM backup: reads its new data back, and then boots a temporary VM without a network from it. */
 
 import { randomUUID } from 'node:crypto';
 import { freemem } from 'node:os';
@@ -9,28 +9,33 @@ import {
   backupDiskFile,
   MAX_BOOT_TEST_OUTPUT_CHARS,
 } from '@quorate/core/compute/backup-calls';
+import { isDataLoss, PackIdsSchema } from '@quorate/core/compute/repository-calls';
 import type { VmDisk, VmSpec, Volume } from '@quorate/core/compute/vm';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { formatBytes } from '@quorate/core/text/format';
-import { copyFile, mkdir, readdir } from '@quorate/kit/isolated-fs';
+import { mkdir, readdir, stat } from '@quorate/kit/isolated-fs';
 import { type BootTestResult, bootTestRunName, runBootTest } from '@quorate/qemu/boot-test';
+import { writeSmallVolume } from '@quorate/qemu/firmware/small-volume';
 import { stopSwtpm } from '@quorate/qemu/firmware/swtpm';
 import type { Qemu } from '@quorate/qemu/probe';
 import { findQemu } from '@quorate/qemu/process';
 import { removeRunDirectory } from '@quorate/qemu/remove-run-directory';
 import type { z } from 'zod';
 import type { CallContext } from '../context';
-import { withWriteLimit } from '../pools/driver';
+import { withSpaceWatch } from '../pools/etcd-space';
 import type { BackupContext } from './deps';
-import { restoreFile } from './restore';
+import { withScratchLimit } from './scratch-limit';
+import { type BackupServer, serveBackup } from './serve';
 
 type Input = z.output<typeof backupCalls.verify.input>;
-/** `getSourcePath` returns the standalone qcow2 file of a volume, which the test does not change. */
-type TestVm = Pick<Input, 'cpus' | 'memoryBytes' | 'settings'> &
-  Pick<VmSpec, 'disks' | 'firmwareVars' | 'tpmState'> & { readonly getSourcePath: (volume: Volume) => string };
+type Result = z.input<typeof backupCalls.verify.output>;
+/** `dir` is the working directory of QEMU, which contains the NBD socket and a file for each volume. */
+type TestVm = { readonly spec: VmSpec; readonly dir: string; readonly server: BackupServer };
 
+const SOCKET = 'backup.sock';
+const STAT_BLOCK_BYTES = 512;
 const MAX_MESSAGE_CHARS = 1_000;
 
 const failed = (message: string): BootTestResult => ({
@@ -50,13 +55,8 @@ export const removeBootTests = async ({ bootTestRoot, launcher }: BackupContext)
   }
 };
 
-/** Implements `backupCalls.verify`. restic checks the hash of every chunk that it restores. */
-export const verifyBackup = async (
-  context: BackupContext,
-  input: Input,
-  call: CallContext,
-): Promise<BootTestResult> => {
-  const { pools } = context;
+/** Implements `backupCalls.verify`. */
+export const verifyBackup = async (context: BackupContext, input: Input, call: CallContext): Promise<Result> => {
   const { pool, files } = input;
   requireResources(context, input);
   const findVolume = (name: string) => {
@@ -69,34 +69,64 @@ export const verifyBackup = async (
     if (found === undefined) return failed(`the backup does not contain disk ${disk.slot}`);
     disks.push({ ...disk, ...found, image: null });
   }
-  let restoredBytes = 0;
-  const charge = (bytes: number): void => {
-    restoredBytes += bytes;
-    if (restoredBytes > (input.maxBytes ?? Number.POSITIVE_INFINITY))
-      throw new AppError('QUOTA_EXCEEDED', { message: "the boot test would exceed the project's share of the pool" });
-  };
-  return pools.getDriver(pool).withWorkspace(async ({ dir }) => {
-    const getSourcePath = ({ name }: { readonly name: string }): string => join(dir, `${name}.qcow2`);
-    for (const file of files) {
-      const target = { path: getSourcePath(file), format: 'qcow2' } as const;
-      await pools.tool.create({ ...target, sizeBytes: file.sizeBytes, base: null }, call.signal);
-      try {
-        await restoreFile(context, { ...input, file, target, charge }, call);
-      } catch (error) {
-        // Other errors, such as an unreachable destination, say nothing about the backup.
-        if (!isAppError(error) || !['REPOSITORY_CORRUPT', 'NOT_FOUND'].includes(error.code)) throw error;
-        const isRepositoryCorrupt = error.code === 'REPOSITORY_CORRUPT';
-        return { ...failed(`${file.name} cannot be restored: ${error.message}`), isRepositoryCorrupt };
-      }
-    }
-    const firmwareVars = findVolume(BACKUP_FILES.firmwareVars)?.volume;
-    const tpmState = findVolume(BACKUP_FILES.tpmState)?.volume;
-    const vm = { ...input, disks, firmwareVars, tpmState, getSourcePath };
-    return withWriteLimit(pools.getDriver(pool), call.signal, (signal) => bootTestVm(context, vm, { ...call, signal }));
-  });
+  const firmwareVars = findVolume(BACKUP_FILES.firmwareVars)?.volume;
+  const tpmState = findVolume(BACKUP_FILES.tpmState)?.volume;
+  const spec = buildTestSpec(input, { disks, firmwareVars, tpmState });
+  const dir = join(context.bootTestRoot, spec.id);
+  // As with regular VMs, QEMU may run as another user, and no other user must be able to reach its directory.
+  await mkdir(context.bootTestRoot, { recursive: true, mode: 0o700 });
+  await mkdir(dir, { mode: 0o711 });
+  try {
+    return await readAndBoot(context, { ...input, spec, dir }, call);
+  } catch (error) {
+    // Other errors, such as an unreachable destination, say nothing about the backup.
+    if (!isAppError(error) || !['REPOSITORY_CORRUPT', 'NOT_FOUND'].includes(error.code)) throw error;
+    return {
+      ...failed(`the backup cannot be restored: ${error.message}`),
+      isRepositoryCorrupt: isDataLoss(error),
+      packIds: PackIdsSchema.safeParse(error.data['packIds']).data,
+    };
+  } finally {
+    await removeRunDirectory(dir);
+  }
 };
 
-const requireResources = ({ qemu }: BackupContext, { memoryBytes }: Pick<TestVm, 'memoryBytes'>): Qemu => {
+/** Throws the error of a failed read, because the guest's behavior after that read says nothing about its boot. */
+const readAndBoot = async (
+  context: BackupContext,
+  input: Input & Omit<TestVm, 'server'>,
+  { signal, progress }: CallContext,
+): Promise<BootTestResult> => {
+  const readFailure = new AbortController();
+  const onReadError = async (error: unknown) => {
+    readFailure.abort(error);
+    return 'fail' as const;
+  };
+  const server = await serveBackup(context, { ...input, socketPath: join(input.dir, SOCKET), onReadError }, signal);
+  try {
+    progress({ percent: null, message: 'verifying the data' });
+    const readBytes = await server.reader.readBack({
+      verified: input.verified,
+      onProgress: (bytes) => progress({ percent: null, message: `verifying the data (${formatBytes(bytes)} read)` }),
+    });
+    progress({ percent: null, message: 'running the boot test without a network' });
+    const { outcome, message, consoleText } = await bootTestVm(
+      context,
+      { ...input, server },
+      AbortSignal.any([signal, readFailure.signal]),
+    ).finally(() => readFailure.signal.throwIfAborted());
+    const checked = `${input.verified === undefined ? 'all' : 'the new'} data passed the integrity checks`;
+    return {
+      outcome,
+      message: `${checked} (${formatBytes(readBytes)} read); ${message}`.slice(0, MAX_MESSAGE_CHARS),
+      consoleText: consoleText.slice(-MAX_BOOT_TEST_OUTPUT_CHARS),
+    };
+  } finally {
+    await server.close();
+  }
+};
+
+const requireResources = ({ qemu }: BackupContext, { memoryBytes }: Pick<VmSpec, 'memoryBytes'>): Qemu => {
   if (qemu === null)
     throw new AppError('QEMU_MISSING', {
       message: 'cannot run the boot test because QEMU is not installed on this node',
@@ -109,47 +139,49 @@ const requireResources = ({ qemu }: BackupContext, { memoryBytes }: Pick<TestVm,
 };
 
 /** The seed is not attached, because cloud-init would wait for NICs that the test VM does not have. */
-const buildTestSpec = (id: string, { settings, cpus, memoryBytes, disks, firmwareVars, tpmState }: TestVm): VmSpec => ({
+const buildTestSpec = (
+  { settings, cpus, memoryBytes }: Input,
+  volumes: Pick<VmSpec, 'disks' | 'firmwareVars' | 'tpmState'>,
+): VmSpec => ({
   ...getVmSettings(settings ?? {}),
-  ...{ id, name: 'boot-test', project: DEFAULT_PROJECT, cpus, memoryBytes, disks, firmwareVars, tpmState },
+  ...{ id: randomUUID(), name: 'boot-test', project: DEFAULT_PROJECT, cpus, memoryBytes, ...volumes },
   ...{ iso: null, seed: null, nics: [], ha: false, snapshots: [], createdAt: '', createdBy: '' },
   // This node may have another CPU than the VM's node, and the test VM has only disks to boot from.
   cpuModel: 'host',
   bootOrder: ['disk'],
 });
 
-/** Boots a temporary VM from overlays on top of the verified files. */
-const bootTestVm = async (
-  context: BackupContext,
-  vm: TestVm,
-  { signal, progress }: CallContext,
-): Promise<BootTestResult> => {
-  const { launcher, pools, bootTestRoot } = context;
-  const qemu = requireResources(context, vm);
-  const spec = buildTestSpec(randomUUID(), vm);
-  const dir = join(bootTestRoot, spec.id);
-  // As with regular VMs, QEMU may run as another user, and no other user must be able to reach its directory.
-  await mkdir(bootTestRoot, { recursive: true, mode: 0o700 });
-  await mkdir(dir, { mode: 0o711 });
-  try {
-    const getPath = ({ name }: Volume): string => join(dir, name);
-    for (const { volume, sizeBytes } of vm.disks) {
-      const base = { name: vm.getSourcePath(volume), format: 'qcow2' };
-      await pools.tool.create({ path: getPath(volume), format: 'qcow2', sizeBytes, base }, signal);
-    }
-    for (const volume of [vm.firmwareVars, vm.tpmState])
-      if (volume !== undefined) await copyFile(vm.getSourcePath(volume), getPath(volume));
-    progress({ percent: null, message: 'running the boot test without a network' });
-    const { prepareRun, releaseTpm } = context.vms.firmware.forTemporaryVm(getPath);
-    const { outcome, message, consoleText } = await prepareRun({ spec, dir }, signal)
-      .then((firmware) => runBootTest({ qemu, launcher, spec, dir, getPath, firmware }, signal))
-      .finally(() => releaseTpm({ spec, dir }));
-    return {
-      outcome,
-      message: `the disks passed the checksum and integrity checks; ${message}`.slice(0, MAX_MESSAGE_CHARS),
-      consoleText: consoleText.slice(-MAX_BOOT_TEST_OUTPUT_CHARS),
-    };
-  } finally {
-    await removeRunDirectory(dir);
+/** Boots a temporary VM from overlays on top of the backup's NBD exports. */
+const bootTestVm = async (context: BackupContext, vm: Input & TestVm, signal: AbortSignal): Promise<BootTestResult> => {
+  const { launcher, pools, scratch } = context;
+  const { spec, dir, server, files, pool, maxBytes = Number.POSITIVE_INFINITY } = vm;
+  const qemu = requireResources(context, spec);
+  const getPath = ({ name }: Pick<Volume, 'name'>): string => join(dir, name);
+  for (const { volume, sizeBytes } of spec.disks) {
+    // The relative path stays within the length limit of a socket address.
+    const base = { name: `nbd+unix:///${volume.name}?socket=${SOCKET}`, format: 'raw' };
+    await pools.tool.create({ path: getPath(volume), format: 'qcow2', sizeBytes, base }, signal);
   }
+  for (const file of files.filter(({ name }) => name === spec.firmwareVars?.name || name === spec.tpmState?.name)) {
+    const disk = await server.reader.openDisk(file);
+    const content = Buffer.alloc(file.sizeBytes);
+    await disk.read(content, 0);
+    await writeSmallVolume({ img: qemu.img, scratch, signal }, getPath(file), content);
+  }
+  const { prepareRun, releaseTpm } = context.vms.firmware.forTemporaryVm(getPath);
+  const boot = (limited: AbortSignal): Promise<BootTestResult> =>
+    prepareRun({ spec, dir }, limited)
+      .then((firmware) => runBootTest({ qemu, launcher, spec, dir, getPath, firmware }, limited))
+      .finally(() => releaseTpm({ spec, dir }));
+  const readHeadroomBytes = async (): Promise<number> => {
+    const overlays = await Promise.all(spec.disks.map(({ volume }) => stat(getPath(volume))));
+    return overlays.reduce((bytes, { blocks }) => bytes - blocks * STAT_BLOCK_BYTES, maxBytes);
+  };
+  const createError = (): AppError =>
+    new AppError('QUOTA_EXCEEDED', { message: "the boot test would exceed the project's share of the pool" });
+  if ((await readHeadroomBytes()) < 0) throw createError();
+  const scratchFiles = spec.disks.map(({ sizeBytes }) => ({ scratchPool: pool, scratchBytes: sizeBytes }));
+  return withScratchLimit({ readSpace: () => pools.getDriver(pool).space(), signal }, scratchFiles, (limited) =>
+    withSpaceWatch({ readHeadroomBytes, createError, signal: limited }, boot),
+  );
 };

@@ -1,6 +1,7 @@
 // Implements `quorate vm backup`, which creates, verifies, restores and deletes copies of a VM's disks.
 
 import {
+  BACKUP_DAMAGE_TEXTS,
   CopyVmBackupInputSchema,
   describeReplacedProject,
   describeUnsupportedBackups,
@@ -24,15 +25,23 @@ import type { Session } from '../session';
 import { formatBytes, formatTimeAgo, formatTimestamp } from '../view/format';
 import { formatKeyValues, formatTable, sanitizeLine } from '../view/table';
 import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { undeleteVmBackupCommand } from './undelete';
+import { vmBackupFilesCommand } from './vm-backup-files';
 import { vmBackupPolicyCommand, vmBackupStatusCommand } from './vm-backup-policy';
 import { formatLocation, repositoryCommand } from './vm-backup-repository';
+import {
+  COPY_FIRST_OPTION,
+  describeBackgroundCopy,
+  undoRestoreCommand,
+  waitForRestoreCommand,
+} from './vm-instant-restore';
 import { createInPlaceOption, type InPlaceOptions, restoreInPlace } from './vm-restore-in-place';
 import { followTask, NO_WAIT_OPTION, runTask, type TaskOptions, VM_ARGUMENT, YES_OPTION } from './vm-task';
 
 type PlacementOptions = TaskOptions & { readonly node?: string; readonly pool?: string };
 
 const ID_ARGUMENT = ['<id>', 'ID of the VM backup (see "quorate vm backup list")'] as const;
-const DeleteResultSchema = z.object({ isDataKept: z.boolean() });
+const DeleteResultSchema = z.object({ isDataKept: z.boolean(), recoverableUntil: z.string().nullish() });
 const OUTCOME_LABELS = { passed: 'passed', failed: 'FAILED', inconclusive: 'inconclusive' } as const;
 
 const withNoWaitOption = (command: Command): Command => command.option(...NO_WAIT_OPTION);
@@ -50,6 +59,10 @@ const withDestinationOptions = (command: Command): Command =>
     )
     .option('--pool <pool>', 'directory pool to store the backup in, such as an NFS mount (default: "local")');
 const formatMode = ({ isIncremental }: VmBackup): string => (isIncremental ? 'incremental' : 'full');
+const formatVerification = ({ damage, verification }: VmBackup): string => {
+  if (damage !== null) return 'CORRUPT';
+  return verification === null ? 'not verified' : OUTCOME_LABELS[verification.outcome];
+};
 const formatVm = ({ vm, isOrphaned }: VmBackup): string => (isOrphaned ? `${vm} (orphaned)` : vm);
 const getBackup = (client: QuorateClient, id: string) =>
   client.request(VmBackupSchema, (api, callOptions) => api.vmBackups.get.query({ id }, callOptions));
@@ -58,7 +71,7 @@ const describeFreeze = (wasFrozen: boolean): string =>
   wasFrozen ? 'frozen by the guest agent' : 'not frozen (the backup is crash-consistent)';
 
 const formatBackup = (backup: VmBackup, { terminal }: Session): string => {
-  const { id, vm, takenAt, takenBy, wasRunning, wasFrozen, sizeBytes, verification } = backup;
+  const { id, vm, takenAt, takenBy, wasRunning, wasFrozen, sizeBytes, verification, damage } = backup;
   return formatKeyValues([
     ['ID', id],
     ['VM', `${vm} (${wasRunning ? 'running' : 'stopped'} during the backup)`],
@@ -72,6 +85,7 @@ const formatBackup = (backup: VmBackup, { terminal }: Session): string => {
     ['restic snapshot', backup.snapshotId.slice(0, 8)],
     ['Read', `${formatBytes(backup.readBytes)} (${formatMode(backup)})`],
     ['Stored', formatBytes(sizeBytes)],
+    ['Corrupt', damage && `${BACKUP_DAMAGE_TEXTS[damage.reason]} (found ${formatTimeAgo(damage.at, terminal.now())})`],
     [
       'Verification',
       verification === null
@@ -136,12 +150,15 @@ const listCommand: CommandFactory = (run) =>
   ])
     .argument('[vm]', 'show only the backups of this VM')
     .option('--orphaned', 'show only the backups of VMs that were deleted or moved, even if a new VM has the same name')
+    .option('--deleted', 'show the deleted backups that can be undeleted')
     .action(
-      run(async (session, { orphaned }: { readonly orphaned?: boolean }, [vm]) => {
-        const input = validateInput(ListVmBackupsInputSchema, { vm, orphaned }, 'vm backup list');
+      run(async (session, { orphaned, deleted }: { readonly orphaned?: boolean; readonly deleted?: boolean }, [vm]) => {
+        const input = validateInput(ListVmBackupsInputSchema, { vm, orphaned, deleted }, 'vm backup list');
         const list = await (await session.connect()).request(ListVmBackupsOutputSchema, (api, callOptions) =>
           api.vmBackups.list.query(input, callOptions),
         );
+        const formatDeadline = ({ recoverableUntil }: VmBackup) =>
+          recoverableUntil ? formatTimestamp(recoverableUntil, session.terminal.now()) : '';
         const formatBackupTable = (backups: readonly VmBackup[]) =>
           formatTable<VmBackup>(
             [
@@ -150,11 +167,8 @@ const listCommand: CommandFactory = (run) =>
               { title: 'CREATED', cell: ({ takenAt }) => formatTimeAgo(takenAt, session.terminal.now()) },
               { title: 'STORED', cell: ({ sizeBytes }) => formatBytes(sizeBytes), align: 'right', extra: 1 },
               { title: 'LOCATION', cell: formatLocation },
-              {
-                title: 'VERIFICATION',
-                cell: ({ verification }) =>
-                  verification === null ? 'not verified' : OUTCOME_LABELS[verification.outcome],
-              },
+              { title: 'VERIFICATION', cell: formatVerification },
+              ...(deleted ? [{ title: 'RECOVERABLE UNTIL', cell: formatDeadline }] : []),
               { title: 'MODE', cell: formatMode, isWideOnly: true },
               { title: 'VM STATE', cell: ({ wasRunning }) => (wasRunning ? 'running' : 'stopped'), isWideOnly: true },
               { title: 'FROZEN', cell: ({ wasFrozen }) => (wasFrozen ? 'yes' : 'no'), isWideOnly: true },
@@ -164,10 +178,11 @@ const listCommand: CommandFactory = (run) =>
             session.terminal,
           );
         const hint = vm && !orphaned ? ' To list the backups of an earlier VM with this name, add --orphaned.' : '';
+        const empty = deleted
+          ? 'No deleted VM backups found.'
+          : 'No VM backups found. To create a backup, run "quorate vm backup create VM".';
         printResult(session, list, () =>
-          list.backups.length === 0
-            ? `No VM backups found. To create a backup, run "quorate vm backup create VM".${hint}\n`
-            : formatBackupTable(list.backups),
+          list.backups.length === 0 ? `${empty}${hint}\n` : formatBackupTable(list.backups),
         );
       }),
     );
@@ -194,7 +209,7 @@ const verifyCommand: CommandFactory = (run) =>
   withNoWaitOption(
     defineCommand(
       'verify',
-      'Verify a VM backup. Quorate restores the backup and boots it in a temporary VM that has no network.',
+      'Verify a VM backup. Quorate reads all of its data, and boots it in a temporary VM that has no network.',
       ['quorate vm backup verify "$ID"'],
     ),
   )
@@ -244,7 +259,7 @@ const restoreCommand: CommandFactory = (run) =>
       '--node <node>',
       'node to create the VM on (default: the node with the smallest share of its memory allocated)',
     )
-    .option('--pool <pool>', `storage pool for the disks (default: the original's pool, or "local" for a copy)`)
+    .option('--pool <pool>', "storage pool for all disks (default: each disk's original pool)")
     .option(
       '--network <name[=address]>',
       "network for a NIC, instead of the original's networks, IP addresses and port forwarding rules; repeat for more NICs",
@@ -255,20 +270,21 @@ const restoreCommand: CommandFactory = (run) =>
     .option('--no-isolated', 'let a copy join the load balancers that select it, and connect it to bridge networks')
     .option('--no-ha', 'restore the VM without high availability')
     .option('--start', 'start the VM after the restore')
+    .option(...COPY_FIRST_OPTION)
     .action(
       run(async (session, options: RestoreOptions, [id = '']) => {
         validateInput(OneVmBackupSchema, { id }, 'vm backup restore');
         if (options.inPlace || options.deleteSnapshots) return restoreInPlace(session, id, options);
-        const { wait, name, node, pool, network, newIdentity, isolated, ha, start = false } = options;
+        const { wait, name, node, pool, network, newIdentity, isolated, ha, copyFirst, start = false } = options;
         const newName = name ?? (await getBackup(await session.connect(), id)).vm;
         const nics = network === false ? [] : network?.map(parseNicOption);
         const input = validateInput(
           RestoreVmBackupInputSchema,
-          { id, as: newName, node, pool, start, nics, newIdentity, isolated, ha: ha ? undefined : false },
+          { id, as: newName, node, pool, start, copyFirst, nics, newIdentity, isolated, ha: ha ? undefined : false },
           'vm backup restore',
         );
-        const formatSuccess = (task: { readonly node: string }) =>
-          `Restored the backup as VM ${newName} on node ${task.node}. The VM is ${start ? 'running' : 'stopped'}.`;
+        const formatSuccess = async (task: { readonly node: string; readonly name: string }, client: QuorateClient) =>
+          `Restored the backup as VM ${newName} on node ${task.node}. The VM is ${start ? 'running' : 'stopped'}.${await describeBackgroundCopy(client, task.name)}`;
         await runTask(session, {
           wait,
           request: (api, callOptions) => api.vmBackups.restore.mutate(input, callOptions),
@@ -305,7 +321,11 @@ const scanCommand: CommandFactory = (run) =>
     );
 
 const deleteCommand: CommandFactory = (run) =>
-  withNoWaitOption(defineCommand('delete', 'Delete a VM backup.', ['quorate vm backup delete "$ID"']))
+  withNoWaitOption(
+    defineCommand('delete', 'Delete a VM backup. It can be undeleted during the recovery period.', [
+      'quorate vm backup delete "$ID"',
+    ]),
+  )
     .argument(...ID_ARGUMENT)
     .option(...YES_OPTION)
     .action(
@@ -325,10 +345,14 @@ const deleteCommand: CommandFactory = (run) =>
         );
         if (!wait) return printResult(session, task, () => `${task.jobId}\n`);
         const { result } = await followTask(session, client, task.jobId);
+        const { isDataKept, recoverableUntil } = DeleteResultSchema.safeParse(result).data ?? {};
+        const recovery = recoverableUntil
+          ? ` It can be undeleted until ${formatTimestamp(recoverableUntil, session.terminal.now())}.`
+          : '';
         printResult(session, task, () =>
-          DeleteResultSchema.safeParse(result).data?.isDataKept
+          isDataKept
             ? `Removed VM backup ${id} from the list. Its data was not deleted, because its location is read-only or no longer part of the cluster.\n`
-            : `Deleted VM backup ${id}.\n`,
+            : `Deleted VM backup ${id}.${recovery}\n`,
         );
       }),
     );
@@ -342,9 +366,13 @@ export const vmBackupCommand = defineCommandGroup(
     showCommand,
     verifyCommand,
     restoreCommand,
+    waitForRestoreCommand,
+    undoRestoreCommand,
+    vmBackupFilesCommand,
     copyCommand,
     scanCommand,
     deleteCommand,
+    undeleteVmBackupCommand,
     vmBackupStatusCommand,
     vmBackupPolicyCommand,
     repositoryCommand,

@@ -9,6 +9,7 @@ import { ComputeNameSchema, FullNameSchema, VmIdSchema } from '../compute/vm';
 import { ProjectNameSchema } from '../resources/names';
 import { pluralize } from '../text/format';
 import { JobIdSchema } from './jobs';
+import { CopyFirstSchema } from './vm-instant-restore';
 import { NicRequestSchema } from './vm-spec';
 
 /**
@@ -27,12 +28,29 @@ export const VmBackupIdSchema = JobIdSchema;
 const VerificationSchema = z.object({
   at: z.string(),
   outcome: VerificationOutcomeSchema.describe(
-    '`inconclusive` means that the data was restored, but that the guest showed no activity in the boot test.',
+    '`inconclusive` means that the data is intact, but that the guest showed no activity in the boot test.',
   ),
   /** What the test observed, or why it failed. */
   message: z.string(),
   consoleText: z.string().describe('The last console output of the boot test. Empty for users with the viewer role.'),
 });
+
+/** Why a backup cannot be restored completely, and when that was found. */
+export const BackupDamageSchema = z.object({
+  at: z.string(),
+  reason: z
+    .enum(['missing-data', 'missing-snapshot', 'unreadable-data', 'unreadable-repository'])
+    .describe('`missing-data` ends when a later backup stores the same data again.'),
+});
+export type BackupDamage = z.infer<typeof BackupDamageSchema>;
+
+/** The explanation of each reason, for the CLI, the dashboard and events. */
+export const BACKUP_DAMAGE_TEXTS = {
+  'missing-data': 'the repository has lost data that the backup needs',
+  'missing-snapshot': 'the restic snapshot is missing or corrupt',
+  'unreadable-data': 'some of the data cannot be read',
+  'unreadable-repository': 'the repository is missing or cannot be opened',
+} satisfies Record<BackupDamage['reason'], string>;
 
 /** A storage pool on a node, or the object store for cluster backups. Every node of a shared pool has access. */
 const LocationSchema = z.discriminatedUnion('kind', [
@@ -54,6 +72,10 @@ export const VmBackupSchema = z.object({
     .string()
     .nullable()
     .describe('Until this time, only an administrator can delete the backup. Null if its retention has ended.'),
+  recoverableUntil: z
+    .string()
+    .optional()
+    .describe('Present for a deleted backup, which can be undeleted until this time.'),
   /** True if the VM was running. The disks are then only crash-consistent, unless `wasFrozen` is true. */
   wasRunning: z.boolean(),
   /** True if the QEMU guest agent froze the guest's file systems for the backup. */
@@ -73,6 +95,7 @@ export const VmBackupSchema = z.object({
   disks: z.array(z.object({ virtualBytes: z.number() })),
   /** The result of the boot test, or null if the backup was never tested. */
   verification: VerificationSchema.nullable(),
+  damage: BackupDamageSchema.nullable().describe('Set if the backup is corrupt. It then does not count as coverage.'),
 });
 export type VmBackup = z.infer<typeof VmBackupSchema>;
 
@@ -81,6 +104,7 @@ export const ListVmBackupsInputSchema = z.object({
     'Filter by VM name. If a VM has this name, the orphaned backups of earlier VMs are omitted by default.',
   ),
   orphaned: z.boolean().optional().describe('Filter by whether the VM was deleted or moved to another project.'),
+  deleted: z.boolean().optional().describe('List the deleted backups that can be undeleted instead.'),
 });
 export type ListVmBackupsInput = z.output<typeof ListVmBackupsInputSchema>;
 /** The VM backups, newest first. */
@@ -178,6 +202,7 @@ export const RestoreVmBackupInputSchema = OneVmBackupSchema.extend({
       'NICs of the new VM. Default: the networks of the original VM, with new addresses and no port forwarding unless the VM replaces the original.',
     ),
   start: z.boolean().default(false),
+  copyFirst: CopyFirstSchema,
 });
 export type RestoreVmBackupInput = z.output<typeof RestoreVmBackupInputSchema>;
 
@@ -185,6 +210,13 @@ export const DeleteVmBackupInputSchema = OneVmBackupSchema.extend({
   confirm: z.string().max(64).optional().describe('The name of the backed-up VM, as confirmation.'),
 });
 export type DeleteVmBackupInput = z.output<typeof DeleteVmBackupInputSchema>;
+
+/** Explains why a project, a pool or a node is still in use after its backups were deleted. */
+export const DELETED_BACKUPS_HINT =
+  'Deleted backups stay until their recovery period ends, unless root on a replica runs "quorated backup purge".';
+
+/** The repository whose next prune frees the space of a backup that root has removed. */
+export const PurgeVmBackupOutputSchema = z.object({ id: z.string(), repository: z.string() });
 
 export const CopyVmBackupInputSchema = OneVmBackupSchema.extend(VmBackupDestinationSchema.shape);
 export type CopyVmBackupInput = z.output<typeof CopyVmBackupInputSchema>;
@@ -235,7 +267,15 @@ export const BackupRepositorySchema = z.object({
   backupCount: z.number().int(),
   sizeBytes: z.number().describe('The size after the last prune, plus the size of the backups since then.'),
   prunedAt: z.string().nullable(),
-  lastCheck: z.object({ at: z.string(), isIntact: z.boolean(), readData: z.boolean(), output: z.string() }).nullable(),
+  lastCheck: z
+    .object({
+      at: z.string(),
+      isIntact: z.boolean(),
+      readData: z.boolean(),
+      isDaily: z.boolean().optional().describe('True if the daily check passed, which reads a share of the data.'),
+      output: z.string(),
+    })
+    .nullable(),
 });
 export type BackupRepository = z.infer<typeof BackupRepositorySchema>;
 export const ListBackupRepositoriesOutputSchema = z.object({ repositories: z.array(BackupRepositorySchema) });

@@ -6,7 +6,7 @@
 
 import { z } from 'zod';
 import { nodeCall } from './link';
-import { RepositoryAccessSchema, ResticIdSchema } from './repository-calls';
+import { PackIdsSchema, RepositoryAccessSchema, ResticIdSchema } from './repository-calls';
 import { MAX_DISKS, SlottedDiskSchema, VmIdSchema, VmSpecSchema, VolumeSchema } from './vm';
 import { VM_SETTING_FIELDS } from './vm-settings';
 
@@ -35,7 +35,7 @@ export const BackupFileSchema = z.object({
 export type BackupFile = z.infer<typeof BackupFileSchema>;
 const BackupFilesSchema = z.array(BackupFileSchema).max(MAX_BACKUP_VOLUMES);
 
-/** `inconclusive` means that the data was restored, but that the boot test could not tell whether the guest boots. */
+/** `inconclusive` means that the data is intact, but that the boot test could not tell whether the guest boots. */
 export const VerificationOutcomeSchema = z.enum(['passed', 'failed', 'inconclusive']);
 export type VerificationOutcome = z.infer<typeof VerificationOutcomeSchema>;
 
@@ -49,7 +49,22 @@ const TestVmSchema = VmSpecSchema.pick({ cpus: true, memoryBytes: true }).extend
   settings: z.object(VM_SETTING_FIELDS).optional(),
 });
 
+const RestoreTargetSchema = z.object({ id: VmIdSchema, restoreId: z.string().max(256) });
+
 export const backupCalls = {
+  /**
+   * Copies the attached disks and the firmware volumes of a VM that may be running, as of one instant, to new volumes
+   * in the same pools. Does nothing if all of those volumes exist. Throws `CONFLICT` if the VM has other disks.
+   */
+  clone: nodeCall(
+    'backup.clone',
+    z.object({
+      id: VmIdSchema,
+      to: VmSpecSchema.pick({ disks: true, firmwareVars: true, tpmState: true }),
+    }),
+    /** `wasFrozen` is null if an earlier call has created the volumes. */
+    z.object({ wasFrozen: z.boolean().nullable() }),
+  ),
   /**
    * Stores the attached disks of a running or stopped VM as of one instant, together with its seed and firmware state.
    * The node reads only the changed blocks if it has tracked them since an earlier snapshot that is still in the
@@ -97,15 +112,38 @@ export const backupCalls = {
     }),
     z.object({}),
   ),
+  /** Like `restore`, but creates disks that have no data yet and the backup as their backing file. */
+  prepareRestore: nodeCall(
+    'backup.prepare-restore',
+    SnapshotInputSchema.extend({ files: z.array(BackupFileSchema.extend({ volume: VolumeSchema })).max(MAX_DISKS) }),
+    z.object({}),
+  ),
   /**
-   * Restores `files` to temporary files in the directory pool `pool`, and boots a VM without a network from them. A bad
-   * backup is not an error: the outcome is `failed`. Throws `POOL_FULL`, or `NODE_UNSCHEDULABLE` if memory is short.
+   * Waits until the node has the VM with this instant restore, and no `copyRestore` call is running for it. `problem` is
+   * the reason why the caller's last attempt failed, which the node shows in the VM's status.
+   */
+  awaitRestore: nodeCall(
+    'backup.await-restore',
+    RestoreTargetSchema.extend({ problem: z.string().nullable() }),
+    z.object({ isComplete: z.boolean() }),
+  ),
+  /**
+   * Serves the backup to the VM and copies its disks, until they are complete. Throws `VM_BUSY` if another call is
+   * running, or the error of the repository. The guest's reads then wait for the next call.
+   */
+  copyRestore: nodeCall('backup.copy-restore', SnapshotInputSchema.extend(RestoreTargetSchema.shape), z.object({})),
+  /**
+   * Reads the data of a backup back, and boots a VM without a network from the repository. The guest's writes take
+   * space in the pool `pool`, which is the node's local pool. A bad backup is not an error: the outcome is `failed`.
+   * Throws `POOL_FULL`, or `NODE_UNSCHEDULABLE` if memory is short.
    */
   verify: nodeCall(
     'backup.verify',
     SnapshotInputSchema.extend(TestVmSchema.shape).extend({
       pool: VolumeSchema.shape.pool,
-      /** The call throws `QUOTA_EXCEEDED` before it restores more data than this. */
+      /** A verified snapshot in the same repository. The data that both snapshots share is not read again. */
+      verified: z.object({ snapshotId: ResticIdSchema, treeId: ResticIdSchema }).optional(),
+      /** The call throws `QUOTA_EXCEEDED` if the guest's writes take more space than this. */
       maxBytes: z.number().int().min(0).optional(),
       files: BackupFilesSchema,
       disks: z.array(SlottedDiskSchema.pick({ slot: true, bus: true, serial: true })).max(MAX_DISKS),
@@ -115,6 +153,8 @@ export const backupCalls = {
       message: z.string().max(1_000),
       /** True if the verification failed because the repository could not provide the data. */
       isRepositoryCorrupt: z.boolean().optional(),
+      /** The packs that are missing or corrupt, if they are known. */
+      packIds: PackIdsSchema.optional(),
       consoleText: z.string().max(MAX_BOOT_TEST_OUTPUT_CHARS),
     }),
   ),

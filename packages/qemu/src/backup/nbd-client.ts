@@ -7,6 +7,20 @@ import { type ConnectOpts, Socket, type SocketConstructorOpts } from 'node:net';
 import { AppError } from '@quorate/core/errors/app-error';
 import { createMutex } from '@quorate/kit/mutex';
 import { connectSocket } from '../sockets';
+import {
+  ALLOCATION_CONTEXT,
+  CHUNK,
+  CHUNK_FLAG_DONE,
+  COMMAND,
+  FIXED_NEWSTYLE,
+  INFO_EXPORT,
+  MAGIC,
+  OPTION,
+  OPTION_REPLY,
+  STATE_ZERO,
+  uint32,
+  withLength,
+} from './nbd-protocol';
 
 /** A connection to one export. Its methods throw `POOL_FULL`, `QEMU_FAILED` or the reason of the signal. */
 export type NbdClient = {
@@ -20,18 +34,9 @@ export type NbdClient = {
   readonly close: () => void;
 };
 
-const MAGIC = { option: 'IHAVEOPT', request: 0x25609513, simpleReply: 0x67446698, structuredReply: 0x668e33ef };
-const FIXED_NEWSTYLE = 1;
-const OPTION = { go: 7, structuredReply: 8, setMetaContext: 10 };
-const OPTION_REPLY = { ack: 1, firstError: 2 ** 31 };
-const INFO_EXPORT = 0;
-const COMMAND = { read: 0, write: 1, disconnect: 2, flush: 3, blockStatus: 7 };
 /** Makes the server answer a read with a single chunk. */
 const FLAG_DO_NOT_FRAGMENT = 4;
-const CHUNK = { none: 0, data: 1, blockStatus: 5, firstError: 2 ** 15 };
-const CHUNK_FLAG_DONE = 1;
 const STATE_DIRTY = 1;
-const STATE_ZERO = 2;
 const NBD_ENOSPC = 28;
 const MAX_STATUS_SPAN_BYTES = 2 ** 30;
 const RECEIVE_BUFFER_BYTES = 2 ** 19;
@@ -60,7 +65,7 @@ export const openNbdClient = async (
   signal.addEventListener('abort', destroy);
   socket.once('close', () => signal.removeEventListener('abort', destroy));
   if (signal.aborted) destroy();
-  const context = bitmap === undefined ? 'base:allocation' : `qemu:dirty-bitmap:${bitmap}`;
+  const context = bitmap === undefined ? ALLOCATION_CONTEXT : `qemu:dirty-bitmap:${bitmap}`;
   const isListed = (flags: number) => (bitmap === undefined ? (flags & STATE_ZERO) === 0 : (flags & STATE_DIRTY) !== 0);
   const sizeBytes = await negotiate(socket, reader, { name, context }).catch(destroyAndThrow);
   const withLock = createMutex();
@@ -124,14 +129,6 @@ export const connectNbd = async (path: string) => {
     bytes > MAX_METADATA_BYTES ? Promise.reject(nbdError('an NBD reply is too large')) : fill(Buffer.alloc(bytes));
   return { socket: await connectSocket(path, socket), reader: { fill, take } };
 };
-
-const uint32 = (value: number): Buffer => {
-  const bytes = Buffer.alloc(4);
-  bytes.writeUInt32BE(value);
-  return bytes;
-};
-
-const withLength = (bytes: Buffer): Buffer => Buffer.concat([uint32(bytes.length), bytes]);
 
 /** Performs the handshake, and returns the size of the export in bytes. */
 const negotiate = async (

@@ -8,6 +8,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { parseFullName } from '@quorate/core/resources/names';
 import type { ApiServices } from '../../platform/rpc/services';
 import { buildResource, createFakeResources } from './fake-resources';
+import { fakeVmBackupFiles } from './fake-vm-backup-files';
 
 const REPOSITORY_ID = '3fa85f645717';
 const GIB = 1024 ** 3;
@@ -171,6 +172,7 @@ export const fakeImages = (hasSampleData = false, job = defaultJob): ApiServices
  */
 export const fakeVmBackups = (hasSampleData = false, job = defaultJob): ApiServices['vmBackups'] => {
   const backups = new Map<string, VmBackup>();
+  const deletedBackups = new Map<string, VmBackup>();
   const verification = (passed: boolean, message: string) => ({
     at: new Date().toISOString(),
     outcome: passed ? ('passed' as const) : ('failed' as const),
@@ -180,10 +182,10 @@ export const fakeVmBackups = (hasSampleData = false, job = defaultJob): ApiServi
   const passedVerification = () =>
     verification(
       true,
-      'the disks passed the checksum and integrity checks; the test VM booted and showed a login prompt on the serial console',
+      'the new data passed the integrity checks (9.4 MiB read); the test VM booted and showed a login prompt on the serial console',
     );
   const addBackup = (vm: string, overrides: Partial<VmBackup> = {}): string => {
-    const id = `backup${String(backups.size).padStart(6, '0')}`;
+    const id = `backup${String(backups.size + deletedBackups.size).padStart(6, '0')}`;
     const disks = [{ virtualBytes: 8 * GIB }];
     const defaults = {
       takenAt: new Date().toISOString(),
@@ -193,6 +195,7 @@ export const fakeVmBackups = (hasSampleData = false, job = defaultJob): ApiServi
       policy: null,
       copyOf: null,
       retainedUntil: null,
+      damage: null,
       repository: REPOSITORY_ID,
       snapshotId: '5f1c2d3e4a5b6c7d'.repeat(4),
       isIncremental: false,
@@ -228,9 +231,11 @@ export const fakeVmBackups = (hasSampleData = false, job = defaultJob): ApiServi
     addBackup('web1');
   }
   return {
-    findProject: async (id) => backups.get(id)?.project ?? null,
-    list: async ({ vm }) => ({
-      backups: [...backups.values()].filter((backup) => backup.vm === (vm ?? backup.vm)).toReversed(),
+    findProject: async (id) => (backups.get(id) ?? deletedBackups.get(id))?.project ?? null,
+    list: async ({ vm, deleted }) => ({
+      backups: [...(deleted ? deletedBackups : backups).values()]
+        .filter((backup) => backup.vm === (vm ?? backup.vm))
+        .toReversed(),
     }),
     get: async (id) => find(backups, id),
     create: async ({ vm, verify }) => ({
@@ -251,8 +256,21 @@ export const fakeVmBackups = (hasSampleData = false, job = defaultJob): ApiServi
         throw new AppError('CONFIRMATION_REQUIRED', {
           message: 'deleting a VM backup requires the name of the VM as confirmation',
         });
+      const recoverableUntil = new Date(Date.now() + 7 * 86_400_000).toISOString();
+      deletedBackups.set(id, { ...find(backups, id), recoverableUntil });
       backups.delete(id);
       return { id, jobId: await job('vm.backup-delete', { id }) };
+    },
+    undelete: async (id) => {
+      const { recoverableUntil: _, ...backup } = find(deletedBackups, id);
+      deletedBackups.delete(id);
+      backups.set(id, backup);
+      return backup;
+    },
+    purge: async (id) => {
+      const { repository } = find(deletedBackups, id);
+      deletedBackups.delete(id);
+      return { id, repository };
     },
   };
 };
@@ -277,14 +295,16 @@ export const fakeBackupRepositories = (
     list: async () => ({ repositories: hasSampleData ? [repository] : [] }),
     check: async ({ id }) => ({ id, jobId: await job('vm.backup-check', { id }) }),
     prune: async (id) => ({ id, jobId: await job('vm.backup-prune', { id }) }),
+    changePassword: async (id) => ({ id, jobId: await job('vm.backup-change-password', { id }) }),
     exportPassword: async (id) => ({ id, url: repository.url, password: '0123456789abcdef'.repeat(4) }),
   };
 };
 
-/** Creates the three storage services without sample data. */
+/** Creates the storage services without sample data. */
 export const fakeStorage = () => ({
   images: fakeImages(),
   pools: fakePools(),
   vmBackups: fakeVmBackups(),
+  vmBackupFiles: fakeVmBackupFiles(),
   vmBackupRepositories: fakeBackupRepositories(),
 });

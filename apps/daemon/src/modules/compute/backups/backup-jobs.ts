@@ -18,8 +18,9 @@ import { BACKUP_FORMAT_VERSION, type Manifest, type VmBackupRecord } from '../de
 import { toBackupDevices } from '../definitions/vm-backup-devices';
 import { type BackupSeries, toSeries } from '../definitions/vm-backup-index';
 import { getScheduleName } from '../definitions/vm-backup-policy';
+import { isRetryableVmJobError } from '../vm-job';
 import { requireBackupBudgets } from './budgets';
-import { writeWithoutCorruptPacks } from './corruption';
+import { requestHealing, writeWithoutCorruptPacks } from './corruption';
 import type { BackupsDeps } from './deps';
 import { chooseLocation, describeLocation, locationExists, noAccessError } from './locations';
 import {
@@ -35,7 +36,7 @@ import {
   updateBackupRecord,
   withBackupInUse,
 } from './maintenance';
-import { countLeftoverData, requireBackupShare, sumSizes } from './pool-share';
+import { countLeftoverData, getRotationCredit, requireBackupShare, sumSizes } from './pool-share';
 import {
   locateRepository,
   type OpenRepository,
@@ -93,7 +94,8 @@ const insertRecord = async (deps: BackupsDeps, record: VmBackupRecord, signal: A
     const { allocationGuard } = await deps.vms.inventory(signal);
     if (!(await locationExists(deps, record.place, signal))) throw noAccessError(record.place);
     const project = await requireProject(deps.resources, record.vm.project, signal);
-    const { place, reservedBytes: bytes = 0 } = record;
+    const { place, reservedBytes = 0 } = record;
+    const bytes = reservedBytes - (await getRotationCredit(deps, record, signal));
     await requireBackupShare(deps, { project: record.vm.project, place, bytes }, signal);
     const compares = [store.unchanged(record.id, 0n), project.unchanged, ...allocationGuard.compares];
     const then = [store.put(record.id, record), ...allocationGuard.then];
@@ -145,8 +147,12 @@ const storeBackup = async (
     if ((await updateBackupRecord(deps, { record, change }, signal)) === undefined) throw supersededError();
     deps.failpoint('vm-backup.snapshot-recorded');
     await run.commit();
-    return await completeBackup(deps, { record: stored, repository }, signal);
+    const completed = await completeBackup(deps, { record: stored, repository }, signal);
+    await requestHealing(deps, repository.id, signal);
+    return completed;
   } catch (error) {
+    // After an outage, the next attempt only has to write the manifest.
+    if (run.isCommitted() && isRetryableVmJobError(toAppError(error))) throw error;
     await rollBackBackup(deps, record, AbortSignal.timeout(CLEANUP_TIMEOUT_MS)).catch(() => undefined);
     throw error;
   }
@@ -215,12 +221,12 @@ const createBackup = async (
   const writeSnapshot: NewBackup['writeSnapshot'] = async ({ readData }) => {
     const { wasRunning, ...content } = await withNodeAccess(
       deps,
-      { repository, node, permission: 'append', run },
-      (access) =>
+      { repository, node, permission: 'append', run, vmId: spec.id },
+      (access, accessSignal) =>
         deps.links.call(
           { node, call: backupCalls.create },
           { ...input, repository: access, readData: readData || input.isFull },
-          { signal, onProgress },
+          { signal: accessSignal, onProgress },
         ),
     );
     // A VM that has moved in the meantime may already contain data of its new project.
@@ -271,7 +277,7 @@ export const runBackupJob = async (deps: BackupsDeps, request: VmBackupPayload, 
     await applyRetention(deps, { latest, retention }, run);
   };
   try {
-    return { id, verification: request.verify ? await verifyBackup(deps, id, run) : null };
+    return { id, verification: request.verify ? await verifyBackup(deps, { id, scope: 'new' }, run) : null };
   } finally {
     if (!signal.aborted) await cleanUp();
   }
@@ -296,7 +302,10 @@ export const planCopy = async (deps: BackupsDeps, { id, ...destination }: CopyVm
   if (existing === undefined) return { record, target, copyOf };
   throw new AppError('CONFLICT', {
     message: `${describeLocation(place)} already contains this backup, with the ID ${existing.id}`,
-    hint: 'Choose another destination with --to, --node or --pool.',
+    hint:
+      existing.phase === 'deleted'
+        ? `That backup was deleted. Run "quorate vm backup undelete ${existing.id}" to list it again.`
+        : 'Choose another destination with --to, --node or --pool.',
   });
 };
 

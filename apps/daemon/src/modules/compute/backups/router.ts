@@ -11,6 +11,7 @@ import {
   ListVmBackupsOutputSchema,
   OneBackupRepositorySchema,
   OneVmBackupSchema,
+  PurgeVmBackupOutputSchema,
   RestoreVmBackupInputSchema,
   ScanVmBackupsInputSchema,
   ScanVmBackupsOutputSchema,
@@ -89,7 +90,7 @@ export const vmBackupsRouter = t.router({
   verify: taskProcedure(
     'POST',
     `${BACKUP_PATH}/verify`,
-    'Verify a VM backup by restoring it and booting it in a temporary VM',
+    'Verify a VM backup by reading all of its data and booting it in a temporary VM',
   )
     .meta({ project: BY_BACKUP_ID })
     .input(OneVmBackupSchema.strict())
@@ -115,6 +116,26 @@ export const vmBackupsRouter = t.router({
     .input(DeleteVmBackupInputSchema.strict())
     .output(VmBackupTaskSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.vmBackups.remove(input, toMutationContext(ctx, signal))),
+  undelete: operatorProcedure
+    .meta({
+      project: BY_BACKUP_ID,
+      rest: {
+        method: 'POST',
+        path: `${BACKUP_PATH}/undelete`,
+        status: 200,
+        tag: 'vms',
+        summary: 'Undelete a VM backup during its recovery period',
+      },
+    })
+    .input(OneVmBackupSchema.strict())
+    .output(VmBackupSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.vmBackups.undelete(input.id, toMutationContext(ctx, signal))),
+  // Only root on a replica may end a recovery period.
+  purge: adminProcedure
+    .meta({ localOnly: true, project: 'cluster-only' })
+    .input(OneVmBackupSchema.strict())
+    .output(PurgeVmBackupOutputSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.vmBackups.purge(input.id, toMutationContext(ctx, signal))),
 });
 
 export const vmBackupRepositoriesRouter = t.router({
@@ -135,6 +156,22 @@ export const vmBackupRepositoriesRouter = t.router({
     .output(VmBackupTaskSchema)
     .mutation(({ ctx, input, signal }) =>
       ctx.services.vmBackupRepositories.prune(input.id, toMutationContext(ctx, signal)),
+    ),
+  changePassword: adminProcedure
+    .meta({
+      project: 'cluster-only',
+      rest: {
+        method: 'POST',
+        path: `${REPOSITORIES_PATH}/{id}/change-password`,
+        status: 202,
+        tag: 'vms',
+        summary: 'Replace the password of a backup repository with a new random password',
+      },
+    })
+    .input(OneBackupRepositorySchema.strict())
+    .output(VmBackupTaskSchema)
+    .mutation(({ ctx, input, signal }) =>
+      ctx.services.vmBackupRepositories.changePassword(input.id, toMutationContext(ctx, signal)),
     ),
   exportPassword: adminProcedure
     .meta({

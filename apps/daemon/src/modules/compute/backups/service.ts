@@ -21,15 +21,20 @@ import { createRepositoriesApi, createVmBackups } from './api';
 import { startAutomaticScans } from './automatic-scan';
 import { runBackupJob, runCopyJob } from './backup-jobs';
 import type { BackupsDeps, VmBackupsContext, VmBackupsServiceDeps } from './deps';
+import { createVmBackupFiles } from './file-restore';
 import { chooseLocation } from './locations';
 import { deleteBackup, relistBackup, undoBackup } from './maintenance';
 import { renderBackupMetrics } from './metrics';
 import { createNodeQueue } from './node-queue';
+import { findCurrentPassword, runChangePasswordJob } from './passwords';
 import { onBackupSettled, onVerificationSettled } from './report-outcome';
 import { prepareRepository } from './repositories';
 import { runCheckJob, runPruneJob } from './repository-jobs';
+import { createRepositoryLinks } from './repository-links';
 import { createRestoreOperations } from './restore';
 import { ScanPayloadSchema, scanBackups } from './scan';
+import { runScrubJob } from './scrub';
+import { startScrubSchedule } from './scrub-schedule';
 import { verifyBackup } from './verification';
 
 const LONG_JOB_OPTIONS = { timeoutMs: 24 * 3_600_000, concurrency: 2 };
@@ -41,11 +46,17 @@ const PROJECT_JOB_OPTIONS = { ...LONG_JOB_OPTIONS, concurrency: 4 };
 const BACKUP_CONCURRENCY = 32;
 /** A prune or a check needs an exclusive lock, so it retries for about a day until no backup or restore is running. */
 const EXCLUSIVE_JOB_OPTIONS = { ...LONG_JOB_OPTIONS, retry: { attempts: 100, first: 1_000, factor: 2, cap: 900_000 } };
+/** Retries for about 15 minutes, which is as long as a node waits for a repository that stops responding. */
+const OUTAGE_RETRY = { attempts: 52, first: 250, factor: 2, cap: 20_000 };
 
 export const createVmBackupsService = (context: VmBackupsContext, services: VmBackupsServiceDeps) => {
   const deps: BackupsDeps = {
     ...context,
     ...services,
+    links: createRepositoryLinks({
+      ...services,
+      findPassword: (id, signal): Promise<string | null> => findCurrentPassword(deps, id, signal),
+    }),
     store: createVmBackupsStore(context.etcd),
     index: getVmBackupIndex(context.resources),
     vms: createVmsStore(context.resources),
@@ -54,9 +65,11 @@ export const createVmBackupsService = (context: VmBackupsContext, services: VmBa
     verificationQueue: createNodeQueue('verification'),
   };
   startAutomaticScans(deps);
+  startScrubSchedule(deps);
   const api = createVmBackups(deps);
   return {
     api,
+    filesApi: createVmBackupFiles(deps),
     repositoriesApi: createRepositoriesApi(deps),
     forVms: createRestoreOperations(deps),
     metricsText: () => renderBackupMetrics(deps),
@@ -72,7 +85,8 @@ export const createVmBackupsService = (context: VmBackupsContext, services: VmBa
     /** Returns the backups that are reachable only through this node. */
     backupsOn: async (node: string, signal: AbortSignal): Promise<readonly Pick<VmBackup, 'vm'>[]> => {
       const shared = (await deps.pools.known(signal)).flatMap(({ place, isShared }) => (isShared ? [place.name] : []));
-      return findBackupsOnlyOnNode(node, await api.list({}, signal), shared);
+      const lists = await Promise.all([false, true].map((deleted) => api.list({ deleted }, signal)));
+      return lists.flatMap((list) => findBackupsOnlyOnNode(node, list, shared));
     },
     kinds: createJobKinds(deps),
   };
@@ -83,6 +97,7 @@ const createJobKinds = (deps: BackupsDeps) => [
   defineVmJobKind({
     ...LONG_JOB_OPTIONS,
     concurrency: BACKUP_CONCURRENCY,
+    retry: OUTAGE_RETRY,
     kind: VM_BACKUP_KIND,
     schema: VmBackupPayloadSchema.strict(),
     run: (payload, run) => runBackupJob(deps, payload, run),
@@ -93,11 +108,12 @@ const createJobKinds = (deps: BackupsDeps) => [
     ...PROJECT_JOB_OPTIONS,
     kind: 'vm.backup-verify',
     schema: OneVmBackupSchema,
-    run: async ({ id }, run) => ({ id, verification: await verifyBackup(deps, id, run) }),
+    run: async ({ id }, run) => ({ id, verification: await verifyBackup(deps, { id, scope: 'all' }, run) }),
     onSettled: (job, signal) => onVerificationSettled(deps, job, signal),
   }),
   defineVmJobKind({
     ...PROJECT_JOB_OPTIONS,
+    retry: OUTAGE_RETRY,
     kind: 'vm.backup-copy',
     schema: CopyVmBackupInputSchema,
     run: (payload, run) => runCopyJob(deps, payload, run),
@@ -114,6 +130,21 @@ const createJobKinds = (deps: BackupsDeps) => [
     kind: 'vm.backup-check',
     schema: CheckBackupRepositoryInputSchema.strict(),
     run: (payload, run) => runCheckJob(deps, payload, run),
+  }),
+  defineVmJobKind({
+    ...LONG_JOB_OPTIONS,
+    retry: OUTAGE_RETRY,
+    kind: 'vm.backup-scrub',
+    schema: OneBackupRepositorySchema.strict(),
+    run: ({ id }, run) => runScrubJob(deps, id, run),
+  }),
+  defineVmJobKind({
+    ...EXCLUSIVE_JOB_OPTIONS,
+    kind: 'vm.backup-change-password',
+    schema: OneBackupRepositorySchema.strict(),
+    run: ({ id }, run) => failOnFinalError(run, runChangePasswordJob(deps, id, run)),
+    // The job changes nothing before its commit point.
+    undo: async () => undefined,
   }),
   defineVmJobKind({
     ...LONG_JOB_OPTIONS,
