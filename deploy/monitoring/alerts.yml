@@ -61,6 +61,13 @@ groups:
         annotations:
           summary: "A VM has crashed, had a kernel panic or was paused by a failed disk write"
           description: 'Run "quorate status" to see the VMs, and "quorate vm show NAME" to see the cause.'
+      - alert: QuorateVmRestoreStalled
+        expr: max(quorate_health_check_status{code="VM_RESTORE_STALLED"}) == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "A restored VM is waiting for data from its backup"
+          description: 'Run "quorate status" to see the VMs and the reasons. Repair the repository or free space in the pool.'
       - alert: QuorateHaVmRestartFailed
         expr: max(quorate_health_check_status{code="VM_HA_RESTART_FAILED"}) == 1
         for: 1m
@@ -187,6 +194,13 @@ groups:
         annotations:
           summary: "The changes of a cluster restore or recovery are waiting for acceptance"
           description: 'Run "quorate restore changes" to review them, and then "quorate restore accept".'
+      - alert: QuorateBackupLockAtRisk
+        expr: max(quorate_health_check_status{code=~"BACKUP_LOCK_MISSING|BACKUP_LOCK_NOT_EXTENDED|BACKUP_LOCK_REDUCED"}) == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Backups are not fully protected by S3 Object Lock"
+          description: 'Run "quorate backup status" to see whether the locks are missing, weakened or not being extended.'
       - alert: QuorateSiteBackupIncomplete
         expr: max(quorate_health_check_status{code="SITE_BACKUP_INCOMPLETE"}) == 1
         for: 5m
@@ -200,7 +214,21 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A repository of VM backups failed its check"
-          description: 'Run "quorate vm backup repository list" to find the repository. Back up its VMs to another destination.'
+          description: 'Run "quorate vm backup list" to find the corrupt backups. Check the storage, and back up the VMs again.'
+      - alert: QuorateVmBackupCheckOverdue
+        expr: max(quorate_health_check_status{code="VM_BACKUP_CHECK_OVERDUE"}) == 1
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "A repository of VM backups has not been checked for two days"
+          description: 'Run "quorate job list --kind vm.backup-scrub" to see whether the jobs fail or wait.'
+      - alert: QuorateVmBackupMaintenanceUnavailable
+        expr: max(quorate_health_check_status{code="VM_BACKUP_MAINTENANCE_UNAVAILABLE"}) == 1
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "No trusted host can prune or check the repositories of VM backups"
+          description: 'Install restic on every replica, or run "quorate node trust" for a node that has restic.'
       - alert: QuorateVmBackupOverdue
         expr: max(quorate_health_check_status{code="VM_BACKUP_OVERDUE"}) == 1
         for: 5m

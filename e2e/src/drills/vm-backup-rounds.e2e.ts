@@ -1,12 +1,13 @@
 /**
- * Runs random rounds of writes, reverts, resizes, live migrations and crashes against one VM with two disks. Each round
- * ends with a backup, which is restored as a new VM and compared with a model of the disks byte for byte.
+ * Runs random rounds of writes, reverts, resizes, live migrations, crashes and corrupt packs against one VM with two
+ * disks. Each round ends with a backup, which is restored as a new VM and compared with a model of the disks byte for
+ * byte. Every third restore is interrupted while its VM runs and writes.
  *
  * `DRILL_SEED` selects other random choices, and `DRILL_ROUNDS` sets the number of rounds.
  */
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { mkdirSync, readFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import {
@@ -63,11 +64,13 @@ describe.runIf(hasQemu())(`random rounds of VM backups with seed ${SEED}`, () =>
   const replica = () => getCluster().replica(0);
   const vmApi = () => createVmHelpers(replica());
   const random = createRandom(SEED);
+  const harmedPacks = new Set<string>();
   const counts = new Map<string, number>();
   const count = (what: string) => counts.set(what, (counts.get(what) ?? 0) + 1);
   /** The content that the disks must have now, and the content of the VM snapshot. */
   let model: Buffer[] = [];
   let snapshotModel: Buffer[] = [];
+  let snapshotHasMemory = false;
 
   const findQemu = () => findNodeProcesses(getCluster().dir).find(({ isVm }) => isVm) ?? expect.fail('no QEMU runs');
   const findHost = async (name = VM.name): Promise<NodeHost> => {
@@ -148,13 +151,42 @@ describe.runIf(hasQemu())(`random rounds of VM backups with seed ${SEED}`, () =>
   };
   const takeSnapshot = async (): Promise<void> => {
     if (snapshotModel.length > 0) await vmApi().task('deleteSnapshot', { ...VM, snapshot: 'saved' });
-    await vmApi().task('snapshot', { ...VM, snapshot: 'saved' });
+    snapshotHasMemory = !snapshotHasMemory;
+    await vmApi().task('snapshot', { ...VM, snapshot: 'saved', memory: snapshotHasMemory });
     snapshotModel = copyDisks(model);
+  };
+  const listBackups = async () => ListVmBackupsOutputSchema.parse(await replica().query('vmBackups.list', {})).backups;
+  const runCheck = async (id: string): Promise<void> => {
+    const task = VmBackupTaskSchema.parse(await replica().mutate('vmBackupRepositories.check', { id, readData: true }));
+    await waitForJob(replica(), task.jobId);
+  };
+  /**
+   * Harms the largest pack of the latest backup's repository. The next backup must find a missing pack without
+   * help, and a check finds a flipped bit.
+   */
+  const harmPack = async (fault: 'missing' | 'corrupt'): Promise<void> => {
+    const id = (await listBackups())[0]?.repository ?? expect.fail('no backup exists');
+    const { url } = BackupRepositoryPasswordSchema.parse(
+      await replica().mutate('vmBackupRepositories.exportPassword', { id }),
+    );
+    const [pack = expect.fail('no pack exists')] = readdirSync(path.join(url, 'data'), { recursive: true })
+      .map((name) => path.join(url, 'data', String(name)))
+      .filter((file) => statSync(file).isFile() && !harmedPacks.has(file))
+      .sort((a, b) => statSync(b).size - statSync(a).size);
+    harmedPacks.add(pack);
+    if (fault === 'missing') return rmSync(pack);
+    const content = readFileSync(pack);
+    const offset = random(content.length);
+    content.writeUInt8(content.readUInt8(offset) ^ 1, offset);
+    writeFileSync(pack, content);
+    // The pack may be a leftover of an interrupted backup, and the check then passes.
+    await runCheck(id).catch(() => count('failed checks'));
   };
   const events = Object.entries({
     snapshots: takeSnapshot,
     reverts: async () => {
       await vmApi().task('revert', { ...VM, snapshot: 'saved' });
+      if (!snapshotHasMemory) await vmApi().task('start', VM);
       model = snapshotModel.map((disk, slot) => Buffer.concat([disk], model[slot]?.length));
     },
     resizes: async () => {
@@ -171,7 +203,45 @@ describe.runIf(hasQemu())(`random rounds of VM backups with seed ${SEED}`, () =>
     },
     'QEMU crashes': () => (random(2) === 0 ? crashQemu() : crashDuringBackup(crashQemu)),
     'agent crashes': () => crashDuringBackup(crashAgent),
+    'missing packs': () => harmPack('missing'),
+    'corrupt packs': () => harmPack('corrupt'),
   });
+
+  /** Restores a backup as a running VM, and interrupts the copy. Returns what the restored guest has written. */
+  const restoreWithInterruption = async (id: string, kind: number): Promise<Write[]> => {
+    const vm = { name: 'restored' };
+    await runVmRequest(replica(), { procedure: 'vmBackups.restore', input: { id, as: vm.name, start: true } });
+    const { pid } = await vmApi().vmStatus(vm.name);
+    const qemu = findNodeProcesses(getCluster().dir).find((found) => found.pid === pid) ?? expect.fail('no QEMU runs');
+    const writes = chooseWrites(10);
+    await withSpareMonitor(qemu.dir, async (run) => {
+      // Only one of the jobs exists at a time.
+      for (const slot of model.keys())
+        await run('block-job-set-speed', { device: `restore-disk${slot}`, speed: 4 * MIB }).catch(() => undefined);
+      for (const { slot, command, offset, length } of writes)
+        await runDiskCommand(run, slot, `${command} -q ${offset} ${length}`);
+      for (const slot of model.keys()) await runDiskCommand(run, slot, 'flush');
+    });
+    if ((await vmApi().vmStatus(vm.name)).restore !== undefined) count('interrupted restores');
+    const host = await findHost(vm.name);
+    if (kind === 0) await vmApi().task('stop', { ...vm, force: true });
+    if (kind === 1) sendSignal(qemu.pid, 'SIGKILL');
+    if (kind === 2) {
+      host.agent().signal('SIGKILL');
+      await host.agent().exited;
+      host.start();
+    }
+    return writes;
+  };
+  const restore = async (id: string, round: number): Promise<Write[]> => {
+    const input = { id, as: 'restored', copyFirst: round % 3 === 1 };
+    const writes =
+      round % 3 === 0
+        ? await restoreWithInterruption(id, (round / 3) % 3)
+        : await runVmRequest(replica(), { procedure: 'vmBackups.restore', input }).then(() => []);
+    await expect.poll(async () => (await vmApi().vmStatus('restored')).restore, POLL).toBeUndefined();
+    return writes;
+  };
 
   /** The restored disks must together show the state after some number of the writes that ran during the backup. */
   const backUpAndCompare = async (round: number): Promise<void> => {
@@ -180,12 +250,16 @@ describe.runIf(hasQemu())(`random rounds of VM backups with seed ${SEED}`, () =>
     const { id, finished } = await startBackup();
     await write(writes);
     await finished;
-    const { backups } = ListVmBackupsOutputSchema.parse(await replica().query('vmBackups.list', {}));
-    if (backups.find((backup) => backup.id === id)?.isIncremental) count('incremental backups');
+    if ((await listBackups()).find((backup) => backup.id === id)?.isIncremental) count('incremental backups');
 
-    await runVmRequest(replica(), { procedure: 'vmBackups.restore', input: { id, as: 'restored' } });
+    const restoredWrites = await restore(id, round);
     const restored = await readDisks('restored');
-    while (!areEqual(restored, expected))
+    const isRestored = (): boolean => {
+      const disks = copyDisks(expected);
+      for (const entry of restoredWrites) applyWrite(disks, entry);
+      return areEqual(restored, disks);
+    };
+    while (!isRestored())
       applyWrite(
         expected,
         writes.shift() ?? expect.fail(`round ${round}: the restored disks differ from their source`),
@@ -228,7 +302,9 @@ describe.runIf(hasQemu())(`random rounds of VM backups with seed ${SEED}`, () =>
     expect(events.filter(([name]) => !counts.has(name))).toEqual([]);
   });
 
-  it('leaves repositories that pass "restic check --read-data"', async () => {
+  it('marks exactly the unreadable backups, and the others pass "restic check"', {
+    timeout: ROUNDS * 15_000,
+  }, async () => {
     const { repositories } = ListBackupRepositoriesOutputSchema.parse(
       await replica().query('vmBackupRepositories.list', {}),
     );
@@ -238,8 +314,18 @@ describe.runIf(hasQemu())(`random rounds of VM backups with seed ${SEED}`, () =>
       const { url, password } = BackupRepositoryPasswordSchema.parse(response);
       const env = childEnv({ RESTIC_PASSWORD: password, RESTIC_REPOSITORY: url });
       // A killed agent leaves its lock behind.
-      const args = ['--no-cache', '--no-lock', 'check', '--read-data'];
-      expect(String(execFileSync('restic', args, { env }))).toContain('no errors were found');
+      const options = ['--no-cache', '--no-lock'];
+      await runCheck(id).catch(() => undefined);
+      const backups = (await listBackups()).filter(({ repository }) => repository === id);
+      for (const { snapshotId, damage } of backups) {
+        const dump = spawnSync('restic', [...options, 'dump', snapshotId, '/'], { env, stdio: 'ignore' });
+        expect(dump.status === 0, `snapshot ${snapshotId} with the mark ${damage?.reason}`).toBe(damage === null);
+      }
+      for (const name of readdirSync(path.join(url, 'snapshots')))
+        if (!backups.some(({ snapshotId, damage }) => snapshotId === name && damage === null))
+          rmSync(path.join(url, 'snapshots', name));
+      const report = execFileSync('restic', [...options, 'check', '--read-data'], { env });
+      expect(String(report)).toContain('no errors were found');
     }
   });
 });

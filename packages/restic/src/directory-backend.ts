@@ -11,10 +11,12 @@ import {
   type Backend,
   type ByteRange,
   DIRECTORIES,
+  type FileHandle,
   type ListedFile,
   requireSupportedSize,
   toRelativePath,
 } from './backend';
+import { readAroundBadBlocks } from './bad-blocks';
 
 export type DirectoryBackend = Backend & {
   /** Creates the repository's directories. No other method creates `root`. */
@@ -24,6 +26,8 @@ export type DirectoryBackend = Backend & {
 };
 
 const TEMPORARY_DIRECTORY = 'tmp';
+/** A bad block in such a file counts as corruption. In any other file, it makes the destination unusable. */
+const REPAIRABLE_TYPES: readonly string[] = ['data', 'index', 'snapshots'];
 
 /**
  * Creates the backend. Its methods throw `REPOSITORY_FULL` or `REPOSITORY_UNUSABLE`.
@@ -64,7 +68,7 @@ export const createDirectoryBackend = (root: string, reserveBytes = 0): Director
         }
         await syncDirectory(dirname(path));
       }),
-    load: (file, signal, range) => run(signal, () => unlessMissing(readRange(join(root, toRelativePath(file)), range))),
+    load: (file, signal, range) => run(signal, () => unlessMissing(readRange(root, file, range))),
     list: (type, signal) => run(signal, () => listFiles(join(root, type))),
     remove: (file, signal) => run(signal, () => removeFile(join(root, toRelativePath(file)))),
     createDirectories: (signal) =>
@@ -105,20 +109,26 @@ const ensureDirectory = (path: string): Promise<void> =>
     (error: unknown) => (hasCode(error, 'EEXIST') ? undefined : Promise.reject(error)),
   );
 
-const readRange = async (path: string, range: ByteRange | undefined): Promise<Buffer> => {
-  const file = await open(path, 'r');
+const readRange = async (root: string, handle: FileHandle, range: ByteRange | undefined): Promise<Buffer> => {
+  const file = await open(join(root, toRelativePath(handle)), 'r');
+  const read = async (target: Buffer, offset: number): Promise<number> => {
+    let filled = 0;
+    while (filled < target.length) {
+      const { bytesRead } = await file.read(target, filled, target.length - filled, offset + filled);
+      if (bytesRead === 0) break;
+      filled += bytesRead;
+    }
+    return filled;
+  };
   try {
     const { size } = await file.stat();
     const offset = range?.offset ?? 0;
     const length = Math.max(0, Math.min(range?.length ?? size, size - offset));
     requireSupportedSize(length);
     const buffer = Buffer.allocUnsafe(length);
-    let filled = 0;
-    while (filled < length) {
-      const { bytesRead } = await file.read(buffer, filled, length - filled, offset + filled);
-      if (bytesRead === 0) break;
-      filled += bytesRead;
-    }
+    const filled = await (REPAIRABLE_TYPES.includes(handle.type)
+      ? readAroundBadBlocks({ read, requireFileSystem: () => statfs(root) }, buffer, offset)
+      : read(buffer, offset));
     return buffer.subarray(0, filled);
   } finally {
     await file.close();

@@ -24,8 +24,11 @@ export type Lock = {
   /** Never throws. A lock that cannot be removed becomes stale. */
   readonly release: () => Promise<void>;
 };
-/** `optional` is a shared lock for readers, which continue without it if the destination rejects writes. */
-export type LockMode = 'optional' | 'shared' | 'exclusive';
+/**
+ * `optional` is a shared lock for readers, which continue without it if the destination rejects writes. `repair` is a
+ * shared lock that only one process holds at a time.
+ */
+export type LockMode = 'optional' | 'shared' | 'repair' | 'exclusive';
 
 const LockFileSchema = z.object({
   time: z.string(),
@@ -34,14 +37,16 @@ const LockFileSchema = z.object({
   pid: z.number(),
   /** Identifies the process more exactly than the host name and the PID do. restic ignores this field. */
   quorate: z.object({ pidNamespace: z.string().nullable(), startTime: z.string().nullable() }).optional(),
+  /** True for the mode `repair`. restic ignores this field too. */
+  isRepair: z.boolean().optional(),
 });
 type LockFile = z.infer<typeof LockFileSchema>;
 
 const REFRESH_MS = 15_000;
 /** Quorate's lock is stale if a waiting process sees no refresh for this long. */
 const STALE_UNCHANGED_MS = 60_000;
-/** The age at which a lock is stale by its timestamp. restic refreshes its own locks only every five minutes. */
-const STALE_AGE_MS = { quorate: 5 * 60_000, restic: 30 * 60_000 };
+/** The age at which a lock is stale by its timestamp, as in restic. The lock of a backup must outlast an outage. */
+const STALE_AGE_MS = 30 * 60_000;
 /** A backup or a restore waits for a prune. A prune waits only long enough to recognize a stale lock. */
 const MAX_WAIT_MS = { shared: 35 * 60_000, exclusive: STALE_UNCHANGED_MS + REFRESH_MS };
 const WRITE_REJECTIONS = [
@@ -97,11 +102,17 @@ export const withLock = async <T>(repository: Repository, mode: LockMode, use: (
   }
 };
 
+/** Removes stale locks until no lock prevents a shared lock. It waits for a live exclusive lock without a limit. */
+export const removeStaleLocks = async (repository: Repository): Promise<void> => {
+  const findConflict = createConflictFinder(repository, 'shared');
+  while ((await findConflict(null)) !== null) await repository.clock.sleep(RETRY_MS.max, repository.signal);
+};
+
 /** Creates the error for an operation that another process may have interfered with. */
 export const lockLostError = ({ backend }: Repository): AppError =>
   new AppError('REPOSITORY_LOCKED', {
     message: `this operation lost its lock on the backup repository ${backend.location}`,
-    hint: 'Retry the operation. A lock is removed if its node cannot reach the repository for a minute.',
+    hint: 'Retry the operation. A prune or a check removes a lock that was not refreshed for a minute.',
   });
 
 /** Tracks the files of one lock, including files whose write failed but may have taken effect. */
@@ -112,6 +123,7 @@ const createLockFiles = ({ backend, key, clock }: Repository, mode: LockMode) =>
       const content = await encodeJson(key, {
         time: new Date(clock.now()).toISOString(),
         exclusive: mode === 'exclusive',
+        isRepair: mode === 'repair',
         hostname: hostname(),
         username: 'quorate',
         pid: process.pid,
@@ -180,12 +192,18 @@ const createConflictFinder = (repository: Repository, mode: LockMode) => {
     const isUnchanged = clock.monotonic() - sinceMs > STALE_UNCHANGED_MS;
     if (lock === 'corrupt') return isUnchanged;
     const ageMs = clock.now() - Date.parse(lock.time);
-    if (lock.quorate === undefined) return ageMs > STALE_AGE_MS.restic;
-    if (isUnchanged || ageMs > STALE_AGE_MS.quorate) return true;
+    if (lock.quorate === undefined) return ageMs > STALE_AGE_MS;
+    if (isUnchanged || ageMs > STALE_AGE_MS) return true;
     const { pidNamespace, startTime } = lock.quorate;
     const isLocal = pidNamespace !== null && pidNamespace === (await getPidNamespace());
     return isLocal && !(await isProcessAlive(lock.pid, startTime));
   };
+  /** A node may remove only its own locks. It waits until a trusted host has run `removeStaleLocks`. */
+  const tryToRemove = (name: string): Promise<boolean> =>
+    backend.remove({ type: 'locks', name }, signal).then(
+      () => true,
+      (error: unknown) => (isAppError(error, 'FORBIDDEN') ? false : Promise.reject(error)),
+    );
   const loadLock = async (name: string) => ({
     name,
     lock: await loadJson(repository, { type: 'locks', name }, LockFileSchema).catch((error: unknown) =>
@@ -198,11 +216,10 @@ const createConflictFinder = (repository: Repository, mode: LockMode) => {
     const names = (await listIds(backend, 'locks', signal)).filter((name) => name !== ownName);
     for (const { name, lock } of await Promise.all(names.map(loadLock))) {
       if (lock === null) hasChanged = true;
-      else if (await isStale(name, lock)) {
-        await backend.remove({ type: 'locks', name }, signal);
-        hasChanged = true;
-      } else if (lock === 'corrupt') holder = 'a corrupt lock file';
-      else if (lock.exclusive || mode === 'exclusive') holder = `process ${lock.pid} on ${lock.hostname.slice(0, 64)}`;
+      else if ((await isStale(name, lock)) && (await tryToRemove(name))) hasChanged = true;
+      else if (lock === 'corrupt') holder = 'a corrupt lock file';
+      else if (lock.exclusive || mode === 'exclusive' || (lock.isRepair && mode === 'repair'))
+        holder = `process ${lock.pid} on ${lock.hostname.slice(0, 64)}`;
     }
     // A lock that is gone may have been refreshed under a name that the listing did not contain.
     return holder ?? (hasChanged ? 'another process' : null);

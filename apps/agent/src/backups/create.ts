@@ -10,6 +10,7 @@ import { formatBytes } from '@quorate/core/text/format';
 import type { SnapshotWriter } from '@quorate/restic/snapshot-writer';
 import type { z } from 'zod';
 import type { CallContext } from '../context';
+import { reportOutages } from '../repositories/repair-calls';
 import type { LockedVm } from '../vms/service';
 import { type DiskContent, withCapture, withIdleDisk } from './capture';
 import type { BackupContext } from './deps';
@@ -29,7 +30,8 @@ const hashDestination = (destination: RepositoryDestination): string =>
 export const createBackup = (context: BackupContext, input: Input, call: CallContext): Promise<Result> => {
   // A forced stop of the VM must also interrupt an upload.
   const interrupted = new AbortController();
-  return context.repositories.write(input.repository, AbortSignal.any([call.signal, interrupted.signal]), (writer) =>
+  const access = { ...input.repository, onOutage: reportOutages(call.progress) };
+  return context.repositories.write(access, AbortSignal.any([call.signal, interrupted.signal]), (writer) =>
     context.vms.use({ id: input.id, fence: null }, call.signal, (vm, signal) => {
       signal.addEventListener('abort', () => interrupted.abort(signal.reason));
       return writeSnapshot(context, { ...input, vm, writer }, { ...call, signal });

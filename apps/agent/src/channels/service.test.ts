@@ -9,7 +9,7 @@ import { nodeStream } from '@quorate/core/compute/link';
 import { AppError } from '@quorate/core/errors/app-error';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';
-import { withNodeChannel } from '../client/node-channel';
+import { withLastingChannel, withNodeChannel } from '../client/node-channel';
 import { linkInMemory } from '../testing/link-in-memory';
 
 const { signal } = new AbortController();
@@ -61,6 +61,18 @@ describe('a channel between two nodes', () => {
       const interrupted = await open(id);
       await server.disconnect();
       await expect(finished(interrupted)).rejects.toMatchObject({ code: 'NODE_UNREACHABLE' });
+    });
+  });
+
+  it('is opened again under the same ID after the server has reconnected, if it is a lasting channel', async () => {
+    const { server, links, open } = startNodes();
+    await withLastingChannel(links, GRANT, async (id) => {
+      const interrupted = await open(id);
+      await server.disconnect();
+      await expect(finished(interrupted)).rejects.toMatchObject({ code: 'NODE_UNREACHABLE' });
+      server.reconnect();
+      const tryEcho = () => open(id).then(isEchoed, () => false);
+      await expect.poll(tryEcho, { timeout: 20_000 }).toBe(true);
     });
   });
 

@@ -85,14 +85,20 @@ const createChannelEnds = ({ isInitiator }: { readonly isInitiator: boolean }) =
       return wire;
     };
     const [replicaSide, localSide] = duplexPair();
+    const relayed = open(localSide);
     const attach = (socket: Duplex): void => {
       end.wire = open(socket);
+      // New streams pass through the replica after the direct connection has broken.
+      void end.wire.closed.then(() => {
+        end.wire = relayed;
+      });
     };
-    const end: ChannelEnd = { wire: open(localSide), attach, closed: controller.signal };
+    const end: ChannelEnd = { wire: relayed, attach, closed: controller.signal };
     ends.set(id, end);
     localSide.once('close', () => replicaSide.destroy());
     return replicaSide.once('close', () => {
-      ends.delete(id);
+      // The replica may already have reopened the channel.
+      if (ends.get(id) === end) ends.delete(id);
       controller.abort(toConnectionError());
     });
   };

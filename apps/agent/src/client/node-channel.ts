@@ -4,6 +4,8 @@ import { channelCalls, channelStreams } from '@quorate/core/compute/channel-call
 import type { NodeStream } from '@quorate/core/compute/link';
 import { describeRelay } from '@quorate/core/compute/migration-report';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { untilAborted } from '@quorate/kit/abort';
+import { systemClock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
 import { joinStreams } from '@quorate/kit/wire-stream';
 import type { z } from 'zod';
@@ -28,6 +30,7 @@ type ChannelOptions = { readonly signal: AbortSignal; readonly log?: (text: stri
 
 /** The reason comes from a node, and is stored in the VM's record. */
 const MAX_REASON_LENGTH = 200;
+const REOPEN_DELAY_MS = 1_000;
 
 /**
  * Keeps a channel open while `use` runs. Send the channel's ID to the client node, which can then open any number of
@@ -37,27 +40,82 @@ const MAX_REASON_LENGTH = 200;
  */
 export const withNodeChannel = async <I extends z.ZodType, T>(
   links: NodeLinks,
-  { client, server, stream, input, ...options }: ChannelGrant<I> & ChannelOptions,
+  grant: ChannelGrant<I> & ChannelOptions,
   use: (channel: NodeChannel) => Promise<T>,
 ): Promise<T> => {
   const id = randomHex(8);
   const finished = new AbortController();
-  const signal = AbortSignal.any([options.signal, finished.signal]);
+  const signal = AbortSignal.any([grant.signal, finished.signal]);
   try {
-    const ends = await Promise.all([
-      links.open({ node: server, stream: channelStreams.server }, { id, stream: stream.name, input }, signal),
-      links.open({ node: client, stream: channelStreams.client }, { id }, signal),
-    ]);
-    joinStreams(...ends);
-    const relayReason = await tryDirectConnection({ client, server }, async (key) => {
-      const address = await links.call({ node: server, call: channelCalls.listen }, { id, key }, { signal });
-      await links.call({ node: client, call: channelCalls.dial }, { id, key, address }, { signal });
-    });
-    if (relayReason !== null) options.log?.(describeRelay(relayReason), 'note');
+    const { ends, relayReason } = await openChannel(links, id, { ...grant, signal });
     return await use({ id, relayReason, isOpen: () => ends.every((end) => !end.destroyed) });
   } finally {
-    finished.abort(new AppError('CANCELLED', { message: 'the transfer between the nodes has ended' }));
+    finished.abort(endedError());
   }
+};
+
+/**
+ * Like `withNodeChannel`, but opens the channel again under the same ID after this replica has lost a node, as soon as
+ * both nodes are connected. The client must open its streams again.
+ *
+ * @throws AppError The errors of the first opening, and those of `use`.
+ */
+export const withLastingChannel = async <I extends z.ZodType, T>(
+  links: NodeLinks,
+  grant: ChannelGrant<I> & ChannelOptions,
+  use: (id: string) => Promise<T>,
+): Promise<T> => {
+  const id = randomHex(8);
+  const finished = new AbortController();
+  const signal = AbortSignal.any([grant.signal, finished.signal]);
+  const open = async () => {
+    const closed = new AbortController();
+    const close = (): void => closed.abort(endedError());
+    const openSignal = AbortSignal.any([signal, closed.signal]);
+    try {
+      const { ends } = await openChannel(links, id, { ...grant, signal: openSignal });
+      for (const end of ends) end.once('close', close);
+      if (ends.some((end) => end.destroyed)) close();
+      return openSignal;
+    } catch (error) {
+      close();
+      throw error;
+    }
+  };
+  const keepOpen = async (first: AbortSignal): Promise<void> => {
+    for (let opening = first; ; opening = await open().catch(() => opening)) {
+      await untilAborted(opening);
+      await systemClock.sleep(REOPEN_DELAY_MS, signal);
+    }
+  };
+  try {
+    // The loop ends only with the signal's reason.
+    keepOpen(await open()).catch(() => undefined);
+    return await use(id);
+  } finally {
+    finished.abort(endedError());
+  }
+};
+
+const endedError = (): AppError => new AppError('CANCELLED', { message: 'the transfer between the nodes has ended' });
+
+/** Opens both ends of a channel until the signal aborts, and tries to connect the nodes directly. */
+const openChannel = async <I extends z.ZodType>(
+  links: NodeLinks,
+  id: string,
+  { client, server, stream, input, signal, log }: ChannelGrant<I> & ChannelOptions,
+) => {
+  const ends = await Promise.all([
+    links.open({ node: server, stream: channelStreams.server }, { id, stream: stream.name, input }, signal),
+    links.open({ node: client, stream: channelStreams.client }, { id }, signal),
+  ]);
+  joinStreams(...ends);
+  const relayReason = await tryDirectConnection({ client, server }, async (key) => {
+    const address = await links.call({ node: server, call: channelCalls.listen }, { id, key }, { signal });
+    await links.call({ node: client, call: channelCalls.dial }, { id, key, address }, { signal });
+  });
+  if (relayReason !== null) log?.(describeRelay(relayReason), 'note');
+  return { ends, relayReason };
 };
 
 /** Runs `connect` with a new pre-shared key. Returns why the nodes cannot connect directly, or null if they can. */

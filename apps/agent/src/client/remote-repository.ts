@@ -1,28 +1,75 @@
+import type { Duplex } from 'node:stream';
+import { finished as untilClosed } from 'node:stream/promises';
 import { type RepositoryDestination, repositoryStreams } from '@quorate/core/compute/repository-calls';
+import { AppError } from '@quorate/core/errors/app-error';
+import { raceAbort, untilAborted } from '@quorate/kit/abort';
+import { systemClock } from '@quorate/kit/clock';
+import { randomHex } from '@quorate/kit/ids';
 import type { z } from 'zod';
 import type { NodeLinks } from './links';
-import { withNodeChannel } from './node-channel';
+import { withLastingChannel } from './node-channel';
 
-type RepositoryGrant = z.input<typeof repositoryStreams.rest.input> & {
+type GrantInput = z.input<typeof repositoryStreams.grant.input>;
+type RepositoryGrant = Omit<GrantInput, 'id'> & {
   readonly client: string;
   readonly server: string;
   readonly signal: AbortSignal;
   readonly log?: (text: string, stream: 'note') => void;
 };
 
+const RENEW_DELAY_MS = 1_000;
+
 /**
- * Gives the node `client` access to one repository in a pool of the node `server` while `use` runs. `use` receives the
- * destination to send to the client. If both are the same node, it uses its pool directly.
+ * Gives the node `client` access to one repository of the host `server` while `use` runs, or until the signal aborts.
+ * `use` receives the destination to send to the client, which contains no credentials. If both are the same host, it
+ * uses the destination directly. The access is renewed after a restart of the server.
  *
- * @throws AppError See `withNodeChannel`.
+ * @throws AppError The errors of opening the destination, and those of `withLastingChannel`.
  */
-export const withRemoteRepository = <T>(
+export const withRemoteRepository = async <T>(
   links: NodeLinks,
   { destination, permission, ...channel }: RepositoryGrant,
   use: (destination: RepositoryDestination) => Promise<T>,
 ): Promise<T> => {
-  if (channel.client === channel.server) return use(destination);
-  const grant = { ...channel, stream: repositoryStreams.rest, input: { destination, permission } };
-  const location = `in storage pool ${destination.pool.name} on node ${channel.server}`;
-  return withNodeChannel(links, grant, ({ id }) => use({ kind: 'node', channel: id, location }));
+  const { client, server } = channel;
+  if (client === server) return use(destination);
+  const location =
+    destination.kind === 'pool' ? `in storage pool ${destination.pool.name} on node ${server}` : 'in the object store';
+  const id = randomHex(16);
+  const finished = new AbortController();
+  const signal = AbortSignal.any([channel.signal, finished.signal]);
+  try {
+    await holdGrant(links, { server, input: { id, destination, permission } }, signal);
+    const grant = { ...channel, stream: repositoryStreams.rest, input: { id } };
+    return await withLastingChannel(links, grant, (channelId) => use({ kind: 'node', channel: channelId, location }));
+  } finally {
+    finished.abort(new AppError('CANCELLED', { message: 'the access to the backup repository has ended' }));
+  }
+};
+
+/** Opens a grant, and opens it again whenever the server has returned after an outage, until the signal aborts. */
+const holdGrant = async (
+  links: NodeLinks,
+  { server, input }: { readonly server: string; readonly input: GrantInput },
+  signal: AbortSignal,
+): Promise<void> => {
+  const open = (): Promise<Duplex> => {
+    // The caller's signal would destroy the open stream, which the server could not distinguish from a lost link.
+    const opening = new AbortController();
+    const opened = links.open({ node: server, stream: repositoryStreams.grant }, input, opening.signal);
+    return raceAbort(opened, signal).catch((error: unknown) => {
+      opening.abort(error);
+      throw error;
+    });
+  };
+  let stream = await open();
+  const renew = async (): Promise<void> => {
+    while (!signal.aborted) {
+      await untilClosed(stream, { cleanup: true }).catch(() => undefined);
+      await systemClock.sleep(RENEW_DELAY_MS, signal);
+      stream = await open().catch(() => stream);
+    }
+  };
+  renew().catch(() => undefined);
+  void untilAborted(signal).then(() => stream.end(() => stream.destroy()));
 };

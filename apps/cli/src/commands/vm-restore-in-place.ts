@@ -7,6 +7,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { Option } from 'commander';
 import type { Session } from '../session';
 import { confirm } from './command';
+import { describeBackgroundCopy } from './vm-instant-restore';
 import { runTask, type TaskOptions } from './vm-task';
 
 export type InPlaceOptions = TaskOptions & {
@@ -14,6 +15,7 @@ export type InPlaceOptions = TaskOptions & {
   readonly deleteSnapshots?: boolean;
   readonly yes?: boolean;
   readonly start?: boolean;
+  readonly copyFirst?: boolean;
 };
 
 /** Creates the option `--in-place`, which excludes the options that describe a new VM. */
@@ -25,7 +27,7 @@ export const createInPlaceOption = (): Option =>
 
 /** Shows what the restore changes, asks for confirmation, and runs the restore. */
 export const restoreInPlace = async (session: Session, id: string, options: InPlaceOptions): Promise<void> => {
-  const { inPlace, wait, yes, start, deleteSnapshots } = options;
+  const { inPlace, wait, yes, start, copyFirst, deleteSnapshots } = options;
   if (!inPlace)
     throw new AppError('INVALID_INPUT', {
       message: '--delete-snapshots requires --in-place',
@@ -44,13 +46,14 @@ export const restoreInPlace = async (session: Session, id: string, options: InPl
   // A request that cannot succeed is sent unconfirmed, so that the user sees the error without a prompt.
   const shouldPrompt = !yes && isStopped && (snapshots.length === 0 || deleteSnapshots === true);
   if (shouldPrompt) {
-    const { verification } = await client.request(VmBackupSchema, (api, callOptions) =>
+    const { damage, verification } = await client.request(VmBackupSchema, (api, callOptions) =>
       api.vmBackups.get.query({ id }, callOptions),
     );
     const lines = [
       ...disks.map(describeDiskChange),
       ...snapshots.map((name) => `Snapshot ${name} will be deleted.`),
       ...warnings.map(({ message }) => message),
+      ...(damage === null ? [] : ['Warning: This backup is corrupt.']),
       ...(verification?.outcome === 'failed' ? ['Warning: This backup failed verification.'] : []),
     ];
     if (!session.isJson) session.terminal.err(`${lines.join('\n')}\n`);
@@ -61,10 +64,11 @@ export const restoreInPlace = async (session: Session, id: string, options: InPl
       pastParticiple: 'restored',
     });
   }
-  const input = { id, confirm: yes || shouldPrompt ? vm : undefined, start, deleteSnapshots };
+  const input = { id, confirm: yes || shouldPrompt ? vm : undefined, start, copyFirst, deleteSnapshots };
   await runTask(session, {
     wait,
     request: (api, callOptions) => api.vmBackups.restoreInPlace.mutate(input, callOptions),
-    formatSuccess: () => `Restored VM ${vm} in place. The VM is ${start ? 'running' : 'stopped'}.`,
+    formatSuccess: async () =>
+      `Restored VM ${vm} in place. The VM is ${start ? 'running' : 'stopped'}.${await describeBackgroundCopy(client, vm)}`,
   });
 };

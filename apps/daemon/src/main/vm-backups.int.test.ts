@@ -53,6 +53,8 @@ const createVm = (metadata: string | object, spec: object) =>
 const listBackups = async () => (await query(ListVmBackupsOutputSchema, 'vmBackups.list')).backups;
 const createBackup = async (input: object) =>
   z.object({ id: z.string() }).parse(await expectJobSucceeds('vmBackups.create', { vm: 'web1', ...input })).id;
+const setRetentionDays = (backupRetentionDays: number) =>
+  mutate('projects.update', { name: 'default', spec: { ...UNRESTRICTED_PROJECT_SPEC, backupRetentionDays } });
 const getPoolDir = (): string => join(replica.dataDir, 'node', 'pools', 'local');
 const listPoolBackupFiles = () =>
   readdirSync(getPoolDir()).filter((name) => name.includes('backup-') || name.startsWith('.'));
@@ -149,12 +151,12 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
       secret_access_key: secretAccessKey,
       path_style: true,
     };
-    await replica.serve({ node: { enabled: true, accel: 'tcg' }, workers: { backup: { s3, retention: 1 } } });
-    await waitForReadyNodes(1);
-    await mutate('projects.update', {
-      name: 'default',
-      spec: { ...UNRESTRICTED_PROJECT_SPEC, backupRetentionDays: 0 },
+    await replica.serve({
+      node: { enabled: true, accel: 'tcg' },
+      workers: { backup: { s3, retention: 1, recovery_period: '0s' } },
     });
+    await waitForReadyNodes(1);
+    await setRetentionDays(0);
     await createVm({ name: 'web1', ...SETTINGS.metadata }, { nics: [], ...SETTINGS.spec });
   }, 100_000);
   afterAll(async () => {
@@ -187,6 +189,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
 
     await expectJobSucceeds('vmBackups.restore', { id, as: 'again', start: true });
     await (await openConsole('again')).type('D', 'disk 2');
+    await expect.poll(() => listEventTypes('again'), POLL_OPTIONS).toContain('vm.restore-completed');
     await expect(mutate('vmBackups.restore', { id, as: 'web1' })).rejects.toThrow(/CONFLICT/);
   });
 
@@ -231,7 +234,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
     await labelNode('yes');
     onTestFinished(async () => void (await labelNode(null)));
     await expect(mutate('vmBackups.restore', { id, as: 'ruled', start: true })).rejects.toThrow('!retired');
-    await expectJobSucceeds('vmBackups.restore', { id, as: 'ruled' });
+    await expectJobSucceeds('vmBackups.restore', { id, as: 'ruled', copyFirst: true });
     expect(await getVm('ruled')).toMatchObject(SETTINGS);
   });
 
@@ -370,7 +373,9 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
     };
     flipBits();
     expect((await runJob('vmBackups.verify', { id })).error).toMatchObject({ code: 'BACKUP_VERIFICATION_FAILED' });
-    expect((await runJob('vmBackups.restore', { id, as: 'bad' })).error).toMatchObject({ code: 'REPOSITORY_CORRUPT' });
+    expect((await runJob('vmBackups.restore', { id, as: 'bad', copyFirst: true })).error).toMatchObject({
+      code: 'REPOSITORY_CORRUPT',
+    });
     await expect
       .poll(async () => JSON.stringify(await replica.call('query', 'vms.list')), POLL_OPTIONS)
       .not.toContain('"bad"');
@@ -426,7 +431,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
       errors: [],
       objectStoreError: null,
     });
-    await expectJobSucceeds('vmBackups.restore', { id: ids[2], as: 'web1' });
+    await expectJobSucceeds('vmBackups.restore', { id: ids[2], as: 'web1', copyFirst: true });
 
     await runWithRestic('node', `restic forget ${(await listBackups())[1]?.snapshotId}`);
     expect(await expectJobSucceeds('vmBackups.scan', {})).toMatchObject({ found: 0, missing: 1 });
@@ -467,7 +472,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
     const { stdout: database } = await runEtcdctl(replica, 'get', '--prefix', '/quorate');
     expect(database.includes('vmBackupRepositories.exportPassword')).toBe(true);
     expect(database.includes(password)).toBe(false);
-    expect((await getRepository('node')).password).toBe(password);
+    expect((await getRepository('node')).password).not.toBe(password);
   });
 
   it('include the cloud-init seed, so that restored and cloned VMs keep the user and get their own NICs', {
@@ -489,7 +494,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
     });
     await expectJobSucceeds('vms.delete', { name: 'seeded', confirm: 'seeded' });
 
-    await expectJobSucceeds('vmBackups.restore', { id, as: 'restored' });
+    await expectJobSucceeds('vmBackups.restore', { id, as: 'restored', copyFirst: true });
     await expectJobSucceeds('vms.clone', { name: 'restored', as: 'cloned' });
     await expectChangeApplied('vms.update', { name: 'cloned', spec: { nics: [{ network: 'default' }] } });
     await expectChangeApplied('vms.start', { name: 'cloned' });
@@ -507,13 +512,15 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
   it.each(['missing', 'corrupt'])('do not reuse %s packs, and report them', { tags: ['extended'] }, async (fault) => {
     const vm = fault;
     await createVm(vm, { nics: [] });
-    const first = await createBackup({ vm, verify: false });
+    // Without a retention lock, the next backup would expire this one before the test can see its damage.
+    await setRetentionDays(1);
+    const first = await createBackup({ vm, verify: false }).finally(() => setRetentionDays(0));
     const failedVerification = expect.objectContaining({ reason: 'VerificationFailed' });
     for (const key of (await listBucketKeys()).filter((name) => name.includes('/data/')))
       if (fault === 'missing') await objects.remove(key, createTestPass(signal));
       else await putObject(key, (await readObject(key)).reverse());
     if (fault === 'corrupt') {
-      expect((await runJob('vmBackups.restore', { id: first, as: 'unreadable' })).error?.code).toBe(
+      expect((await runJob('vmBackups.restore', { id: first, as: 'unreadable', copyFirst: true })).error?.code).toBe(
         'REPOSITORY_CORRUPT',
       );
       expect(await replica.call('query', 'vmBackupPolicies.coverage', { vm })).toMatchObject({
@@ -526,6 +533,11 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
     const id = await createBackup({ vm, verify: false });
     const { repository } = await getBackup(id);
     expect((await listRepositories()).find((other) => other.id === repository)?.lastCheck?.isIntact).toBe(false);
+    await expect.poll(async () => (await getBackup(first)).damage?.reason, POLL_OPTIONS).toBe('missing-data');
+    await expect
+      .poll(async () => JSON.stringify(await replica.call('query', 'cluster.status')), POLL_OPTIONS)
+      .toContain(`backup ${first} of ${vm}`);
+    expect((await getBackup(id)).damage).toBeNull();
     if (fault === 'corrupt') expect(await readConditions(vm)).toContainEqual(failedVerification);
     await expectJobSucceeds('vmBackups.verify', { id });
     expect(await readConditions(vm)).not.toContainEqual(failedVerification);
@@ -546,7 +558,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
     await runEtcdctl(replica, 'put', '/quorate/v1/suspension/state', JSON.stringify(restored));
     await expect.poll(listRepositories, POLL_OPTIONS).toMatchObject([{ isReadOnly: true }, { isReadOnly: true }]);
     await deleteRecords();
-    // The new lineage creates its own password before it learns the earlier password.
+    // The new lineage creates its own repository before it finds the earlier ones.
     await createBackup({ verify: false });
     await expectJobSucceeds('vmBackups.scan', {});
     await createBackup({ verify: false });
@@ -558,6 +570,6 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
       expect(await expectJobSucceeds('vmBackups.delete', { id, confirm: 'web1' })).toMatchObject({ isDataKept: true });
     }
     expect(await expectJobSucceeds('vmBackups.scan', {})).toMatchObject({ found: 2 });
-    await expectJobSucceeds('vmBackups.restore', { id: earlier[0], as: 'inherited' });
+    await expectJobSucceeds('vmBackups.restore', { id: earlier[0], as: 'inherited', copyFirst: true });
   });
 });

@@ -8,6 +8,8 @@
  */
 
 import { z } from 'zod';
+import { LockSettingsSchema } from '../backup/object-lock';
+import { type AppError, isAppError } from '../errors/app-error';
 import { ChannelIdSchema } from './channel-calls';
 import { nodeCall, nodeStream } from './link';
 import { PoolLocationSchema } from './vm';
@@ -35,6 +37,8 @@ export const S3DestinationSchema = z.object({
   secretAccessKey: z.string(),
   pathStyle: z.boolean(),
   caPem: z.string().nullable(),
+  /** Decides on the S3 Object Lock of new files. */
+  lock: LockSettingsSchema.optional(),
   /** The upload limit of one call. 0 means no limit. */
   bytesPerSecond: z.number().nonnegative(),
 });
@@ -48,10 +52,13 @@ export const RepositoryDestinationSchema = z.discriminatedUnion('kind', [
 ]);
 export type RepositoryDestination = z.infer<typeof RepositoryDestinationSchema>;
 
-/** Everything that a node needs to use a repository. The password must be random, with 256 bits of entropy. */
+/** A password must be random, with 256 bits of entropy. */
+const PasswordSchema = z.string().regex(/^[!-~]{32,256}$/);
+
+/** Everything that a node needs to use a repository. */
 export const RepositoryAccessSchema = z.object({
   destination: RepositoryDestinationSchema,
-  password: z.string().regex(/^[!-~]{32,256}$/),
+  password: PasswordSchema,
 });
 export type RepositoryAccess = z.infer<typeof RepositoryAccessSchema>;
 
@@ -70,28 +77,66 @@ const DestinationInputSchema = z.object({ destination: RepositoryDestinationSche
 export const PackIdsSchema = z.array(ResticIdSchema).max(REPOSITORY_PAGE_SIZE);
 const SnapshotIdsSchema = z.array(ResticIdSchema).max(REPOSITORY_PAGE_SIZE);
 
+/** The packs of a repository are read in groups. The group of a pack is the first byte of its ID. */
+export const PACK_GROUP_COUNT = 256;
+const GroupCountSchema = z.number().int().min(1).max(PACK_GROUP_COUNT);
+
+const SurveyedSnapshotSchema = z.object({
+  snapshotId: ResticIdSchema,
+  treeId: ResticIdSchema,
+  /** The files to read completely. For all other files, the node verifies only that their data exists. */
+  readFiles: z.array(z.object({ name: z.string(), sizeBytes: z.number() })),
+});
+export type SurveyedSnapshot = z.infer<typeof SurveyedSnapshotSchema>;
+const SnapshotLossSchema = z.object({
+  snapshotId: ResticIdSchema,
+  reason: z.enum(['missing-data', 'missing-snapshot', 'unreadable-data']),
+});
+export type SnapshotLoss = z.infer<typeof SnapshotLossSchema>;
+
+const GrantIdSchema = z.object({ id: z.string().regex(/^[0-9a-f]{32}$/) });
+
+/** Returns true if a reader's error shows that the backup's data or its snapshot is lost, and not an outage. */
+export const isDataLoss = (error: unknown): error is AppError =>
+  isAppError(error) &&
+  (error.code === 'REPOSITORY_CORRUPT' || (error.code === 'NOT_FOUND' && 'snapshotId' in error.data));
+
 export const repositoryStreams = {
   /**
-   * One HTTP connection with restic's REST protocol. The client can read and lock the repository, and with `append`
-   * also add snapshots. It cannot change or remove data, and has no access to side files.
+   * Permits connections to a repository for as long as this stream is open. The client can read and lock the
+   * repository, and with `append` also add snapshots. It cannot change or remove anything but its own locks, and has no
+   * access to side files. `admin` allows everything, and is only for trusted hosts.
    */
-  rest: nodeStream(
-    'repository.rest',
-    z.object({ destination: PoolDestinationSchema, permission: z.enum(['read', 'append']) }),
+  grant: nodeStream(
+    'repository.grant',
+    GrantIdSchema.extend({
+      destination: z.discriminatedUnion('kind', [PoolDestinationSchema, S3DestinationSchema]),
+      permission: z.enum(['read', 'append', 'admin']),
+    }),
   ),
+  /** One HTTP connection with restic's REST protocol, under an open grant. */
+  rest: nodeStream('repository.rest', GrantIdSchema),
 };
 
 export const repositoryCalls = {
   /**
-   * Verifies that restic is installed, that the password is correct and that the destination is writable. No other
-   * call creates a repository. Set `create` only for the first use of a destination, so that a deleted repository
-   * causes `REPOSITORY_MISSING` later.
+   * Verifies that the password is correct and that the destination is writable. No other call creates a repository.
+   * Set `create` only for the first use of a destination, so that a deleted repository causes `REPOSITORY_MISSING`
+   * later. A new master key is derived from the password and `keySalt`.
    */
   init: nodeCall(
     'repository.init',
-    AccessInputSchema.extend({ create: z.boolean() }),
+    AccessInputSchema.extend({ create: z.boolean(), keySalt: z.string().max(64).optional() }),
     z.object({ wasCreated: z.boolean() }),
   ),
+  /** Reports whether the password opens the repository, instead of throwing `REPOSITORY_PASSWORD_INVALID`. */
+  testPassword: nodeCall('repository.testPassword', AccessInputSchema, z.object({ isValid: z.boolean() })),
+  /** Makes a further password open the repository. */
+  addPassword: nodeCall('repository.addPassword', AccessInputSchema.extend({ password: PasswordSchema }), EmptySchema),
+  /** Removes all passwords but the given one, with an exclusive lock. */
+  removeOtherPasswords: nodeCall('repository.removeOtherPasswords', AccessInputSchema, EmptySchema),
+  /** Removes the stale locks that a node may not remove, and returns when no exclusive lock is left. */
+  removeStaleLocks: nodeCall('repository.removeStaleLocks', AccessInputSchema, EmptySchema),
   /** Lists the names in the directory or folder that contains a repository. The repository does not have to exist. */
   listSiblings: nodeCall(
     'repository.listSiblings',
@@ -107,21 +152,53 @@ export const repositoryCalls = {
   /** Removes snapshots, but not their data. Missing snapshots are ignored. Backups can run at the same time. */
   forget: nodeCall('repository.forget', AccessInputSchema.extend({ snapshotIds: SnapshotIdsSchema }), EmptySchema),
   /** Removes the data that no snapshot uses. Throws `REPOSITORY_LOCKED` while a backup or a restore is running. */
-  prune: nodeCall('repository.prune', AccessInputSchema, z.object({ freedBytes: z.number(), sizeBytes: z.number() })),
+  prune: nodeCall(
+    'repository.prune',
+    AccessInputSchema.extend({
+      /** restic refuses to prune next to corrupt snapshots. With any, only completely unused packs are removed. */
+      corruptSnapshotIds: z.array(ResticIdSchema).optional(),
+    }),
+    z.object({ freedBytes: z.number(), sizeBytes: z.number() }),
+  ),
   /** Runs `restic check` with an exclusive lock. Corruption is not an error: the response has `isIntact: false`. */
   check: nodeCall(
     'repository.check',
-    AccessInputSchema.extend({ readData: z.boolean() }),
+    AccessInputSchema.extend({ readData: z.boolean(), ignoredSnapshotIds: z.array(ResticIdSchema).optional() }),
     z.object({ isIntact: z.boolean(), output: z.string().max(4_000) }),
   ),
   /**
-   * Removes missing and corrupt packs from the index, with an exclusive lock. `packIds` comes from the data of the
-   * `REPOSITORY_CORRUPT` error of a backup or a copy. The node verifies each pack again.
+   * Removes missing and corrupt packs and index files from the index, and adds the intact packs that it lacks. Backups
+   * can run at the same time. The node reads the packs in `packIds`, and keeps those that are intact.
    */
-  dropCorruptPacks: nodeCall(
-    'repository.dropCorruptPacks',
+  repairIndex: nodeCall(
+    'repository.repairIndex',
     AccessInputSchema.extend({ packIds: PackIdsSchema }),
-    z.object({ droppedPacks: z.number() }),
+    z.object({ droppedPacks: z.number(), corruptIndexFiles: z.number(), addedPacks: z.number() }),
+  ),
+  /**
+   * Compares the packs of consecutive groups with their hashes, without a lock. The call ends early after the group in
+   * which it reaches `maxBytes`, and responds with the number of groups that it has read.
+   */
+  readPacks: nodeCall(
+    'repository.readPacks',
+    AccessInputSchema.extend({ firstGroup: z.uint32(), groupCount: GroupCountSchema, maxBytes: z.number() }),
+    z.object({ groupCount: GroupCountSchema, readBytes: z.number(), corruptPackIds: PackIdsSchema }),
+  ),
+  /**
+   * Finds the snapshots that cannot be restored, and changes nothing. The packs in `corruptPackIds` count as lost.
+   * `hasFaults` means that the index needs `repairIndex`, with `suspectPackIds`.
+   */
+  survey: nodeCall(
+    'repository.survey',
+    AccessInputSchema.extend({
+      snapshots: z.array(SurveyedSnapshotSchema).max(REPOSITORY_PAGE_SIZE),
+      corruptPackIds: PackIdsSchema,
+    }),
+    z.object({
+      losses: z.array(SnapshotLossSchema).max(REPOSITORY_PAGE_SIZE),
+      hasFaults: z.boolean(),
+      suspectPackIds: PackIdsSchema,
+    }),
   ),
   /**
    * Copies a snapshot to another existing repository, and returns the copy. Side files are not copied. With `readData`,

@@ -99,7 +99,8 @@ export const computeErrors = {
   RESTIC_MISSING: {
     ...conflict,
     exit: 69,
-    remedy: 'Install restic 0.14 or newer on the node, for example with "apt install restic". No restart is required.',
+    remedy:
+      'Install restic 0.14 or newer on the replicas and nodes, for example with "apt install restic". No restart is required.',
   },
   RESTIC_FAILED: {
     ...conflict,
@@ -135,7 +136,7 @@ export const computeErrors = {
   REPOSITORY_CORRUPT: {
     ...conflict,
     exit: 65,
-    remedy: 'Run "restic check" on the repository and follow its advice, or back up to another destination.',
+    remedy: 'Run "quorate vm backup list" to see which backups are corrupt. Check the storage, and back up again.',
   },
   IMAGE_INVALID: {
     http: 422,
@@ -149,6 +150,19 @@ export const computeErrors = {
     exit: 65,
     remedy: 'Export a single VM as an OVA file, or import its disk with "quorate image create".',
   },
+  LIBGUESTFS_MISSING: {
+    ...conflict,
+    remedy: 'Run "sudo apt-get install --no-install-recommends libguestfs0 restic" on at least one node.',
+  },
+  VOLUME_ENCRYPTED: {
+    ...conflict,
+    remedy: 'Restore the backup as a new VM with "quorate vm backup restore", and unlock the volume in that VM.',
+  },
+  FILE_SYSTEM_UNREADABLE: {
+    ...conflict,
+    remedy: 'Try another backup, or restore this backup as a new VM with "quorate vm backup restore".',
+  },
+  FILE_RESTORE_ENDED: { ...conflict, remedy: 'Retry. The backup is opened again automatically.' },
   BACKUP_VERIFICATION_FAILED: {
     ...conflict,
     remedy:

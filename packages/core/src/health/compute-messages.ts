@@ -41,6 +41,7 @@ export type NetworkFacts = {
 /** The facts of each check are a non-empty list in a stable order. */
 export type ComputeFacts = NetworkFacts & {
   VM_FAILED: readonly { readonly vm: string; readonly node: string; readonly state: keyof typeof FAILED_VM_STATES }[];
+  VM_RESTORE_STALLED: readonly { readonly vm: string; readonly reason: string }[];
   VM_CHANGE_FAILING: readonly {
     readonly vm: string;
     readonly action: 'start' | 'stop' | 'update';
@@ -63,7 +64,14 @@ export type ComputeFacts = NetworkFacts & {
   })[];
   POOL_UNUSABLE: readonly { readonly pool: string; readonly node: string; readonly reason: string }[];
   POOL_MOUNT_UNSAFE: readonly { readonly pool: string; readonly node: string; readonly reason: string }[];
-  VM_BACKUP_REPOSITORY_CORRUPT: readonly { readonly id: string; readonly location: string }[];
+  VM_BACKUP_REPOSITORY_CORRUPT: readonly {
+    readonly id: string;
+    readonly location: string;
+    /** The corrupt backups, newest first. */
+    readonly backups: readonly { readonly id: string; readonly vm: string }[];
+  }[];
+  VM_BACKUP_CHECK_OVERDUE: readonly { readonly id: string; readonly location: string }[];
+  VM_BACKUP_MAINTENANCE_UNAVAILABLE: readonly { readonly replica: string }[];
   SITE_BACKUP_INCOMPLETE: readonly { readonly kind: 'file' | 'image'; readonly name: string }[];
   /** `used` and `limit` are formatted amounts, such as "64 GiB". */
   PROJECT_OVER_QUOTA: readonly Readonly<Record<'project' | 'quota' | 'used' | 'limit', string>>[];
@@ -116,6 +124,14 @@ export const computeMessages = {
     impact: 'The node could not apply the latest change of the VM. Quorate retries the change about once a minute.',
     evidence: describeFirst(vms, ({ vm, action, reason }) => `${vm} failed to ${action}: ${shorten(reason)}`),
     remedy: `Fix the cause that "quorate vm show ${toVmArgument(vms)}" reports. To give up on a start, run "quorate vm poweroff ${toVmArgument(vms)}".`,
+    subject: null,
+  }),
+  VM_RESTORE_STALLED: (vms) => ({
+    severity: 'critical',
+    title: `${countVms(vms, 'is', 'are')} waiting for data from a backup.`,
+    impact: 'An instant restore cannot continue. A guest stops responding when it reads data that is not copied yet.',
+    evidence: describeFirst(vms, ({ vm, reason }) => `${vm}: ${shorten(reason)}`),
+    remedy: `Fix the cause that "quorate vm show ${toVmArgument(vms)}" reports. If the backup is corrupt, restore another backup.`,
     subject: null,
   }),
   IMAGE_UNAVAILABLE: (images) => ({
@@ -223,14 +239,39 @@ export const computeMessages = {
       "On the node, check that the pool's file system is mounted and responds, and that Quorate can access the directory. For an RBD pool, check Ceph's status, the key and the node's packages. The pool then becomes usable automatically.",
     subject: null,
   }),
-  VM_BACKUP_REPOSITORY_CORRUPT: (repositories) => ({
+  VM_BACKUP_REPOSITORY_CORRUPT: (repositories) => {
+    const count = repositories.reduce((sum, { backups }) => sum + backups.length, 0);
+    const corruptTitle = `${count === 1 ? 'A VM backup is' : `${count} VM backups are`} corrupt.`;
+    return {
+      severity: 'warning',
+      title: count === 0 ? 'A repository of VM backups failed its check.' : corruptTitle,
+      impact:
+        'The storage of a repository has lost or changed data. A corrupt backup cannot be restored completely, and does not count as coverage. New backups store the lost data again if a VM still has it.',
+      evidence: describeFirst(repositories, ({ id, location, backups }) => {
+        const named = describeFirst(backups, (backup) => `backup ${backup.id} of ${backup.vm}`);
+        return `repository ${id} in ${location} (${named || 'no backup is known to be affected'})`;
+      }),
+      remedy:
+        'Check the storage, and back up the VMs again. Delete the backups that "quorate vm backup list" still shows as corrupt. The check passes after the next daily check, or after "quorate vm backup repository check ID".',
+      subject: null,
+    };
+  },
+  VM_BACKUP_CHECK_OVERDUE: (repositories) => ({
     severity: 'warning',
-    title: 'A repository of VM backups failed its check.',
-    impact:
-      'Existing backups in the repository may not be restorable. New backups are slower, because they verify the data that they reuse.',
+    title: 'A repository of VM backups has not been checked for two days.',
+    impact: 'Without the daily check, corruption of older backups stays unnoticed until a restore needs them.',
     evidence: describeFirst(repositories, ({ id, location }) => `repository ${id} in ${location}`),
     remedy:
-      'Check the storage, and back up the VMs again. Delete the backups that fail verification, prune the repository, and then run "quorate vm backup repository check ID".',
+      'Run "quorate job list --kind vm.backup-scrub" to see whether the jobs fail or wait, and make the destination reachable. If the destination no longer exists, delete its backups from the list.',
+    subject: null,
+  }),
+  VM_BACKUP_MAINTENANCE_UNAVAILABLE: (replicas) => ({
+    severity: 'warning',
+    title: 'No trusted host can maintain the repositories of VM backups.',
+    impact: 'Backups and restores work, but prunes, checks and copies fail, so deleted backups keep using space.',
+    evidence: describeFirst(replicas, ({ replica }) => `restic is missing on replica ${replica} and all trusted nodes`),
+    remedy:
+      'Run "apt install restic" on every replica, or trust a node that has restic with "quorate node trust NAME".',
     subject: null,
   }),
   PROJECT_OVER_QUOTA: (quotas) => ({

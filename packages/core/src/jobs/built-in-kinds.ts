@@ -4,7 +4,7 @@
  */
 import type { Role, Scope } from '../access/role';
 
-/** Queues that are reserved for built-in kinds. Using or controlling one requires the permissions of its kinds. */
+/** Queues that are reserved for built-in kinds. Using or controlling one requires the scopes of its kinds. */
 export const SYSTEM_QUEUES = ['vms', 'backup', 'cluster-maintenance'] as const;
 
 /** The queue of HA restarts. A pause or a limit of the queue `vms` does not affect them. */
@@ -119,7 +119,14 @@ export const BUILT_IN_KINDS = {
   'vm.backup-verify': { ...IN_PROJECT, isLong: true },
   'vm.backup-scan': { ...COMPUTE, isLong: true },
   'vm.backup-check': { ...COMPUTE, isLong: true },
+  'vm.backup-scrub': { ...COMPUTE, isLong: true },
   'vm.backup-prune': { ...COMPUTE, isLong: true, afterRestore: 'continue' },
+  'vm.backup-change-password': {
+    ...COMPUTE,
+    role: 'admin',
+    isLong: true,
+    command: 'quorate vm backup repository change-password',
+  },
   'vm.backup-copy': { ...IN_PROJECT, isLong: true, command: 'quorate vm backup copy' },
   'vm.backup-delete': { ...IN_PROJECT, command: 'quorate vm backup delete', isDestructive: true },
 } as const satisfies Record<string, KindRule>;

@@ -57,7 +57,9 @@ export const COMMIT_POINTS = {
   'vm.backup-verify': 'nothing-to-undo',
   'vm.backup-scan': 'nothing-to-undo',
   'vm.backup-check': 'nothing-to-undo',
+  'vm.backup-scrub': 'nothing-to-undo',
   'vm.backup-prune': 'nothing-to-undo',
+  'vm.backup-change-password': 'commit',
   'vm.backup-copy': 'commit',
   'vm.backup-delete': 'commit',
 } as const satisfies Record<BuiltInKind, CommitPoint>;

@@ -5,6 +5,7 @@ import { useQuery } from '@tanstack/react-query';
 import { Database, KeyRound } from 'lucide-react';
 import { useState } from 'react';
 import { ColumnHeads, ComputeFailure, JobNotice, RowButton } from '../../components/compute-components';
+import { ConfirmDialog } from '../../components/confirm-dialog';
 import { ListState } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
 import { RelativeTime } from '../../components/time-text';
@@ -32,6 +33,7 @@ export const BackupRepositoriesPanel = () => {
   const query = useQuery(useTRPC().vmBackupRepositories.list.queryOptions(undefined, { refetchInterval: POLL_MS }));
   const repositories = query.data?.repositories ?? [];
   const [exportId, setExportId] = useState<string | null>(null);
+  const [changeId, setChangeId] = useState<string | null>(null);
   const check = useComputeMutation({
     run: (input: { id: string; readData: boolean }, idempotency) =>
       api.vmBackupRepositories.check.mutate(input, idempotency),
@@ -49,6 +51,11 @@ export const BackupRepositoriesPanel = () => {
         onSelect: () => prune.mutate(id),
       },
       { label: 'Export password…', disabledReason: disabledReasonFor('admin'), onSelect: () => setExportId(id) },
+      {
+        label: 'Change password…',
+        disabledReason: isReadOnly ? 'The repository is read-only.' : disabledReasonFor('admin'),
+        onSelect: () => setChangeId(id),
+      },
     ];
     return (
       <tr key={id}>
@@ -78,6 +85,7 @@ export const BackupRepositoriesPanel = () => {
       {prune.data && (
         <JobNotice key={`prune-${prune.data.jobId}`} jobId={prune.data.jobId} title="Pruning the repository" />
       )}
+      <ChangePassword id={changeId} onClose={() => setChangeId(null)} />
       <ComputeFailure failure={check.failure} errorTitle="Failed to check the repository" />
       <ComputeFailure failure={prune.failure} errorTitle="Failed to prune the repository" />
       <Panel title="Backup repositories" note="Each destination has an encrypted restic repository." flush>
@@ -113,16 +121,23 @@ const RepositoryCells = ({ repository }: { readonly repository: BackupRepository
   );
 };
 
-const CheckResult = ({ at, isIntact, readData, output }: NonNullable<BackupRepository['lastCheck']>) => (
+type LastCheck = NonNullable<BackupRepository['lastCheck']>;
+
+const describeScope = ({ isDaily, readData }: LastCheck): string => {
+  if (isDaily) return 'Daily check';
+  return readData ? 'All data' : 'Structure only';
+};
+
+const CheckResult = (check: LastCheck) => (
   <>
-    <StatusLabel tone={isIntact ? 'ok' : 'critical'}>{isIntact ? 'intact' : 'corrupt'}</StatusLabel>
+    <StatusLabel tone={check.isIntact ? 'ok' : 'critical'}>{check.isIntact ? 'intact' : 'corrupt'}</StatusLabel>
     <span className="block text-xs text-soft">
-      {readData ? 'All data' : 'Structure only'}, <RelativeTime at={at} />
+      {describeScope(check)}, <RelativeTime at={check.at} />
     </span>
-    {!isIntact && (
+    {!check.isIntact && (
       <details className="mt-1.5 text-xs">
-        <summary className="w-fit rounded-sm py-1 text-soft select-none">Output of restic</summary>
-        <pre className="max-w-xl font-mono whitespace-pre-wrap wrap-anywhere">{output}</pre>
+        <summary className="w-fit rounded-sm py-1 text-soft select-none">Report</summary>
+        <pre className="max-w-xl font-mono whitespace-pre-wrap wrap-anywhere">{check.output}</pre>
       </details>
     )}
   </>
@@ -146,12 +161,43 @@ const ExportPasswordDialog = ({ id, onClose }: { readonly id: string; readonly o
   return (
     <Dialog open onClose={onClose} title="Export the repository password" footer={footer}>
       <p>
-        With this password and access to the destination, anyone can read all VM backups of the project with restic. The
+        With this password and access to the destination, anyone can read all backups in the repository with restic. The
         export is recorded in the audit log.
       </p>
       {data && <CopyBlock label="Repository" text={data.url} />}
       {data && <CopyBlock label="Password" text={data.password} />}
       <ComputeFailure failure={failure} errorTitle="Failed to export the password" />
     </Dialog>
+  );
+};
+
+/** Shows the confirmation dialog while `id` is set, and afterward the progress of the job. */
+const ChangePassword = ({ id, onClose }: { readonly id: string | null; readonly onClose: () => void }) => {
+  const api = useApi();
+  const disabledReason = usePageContext().disabledReasonFor('admin');
+  const { data, failure, isPending, mutate } = useComputeMutation({
+    run: (input: { id: string }, idempotency) => api.vmBackupRepositories.changePassword.mutate(input, idempotency),
+    onSuccess: onClose,
+  });
+  if (id === null) return data ? <JobNotice key={data.jobId} jobId={data.jobId} title="Changing the password" /> : null;
+  return (
+    <ConfirmDialog
+      title={`Change the password of repository ${id}?`}
+      name={null}
+      verb="Change password"
+      icon={KeyRound}
+      variant="primary"
+      disabledReason={disabledReason}
+      busy={isPending}
+      failure={failure}
+      errorTitle="Failed to change the password"
+      onConfirm={() => mutate({ id })}
+      onClose={onClose}
+    >
+      <p>
+        Quorate generates a new password, and all exported passwords stop working. The backups are not encrypted again,
+        so anyone who has already opened the repository can keep its master key.
+      </p>
+    </ConfirmDialog>
   );
 };

@@ -2,11 +2,12 @@
 
 // One row of the table of VM backups, and the label for the result of a verification.
 
-import type { VmBackup } from '@quorate/core/api/vm-backups';
+import { BACKUP_DAMAGE_TEXTS, type VmBackup } from '@quorate/core/api/vm-backups';
 import { RowButton, VmLink } from '../../components/compute-components';
 import { usePageContext } from '../../components/page-context';
 import { TimeText } from '../../components/time-text';
 import { capitalizeSentence, formatBytes } from '../../lib/format';
+import { navigate } from '../../lib/navigate';
 import { ActionMenu } from '../../ui/action-menu';
 import { StatusLabel } from '../../ui/status-label';
 import { ActionsCell, Cell, RowHead } from '../../ui/table';
@@ -23,9 +24,14 @@ const OUTCOMES = {
   passed: { tone: 'ok', label: 'verified' },
   inconclusive: { tone: 'warning', label: 'inconclusive' },
   failed: { tone: 'critical', label: 'verification failed' },
+  corrupt: { tone: 'critical', label: 'corrupt' },
   none: { tone: 'neutral', label: 'not verified' },
 } as const;
 const DETAIL_CLASSES = 'block text-xs text-soft';
+
+/** Returns the URL of a folder in a backup. */
+export const toBackupFilesHref = (id: string, path = '/'): string =>
+  `/vm-backups?${new URLSearchParams({ files: id, path })}`;
 
 export const BackupRow = ({ backup, showVmName, onAction }: RowProps) => {
   const { disabledReasonFor, currentUser } = usePageContext();
@@ -36,6 +42,7 @@ export const BackupRow = ({ backup, showVmName, onAction }: RowProps) => {
       : null;
   const orphanedReason = backup.isOrphaned ? 'The VM was deleted or moved to another project.' : null;
   const { vm, takenAt, place, verification, readBytes, snapshotId } = backup;
+  const detail = backup.damage ? BACKUP_DAMAGE_TEXTS[backup.damage.reason] : verification?.message;
   const name = `backup of ${vm} from ${takenAt.slice(0, 16).replace('T', ' ')} UTC`;
   return (
     <tr>
@@ -70,9 +77,7 @@ export const BackupRow = ({ backup, showVmName, onAction }: RowProps) => {
       </Cell>
       <Cell>
         <VerificationMark backup={backup} />
-        {verification && (
-          <span className={`${DETAIL_CLASSES} min-w-40`}>{capitalizeSentence(verification.message)}</span>
-        )}
+        {detail && <span className={`${DETAIL_CLASSES} min-w-40`}>{capitalizeSentence(detail)}</span>}
         {verification?.consoleText && (
           <details className="text-xs">
             <summary className="w-fit rounded-sm py-1 text-soft select-none">Console output</summary>
@@ -85,6 +90,7 @@ export const BackupRow = ({ backup, showVmName, onAction }: RowProps) => {
         <ActionMenu
           name={name}
           actions={[
+            { label: 'Browse files', disabledReason, onSelect: () => navigate(toBackupFilesHref(backup.id)) },
             { label: 'Verify', disabledReason, onSelect: () => onAction('verify') },
             { label: 'Copy…', disabledReason, onSelect: () => onAction('copy') },
             {
@@ -106,9 +112,9 @@ export const BackupRow = ({ backup, showVmName, onAction }: RowProps) => {
   );
 };
 
-/** Shows the result of a backup's boot test. */
-export const VerificationMark = ({ backup: { verification } }: { readonly backup: VmBackup }) => {
-  const { tone, label } = OUTCOMES[verification?.outcome ?? 'none'];
+/** Shows that a backup is corrupt, or else the result of its boot test. */
+export const VerificationMark = ({ backup: { damage, verification } }: { readonly backup: VmBackup }) => {
+  const { tone, label } = OUTCOMES[damage ? 'corrupt' : (verification?.outcome ?? 'none')];
   return <StatusLabel tone={tone}>{label}</StatusLabel>;
 };
 

@@ -21,19 +21,22 @@ import { Skeleton } from '../../ui/skeleton';
 type Props = { readonly backup: VmBackup; readonly onClose: () => void };
 
 /** A dialog that previews an in-place restore, asks for confirmation, and then opens the page of the VM. */
-export const RestoreInPlaceDialog = ({ backup: { id, vm, takenAt, verification }, onClose }: Props) => {
+export const RestoreInPlaceDialog = ({ backup: { id, vm, takenAt, damage, verification }, onClose }: Props) => {
   const api = useApi();
   const query = useQuery(useTRPC().vmBackups.planRestoreInPlace.queryOptions({ id }, { refetchInterval: POLL_MS }));
   const plan = query.data;
   const name = plan?.vm ?? vm;
-  const [options, setOptions] = useState({ start: true, deleteSnapshots: false });
+  const [options, setOptions] = useState({ start: true, deleteSnapshots: false, copyFirst: false });
   const bind = (option: keyof typeof options) => ({
     checked: options[option],
     onChange: (checked: boolean) => setOptions({ ...options, [option]: checked }),
   });
   const restore = useComputeMutation({
     run: (input: typeof options, idempotency) =>
-      api.vmBackups.restoreInPlace.mutate({ ...input, id, confirm: name }, idempotency),
+      api.vmBackups.restoreInPlace.mutate(
+        { ...input, copyFirst: input.copyFirst || undefined, id, confirm: name },
+        idempotency,
+      ),
     onSuccess: () => {
       onClose();
       navigate(vmPagePath(name));
@@ -56,11 +59,12 @@ export const RestoreInPlaceDialog = ({ backup: { id, vm, takenAt, verification }
     >
       <p>
         All data that was written to the replaced disks after <TimeText at={takenAt} /> will be lost. The VM keeps its
-        addresses, labels and settings. If the restore fails, the VM keeps its current disks.
+        addresses, labels and settings. The current disks are kept until the backup is completely copied.
       </p>
       {query.isPending && <Skeleton className="h-10" />}
       {query.error && <ReadFailure error={query.error} subject="The preview" hasStaleData={plan !== undefined} />}
       {plan && <PlanDetails plan={plan} />}
+      {damage && <Notice tone="critical" title="This backup is corrupt" />}
       {verification?.outcome === 'failed' && <Notice tone="critical" title="This backup failed verification" />}
       {plan && plan.snapshots.length > 0 && (
         <Checkbox {...bind('deleteSnapshots')}>
@@ -68,6 +72,7 @@ export const RestoreInPlaceDialog = ({ backup: { id, vm, takenAt, verification }
         </Checkbox>
       )}
       <Checkbox {...bind('start')}>Start the VM after the restore</Checkbox>
+      <Checkbox {...bind('copyFirst')}>Copy all data first, instead of in the background</Checkbox>
     </ConfirmDialog>
   );
 };

@@ -1,4 +1,5 @@
 /** The API operations on VM backups and their repositories. An operation that takes time enqueues a job. */
+
 import type { EnqueueJob } from '@quorate/core/api/jobs';
 import {
   type BackupRepository,
@@ -22,9 +23,12 @@ import { type BackupOwner, toSeries } from '../definitions/vm-backup-index';
 import { notFoundError } from '../resources/writer';
 import { buildVmJob } from '../vm-job';
 import { planCopy } from './backup-jobs';
+import { findBackupUse } from './backup-users';
+import { purgeBackup, undeleteBackup } from './deleted-backups';
 import type { BackupsDeps } from './deps';
 import { chooseLocation } from './locations';
 import { backupNotFoundError, findCompleteBackup, findOwner } from './maintenance';
+import { requireChangeablePassword } from './passwords';
 import { requireBackupShare, sumSizes } from './pool-share';
 import { getPassword, getRepository, isWritable } from './repositories';
 import { listDisks } from './restore';
@@ -46,7 +50,7 @@ const getJobSubject = async (deps: BackupsDeps, record: VmBackupRecord, signal: 
 });
 
 export const createVmBackups = (deps: BackupsDeps) => ({
-  list: async ({ vm, orphaned }: ListVmBackupsInput, signal: AbortSignal): Promise<ListVmBackupsOutput> => {
+  list: async ({ vm, orphaned, deleted }: ListVmBackupsInput, signal: AbortSignal): Promise<ListVmBackupsOutput> => {
     const getOwner = await deps.index.readOwners(signal);
     const found =
       vm === undefined
@@ -56,7 +60,7 @@ export const createVmBackups = (deps: BackupsDeps) => ({
     const isOrphaned = orphaned ?? (vm !== undefined && deps.vms.cache.get(vm) !== undefined ? false : undefined);
     const backups = found
       .filter(hasSnapshot)
-      .filter(({ phase }) => phase === 'kept')
+      .filter(({ phase }) => phase === (deleted ? 'deleted' : 'kept'))
       .sort((a, b) => b.takenAtMs - a.takenAtMs)
       .map((record) => toApiBackup(record, getOwner({ ...toSeries(record.vm), vmName: record.vm.name }), deps))
       .filter((backup) => isOrphaned === undefined || backup.isOrphaned === isOrphaned);
@@ -110,6 +114,13 @@ export const createVmBackups = (deps: BackupsDeps) => ({
   /** Enqueues a deletion job. Throws `NOT_FOUND`, `BACKUP_RETAINED`, `CONFIRMATION_REQUIRED` or `IN_USE`. */
   remove: (input: DeleteVmBackupInput, mutation: AuditedMutationContext<Actor>): Promise<VmBackupTask> =>
     remove(deps, input, mutation),
+  /** Returns the backup, which is listed again. Throws the errors of `undeleteBackup`. */
+  undelete: async (id: string, mutation: AuditedMutationContext<Actor>): Promise<VmBackup> => {
+    await undeleteBackup(deps, id, mutation);
+    const record = await findCompleteBackup(deps, id, mutation.signal);
+    return toApiBackup(record, await findOwner(deps, record, mutation.signal), deps);
+  },
+  purge: (id: string, mutation: AuditedMutationContext) => purgeBackup(deps, id, mutation),
 });
 
 /** Creates the operations on repositories. Those with an ID throw `NOT_FOUND`. */
@@ -159,6 +170,13 @@ export const createRepositoriesApi = (deps: BackupsDeps) => ({
     mutation.audit.change({ target: id });
     return { id, jobId: await enqueueJob(deps, { ...buildVmJob('vm.backup-prune', { id }), uniqueKey: id }, mutation) };
   },
+  /** Throws `CONFLICT` for a read-only repository. */
+  changePassword: async (id: string, mutation: AuditedMutationContext): Promise<VmBackupTask> => {
+    await requireChangeablePassword(deps, id, mutation.signal);
+    mutation.audit.change({ target: id });
+    const job = { ...buildVmJob('vm.backup-change-password', { id }), uniqueKey: id };
+    return { id, jobId: await enqueueJob(deps, job, mutation) };
+  },
   exportPassword: async (id: string, { audit, signal }: AuditedMutationContext) => {
     const record = await getRepository(deps, id, signal);
     audit.change({ target: id });
@@ -180,6 +198,7 @@ const toApiBackup = (record: StoredVmBackup, owner: BackupOwner, { clock }: Back
   policy: record.policy ?? null,
   copyOf: record.copyOf ?? null,
   retainedUntil: getRetainedUntil(record, clock.now()),
+  ...(record.phase === 'deleted' && { recoverableUntil: new Date(record.recoverableUntilMs ?? 0).toISOString() }),
   wasRunning: record.wasRunning,
   wasFrozen: record.content.wasFrozen,
   place: toApiLocation(record.place),
@@ -194,6 +213,7 @@ const toApiBackup = (record: StoredVmBackup, owner: BackupOwner, { clock }: Back
   networks: record.vm.networks,
   disks: listDisks(record),
   verification: record.verification,
+  damage: record.damage ?? null,
 });
 
 const remove = async (
@@ -205,7 +225,8 @@ const remove = async (
   const { jobFactory } = deps.queue;
   for (;;) {
     const found = await store.get(id, signal);
-    if (found === null || found.value.phase === 'creating') throw backupNotFoundError(id);
+    if (found === null || found.value.phase === 'creating' || found.value.phase === 'deleted')
+      throw backupNotFoundError(id);
     const { value: record, modRevision } = found;
     const retainedUntil = getRetainedUntil(record, clock.now());
     if (retainedUntil !== null && actor.role !== 'admin')
@@ -227,6 +248,8 @@ const remove = async (
         hint: 'Wait for the job to finish, or cancel the job.',
       });
     }
+    const use = await findBackupUse(deps, record, signal);
+    if (use !== null) throw use;
     const { enqueue } = await jobFactory.prepare(
       buildVmJob('vm.backup-delete', {
         id,

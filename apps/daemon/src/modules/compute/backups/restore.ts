@@ -1,13 +1,29 @@
 /** Provides the configuration and the data of a backup to the VM service, which runs restores. */
 import { BACKUP_FILES, type BackupFile, backupCalls, backupDiskFile } from '@quorate/core/compute/backup-calls';
-import { getSlot, type Volume } from '@quorate/core/compute/vm';
-import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { getRestoringDisks } from '@quorate/core/compute/instant-restore';
+import { isDataLoss } from '@quorate/core/compute/repository-calls';
+import { getSlot, includesVolume, type VmSpec, type Volume } from '@quorate/core/compute/vm';
+import { AppError } from '@quorate/core/errors/app-error';
 import type { JobRun } from '../../jobs/job-kind';
-import type { StoredVmBackup, VmBackupRecord } from '../definitions/vm-backup';
+import { hasSnapshot, type StoredVmBackup, type VmBackupRecord } from '../definitions/vm-backup';
 import { recordFailedRestore } from './corruption';
 import type { BackupsDeps } from './deps';
-import { findCompleteBackup, findOwner, withBackupInUse } from './maintenance';
+import { backupNotFoundError, findCompleteBackup, findOwner, withBackupInUse } from './maintenance';
 import { openRepository, withNodeAccess } from './repositories';
+
+type DiskRestore = {
+  readonly id: string;
+  readonly node: string;
+  readonly volumes: readonly Volume[];
+  readonly spec: VmSpec;
+};
+/** `id` is the ID of the VM. */
+type RestoreCopy = {
+  readonly id: string;
+  readonly restoreId: string;
+  readonly backup: string;
+  readonly node: string;
+};
 
 /**
  * Sorts the files that a node has stored into the order of the VM's volumes: disks, firmware state, seed.
@@ -34,7 +50,7 @@ export const sortBackupFiles = (vm: VmBackupRecord['vm'], files: readonly Backup
 export const listDisks = ({ vm, content }: StoredVmBackup): { virtualBytes: number }[] =>
   content.files.slice(0, vm.devices.disks.length).map((file) => ({ virtualBytes: file.sizeBytes }));
 
-/** Creates the restore operations. Both take the ID of a backup, and throw `NOT_FOUND`. */
+/** Creates the restore operations. All take the ID of a backup, and throw `NOT_FOUND`. */
 export const createRestoreOperations = (deps: BackupsDeps) => ({
   /** Returns the configuration for a VM that is restored from the backup, with the fields of `BackupOwner`. */
   getVmTemplate: async (id: string, signal: AbortSignal) => {
@@ -43,15 +59,13 @@ export const createRestoreOperations = (deps: BackupsDeps) => ({
   },
   /**
    * Restores a backup to new volumes on a node. `volumes` lists the disks, the firmware volumes and optionally the seed.
-   * The call can be repeated. After a failure, the caller removes the volumes.
+   * The disks of the instant restore in `spec` get no data yet. The call can be repeated. After a failure, the caller
+   * removes the volumes.
    */
-  restoreDisks: async (
-    { id, node, volumes }: { readonly id: string; readonly node: string; readonly volumes: readonly Volume[] },
-    run: JobRun,
-  ): Promise<void> => {
+  restoreDisks: async ({ id, node, volumes, spec }: DiskRestore, run: JobRun): Promise<void> => {
     const { signal, progress: onProgress } = run;
     const record = await findCompleteBackup(deps, id, signal);
-    await withBackupInUse(deps, { record, run }, async () => {
+    await withBackupInUse(deps, { record, run, keepsMark: spec.restore !== undefined }, async () => {
       const { snapshotId, treeId } = record.content;
       const files = record.content.files.flatMap((file, index) => {
         const volume = volumes[index];
@@ -63,17 +77,42 @@ export const createRestoreOperations = (deps: BackupsDeps) => ({
       });
       const repository = await openRepository(deps, { id: record.repository, preferredNode: node }, signal);
       deps.failpoint('vm-backup.restoring');
-      await withNodeAccess(deps, { repository, node, permission: 'read', run }, (access) =>
-        deps.links.call(
-          { node, call: backupCalls.restore },
-          { repository: access, snapshotId, treeId, files },
-          { signal, onProgress },
-        ),
-      ).catch(async (error: unknown) => {
-        if (isAppError(error, 'REPOSITORY_CORRUPT')) await recordFailedRestore(deps, { record, error }, signal);
+      const deferredVolumes = getRestoringDisks(spec).map(({ volume }) => volume);
+      const deferred = files.filter(({ volume }) => includesVolume(deferredVolumes, volume));
+      const steps = [
+        { call: backupCalls.prepareRestore, files: deferred },
+        { call: backupCalls.restore, files: files.filter((file) => !deferred.includes(file)) },
+      ].filter((step) => step.files.length > 0);
+      await withNodeAccess(deps, { repository, node, permission: 'read', run }, async (access) => {
+        const snapshot = { repository: access, snapshotId, treeId };
+        for (const step of steps)
+          await deps.links.call({ node, call: step.call }, { ...snapshot, files: step.files }, { signal, onProgress });
+      }).catch(async (error: unknown) => {
+        if (isDataLoss(error)) await recordFailedRestore(deps, { record, error }, signal);
         throw error;
       });
       deps.failpoint('vm-backup.restored');
+    });
+  },
+  /**
+   * Gives a node access to the backup until the node has copied the disks of an instant restore.
+   *
+   * @throws AppError `VM_BUSY` if another replica does that, `REPOSITORY_CORRUPT`, or the error of the repository.
+   */
+  copyRestore: async ({ backup, node, ...target }: RestoreCopy, signal: AbortSignal): Promise<void> => {
+    // Any phase will do: a restored cluster may have deleted the backup before it found the VM.
+    const record = (await deps.store.get(backup, signal))?.value;
+    if (record === undefined || !hasSnapshot(record)) throw backupNotFoundError(backup);
+    const { snapshotId, treeId } = record.content;
+    const repository = await openRepository(deps, { id: record.repository, preferredNode: node }, signal);
+    const run = { signal, log: (text: string) => deps.logger.debug({ backup, text }, 'instant restore') };
+    deps.failpoint('restore-copy.copying');
+    await withNodeAccess(deps, { repository, node, permission: 'read', run, vmId: target.id }, (access, useSignal) => {
+      const input = { ...target, repository: access, snapshotId, treeId };
+      return deps.links.call({ node, call: backupCalls.copyRestore }, input, { signal: useSignal });
+    }).catch(async (error: unknown) => {
+      if (isDataLoss(error)) await recordFailedRestore(deps, { record, error }, signal);
+      throw error;
     });
   },
 });

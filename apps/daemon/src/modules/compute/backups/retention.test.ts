@@ -9,6 +9,7 @@ import { createBackupRecord } from './testing/backup-record';
 const verified = (outcome: VerificationOutcome) => ({
   verification: { at: '', outcome, message: '', consoleText: '' },
 });
+const corrupt = { ...verified('passed'), damage: { at: '', reason: 'missing-data' } } as const;
 const unlocked = { lock: { untilMs: 0 } };
 const nightly = { policy: 'nightly' };
 const scheduled = { takenBy: 'schedule:nightly' };
@@ -20,6 +21,7 @@ it.each<[string, Partial<VmBackupRecord>[], number[]]>([
   ['counts each schedule separately', [{}, scheduled, { takenBy: 'schedule:weekly' }, scheduled], [2]],
   ['ignores copies', [{ copyOf: 'backup000009' }, {}], []],
   ['keeps the newest verified backup', [verified('passed'), verified('passed'), verified('inconclusive'), {}], [3, 1]],
+  ['does not let corrupt backups displace others', [verified('passed'), corrupt, corrupt], [2]],
   ['does not let failed backups displace others', [{}, {}, verified('failed'), verified('failed')], [3, 1]],
 ])('retention %s', (_, history, expiredDays) => {
   const backups = history.map((overrides, index) => createBackupRecord(index + 1, { ...unlocked, ...overrides }));

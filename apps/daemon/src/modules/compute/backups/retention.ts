@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { planPrune, type Retention } from '@quorate/core/backup/retention';
 import { formatSnapshotName } from '@quorate/core/backup/snapshot-name';
 import { nextTicks, type Ticks } from '@quorate/core/schedules/ticks';
-import type { RetentionLock, VmBackupRecord } from '../definitions/vm-backup';
+import { isProtecting, type RetentionLock, type VmBackupRecord } from '../definitions/vm-backup';
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
@@ -81,20 +81,21 @@ export const findExpiredBackups = (backups: readonly VmBackupRecord[], expiry: E
   const rotated = new Set(findSurplusBackups(withSameRules, expiry));
   return findSurplusBackups(backups, expiry).filter((record) => {
     const { untilMs, rotation } = record.lock;
+    if (nowMs < (record.keptUntilMs ?? 0)) return false;
     return nowMs >= (rotation !== undefined && rotated.has(record) ? rotation.fromMs : untilMs);
   });
 };
 
 /**
- * Returns the backups that the rules do not keep. The newest verified backup is always kept, and backups that failed
- * verification never displace other backups.
+ * Returns the backups that the rules do not keep. The newest verified backup is always kept, and backups that are
+ * corrupt or failed verification never displace other backups.
  */
 const findSurplusBackups = (backups: readonly VmBackupRecord[], { latest, retention, nowMs }: Expiry) => {
   const group = backups
     .filter((record) => getGroup(record) !== null && getGroup(record) === getGroup(latest))
     .sort((a, b) => b.takenAtMs - a.takenAtMs);
-  const hasFailed = (record: VmBackupRecord): boolean => record.verification?.outcome === 'failed';
-  const newestVerified = group.find((record) => record.verification?.outcome === 'passed');
+  const hasFailed = (record: VmBackupRecord): boolean => !isProtecting(record);
+  const newestVerified = group.find((record) => isProtecting(record) && record.verification?.outcome === 'passed');
   const held = new Set([latest, newestVerified ?? latest].map(toSnapshotName));
   const zone = latest.lock.rotation?.zone ?? retention.zone;
   const plan = (records: readonly VmBackupRecord[]) =>

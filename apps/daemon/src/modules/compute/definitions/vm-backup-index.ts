@@ -12,7 +12,7 @@ import { keysForKind } from '../../../platform/store/keys';
 import { tryDecode } from '../../../platform/store/records';
 import { commit } from '../../../platform/store/txn';
 import { createVmsStore } from './vm';
-import { createVmBackupsStore, isScheduledBackup, type VmBackupRecord, vmBackupCodec } from './vm-backup';
+import { createVmBackupsStore, isProtecting, isScheduledBackup, type VmBackupRecord, vmBackupCodec } from './vm-backup';
 
 const RECORDS_PER_BATCH = 50;
 
@@ -34,8 +34,13 @@ const toEntry = (kv: KeyValue, name: string) => {
     snapshotId: record.content?.snapshotId ?? null,
     reservedBytes: record.phase === 'creating' ? (record.reservedBytes ?? 0) : 0,
     isScheduled: isScheduledBackup(record),
+    /** False for a deleted scheduled backup. See "Budgets" in the design of VM backups. */
+    isBudgeted: record.phase !== 'deleted' || !isScheduledBackup(record),
+    recoverableUntilMs: record.phase === 'deleted' ? (record.recoverableUntilMs ?? 0) : null,
+    storedBytes: record.content?.storedBytes ?? 0,
     isOffSite: record.place.kind === 'object-store',
-    hasFailedVerification: record.verification?.outcome === 'failed',
+    isProtecting: isProtecting(record),
+    isCorrupt: Boolean(record.damage),
     isInUse: record.work !== null,
   };
 };
@@ -129,11 +134,11 @@ export type VmBackupIndex = ReturnType<typeof getVmBackupIndex>;
 /** The start times of a VM's latest backups in Unix milliseconds, by policy. The key null is for all other backups. */
 export type LatestBackups = ReadonlyMap<string | null, number>;
 
-/** Returns a function that finds a VM's latest complete backups in its project that have not failed verification. */
+/** Returns a function that finds a VM's latest backups in its project that count as coverage (`isProtecting`). */
 export const readLatestBackups = async (index: VmBackupIndex, signal: AbortSignal) => {
   const bySeries = new Map<string, Map<string | null, number>>();
-  for (const { vmId, project, policy, takenAtMs, phase, hasFailedVerification } of await index.list(signal)) {
-    if (phase !== 'kept' || hasFailedVerification) continue;
+  for (const { vmId, project, policy, takenAtMs, isProtecting: isUsable } of await index.list(signal)) {
+    if (!isUsable) continue;
     const key = `${project}/${vmId}`;
     const latest = bySeries.get(key) ?? new Map<string | null, number>();
     bySeries.set(key, latest.set(policy, Math.max(takenAtMs, latest.get(policy) ?? 0)));

@@ -15,6 +15,7 @@ import { findExceededQuotas } from '../admission/usage';
 import { readBackupSchedules } from '../backup-policies/coverage';
 import { findOverduePolicyVms } from '../backup-policies/overdue';
 import { describeLocation } from '../backups/locations';
+import { getScrubState, isScrubOverdue } from '../backups/scrub-plan';
 import { createSecurityGroupsStore } from '../definitions/security-group';
 import { createVmsStore, type VmsStore } from '../definitions/vm';
 import { createRepositoriesStore } from '../definitions/vm-backup';
@@ -22,6 +23,7 @@ import { getVmBackupIndex, readLatestBackups } from '../definitions/vm-backup-in
 import { createPoliciesStore } from '../definitions/vm-backup-policy';
 import type { KnownPool } from '../pools/deps';
 import { findUnenforcedVms } from '../security-groups/enforcement';
+import { findMissingMaintenance } from '../trusted-hosts/health';
 import { listHaPools } from '../vms/state/admission';
 import { findCapacityProblems } from './capacity';
 import { createPoolMonitor } from './pool-monitor';
@@ -29,7 +31,7 @@ import { findOverdueBackups, findVmProblems } from './vm-problems';
 
 type HealthContext = Pick<
   ServiceContext,
-  'clock' | 'config' | 'logger' | 'observer' | 'resources' | 'signal' | 'untilServing'
+  'clock' | 'config' | 'logger' | 'observer' | 'resources' | 'searchPath' | 'self' | 'signal' | 'untilServing'
 > &
   WithJobsStores & { readonly setComputeProblems: (problems: Partial<ComputeFacts>) => void };
 
@@ -113,7 +115,8 @@ export const startComputeHealth = (context: HealthContext, deps: HealthDeps) => 
       const cluster = { vms: resources, nodes, pools, overcommit, securityGroups };
       publish({ VM_HA_CAPACITY_LOW: await findCapacityProblems(cluster) });
     }
-    publish({ VM_BACKUP_REPOSITORY_CORRUPT: await findCorruptRepositories(context, runSignal) });
+    publish(await findRepositoryProblems(context, runSignal));
+    publish({ VM_BACKUP_MAINTENANCE_UNAVAILABLE: await findMissingMaintenance(context, nodes, runSignal) });
     publish({ PROJECT_OVER_QUOTA: await findExceededQuotas(context.resources, runSignal) });
     if (clock.monotonic() < overdueDueAtMs) return;
     publish({ VM_BACKUP_OVERDUE: await findOverdue(runSignal) });
@@ -132,15 +135,23 @@ export const startComputeHealth = (context: HealthContext, deps: HealthDeps) => 
   return { publish };
 };
 
-/** Returns the repositories that failed their last check and still contain backups. */
-const findCorruptRepositories = async ({ resources }: HealthContext, signal: AbortSignal) => {
+/** Returns the repositories with backups that are corrupt or failed their last check, or whose daily check is late. */
+const findRepositoryProblems = async ({ clock, resources }: HealthContext, signal: AbortSignal) => {
   const corrupt: ComputeFacts['VM_BACKUP_REPOSITORY_CORRUPT'][number][] = [];
+  const unchecked: ComputeFacts['VM_BACKUP_CHECK_OVERDUE'][number][] = [];
   for (const { value } of await createRepositoriesStore(resources.etcd).all(signal)) {
-    if (value.lastCheck?.isIntact !== false) continue;
-    const backups = await getVmBackupIndex(resources).listInRepository(value.id, signal);
-    if (backups.length > 0) corrupt.push({ id: value.id, location: describeLocation(value.place) });
+    const entries = await getVmBackupIndex(resources).listInRepository(value.id, signal);
+    if (entries.length === 0) continue;
+    const repository = { id: value.id, location: describeLocation(value.place) };
+    const backups = entries
+      .filter(({ phase, isCorrupt }) => phase === 'kept' && isCorrupt)
+      .sort((a, b) => b.takenAtMs - a.takenAtMs)
+      .map(({ name, vmName }) => ({ id: name, vm: vmName }));
+    if (value.lastCheck?.isIntact === false || backups.length > 0) corrupt.push({ ...repository, backups });
+    const oldestMs = entries.reduce((oldest, { takenAtMs }) => Math.min(oldest, takenAtMs), Infinity);
+    if (isScrubOverdue(getScrubState(value), oldestMs, clock.now())) unchecked.push(repository);
   }
-  return corrupt;
+  return { VM_BACKUP_REPOSITORY_CORRUPT: corrupt, VM_BACKUP_CHECK_OVERDUE: unchecked };
 };
 
 const findKvmFailures = (nodes: readonly NodeInfo[]): ComputeFacts['NODE_KVM_UNAVAILABLE'] =>

@@ -76,7 +76,11 @@ export const readSiteStatus = (deps: SiteDeps, signal: AbortSignal): Promise<Sit
       }),
     );
     const vmItems = vms.map(
-      ({ record: _, backup, ...vm }): SiteItem => ({ kind: 'vm', ...vm, backedUpAt: toTime(backup?.takenAtMs) }),
+      ({ record: _, backup, ...vm }): SiteItem => ({
+        kind: 'vm',
+        ...vm,
+        backedUpAt: toTime(backup?.isCorrupt ? undefined : backup?.takenAtMs),
+      }),
     );
     const items = [...(await Promise.all(contentItems)), ...vmItems];
     return { location: bucket.settings.current.place, unreachableNodes, items };
@@ -101,4 +105,4 @@ const describeSkippedBackup = ({ name, state }: SiteVm, { name: id, project }: B
 };
 
 const chooseBackup = (backups: readonly Backup[]): Backup | null =>
-  backups.find(({ hasFailedVerification }) => !hasFailedVerification) ?? backups[0] ?? null;
+  backups.find(({ isProtecting }) => isProtecting) ?? backups.find(({ isCorrupt }) => !isCorrupt) ?? backups[0] ?? null;
