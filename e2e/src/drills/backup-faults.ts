@@ -43,7 +43,7 @@ const waitForFile = (dir: string, text: string): Promise<void> =>
   });
 
 const useTwoNodes = (clusterName: string, block: number) => {
-  const config = { workers: { lease: '3s', backup: { enabled: false, retention: 100 } } };
+  const config = { workers: { lease: '3s', backup: { enabled: false, retention: 100, recovery_period: '0s' } } };
   const getCluster = useCluster(clusterName, { count: 1, founders: 1, block, config });
   const hosts = createNodeHosts();
   const replica = () => getCluster().replica(0);
@@ -137,7 +137,7 @@ const createOperations = (nodes: Nodes) => {
   const startBackup = () =>
     startJob('vmBackups.create', { vm: VM.name, pool: 'backups', node: destination().name, verify: false });
   const startRestore = () =>
-    startJob('vmBackups.restore', { id: state.firstBackup.id, as: 'restored', node: source().name });
+    startJob('vmBackups.restore', { id: state.firstBackup.id, as: 'restored', node: source().name, copyFirst: true });
   const startPrune = () => startJob('vmBackupRepositories.prune', { id: state.repository.id });
   const startDelete = (id: string) => {
     acknowledged.delete(id);
@@ -253,6 +253,8 @@ export const useBackupFaults = (clusterName: string, block: number) => {
     await getCluster().bootstrap();
     await addNodes();
     for (const { name } of [source(), destination()]) await vms().waitForNodeState(name, 'ready');
+    // The drills kill the prune together with the destination's agent, so that agent must run it.
+    await replica().mutate('nodes.setTrust', { name: destination().name, trusted: true });
     mkdirSync(getPoolDir());
     state.isMounted = spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=2g', 'tmpfs', getPoolDir()]).status === 0;
     await replica().mutate('pools.create', {

@@ -19,7 +19,7 @@ test.describe('the VM backups page', () => {
     };
   test.use({
     replicaOptions: {
-      services: ({ site, vms, vmBackups, vmBackupPolicies: policies }) => ({
+      services: ({ site, vms, vmBackups, vmBackupPolicies: policies, vmBackupRepositories: repositories }) => ({
         vms: {
           ...vms,
           planRestoreInPlace: async (...args) => ({ ...(await vms.planRestoreInPlace(...args)), ...planOverrides }),
@@ -27,6 +27,7 @@ test.describe('the VM backups page', () => {
         },
         site: { ...site, restore: withRecording(site.restore) },
         vmBackups: { ...vmBackups, copy: withRecording(vmBackups.copy) },
+        vmBackupRepositories: { ...repositories, changePassword: withRecording(repositories.changePassword) },
         vmBackupPolicies: {
           ...policies,
           create: withRecording(policies.create),
@@ -76,6 +77,15 @@ test.describe('the VM backups page', () => {
     await page.getByRole('checkbox', { name: /before-upgrade/ }).check();
     await vmsPage.confirm('web1', 'Restore in place');
     await expect.poll(() => lastInput).toMatchObject({ confirm: 'web1', deleteSnapshots: true, start: true });
+  });
+
+  test('undeletes a deleted backup', { tag: '@extended' }, async ({ page, vmsPage }) => {
+    await selectInFirstRow(page, '/vms?name=web1&tab=backups', 'Delete…');
+    await vmsPage.confirm('web1', 'Delete backup');
+    await expect(page.getByText('1 can be undeleted')).toBeVisible();
+    await page.getByRole('button', { name: 'Show', exact: true }).click();
+    await page.getByRole('button', { name: /^Undelete backup of web1/ }).click();
+    await expect(page.getByText('1 can be undeleted')).toHaveCount(0);
   });
 
   test('does not restore a running VM in place', { tag: '@extended' }, async ({ page }) => {
@@ -146,5 +156,13 @@ test.describe('the VM backups page', () => {
     await expect(label).toHaveCount(0);
     await vmsPage.press('Show password');
     await expect(label).toBeVisible();
+  });
+
+  test('changes the password of a repository after a confirmation', { tag: '@extended' }, async ({ page, vmsPage }) => {
+    await selectInFirstRow(page, '/vm-backups?tab=repositories', 'Change password…');
+    await expect(page.getByRole('alertdialog')).toContainText('can keep its master key');
+    await vmsPage.press('Change password');
+    await expect.poll(() => lastInput).toBe('3fa85f645717');
+    await expect(page.getByRole('alertdialog')).toBeHidden();
   });
 });

@@ -460,6 +460,18 @@ test.describe('the VM and node pages', () => {
       await expect(row).not.toContainText('cordoned');
     });
 
+    test('trusts a node with backups, and revokes the trust', { tag: '@extended' }, async ({ page, vmsPage }) => {
+      await showPage(page, '/nodes');
+      const row = page.getByRole('row', { name: /^rack-4/ });
+      await selectAction(page, 'rack-4', 'Trust with backups…');
+      await expect(page.getByRole('alertdialog')).toContainText('can read or delete all backups');
+      await vmsPage.press('Trust node');
+      await expect(row).toContainText('node only, trusted');
+      await selectAction(page, 'rack-4', 'Revoke trust…');
+      await vmsPage.press('Revoke trust');
+      await expect(row).toContainText(/node only, \d/);
+    });
+
     test('uploads an image as a replicated file', async ({ page, vmsPage }) => {
       await showPage(page, '/images?new=1');
       await page

@@ -71,7 +71,14 @@ export const createRestBackend = (location: string, connect: () => Promise<Duple
     },
     remove: async (file, signal) => void (await send({ method: 'DELETE', path: toPath(file) }, signal)),
   };
-  return { ...backend, close: (): void => agent.destroy() };
+  return {
+    ...backend,
+    createDirectories: async (signal: AbortSignal): Promise<void> =>
+      void (await send({ method: 'POST', path: '/?create=true' }, signal)),
+    removeIncompletePacks: async (signal: AbortSignal): Promise<void> =>
+      void (await send({ method: 'DELETE', path: '/tmp/' }, signal)),
+    close: (): void => agent.destroy(),
+  };
 };
 
 const toPath = ({ type, name }: FileHandle): string => (type === 'config' ? '/config' : `/${type}/${name}`);

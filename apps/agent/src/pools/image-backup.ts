@@ -5,53 +5,50 @@ import { imageBackupCalls } from '@quorate/core/compute/image-backup-calls';
 import type { PoolLocation } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getEncrypted, putEncrypted } from '@quorate/host/encrypted-object';
-import { openObjectStore } from '@quorate/host/object-store';
 import type { ExternalPass } from '@quorate/kit/external-gate';
 import { hashStream } from '@quorate/kit/hash-file';
 import { chmod, open, stat, writeFile } from '@quorate/kit/isolated-fs';
-import type { ProxySettings } from '@quorate/kit/proxy-settings';
-import { createRateLimit } from '@quorate/kit/rate-limit';
 import type { DiskTool } from '@quorate/qemu/disk-tool';
 import type { AgentContext } from '../context';
 import type { PoolDriver } from './driver';
+import { openRemoteObject } from './remote-object';
 import { findStandaloneProblem } from './streams';
 
 type Deps = {
   readonly getDriver: (pool: PoolLocation) => PoolDriver;
   readonly tool: DiskTool;
-  readonly proxySettings: ProxySettings;
 };
 
 /** Registers the calls that upload and download the backup of a base image. */
 export const registerImageBackups = (
-  { clock, handle }: Pick<AgentContext, 'clock' | 'handle'>,
-  { getDriver, tool, proxySettings }: Deps,
+  { channels, handle }: Pick<AgentContext, 'channels' | 'handle'>,
+  { getDriver, tool }: Deps,
 ): void => {
-  handle(imageBackupCalls.upload, async ({ volume, bucket, key, secret, sha256 }, { signal }) => {
-    const store = await openObjectStore({ ...bucket, proxySettings });
-    const limit = createRateLimit(bucket.bytesPerSecond, clock);
+  handle(imageBackupCalls.upload, async ({ volume, channel, secret, sha256 }, { signal }) => {
+    const store = openRemoteObject(() => channels.connect(channel, signal));
     const upload = async (path: string): Promise<void> => {
       if (sha256 !== undefined && (await hashStream(readFile(path, signal))) !== sha256)
         throw new AppError('FILE_CORRUPT', { message: `volume ${volume.name} does not match its SHA-256 checksum` });
       const stream = { content: readFile(path, signal), sizeBytes: (await stat(path)).size };
-      // The replica passes the external gate before it sends the credentials, and cancels the call if the gate closes.
-      const options = { pace: (bytes: number) => limit(bytes, signal), signal: signal as ExternalPass };
-      await putEncrypted(store, { key, secret: Buffer.from(secret, 'hex'), ...stream }, options);
+      // The trusted host limits the rate, and the replica has passed the external gate.
+      const options = { pace: async () => undefined, signal: signal as ExternalPass };
+      await putEncrypted(store, { key: volume.name, secret: Buffer.from(secret, 'hex'), ...stream }, options);
     };
-    await getDriver(volume.pool).withFile(volume, upload, signal).finally(store.close);
+    await getDriver(volume.pool).withFile(volume, upload, signal);
     return {};
   });
 
-  handle(imageBackupCalls.download, async ({ volume, bucket, key, secret, sizeBytes }, { signal }) => {
-    const store = await openObjectStore({ ...bucket, proxySettings });
+  handle(imageBackupCalls.download, async ({ volume, channel, secret, sizeBytes }, { signal }) => {
+    const store = openRemoteObject(() => channels.connect(channel, signal));
+    const object = { key: volume.name, secret: Buffer.from(secret, 'hex') };
     const download = async (path: string): Promise<void> => {
-      await writeFile(path, getEncrypted(store, { key, secret: Buffer.from(secret, 'hex') }, signal), { flush: true });
+      await writeFile(path, getEncrypted(store, object, signal), { flush: true });
       const problem = volume.format === 'raw' ? null : await findStandaloneProblem(tool, path, signal);
       if (problem !== null) throw new AppError('IMAGE_INVALID', { message: `${volume.name} ${problem}` });
       await chmod(path, 0o400);
     };
     const driver = getDriver(volume.pool);
-    await driver.create(volume.name, download, sizeBytes).finally(store.close);
+    await driver.create(volume.name, download, sizeBytes);
     return {};
   });
 };

@@ -73,7 +73,7 @@ export const createPoolService = (agent: PoolContext, proxySettings: ProxySettin
   registerPoolCalls(context, deps, watch);
   registerMoveMarkCalls(context, deps);
   registerVolumeStreams(context, { ...deps, requireIdle });
-  registerImageBackups(context, { ...deps, proxySettings });
+  registerImageBackups(context, deps);
   registerImageImport(context, { ...deps, searchPath: context.searchPath, proxySettings });
   context.handle(volumeCalls.create, async ({ volume, sizeBytes, base }, { signal }) => {
     await getDriver(volume.pool).createDisk({ ...volume, sizeBytes, base }, signal);

@@ -1,6 +1,6 @@
 // Implements `quorate node`, which manages the hosts that run VMs.
 
-import { type Node, nodeKind, RemoveNodeOutputSchema } from '@quorate/core/api/nodes';
+import { type Node, nodeKind, RemoveNodeOutputSchema, SetNodeTrustInputSchema } from '@quorate/core/api/nodes';
 import type { Session } from '../session';
 import { count, formatBytes, formatTimestamp } from '../view/format';
 import { getLabelLines, LABELS_COLUMN, NAME_COLUMN } from '../view/labels';
@@ -72,6 +72,7 @@ const formatNode = (node: Node, nowMs: number): string => {
     ['Name', `${node.metadata.fullName}${status.isReplica ? ' (also a replica)' : ''}`],
     ...getLabelLines(node),
     ['State', formatState(node)],
+    ['Trusted', status.isReplica || status.isTrusted ? 'yes' : 'no'],
     [status.isAlive ? 'Online since' : 'Offline since', formatTimestamp(status.since, nowMs)],
     [
       'VMs',
@@ -141,6 +142,34 @@ const uncordonCommand: CommandFactory = (run) =>
       }),
     );
 
+const defineTrustCommand =
+  (verb: 'trust' | 'untrust', description: string): CommandFactory =>
+  (run) =>
+    defineCommand(verb, description, [`quorate node ${verb} rack-4`])
+      .argument(...NAME_ARGUMENT)
+      .action(
+        run(async (session, _options, [name = '']) => {
+          const trusted = verb === 'trust';
+          const input = validateInput(SetNodeTrustInputSchema, { name, trusted }, `node ${verb}`);
+          const node = await (await session.connect()).request(nodeKind.resourceSchema, (api, callOptions) =>
+            api.nodes.setTrust.mutate(input, callOptions),
+          );
+          const result = trusted
+            ? 'is trusted to maintain backup repositories.'
+            : "is not trusted. If it may be compromised, replace the object store's access key and change the repository passwords.";
+          printResult(session, node, () => `Node ${name} ${result}\n`);
+        }),
+      );
+
+const trustCommand = defineTrustCommand(
+  'trust',
+  "Let a node prune, check and serve backup repositories instead of the replicas. The node gets the object store's key and can read or delete all backups. Requires the admin role.",
+);
+const untrustCommand = defineTrustCommand(
+  'untrust',
+  "Stop giving a node the object store's key and the maintenance of backup repositories. Requires the admin role.",
+);
+
 const deleteCommand = defineDeleteCommand({
   description: "Delete a node from the cluster. The node's certificate is revoked. No files are deleted from the host.",
   examples: ['quorate node delete rack-4 --yes'],
@@ -206,6 +235,8 @@ export const nodeCommand = defineResourceCommand(nodeKind, {
     cordonCommand,
     uncordonCommand,
     nodeDrainCommand,
+    trustCommand,
+    untrustCommand,
     deleteCommand,
   ],
 });

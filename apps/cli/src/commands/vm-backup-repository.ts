@@ -95,7 +95,7 @@ const pruneCommand: CommandFactory = (run) =>
 const exportPasswordCommand: CommandFactory = (run) =>
   defineCommand(
     'export-password',
-    'Print the password of a repository, for use with restic. The password decrypts all backups of the project. Requires the admin role.',
+    'Print the password of a repository, for use with restic. The password decrypts all backups in the repository. Requires the admin role.',
     ['quorate vm backup repository export-password "$ID"'],
   )
     .argument(...ID_ARGUMENT)
@@ -110,9 +110,30 @@ const exportPasswordCommand: CommandFactory = (run) =>
       }),
     );
 
+const changePasswordCommand: CommandFactory = (run) =>
+  defineCommand(
+    'change-password',
+    'Replace the password of a repository with a new random password. Exported passwords stop working. A stolen master key is not revoked. Requires the admin role.',
+    ['quorate vm backup repository change-password "$ID"'],
+  )
+    .argument(...ID_ARGUMENT)
+    .option(...NO_WAIT_OPTION)
+    .action(
+      run(async (session, { wait }: TaskOptions, [id = '']) => {
+        validateInput(OneBackupRepositorySchema, { id }, 'vm backup repository change-password');
+        const client = await session.connect();
+        const task = await client.request(VmBackupTaskSchema, (api, callOptions) =>
+          api.vmBackupRepositories.changePassword.mutate({ id }, callOptions),
+        );
+        if (wait) await followTask(session, client, task.jobId);
+        const summary = `Changed the password of repository ${id}. To export it, run "quorate vm backup repository export-password ${id}".\n`;
+        printResult(session, task, () => (wait ? summary : `${task.jobId}\n`));
+      }),
+    );
+
 /** The `quorate vm backup repository` command group. */
 export const repositoryCommand = defineCommandGroup(
   'repository',
   'Manage the restic repositories that store VM backups.',
-  [listCommand, checkCommand, pruneCommand, exportPasswordCommand],
+  [listCommand, checkCommand, pruneCommand, exportPasswordCommand, changePasswordCommand],
 );

@@ -65,6 +65,7 @@ export const serve = async (options: ConfigOptions): Promise<void> => {
         logger,
         logTail,
         runAgent: agentThread.runAgent,
+        startRepositoryThread: agentThread.startRepositoryThread,
         onJoinFailed,
         onStep: unit.progress,
         stop: stop.signal,

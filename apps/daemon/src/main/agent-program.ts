@@ -3,6 +3,7 @@
  * from the main thread. It also writes its log itself, so that its lines appear while the main thread is blocked.
  */
 import { parentPort, workerData } from 'node:worker_threads';
+import { serveRepositories } from '@quorate/agent/repositories/standalone';
 import { createLatch } from '@quorate/kit/abort';
 import { shortenHangTimeouts } from '@quorate/kit/isolated-directories';
 import { createLogger } from '@quorate/kit/logger';
@@ -10,6 +11,7 @@ import { toPlainError } from '@quorate/kit/plain-error';
 import { parseProxySettings } from '@quorate/kit/proxy-settings';
 import type { AgentCommand, AgentReport, AgentThreadData } from './agent-thread';
 import type { AgentSettings, ReplicaInfo } from './local-agent';
+import { createPortStream } from './port-stream';
 import { runLocalAgent } from './run-local-agent';
 
 const report = (message: AgentReport): void => parentPort?.postMessage(message);
@@ -38,7 +40,12 @@ const serveCommands = (): void => {
     if (command.kind === 'start') run = startRun(command.settings, workerData);
     else if (command.kind === 'connect') run?.replica.resolve(command.replica);
     else if (command.kind === 'stop') run?.stop.abort();
-    else shortenHangTimeouts();
+    else if (command.kind === 'shorten-hang-timeouts') shortenHangTimeouts();
+    else {
+      const { proxyVariables }: AgentThreadData = workerData;
+      serveRepositories(createPortStream(command.port), command.settings, parseProxySettings(proxyVariables));
+      report({ kind: 'serving-repositories' });
+    }
   });
 };
 

@@ -5,12 +5,17 @@
  * thread outlives a restart of the replica within the process. Without systemd, it is the parent of the QEMU
  * processes, and only it can collect their exit statuses.
  */
-import { SHARE_ENV, Worker } from 'node:worker_threads';
+import { once } from 'node:events';
+import type { Duplex } from 'node:stream';
+import { MessageChannel, type MessagePort, SHARE_ENV, Worker } from 'node:worker_threads';
+import type { StandaloneSettings } from '@quorate/agent/repositories/standalone';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Environment } from '@quorate/kit/environment';
 import type { LogTail } from '@quorate/kit/log-tail';
 import { fromPlainError, type PlainError } from '@quorate/kit/plain-error';
+import type { StartRepositoryThread } from '../modules/compute/trusted-hosts/links';
 import type { AgentSettings, ReplicaInfo, RunAgent } from './local-agent';
+import { createPortStream } from './port-stream';
 
 /** The settings that stay the same for the lifetime of the process. */
 export type AgentThreadData = {
@@ -24,20 +29,27 @@ export type AgentCommand =
   | { readonly kind: 'start'; readonly settings: AgentSettings }
   | { readonly kind: 'connect'; readonly replica: ReplicaInfo }
   | { readonly kind: 'stop' }
+  | { readonly kind: 'serve-repositories'; readonly settings: StandaloneSettings; readonly port: MessagePort }
   | { readonly kind: 'shorten-hang-timeouts' };
 
 export type AgentReport =
   | { readonly kind: 'log'; readonly line: string; readonly isSevere: boolean }
+  | { readonly kind: 'serving-repositories' }
   | { readonly kind: 'stopped'; readonly error: PlainError | null };
 
 export type AgentThread = {
   /** Starts the thread if necessary. Rejects if the thread exits. Calls must not overlap. */
   readonly runAgent: RunAgent;
+  /** Starts a separate thread with the same program, which runs only the repository service. */
+  readonly startRepositoryThread: StartRepositoryThread;
   /** Calls `shortenHangTimeouts` in the thread, which has its own registry of directories. */
   readonly shortenHangTimeouts: () => void;
   /** Terminates the thread without any cleanup. An idle thread does not keep the process alive. */
   readonly terminate: () => Promise<void>;
 };
+
+/** The time in which the repository thread can stop restic and remove its locks. */
+const REPOSITORY_THREAD_GRACE_MS = 10_000;
 
 /** Creates the handle. A replica that is not a node never starts the thread. `logTail` receives the agent's log. */
 export const createAgentThread = (workerData: AgentThreadData, logTail?: Pick<LogTail, 'add'>): AgentThread => {
@@ -51,7 +63,7 @@ export const createAgentThread = (workerData: AgentThreadData, logTail?: Pick<Lo
     let cause: unknown;
     started.on('message', (report: AgentReport) => {
       if (report.kind === 'log') logTail?.add(report.line, report.isSevere);
-      else finishRun(report.error && fromPlainError(report.error));
+      else if (report.kind === 'stopped') finishRun(report.error && fromPlainError(report.error));
     });
     started.on('error', (error) => {
       cause = error;
@@ -89,7 +101,22 @@ export const createAgentThread = (workerData: AgentThreadData, logTail?: Pick<Lo
 
   return {
     runAgent,
+    startRepositoryThread: (settings) => startRepositoryThread(workerData, settings),
     shortenHangTimeouts: () => send({ kind: 'shorten-hang-timeouts' }),
     terminate: async () => void (await worker?.terminate()),
   };
+};
+
+const startRepositoryThread = async (workerData: AgentThreadData, settings: StandaloneSettings): Promise<Duplex> => {
+  const { program } = await import('./agent-program.ts?program');
+  const worker = new Worker(program, { eval: true, workerData, env: SHARE_ENV });
+  const { port1, port2: port } = new MessageChannel();
+  const stream = createPortStream(port1).on('error', () => undefined);
+  worker.on('error', (error) => stream.destroy(error));
+  stream.once('close', () => setTimeout(() => void worker.terminate(), REPOSITORY_THREAD_GRACE_MS).unref());
+  worker.postMessage({ kind: 'serve-repositories', settings, port } satisfies AgentCommand, [port]);
+  // On a busy host, loading the program can take longer than the wire waits for a peer.
+  await once(worker, 'message');
+  worker.unref();
+  return stream;
 };

@@ -30,6 +30,7 @@ import { validateRecord } from './records';
 import { createHostReport, createRecoverDeps, probeMember, readLastRecovery } from './recover-host';
 import type { ReplicaContext } from './replica-context';
 import { requireRestartable } from './restart-check';
+import type { RunOptions } from './run-options';
 
 type OpenDeps = {
   readonly host: Host;
@@ -115,13 +116,14 @@ const startParsing = ({ clock, resources, signal }: ReplicaContext): Parsing => 
   });
 };
 
-type StartDeps = Pick<OpenDeps, 'host' | 'isStopping'> & { readonly handlers: Pick<ListenerHandlers, 'nodes'> };
+type StartDeps = Pick<OpenDeps, 'host' | 'isStopping'> &
+  Pick<RunOptions, 'startRepositoryThread'> & { readonly handlers: Pick<ListenerHandlers, 'nodes'> };
 
 /** Starts the background work of all modules and returns the services of the API. */
 export const startModules = (
   context: ReplicaContext,
   modules: Modules,
-  { host, isStopping, handlers }: StartDeps,
+  { host, isStopping, handlers, startRepositoryThread }: StartDeps,
 ): ApiServices => {
   const jobs = startJobsModule(context);
   const { queue } = jobs;
@@ -129,6 +131,7 @@ export const startModules = (
   const parsing = startParsing(context);
   const compute = startComputeModule(context, {
     parsing,
+    startRepositoryThread,
     jobs,
     cluster: modules.cluster,
     data: modules.data,

@@ -128,7 +128,7 @@ describe.runIf(installedQemu && installedRestic)('resources in projects', { time
     expect(builds).toMatchObject([{ status: { isPublic: true, vms: ['app.blog', 'app.shop'] } }]);
   });
 
-  it('have one password for each project, even if their first repositories are created concurrently', async () => {
+  it('have a separate password for each of their repositories', async () => {
     const pools = ['p1', 'p2', 'p3'];
     for (const name of pools) {
       const path = mkdtempSync(join(tmpdir(), 'quorate-pool-'));
@@ -148,12 +148,13 @@ describe.runIf(installedQemu && installedRestic)('resources in projects', { time
       projectsByPassword.set(BackupRepositoryPasswordSchema.parse(exported).password, project);
     }
     expect(repositories).toHaveLength(4);
-    expect([...projectsByPassword.values()].sort()).toEqual(['blog', 'shop']);
+    expect([...projectsByPassword.values()].sort()).toEqual(['blog', 'shop', 'shop', 'shop']);
   });
 
   it('can be copied to another project through a backup', async () => {
     const result = await expectJobSucceeds('vmBackups.create', { vm: 'web.blog', node: 'n1', verify: false });
     await expectJobSucceeds('vmBackups.restore', {
+      copyFirst: true,
       id: z.object({ id: z.string() }).parse(result).id,
       as: 'copy.shop',
     });

@@ -13,6 +13,7 @@ import type { ConfigOrigin } from '../config/config-problem';
 import type { ReplicaPaths } from '../config/paths';
 import type { PasswordHasher } from '../modules/access/users/password-hash';
 import type { RunLog, Stage } from '../modules/cluster/supervisor/run-log';
+import type { StartRepositoryThread } from '../modules/compute/trusted-hosts/links';
 import type { ServiceContext } from '../platform/context';
 import type { RunAgent } from './local-agent';
 
@@ -44,6 +45,8 @@ export type RunOptions = {
   readonly failpoint: Failpoint;
   /** Runs this host's node agent, if `node.enabled` is set. See `agent-thread.ts`. */
   readonly runAgent: RunAgent;
+  /** Starts the thread in which this replica maintains and serves the repositories of VM backups. */
+  readonly startRepositoryThread: StartRepositoryThread;
   /** The release that this process runs. */
   readonly program: RunningRelease;
   /** Called when a join has failed and this host continues with its previous data. */

@@ -324,15 +324,9 @@ const joinAndServe = async (options: RunOptions, run: RunContext, runState: RunS
   closer.push('listeners', () => Promise.all(servers.map((server) => server.close(getCloseOptions()))));
   const serving = serveReplica({
     runLog: run.runLog,
-    signal,
-    host,
-    prepared,
-    context,
-    supervisor,
-    handlers,
+    ...{ signal, host, prepared, context, supervisor, handlers, servers, resumesJoin },
     joinFailureHandler: runState.joinFailureHandler,
-    servers,
-    resumesJoin,
+    startRepositoryThread: options.startRepositoryThread,
     ...createEtcdControls(run, runState, supervisor),
   });
   await Promise.race([serving, untilFenced()]);

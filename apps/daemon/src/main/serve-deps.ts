@@ -8,6 +8,7 @@ import type { RunLog } from '../modules/cluster/supervisor/run-log';
 import type { Host } from './host';
 import type { ListenerHandlers } from './listeners';
 import type { ReplicaContext } from './replica-context';
+import type { RunOptions } from './run-options';
 
 /** What `runReplica` passes to `serveReplica` and its startup steps once etcd has been spawned. */
 export type ServeDeps = {
@@ -15,6 +16,7 @@ export type ServeDeps = {
   /** Aborts when this run is stopping. */
   readonly signal: AbortSignal;
   readonly host: Host;
+  readonly startRepositoryThread: RunOptions['startRepositoryThread'];
   readonly prepared: PreparedMember;
   readonly context: ReplicaContext;
   readonly supervisor: EtcdSupervisor;

@@ -58,7 +58,7 @@ export const serveReplica = async (deps: ServeDeps): Promise<void> => {
   const modules = openModules(context, { ...deps, isStopping: () => signal.aborted, wakeObserver, wakeMembership });
   const { restore, recovery } = modules.backup;
   const ensureModulesStarted = (): void => {
-    handlers.services ??= startModules(context, modules, { host, handlers, isStopping: () => signal.aborted });
+    handlers.services ??= startModules(context, modules, { ...deps, isStopping: () => signal.aborted });
   };
   // After a restore or an undo, `completeStartup` starts the access service. The admin socket must work before that.
   if (!access.isAwaitingRestore() && !context.undoGate.hasOwnUndo()) access.start(backgroundSignal);

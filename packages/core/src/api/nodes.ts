@@ -79,6 +79,14 @@ export const DrainNodeOutputSchema = DrainPlanSchema.extend({
 });
 export type DrainNodeOutput = z.infer<typeof DrainNodeOutputSchema>;
 
+/** Trust is not part of the spec, because a manifest needs only the scope `vms`. */
+export const SetNodeTrustInputSchema = nodeKind.namedSchema.extend({
+  trusted: z
+    .boolean()
+    .describe("Whether the node may get the object store's key and all repository passwords, to maintain VM backups."),
+});
+export type SetNodeTrustInput = z.output<typeof SetNodeTrustInputSchema>;
+
 export const RemoveNodeInputSchema = nodeKind.deleteSchema.extend({
   force: z
     .boolean()

@@ -136,6 +136,7 @@ const KINDS = {
   },
   'backups/snapshots': { rejection: FILES_ON_DISK_REASON, category: 'status' },
   'backups/deletions': { rejection: FILES_ON_DISK_REASON, category: 'status' },
+  'backups/deleted': { rejection: FILES_ON_DISK_REASON, category: 'status' },
   'backups/states': { rejection: FILES_ON_DISK_REASON, category: 'internal' },
   'backups/lock': { category: 'internal', restored: 'deleted' },
   'backups/continuous': { category: 'internal', restored: 'deleted' },
@@ -168,7 +169,7 @@ const KINDS = {
   },
   'compute/backup-repositories': {
     rejection: 'describes the current contents of a storage pool or bucket; use "quorate vm backup scan" instead',
-    secrets: ['password'],
+    secrets: ['password', 'nextPassword', 'keySalt'],
   },
   'compute/ssh-keys': { rejection: CREDENTIAL_REASON },
   'compute/scans': { category: 'internal' },

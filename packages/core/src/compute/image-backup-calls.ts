@@ -1,18 +1,37 @@
-/** The calls that copy a base image between a node and the object store. Their inputs contain secrets. */
+/**
+ * The calls that copy a base image between a node and the object store. A trusted host connects the node to one object,
+ * so the node never gets the bucket's key. The inputs contain secrets.
+ */
 import { z } from 'zod';
 import { Sha256Schema } from '../text/checksums';
-import { nodeCall } from './link';
+import { ChannelIdSchema } from './channel-calls';
+import { nodeCall, nodeStream } from './link';
 import { S3DestinationSchema } from './repository-calls';
 import { VolumeSchema } from './vm';
 
 const TransferSchema = z.object({
   volume: VolumeSchema,
-  bucket: S3DestinationSchema.omit({ kind: true, prefix: true }),
-  /** The object's name in the bucket. */
-  key: z.string().min(1),
+  /** A channel for the stream `imageBackupStreams.object`. */
+  channel: ChannelIdSchema,
   /** The encryption key of this object alone, in hexadecimal. */
   secret: z.string().regex(/^[0-9a-f]{64}$/),
 });
+
+export const imageBackupStreams = {
+  /**
+   * Transfers the encrypted content of one object. For an upload, the client sends the size as 8 bytes in big-endian
+   * order and then the content, and the server responds with one JSON line that has an `error` field.
+   */
+  object: nodeStream(
+    'image.backup-object',
+    z.object({
+      bucket: S3DestinationSchema.omit({ kind: true, prefix: true }),
+      /** The object's name in the bucket. */
+      key: z.string().min(1),
+      direction: z.enum(['upload', 'download']),
+    }),
+  ),
+};
 
 export const imageBackupCalls = {
   /** Encrypts and uploads a base image. Throws `FILE_CORRUPT` if `sha256` is given and does not match. */

@@ -75,6 +75,8 @@ export const NodeInfoSchema = NodeFactsSchema.extend({
   since: z.string(),
   /** True if the agent runs inside the replica of the same name. */
   isReplica: z.boolean(),
+  /** Present if an administrator trusts the node with backup repositories. A replica is trusted without it. */
+  isTrusted: z.boolean().optional(),
   joinedAt: z.string(),
 });
 export type NodeInfo = z.infer<typeof NodeInfoSchema>;

@@ -86,6 +86,11 @@ export const fakeNodes = (hasSampleData = false, vms?: ApiServices['vms']): ApiS
     },
     cordon: async (name) => setState(name, ({ state }) => (state === 'ready' ? 'cordoned' : state)),
     uncordon: async (name) => setState(name, ({ isAlive }) => (isAlive ? 'ready' : 'not-ready')),
+    setTrust: async ({ name, trusted }) => {
+      const node = get(name);
+      set(name, { ...node, status: { ...node.status, isTrusted: trusted || undefined } });
+      return get(name);
+    },
     delete: async (input, mutation) => {
       const { name, force, confirm } = input;
       if (force && confirm !== name)

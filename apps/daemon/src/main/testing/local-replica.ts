@@ -130,6 +130,7 @@ export const createLocalReplica = async (address: string, name: string): Promise
       programDir: '/nowhere',
       failpoint: () => undefined,
       runAgent: agentThread.runAgent,
+      startRepositoryThread: agentThread.startRepositoryThread,
       program: unchangedRelease,
       hasher: createPasswordHasher({ cost: { ln: 4, r: 8, p: 1 } }),
       onJoinFailed: async (error) => void joinFailures.push(error),

@@ -33,6 +33,7 @@ import { hasUnsettledUndo } from './recovery/undone-recovery-effects';
 import { createSecurityGroupsService } from './security-groups/service';
 import { startSiteService } from './site/service';
 import { createSshKeysService } from './ssh-keys/service';
+import { type StartRepositoryThread, withThisReplica } from './trusted-hosts/links';
 import { startVmsService } from './vms/service';
 
 type ComputeContext = ContextOf<
@@ -48,6 +49,7 @@ type ComputeContext = ContextOf<
   | typeof startComputeHealth
   | typeof startHistoryTrimming
   | typeof startUndoGuard
+  | typeof withThisReplica
 > &
   Pick<SnapshotContext, 'backupPolicy' | 'paths'>;
 
@@ -57,12 +59,13 @@ type ComputeDeps = {
   readonly data: DataModule;
   readonly snapshots: SnapshotService;
   readonly parsing: Parsing;
+  readonly startRepositoryThread: StartRepositoryThread;
 };
 
 /** Starts the VM service and the services that it depends on. */
 const startVmServices = (
   context: ComputeContext,
-  { jobs: { fencing, queue }, cluster, data, snapshots, parsing }: ComputeDeps,
+  { jobs: { fencing, queue }, cluster, data, snapshots, parsing, startRepositoryThread }: ComputeDeps,
 ) => {
   const nodes = startNodesService(context, {
     verifyToken: cluster.join.verifyNodeToken,
@@ -84,12 +87,14 @@ const startVmServices = (
     nodes: listNodes,
     objectStore: (signal) => context.backupPolicy.waitUntilLoaded(signal).then(() => context.backupPolicy.now().s3),
   });
+  const trustedLinks = withThisReplica(context, { links, startThread: startRepositoryThread });
   const backups = createVmBackupsService(context, {
-    links,
+    links: trustedLinks,
     nodes: nodes.all,
     pools,
     policy: snapshots.vmBackupSettings,
     queue,
+    isNeededByUnmanagedVm: (id: string): boolean => vms.isNeededByUnmanagedVm(id),
   });
   const sshKeys = createSshKeysService(context);
   const vms = startVmsService(context, {
@@ -107,14 +112,17 @@ const startVmServices = (
     reportUnmanaged: (facts) => health.publish({ VM_UNMANAGED: facts }),
     queue,
   });
-  return { nodes, pools, catalogs, health, networks, backups, sshKeys, vms };
+  return { nodes, pools, catalogs, health, networks, backups, sshKeys, vms, trustedLinks };
 };
 
 /** Creates and connects the compute services, and starts their background loops. */
 export const startComputeModule = (context: ComputeContext, deps: ComputeDeps) => {
   const { cluster, data, snapshots } = deps;
   const { queue } = deps.jobs;
-  const { nodes, pools, catalogs, health, networks, backups, sshKeys, vms } = startVmServices(context, deps);
+  const { nodes, pools, catalogs, health, networks, backups, sshKeys, vms, trustedLinks } = startVmServices(
+    context,
+    deps,
+  );
   const { links } = nodes;
   const { budgets, projects } = startProjects(context, queue, links);
   const { checkDestination } = backups;
@@ -131,7 +139,7 @@ export const startComputeModule = (context: ComputeContext, deps: ComputeDeps) =
     preferVirtualIpHolders: cluster.active.preferHolders,
   });
   const site = startSiteService(context, {
-    links,
+    links: trustedLinks,
     nodes: nodes.all,
     removeNode: nodesApi.delete,
     files: data.files.internalApi,
@@ -162,6 +170,7 @@ export const startComputeModule = (context: ComputeContext, deps: ComputeDeps) =
       projects,
       securityGroups: createSecurityGroupsService(context, { ...networks, nodes: nodes.all }),
       site: site.api,
+      vmBackupFiles: backups.filesApi,
       vmBackupPolicies: policies.api,
       sshKeys,
       vmBackupRepositories: backups.repositoriesApi,

@@ -5,7 +5,7 @@
 import type { CreateJoinTokenOutput } from '@quorate/core/api/join-tokens';
 import type { Node } from '@quorate/core/api/nodes';
 import { findBackupsOnlyOnNode } from '@quorate/core/api/vm-backups';
-import { KeyRound, Trash2 } from 'lucide-react';
+import { KeyRound, ShieldCheck, ShieldOff, Trash2 } from 'lucide-react';
 import { useState } from 'react';
 import { useForm } from 'react-hook-form';
 import { Code, ENABLE_NODE_COMMAND } from '../../components/compute-components';
@@ -14,7 +14,7 @@ import { FormDialog } from '../../components/form/form-dialog';
 import { usePageContext } from '../../components/page-context';
 import { RelativeTime } from '../../components/time-text';
 import { useApi } from '../../lib/api-context';
-import { useComputeMutation, useNodes, usePools, useVmBackups } from '../../lib/compute-queries';
+import { useComputeMutation, useDeletedVmBackups, useNodes, usePools, useVmBackups } from '../../lib/compute-queries';
 import { formatList, formatPlural } from '../../lib/format';
 import { getFullName } from '../../lib/resources';
 import { Button } from '../../ui/button';
@@ -103,8 +103,11 @@ export const DeleteNodeDialog = ({ node, onClose }: Props) => {
   const api = useApi();
   const pools = usePools();
   const backupsQuery = useVmBackups();
+  const deletedQuery = useDeletedVmBackups();
   const sharedPools = (pools.data?.items ?? []).filter(({ spec }) => spec.shared).map(getFullName);
-  const backups = backupsQuery.data ? findBackupsOnlyOnNode(name, backupsQuery.data, sharedPools) : [];
+  const backups = [backupsQuery, deletedQuery].flatMap(({ data }) =>
+    data ? findBackupsOnlyOnNode(name, data, sharedPools) : [],
+  );
   const force = used.vms > 0 || backups.length > 0;
   const remove = useComputeMutation({
     run: (_input: undefined, idempotency) => api.nodes.delete.mutate({ name, force, confirm: name }, idempotency),
@@ -145,6 +148,38 @@ export const DeleteNodeDialog = ({ node, onClose }: Props) => {
           </p>
         </Notice>
       )}
+    </ConfirmDialog>
+  );
+};
+
+/** Confirms trusting a node with the backup repositories, or revoking that trust. */
+export const TrustNodeDialog = ({ node, onClose }: Props) => {
+  const { name } = node.metadata;
+  const trusted = !node.status.isTrusted;
+  const api = useApi();
+  const setTrust = useComputeMutation({
+    run: (_input: undefined, idempotency) => api.nodes.setTrust.mutate({ name, trusted }, idempotency),
+    onSuccess: onClose,
+  });
+  return (
+    <ConfirmDialog
+      title={trusted ? `Trust node ${name} with backups?` : `Revoke the trust in node ${name}?`}
+      name={null}
+      verb={trusted ? 'Trust node' : 'Revoke trust'}
+      icon={trusted ? ShieldCheck : ShieldOff}
+      variant={trusted ? 'danger' : 'primary'}
+      disabledReason={usePageContext().disabledReasonFor('admin')}
+      busy={setTrust.isPending}
+      failure={setTrust.failure}
+      errorTitle="Failed to change the trust in the node"
+      onConfirm={() => setTrust.mutate(undefined)}
+      onClose={onClose}
+    >
+      <p>
+        {trusted
+          ? "The node will prune, check and serve backup repositories instead of the replicas. It gets the object store's key and the repository passwords, so root on the node can read or delete all backups."
+          : "The node gets no further keys, but may have kept the earlier ones. If it may be compromised, replace the object store's access key and change the repository passwords."}
+      </p>
     </ConfirmDialog>
   );
 };

@@ -31,7 +31,7 @@ import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
 import type { Tone } from '../../ui/tone';
 import { WarningText } from '../../ui/warning-text';
 import { DrainNodeDialog } from './drain-node-dialog';
-import { AddNodeDialog, DeleteNodeDialog } from './node-dialogs';
+import { AddNodeDialog, DeleteNodeDialog, TrustNodeDialog } from './node-dialogs';
 import { UnmanagedVmsPanel } from './unmanaged-vms-panel';
 
 const STATES = {
@@ -40,7 +40,7 @@ const STATES = {
   cordoned: ['cordoned', 'info'],
   maintenance: ['maintenance', 'info'],
 } as const satisfies Record<Node['status']['state'], readonly [string, Tone]>;
-type NodeAction = 'cordon' | 'uncordon' | 'drain' | 'remove';
+type NodeAction = 'cordon' | 'uncordon' | 'drain' | 'trust' | 'remove';
 type OpenDialog = { readonly action: 'add' } | { readonly action: NodeAction; readonly node: Node };
 
 /**
@@ -114,10 +114,14 @@ export const NodesPanel = () => {
       {isAdmin && nodes.some(({ status }) => status.unmanagedVms) && <UnmanagedVmsPanel />}
       {openDialog?.action === 'add' && <AddNodeDialog onClose={onClose} />}
       {openDialog?.action === 'drain' && <DrainNodeDialog node={openDialog.node} onClose={onClose} />}
+      {openDialog?.action === 'trust' && <TrustNodeDialog node={openDialog.node} onClose={onClose} />}
       {openDialog?.action === 'remove' && <DeleteNodeDialog node={openDialog.node} onClose={onClose} />}
     </>
   );
 };
+
+const describeRole = ({ isReplica, isTrusted, quorateVersion }: Node['status']): string =>
+  `${isReplica ? 'replica and node' : 'node only'}${isTrusted ? ', trusted' : ''}, ${quorateVersion}`;
 
 const NodeRow = ({ node, onAction }: { readonly node: Node; readonly onAction: (action: NodeAction) => void }) => {
   const { disabledReasonFor } = usePageContext();
@@ -131,9 +135,7 @@ const NodeRow = ({ node, onAction }: { readonly node: Node; readonly onAction: (
     <tr>
       <RowHead>
         <span className="font-semibold whitespace-nowrap">{name}</span>
-        <span className="block text-xs whitespace-nowrap text-soft">
-          {status.isReplica ? 'replica and node' : 'node only'}, {status.quorateVersion}
-        </span>
+        <span className="block text-xs whitespace-nowrap text-soft">{describeRole(status)}</span>
       </RowHead>
       <Cell>
         <StatusLabel tone={tone}>{stateLabel}</StatusLabel>
@@ -197,6 +199,11 @@ const NodeRow = ({ node, onAction }: { readonly node: Node; readonly onAction: (
                 }
               : { label: 'Cordon', disabledReason: disabledReasonFor('operator'), onSelect: () => onAction('cordon') },
             { label: 'Drain…', disabledReason: disabledReasonFor('operator'), onSelect: () => onAction('drain') },
+            {
+              label: status.isTrusted ? 'Revoke trust…' : 'Trust with backups…',
+              disabledReason: status.isReplica ? 'A replica is always trusted.' : disabledReasonFor('admin'),
+              onSelect: () => onAction('trust'),
+            },
             yaml.getAction(name),
             {
               label: 'Delete…',

@@ -2,12 +2,14 @@
  * Encodes the side files of a repository: a manifest for each backup, and the repository's password. They are encrypted
  * and authenticated with the cluster key (AES-256-GCM), so the repository's password is not enough to forge them.
  */
+import { createHash } from 'node:crypto';
 import { isAppError } from '@quorate/core/errors/app-error';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';
 import { z } from 'zod';
 import { BACKUP_FORMAT_VERSION, type Manifest, ManifestSchema } from '../definitions/vm-backup';
 
 export const MANIFEST_PREFIX = 'manifest-';
+export const DELETION_PREFIX = 'deleted-';
 export const PASSWORD_PREFIX = 'password-';
 
 type ProjectKey = { readonly key: ClusterKey; readonly project: string };
@@ -40,6 +42,26 @@ export const decryptManifest = (text: string, { key, project }: ProjectKey): Man
   if (OutdatedManifestSchema.safeParse(fields).success) return 'unsupported';
   return ManifestSchema.safeParse(fields).data ?? null;
 };
+
+/**
+ * Returns the name of a password's side file. Each cluster key has its own file, so that a recovery kit from before a
+ * rotation still opens the repository. Each password has its own file, so that a slow job cannot replace a new one.
+ */
+export const getPasswordFileName = (password: string, { key }: ProjectKey): string =>
+  `${PASSWORD_PREFIX}${key.keyId}-${createHash('sha256').update(password).digest('hex').slice(0, 8)}`;
+
+const DeletionSchema = z.object({ id: z.string(), untilMs: z.number() });
+/** The content of the side file that marks a backup as deleted. `untilMs` is the end of its recovery period. */
+export type Deletion = z.infer<typeof DeletionSchema>;
+
+/** Returns the content of a deletion marker. */
+export const encryptDeletion = (deletion: Deletion, { key, project }: ProjectKey): string =>
+  key.cipher.encrypt(JSON.stringify(deletion), `vm-backup-deletion/${project}`);
+
+/** Returns null unless the text is a deletion marker that the current or a former cluster key encrypted. */
+export const decryptDeletion = (text: string, { key, project }: ProjectKey): Deletion | null =>
+  DeletionSchema.safeParse(JSON.parse(decryptOrNull(key, text, `vm-backup-deletion/${project}`) ?? 'null')).data ??
+  null;
 
 /** Encrypts a repository's password for its record and its side file. */
 export const encryptPassword = (password: string, { key, project }: ProjectKey): string =>

@@ -1,7 +1,6 @@
 /** Finds, creates and opens the restic repositories. There is one for each project, location and lineage. */
 import { createHash, randomBytes } from 'node:crypto';
 import { withRemoteRepository } from '@quorate/agent/client/remote-repository';
-import { findMissingCapabilities } from '@quorate/core/compute/capabilities';
 import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import {
   type RepositoryAccess,
@@ -9,13 +8,15 @@ import {
   type ResticSnapshot,
   repositoryCalls,
 } from '@quorate/core/compute/repository-calls';
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
 import type { RepositoryRecord } from '../definitions/vm-backup';
+import { chooseTrustedHost, isTrustedNode } from '../trusted-hosts/choose-host';
+import { removeStaleLocksFor, watchVmOnNode } from './access-watch';
 import type { BackupsDeps } from './deps';
 import { claimLocation, getBucket, getPool, listNodesOfPool, locationExists, noAccessError } from './locations';
-import { decryptPassword, encryptPassword, PASSWORD_PREFIX } from './manifest';
+import { decryptPassword, encryptPassword, getPasswordFileName, PASSWORD_PREFIX } from './manifest';
 
 export type RepositoryAddress = Pick<RepositoryRecord, 'lineage' | 'place' | 'project'>;
 
@@ -23,13 +24,19 @@ export type RepositoryAddress = Pick<RepositoryRecord, 'lineage' | 'place' | 'pr
 export type LocatedRepository = RepositoryAddress & {
   readonly id: string;
   readonly url: string;
-  readonly destination: Exclude<RepositoryDestination, { readonly kind: 'node' }>;
-  /** The nodes that can access the repository without another node. */
+  /** With `storageNode`, `node` lacks the pool, and `repository-links.ts` routes its calls. */
+  readonly destination: Exclude<RepositoryDestination, { readonly kind: 'node' }> & { readonly storageNode?: string };
+  /** The nodes that can access the repository without another host: those of its pool, or the trusted nodes. */
   readonly directNodes: readonly string[];
-  /** The node that runs the calls on the repository. */
+  /** The trusted host that runs the calls on the repository. It is a node or `THIS_REPLICA`. */
   readonly node: string;
 };
-export type OpenRepository = LocatedRepository & { readonly access: RepositoryAccess };
+/** The access for a trusted host. Any other node gets its access from `withNodeAccess`. */
+export type TrustedAccess = Pick<LocatedRepository, 'destination'> & {
+  readonly password: string;
+  readonly repositoryId: string;
+};
+export type OpenRepository = LocatedRepository & { readonly access: TrustedAccess };
 
 /** Limits the memory that a compromised node can make a replica use. */
 const MAX_LISTED_FILES = 200_000;
@@ -58,7 +65,7 @@ const resolveAddress = async (
       identity: place.bucket,
       url: `s3:${settings.endpoint.replace(/\/$/, '')}/${settings.bucket}/${prefix}`,
       destination: { kind: 's3', ...settings, prefix, bytesPerSecond } as const,
-      directNodes: (await deps.nodes(signal)).map(({ name }) => name),
+      directNodes: (await deps.nodes(signal)).filter(isTrustedNode).map(({ name }) => name),
     };
   }
   const directNodes = await listNodesOfPool(deps, place, signal);
@@ -74,7 +81,7 @@ const resolveAddress = async (
 };
 
 type NodePreference = {
-  /** A node that receives the password anyway. It runs the calls if it has direct access. */
+  /** A node that receives the password anyway. It runs the calls if it is trusted and has direct access. */
   readonly preferredNode?: string | undefined;
 };
 
@@ -86,16 +93,20 @@ export const locateRepository = async (
 ): Promise<LocatedRepository> => {
   const address = { project, lineage, place };
   const { identity, ...resolved } = await resolveAddress(deps, address, signal);
-  const direct = (await deps.nodes(signal)).filter(({ name }) => resolved.directNodes.includes(name));
-  const connected = direct.filter(({ name }) => deps.links.connectedNodes().includes(name));
-  const capable = connected.filter((node) => findMissingCapabilities(node, ['restic']) === null);
-  const chosen = direct.find(({ name }) => name === preferredNode) ?? capable[0] ?? connected[0] ?? direct[0];
-  if (chosen === undefined) throw noAccessError(place);
+  const { directNodes } = resolved;
+  const connected = deps.links.connectedNodes();
+  const node = chooseTrustedHost(await deps.nodes(signal), {
+    connected,
+    direct: directNodes,
+    preferred: preferredNode,
+  });
+  const storageNode = place.kind === 'node' && !directNodes.includes(node) ? directNodes[0] : undefined;
+  const destination = { ...resolved.destination, ...(storageNode !== undefined && { storageNode }) };
   const id = createHash('sha256')
     .update(JSON.stringify([project, lineage, identity]))
     .digest('hex')
     .slice(0, 12);
-  return { ...address, ...resolved, id, node: chosen.name };
+  return { ...address, ...resolved, destination, id, node };
 };
 
 /** Returns the record of a repository. Throws `NOT_FOUND`. */
@@ -149,7 +160,8 @@ export const openRepository = async (
 ): Promise<OpenRepository> => {
   const record = await getRepository(deps, id, signal);
   const located = await locateRepository(deps, { ...record, preferredNode }, signal);
-  return { ...located, id, access: { destination: located.destination, password: getPassword(deps, record) } };
+  const access = { destination: located.destination, password: getPassword(deps, record), repositoryId: id };
+  return { ...located, id, access };
 };
 
 const readPages = async <T>(read: (after?: string) => Promise<{ items: readonly T[]; next: string | null }>) => {
@@ -198,7 +210,7 @@ export const listSnapshots = (
 
 /**
  * Creates a repository's record. If another job was faster, that job's record is returned. Without `password`, the
- * repository gets the password of the project's oldest repository, or a new password.
+ * repository gets a new password, because a node that learns it must not be able to open another repository.
  */
 const recordRepository = async (
   deps: BackupsDeps,
@@ -208,12 +220,8 @@ const recordRepository = async (
   const { repositories } = deps;
   const key = getProjectKey(deps, { project });
   for (;;) {
-    const { records, noneAdded } = await repositories.listForInsert(signal);
     const found = await repositories.get(id, signal);
     if (found !== null) return found.value;
-    const [projectPassword] = records
-      .sort((a, b) => Number(a.createRevision - b.createRevision))
-      .flatMap(({ value }) => (value.project === project ? (decryptPassword(value.password, key) ?? []) : []));
     const record: RepositoryRecord = {
       v: 1,
       id,
@@ -221,14 +229,18 @@ const recordRepository = async (
       lineage,
       place,
       url,
-      password: encryptPassword(password ?? projectPassword ?? randomBytes(32).toString('hex'), key),
+      password: encryptPassword(password ?? randomBytes(32).toString('hex'), key),
+      keySalt: randomBytes(32).toString('hex'),
       createdAt: new Date(deps.clock.now()).toISOString(),
       sizeBytes: 0,
       prunedAt: null,
       lastCheck: null,
     };
-    // Two repositories that are created concurrently must not both choose a new password.
-    await commit(deps, { compares: [noneAdded], then: [repositories.put(id, record)] }, { signal });
+    await commit(
+      deps,
+      { compares: [repositories.unchanged(id, 0n)], then: [repositories.put(id, record)] },
+      { signal },
+    );
   }
 };
 
@@ -269,45 +281,86 @@ export const prepareRepository = async (
   const located = await locateRepository(deps, { ...request, lineage }, signal);
   const { id, node, destination, url } = located;
   const record = (await discoverRepository(deps, located, signal)) ?? (await recordRepository(deps, located, signal));
-  const access = { destination, password: getPassword(deps, record) };
+  const initial = { destination, password: getPassword(deps, record), repositoryId: id };
   // A new, empty repository must not hide that the listed backups are gone, or that a file system is not mounted.
   const create = !(await deps.index.listInRepository(id, signal)).some(({ phase }) => phase === 'kept');
   const { wasCreated } = await deps.links.call(
     { node, call: repositoryCalls.init },
-    { repository: access, create },
+    { repository: initial, create, keySalt: record.keySalt },
     { signal },
   );
   deps.failpoint('vm-backup.repository-created');
-  const projectKey = getProjectKey(deps, located);
-  const password = encryptPassword(access.password, projectKey);
-  // Each cluster key has its own file, so that a recovery kit from before a rotation still opens the repository.
-  const name = PASSWORD_PREFIX + projectKey.key.keyId;
-  await deps.links.call(
-    { node, call: repositoryCalls.writeSideFile },
-    { destination, name, text: password },
-    { signal },
-  );
-  const change = () => ({ password, url, ...(wasCreated && { sizeBytes: 0, lastCheck: null }) });
+  // The call may have found that the password has changed.
+  const access = { ...initial, password: getPassword(deps, await getRepository(deps, id, signal)) };
+  await storePasswordFile(deps, { ...located, access }, signal);
+  const change = (current: RepositoryRecord) => ({
+    password: encryptPassword(getPassword(deps, current), getProjectKey(deps, located)),
+    url,
+    ...(wasCreated && { sizeBytes: 0, lastCheck: null }),
+  });
   await updateRepository(deps, { id, change }, signal);
   return { ...located, access };
+};
+
+/** Stores the password next to the repository, encrypted with the current cluster key. Returns the file's name. */
+export const storePasswordFile = async (deps: BackupsDeps, repository: OpenRepository, signal: AbortSignal) => {
+  const { node, destination, access } = repository;
+  const key = getProjectKey(deps, repository);
+  const name = getPasswordFileName(access.password, key);
+  const decode = (file: { readonly text: string }) => decryptPassword(file.text, key);
+  // A bucket with Object Lock would keep every rewritten version.
+  if ((await readSideFiles(deps, repository, { prefix: name, decode, signal })).includes(access.password)) return name;
+  const text = encryptPassword(access.password, key);
+  await deps.links.call({ node, call: repositoryCalls.writeSideFile }, { destination, name, text }, { signal });
+  return name;
 };
 
 type NodeAccess = {
   readonly repository: OpenRepository;
   readonly node: string;
-  /** What `node` may do if the repository is on another node. */
+  /** What `node` may do, unless it is one of the repository's `directNodes`. */
   readonly permission: 'read' | 'append';
   readonly run: Pick<JobRun, 'log' | 'signal'>;
+  /** The ID of a VM on `node`. The access ends early if the node loses this VM. */
+  readonly vmId?: string;
 };
 
-/** Runs `use` with the access for a call to `node`. If necessary, that node is connected to the repository's node. */
+/**
+ * Runs `use` with the access for a call to `node`. Unless that node has the repository's pool or is trusted with the
+ * bucket, it gets a connection to another host that enforces `permission`, and that closes when `use` ends.
+ *
+ * @param use - Its signal also aborts if the node loses the VM. It runs again if the password was outdated.
+ */
 export const withNodeAccess = async <T>(
   deps: BackupsDeps,
-  { repository, node, permission, run }: NodeAccess,
-  use: (access: RepositoryAccess) => Promise<T>,
+  { repository, node, permission, run, vmId }: NodeAccess,
+  use: (access: RepositoryAccess, signal: AbortSignal) => Promise<T>,
 ): Promise<T> => {
-  const { access, destination } = repository;
-  if (destination.kind !== 'pool' || repository.directNodes.includes(node)) return use(access);
-  const route = { client: node, server: repository.node, destination, permission, signal: run.signal, log: run.log };
-  return withRemoteRepository(deps.links, route, (remote) => use({ ...access, destination: remote }));
+  const { storageNode: server = repository.node, ...destination } = repository.destination;
+  const ended = new AbortController();
+  const signal = AbortSignal.any([run.signal, ended.signal]);
+  const readPassword = async () => getPassword(deps, await getRepository(deps, repository.id, signal));
+  const useDestination = async (reachable: RepositoryDestination): Promise<T> => {
+    // The password may have changed while the job was waiting.
+    const password = await readPassword();
+    try {
+      return await use({ destination: reachable, password }, signal);
+    } catch (error) {
+      if (!isAppError(error, 'REPOSITORY_PASSWORD_INVALID')) throw error;
+      // A cluster restore can return an old password, which any call on the trusted host corrects in the record.
+      await listSnapshots(deps, repository, signal);
+      const current = await readPassword();
+      if (current === password) throw error;
+      return use({ destination: reachable, password: current }, signal);
+    }
+  };
+  try {
+    if (vmId !== undefined) watchVmOnNode(deps, { vmId, node }, ended);
+    if (repository.directNodes.includes(node)) return await useDestination(destination);
+    removeStaleLocksFor(deps, repository, signal);
+    const route = { client: node, server, destination, permission, signal, log: run.log };
+    return await withRemoteRepository(deps.links, route, useDestination);
+  } finally {
+    ended.abort();
+  }
 };

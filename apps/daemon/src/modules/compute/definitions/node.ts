@@ -34,6 +34,8 @@ const NodeRecordSchema = ClusterRecordSchema.extend({
   isDrained: z.boolean(),
   /** No new VMs are placed on the node. */
   isCordoned: z.boolean().optional(),
+  /** The cluster generation in which an administrator trusted the node. A restore must not return revoked trust. */
+  trustedInGeneration: z.number().int().optional(),
   joinedAtMs: z.number().int(),
   /** The node's index and WireGuard identity, and the cluster generation in which the node last reported them. */
   overlay: NetworkReportSchema.pick({ identity: true })

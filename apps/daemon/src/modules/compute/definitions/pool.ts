@@ -142,12 +142,6 @@ export const createRecordStore = <S extends z.ZodType>(
     get: (id: string, signal: AbortSignal) => records.get(id, { signal }),
     /** Returns all readable records. */
     all: async (signal: AbortSignal) => (await records.list({ signal })).records,
-    /** Returns all readable records, and a comparison that fails once another record has been created. */
-    listForInsert: async (signal: AbortSignal) => {
-      const { revision } = await etcd.range({ prefix, limit: 1 }, { signal });
-      const { records: listed } = await records.list({ signal });
-      return { records: listed, noneAdded: { kind: 'none-created-after', prefix, revision } satisfies Compare };
-    },
     /** Compares a record's revision. A revision of 0 means that the record must not exist. */
     unchanged: (id: string, equals: bigint): Compare => ({ kind: 'mod-revision', key: getKey(id), equals }),
     put: (id: string, record: z.output<S>): Op => ({

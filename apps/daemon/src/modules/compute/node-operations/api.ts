@@ -1,4 +1,4 @@
-/** The API operations on nodes: list, get, drain, cordon, uncordon and delete. */
+/** The API operations on nodes: list, get, drain, cordon, uncordon, trust and delete. */
 
 import type { NodeLinks } from '@quorate/agent/client/links';
 import {
@@ -9,7 +9,9 @@ import {
   nodeKind,
   type RemoveNodeInput,
   type RemoveNodeOutput,
+  type SetNodeTrustInput,
 } from '@quorate/core/api/nodes';
+import { DELETED_BACKUPS_HINT } from '@quorate/core/api/vm-backups';
 import { nodeCalls } from '@quorate/core/compute/node-wire';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { EventType } from '@quorate/core/events/event';
@@ -23,7 +25,7 @@ import { type NodeRecord, type NodesStore, nodeResource } from '../definitions/n
 import { createVmsStore } from '../definitions/vm';
 import type { NetworksService } from '../networks/service';
 import { serialForKey } from '../nodes/admission';
-import { toNodeInfo } from '../nodes/info';
+import { toNodeInfo, toNodeInfoWithTrust } from '../nodes/info';
 import { createNodeQueryCache } from '../nodes/query-cache';
 import type { PoolsService } from '../pools/service';
 import { createBasicResourceService, type Description } from '../resources/service';
@@ -35,7 +37,7 @@ type OtherServices = Pick<VmsService, 'countUnmanagedVms'> &
   Pick<PoolsService, 'getPoolsByNode' | 'imagesOnlyOn'> &
   Pick<NetworksService, 'getNetworksByNode' | 'describeNodeNetwork'> &
   Pick<VmBackupsService, 'backupsOn'>;
-type Deps = Pick<ServiceContext, 'clock' | 'etcd' | 'resources' | 'events' | 'signal'> &
+type Deps = Pick<ServiceContext, 'clock' | 'etcd' | 'resources' | 'events' | 'generation' | 'signal'> &
   OtherServices & { readonly store: NodesStore; readonly links: NodeLinks };
 
 /** The number of VM records deleted per transaction. It stays well below etcd's limit, `MAX_TXN_OPS`. */
@@ -98,6 +100,9 @@ export const createNodesApi = (deps: Deps) => {
     /** Makes a cordoned or drained node schedulable again. */
     uncordon: (name: string, mutation: AuditedMutationContext): Promise<Node> =>
       setScheduling(name, markSchedulable, mutation).then(() => service.get(name, mutation.signal)),
+    /** Lets a node hold the bucket's key and maintain repositories, or ends that. Throws `CONFLICT` for a replica. */
+    setTrust: (input: SetNodeTrustInput, mutation: AuditedMutationContext): Promise<Node> =>
+      setTrust(deps, input, mutation).then(() => service.get(input.name, mutation.signal)),
     /**
      * Deletes a node and revokes its certificate. Throws `IN_USE`, `CONFIRMATION_REQUIRED`, or `CONFLICT` for a live
      * replica, which would register again immediately.
@@ -107,6 +112,28 @@ export const createNodesApi = (deps: Deps) => {
   };
 };
 export type NodesApi = ReturnType<typeof createNodesApi>;
+
+const setTrust = async (
+  { events, generation, store }: Deps,
+  { name, trusted }: SetNodeTrustInput,
+  { actor, audit, signal }: AuditedMutationContext,
+): Promise<void> => {
+  const plan = async (current: Resource<NodeRecord> | null) => {
+    if (current === null) throw notFoundError(nodeKind, name);
+    const { isReplica, isTrusted = isReplica } = toNodeInfoWithTrust(current.value, generation);
+    if (isTrusted === trusted) return null;
+    if (isReplica)
+      throw new AppError('CONFLICT', {
+        message: `node ${name} is a replica, and replicas are always trusted, because they hold the cluster's keys`,
+        hint: 'To move the maintenance of backups away from the replicas, trust another node.',
+      });
+    audit.change({ before: { trusted: isTrusted }, after: { trusted } });
+    const type = trusted ? 'node.trusted' : 'node.untrusted';
+    const event = await events.toPut({ type, subject: name, detail: `Requested by ${actor.name}` }, signal);
+    return { record: { ...current.value, trustedInGeneration: trusted ? generation : undefined }, then: [event] };
+  };
+  await store.modify(name, plan, { signal });
+};
 
 /** Creates the function that reads what is needed to describe any number of nodes. */
 const createNodeDescriber = (deps: Deps) => {
@@ -123,7 +150,12 @@ const createNodeDescriber = (deps: Deps) => {
       readFreeSpace(FREE_SPACE_MAX_AGE_MS),
     ]);
     return ({ value: record, metadata }: Resource<NodeRecord>): Description<typeof nodeKind> => {
-      const { name, labels: _labels, description: _description, ...info } = toNodeInfo(record);
+      const {
+        name,
+        labels: _labels,
+        description: _description,
+        ...info
+      } = toNodeInfoWithTrust(record, deps.generation);
       const free = record.isAlive ? freeSpace.get(name) : undefined;
       const used = { vms: 0, cpus: 0, memoryBytes: 0 };
       for (const { value } of vms.find('node', name)) {
@@ -172,8 +204,7 @@ const requireEmpty = async (
     {
       names: backedUp,
       problem: `node ${name} stores the only copy of backups of these VMs`,
-      remedy:
-        'Create new VM backups in another location, then delete the backups on this node (see "quorate vm backup list").',
+      remedy: `Create new VM backups in another location, then delete the backups on this node (see "quorate vm backup list"). ${DELETED_BACKUPS_HINT}`,
     },
     {
       names: await imagesOnlyOn(name, signal),

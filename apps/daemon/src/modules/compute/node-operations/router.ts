@@ -7,6 +7,7 @@ import {
   nodeKind,
   RemoveNodeInputSchema,
   RemoveNodeOutputSchema,
+  SetNodeTrustInputSchema,
 } from '@quorate/core/api/nodes';
 import { t } from '../../../platform/rpc/init';
 import {
@@ -93,6 +94,22 @@ export const nodesRouter = t.router({
     .input(nodeKind.namedSchema)
     .output(nodeKind.resourceSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.nodes.uncordon(input.name, toMutationContext(ctx, signal))),
+
+  // A trusted node can delete cluster backups, so the scope `vms` is not enough.
+  setTrust: adminProcedure
+    .meta({
+      project: 'cluster-only',
+      rest: {
+        ...rest,
+        tag: 'backups',
+        method: 'POST',
+        path: '/v1/nodes/{name}/trust',
+        summary: 'Set whether a node is trusted to maintain the repositories of VM backups',
+      },
+    })
+    .input(SetNodeTrustInputSchema.strict())
+    .output(nodeKind.resourceSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.nodes.setTrust(input, toMutationContext(ctx, signal))),
 
   delete: adminProcedure
     .meta({

@@ -34,3 +34,9 @@ export const toNodeInfo = ({
   isReplica: publicKeyPem === null,
   joinedAt: new Date(joinedAtMs).toISOString(),
 });
+
+/** Like `toNodeInfo`, with `isTrusted`, which counts only in the generation in which it was set. */
+export const toNodeInfoWithTrust = (record: NodeRecord, generation: number): NodeInfo => ({
+  ...toNodeInfo(record),
+  ...(record.trustedInGeneration !== undefined && record.trustedInGeneration === generation && { isTrusted: true }),
+});

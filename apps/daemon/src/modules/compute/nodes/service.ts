@@ -14,7 +14,7 @@ import { memoizeByObject } from '@quorate/kit/memoize';
 import type { Wire } from '@quorate/kit/wire';
 import type { ServiceContext } from '../../../platform/context';
 import type { CaRotationService } from '../../cluster/certificates/ca-rotation-service';
-import { createNodesStore } from '../definitions/node';
+import { createNodesStore, type NodeRecord } from '../definitions/node';
 import { getUndoneGeneration, hasUnsettledUndo, type UndoneRecoveryContext } from '../recovery/undone-recovery-effects';
 import {
   type AdmissionContext,
@@ -25,7 +25,7 @@ import {
   type NodeCaller,
   type VerifyToken,
 } from './admission';
-import { toNodeInfo } from './info';
+import { toNodeInfoWithTrust } from './info';
 import { type PresenceContext, startPresence } from './presence';
 
 type NodesContext = AdmissionContext &
@@ -45,9 +45,6 @@ type NodesServiceDeps = {
 };
 
 const CLUSTER_INFO_TIMEOUT_MS = 10_000;
-
-/** Each placement reads all nodes, so a cached record is converted only once. */
-const getNodeInfo = memoizeByObject(toNodeInfo);
 
 /** Creates the function that sends the cluster configuration to a node. If that fails, it closes the link. */
 const createClusterInfoSender = (context: NodesContext, deps: NodesServiceDeps) => {
@@ -96,6 +93,8 @@ export const startNodesService = (context: NodesContext, deps: NodesServiceDeps)
     context,
     (node): boolean => presence.getKnown()?.records.get(node)?.value.isAlive ?? false,
   );
+  /** Each placement reads all nodes, so a cached record is converted only once. */
+  const getNodeInfo = memoizeByObject((record: NodeRecord) => toNodeInfoWithTrust(record, context.generation));
   const linked = new Map<Wire, NodeCaller>();
   /** The identity of each node's latest link. All links of one node have the same key. */
   const callers = new Map<string, NodeCaller>();

@@ -1,11 +1,13 @@
 /** Uploads and restores one file or image. A replica transfers a file, and a node transfers an image. */
-import { imageBackupCalls } from '@quorate/core/compute/image-backup-calls';
+import { withNodeChannel } from '@quorate/agent/client/node-channel';
+import { imageBackupCalls, imageBackupStreams } from '@quorate/core/compute/image-backup-calls';
 import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type EncryptedObject, getEncrypted, putEncrypted } from '@quorate/host/encrypted-object';
 import type { ExternalPass } from '@quorate/kit/external-gate';
 import { createRateLimit } from '@quorate/kit/rate-limit';
 import { baseImageVolume, type ReadyImage } from '../pools/ready-image';
+import { chooseTrustedHost } from '../trusted-hosts/choose-host';
 import type { Content, ContentBucket, ContentCopy } from './content';
 import type { SiteDeps } from './deps';
 
@@ -24,9 +26,11 @@ export const uploadContent = async (deps: SiteDeps, { bucket, content }: Transfe
   for await (const { copy } of deps.pools.lookUpImageCopies(content.image, signal)) {
     if (!copy) continue;
     const { node, volume } = copy;
-    const input = { ...(await toNodeInput(deps, { bucket, ...object }, signal)), volume, sha256: content.baseSha256 };
+    const input = { volume, sha256: content.baseSha256 };
     try {
-      return void (await deps.links.call({ node, call: imageBackupCalls.upload }, input, { signal }));
+      return await withObjectAccess(deps, { bucket, object, node, direction: 'upload', signal }, (access) =>
+        deps.links.call({ node, call: imageBackupCalls.upload }, { ...input, ...access }, { signal }),
+      );
     } catch (error) {
       failure = error;
     }
@@ -63,16 +67,30 @@ const restoreImage = async (
     .sort((a, b) => b.freeBytes - a.freeBytes);
   if (target === undefined) throw new AppError('NODE_UNSCHEDULABLE', { message: 'no node is ready' });
   const volume = baseImageVolume(image, target.place);
-  const input = { ...(await toNodeInput(deps, { bucket, ...copy }, signal)), volume, sizeBytes: copy.sizeBytes };
-  await deps.links.call({ node: target.node, call: imageBackupCalls.download }, input, { signal });
+  const { node } = target;
+  const input = { volume, sizeBytes: copy.sizeBytes };
+  await withObjectAccess(deps, { bucket, object: copy, node, direction: 'download', signal }, (access) =>
+    deps.links.call({ node, call: imageBackupCalls.download }, { ...input, ...access }, { signal }),
+  );
 };
 
-const toNodeInput = async (
-  { policy }: SiteDeps,
-  { bucket, key, secret }: EncryptedObject & Pick<Transfer, 'bucket'>,
-  signal: AbortSignal,
-) => ({
-  bucket: { ...(await bucket.settings.readSettings()), bytesPerSecond: (await policy.rules(signal)).bytesPerSecond },
-  key,
-  secret: Buffer.from(secret).toString('hex'),
-});
+type ObjectAccess = Pick<Transfer, 'bucket'> & {
+  readonly object: EncryptedObject;
+  readonly node: string;
+  readonly direction: 'upload' | 'download';
+  readonly signal: AbortSignal;
+};
+
+/** Connects a node to one object through a trusted host while `use` runs. Only that host gets the bucket's key. */
+const withObjectAccess = async (
+  { links, nodes, policy }: SiteDeps,
+  { bucket, object: { key, secret }, node, direction, signal }: ObjectAccess,
+  use: (access: { readonly channel: string; readonly secret: string }) => Promise<unknown>,
+): Promise<void> => {
+  const server = chooseTrustedHost(await nodes(signal), { connected: links.connectedNodes(), preferred: node });
+  const { bytesPerSecond } = await policy.rules(signal);
+  const input = { bucket: { ...(await bucket.settings.readSettings()), bytesPerSecond }, key, direction };
+  await withNodeChannel(links, { client: node, server, stream: imageBackupStreams.object, input, signal }, ({ id }) =>
+    use({ channel: id, secret: Buffer.from(secret).toString('hex') }),
+  );
+};
