@@ -123,6 +123,11 @@ const fakeBackupService = (found: Snapshot): ApiServices['backups'] => ({
     requests.push(input);
     return { deleted: ['n1'], waiting: ['n2'] };
   },
+  listDeleted: async () => ({
+    snapshots: [{ name: NAME, sizeBytes: 1, reason: 'request', recoverableUntil: found.takenAt, locations: ['n1'] }],
+  }),
+  undelete: async () => ({ restored: ['n1'], waiting: ['n2'] }),
+  purge: async () => ({ purged: [] }),
   download: async (name) => ({
     file: `/v1/backups/${name}/file?ticket=good`,
     manifest: `/v1/backups/${name}/manifest?ticket=good`,
@@ -346,4 +351,9 @@ describe('quorate backup import', () => {
       err: expect.stringContaining('not a complete etcd snapshot'),
     });
   });
+});
+
+it('lists deleted backups, and reports which locations have undeleted one', async () => {
+  expect((await quorate(['deleted'])).out).toMatch(/quorate-20260102T030400Z\.db .*request .*n1/);
+  expect((await quorate(['undelete', NAME])).out).toBe(`undeleted ${NAME} on n1\nn2 has not restored its copy yet\n`);
 });

@@ -93,7 +93,9 @@ it('changes the specified rules, keeps the others, and sends the etag that it re
 it('sets the backup destinations and reads the S3 secret from standard input', async () => {
   expect((await quorate(['set', '--dir', '/mnt/backups', '--ping-url', 'none'])).status).toBe(0);
   const s3 = ['--s3-endpoint', 'https://s3.example.com', '--s3-bucket', 'acme', '--s3-access-key-id', 'AK'];
-  expect(await quorate(['set', ...s3, '--s3-secret-stdin'], { input: 'geheim\n' })).toMatchObject({ status: 0 });
+  const setUp = (...more: string[]) => quorate(['set', ...s3, '--s3-secret-stdin', ...more], { input: 'geheim\n' });
+  expect((await setUp('--yes')).err).toContain('RECOVERY_KIT_REQUIRED');
+  expect(await setUp('--skip-recovery-kit')).toMatchObject({ status: 0 });
   expect(await quorate(['set', '--no-s3'])).toMatchObject({ status: 0 });
   expect(requests).toMatchObject([
     { dir: '/mnt/backups', ping_url: null },

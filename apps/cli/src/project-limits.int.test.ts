@@ -146,7 +146,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('a project',
     expect.soft(metrics).toContain('quorate_project_budget_limit{project="shop",budget="images"} 25');
 
     await run('project set shop --disk 16M');
-    await run(`vm backup restore ${backupId} --in-place --yes`);
+    await run(`vm backup restore ${backupId} --in-place --yes --copy-first`);
     await run('vm resize web.shop 4M');
     await run('vm disk create web.shop 2M');
     await run(`image create base@shop --file ${image} --format raw`);
@@ -229,7 +229,17 @@ describe.skipIf(installedQemu === null || installedRestic === null)('a project',
 
   it('is deleted only without resources and backups', async () => {
     await expectRejected(`still contains VM backups (${backupId})`, ['project delete shop --yes']);
+    expect(await run(`vm backup delete ${backupId} --yes`)).toContain('It can be undeleted until');
+    await expectRejected('deleted VM backups in their recovery period', ['project delete shop --yes']);
+    await run(`vm backup undelete ${backupId}`);
     await run(`vm backup delete ${backupId} --yes`);
+    const purgeOverNetwork = await fetch(`http://${ADDRESS}:8080/trpc/vmBackups.purge`, {
+      method: 'POST',
+      headers: { ...headers, 'content-type': 'application/json' },
+      body: JSON.stringify({ id: backupId }),
+    });
+    expect(await purgeOverNetwork.text()).toContain('only on the admin socket');
+    for (const { id } of (await readJson('vm backup list --deleted')).backups) await mutate('vmBackups.purge', { id });
     await run('project delete shop --yes');
     await expectRejected('cannot be deleted', ['project delete default --yes']);
     expect(new Set(await listEventTypes('shop'))).toEqual(

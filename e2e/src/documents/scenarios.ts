@@ -223,7 +223,7 @@ const backups: readonly Step[] = [
     before: 'cp $SNAPSHOT whole; truncate -s 99 $SNAPSHOT',
     after: 'cmp whole $SNAPSHOT',
   }),
-  run(0, ['quorate backup delete', 'quorate backup create --replica quorate-1']),
+  run(0, ['quorate backup delete ', 'quorate backup create --replica quorate-1']),
   run(0, ['PATH=', 'P=', 'etcdctl --endpoints'], { after: 'mv /root/quorate-*.db etcd.snapshot' }),
   run(0, 'quorate backup import'),
   run(0, 'curl -fsS --cacert cluster-ca.crt -H "authorization: Bearer $QUORATE_TOKEN" -H', {
@@ -231,7 +231,10 @@ const backups: readonly Step[] = [
   }),
   // Quorate allows plain HTTP only on loopback, so each host runs its own object store on the same shared directory.
   ...[0, 1, 2].map((host) => setUp(host, START_OBJECT_STORE)),
-  run(0, `${SET_POLICY} --s3-endpoint`, { after: 'snapshot; soon "find s3 | grep $SNAPSHOT"' }),
+  run(0, `${SET_POLICY} --s3-endpoint`, {
+    before: 'echo "a passphrase for the bucket kit" | quorate recovery-kit create --to s3-kit.age --passphrase-stdin',
+    after: 'snapshot; soon "find s3 | grep $SNAPSHOT"',
+  }),
   run(0, [`${SET_POLICY} --no-s3`, `${SET_POLICY} --dir`], { after: 'soon "ls /var/backups/quorate/$SNAPSHOT"' }),
   run(0, ['df -h', `${SET_POLICY} --retention 3`, `${SET_POLICY} --enabled no`, 'quorate backup policy reset']),
 ];

@@ -193,9 +193,9 @@ describe('cluster backup copies', () => {
         description: 'the file to be deleted on all replicas',
       },
     );
-    await waitFor(async () => objects.keys().length === 0, {
+    await waitFor(async () => objects.keys().some((key) => key.endsWith(`${name}.deleted.json`)), {
       timeoutMs: 30_000,
-      description: 'the backup to be deleted from the object store',
+      description: 'the backup to be marked as deleted in the object store',
     });
     await waitFor(
       async () => (await first.call({ path: `/v1/backups/${name}`, token: cluster.adminToken() })).status === 404,
@@ -204,5 +204,11 @@ describe('cluster backup copies', () => {
         description: 'the backup record to be deleted',
       },
     );
+    for (const member of cluster.replicas) {
+      const purge = ['backup', 'purge', name, '--confirm', 'purge', '--config', member.configFile];
+      expectSuccess('quorated backup purge', await member.quorated(purge));
+      expect(readdirSync(path.join(backupDir(member), '.deleted'))).toEqual([]);
+    }
+    expect(objects.keys()).toEqual([]);
   });
 });

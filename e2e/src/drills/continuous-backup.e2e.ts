@@ -62,7 +62,8 @@ describe('continuous backup', () => {
     const first = await getCluster().bootstrap();
     token = getCluster().adminToken();
     const command = `backup policy set --s3-endpoint ${objects.config.endpoint} --s3-bucket drill --s3-access-key-id S3RVER --s3-secret-stdin --s3-continuous yes`;
-    expectSuccess('quorate backup policy set', await first.quorate(command.split(' '), { stdin: 'S3RVER\n' }));
+    const setUpBucket = () => first.quorate(command.split(' '), { stdin: 'S3RVER\n' });
+    expect((await setUpBucket()).stderr).toContain('RECOVERY_KIT_REQUIRED');
     writeFileSync(testFile('passphrase'), 'a passphrase that is long enough for a kit\n');
     expectSuccess(
       'quorate recovery-kit create',
@@ -75,6 +76,7 @@ describe('continuous backup', () => {
         testFile('passphrase'),
       ]),
     );
+    expectSuccess('quorate backup policy set', await setUpBucket());
     await expect
       .poll(() => getContinuousStatus(first), POLL)
       .toMatchObject({ base: expect.any(String), problem: null });
@@ -111,6 +113,9 @@ describe('continuous backup', () => {
   it('restores the writes on a new host and reports the recovery point', { timeout: 120_000 }, async () => {
     const segments = objects.keys().filter((key) => key.endsWith('.seg'));
     expect(segments.filter((key) => !/^qs1\.[\w.-]+$/.test(readFileSync(objects.objectPath(key), 'utf8')))).toEqual([]);
+    const snapshots = objects.keys().filter((key) => key.endsWith('.db'));
+    const heads = snapshots.map((key) => readFileSync(objects.objectPath(key)).toString('latin1', 0, 18));
+    expect(new Set(heads)).toEqual(new Set(['age-encryption.org']));
     const fresh = getCluster().replica(3);
     fresh.ensureConfig();
     const bucket = Object.entries(objects.config).flatMap(([key, value]) => [

@@ -46,6 +46,7 @@ describe.skipIf(!hasQemu())('site recovery', { timeout: 300_000 }, () => {
     for (const disk of await getDiskPaths(name)) execFileSync('qemu-io', ['-c', `write -P ${byte} ${REGION}`, disk]);
   };
   const expectDisks = async (name: string, byte: number): Promise<void> => {
+    await runCli(`vm backup wait ${name}`);
     for (const disk of await getDiskPaths(name))
       expect(spawnSync('qemu-io', ['-rU', '-c', `read -P ${byte} ${REGION}`, disk]).status, disk).toBe(0);
   };
@@ -67,7 +68,7 @@ describe.skipIf(!hasQemu())('site recovery', { timeout: 300_000 }, () => {
     oldNode = await hosts.add(getCluster(), 'old');
     await helpers().waitForNodeState('old', 'ready');
     await runCli(
-      `backup policy set --s3-endpoint ${objects.config.endpoint} --s3-bucket drill --s3-access-key-id S3RVER --s3-secret-stdin`,
+      `backup policy set --s3-endpoint ${objects.config.endpoint} --s3-bucket drill --s3-access-key-id S3RVER --s3-secret-stdin --skip-recovery-kit`,
     );
     writeFileSync(localPath('passphrase'), 'a passphrase that is long enough for a kit\n');
     await runCli(`recovery-kit create --to ${localPath('kit.age')} ${getPassphraseOption()}`);
@@ -152,8 +153,9 @@ describe.skipIf(!hasQemu())('site recovery', { timeout: 300_000 }, () => {
     const { stdout, stderr } = await tryCli(`job wait ${jobId}`);
     expect(stdout + stderr).toMatch(/failed to restore VM on-ssd \(no node can use storage pool ssd[^)]*\)(?!,)/);
     for (const name of ['web', 'db.shop', 'idle', 'late.blog', 'on-nas'] as const) {
-      expect(await getIdentity(name), name).toEqual(identities.get(name));
       await expectDisks(name, name === 'on-nas' ? NEWER_PATTERN : PATTERNS[name]);
+      // A guest that was booting without its backup is `unresponsive` until QEMU has reconnected.
+      await expect.poll(() => getIdentity(name), { timeout: 30_000, message: name }).toEqual(identities.get(name));
     }
     expect((await tryCli('vm start on-ssd')).stderr).toContain('has not been restored yet');
   });

@@ -111,6 +111,12 @@ describe.skipIf(!hasQemu())('storage', { timeout: 240_000 }, () => {
     const copy = JSON.parse(await runCli(0, `vm backup copy ${(await backups())[0]?.id} --pool nas --json`));
     expect(await runCli(1, 'vm backup create web1 --pool nas --node quorate-2 --no-verify')).toContain(copy.repository);
     expect(await runCli(1, `vm backup delete ${copy.id} --yes`)).toContain('Deleted VM backup');
+    await runCli(2, `vm backup repository prune ${copy.repository}`);
+    await runCli(0, `vm backup undelete ${copy.id}`);
+    await runCli(1, `vm backup verify ${copy.id}`);
+    await runCli(1, `vm backup delete ${copy.id} --yes`);
+    const purge = ['backup', 'purge', copy.id, '--confirm', 'purge', '--config', replicaAt(0).configFile];
+    expect((await replicaAt(0).quorated(purge)).stdout).toContain('1 VM backup.');
     expect(await runCli(2, `vm backup repository prune ${copy.repository}`)).toContain('Freed');
     expect(await runCli(0, `vm backup repository check ${copy.repository} --read-data`)).toContain('has no errors');
     expect(await runCli(1, 'vm backup repository list')).toMatch(/pool nas +1 .*passed/);

@@ -251,7 +251,7 @@ test.describe('the Cluster backups page', () => {
     await openNewest(backups);
     await backups.drawer.getByRole('button', { name: 'Delete…' }).click();
     await expect(backups.confirmation.getByRole('list', { name: 'Consequences' })).toContainText(
-      'permanently deleted from quorate-0',
+      'will be deleted from quorate-0',
     );
     await expect(backups.confirmation.getByRole('button', { name: 'Delete' })).toHaveAccessibleDescription(
       'Type delete to confirm.',
@@ -261,6 +261,7 @@ test.describe('the Cluster backups page', () => {
     await expect(page.getByRole('status').filter({ hasText: 'was deleted' })).toBeVisible(uiWait);
     await expect(backups.rows).toHaveCount(3, uiWait);
     expect(listBackupFiles()).toHaveLength(filesBefore.length - 1);
+    await expect(page.getByText(/\d+ can be undeleted/)).toBeVisible(uiWait);
     await openNewest(backups);
     await backups.drawer.getByRole('button', { name: 'Delete…' }).click();
     await expect(backups.confirmation).toContainText('This is the latest verified backup.');

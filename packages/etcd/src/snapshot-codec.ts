@@ -49,8 +49,15 @@ export async function* encodeSnapshot(
 ): AsyncGenerator<Uint8Array> {
   const body = compression === 'gzip' ? gzipStream(plain, databaseBytes) : plain;
   if (key === null) return yield* body;
-  yield* encryptStream(body, key.identity, ['quorate', key.keyId, compression, String(databaseBytes)]);
+  yield* encryptSnapshot(body, { compression, key, databaseBytes });
 }
+
+/** Encrypts a snapshot that already has the given compression. Decrypting the result with age returns the same bytes. */
+export const encryptSnapshot = (
+  body: AsyncIterable<Uint8Array>,
+  { compression, key, databaseBytes }: Encoding & { readonly key: SnapshotFileKey },
+): AsyncGenerator<Uint8Array> =>
+  encryptStream(body, key.identity, ['quorate', key.keyId, compression, String(databaseBytes)]);
 
 /**
  * Decodes the stream of an entire file to the plain snapshot.

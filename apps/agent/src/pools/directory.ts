@@ -32,6 +32,7 @@ import {
   writeFile,
 } from '@quorate/kit/isolated-fs';
 import { keepDirectoryPrivate, readMount, restoreDirectoryMode } from '@quorate/qemu/disk-access';
+import { isBackupFile, requireNoBackupFile, requireOutsideBackups } from './backup-guard';
 import { isolatePool, pingDirectory } from './directory-isolation';
 import { createFileOperations } from './directory-operations';
 import type { DriverContext, PoolDriver, Workspace } from './driver';
@@ -62,7 +63,7 @@ export const createDirectoryDriver = (
   { dir, dataDir, etcdDir, nowMs, agentStartMs, pendingBytes, tool }: DriverContext,
 ): PoolDriver => {
   const root = isolatePool(pool, dir);
-  const getPath = (name: string): string => join(root, name);
+  const getPath = (name: string): string => join(root, requireNoBackupFile(name));
   const readMarker = async (): Promise<string | null> => (await readFileIfExists(getPath(MARKER_FILE)))?.trim() ?? null;
   const withPoolErrors = <T>(work: () => Promise<T>): Promise<T> =>
     work().catch((error: unknown) => Promise.reject(toPoolError(error, pool.name)));
@@ -98,6 +99,7 @@ export const createDirectoryDriver = (
   const mark = () =>
     withPoolErrors(async () => {
       await requirePoolDirectory(root, dataDir);
+      await requireOutsideBackups(root, MARKER_FILE);
       const owner = await readMarker();
       if (owner !== null && owner !== pool.name)
         throw new AppError('CONFLICT', {
@@ -150,7 +152,9 @@ export const createDirectoryDriver = (
 };
 
 const listFiles = async (root: string): Promise<string[]> =>
-  (await readdir(root, { withFileTypes: true })).flatMap((entry) => (entry.isDirectory() ? [] : [entry.name])).sort();
+  (await readdir(root, { withFileTypes: true }))
+    .flatMap((entry) => (entry.isDirectory() || isBackupFile(entry.name) ? [] : [entry.name]))
+    .sort();
 
 const createMoveMarkAccess = (
   root: string,
@@ -174,7 +178,7 @@ const removeOrphanedMarks = async (root: string): Promise<void> => {
 
 /** The mark is removed last, so that a crash cannot leave the volume without it. */
 const removeVolume = async (root: string, name: string): Promise<void> => {
-  await removeFile(join(root, name));
+  await removeFile(join(root, requireNoBackupFile(name)));
   await rm(join(root, MOVE_MARK_PREFIX + name), { force: true });
 };
 

@@ -8,6 +8,8 @@ import {
   type PreviewBackupPolicyInputSchema,
   SetBackupPolicyInputSchema,
 } from '@quorate/core/api/backup-policy';
+import { RecoveryKitStateSchema } from '@quorate/core/api/recovery-kit';
+import { isNewBucket } from '@quorate/core/backup/off-site-location';
 import type { BackupRulesText } from '@quorate/core/backup/rules-text';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { z } from 'zod';
@@ -45,6 +47,17 @@ const confirmPolicy = async (session: Session, client: QuorateClient, input: Pre
     operation: 'deleting these backups',
     action: 'change the policy and delete these backups',
     pastParticiple: 'changed',
+  });
+};
+
+/** Throws `RECOVERY_KIT_REQUIRED` unless a recovery kit has the cluster's current keys. */
+const requireRecoveryKit = async (client: QuorateClient): Promise<void> => {
+  const { problem } = await client.request(RecoveryKitStateSchema, (api, callOptions) =>
+    api.recoveryKit.state.query(undefined, callOptions),
+  );
+  if (problem === null) return;
+  throw new AppError('RECOVERY_KIT_REQUIRED', {
+    message: `the policy was not changed, because ${problem === 'never' ? 'no recovery kit has been saved' : 'the recovery kit is out of date'}. If all replicas are lost, the backups in the object store can be restored only with the kit`,
   });
 };
 
@@ -96,6 +109,7 @@ const S3_OPTIONS = {
   access_key_id: ['<id>', 'S3 access key ID; you are prompted for the secret key unless you use --s3-secret-stdin'],
   path_style: ['<yes|no>', 'use path-style S3 URLs, with the bucket name in the path'],
   continuous: ['<yes|no>', 'enable continuous backup, which uploads changes to the object store every second'],
+  encryption: ['<mode>', 'encryption of uploaded cluster backups: cluster-key (default) or none'],
   ca_file: ['<path>', 'path to a PEM file on each replica, with the CA certificates used to verify the object store'],
 } as const satisfies Partial<Record<keyof NonNullable<DestinationChanges['s3']>, readonly [string, string]>>;
 type DestinationChanges = Pick<z.input<typeof SetBackupPolicyInputSchema>, 'dir' | 's3' | 'ping_url'>;
@@ -120,6 +134,7 @@ const backupPolicySetCommand: CommandFactory = (run) => {
   return command
     .option('--s3-secret-stdin', 'read the S3 secret access key from standard input')
     .option('--no-s3', 'stop using the object store for backups')
+    .option('--skip-recovery-kit', 'use a new object store even though no current recovery kit has been saved')
     .option('--dry-run', 'show the effects of the new policy without applying it')
     .option('--yes', 'skip the confirmation prompt')
     .addHelpText(
@@ -154,6 +169,8 @@ Examples:
           const preview = await fetchPreview(client, rules);
           return printResult(session, preview, () => formatPolicyPreview(preview, session.terminal.now()));
         }
+        if (options.skipRecoveryKit !== true && isNewBucket(input.s3, policy.place.s3))
+          await requireRecoveryKit(client);
         if (options.yes !== true) await confirmPolicy(session, client, rules);
         const response = await client.request(BackupPolicyOutputSchema, (api, callOptions) =>
           api.backups.policy.set.mutate(input, callOptions),

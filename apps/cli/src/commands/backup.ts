@@ -27,6 +27,7 @@ import {
 } from './command';
 import { definePagedListCommand, defineShowCommand } from './declared-commands';
 import { waitForJobs } from './job-wait';
+import { deletedBackupsCommand, undeleteBackupCommand } from './undelete';
 import { watchByPolling } from './watch';
 
 const backupFindCommand: CommandFactory = (run) =>
@@ -84,10 +85,14 @@ const backupCreateCommand: CommandFactory = (run) =>
 type DeleteOptions = { readonly replica?: string; readonly force?: boolean; readonly yes?: boolean };
 
 const backupDeleteCommand: CommandFactory = (run) =>
-  defineCommand('delete', 'Delete a cluster backup from all replicas or from one replica. Requires the admin role.', [
-    'quorate backup delete quorate-20260606T031500Z.db',
-    'quorate backup delete quorate-20260606T031500Z.db --replica n2 --yes',
-  ])
+  defineCommand(
+    'delete',
+    'Delete a cluster backup from all replicas or from one replica. It can be undeleted during the recovery period. Requires the admin role.',
+    [
+      'quorate backup delete quorate-20260606T031500Z.db',
+      'quorate backup delete quorate-20260606T031500Z.db --replica n2 --yes',
+    ],
+  )
     .argument('<backup>', 'backup name, as shown by "quorate backup list"')
     .option(
       '--replica <name>',
@@ -212,5 +217,7 @@ export const backupCommand = defineCommandGroup(
     backupFetchCommand,
     backupImportCommand,
     backupDeleteCommand,
+    deletedBackupsCommand,
+    undeleteBackupCommand,
   ],
 );

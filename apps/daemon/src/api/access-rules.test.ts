@@ -63,12 +63,17 @@ describe('procedure declarations', () => {
     ]);
   });
 
-  it('expose every procedure over REST except access.init, which is limited to the admin socket', () => {
+  it('expose every procedure over REST except those that are limited to the admin socket', () => {
     expect(
       procedures
         .filter(({ meta }) => meta.rest === undefined)
-        .map(({ procedure, meta }) => [procedure, meta.localOnly]),
-    ).toEqual([['access.init', true]]);
+        .map(({ procedure, meta }) => [procedure, meta.localOnly])
+        .sort(),
+    ).toEqual([
+      ['access.init', true],
+      ['backups.purge', true],
+      ['vmBackups.purge', true],
+    ]);
   });
 
   it('never store the response of a session mutation for idempotent retries', () => {

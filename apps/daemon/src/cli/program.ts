@@ -19,6 +19,8 @@ import { resolvePaths } from '../config/paths';
 import { redactConfig } from '../config/redact-config';
 import type { ReleaseOutcome } from '../main/release-virtual-ip';
 import type { AgentOptions } from './agent';
+import { backupPurgeCommand } from './backup-purge';
+import { backupRecoverBucketCommand } from './backup-recover-bucket';
 import { backupVerifyCommand } from './backup-verify';
 import { caCommand } from './ca';
 import { checkConfiguredPaths } from './check-paths';
@@ -124,9 +126,11 @@ const nodeCommand = (): Command =>
 
 const backupCommand = (): Command =>
   new Command('backup')
-    .description('Verify and decode cluster backup files on this host. Does not require a running quorated.')
+    .description('Verify and decode cluster backup files on this host, recover a bucket, and purge deleted backups.')
     .addCommand(backupVerifyCommand())
-    .addCommand(backupDecodeCommand());
+    .addCommand(backupDecodeCommand())
+    .addCommand(backupRecoverBucketCommand())
+    .addCommand(backupPurgeCommand());
 
 /** Runs the command in `args`. Never throws. */
 export const runProgram = (args: readonly string[]): Promise<void> => parseAndRun(createProgram(), args);

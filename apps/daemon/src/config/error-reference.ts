@@ -76,6 +76,10 @@ const DETAIL_LINKS: readonly { readonly page: string; readonly codes: readonly E
   { page: 'guides/projects.md#deletion-protection', codes: ['VM_PROTECTED'] },
   { page: 'guides/projects.md#backup-retention', codes: ['BACKUP_RETAINED'] },
   { page: 'guides/import-vms.md#rejected-exports', codes: ['OVA_INVALID'] },
+  {
+    page: 'guides/file-restore.md#troubleshooting',
+    codes: ['LIBGUESTFS_MISSING', 'VOLUME_ENCRYPTED', 'FILE_SYSTEM_UNREADABLE', 'FILE_RESTORE_ENDED'],
+  },
   { page: 'guides/vm-backups.md#verification', codes: ['BACKUP_VERIFICATION_FAILED'] },
   { page: 'guides/virtual-machines.md#states', codes: ['VM_STATE', 'VM_BUSY', 'VM_SHUTDOWN_TIMEOUT'] },
   { page: 'guides/replace-a-replica.md', codes: ['MEMBER_REMOVE_UNSAFE', 'MEMBER_REMOVE_REFUSED'] },
@@ -97,7 +101,10 @@ const DETAIL_LINKS: readonly { readonly page: string; readonly codes: readonly E
     page: 'guides/tls-certificates.md',
     codes: ['CERT_INVALID', 'CLUSTER_KEY_DIVERGED', 'CLUSTER_KEY_INVALID', 'CLUSTER_KEY_MISSING', 'CA_KEY_MISSING'],
   },
-  { page: 'guides/recovery-kit.md', codes: ['RECOVERY_KIT_REFUSED', 'RECOVERY_KIT_UNREADABLE'] },
+  {
+    page: 'guides/recovery-kit.md',
+    codes: ['RECOVERY_KIT_REFUSED', 'RECOVERY_KIT_REQUIRED', 'RECOVERY_KIT_UNREADABLE'],
+  },
   { page: 'guides/restore-a-cluster.md', codes: ['RESTORE_REFUSED'] },
   { page: 'guides/disaster-recovery.md#take-over-from-the-original-cluster', codes: ['CLONE_SUSPENDED'] },
   { page: 'guides/disaster-recovery.md#verify-a-backup-file', codes: ['SNAPSHOT_CORRUPT', 'SNAPSHOT_KEY_UNKNOWN'] },

@@ -2,12 +2,14 @@
 // replica against a test object store and a local HTTP server.
 
 // @module-tag extended
+
 import { cp, mkdtemp, readdir, rm } from 'node:fs/promises';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { BackupPolicy } from '@quorate/core/api/backup-policy';
+import { ListDeletedSnapshotsOutputSchema } from '@quorate/core/api/backups';
 import { formatBucketLocation } from '@quorate/core/backup/off-site-location';
 import type { BackupStatus, Snapshot } from '@quorate/core/backup/reports';
 import { parseSnapshotTime } from '@quorate/core/backup/snapshot-name';
@@ -217,13 +219,29 @@ describe('a replica with an object store and a ping URL', () => {
     }
   });
 
-  it('deletes the copy in the object store when the backup is deleted', async () => {
-    const name = (await listBackups()).at(-1)?.name ?? '';
-    await replica.call('mutation', 'backups.remove', { name, force: true });
-    await expect.poll(async () => (await listBackups()).map((item) => item.name), POLL_OPTIONS).not.toContain(name);
-    expect(store.requests().some((request) => request.startsWith('DELETE ') && request.includes(`${name}?`))).toBe(
-      true,
-    );
+  it('keeps the copies of a deleted backup recoverable, until root removes them', async () => {
+    const isUploaded = ({ copies }: Snapshot) => copies.some((copy) => copy.replica === bucketLocation());
+    const name = (await listBackups()).findLast(isUploaded)?.name ?? '';
+    const listLocations = async () =>
+      (await listBackups()).find((item) => item.name === name)?.copies.map((copy) => copy.replica);
+    const listDeleted = async () =>
+      ListDeletedSnapshotsOutputSchema.parse(await replica.call('query', 'backups.listDeleted')).snapshots.find(
+        (item) => item.name === name,
+      )?.locations;
+    const remove = async () => {
+      await replica.call('mutation', 'backups.remove', { name, force: true });
+      await expect.poll(listLocations, POLL_OPTIONS).toBeUndefined();
+      await expect.poll(listDeleted, POLL_OPTIONS).toEqual(['n0', bucketLocation()]);
+    };
+    const wasRemoved = () =>
+      store.requests().some((request) => request.startsWith('DELETE ') && request.includes(`${name}?`));
+    await remove();
+    await replica.call('mutation', 'backups.undelete', { name });
+    await expect.poll(listLocations, POLL_OPTIONS).toEqual(['n0', bucketLocation()]);
+    await remove();
+    expect(wasRemoved()).toBe(false);
+    expect(await replica.call('mutation', 'backups.purge', { name })).toEqual({ purged: ['n0', bucketLocation()] });
+    expect(wasRemoved()).toBe(true);
   });
 });
 

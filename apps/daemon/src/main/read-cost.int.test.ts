@@ -3,6 +3,7 @@
  * scans (`walked`) and the keys that it returns (`sent`).
  */
 // @module-tag extended
+
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -17,6 +18,7 @@ import { silentLogger as logger } from '@quorate/kit/logger';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { createRestoreStore } from '../modules/backup/restore/store';
 import { createSnapshotReader } from '../modules/backup/snapshots/backups';
+import { removeSnapshot } from '../modules/backup/snapshots/snapshot-dir';
 import { createBackupsStore } from '../modules/backup/snapshots/store';
 import { syncCatalog } from '../modules/backup/snapshots/sync-catalog';
 import { makeCatalogRecord, makeManifest } from '../modules/backup/snapshots/testing/backup-fixtures';
@@ -226,7 +228,7 @@ describe('many snapshots', () => {
     const store = createBackupsStore(server.client);
     const deps = { store, dir, inspect: inspectSnapshotFile, replica: 'n1', clock, logger, synced: new Set<string>() };
     const syncAndCountUpdated = async (): Promise<number> => {
-      await syncCatalog(deps, signal);
+      await syncCatalog({ ...deps, discard: removeSnapshot }, signal);
       return (await store.list(signal)).filter(({ record }) => record?.manifest.durationMs === 2).length;
     };
     await syncAndCountUpdated();

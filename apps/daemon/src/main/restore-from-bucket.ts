@@ -15,7 +15,12 @@ import type { ObjectStore } from '@quorate/host/object-store';
 import { parseClusterKey } from '@quorate/pki/cluster-key';
 import { getRestoreSpaceBytes } from '../modules/backup/restore/replica-readiness';
 import { connectToBucket } from '../modules/backup/snapshots/follow-ups';
-import { listBucketSnapshots, type ReplayResult, replaySegments } from '../modules/backup/snapshots/segments';
+import {
+  type BucketSnapshot,
+  listBucketSnapshots,
+  type ReplayResult,
+  replaySegments,
+} from '../modules/backup/snapshots/segments';
 import { checkRestoreTarget, type FreshRestoreOptions } from '../modules/cluster/supervisor/fresh-restore';
 import {
   announceGuestPause,
@@ -37,6 +42,7 @@ type Candidate = {
   readonly name: string;
   readonly manifest: Manifest;
   readonly generation: number;
+  readonly deletion: BucketSnapshot['deletion'];
 };
 
 /**
@@ -66,10 +72,7 @@ export const restoreFromBucket = async (options: Options, signal: AbortSignal): 
       message: `no backup ${options.name === null ? '' : `named ${options.name} `}was found under ${root} in bucket ${s3.bucket}`,
       hint: 'Check that the bucket and prefix match the backup policy, and that the recovery kit belongs to that cluster.',
     });
-    if (options.name === null) requireUnambiguousLatest(candidates);
-    const attempts = candidates
-      .filter(({ name }) => (options.name ?? name) === name)
-      .map((candidate) => ({ ...candidate, keepsKeys: false }));
+    const attempts = chooseCandidates(candidates, options).map((candidate) => ({ ...candidate, keepsKeys: false }));
     for (let candidate = attempts.shift(); candidate !== undefined; candidate = attempts.shift()) {
       const { folder, generation, keepsKeys } = candidate;
       let changes: ReplayResult = { segments: 0, upToRevision: '0', completeAt: null, stopped: null };
@@ -119,6 +122,17 @@ export const restoreFromBucket = async (options: Options, signal: AbortSignal): 
     objects.close();
     await rm(scratch, { recursive: true, force: true });
   }
+};
+
+/** A deleted backup is used only by name or as a last resort, because a user may have had a reason to delete it. */
+const chooseCandidates = (all: readonly Candidate[], { name, report }: Options): readonly Candidate[] => {
+  if (name !== null) return all.filter((candidate) => candidate.name === name);
+  const listed = all.filter(({ deletion }) => deletion === null);
+  const deleted = all.filter(({ deletion }) => deletion !== null);
+  requireUnambiguousLatest(listed.length > 0 ? listed : deleted);
+  if (listed.length > 0 && all[0]?.deletion)
+    report(`skipping ${all[0].name}, which was deleted; to restore it, use --from`);
+  return [...listed, ...deleted];
 };
 
 const isKeyMismatch = (error: unknown): boolean =>

@@ -100,6 +100,13 @@ export const useVmBackups = (vm?: string) => {
   );
 };
 
+/** Polls the deleted VM backups that can be undeleted, for one VM or for all VMs. */
+export const useDeletedVmBackups = (vm?: string) => {
+  const trpc = useTRPC();
+  const input = { deleted: true, ...(vm ? { vm } : {}) };
+  return useQuery(trpc.vmBackups.list.queryOptions(input, { ...useProjectOptions(), refetchInterval: POLL_MS }));
+};
+
 /** Polls a job until it has finished. */
 export const useJob = (id: string) => {
   const trpc = useTRPC();

@@ -4,6 +4,7 @@
  */
 
 import { z } from 'zod';
+import { DeletionReasonSchema } from '../backup/deleted';
 import { BackupStatusSchema, SnapshotSchema } from '../backup/reports';
 import { parseSnapshotTime } from '../backup/snapshot-name';
 import { JobIdSchema } from './jobs';
@@ -54,8 +55,8 @@ export const FetchSnapshotInputSchema = z.object({
 export const SnapshotJobOutputSchema = z.object({ jobId: JobIdSchema, links: z.object({ self: z.string() }) });
 
 /**
- * `DELETE /v1/backups/{name}`: deletes the file and its manifest on one replica or on all. Deleting the newest verified
- * backup requires `force`.
+ * `DELETE /v1/backups/{name}`: deletes the backup on one replica or on all. It can be undeleted during the recovery
+ * period. Deleting the newest verified backup requires `force`.
  */
 export const DeleteSnapshotInputSchema = z.object({
   name: SnapshotNameSchema,
@@ -63,6 +64,23 @@ export const DeleteSnapshotInputSchema = z.object({
   force: z.boolean().default(false),
 });
 export const DeleteSnapshotOutputSchema = z.object({ deleted: z.array(z.string()), waiting: z.array(z.string()) });
+
+const DeletedSnapshotSchema = z.object({
+  name: z.string(),
+  sizeBytes: z.number(),
+  reason: DeletionReasonSchema.describe('`move` means that the backup directory has changed.'),
+  recoverableUntil: z.string().describe('When the last deleted copy is removed permanently.'),
+  locations: z.array(z.string()).describe('The replicas and object stores that have a deleted copy.'),
+});
+export type DeletedSnapshot = z.infer<typeof DeletedSnapshotSchema>;
+/** `GET /v1/backups/deleted`: the backups that can be undeleted, newest first. */
+export const ListDeletedSnapshotsOutputSchema = z.object({ snapshots: z.array(DeletedSnapshotSchema) });
+export const UndeleteSnapshotOutputSchema = z.object({
+  restored: z.array(z.string()).describe('The locations whose copy is listed again.'),
+  waiting: z.array(z.string()).describe('The locations that have not restored their copy yet.'),
+});
+/** The locations whose deleted copy was removed permanently. */
+export const PurgeSnapshotOutputSchema = z.object({ purged: z.array(z.string()) });
 
 /**
  * `POST /v1/backups/{name}/download` and `…/upload`: request a short-lived ticket to transfer the file without other

@@ -7,6 +7,7 @@ import { z } from 'zod';
 import { BackupDestinationSchema, BackupRulesSchema } from '../config/backup-schema';
 import { OffSiteStateSchema, PingStateSchema, StoredFailureSchema } from './follow-up';
 import { ManifestSchema } from './manifest';
+import { ObjectLockStateSchema } from './object-lock-status';
 import { BackupRulesTextSchema } from './rules-text';
 import { VerificationSchema } from './verification';
 
@@ -19,8 +20,10 @@ export const CatalogRecordSchema = z.object({
   copiedFrom: z.string().nullable(),
   /** The latest time at which the cluster state was found unchanged since the snapshot, in Unix milliseconds. */
   currentAtMs: z.number(),
-  /** Set when a user fetches the snapshot from the object store. Retention does not delete it before this time. */
+  /** Set when a user fetches or undeletes the snapshot. Retention does not delete it before this time. */
   keptUntilMs: z.number().optional(),
+  /** For a copy that its upload has encrypted, the stored object. `manifest` describes the decrypted file. */
+  encrypted: z.object({ keyId: z.string(), sizeBytes: z.number() }).optional(),
   /** True if the snapshot was created while this cluster was suspended as a clone, so it belongs to the clone. */
   isFromClone: z.boolean().optional(),
 });
@@ -76,6 +79,8 @@ export const BackupStateSchema = z.object({
   /** The state of uploads to the object store. Absent if no object store is configured. */
   offSite: OffSiteStateSchema.optional(),
   ping: PingStateSchema.optional(),
+  /** Absent if neither the replica nor its bucket uses S3 Object Lock. */
+  objectLock: ObjectLockStateSchema.optional(),
 });
 export type BackupState = z.output<typeof BackupStateSchema>;
 

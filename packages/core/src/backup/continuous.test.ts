@@ -48,3 +48,11 @@ describe('continuous backup', () => {
     ]).toEqual([true, false, true, false]);
   });
 });
+
+it('keeps the segments that follow a snapshot that a user has deleted', () => {
+  const segment = { generation: 1, first: 11n, last: 20n };
+  const newer = [20n, 30n].map((revision) => ({ generation: 1, revision }));
+  const isObsolete = (deleted: 'request' | 'retention') =>
+    createObsoleteSegmentFilter([{ generation: 1, revision: 10n, deleted }, ...newer], 1)(segment);
+  expect([isObsolete('request'), isObsolete('retention')]).toEqual([false, true]);
+});

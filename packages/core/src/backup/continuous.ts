@@ -2,7 +2,9 @@
  * Pure logic of continuous backup, which uploads every etcd revision to the object store in objects called segments.
  * Defines the progress record, the segment names, and which segments can be deleted.
  */
+
 import { z } from 'zod';
+import type { DeletionReason } from './deleted';
 
 const RevisionSchema = z.string().regex(/^\d{1,19}$/);
 
@@ -91,21 +93,24 @@ export const parseSegmentName = (name: string): Segment | null => {
 /** Segments are kept for this many of a generation's newest snapshots, because the newest one may be corrupt. */
 const BASES_KEPT = 2;
 
+type Base = { readonly generation: number; readonly revision: bigint; readonly deleted?: DeletionReason | undefined };
+
 /**
  * Returns a predicate that is true for segments that no snapshot needs anymore. All segments of the current generation
- * are kept until that generation has a snapshot in the object store.
+ * are kept until that generation has a snapshot in the object store. A deleted snapshot that is still recoverable keeps
+ * the segments that it would need, and does not take the place of another snapshot.
  */
-export const createObsoleteSegmentFilter = (
-  snapshots: readonly { readonly generation: number; readonly revision: bigint }[],
-  currentGeneration: number,
-) => {
+export const createObsoleteSegmentFilter = (snapshots: readonly Base[], currentGeneration: number) => {
   const newestFirst = snapshots.toSorted((a, b) => Number(b.revision - a.revision));
   return ({ generation, last }: Segment): boolean => {
-    const oldestKept = newestFirst
-      .filter((snapshot) => snapshot.generation === generation)
-      .slice(0, BASES_KEPT)
-      .at(-1);
-    return oldestKept === undefined ? generation < currentGeneration : last <= oldestKept.revision;
+    const all = newestFirst.filter((snapshot) => snapshot.generation === generation);
+    if (all.length === 0) return generation < currentGeneration;
+    const needing = [
+      ...all.slice(0, BASES_KEPT),
+      ...all.filter(({ deleted }) => deleted === undefined).slice(0, BASES_KEPT),
+      ...all.filter(({ deleted }) => deleted === 'request'),
+    ];
+    return needing.every(({ revision }) => last <= revision);
   };
 };
 

@@ -22,6 +22,15 @@ export const ManifestSchema = z.object({
   sha256: z.string().regex(/^[0-9a-f]{64}$/),
   /** Present if the file is compressed or encrypted. Absent if the file is stored exactly as etcd wrote it. */
   encoding: SnapshotEncodingSchema.optional(),
+  /** Present in a bucket if the upload encrypted the file. It has the fields that differ on the replicas. */
+  source: z
+    .object({
+      sizeBytes: z.number().int().nonnegative(),
+      sha256: z.string(),
+      encoding: SnapshotEncodingSchema.optional(),
+      signature: z.string().nullable(),
+    })
+    .optional(),
   /** A lower bound for the snapshot's revision: the member's revision when the stream started. Null if imported. */
   revision: Uint64Schema.nullable(),
   /**

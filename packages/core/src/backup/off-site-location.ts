@@ -30,6 +30,18 @@ export const getLineageFolder = (
   { clusterId, lineage }: { readonly clusterId: string; readonly lineage: string },
 ): string => `${prefix}${clusterId}/${lineage === '' ? '' : `${lineage}/`}`;
 
+/** Returns the folders with a cluster's objects of all lineages: cluster backups, continuous backup and VM backups. */
+export const listClusterFolders = ({ prefix }: Pick<BucketAddress, 'prefix'>, clusterId: string): string[] =>
+  ['/', '.changes/', '.vms/'].map((suffix) => prefix + clusterId + suffix);
+
+/** Returns whether a change of the policy sets up an object store, or selects another bucket or prefix. */
+export const isNewBucket = (
+  next: (Omit<BucketAddress, 'prefix'> & { readonly prefix?: string | undefined }) | null | undefined,
+  current: BucketAddress | null,
+): boolean =>
+  next != null &&
+  (next.endpoint !== current?.endpoint || next.bucket !== current?.bucket || (next.prefix ?? '') !== current?.prefix);
+
 /** Returns whether a catalog location is an object store rather than a replica. */
 export const isOffSite = (location: string): boolean => location.startsWith(SCHEME);
 

@@ -1,6 +1,7 @@
 /**
- * The schema of `workers.backup`. Each key can also be set by the cluster-wide backup policy in etcd, but a replica's
- * own configuration takes precedence. docs/reference/config.md is generated from the `describe()` texts.
+ * The schema of `workers.backup`. Each key except those of `CONFIG_ONLY_KEYS` can also be set by the cluster-wide
+ * backup policy in etcd, but a replica's own configuration takes precedence.
+ * docs/reference/config.md is generated from the `describe()` texts.
  */
 import { z } from 'zod';
 import { TimeZoneSchema } from '../schedules/time-zone';
@@ -11,6 +12,15 @@ import { PingUrlSchema, S3ConfigSchema } from './off-site-schema';
 export const SNAPSHOT_COMPRESSIONS = ['none', 'gzip'] as const;
 /** `cluster-key` means the age format, with an identity that is derived from the cluster key. */
 export const SNAPSHOT_ENCRYPTIONS = ['none', 'cluster-key'] as const;
+
+/** The modes of S3 Object Lock. */
+export const LockModeSchema = z.enum(['compliance', 'governance']);
+
+/** The subdirectory of a backup directory that holds the deleted snapshots during their recovery period. */
+export const DELETED_DIR = '.deleted';
+
+/** The keys that protect backups from API callers, and that the policy therefore does not have. */
+export const CONFIG_ONLY_KEYS = { recovery_period: true, object_lock_period: true, object_lock_mode: true } as const;
 
 const rules = {
   enabled: z
@@ -101,13 +111,22 @@ export const BackupConfigSchema = z.strictObject({
   compression: rules.compression.default('none'),
   encryption: rules.encryption.default('none'),
   rate_limit: rules.rate_limit.default(0),
+  recovery_period: DurationSchema.prefault('7d').describe(
+    'How long deleted cluster backups and VM backups stay recoverable. Only the configuration can set it, so use the same value on every replica. With 0s, a deletion is permanent.',
+  ),
+  object_lock_period: DurationSchema.optional().describe(
+    "How long backups in the object store stay locked with S3 Object Lock after they are deleted or overwritten. The default is the bucket's default retention, and 0s requests no locks. Only the configuration can set it, so use the same value on every replica.",
+  ),
+  object_lock_mode: LockModeSchema.default('compliance').describe(
+    'S3 Object Lock mode for object_lock_period. No user can remove a lock in `compliance` mode. An access key with the permission s3:BypassGovernanceRetention can remove a lock in `governance` mode.',
+  ),
   ping_url: PingUrlSchema,
   s3: S3ConfigSchema.optional().describe('S3-compatible object store for off-site copies of cluster backups.'),
 });
 export type BackupConfig = z.output<typeof BackupConfigSchema>;
 
-/** The backup rules with their defaults: `workers.backup` without the destinations and the monitoring URL. */
-export const BackupRulesSchema = BackupConfigSchema.omit({ dir: true, ping_url: true, s3: true });
+/** The backup rules with their defaults: `workers.backup` without the keys that are not rules of the policy. */
+export const BackupRulesSchema = BackupConfigSchema.omit({ dir: true, ping_url: true, s3: true, ...CONFIG_ONLY_KEYS });
 /** The parsed backup rules. Durations are in milliseconds. */
 export type BackupRules = z.output<typeof BackupRulesSchema>;
 

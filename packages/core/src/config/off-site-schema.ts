@@ -55,6 +55,12 @@ export const S3ConfigSchema = z.strictObject({
     .describe(
       'Enable continuous backup, which uploads changes to the object store every second. If all replicas are lost, only the last few seconds of changes are lost.',
     ),
+  encryption: z
+    .enum(['cluster-key', 'none'])
+    .optional()
+    .describe(
+      'Encryption of uploaded cluster backups. The default is `cluster-key`, with which only the recovery kit or a replica can read them. `none` uploads each file as it is stored on the replica.',
+    ),
   ca_file: z
     .string()
     .min(1)

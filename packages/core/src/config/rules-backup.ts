@@ -4,7 +4,7 @@
  */
 
 import { formatDuration } from '../text/duration';
-import type { BackupRules } from './backup-schema';
+import { type BackupRules, DELETED_DIR } from './backup-schema';
 import type { RuleProblem } from './rule-problem';
 import type { Config } from './schema';
 
@@ -29,7 +29,14 @@ export const checkBackupRules = (rules: BackupRules): RuleProblem[] => {
 /** Validates `workers.backup`. Whether the directory is writable is checked only when it is used. */
 export const checkBackup = (config: Config): RuleProblem[] => {
   const { backup } = config.workers;
-  return [...checkBackupRules(backup), ...(backup.dir === '' ? [] : checkSnapshotDir(backup.dir, config))];
+  const problems = [...checkBackupRules(backup), ...(backup.dir === '' ? [] : checkSnapshotDir(backup.dir, config))];
+  const periodProblems = (['recovery_period', 'object_lock_period'] as const).flatMap((key): RuleProblem[] => {
+    const periodMs = backup[key] ?? 0;
+    if (periodMs >= 0 && periodMs <= MAX_DURATION_MS) return [];
+    const rule = `must be between 0s and ${formatDuration(MAX_DURATION_MS)}`;
+    return [{ key: `workers.backup.${key}`, value: formatDuration(periodMs), rule, related: [] }];
+  });
+  return [...problems, ...periodProblems];
 };
 
 /** Validates the backup directory against the data directories of a replica. */
@@ -38,6 +45,8 @@ export const checkSnapshotDir = (dir: string, { data_dir, etcd }: Pick<Config, '
     { key: 'workers.backup.dir', value: dir, rule, related },
   ];
   if (!isSafeAbsolutePath(dir)) return problem('must be an absolute directory path');
+  if (dir.split('/').includes(DELETED_DIR))
+    return problem(`must not be inside a directory named ${DELETED_DIR}, which holds deleted backups`);
   if (
     isWithin(dir, etcd.data_dir ?? `${trimTrailingSlash(data_dir)}/etcd`) ||
     trimTrailingSlash(dir) === trimTrailingSlash(data_dir)

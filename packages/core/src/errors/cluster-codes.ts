@@ -326,6 +326,13 @@ export const clusterErrors = {
     remedy:
       'Use an unmodified copy of the recovery kit, or use the files cluster-ca.crt, cluster-ca.key and cluster.key from any voter.',
   },
+  RECOVERY_KIT_REQUIRED: {
+    http: 409,
+    trpc: 'CONFLICT',
+    exit: 75,
+    remedy:
+      'Save a recovery kit with "quorate recovery-kit create --to FILE", and run the command again. A script that creates the kit later can add --skip-recovery-kit.',
+  },
   RECOVERY_KIT_REFUSED: {
     http: 403,
     trpc: 'FORBIDDEN',

@@ -48,14 +48,25 @@ export const evaluateBackups = ({ backups, members, nowMs }: HealthView): Health
       : [buildHealthCheck('BACKUP_ON_ONE_DISK', { name: soleHolder, isAlone: members.length <= 1 })]),
     ...(backups.gone.length === 0 ? [] : [buildHealthCheck('BACKUP_ON_REMOVED_REPLICAS', { names: backups.gone })]),
     ...(backups.heldRetention === null ? [] : [buildHealthCheck('BACKUP_RETENTION_SUSPENDED', backups.heldRetention)]),
-    ...(backups.targetAgeMs === null ? [] : evaluateRecoveryKit(backups.kit)),
+    ...(backups.targetAgeMs === null && backups.hasBucket !== true ? [] : evaluateRecoveryKit(backups.kit)),
     ...(backups.continuous?.isBehind ? [buildHealthCheck('CONTINUOUS_BACKUP_LAGGING', backups.continuous)] : []),
+    ...evaluateObjectLock(backups.objectLock),
     ...backups.following.map(({ kind, place, atMs, ...rest }) => {
       const facts = { ...rest, agoMs: Math.max(0, nowMs - atMs) };
       return kind === 'ping'
         ? buildHealthCheck('BACKUP_PING_FAILING', facts)
         : buildHealthCheck('BACKUP_OFF_SITE_FAILING', { ...facts, place });
     }),
+  ];
+};
+
+const evaluateObjectLock = (status: BackupHealth['objectLock']): HealthCheck[] => {
+  if (status === undefined) return [];
+  const { missing, reduced, isBehind, error } = status;
+  return [
+    ...missing.map((facts) => buildHealthCheck('BACKUP_LOCK_MISSING', facts)),
+    ...(isBehind || error !== null ? [buildHealthCheck('BACKUP_LOCK_NOT_EXTENDED', status)] : []),
+    ...reduced.map((facts) => buildHealthCheck('BACKUP_LOCK_REDUCED', facts)),
   ];
 };
 

@@ -1,6 +1,7 @@
 /** The backup state that one replica knows, and the pure functions that the backup health checks use to evaluate it. */
 
 import type { ContinuousStatus } from '../backup/continuous';
+import type { ObjectLockStatus } from '../backup/object-lock-status';
 import type { Retention } from '../backup/retention';
 import type { KitProblem } from '../recovery/kit';
 
@@ -46,8 +47,12 @@ export type BackupHealth = {
   readonly heldRetention: { readonly kept: Retention; readonly desired: Retention } | null;
   /** The problem with the latest recovery kit, or null if there is none or it is unknown. */
   readonly kit: KitProblem | null;
+  /** True if a replica uploads to an object store, whose content can be read only with the recovery kit. */
+  readonly hasBucket?: boolean;
   /** Absent if continuous backup is disabled. */
   readonly continuous?: ContinuousStatus | undefined;
+  /** Absent if neither a replica nor the bucket uses S3 Object Lock. */
+  readonly objectLock?: ObjectLockStatus | undefined;
   /** The time at which this replica started monitoring. A missing backup is tolerated for a while after this time. */
   readonly sinceMs: number;
 };

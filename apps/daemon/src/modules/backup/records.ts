@@ -1,4 +1,5 @@
 import { BackupPolicyRecordSchema, BackupStateSchema, CatalogRecordSchema } from '@quorate/core/backup/catalog';
+import { DeletedCopySchema } from '@quorate/core/backup/deleted';
 import { createDecoder, type RecordDecoders } from '../../platform/store/record-decoders';
 import { OutcomeRecordSchema } from './restore/store';
 import { changeCodec, reviewCodec } from './review/store';
@@ -12,5 +13,6 @@ export const backupRecords = {
   'backups/snapshots': createDecoder(CatalogRecordSchema),
   'backups/policy': createDecoder(BackupPolicyRecordSchema),
   'backups/deletions': createDecoder(DeletionSchema),
+  'backups/deleted': createDecoder(DeletedCopySchema),
   'backups/states': createDecoder(BackupStateSchema),
 } satisfies RecordDecoders;

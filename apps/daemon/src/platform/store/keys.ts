@@ -148,6 +148,8 @@ export const keys = {
   /** Snapshot files to delete, recorded while the replica that has the file was unavailable. */
   snapshotDeletions: `${ROOT}/backups/deletions/`,
   snapshotDeletion: (replica: string, name: string) => `${ROOT}/backups/deletions/${replica}/${name}`,
+  /** The deleted snapshot files that are still recoverable, by location and by an ID that the location chooses. */
+  deletedSnapshots: `${ROOT}/backups/deleted/`,
   /** Restores of individual records from a snapshot, by ID. The undo data has one part for each transaction. */
   recordRestores: `${ROOT}/backups/record-restores/`,
   recordRestore: (id: string) => `${ROOT}/backups/record-restores/${id}`,

@@ -32,6 +32,13 @@ export const snapshotsQuery = (trpc: Trpc, search: string) =>
     },
   );
 
+/** Polls the deleted backups that can be undeleted. */
+export const deletedSnapshotsQuery = (trpc: Trpc) =>
+  trpc.backups.listDeleted.queryOptions(undefined, {
+    refetchInterval: POLL_LIST_MS,
+    refetchIntervalInBackground: false,
+  });
+
 /** Polls the details of one backup. */
 export const snapshotQuery = (trpc: Trpc, name: string) =>
   trpc.backups.get.queryOptions(
@@ -72,7 +79,7 @@ export const operationQuery = (trpc: Trpc, id: string) =>
 
 /** Refetches the backup status, list and details. Call it after a backup is created, verified or deleted. */
 export const invalidateBackups = (queryClient: QueryClient, trpc: Trpc): void => {
-  for (const procedure of [trpc.backups.status, trpc.backups.list, trpc.backups.get]) {
+  for (const procedure of [trpc.backups.status, trpc.backups.list, trpc.backups.listDeleted, trpc.backups.get]) {
     void queryClient.invalidateQueries(procedure.pathFilter());
   }
 };

@@ -18,12 +18,15 @@ import { BackupTiles } from './backup-tiles';
 import { getBackupVerdict } from './backup-verdict';
 import { CoverageCalendar } from './coverage-calendar';
 import { OperationsPanel } from './operations-panel';
-import { ContinuousPanel, ReplicaBackupsPanel } from './replica-backups-panel';
+import { ContinuousPanel, ObjectLockPanel, ReplicaBackupsPanel } from './replica-backups-panel';
 import { readSnapshotFilter } from './snapshot-filter';
 import { SnapshotListPanel } from './snapshot-list-panel';
 import { useSnapshots } from './use-snapshots';
 
 const policyPanel = createLazyComponent(() => import('./policy-panel').then((file) => file.PolicyPanel));
+const deletedPanel = createLazyComponent(() =>
+  import('./deleted-snapshots-panel').then((file) => file.DeletedSnapshotsPanel),
+);
 
 /**
  * The main content of the Backups page: backup health, running operations, the backup list and the policy. In the URL,
@@ -62,9 +65,13 @@ export const BackupsPanel = () => {
             <policyPanel.Component />
           </Suspense>
           {status?.continuous && <ContinuousPanel copy={status.continuous} />}
+          {status?.objectLock && <ObjectLockPanel status={status.objectLock} />}
           {status && <ReplicaBackupsPanel replicas={status.replicas} />}
         </div>
       </div>
+      <Suspense fallback={null}>
+        <deletedPanel.Component onMessage={setMessage} />
+      </Suspense>
       <BackupsDialogs snapshots={snapshots} onMessage={setMessage} />
     </>
   );

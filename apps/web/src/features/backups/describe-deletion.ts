@@ -33,7 +33,7 @@ export const describeDeletion = (
   const force = rejection !== null;
   return {
     consequences: [
-      `The backup file and its manifest will be permanently deleted from ${formatList(from)}.`,
+      `The backup file and its manifest will be deleted from ${formatList(from)}. You can undelete the backup during the recovery period.`,
       ...(offlineReplicas.length === 0
         ? []
         : [

@@ -4,6 +4,7 @@ import { toClientError } from '@quorate/client/client-error';
 import { roleAllows } from '@quorate/core/access/role-allows';
 import type { BackupPolicy } from '@quorate/core/api/backup-policy';
 import { SetBackupPolicyInputSchema } from '@quorate/core/api/backup-policy';
+import { isNewBucket } from '@quorate/core/backup/off-site-location';
 import { useQuery } from '@tanstack/react-query';
 import { Save } from 'lucide-react';
 import { useEffect, useEffectEvent, useId, useState } from 'react';
@@ -29,6 +30,7 @@ import {
 import { ConfigOverrides, DestinationFields, PolicyFields } from './policy-fields';
 import { PolicyPreview } from './policy-preview';
 import { policyPreviewQuery } from './policy-queries';
+import { useRecoveryKitStep } from './recovery-kit-step';
 import { useSetPolicy } from './use-set-policy';
 
 type PolicyFormProps = {
@@ -82,6 +84,7 @@ export const PolicyForm = ({ current, onClose, onDone }: PolicyFormProps) => {
   const destinationChange = getDestinationChange(place, base.place);
   const isDirty = !parsedDraft.ok || !isSameRules(base.rules, edited) || Object.keys(destinationChange).length > 0;
   const preview = useQuery({ ...policyPreviewQuery(trpc, api, edited), enabled: parsedDraft.ok });
+  const kitStep = useRecoveryKitStep(isNewBucket(destinationChange.s3, base.place.s3));
   const { mutation: saveMutation } = useSetPolicy();
   const resetToCurrent = (): void => {
     setBase(current);
@@ -109,7 +112,8 @@ export const PolicyForm = ({ current, onClose, onDone }: PolicyFormProps) => {
       hasErrors: Object.keys(problems).length > 0,
       isPreviewReady: previewData !== null && !preview.isPlaceholderData,
       isConfirmed: !isDeleting || typed.trim() === 'delete',
-    });
+    }) ??
+    (kitStep.isPending ? 'Save a recovery kit first.' : null);
   return (
     <Dialog
       open
@@ -155,6 +159,7 @@ export const PolicyForm = ({ current, onClose, onDone }: PolicyFormProps) => {
           {previewData && <PolicyPreview preview={previewData} typed={typed} onTyped={setTyped} />}
         </fieldset>
       </Form>
+      {kitStep.content}
       {isStale && (
         <PolicyConflictNotice
           current={current}

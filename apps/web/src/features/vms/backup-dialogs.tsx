@@ -145,13 +145,15 @@ export const RestoreBackupDialog = ({ backup, onClose }: Props) => {
       node: '',
       pool: '',
       start: false,
+      copyFirst: false,
       isolated: true,
       hasNoNetwork: false,
     },
-    toInput: ({ as, node, pool, start, isolated, hasNoNetwork }) => ({
+    toInput: ({ as, node, pool, start, copyFirst, isolated, hasNoNetwork }) => ({
       id,
       as,
       start,
+      copyFirst: copyFirst || undefined,
       node: toOptional(node),
       pool: toOptional(pool),
       // By default, only a copy is isolated.
@@ -177,7 +179,7 @@ export const RestoreBackupDialog = ({ backup, onClose }: Props) => {
       onClose={onClose}
     >
       <NameField control={control} name="as" label="Name of the new VM" />
-      <PlacementFields defaultPoolLabel="Default (local, or the original's pool)" />
+      <PlacementFields defaultPoolLabel="Default (each disk's original pool)" />
       <FormCheckbox control={control} name="hasNoNetwork">
         Restore without NICs, so that the guest cannot reach any service
       </FormCheckbox>
@@ -192,6 +194,9 @@ export const RestoreBackupDialog = ({ backup, onClose }: Props) => {
       )}
       <FormCheckbox control={control} name="start">
         Start the new VM
+      </FormCheckbox>
+      <FormCheckbox control={control} name="copyFirst">
+        Copy all data first, instead of in the background
       </FormCheckbox>
     </FormDialog>
   );
@@ -257,7 +262,7 @@ export const DeleteBackupDialog = ({
       onClose={onClose}
     >
       <p>
-        The backup from <TimeText at={takenAt} /> will be permanently deleted.
+        The backup from <TimeText at={takenAt} /> will be deleted. You can undelete it during the recovery period.
         {retainedUntil && ' Its retention has not ended yet.'}
       </p>
     </ConfirmDialog>

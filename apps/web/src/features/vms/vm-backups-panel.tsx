@@ -26,6 +26,7 @@ import {
   ScheduleBackupsDialog,
 } from './backup-dialogs';
 import { type BackupAction, BackupRow } from './backup-row';
+import { DeletedBackupsPanel } from './deleted-backups-panel';
 import { getBlockedReason } from './describe-vm';
 import { RestoreInPlaceDialog } from './restore-in-place-dialog';
 
@@ -146,6 +147,7 @@ export const VmBackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
           {table}
         </ListState>
       </Panel>
+      <DeletedBackupsPanel vm={vm?.metadata.fullName} />
       {openDialog?.action === 'create' && vm && (
         <CreateBackupDialog vm={vm} onStarted={trackJob('Creating the backup')} onClose={onClose} />
       )}

@@ -15,7 +15,7 @@ import type { BackupsStore, FoundSnapshot } from './store';
 
 type ClusterBackupStatus = Pick<BackupHealth, 'continuous'> & {
   readonly states: readonly BackupState[];
-  readonly status: Pick<BackupStatus, 'newestVerifiedAgeMs' | 'newestOffHostAgeMs' | 'targetAgeMs'>;
+  readonly status: Pick<BackupStatus, 'newestVerifiedAgeMs' | 'newestOffHostAgeMs' | 'targetAgeMs' | 'objectLock'>;
   readonly places: BackupRedundancy;
   /** The problem with the latest recovery kit, or null if there is none. */
   readonly kit: KitProblem | null;
@@ -48,7 +48,9 @@ export const createBackupMonitor = (clock: Pick<Clock, 'now'>) => {
         ...places,
         heldRetention: findDeferredRetention(states),
         kit,
+        hasBucket: states.some(({ offSite }) => offSite !== undefined),
         continuous,
+        objectLock: status.objectLock,
       };
     },
     /** Stores this replica's backup state. */

@@ -5,17 +5,21 @@
 
 import { listUnverifiedSafetyBackups } from '@quorate/core/backup/plan-copies';
 import { parseSnapshotTime } from '@quorate/core/backup/snapshot-name';
+import { getLowSpaceThreshold } from '@quorate/core/cluster/disk';
 import { AppError } from '@quorate/core/errors/app-error';
 import { describeStoredSnapshot } from '@quorate/etcd/stored-snapshot';
+import { inspectDisk, isSameFileSystem } from '@quorate/host/disk';
 import { systemClock } from '@quorate/kit/clock';
 import { coalesce } from '@quorate/kit/coalesce';
 import { watch } from '@quorate/kit/isolated-fs';
 import { type Loop, runLoop } from '@quorate/kit/loop';
 import { createSnapshotReader } from './backups';
 import { getBackupReplicas, getLineage, type SnapshotContext } from './context';
+import type { DeletedFiles } from './deleted-files';
 import type { BackupDestination } from './destination';
 import { pullCopies } from './pull-copies';
 import { syncCatalog } from './sync-catalog';
+import { syncDeleted } from './sync-deleted';
 
 /** The loops also poll, because some file systems do not send change notifications. */
 const POLL_INTERVAL_MS = 60_000;
@@ -28,6 +32,7 @@ const THROTTLE = { from: 200, eachMs: 2 };
 
 type CatalogLoopOptions = {
   readonly place: BackupDestination;
+  readonly deletedFiles: DeletedFiles;
   /** Enqueues the verification of this replica's copy. */
   readonly verify: (name: string, signal: AbortSignal) => Promise<unknown>;
 };
@@ -42,11 +47,18 @@ export const startCatalogLoops = (context: SnapshotContext, options: CatalogLoop
   const logger = context.logger.child({ component: 'backup' });
   const inspect = (file: string, loopSignal: AbortSignal) =>
     describeStoredSnapshot(file, context.snapshots.keys, loopSignal);
-  const deps = { store, dir, inspect, replica, clock: context.clock, logger, synced: new Set<string>() };
+  const { deletedFiles } = options;
+  const common = { store, dir, replica, clock: context.clock, logger };
+  const deps = { ...common, inspect, discard: deletedFiles.discard, synced: new Set<string>() };
   const run = async (loopSignal: AbortSignal): Promise<void> => {
     await ready;
     await context.backupPolicy.requireMounted(dir);
-    while (!(await syncCatalog(deps, loopSignal))) await systemClock.sleep(RETRY_DELAY_MS, loopSignal);
+    for (;;) {
+      const isDone = await syncCatalog(deps, loopSignal);
+      await syncDeleted({ ...common, deletedFiles }, loopSignal);
+      if (isDone) return;
+      await systemClock.sleep(RETRY_DELAY_MS, loopSignal);
+    }
   };
   const loop = runLoop({ name: 'backup catalog', everyMs: POLL_INTERVAL_MS, signal, logger, run });
   runLoop({
@@ -80,7 +92,8 @@ export const startCatalogLoops = (context: SnapshotContext, options: CatalogLoop
 };
 
 /** Starts the loop that copies snapshots from other replicas, and verifies the safety backup of a restore. */
-const startReplicationLoop = (context: SnapshotContext, { place: destination, verify }: CatalogLoopOptions): Loop => {
+const startReplicationLoop = (context: SnapshotContext, options: CatalogLoopOptions): Loop => {
+  const { place: destination, verify, deletedFiles } = options;
   const { backupPolicy: policy, clock } = context;
   const { ready, signal, backup } = destination;
   const store = context.stores.backups;
@@ -102,7 +115,13 @@ const startReplicationLoop = (context: SnapshotContext, { place: destination, ve
     pendingVerifications: new Set<string>(),
     dir: backup.dir,
     requireMounted: policy.requireMounted,
-    readGuestReserveBytes: policy.readGuestReserveBytes,
+    // Deleted snapshots must not let copies take the space that a new snapshot would leave to etcd.
+    readGuestReserveBytes: async (dir: string) => {
+      const guestBytes = await policy.readGuestReserveBytes(dir);
+      const hasDeleted = (await deletedFiles.list(dir)).length > 0;
+      if (!hasDeleted || !(await isSameFileSystem(dir, context.paths.etcdDataDir))) return guestBytes;
+      return Math.max(guestBytes, getLowSpaceThreshold((await inspectDisk(dir)).totalBytes));
+    },
     replica: context.self().name,
     clock,
     logger,

@@ -62,14 +62,20 @@ export const pruneSegments = async (session: UpkeepSession): Promise<never> => {
       const stored = (await listBucketSnapshots(objects, location.folder, externalPass)).filter(
         ({ folder }) => folder === location.folder,
       );
-      const snapshotPositions = stored.flatMap(({ manifest }) =>
-        manifest?.cluster && manifest.revision
-          ? [{ generation: manifest.cluster.generation, revision: BigInt(manifest.revision) }]
+      const bases = stored.flatMap(({ manifest, deletion }) =>
+        manifest?.cluster && manifest.revision && manifest.origin !== 'imported'
+          ? [
+              {
+                generation: manifest.cluster.generation,
+                revision: BigInt(manifest.revision),
+                deleted: deletion?.reason,
+              },
+            ]
           : [],
       );
-      if (snapshotPositions.length < stored.length) continue;
+      if (stored.some(({ manifest }) => !manifest?.cluster || !manifest.revision)) continue;
       const obsolete = (await listSegments(objects, location.segmentFolder, externalPass)).filter(
-        createObsoleteSegmentFilter(snapshotPositions, progress.generation),
+        createObsoleteSegmentFilter(bases, progress.generation),
       );
       for (const segment of obsolete) await objects.remove(location.segmentFolder + segmentName(segment), externalPass);
       if (obsolete.length > 0) logger.info({ segments: obsolete.length }, 'deleted old continuous backup segments');

@@ -2,6 +2,7 @@
  * Manages the backup destination: the directory, the object store and the ping URL. The policy can change these while
  * the replica runs, so the backup loops are restarted for each new destination.
  */
+
 import { setMaxListeners } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
 import { isOfUnusedCluster } from '@quorate/core/backup/protected-snapshots';
@@ -10,6 +11,7 @@ import { AppError, errorChain, isAppError, toAppError } from '@quorate/core/erro
 import { systemClock } from '@quorate/kit/clock';
 import { runLoop } from '@quorate/kit/loop';
 import type { SnapshotContext } from './context';
+import type { DeletedFiles } from './deleted-files';
 import type { LocalBackupState } from './local-state';
 import { moveSnapshots } from './move-snapshots';
 import { prepareSnapshotDir, readSnapshots, removeLeftovers, removeSnapshot } from './snapshot-dir';
@@ -17,6 +19,8 @@ import { prepareSnapshotDir, readSnapshots, removeLeftovers, removeSnapshot } fr
 const RETRY_MS = { first: 1_000, then: 30_000 };
 /** The mount is checked often, because a check costs only a few `stat` calls. */
 const CHECK_MOUNT_MS = 10_000;
+
+type DirectoryOptions = Pick<DeletedFiles, 'discard'> & { readonly state: LocalBackupState; readonly dir: string };
 
 /** The current backup destination, with the configuration that defines it. */
 export type BackupDestination = {
@@ -36,7 +40,7 @@ const MAX_PRE_JOIN_SNAPSHOTS = 64;
 /** Calls `start` for the current destination and again after each change. Returns a function that stops the work. */
 export const runForEachDestination = (
   context: SnapshotContext,
-  state: LocalBackupState,
+  { state, discard }: Omit<DirectoryOptions, 'dir'>,
   start: (destination: BackupDestination) => void,
 ): (() => void) => {
   const { backupPolicy: policy } = context;
@@ -60,7 +64,7 @@ export const runForEachDestination = (
         const signal = AbortSignal.any([stopSignal, controller.signal]);
         // All loops listen on this signal, so disable the listener limit.
         setMaxListeners(0, signal);
-        const ready = prepareDirectory(context, { state, dir }, signal);
+        const ready = prepareDirectory(context, { state, discard, dir }, signal);
         ready.catch(() => undefined);
         watchMount(context, state, { backup, ready, signal });
         start({ backup, ready, signal });
@@ -75,7 +79,7 @@ export const runForEachDestination = (
  */
 const prepareDirectory = async (
   context: SnapshotContext,
-  { state, dir }: { readonly state: LocalBackupState; readonly dir: string },
+  { state, discard, dir }: DirectoryOptions,
   signal: AbortSignal,
 ): Promise<void> => {
   const { backupPolicy: policy } = context;
@@ -101,7 +105,7 @@ const prepareDirectory = async (
       const from = policy.formerDir();
       const { clusterId } = context.ca();
       const move = { to: dir, clusterId, replica, logger, readGuestReserveBytes: policy.readGuestReserveBytes };
-      if (from === null || (await tryMoveSnapshots({ ...move, from }, signal))) await policy.useDir(dir);
+      if (from === null || (await tryMoveSnapshots({ ...move, discard, from }, signal))) await policy.useDir(dir);
       return;
     } catch (error) {
       signal.throwIfAborted();

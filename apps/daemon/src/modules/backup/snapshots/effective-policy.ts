@@ -12,7 +12,7 @@ import { readGuestReserveBytes } from '@quorate/agent/pools/etcd-space';
 import type { BackupState } from '@quorate/core/backup/catalog';
 import { guardRetention } from '@quorate/core/backup/guard-retention';
 import { toPlanningPolicy } from '@quorate/core/backup/planning-policy';
-import type { BackupConfig } from '@quorate/core/config/backup-schema';
+import { type BackupConfig, CONFIG_ONLY_KEYS } from '@quorate/core/config/backup-schema';
 import { errorChain } from '@quorate/core/errors/app-error';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { createFeed } from '@quorate/kit/feed';
@@ -257,6 +257,8 @@ const findExplicitKeys = (sources: ReplicaPolicyOptions['sources'], { dir }: Bac
   Object.fromEntries(
     Object.entries(sources).flatMap(([key, origin]) => {
       if (!key.startsWith(PREFIX) || origin.from === 'default' || (key === `${PREFIX}dir` && dir === '')) return [];
+      // The policy has no such key, so the configuration does not override anything.
+      if (key.slice(PREFIX.length) in CONFIG_ONLY_KEYS) return [];
       const source =
         origin.from === 'file'
           ? `${origin.file}:${origin.line}`

@@ -6,7 +6,9 @@
 import { join } from 'node:path';
 import { FETCHED_RETENTION_MS } from '@quorate/core/backup/protected-snapshots';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { IdentityLookup } from '@quorate/etcd/snapshot-codec';
 import type { ObjectStore } from '@quorate/host/object-store';
+import { decryptStream } from '@quorate/kit/age';
 import type { Clock } from '@quorate/kit/clock';
 import { stat } from '@quorate/kit/isolated-fs';
 import type { BucketLocation } from './bucket';
@@ -17,6 +19,7 @@ export type FetchDeps = Omit<PullDeps, 'fetch' | 'snapshots' | 'clock' | 'store'
   readonly clock: PullDeps['clock'] & Pick<Clock, 'now'>;
   /** The locations that may have the snapshot, in order of preference. */
   readonly places: readonly BucketLocation[];
+  readonly keys: IdentityLookup;
   readonly open: () => Promise<ObjectStore>;
 };
 export type FetchResult = { readonly name: string; readonly bytes: number; readonly isNew: boolean };
@@ -45,7 +48,7 @@ export const fetchCopy = async (
       hint: 'Run "quorate backup show" to see where the backup is stored.',
       data: { isFinal: true },
     });
-  const { place, folder, sizeBytes, sha256 } = found;
+  const { place, folder, sizeBytes, sha256, keyId } = found;
   const existsLocally = async (): Promise<boolean> => (await stat(join(dir, name)).catch(() => null)) !== null;
   if (await existsLocally()) return { name, bytes: sizeBytes, isNew: false };
   const objects = await deps.open();
@@ -55,7 +58,9 @@ export const fetchCopy = async (
     progress: AbortSignal,
   ): AsyncGenerator<Uint8Array> {
     let bytes = 0;
-    for await (const chunk of objects.get(folder + fileName, progress)) {
+    const identity = keyId === undefined ? null : await deps.keys.getIdentity(keyId);
+    const stored = objects.get(folder + fileName, progress);
+    for await (const chunk of identity === null ? stored : decryptStream(stored, identity)) {
       bytes += chunk.length;
       onProgress({ bytes, ofBytes: sizeBytes });
       yield chunk;
@@ -84,8 +89,9 @@ export const fetchCopy = async (
 
 const findCopy = async ({ store, places }: FetchDeps, name: string, signal: AbortSignal) => {
   for (const location of places) {
-    const manifest = (await store.find(location.place, name, signal))?.record?.manifest;
-    if (manifest !== undefined) return { ...location, sizeBytes: manifest.sizeBytes, sha256: manifest.sha256 };
+    const { manifest, encrypted } = (await store.find(location.place, name, signal))?.record ?? {};
+    if (manifest !== undefined)
+      return { ...location, sizeBytes: manifest.sizeBytes, sha256: manifest.sha256, keyId: encrypted?.keyId };
   }
   return null;
 };

@@ -10,6 +10,7 @@ import {
   toContinuousStatus,
 } from '@quorate/core/backup/continuous';
 import { INITIAL_FOLLOW_UP_STATE } from '@quorate/core/backup/follow-up';
+import { type LockSettings, resolveObjectLock } from '@quorate/core/backup/object-lock';
 import { formatBucketLocation, getLineageFolder } from '@quorate/core/backup/off-site-location';
 import { toPlanningPolicy } from '@quorate/core/backup/planning-policy';
 import type { BackupConfig } from '@quorate/core/config/backup-schema';
@@ -30,6 +31,7 @@ import type { BackupDestination } from './destination';
 import { decryptPolicySecret } from './edit-policy';
 import { type FetchResult, fetchCopy } from './fetch-copy';
 import type { LocalBackupState } from './local-state';
+import type { ObjectLocker } from './object-locker';
 import { createOffSitePass, type OffSiteDeps, type OffSiteLocations } from './off-site';
 import { createSuccessPinger } from './success-ping';
 
@@ -102,6 +104,8 @@ export const startFollowUps = (
     ...createBucketDeps(context, s3),
     places: (loopSignal) => getBucketLocations(context, s3, loopSignal),
     owner,
+    recoveryPeriodMs: policy.file.recovery_period,
+    getEncryptionKey: () => (s3.encryption === 'none' ? null : requireClusterKey(context)),
     bytesPerSecond: () => policy.now().rate_limit,
     store,
     state,
@@ -212,6 +216,7 @@ export const createFetchHandler =
       {
         ...createBucketDeps(context, s3),
         places: [current, ...former],
+        keys: context.snapshots.keys,
         store: context.stores.backups,
         retention,
         verify,
@@ -225,10 +230,12 @@ export const createFetchHandler =
  * Returns the settings that VM backups share with cluster backups: the retention, the rate limit and the bucket. VM
  * backups use folders next to those of the cluster backups.
  */
-export const createVmBackupSettings = (context: SnapshotContext) => {
+export const createVmBackupSettings = (context: SnapshotContext, locker: ObjectLocker) => {
   const runsSinceMs = systemClock.now();
   const policy = (signal: AbortSignal) => context.backupPolicy.waitUntilLoaded(signal).then(context.backupPolicy.now);
   return {
+    /** How long a deleted backup stays recoverable. The cluster-wide policy cannot change it. */
+    recoveryPeriodMs: context.backupPolicy.file.recovery_period,
     rules: async (signal: AbortSignal) => {
       const config = await policy(signal);
       return { retention: toPlanningPolicy(config, config.dir).retention, bytesPerSecond: config.rate_limit };
@@ -259,6 +266,17 @@ export const createVmBackupSettings = (context: SnapshotContext) => {
           });
         await renewOwnership({ ...owner, objects }, externalPass);
       };
+      const lockObjects = async (folder: string, pass: ExternalPass): Promise<void> => {
+        const settings = toLockSettings(context.backupPolicy.file);
+        if (settings.periodMs === 0) return;
+        const objects = await connectToBucket(context, s3);
+        try {
+          const lock = resolveObjectLock(settings, await objects.readBucketLock(pass));
+          if (lock !== null) await locker({ objects, place: formatBucketLocation(s3), folders: [folder], lock }, pass);
+        } finally {
+          objects.close();
+        }
+      };
       return {
         current: toVmLocation(current),
         former: former.map(toVmLocation),
@@ -266,9 +284,19 @@ export const createVmBackupSettings = (context: SnapshotContext) => {
         /** Returns the address and the credentials with which a node accesses the bucket. */
         readSettings: () => readBucketSettings(context, s3),
         claim,
+        /** Ensures that the objects in a folder are locked for the whole period, if the bucket uses Object Lock. */
+        lockObjects,
       };
     },
   };
+};
+
+const requireClusterKey = ({ clusterKey }: SnapshotContext) => {
+  const key = clusterKey();
+  if (key !== null) return key;
+  throw new AppError('CLUSTER_KEY_MISSING', {
+    message: 'the backup was not uploaded, because this replica does not have the cluster key to encrypt it',
+  });
 };
 
 const createBucketDeps = (context: SnapshotContext, s3: S3Config) => ({
@@ -283,7 +311,7 @@ const createBucketDeps = (context: SnapshotContext, s3: S3Config) => ({
 });
 
 /** Returns this cluster's locations. Each cluster and lineage has its own folder, so that they can share a bucket. */
-const getBucketLocations = async (
+export const getBucketLocations = async (
   { ca, suspension }: SnapshotContext,
   s3: S3Config,
   signal: AbortSignal,
@@ -302,14 +330,23 @@ const getBucketLocations = async (
   };
 };
 
+/** Returns a replica's settings for S3 Object Lock. */
+export const toLockSettings = (file: BackupConfig): LockSettings => ({
+  mode: file.object_lock_mode,
+  periodMs: file.object_lock_period ?? null,
+});
+
+/** Without `backupPolicy`, new objects get no lock. */
+type BucketAccessContext = Pick<SnapshotContext, 'clusterKey'> & Partial<Pick<SnapshotContext, 'backupPolicy'>>;
+
 /** Connects to the object store. The credentials are read on every call, because they may have been rotated. */
 export const connectToBucket = async (
-  context: Pick<SnapshotContext, 'clusterKey' | 'proxySettings'>,
+  context: BucketAccessContext & Pick<SnapshotContext, 'proxySettings'>,
   s3: S3Config,
 ): Promise<ObjectStore> =>
   openObjectStore({ ...(await readBucketSettings(context, s3)), proxySettings: context.proxySettings });
 
-const readBucketSettings = async ({ clusterKey }: Pick<SnapshotContext, 'clusterKey'>, s3: S3Config) => {
+const readBucketSettings = async ({ clusterKey, backupPolicy }: BucketAccessContext, s3: S3Config) => {
   const { secret_access_key: inlineSecret, secret_access_key_path: path = '' } = s3;
   const secret =
     inlineSecret === undefined
@@ -323,6 +360,7 @@ const readBucketSettings = async ({ clusterKey }: Pick<SnapshotContext, 'cluster
     secretAccessKey: secret,
     pathStyle: s3.path_style,
     caPem: s3.ca_file === undefined ? null : await readConfiguredFile('ca_file', s3.ca_file),
+    lock: backupPolicy && toLockSettings(backupPolicy.file),
   };
 };
 

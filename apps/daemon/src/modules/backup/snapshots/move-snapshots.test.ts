@@ -6,7 +6,7 @@ import { formatSnapshotName, manifestFileName } from '@quorate/core/backup/snaps
 import { silentLogger } from '@quorate/kit/logger';
 import { beforeEach, expect, it } from 'vitest';
 import { moveSnapshots } from './move-snapshots';
-import { temporaryFileName } from './snapshot-dir';
+import { removeSnapshot, temporaryFileName } from './snapshot-dir';
 import { makeManifest } from './testing/backup-fixtures';
 
 let root: string;
@@ -16,7 +16,7 @@ beforeEach(async () => {
   for (const name of ['from', 'to']) await mkdir(join(tempDir, name));
   return () => rm(tempDir, { recursive: true, force: true });
 });
-const options = { clusterId: 'c1', replica: 'n1', logger: silentLogger };
+const options = { clusterId: 'c1', replica: 'n1', logger: silentLogger, discard: removeSnapshot };
 const writeManifest = (dir: string, name: string, clusterId = 'c1') => {
   const cluster = { clusterId, generation: 1, caFingerprint: 'ff', replica: 'n1', memberId: 'a1' };
   return writeFile(join(dir, manifestFileName(name)), JSON.stringify(makeManifest({ name, cluster })));

@@ -10,11 +10,11 @@ import { errorChain } from '@quorate/core/errors/app-error';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { createReadStream, rm, stat } from '@quorate/kit/isolated-fs';
 import type { Logger } from '@quorate/kit/logger';
+import type { DeletedFiles } from './deleted-files';
 import {
   isFileExistsError,
   readSnapshot,
   readSnapshots,
-  removeSnapshot,
   requireAvailableBytes,
   temporaryFileName,
 } from './snapshot-dir';
@@ -25,6 +25,8 @@ type MoveOptions = {
   readonly to: string;
   readonly clusterId: string;
   readonly replica: string;
+  /** The new directory may be on volatile storage, so the old file stays recoverable. */
+  readonly discard: DeletedFiles['discard'];
   readonly readGuestReserveBytes?: (dir: string) => Promise<number>;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
 };
@@ -43,7 +45,7 @@ export const moveSnapshots = async (options: MoveOptions, signal: AbortSignal): 
     await requireAvailableBytes(to, (await stat(join(from, name))).size, await options.readGuestReserveBytes?.(to));
     try {
       if (await copySnapshot({ from, to, name, temporary: join(to, temporaryFileName(name, replica)) }))
-        await removeSnapshot(from, name);
+        await options.discard(from, name, 'move');
     } catch (error) {
       logger.warn({ name, from, to, chain: errorChain(error) }, 'failed to move a backup to the new backup directory');
     }
@@ -54,7 +56,7 @@ export const moveSnapshots = async (options: MoveOptions, signal: AbortSignal): 
 type FileMove = { readonly from: string; readonly to: string; readonly name: string; readonly temporary: string };
 
 /** Copies one snapshot with its metadata. Returns false if the target directory already has a file with that name. */
-const copySnapshot = async ({ from, to, name, temporary }: FileMove): Promise<boolean> => {
+export const copySnapshot = async ({ from, to, name, temporary }: FileMove): Promise<boolean> => {
   const content = createReadStream(join(from, name));
   let ownsTemporary = true;
   try {

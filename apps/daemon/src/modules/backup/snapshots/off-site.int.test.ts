@@ -6,9 +6,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { BackupState, CatalogRecord } from '@quorate/core/backup/catalog';
 import { INITIAL_FOLLOW_UP_STATE } from '@quorate/core/backup/follow-up';
+import { ManifestSchema } from '@quorate/core/backup/manifest';
 import { toRulesText } from '@quorate/core/backup/rules-text';
 import { formatSnapshotName, manifestFileName, verificationFileName } from '@quorate/core/backup/snapshot-name';
 import { BackupRulesSchema } from '@quorate/core/config/backup-schema';
+import { inspectStoredSnapshot } from '@quorate/etcd/stored-snapshot';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { createTestCerts } from '@quorate/etcd/testing/test-certs';
 import { type ObjectStore, openObjectStore } from '@quorate/host/object-store';
@@ -17,6 +19,8 @@ import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { DIRECT } from '@quorate/kit/proxy-settings';
 import { createTestPass } from '@quorate/kit/testing/test-pass';
+import { clusterKeyFromBytes } from '@quorate/pki/secret-cipher';
+import { deriveSnapshotKey } from '@quorate/pki/snapshot-keys';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createSuspensionStore } from '../../cluster/suspension/store';
 import { listClusterSnapshots } from './backups';
@@ -25,6 +29,7 @@ import type { BackupReplica } from './choose-replica';
 import { fetchCopy } from './fetch-copy';
 import { createLocalBackupState } from './local-state';
 import { createOffSitePass, type OffSiteDeps } from './off-site';
+import { isSignedBy } from './snapshot-dir';
 import { type BackupsStore, createBackupsStore } from './store';
 import { makeCatalogRecord, makeManifest } from './testing/backup-fixtures';
 
@@ -33,6 +38,8 @@ const BUCKET = 'backups';
 const LOCATION = `s3:${BUCKET}@store`;
 const OWN = { place: LOCATION, folder: 'site/c1/' };
 const CLUSTER = { clusterId: 'c1', generation: 1, caFingerprint: 'ff', memberId: 'a1' };
+const clusterKey = clusterKeyFromBytes(randomBytes(32));
+const KEYS = { getIdentity: async () => deriveSnapshotKey(clusterKey).identity };
 const retention = { newest: 3, hourly: 0, daily: 0, weekly: 0, monthly: 0 };
 
 let etcd: TestEtcd;
@@ -133,6 +140,8 @@ const createReplica = async (name: string, depOverrides: Partial<OffSiteDeps> = 
     dir,
     replica: name,
     bytesPerSecond: () => 0,
+    recoveryPeriodMs: 0,
+    getEncryptionKey: () => null,
     // The clock advances by 15 minutes after each pass.
     clock: { ...systemClock, monotonic: () => systemClock.monotonic() + passes * 900_000 },
     logger: silentLogger,
@@ -319,6 +328,87 @@ describe('uploaded snapshots', () => {
   });
 });
 
+describe('an encrypted upload', () => {
+  it.each([1_000, 131_072 - 32])(
+    'of %i bytes is a complete backup, and is fetched as the plain file',
+    async (bytes) => {
+      const replica = await createReplica('n1', { getEncryptionKey: () => clusterKey });
+      const content = makeSnapshotBytes(bytes);
+      const name = await replica.addSnapshot(1, content);
+      await replica.runPass();
+      await replica.store.removeRecord({ replica: LOCATION, name }, { signal });
+      await replica.runPass();
+      expect(await listLocations(replica)).toEqual([[name, 'n1', LOCATION]]);
+
+      const objects = await open();
+      await writeFile(join(root, name), objects.get(OWN.folder + name, signal));
+      const text = await objects.getText(OWN.folder + manifestFileName(name), signal);
+      objects.close();
+      const manifest = ManifestSchema.parse(JSON.parse(text ?? ''));
+      const { sizeBytes, sha256: storedSha256, encoding } = manifest;
+      expect([isSignedBy(manifest, clusterKey), encoding?.encryption]).toEqual([true, 'cluster-key']);
+      const stored = await inspectStoredSnapshot(join(root, name), KEYS, signal);
+      expect(stored).toMatchObject({ problem: null, sizeBytes, sha256: storedSha256, encoding });
+
+      const other = await createReplica('n2');
+      const access = {
+        places: [OWN],
+        keys: KEYS,
+        requireMounted: async () => undefined,
+        verify: async () => undefined,
+      };
+      const run = { onProgress: () => undefined, signal };
+      await fetchCopy({ ...other.deps, ...access, bytesPerSecond: 0, retention }, name, run);
+      expect(sha256(await readFile(join(other.dir, name)))).toBe(sha256(content));
+    },
+  );
+});
+
+describe('a deleted upload', () => {
+  const DAY_MS = 86_400_000;
+  const setUp = async () => {
+    const time = { offsetMs: 0 };
+    const clock = {
+      ...systemClock,
+      now: () => Date.now() + time.offsetMs,
+      monotonic: () => systemClock.monotonic() + time.offsetMs,
+    };
+    const replica = await createReplica('n1', { recoveryPeriodMs: 7 * DAY_MS, clock });
+    const name = await replica.addSnapshot(1, makeSnapshotBytes(1_000));
+    await replica.runPass();
+    await replica.store.removeRecord({ replica: 'n1', name }, { signal });
+    await replica.store.requestDeletion({ replica: LOCATION, name }, { v: 1, by: 'ada', atMs: 1 }, { signal });
+    await replica.runPass();
+    const changeRecords = async (change: object) => {
+      for (const { record, ...found } of await replica.store.listDeleted(signal))
+        await replica.store.writeDeleted({ ...found, record: record && { ...record, ...change } }, signal);
+    };
+    return { replica, name, time, changeRecords };
+  };
+
+  it('stays until the deadline in the bucket, whatever its record says', async () => {
+    const { replica, name, time, changeRecords } = await setUp();
+    await changeRecords({ untilMs: 0 });
+    time.offsetMs = 6 * DAY_MS;
+    await replica.runPass();
+    expect(await listLocations(replica)).toEqual([]);
+    expect(await listBucketKeys()).toContain(OWN.folder + name);
+    time.offsetMs = 8 * DAY_MS;
+    await replica.runPass();
+    expect([await listBucketKeys(), await replica.store.listDeleted(signal)]).toEqual([[], []]);
+  });
+
+  it('is not overwritten by another file with its name, and can be undeleted', async () => {
+    const { replica, name, changeRecords } = await setUp();
+    await replica.addSnapshot(1, makeSnapshotBytes(2_000));
+    await replica.runPass();
+    await changeRecords({ isUndeleteRequested: true });
+    await replica.runPass();
+    expect((await replica.store.find(LOCATION, name, signal))?.record?.manifest.sizeBytes).toBe(1_032);
+    expect(await replica.store.listDeleted(signal)).toEqual([]);
+  });
+});
+
 describe('another cluster with the same identity', () => {
   const LATER = { place: `${LOCATION}#g2-aaaaaa`, folder: 'site/c1/g2-aaaaaa/' };
 
@@ -477,6 +567,7 @@ describe('fetchCopy', { tags: ['extended'] }, () => {
     const deps = {
       ...replica.deps,
       places: [OWN],
+      keys: KEYS,
       requireMounted: async () => undefined,
       bytesPerSecond: 0,
       retention,

@@ -16,7 +16,15 @@ import type { Snapshot } from '@quorate/core/backup/reports';
 import { errorChain, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { ObjectStore } from '@quorate/host/object-store';
 import type { ExternalPass } from '@quorate/kit/external-gate';
-import { type BucketDeps, type BucketLocation, removeCopies, syncBucket, uploadSnapshotCopy } from './bucket';
+import {
+  type BucketCopy,
+  type BucketDeps,
+  type BucketLocation,
+  removeCopies,
+  syncBucket,
+  undeleteCopies,
+  uploadSnapshotCopy,
+} from './bucket';
 import { type OwnerDeps, renewOwnership } from './bucket-owner';
 import type { BackupReplica } from './choose-replica';
 import type { LocalBackupState } from './local-state';
@@ -53,7 +61,8 @@ const PRUNE_GRACE_PERIOD_MS = SYNC_INTERVAL_MS + 60_000;
 type OffSitePlan = {
   readonly uploads: readonly Upload[];
   /** The copies that users asked to delete, including those of earlier lineages. */
-  readonly requestedDeletions: readonly { readonly at: BucketLocation; readonly name: string }[];
+  readonly requestedDeletions: readonly BucketCopy[];
+  readonly requestedUndeletions: readonly BucketCopy[];
   readonly prunable: readonly string[];
   readonly isSyncDue: boolean;
 };
@@ -123,6 +132,14 @@ const planPass = async (
   const uploaders = rankUploaders(place, states, (name) => name === replica || reachable.has(name));
   const retention = sharedRetention(place, states);
   const isMaintainer = uploaders[0]?.replica === replica;
+  const requestedUndeletions = (isMaintainer ? await store.listDeleted(signal) : []).flatMap(({ record, ...found }) => {
+    const at = [places.current, ...places.former].find((location) => location.place === found.replica);
+    return at !== undefined && record?.isUndeleteRequested ? [{ at, name: record.name }] : [];
+  });
+  const expired = isMaintainer && mayPrune ? planOffSitePrune(snapshots, { place, retention, nowMs }) : [];
+  const undeleted = (expired.length === 0 ? [] : await store.listByReplica(place, signal)).flatMap(
+    ({ name, record }) => ((record?.keptUntilMs ?? 0) > nowMs ? [name] : []),
+  );
   return {
     uploads: planUploads(snapshots, {
       self: replica,
@@ -140,9 +157,10 @@ const planPass = async (
         )
       : [],
     // Retention applies only to the snapshots of the current lineage.
-    prunable: isMaintainer && mayPrune ? planOffSitePrune(snapshots, { place, retention, nowMs }) : [],
+    prunable: expired.filter((name) => !undeleted.includes(name)),
+    requestedUndeletions,
     // After a failure, access the bucket even if there is no work, to detect when it works again.
-    isSyncDue: isFailing || (isMaintainer && isSyncStale),
+    isSyncDue: isFailing || (isMaintainer && isSyncStale) || requestedUndeletions.length > 0,
   };
 };
 
@@ -158,8 +176,11 @@ const executePlan = async (
   try {
     const bucket: BucketDeps = { ...deps, objects, current, former, bytesPerSecond: deps.bytesPerSecond() };
     await renewOwnership({ ...deps.owner, objects, current, replica: deps.replica, clock: deps.clock }, signal);
-    await removeCopies(bucket, requestedDeletions, signal);
-    if (isSyncDue) await syncBucket(bucket, signal);
+    const deletions = requestedDeletions.map((copy) => ({ ...copy, reason: 'request' as const }));
+    await removeCopies(bucket, deletions, signal);
+    await undeleteCopies(bucket, plan.requestedUndeletions, signal);
+    // The sync also lists the copies that were just deleted.
+    if (isSyncDue || deletions.length > 0) await syncBucket(bucket, signal);
     const alreadyUploaded = new Set(
       isSyncDue ? (await deps.store.listByReplica(current.place, signal)).map(({ name }) => name) : [],
     );
@@ -180,9 +201,10 @@ const executePlan = async (
     }
     await removeCopies(
       bucket,
-      prunable.map((name) => ({ at: current, name })),
+      prunable.map((name) => ({ at: current, name, reason: 'retention' })),
       signal,
     );
+    if (prunable.length > 0) await syncBucket(bucket, signal);
     if (corruptErrors.length > 0) throw corruptErrors[0];
     return uploadCount;
   } finally {

@@ -83,6 +83,9 @@ const fakeBackups: ApiServices['backups'] = {
     if (!input.force) throw new AppError('CONFLICT', { message: 'the newest verified one' });
     return { deleted: ['n1'], waiting: ['n2'] };
   },
+  listDeleted: async () => ({ snapshots: [] }),
+  undelete: async () => ({ restored: [], waiting: [] }),
+  purge: async () => ({ purged: [] }),
   download: async (name) => ({
     file: `/v1/backups/${name}/file?ticket=good`,
     manifest: `/v1/backups/${name}/manifest?ticket=good`,

@@ -5,8 +5,10 @@ import {
   DeleteSnapshotInputSchema,
   DeleteSnapshotOutputSchema,
   FetchSnapshotInputSchema,
+  ListDeletedSnapshotsOutputSchema,
   ListSnapshotsInputSchema,
   ListSnapshotsOutputSchema,
+  PurgeSnapshotOutputSchema,
   SnapshotDownloadSchema,
   SnapshotInputSchema,
   SnapshotJobOutputSchema,
@@ -14,6 +16,7 @@ import {
   SnapshotTransferInputSchema,
   SnapshotUploadSchema,
   TakeSnapshotInputSchema,
+  UndeleteSnapshotOutputSchema,
   VerifySnapshotInputSchema,
 } from '@quorate/core/api/backups';
 import { t } from '../../../platform/rpc/init';
@@ -104,6 +107,48 @@ const removeSnapshot = adminProcedure
   .mutation(async ({ ctx, input, signal }) => {
     const result = await ctx.services.backups.remove(input, toMutationContext(ctx, signal));
     ctx.audit.change({ target: input.name, before: { copies: [...result.deleted, ...result.waiting] } });
+    return result;
+  });
+
+const listDeleted = viewerProcedure
+  .meta({
+    rest: {
+      method: 'GET',
+      path: '/v1/backups/deleted',
+      status: 200,
+      summary: 'List the deleted cluster backups that can be undeleted',
+      tag: 'backups',
+    },
+  })
+  .output(ListDeletedSnapshotsOutputSchema)
+  .query(({ ctx, signal }) => ctx.services.backups.listDeleted(signal ?? ctx.closing));
+
+const undeleteSnapshot = adminProcedure
+  .meta({
+    rest: {
+      method: 'POST',
+      path: '/v1/backups/{name}/undelete',
+      status: 200,
+      summary: 'Undelete a cluster backup during its recovery period',
+      tag: 'backups',
+    },
+  })
+  .input(SnapshotInputSchema.strict())
+  .output(UndeleteSnapshotOutputSchema)
+  .mutation(async ({ ctx, input, signal }) => {
+    const result = await ctx.services.backups.undelete(input.name, toMutationContext(ctx, signal));
+    ctx.audit.change({ target: input.name, after: { copies: [...result.restored, ...result.waiting] } });
+    return result;
+  });
+
+/** Ends the recovery period of a deleted backup, which only root on a replica may do. */
+const purgeSnapshot = adminProcedure
+  .meta({ localOnly: true })
+  .input(SnapshotInputSchema.strict())
+  .output(PurgeSnapshotOutputSchema)
+  .mutation(async ({ ctx, input, signal }) => {
+    const result = await ctx.services.backups.purge(input.name, signal ?? ctx.closing);
+    ctx.audit.change({ target: input.name, before: { copies: result.purged } });
     return result;
   });
 
@@ -198,6 +243,9 @@ export const backupsRouter = t.router({
   verify: verifySnapshot,
   fetch: fetchSnapshot,
   remove: removeSnapshot,
+  listDeleted,
+  undelete: undeleteSnapshot,
+  purge: purgeSnapshot,
   download: downloadSnapshot,
   upload: uploadSnapshot,
   policy: backupPolicyRouter,

@@ -3,9 +3,11 @@
  * key and bound to its object name, so that both modified and renamed objects are detected. Overlapping segments are
  * harmless, because a revision is identical on every replica.
  */
+
 import { promisify } from 'node:util';
 import { gunzip, gzip } from 'node:zlib';
 import { parseSegmentName, type Segment, segmentName } from '@quorate/core/backup/continuous';
+import type { DeletionMarker } from '@quorate/core/backup/deleted';
 import { type Manifest, ManifestSchema } from '@quorate/core/backup/manifest';
 import { parseSnapshotTime } from '@quorate/core/backup/snapshot-name';
 import { isAppError } from '@quorate/core/errors/app-error';
@@ -17,6 +19,7 @@ import type { ClusterKey } from '@quorate/pki/secret-cipher';
 import { z } from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { parseJsonOrNull } from './bucket';
+import { MARKER_SUFFIX, readDeletionMarker } from './bucket-deletions';
 import { applyChanges, type Revision } from './continuous-store';
 
 const contentSchema = lazy(() =>
@@ -65,7 +68,13 @@ export const listSegments = async (
     .sort((a, b) => a.generation - b.generation || Number(a.first - b.first));
 
 /** A snapshot in the bucket. `manifest` is null if the manifest is missing or unreadable. */
-export type BucketSnapshot = { readonly folder: string; readonly name: string; readonly manifest: Manifest | null };
+export type BucketSnapshot = {
+  readonly folder: string;
+  readonly name: string;
+  readonly manifest: Manifest | null;
+  /** Null unless the snapshot is deleted and still recoverable. */
+  readonly deletion: DeletionMarker | null;
+};
 
 /** Lists the snapshots in a folder and its subfolders by reading the bucket instead of the catalog. */
 export const listBucketSnapshots = async (
@@ -74,13 +83,15 @@ export const listBucketSnapshots = async (
   signal: AbortSignal,
 ): Promise<BucketSnapshot[]> => {
   const found: BucketSnapshot[] = [];
-  for (const { key } of await objects.list(prefix, signal)) {
+  const objectKeys = new Set((await objects.list(prefix, signal)).map(({ key }) => key));
+  for (const key of objectKeys) {
     const nameStart = key.lastIndexOf('/') + 1;
     if (parseSnapshotTime(key.slice(nameStart)) === null) continue;
     found.push({
       folder: key.slice(0, nameStart),
       name: key.slice(nameStart),
       manifest: parseJsonOrNull(ManifestSchema, await objects.getText(`${key}.json`, signal)),
+      deletion: objectKeys.has(key + MARKER_SUFFIX) ? await readDeletionMarker(objects, key, signal) : null,
     });
   }
   return found;

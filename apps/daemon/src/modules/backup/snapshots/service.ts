@@ -2,6 +2,7 @@
  * Assembles the snapshot service that runs on every replica: the backup job kinds, scheduled backups, the follow-up
  * steps, the catalog and status loops, and the operations behind the API.
  */
+
 import { randomBytes } from 'node:crypto';
 import type { Manifest } from '@quorate/core/backup/manifest';
 import { summarizeBackupRedundancy } from '@quorate/core/backup/merge-copies';
@@ -19,6 +20,7 @@ import type { EnqueueOne, JobQueue } from '../../jobs/service';
 import { createBackups, createSnapshotReader, createStatusCalculator, readBackupStates } from './backups';
 import { fetchFromReplica, startCatalogLoops } from './catalog-loops';
 import { buildVerifyJob, getBackupReplicas, getLineage, removeOpenedSnapshots, type SnapshotContext } from './context';
+import { createDeletedFiles, type DeletedFiles } from './deleted-files';
 import { type BackupDestination, runForEachDestination } from './destination';
 import { createPolicyEditor } from './edit-policy';
 import {
@@ -32,12 +34,15 @@ import { backupFetchKind } from './jobs/backup-fetch';
 import { backupSnapshotKind } from './jobs/backup-snapshot';
 import { backupVerifyKind } from './jobs/backup-verify';
 import { createLocalBackupState, type LocalBackupState } from './local-state';
+import { startObjectLock } from './object-lock';
+import { createObjectLocker } from './object-locker';
 import { createIdleDetector, createScheduledBackupPass } from './periodic';
 import { type BackupPolicyStore, createBackupPolicyStore } from './policy-store';
 import { requireSupportedSnapshot } from './supported-version';
 import { cleanUpRemovedReplicas } from './sync-catalog';
 import { type BackupRequest, createSnapshotCreator, createTakeDeps } from './take-snapshot';
 import { createTransfers } from './transfers';
+import { createUndeleteApi } from './undelete';
 import { verifyLocalSnapshot } from './verify-snapshot';
 
 /** `max` is the interval of the status checks. Both values also bound the backoff of the schedule loop. */
@@ -81,7 +86,9 @@ export const startSnapshotService = (
       signal,
     });
   };
+  const deletedFiles = openDeletedFiles(context);
   const snapshotCreator = createSnapshotCreator({
+    deletedFiles,
     snapshotDeps: createTakeDeps(context),
     cluster: () => getLineage(context),
     store,
@@ -103,14 +110,16 @@ export const startSnapshotService = (
     backupSnapshotKind({ take }),
     backupFetchKind({ fetch: createFetchHandler(context, verify) }),
   ];
-  const vmBackupSettings = createVmBackupSettings(context);
+  const locker = createObjectLocker({ dataDir: context.paths.dataDir, clock });
+  const vmBackupSettings = createVmBackupSettings(context, locker);
   statusLoop = startStatusLoops(context, state);
   watchPolicy(context, { policies, state });
-  const stop = runForEachDestination(context, state, (destination) => {
+  const stop = runForEachDestination(context, { state, discard: deletedFiles.discard }, (destination) => {
     state.configureFollowUps(initialFollowUpStates(destination.backup));
-    startCatalogLoops(context, { place: destination, verify });
+    startCatalogLoops(context, { place: destination, verify, deletedFiles });
     const takeSnapshot = (signal: AbortSignal) => destination.ready.then(() => take({ origin: 'scheduled', signal }));
     startFollowUps(context, { state, destination, takeSnapshot, onStatusChange: () => statusLoop?.wake() });
+    startObjectLock(context, { state, destination, locker });
     scheduleLoop = startPeriodic(context, destination, { state, snapshotCreator });
   });
   const shutDown = async () => {
@@ -121,14 +130,17 @@ export const startSnapshotService = (
   return {
     jobKinds,
     vmBackupSettings,
-    backups: createBackupsApi(context, queue.enqueueFor),
+    backups: createBackupsApi(context, queue.enqueueFor, deletedFiles),
     backupPolicy: createPolicyApi(context, policies),
   };
 };
 export type SnapshotService = ReturnType<typeof startSnapshotService>;
 export type BackupsApi = ReturnType<typeof createBackupsApi>;
 
-const createBackupsApi = (context: SnapshotContext, enqueue: EnqueueOne) => {
+const openDeletedFiles = ({ backupPolicy: { file, explicitKeys }, paths, clock }: SnapshotContext) =>
+  createDeletedFiles({ file, isRetentionExplicit: 'retention' in explicitKeys, dataDir: paths.dataDir, clock });
+
+const createBackupsApi = (context: SnapshotContext, enqueue: EnqueueOne, deletedFiles: DeletedFiles) => {
   const { clock } = context;
   const store = context.stores.backups;
   const replica = context.self().name;
@@ -169,7 +181,13 @@ const createBackupsApi = (context: SnapshotContext, enqueue: EnqueueOne) => {
     ...(await backups.status(signal)),
     ...(await readContinuousStatus(context, signal)),
   });
-  return { ...backups, ...transfers, status };
+  const remove: typeof backups.remove = async (input, mutation) => {
+    const result = await backups.remove(input, mutation);
+    const detail = `Deleted from ${[...result.deleted, ...result.waiting].join(', ')} by ${mutation.actor.name}`;
+    context.events.record({ type: 'backup.deleted', subject: input.name, detail });
+    return result;
+  };
+  return { ...backups, ...transfers, ...createUndeleteApi(context, deletedFiles), remove, status };
 };
 
 const createPolicyApi = (context: SnapshotContext, policies: BackupPolicyStore) => {

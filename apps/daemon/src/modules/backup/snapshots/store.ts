@@ -3,12 +3,14 @@
  * a replica can update the same record, so every update is a compare-and-swap.
  */
 
+import { isDeepStrictEqual } from 'node:util';
 import {
   type BackupState,
   BackupStateSchema,
   type CatalogRecord,
   CatalogRecordSchema,
 } from '@quorate/core/backup/catalog';
+import { type DeletedCopy, DeletedCopySchema } from '@quorate/core/backup/deleted';
 import type { Compare, EtcdClient, KeyValue } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
@@ -36,9 +38,18 @@ export type FoundDeletion = {
   readonly deletion: SnapshotDeletion | null;
 };
 
+/** The record of a deleted copy. `record` is null if the stored value is unreadable. */
+export type FoundDeleted = {
+  readonly replica: string;
+  readonly id: string;
+  readonly modRevision: bigint;
+  readonly record: DeletedCopy | null;
+};
+
 const recordCodec = createCodec(CatalogRecordSchema);
 const states = createCodec(BackupStateSchema);
 const deletions = createCodec(DeletionSchema);
+const deletedCodec = createCodec(DeletedCopySchema);
 
 /** The number of records per read. A manifest with its verification result is about 3 KB. */
 const PAGE_SIZE = 200;
@@ -110,6 +121,46 @@ const createStateStore = (etcd: BackupsEtcd) => {
   };
 };
 
+const createDeletedStore = (etcd: BackupsEtcd) => {
+  const keep = (kv: KeyValue): FoundDeleted => {
+    const { replica, name: id } = parseCopyKey(kv, keys.deletedSnapshots);
+    return { replica, id, modRevision: kv.modRevision, record: tryDecode(deletedCodec, kv) };
+  };
+  const mirror = createMirror(etcd, { prefix: keys.deletedSnapshots, pageSize: PAGE_SIZE, keep });
+  /** Replaces a record, or deletes it if `record` is null. Returns false if the record has changed since its read. */
+  const writeDeleted = async ({ replica, id, modRevision, record }: FoundDeleted, signal: AbortSignal) => {
+    const key = `${keys.deletedSnapshots}${replica}/${id}`;
+    const op =
+      record === null
+        ? ({ kind: 'delete', key } as const)
+        : ({ kind: 'put', key, value: deletedCodec.encode(record) } as const);
+    return (await commit({ etcd }, { compares: [unchanged(key, modRevision)], then: [op] }, { signal })).ok;
+  };
+  return {
+    listDeleted: mirror.read,
+    writeDeleted,
+    /** Updates a location's records to match its deleted copies, which are given by ID. Keeps undelete requests. */
+    publishDeleted: async (replica: string, copies: ReadonlyMap<string, DeletedCopy>, signal: AbortSignal) => {
+      const own = (await mirror.read(signal)).filter((found) => found.replica === replica);
+      const known = new Map(own.map((found) => [found.id, found]));
+      for (const found of own) if (!copies.has(found.id)) await writeDeleted({ ...found, record: null }, signal);
+      for (const [id, copy] of copies) {
+        const { record: before = null, modRevision = 0n } = known.get(id) ?? {};
+        const record = { ...before, ...copy };
+        if (!isDeepStrictEqual(before, record)) await writeDeleted({ replica, id, modRevision, record }, signal);
+      }
+    },
+    /** Withdraws a deletion request that the location has not executed yet. */
+    cancelDeletion: async ({ replica, name }: Pick<FoundDeletion, 'replica' | 'name'>, signal: AbortSignal) => {
+      const key = keys.snapshotDeletion(replica, name);
+      const found = await etcd.get(key, { signal });
+      if (found === null) return;
+      const txn = { compares: [unchanged(key, found.modRevision)], then: [{ kind: 'delete', key } as const] };
+      await commit({ etcd }, txn, { signal });
+    },
+  };
+};
+
 export const createBackupsStore = (etcd: BackupsEtcd) => {
   const { lists, commitRecord } = createLists(etcd);
   const find = async (replica: string, name: string, signal: AbortSignal): Promise<FoundSnapshot | null> => {
@@ -148,6 +199,7 @@ export const createBackupsStore = (etcd: BackupsEtcd) => {
     },
 
     ...createStateStore(etcd),
+    ...createDeletedStore(etcd),
 
     /** Tries to acquire the cluster-wide backup lock. Returns null if another replica holds it. */
     tryLockBackup: (
@@ -191,7 +243,7 @@ export const createBackupsStore = (etcd: BackupsEtcd) => {
     changes: async function* (signal: AbortSignal): AsyncGenerator<readonly string[]> {
       for await (const { events } of etcd.watch({ prefix: keys.backups, signal })) {
         const replicas = events.flatMap(({ kv }) =>
-          [keys.snapshots, keys.snapshotDeletions]
+          [keys.snapshots, keys.snapshotDeletions, keys.deletedSnapshots]
             .filter((prefix) => kv.key.startsWith(prefix))
             .map((prefix) => parseCopyKey(kv, prefix).replica),
         );

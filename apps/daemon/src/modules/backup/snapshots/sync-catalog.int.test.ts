@@ -13,6 +13,7 @@ import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { listClusterSnapshots } from './backups';
+import { removeSnapshot } from './snapshot-dir';
 import { createBackupsStore } from './store';
 import { cleanUpRemovedReplicas, syncCatalog } from './sync-catalog';
 import { makeCatalogRecord, makeManifest } from './testing/backup-fixtures';
@@ -38,7 +39,15 @@ const setUp = () => {
   const store = createBackupsStore(server.client);
   const sync2 = () =>
     syncCatalog(
-      { store, dir, inspect: inspectSnapshotFile, replica, clock: systemClock, logger: silentLogger },
+      {
+        store,
+        dir,
+        discard: removeSnapshot,
+        inspect: inspectSnapshotFile,
+        replica,
+        clock: systemClock,
+        logger: silentLogger,
+      },
       signal,
     );
   const records = async () =>
@@ -127,7 +136,10 @@ describe('syncCatalog', () => {
     await writeFile(join(dir, NAME), await encodeToBuffer(plain, { compression: 'gzip', key: fileKey }));
     await utimes(join(dir, NAME), 1, 1);
     const inspect = (file: string, at: AbortSignal) => describeStoredSnapshot(file, keys, at);
-    await syncCatalog({ store, dir, inspect, replica, clock: systemClock, logger: silentLogger }, signal);
+    await syncCatalog(
+      { store, dir, discard: removeSnapshot, inspect, replica, clock: systemClock, logger: silentLogger },
+      signal,
+    );
     expect((await store.find(replica, NAME, signal))?.record?.manifest).toMatchObject({
       origin: 'imported',
       encoding: { compression: 'gzip', encryption: 'cluster-key', keyId: fileKey.keyId, plainSizeBytes: plain.length },

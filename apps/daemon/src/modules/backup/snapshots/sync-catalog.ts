@@ -3,6 +3,7 @@
  * drops the records of missing files, and executes pending deletion requests. All steps are idempotent, and no record
  * is dropped if the directory cannot be read.
  */
+
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { CatalogRecord } from '@quorate/core/backup/catalog';
@@ -15,7 +16,8 @@ import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { createRemovedReplicaPredicate } from './backups';
 import type { BackupReplica } from './choose-replica';
-import { listSnapshots, readSnapshot, removeSnapshot, type SnapshotOnDisk } from './snapshot-dir';
+import type { DeletedFiles } from './deleted-files';
+import { listSnapshots, readSnapshot, type SnapshotOnDisk } from './snapshot-dir';
 import type { BackupsStore, FoundSnapshot } from './store';
 
 type FileInfo = { readonly sizeBytes: number; readonly sha256: string; readonly encoding?: SnapshotEncoding | null };
@@ -26,6 +28,7 @@ type CatalogSyncDeps = {
   readonly dir: string;
   /** Reads a file and returns its size, its SHA-256 and, if known, its encoding. */
   readonly inspect: (file: string, signal: AbortSignal) => Promise<FileInfo>;
+  readonly discard: DeletedFiles['discard'];
   readonly replica: string;
   readonly clock: Pick<Clock, 'now'>;
   readonly logger: Logger;
@@ -78,14 +81,14 @@ export const syncCatalog = async (deps: CatalogSyncDeps, signal: AbortSignal): P
 };
 
 const executeDeletions = async (
-  { store, dir, replica, logger }: CatalogSyncDeps,
+  { store, dir, discard, replica, logger }: CatalogSyncDeps,
   signal: AbortSignal,
 ): Promise<void> => {
   const requests = (await store.deletions(signal)).filter((request) => request.replica === replica);
   for (const { name, deletion } of requests) {
     // Delete only files with a valid snapshot name, whatever the request contains.
     if (parseSnapshotTime(name) !== null && (await readSnapshot(dir, name)) !== null) {
-      await removeSnapshot(dir, name);
+      await discard(dir, name, 'request');
       logger.info({ name, by: deletion?.by ?? null }, 'deleted a backup on request');
     }
     await store.removeRecord({ replica, name }, { signal });
@@ -165,7 +168,7 @@ const newerVerification = (a: Verification | null, b: Verification | null): Veri
   a === null || (b !== null && b.atMs > a.atMs) ? b : a;
 
 type CleanupDeps = {
-  readonly store: Pick<BackupsStore, 'list' | 'states' | 'removeRecord' | 'forgetReplica'>;
+  readonly store: Pick<BackupsStore, 'list' | 'states' | 'removeRecord' | 'forgetReplica' | 'publishDeleted'>;
   readonly replicas: () => readonly BackupReplica[];
 };
 
@@ -180,7 +183,10 @@ export const cleanUpRemovedReplicas = async (
 ): Promise<void> => {
   const isReplicaRemoved = createRemovedReplicaPredicate(replicas());
   for (const { replica } of await store.states(signal))
-    if (isReplicaRemoved(replica)) await store.forgetReplica(replica, { signal });
+    if (isReplicaRemoved(replica)) {
+      await store.publishDeleted(replica, new Map(), signal);
+      await store.forgetReplica(replica, { signal });
+    }
   const newest = snapshots.find(({ isOfThisCluster, state }) => isOfThisCluster && state === 'verified')?.name;
   if (newest === undefined) return;
   for (const { replica, name } of await store.list(signal))

@@ -4,12 +4,12 @@
  */
 
 import { join } from 'node:path';
-import type { BackupState, CatalogRecord } from '@quorate/core/backup/catalog';
+import type { CatalogRecord } from '@quorate/core/backup/catalog';
 import type { EncodingOptions } from '@quorate/core/backup/encoding';
 import { adviseOnFullDisk } from '@quorate/core/backup/full-disk-advice';
 import type { Manifest } from '@quorate/core/backup/manifest';
 import { findProtectedSnapshots, isCreatedByCluster, type Lineage } from '@quorate/core/backup/protected-snapshots';
-import { planPrune, type Retention } from '@quorate/core/backup/retention';
+import { planPrune } from '@quorate/core/backup/retention';
 import { formatSnapshotName, manifestFileName } from '@quorate/core/backup/snapshot-name';
 import { AppError, errorChain, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { RecordEvent } from '@quorate/core/events/event';
@@ -27,6 +27,7 @@ import type { ClusterKey } from '@quorate/pki/secret-cipher';
 import { countFamilies, type FamilyCounts } from '../../../platform/store/key-families';
 import type { BackupMonitor } from './backup-monitor';
 import type { SnapshotContext } from './context';
+import type { DeletedFiles } from './deleted-files';
 import type { MountGuard } from './effective-policy';
 import type { LocalBackupState } from './local-state';
 import {
@@ -49,6 +50,7 @@ type SnapshotCreatorDeps = {
   readonly state: LocalBackupState;
   readonly logger: Logger;
   readonly recordEvent: RecordEvent;
+  readonly deletedFiles: Pick<DeletedFiles, 'expire' | 'hasRecoveryPeriod'>;
   /** Enqueues the verification of this replica's copy. Duplicate requests result in one job. */
   readonly verify: (name: string, signal: AbortSignal) => Promise<unknown>;
   /** Returns the current encoding and rate limit. */
@@ -97,16 +99,16 @@ export const createSnapshotCreator = (deps: SnapshotCreatorDeps) => {
       ...(before ?? toCatalogRecord(manifest)),
       ...isFromClone,
     });
-    await runFollowUpStep('add the backup to the catalog', () =>
+    await runFollowUpStep(logger, 'add the backup to the catalog', () =>
       deps.store.change({ replica, name }, upsertRecord, { signal }),
     );
-    await runFollowUpStep('schedule verification of the backup', () => deps.verify(name, signal));
+    await runFollowUpStep(logger, 'schedule verification of the backup', () => deps.verify(name, signal));
     await prune(signal, name);
     await state.publish(signal);
     return manifest;
   };
 
-  /** Creates the snapshot. With the default retention, deletes old snapshots until the new one fits. */
+  /** Any API caller can fill the disk, so old snapshots are removed for space only if there is no recovery period. */
   const takeFreeingSpace = async (request: BackupRequest): Promise<Manifest> => {
     const { bytesPerSecond, ...stored } = deps.getWriteOptions();
     const { policy, isOnDataDisk } = state.now();
@@ -116,8 +118,8 @@ export const createSnapshotCreator = (deps: SnapshotCreatorDeps) => {
         return await takeSnapshot({ ...deps.snapshotDeps, ...stored }, options);
       } catch (error) {
         if (!isAppError(error, 'DISK_FULL')) throw error;
-        if (deps.mayKeepFewer?.() !== true || !(await removeOldest(request.signal)))
-          throw await withRetentionAdvice(error, state.now());
+        const mayRemove = !deps.deletedFiles.hasRecoveryPeriod && deps.mayKeepFewer?.() === true;
+        if (!mayRemove || !(await removeOldest(request.signal))) throw await withRetentionAdvice(error, deps);
       }
     }
   };
@@ -150,23 +152,17 @@ export const createSnapshotCreator = (deps: SnapshotCreatorDeps) => {
       ]);
       const { dir, retention } = state.now().policy;
       await deps.snapshotDeps.requireMounted(dir);
-      const removed = await pruneSnapshots(
-        { dir, names: await listOwnSnapshots(deps, dir, signal), retention, held: protectedNames, nowMs },
-        (name) => deps.store.removeRecord({ replica, name }, { signal }),
-      );
+      const names = await listOwnSnapshots(deps, dir, signal);
+      const removed = planPrune(names, retention, { nowMs, held: protectedNames });
+      for (const name of removed) {
+        await deps.deletedFiles.expire(dir, name, names);
+        await deps.store.removeRecord({ replica, name }, { signal });
+      }
       if (removed.length > 0) logger.info({ removed }, 'deleted old backups');
     } catch (error) {
       if (signal.aborted) return;
       if (state.recordProblem(toAppError(error)))
         logger.warn({ chain: errorChain(error) }, 'failed to delete old backups');
-    }
-  };
-
-  const runFollowUpStep = async (step: string, run: () => Promise<unknown>): Promise<void> => {
-    try {
-      await run();
-    } catch (error) {
-      logger.warn({ step, chain: errorChain(error) }, 'the backup was created, but a follow-up step failed');
     }
   };
 
@@ -178,6 +174,14 @@ export const createSnapshotCreator = (deps: SnapshotCreatorDeps) => {
   };
 };
 export type SnapshotCreator = ReturnType<typeof createSnapshotCreator>;
+
+const runFollowUpStep = async (logger: Logger, step: string, run: () => Promise<unknown>): Promise<void> => {
+  try {
+    await run();
+  } catch (error) {
+    logger.warn({ step, chain: errorChain(error) }, 'the backup was created, but a follow-up step failed');
+  }
+};
 
 /**
  * Lists the snapshots that this replica may delete, which are those that its cluster created. A suspended clone may
@@ -200,16 +204,19 @@ const listOwnSnapshots = async (
 };
 
 /** Replaces the general hint of a DISK_FULL error with the setting and the value that would make backups fit. */
-const withRetentionAdvice = async (error: AppError, { policy, explicitKeys }: BackupState): Promise<AppError> => {
+const withRetentionAdvice = async (error: AppError, deps: SnapshotCreatorDeps): Promise<AppError> => {
+  const { policy, explicitKeys } = deps.state.now();
   const stored = await readSnapshots(policy.dir, Number.MAX_SAFE_INTEGER).catch(() => []);
   const { neededBytes, freeBytes } = error.data;
   const missingBytes = typeof neededBytes === 'number' && typeof freeBytes === 'number' ? neededBytes - freeBytes : 1;
-  const hint = adviseOnFullDisk({
+  const advice = adviseOnFullDisk({
     sizesBytes: stored.map(({ sizeBytes }) => sizeBytes),
     missingBytes,
     retention: policy.retention,
     setIn: explicitKeys,
   });
+  const purge = 'Deleted backups keep their space until you run "quorated backup purge --cluster" on the replica.';
+  const hint = deps.deletedFiles.hasRecoveryPeriod ? `${advice} ${purge}` : advice;
   return new AppError('DISK_FULL', { message: error.message, hint, cause: error.cause, data: error.data });
 };
 
@@ -240,29 +247,6 @@ const toCatalogRecord = (manifest: Manifest): CatalogRecord => ({
   copiedFrom: null,
   currentAtMs: manifest.takenAtMs,
 });
-
-type PruneOptions = {
-  readonly dir: string;
-  /** The candidates for deletion. */
-  readonly names: readonly string[];
-  readonly retention: Retention;
-  /** The protected snapshots, which are kept regardless of their age. */
-  readonly held: ReadonlySet<string>;
-  readonly nowMs: number;
-};
-
-/** Deletes what retention does not keep, oldest first, and returns the names. Calls `onRemoved` after each deletion. */
-const pruneSnapshots = async (
-  { dir, names, retention, held: protectedNames, nowMs }: PruneOptions,
-  onRemoved: (name: string) => Promise<void>,
-): Promise<readonly string[]> => {
-  const removable = planPrune(names, retention, { nowMs, held: protectedNames });
-  for (const name of removable) {
-    await removeSnapshot(dir, name);
-    await onRemoved(name);
-  }
-  return removable;
-};
 
 export type TakeDeps = MountGuard & {
   readonly stream: StreamSnapshot;

@@ -82,8 +82,10 @@ export const getRecordTotals = memoizeByObject((resources: Resources) => {
     return store;
   });
   const backups = getVmBackupIndex(resources);
-  const existing = backups.subscribe(({ before, after }) => follow(BACKUPS, before, after));
-  for (const entry of existing) add(BACKUPS, entry, 1);
+  const ifBudgeted = (entry: (Measured & { readonly isBudgeted: boolean }) | undefined) =>
+    entry?.isBudgeted ? entry : undefined;
+  const existing = backups.subscribe(({ before, after }) => follow(BACKUPS, ifBudgeted(before), ifBudgeted(after)));
+  for (const entry of existing) add(BACKUPS, ifBudgeted(entry), 1);
 
   return {
     /** Resolves when the totals and the cache of projects include every acknowledged write. */

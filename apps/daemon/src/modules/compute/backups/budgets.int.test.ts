@@ -73,6 +73,25 @@ it.each<[string, BudgetOverrides]>([
   await check(SCHEDULED, 4);
 });
 
+it('counts deleted manual backups, and only slows a schedule down because of deleted scheduled backups', async () => {
+  const resources = await createProject({ vmBackups: 2 });
+  const deps = { resources, vms: createVmsStore(resources), index: getVmBackupIndex(resources) } as BackupsDeps;
+  const store = (record: VmBackupRecord) => write(createVmBackupsStore(server.client).put(record.id, record));
+  const retention = { newest: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0 };
+  const check = (record: VmBackupRecord) => requireBackupBudgets(deps, { record, retention }, signal);
+  const exceeded = { code: 'QUOTA_EXCEEDED', data: { budget: 'vmBackups' } };
+
+  for (const day of [1, 2, 3]) await store(createRecord(day, { ...SCHEDULED, phase: 'deleted' }));
+  await check(createRecord(9));
+  await check(createRecord(9, SCHEDULED));
+  const takenAtMs = createRecord(3).takenAtMs + 60_000;
+  await expect(check(createRecord(9, { ...SCHEDULED, takenAtMs }))).rejects.toMatchObject(exceeded);
+
+  for (const day of [4, 5]) await store(createRecord(day, { phase: 'deleted' }));
+  await expect(check(createRecord(9))).rejects.toMatchObject(exceeded);
+  await check(createRecord(9, SCHEDULED));
+});
+
 it('gives scheduled runs a bounded reserve above the budget waitingJobs', async () => {
   const etcd = server.client;
   const budgets = { waitingJobs: 1 };

@@ -1,8 +1,9 @@
 /** Moves backup records through their phases, applies retention, and cleans up after jobs that were interrupted. */
+
 import { randomUUID } from 'node:crypto';
 import type { Retention } from '@quorate/core/backup/retention';
 import { repositoryCalls } from '@quorate/core/compute/repository-calls';
-import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
 import type { Payload } from '@quorate/core/jobs/payload-secrets';
 import { withTimeout } from '@quorate/kit/abort';
@@ -11,8 +12,10 @@ import type { CommittingRun, JobRun } from '../../jobs/job-kind';
 import { hasSnapshot, type StoredVmBackup, type VmBackupRecord } from '../definitions/vm-backup';
 import { type BackupOwner, toSeries } from '../definitions/vm-backup-index';
 import { buildVmJob } from '../vm-job';
+import { findBackupUse, haveSameReaders, listActiveReaders } from './backup-users';
+import { findManifestOwner, markDeleted, removeSnapshot, scheduleExpiry } from './deletion-markers';
 import type { BackupsDeps } from './deps';
-import { claimLocation, describeLocation } from './locations';
+import { describeLocation, getBucket } from './locations';
 import { encryptManifest, MANIFEST_PREFIX } from './manifest';
 import {
   getProjectKey,
@@ -92,27 +95,43 @@ const releaseBackup = async (deps: BackupsDeps, record: VmBackupRecord, signal: 
   await updateBackupRecord(deps, { record, change }, signal);
 };
 
+type BackupUse = {
+  readonly record: VmBackupRecord;
+  readonly run: Pick<JobRun, 'id' | 'signal'>;
+  /** Keeps the mark until the job ends. */
+  readonly keepsMark?: boolean;
+};
+
 /**
  * Marks a backup as in use while `use` runs, so that it is not deleted. After a failure, the mark stays for the job's
- * next attempt, and has no effect once the job has ended. If several jobs read a backup, only the first has the mark.
+ * next attempt, and has no effect once the job has ended.
+ *
+ * @throws AppError `NOT_FOUND` if the backup has been deleted in the meantime.
  */
 export const withBackupInUse = async <T>(
   deps: BackupsDeps,
-  { record, run }: { readonly record: VmBackupRecord; readonly run: JobRun },
+  { record, run: { id: jobId, signal }, keepsMark = false }: BackupUse,
   use: () => Promise<T>,
 ): Promise<T> => {
-  const { id: jobId, signal } = run;
-  if (record.work !== null && (await deps.queue.jobFactory.isFinished(record.work.jobId, signal)))
-    await releaseBackup(deps, record, signal);
-  const work = { jobId, generation: deps.generation };
-  const change = (current: VmBackupRecord) => (current.work === null ? { ...current, work } : undefined);
-  await updateBackupRecord(deps, { record, change }, signal);
+  const active = await listActiveReaders(deps, record, signal);
+  const isOtherReader = (id: string): boolean => id !== jobId && (active.includes(id) || !record.readers?.includes(id));
+  const listOthers = ({ readers = [] }: VmBackupRecord): string[] => readers.filter(isOtherReader);
+  const mark = (current: VmBackupRecord) =>
+    current.phase === 'kept' ? { ...current, readers: [...listOthers(current), jobId] } : undefined;
+  if ((await updateBackupRecord(deps, { record, change: mark }, signal)) === undefined)
+    throw backupNotFoundError(record.id);
   const result = await use();
-  await releaseBackup(deps, { ...record, work }, signal);
+  const release = (current: VmBackupRecord) => ({ ...current, readers: current.readers?.filter((id) => id !== jobId) });
+  if (!keepsMark) await updateBackupRecord(deps, { record, change: release }, signal);
   return result;
 };
 
-/** Stores the manifest of a backup whose snapshot exists, and then lists the backup. Throws `JOB_LEASE_LOST`. */
+/**
+ * Stores the manifest of a backup whose snapshot exists, and then lists the backup.
+ * A readable manifest is never replaced.
+ *
+ * @throws AppError `JOB_LEASE_LOST`, or `CONFLICT` if the snapshot belongs to another backup.
+ */
 export const completeBackup = async (
   deps: BackupsDeps,
   { record, repository }: { readonly record: StoredVmBackup; readonly repository: OpenRepository },
@@ -121,7 +140,14 @@ export const completeBackup = async (
   const { id, node, destination } = repository;
   const name = MANIFEST_PREFIX + record.content.snapshotId;
   const text = encryptManifest(record, getProjectKey(deps, repository));
-  await deps.links.call({ node, call: repositoryCalls.writeSideFile }, { destination, name, text }, { signal });
+  const owner = await findManifestOwner(deps, { record, repository }, signal);
+  if (owner === 'foreign')
+    throw new AppError('CONFLICT', {
+      message: `${describeLocation(record.place)} already contains this snapshot as another VM backup`,
+      hint: 'Run "quorate vm backup scan" to list that backup.',
+    });
+  if (owner !== 'own')
+    await deps.links.call({ node, call: repositoryCalls.writeSideFile }, { destination, name, text }, { signal });
   deps.failpoint('vm-backup.manifest-stored');
   const change = (current: VmBackupRecord) =>
     current.phase === 'creating' ? ({ ...current, phase: 'kept', work: null } as const) : undefined;
@@ -138,14 +164,26 @@ export const completeBackup = async (
     { id, change: ({ sizeBytes }) => ({ sizeBytes: sizeBytes + record.content.storedBytes }) },
     signal,
   );
+  // A failure must not cost a complete backup. The replicas' own passes retry, and report through a health check.
+  await extendObjectLocks(deps, repository, signal).catch((err: unknown) =>
+    deps.logger.warn({ err, backup: record.id }, 'failed to extend the Object Locks of a VM backup'),
+  );
   return completed;
 };
 
+/** A new backup also uses the files of earlier backups, whose locks may not have been extended in time. */
+const extendObjectLocks = async (deps: BackupsDeps, { place, destination }: OpenRepository, signal: AbortSignal) => {
+  if (place.kind !== 'object-store' || destination.kind !== 's3') return;
+  const bucket = await getBucket(deps, place.bucket, signal);
+  await bucket.lockObjects(`${destination.prefix}/`, deps.gate.pass(signal));
+};
+
 /** Returns false if a backup belongs to another lineage, or if its location is no longer part of the cluster. */
-const ownsData = async (deps: BackupsDeps, record: VmBackupRecord, signal: AbortSignal): Promise<boolean> =>
+export const ownsData = async (deps: BackupsDeps, record: VmBackupRecord, signal: AbortSignal): Promise<boolean> =>
   isWritable(deps, await getRepository(deps, record.repository, signal), signal);
 
-const schedulePrune = async (deps: BackupsDeps, id: string, signal: AbortSignal): Promise<void> => {
+/** Schedules the prune that frees the space of removed snapshots. */
+export const schedulePrune = async (deps: BackupsDeps, id: string, signal: AbortSignal): Promise<void> => {
   const { prunedAt } = await getRepository(deps, id, signal);
   const untilDueMs = prunedAt === null ? 0 : Date.parse(prunedAt) + PRUNE_INTERVAL_MS - deps.clock.now();
   const delay = Math.round(Math.max(PRUNE_DELAY_MS, untilDueMs));
@@ -153,45 +191,46 @@ const schedulePrune = async (deps: BackupsDeps, id: string, signal: AbortSignal)
   await deps.queue.jobFactory.enqueue(job, { by: 'quorate', idempotencyKey: randomUUID(), signal });
 };
 
-const removeSnapshot = async (deps: BackupsDeps, record: StoredVmBackup, signal: AbortSignal): Promise<void> => {
-  await claimLocation(deps, record.place, signal);
-  const { node, destination, access } = await openRepository(deps, { id: record.repository }, signal);
-  const { snapshotId } = record.content;
-  try {
-    const names = [MANIFEST_PREFIX + snapshotId];
-    await deps.links.call({ node, call: repositoryCalls.removeSideFiles }, { destination, names }, { signal });
-    deps.failpoint('vm-backup.manifest-removed');
-    await deps.links.call(
-      { node, call: repositoryCalls.forget },
-      { repository: access, snapshotIds: [snapshotId] },
-      { signal },
-    );
-  } catch (error) {
-    if (!isAppError(error, 'REPOSITORY_MISSING')) throw error;
-  }
+type Discarded = {
+  /** True if only the record was deleted. */
+  readonly isDataKept: boolean;
+  /** Until when the backup can be undeleted, in ISO 8601 format. Null if it cannot. */
+  readonly recoverableUntil: string | null;
 };
 
-/**
- * Deletes a backup's data and then its record. The data of another lineage is left in place.
- *
- * @returns False if only the record was deleted.
- */
-const discardBackup = async (deps: BackupsDeps, record: VmBackupRecord, signal: AbortSignal): Promise<boolean> => {
+/** Deletes a backup's data and then its record. The data of another lineage is left in place. */
+const removeBackup = async (deps: BackupsDeps, record: VmBackupRecord, signal: AbortSignal): Promise<Discarded> => {
   const isOwned = await ownsData(deps, record, signal);
   if (isOwned) {
     if (hasSnapshot(record)) await removeSnapshot(deps, record, signal);
     await schedulePrune(deps, record.repository, signal);
   }
   await updateBackupRecord(deps, { record, change: () => null }, signal);
-  return isOwned;
+  return { isDataKept: !isOwned, recoverableUntil: null };
 };
 
-/** Deletes a backup unless it is complete, which it can be because of a write whose response was lost. */
+/** Finishes the phase `deleting`. A backup that has a manifest starts its recovery period, and any other is removed. */
+const discardBackup = async (deps: BackupsDeps, record: VmBackupRecord, signal: AbortSignal): Promise<Discarded> => {
+  const isStored = hasSnapshot(record) && (await ownsData(deps, record, signal));
+  const untilMs = isStored ? await markDeleted(deps, { record, isNew: true }, signal) : 0;
+  if (untilMs === 0) return removeBackup(deps, record, signal);
+  await scheduleExpiry(deps, { repository: record.repository, untilMs }, signal);
+  const deleted = { phase: 'deleted', work: null, recoverableUntilMs: untilMs } as const;
+  const change = (current: VmBackupRecord) => (current.phase === 'deleting' ? { ...current, ...deleted } : undefined);
+  await updateBackupRecord(deps, { record, change }, signal);
+  return { isDataKept: false, recoverableUntil: new Date(untilMs).toISOString() };
+};
+
+const markIncomplete = (current: VmBackupRecord) =>
+  current.phase === 'kept' || current.phase === 'deleted' ? undefined : ({ ...current, phase: 'deleting' } as const);
+
+/**
+ * Deletes the backup that the calling attempt has started, unless it is complete, which it can be because of a write
+ * whose response was lost. A copy can share its snapshot with a backup whose record was lost.
+ */
 export const rollBackBackup = async (deps: BackupsDeps, record: VmBackupRecord, signal: AbortSignal): Promise<void> => {
-  const change = (current: VmBackupRecord) =>
-    current.phase === 'kept' ? undefined : ({ ...current, phase: 'deleting' } as const);
-  const marked = await updateBackupRecord(deps, { record, change }, signal);
-  if (marked !== undefined) await discardBackup(deps, marked, signal);
+  const marked = await updateBackupRecord(deps, { record, change: markIncomplete }, signal);
+  if (marked !== undefined) await (record.copyOf === undefined ? removeBackup : discardBackup)(deps, marked, signal);
 };
 
 /**
@@ -203,9 +242,11 @@ export const recoverBackup = async (deps: BackupsDeps, record: VmBackupRecord, s
   if (record.phase === 'kept') return record;
   if (record.phase === 'creating' && hasSnapshot(record) && (await ownsData(deps, record, signal))) {
     const repository = await openRepository(deps, { id: record.repository }, signal);
-    return completeBackup(deps, { record, repository }, signal);
+    if ((await findManifestOwner(deps, { record, repository }, signal)) !== 'foreign')
+      return completeBackup(deps, { record, repository }, signal);
   }
-  await rollBackBackup(deps, record, signal);
+  const marked = await updateBackupRecord(deps, { record, change: markIncomplete }, signal);
+  if (marked !== undefined) await discardBackup(deps, marked, signal);
   return null;
 };
 
@@ -216,9 +257,7 @@ export const recoverBackup = async (deps: BackupsDeps, record: VmBackupRecord, s
 export const undoBackup = async (deps: BackupsDeps, { id, signal }: JobRun): Promise<void> => {
   const record = (await deps.store.get(id, signal))?.value;
   if (record?.work?.jobId !== id) return;
-  const change = (current: VmBackupRecord) =>
-    current.phase === 'kept' ? undefined : ({ ...current, phase: 'deleting' } as const);
-  const marked = await updateBackupRecord(deps, { record, change }, signal);
+  const marked = await updateBackupRecord(deps, { record, change: markIncomplete }, signal);
   if (marked !== undefined)
     await discardBackup(deps, marked, withTimeout(signal, CLEANUP_TIMEOUT_MS)).catch(() => undefined);
 };
@@ -235,25 +274,29 @@ export const relistBackup = async (deps: BackupsDeps, { id, wasListed }: Payload
 export const deleteBackup = async (deps: BackupsDeps, id: string, run: CommittingRun) => {
   const { signal } = run;
   const record = (await deps.store.get(id, signal))?.value;
-  if (record?.phase !== 'deleting') return { id, isDataKept: false };
+  if (record?.phase !== 'deleting') {
+    const untilMs = record?.recoverableUntilMs;
+    return { id, isDataKept: false, recoverableUntil: untilMs ? new Date(untilMs).toISOString() : null };
+  }
   const { name } = await findOwner(deps, record, signal);
   // A job that waits for the repository's node stays cancelable.
   if (await ownsData(deps, record, signal)) await openRepository(deps, { id: record.repository }, signal);
   await run.commit();
-  const isDataKept = !(await discardBackup(deps, record, signal).catch((error: unknown) => {
+  const { isDataKept, recoverableUntil } = await discardBackup(deps, record, signal).catch((error: unknown) => {
     const { code, message, hint, data } = toAppError(error);
     const outcome = `VM backup ${id} is no longer listed, and the next backup or prune continues its deletion`;
     throw new AppError(code, { message: `${outcome}: ${message}`, hint, data });
-  }));
+  });
+  const recovery = recoverableUntil === null ? '' : `. It can be undeleted until ${recoverableUntil}`;
   const location = describeLocation(record.place);
   deps.events.record({
     type: 'vm.backup-deleted',
     ...toVmSubject({ ...record.vm, name }),
     detail: isDataKept
       ? `Removed VM backup ${id} from the list, and left its data in ${location}`
-      : `Deleted VM backup ${id} from ${location}`,
+      : `Deleted VM backup ${id} from ${location}${recovery}`,
   });
-  return { id, isDataKept };
+  return { id, isDataKept, recoverableUntil };
 };
 
 /** The backup job still succeeds, so an event reports that retention did not delete an expired backup. */
@@ -319,10 +362,12 @@ export const applyRetention = async (
 ): Promise<void> => {
   const { id: jobId, signal } = run;
   const work = { jobId, generation: deps.generation };
-  const change = (current: VmBackupRecord) =>
-    current.work === null ? ({ ...current, phase: 'deleting', work } as const) : undefined;
   const expire = async (record: VmBackupRecord): Promise<void> => {
-    if (!(await ownsData(deps, record, signal))) return;
+    if (!(await ownsData(deps, record, signal)) || (await findBackupUse(deps, record, signal)) !== null) return;
+    const change = (current: VmBackupRecord) =>
+      current.phase === 'kept' && current.work === null && haveSameReaders(current, record)
+        ? ({ ...current, phase: 'deleting', work } as const)
+        : undefined;
     const marked = await updateBackupRecord(deps, { record, change }, signal);
     if (marked === undefined) return;
     await discardBackup(deps, marked, signal);

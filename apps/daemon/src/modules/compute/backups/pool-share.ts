@@ -3,7 +3,7 @@ import { getBudget } from '@quorate/core/compute/budgets';
 import { repositoryCalls } from '@quorate/core/compute/repository-calls';
 import { getShareBudget, requirePoolShare } from '../admission/pool-shares';
 import { readBudgetedProject } from '../admission/record-budgets';
-import type { BackupLocation } from '../definitions/vm-backup';
+import { type BackupLocation, isScheduledBackup, type VmBackupRecord } from '../definitions/vm-backup';
 import type { BackupsDeps } from './deps';
 import { getRepository, type OpenRepository, updateRepository } from './repositories';
 
@@ -21,6 +21,21 @@ export const requireBackupShare = async (
 ): Promise<void> => {
   if (place.kind === 'node')
     await requirePoolShare(deps, { project, added: [{ pool: place.pool, node: place.node, bytes }] }, signal);
+};
+
+/**
+ * Returns the bytes of a repository that a scheduled backup does not count: the data of deleted scheduled backups, up
+ * to half of the repository. The recovery period then does not stop a schedule, and a project stays below twice its share.
+ */
+export const getRotationCredit = async (deps: BackupsDeps, record: VmBackupRecord, signal: AbortSignal) => {
+  if (record.place.kind !== 'node' || !isScheduledBackup(record)) return 0;
+  const deleted = (await deps.index.listInRepository(record.repository, signal)).filter(
+    ({ isBudgeted }) => !isBudgeted,
+  );
+  if (deleted.length === 0) return 0;
+  const { sizeBytes } = await getRepository(deps, record.repository, signal);
+  const deletedBytes = deleted.reduce((sum, { storedBytes }) => sum + storedBytes, 0);
+  return Math.min(deletedBytes, Math.floor(sizeBytes / 2));
 };
 
 /** Adds the data of failed and canceled backups, which stays until the next prune, to the size of a repository. */

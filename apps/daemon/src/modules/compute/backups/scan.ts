@@ -2,6 +2,7 @@
  * The job `vm.backup-scan`, which updates the records to match the backups in all pools and in the object store, for
  * example after a cluster restore. It needs only the cluster key.
  */
+
 import {
   describeReplacedProject,
   describeUnsupportedBackups,
@@ -20,6 +21,7 @@ import type { JobRun } from '../../jobs/job-kind';
 import { type BackupLocation, hasSnapshot, type VmBackupRecord } from '../definitions/vm-backup';
 import { readDeletionTime } from '../projects/deletions';
 import { provideProject } from '../projects/lost-projects';
+import { readDeletions, scheduleExpiry } from './deletion-markers';
 import type { BackupsDeps } from './deps';
 import { describeLocation, locationExists } from './locations';
 import { cleanUpBackups, updateBackupRecord } from './maintenance';
@@ -113,7 +115,17 @@ const scanRepository = async (deps: BackupsDeps, address: RepositoryAddress, sca
     .flatMap(({ manifest }) => (manifest === null || manifest === 'unsupported' ? [] : [manifest]))
     .filter(({ content }) => treeIds.get(content.snapshotId) === content.treeId);
   const state = { phase: 'kept', place, repository: id, verification: null, work: null } as const;
-  for (const manifest of valid) if (await addRecord(deps, { ...manifest, ...state }, scan)) result.found += 1;
+  const deletions = await readDeletions(deps, { repository }, signal);
+  for (const manifest of valid) {
+    const marker = deletions.get(manifest.content.snapshotId);
+    // An unreadable marker starts a new period. The marker of an earlier copy with the same snapshot does not apply.
+    const isDeleted = marker === null || marker?.id === manifest.id;
+    const untilMs = marker?.untilMs ?? deps.clock.now() + deps.policy.recoveryPeriodMs;
+    const deleted = isDeleted ? ({ phase: 'deleted', recoverableUntilMs: untilMs } as const) : null;
+    if (!(await addRecord(deps, { ...manifest, ...state, ...deleted }, scan))) continue;
+    if (isDeleted) await scheduleExpiry(deps, { repository: id, untilMs }, signal);
+    else result.found += 1;
+  }
   await removeRecords(
     deps,
     known.filter(({ content }) => !treeIds.has(content.snapshotId)),

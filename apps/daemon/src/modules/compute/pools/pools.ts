@@ -9,6 +9,7 @@ import {
   poolKind,
   type UpdatePoolInput,
 } from '@quorate/core/api/pools';
+import { DELETED_BACKUPS_HINT } from '@quorate/core/api/vm-backups';
 import { findForeignSettings, POOL_TYPES } from '@quorate/core/compute/pool-types';
 import { getOwnedVolumes } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -202,6 +203,7 @@ const requireUnused = async (
   if (backedUpVms.length > 0)
     throw new AppError('IN_USE', {
       message: `storage pool ${name} contains backups of ${formatNames([...new Set(backedUpVms)])}`,
+      hint: `Delete the backups first. ${DELETED_BACKUPS_HINT}`,
     });
   const images = await findImagesOnlyIn(
     deps,

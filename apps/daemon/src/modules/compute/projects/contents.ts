@@ -2,6 +2,7 @@
 
 import { imageFileName } from '@quorate/core/api/images';
 import { networkKind } from '@quorate/core/api/networks';
+import { DELETED_BACKUPS_HINT } from '@quorate/core/api/vm-backups';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Compare } from '@quorate/etcd/api';
 import type { Resources } from '../../../platform/resources/resource-store';
@@ -31,6 +32,7 @@ export const requireEmpty = async (resources: Resources, project: string, signal
     resources.etcd.range({ prefix: FILES.prefix, keysOnly: true }, { signal }),
     ...kinds.map(({ store }) => store.read(signal)),
   ]);
+  const ownBackups = backups.filter((backup) => backup.project === project);
   const contents = [
     ...kinds.map(({ kind, store: { cache } }) => ({
       noun: kind.nouns,
@@ -41,7 +43,11 @@ export const requireEmpty = async (resources: Resources, project: string, signal
     })),
     {
       noun: 'VM backups',
-      names: backups.filter((backup) => backup.project === project).map(({ name }) => name),
+      names: ownBackups.filter(({ phase }) => phase !== 'deleted').map(({ name }) => name),
+    },
+    {
+      noun: 'deleted VM backups in their recovery period',
+      names: ownBackups.filter(({ phase }) => phase === 'deleted').map(({ name }) => name),
     },
     {
       noun: 'uploaded files',
@@ -53,7 +59,7 @@ export const requireEmpty = async (resources: Resources, project: string, signal
   if (contents.length > 0)
     throw new AppError('IN_USE', {
       message: `project ${project} still contains ${contents.map(({ noun, names }) => `${noun} (${formatNames(names)})`).join(', ')}`,
-      hint: 'Delete these resources first. Only an empty project can be deleted.',
+      hint: `Delete these resources first. Only an empty project can be deleted.${ownBackups.length > 0 ? ` ${DELETED_BACKUPS_HINT}` : ''}`,
     });
   const keys = [...kinds.map(({ kind }) => keysForResource(kind.plural)), keysForKind('compute/vm-backups'), FILES];
   return keys.map(({ prefix }) => ({ kind: 'none-created-after', prefix, revision }));

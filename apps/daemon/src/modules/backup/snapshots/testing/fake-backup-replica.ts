@@ -7,6 +7,7 @@ import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { createBackupMonitor } from '../backup-monitor';
 import type { BackupReplica } from '../choose-replica';
+import { createDeletedFiles } from '../deleted-files';
 import { createLocalBackupState } from '../local-state';
 import { createIdleDetector, createScheduledBackupPass } from '../periodic';
 import { createBackupsStore } from '../store';
@@ -71,6 +72,12 @@ export const createFakeBackupReplica = (
     state,
     logger: silentLogger,
     recordEvent: ({ type, subject }) => void events.push({ type, subject }),
+    deletedFiles: createDeletedFiles({
+      file: { recovery_period: 0, interval: fullPolicy.intervalMs, retention: retention.newest },
+      isRetentionExplicit: false,
+      dataDir: dir,
+      clock,
+    }),
     verify: async (file) => void verified.push(file),
     getWriteOptions: () => ({ bytesPerSecond: 0 }),
     isSuspendedClone: () => false,

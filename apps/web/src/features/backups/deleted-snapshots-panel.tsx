@@ -1,0 +1,81 @@
+'use client';
+
+import { useQuery, useQueryClient } from '@tanstack/react-query';
+import { useState } from 'react';
+import { ColumnHeads, RowButton } from '../../components/compute-components';
+import { FailureNotice, ReadFailure } from '../../components/failure-notice';
+import { usePageContext } from '../../components/page-context';
+import { TimeText } from '../../components/time-text';
+import { useApi, useTRPC } from '../../lib/api-context';
+import { formatBytes, formatList } from '../../lib/format';
+import { useApiMutation } from '../../lib/use-api-mutation';
+import { Button } from '../../ui/button';
+import { Panel } from '../../ui/panel';
+import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
+import { deletedSnapshotsQuery, invalidateBackups } from './backup-queries';
+
+const REASONS = { request: 'Deleted by a user', retention: 'Expired', move: 'In a former directory' } as const;
+
+/** Lists the cluster backups that are in their recovery period. Shows nothing if there are none. */
+export const DeletedSnapshotsPanel = ({ onMessage }: { readonly onMessage: (message: string) => void }) => {
+  const api = useApi();
+  const trpc = useTRPC();
+  const queryClient = useQueryClient();
+  const disabledReason = usePageContext().disabledReasonFor('admin');
+  const query = useQuery(deletedSnapshotsQuery(trpc));
+  const [isOpen, setIsOpen] = useState(false);
+  const undelete = useApiMutation({
+    run: (name: string, idempotency) => api.backups.undelete.mutate({ name }, idempotency),
+    onSuccess: () => invalidateBackups(queryClient, trpc),
+  });
+  const onUndelete = (name: string): void =>
+    undelete.mutate(name, {
+      onSuccess: ({ waiting }) =>
+        onMessage(
+          waiting.length === 0 ? `${name} was undeleted.` : `${name} will be undeleted on ${formatList(waiting)}.`,
+        ),
+    });
+  const snapshots = query.data?.snapshots ?? [];
+  if (snapshots.length === 0) return null;
+  const toggle = (
+    <Button size="small" aria-expanded={isOpen} onClick={() => setIsOpen(!isOpen)}>
+      {isOpen ? 'Hide' : 'Show'}
+    </Button>
+  );
+  return (
+    <>
+      {undelete.failure && <FailureNotice failure={undelete.failure} errorTitle="Failed to undelete the backup" />}
+      {isOpen && <ReadFailure error={query.error} subject="The deleted backups" hasStaleData />}
+      <Panel title="Recently deleted" note={`${snapshots.length} can be undeleted`} actions={toggle} flush>
+        {isOpen && (
+          <Table
+            label="Recently deleted"
+            head={<ColumnHeads names={['Name', 'Size', 'Locations', 'Recoverable until']} actions />}
+          >
+            {snapshots.map(({ name, sizeBytes, reason, locations, recoverableUntil }) => (
+              <tr key={name}>
+                <RowHead>
+                  <span className="font-mono text-xs">{name}</span>
+                  <span className="block text-xs text-soft">{REASONS[reason]}</span>
+                </RowHead>
+                <Cell>{formatBytes(sizeBytes)}</Cell>
+                <Cell>{formatList(locations)}</Cell>
+                <Cell>
+                  <TimeText at={recoverableUntil} />
+                </Cell>
+                <ActionsCell>
+                  <RowButton
+                    verb="Undelete"
+                    name={name}
+                    disabledReason={disabledReason}
+                    onClick={() => onUndelete(name)}
+                  />
+                </ActionsCell>
+              </tr>
+            ))}
+          </Table>
+        )}
+      </Panel>
+    </>
+  );
+};
