@@ -1,10 +1,11 @@
 // Provides Go and OpenTofu for the tests of the provider. Neither needs root, and only the drills use them.
-import { existsSync, mkdirSync, rmSync, symlinkSync } from 'node:fs';
-import { delimiter, join, relative } from 'node:path';
+import { mkdirSync, rmSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
 import { unpackDebianPackages } from './apt.mjs';
 import { capture, which } from './exec.mjs';
-import { etcdBin, toolsDir } from './paths.mjs';
+import { toolsDir } from './paths.mjs';
 import { SetupProblem } from './problem.mjs';
+import { ensureCondaProgram, linkProgram } from './provide-program.mjs';
 
 /** Keep this in sync with the provider's go.mod. */
 const GO_MINOR = 26;
@@ -19,21 +20,12 @@ const OPENTOFU_PACKAGE = 'opentofu=1.11';
  */
 export async function ensureOpenTofu({ log }) {
   await ensureGo({ log });
-  await link('tofu', () => which('tofu') ?? downloadOpenTofu(log));
+  await ensureCondaProgram({ program: 'tofu', title: 'OpenTofu', spec: OPENTOFU_PACKAGE, log });
 }
 
 /** Links only `go`, as `ensureOpenTofu` does. */
 export function ensureGo({ log }) {
-  return link('go', () => provideGo(log));
-}
-
-async function link(name, provide) {
-  const file = join(etcdBin, name);
-  if (existsSync(file)) return;
-  const program = await provide();
-  mkdirSync(etcdBin, { recursive: true });
-  rmSync(file, { force: true });
-  symlinkSync(program.startsWith(toolsDir) ? relative(etcdBin, program) : program, file);
+  return linkProgram('go', () => provideGo(log));
 }
 
 async function provideGo(log) {
@@ -54,19 +46,4 @@ async function provideGo(log) {
     rmSync(dir, { recursive: true, force: true });
   }
   return join(target, `usr/lib/go-1.${GO_MINOR}/bin/go`);
-}
-
-async function downloadOpenTofu(log) {
-  const conda = ['micromamba', 'mamba', 'conda'].find((name) => which(name) !== undefined);
-  if (conda === undefined)
-    throw new SetupProblem('OpenTofu was not found', {
-      detail: 'Add "tofu" to the PATH, or install micromamba or conda so that setup can download OpenTofu.',
-    });
-  log('downloading OpenTofu from conda-forge');
-  const prefix = join(toolsDir, 'opentofu');
-  rmSync(prefix, { recursive: true, force: true });
-  const args = ['create', '--yes', '--prefix', prefix, '--override-channels', '-c', 'conda-forge', OPENTOFU_PACKAGE];
-  const { status, stderr } = await capture(conda, args);
-  if (status !== 0) throw new SetupProblem(`${conda} failed to download OpenTofu`, { detail: stderr.trim() });
-  return join(prefix, 'bin/tofu');
 }

@@ -9,11 +9,13 @@ import { ensureDebianKernel } from './debian-kernel.mjs';
 import { ensureEtcd } from './etcd.mjs';
 import { ensurePinnedEtcd } from './etcd-release.mjs';
 import { ensureEtcdVersions } from './etcd-versions.mjs';
+import { ensureGuestfsAppliance } from './guestfs-appliance.mjs';
 import { withSetupLock } from './lock.mjs';
 import { ensureNodeModules } from './node-modules.mjs';
 import { ensureGo, ensureOpenTofu } from './opentofu.mjs';
 import { canInstallPackages, provideTool } from './optional-tools.mjs';
 import { SetupProblem } from './problem.mjs';
+import { ensureSeaweedFs } from './provide-program.mjs';
 import { ensureQemu10 } from './qemu-10.mjs';
 import { ensureRealHostImage } from './real-host.mjs';
 import { ensureRestic, ensureResticVersions } from './restic.mjs';
@@ -54,7 +56,9 @@ const tools = [
   { need: 'debianGuest', ensure: ensureDebianGuest, skips: 'Tests with a Debian guest' },
   { need: 'realHosts', ensure: ensureRealHostImage, skips: 'Real-host drills' },
   { need: 'debianKernel', ensure: ensureDebianKernel, skips: "Tests with Debian's kernel" },
+  { need: 'guestfs', ensure: ensureGuestfsAppliance, skips: 'File restore tests' },
   { need: 'openTofu', ensure: ensureOpenTofu, skips: 'Provider tests' },
+  { need: 'seaweedFs', ensure: ensureSeaweedFs, skips: 'Tests of S3 Object Lock' },
   { need: 'etcdVersions', ensure: ensureEtcdVersions, skips: 'Tests of other etcd versions' },
   { need: 'qemu10', ensure: ensureQemu10, skips: 'Tests with QEMU 10' },
   { need: 'resticVersions', ensure: ensureResticVersions, skips: 'Tests of other restic versions' },

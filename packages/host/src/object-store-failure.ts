@@ -58,6 +58,12 @@ export const isObjectNotFound = (error: unknown): boolean => {
   return name === 'NoSuchKey' || (getHttpStatus(error) === 404 && CODE_BY_NAME[name] === undefined);
 };
 
+/** Returns true if the object whose lock was requested has none. */
+export const isLockMissing = (error: unknown): boolean =>
+  /^(NoSuchObjectLockConfiguration|ObjectLockConfigurationNotFoundError)$/.test(
+    FailureSchema.safeParse(error).data?.name ?? '',
+  );
+
 /** Returns true if the store does not implement the requested operation. */
 export const isNotImplemented = (error: unknown): boolean => {
   const status = getHttpStatus(error);

@@ -1,7 +1,8 @@
 /** Tests the object store client against a stub HTTP server, for responses that s3rver never sends. */
 import { once } from 'node:events';
-import { createServer, type OutgoingHttpHeaders } from 'node:http';
+import { createServer, type IncomingMessage, type OutgoingHttpHeaders } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import type { LockSettings } from '@quorate/core/backup/object-lock';
 import { DIRECT } from '@quorate/kit/proxy-settings';
 import { createTestPass } from '@quorate/kit/testing/test-pass';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -13,9 +14,9 @@ const signal = createTestPass(new AbortController().signal);
 const errorBody = (code: string, more = ''): string =>
   `<Error><Code>${code}</Code><Message>rejected</Message>${more}</Error>`;
 
-const connectToStubStore = async (reply: () => Reply) => {
+const connectToStubStore = async (reply: (request: IncomingMessage) => Reply, lock?: LockSettings) => {
   const server = createServer((request, response) => {
-    const { status, headers, body } = reply();
+    const { status, headers, body } = reply(request);
     request.resume();
     response.writeHead(status, headers).end(body);
   });
@@ -30,6 +31,7 @@ const connectToStubStore = async (reply: () => Reply) => {
     pathStyle: true,
     caPem: null,
     proxySettings: DIRECT,
+    lock,
   });
   onTestFinished(() => {
     store.close();
@@ -66,6 +68,24 @@ describe('Retry-After from an object store', { timeout: 60_000 }, () => {
     });
     expect(requests).toBe(1);
   });
+});
+
+it.each<Reply>([
+  { status: 200, body: '<ListBucketResult><Name>backups</Name></ListBucketResult>' },
+  { status: 200, body: 'not XML' },
+  { status: 403, body: errorBody('AccessDenied') },
+  { status: 409, body: errorBody('InvalidBucketState') },
+  { status: 501, body: errorBody('NotImplemented') },
+])('uploads without a lock if the request for the lock configuration gets $status $body', async (answer) => {
+  const modes: unknown[] = [];
+  const reply = ({ method, headers }: IncomingMessage): Reply => {
+    if (method === 'GET') return answer;
+    modes.push(headers['x-amz-object-lock-mode']);
+    return { status: 200 };
+  };
+  const store = await connectToStubStore(reply, { mode: 'compliance', periodMs: null });
+  await store.putText('a', 'b', signal);
+  expect(modes).toEqual([undefined]);
 });
 
 describe('a rejection by an object store', { timeout: 60_000 }, () => {

@@ -10,6 +10,8 @@ import https from 'node:https';
 import { Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { S3Client } from '@aws-sdk/client-s3';
+import type { ObjectHistory, ObjectVersion } from '@quorate/core/backup/bucket-rollback';
+import type { BucketLock, LockSettings, ObjectRetention } from '@quorate/core/backup/object-lock';
 import { AppError } from '@quorate/core/errors/app-error';
 import { canonicalAddress, isLoopbackHost } from '@quorate/core/text/address';
 import { systemClock } from '@quorate/kit/clock';
@@ -17,6 +19,7 @@ import type { ExternalPass } from '@quorate/kit/external-gate';
 import { TunnelAgent } from '@quorate/kit/proxy-request';
 import type { ForwardProxy, ProxySettings } from '@quorate/kit/proxy-settings';
 import { parseRetryAfter } from '@quorate/kit/retry-after';
+import { createLockOperations } from './object-lock';
 import { isObjectNotFound, toObjectStoreError } from './object-store-failure';
 import {
   type BucketContext,
@@ -26,6 +29,7 @@ import {
   type UploadOptions,
   type UploadStream,
 } from './object-upload';
+import { copyVersion, isVersioned, listVersions, removeObject } from './object-versions';
 
 export type ObjectStoreOptions = {
   readonly endpoint: string;
@@ -38,6 +42,8 @@ export type ObjectStoreOptions = {
   /** The trusted CA certificates for the endpoint, or null to use the default CAs. */
   readonly caPem: string | null;
   readonly proxySettings: ProxySettings;
+  /** Decides on the S3 Object Lock of new objects. Without this option, the client requests no locks. */
+  readonly lock?: LockSettings | undefined;
 };
 
 type ByteRange = { readonly offset: number; readonly length: number };
@@ -76,6 +82,25 @@ export type ObjectStore = {
     prefix: string,
     options: { readonly beforeMs: number; readonly signal: ExternalPass },
   ) => Promise<void>;
+  /** Reads the bucket's Object Lock configuration. The result can be ten minutes old. */
+  readonly readBucketLock: (signal: AbortSignal) => Promise<BucketLock>;
+  /**
+   * Locks an object's current version until the given time, unless it is already locked for that long. Returns the end of
+   * the lock in Unix milliseconds, or null if the object does not exist.
+   */
+  readonly extendLock: (key: string, retention: ObjectRetention, signal: ExternalPass) => Promise<number | null>;
+  /** Returns true if the bucket keeps the earlier versions of deleted and overwritten objects. */
+  readonly isVersioned: (signal: AbortSignal) => Promise<boolean>;
+  /** Calls `visit` with the versions and delete markers of each key below a prefix. */
+  readonly listVersions: (
+    prefix: string,
+    visit: (history: ObjectHistory) => void,
+    signal: AbortSignal,
+  ) => Promise<void>;
+  /** Permanently deletes a version or a delete marker. */
+  readonly removeVersion: (key: string, versionId: string, signal: ExternalPass) => Promise<void>;
+  /** Makes a copy of an earlier version the current version. The data does not leave the store. */
+  readonly copyVersion: (key: string, version: ObjectVersion, signal: ExternalPass) => Promise<void>;
   readonly close: () => void;
 };
 
@@ -106,22 +131,14 @@ export const openObjectStore = async (options: ObjectStoreOptions): Promise<Obje
       throw toObjectStoreError(error, store);
     }
   };
-  const getObjectBody = async (Key: string, signal: AbortSignal, range?: ByteRange): Promise<Readable | null> => {
-    const Range = range && `bytes=${range.offset}-${range.offset + range.length - 1}`;
-    try {
-      const { Body } = await client.send(new sdk.GetObjectCommand({ Bucket, Key, Range }), { abortSignal: signal });
-      return Body instanceof Readable ? Body : null;
-    } catch (error) {
-      if (isObjectNotFound(error)) return null;
-      if (error instanceof Error && error.name === 'InvalidRange') return Readable.from([]);
-      throw error;
-    }
-  };
-  const uploader = createUploader({ sdk, client, bucket: Bucket });
+  const context = { sdk, client, bucket: Bucket };
+  const locks = createLockOperations(context, options.lock);
+  const uploader = createUploader({ ...context, getLockParameters: locks.getParameters });
   const put = (object: { Key: string; Body: Buffer; ContentType: string }, signal: AbortSignal) =>
     withErrorMapping(signal, async () => {
       const ContentMD5 = createHash('md5').update(object.Body).digest('base64');
-      await client.send(new sdk.PutObjectCommand({ Bucket, ...object, ContentMD5 }), { abortSignal: signal });
+      const lock = await locks.getParameters(object.Key, signal);
+      await client.send(new sdk.PutObjectCommand({ Bucket, ...object, ...lock, ContentMD5 }), { abortSignal: signal });
     });
 
   return {
@@ -133,7 +150,7 @@ export const openObjectStore = async (options: ObjectStoreOptions): Promise<Obje
       withErrorMapping(options.signal, () => uploader.sendStream(key, stream, options)),
     getText: (key, signal) =>
       withErrorMapping(signal, async () => {
-        const body = await getObjectBody(key, signal);
+        const body = await getObjectBody(context, { key }, signal);
         if (body === null) return null;
         const chunks: Uint8Array[] = [];
         let remainingBytes = TEXT_MAX_BYTES;
@@ -146,7 +163,7 @@ export const openObjectStore = async (options: ObjectStoreOptions): Promise<Obje
       }),
     get: async function* (key, signal, range) {
       try {
-        const body = await getObjectBody(key, signal, range);
+        const body = await getObjectBody(context, { key, range }, signal);
         if (body === null) throw objectNotFoundError(key, { host, bucket: Bucket });
         yield* readChunks(body, signal);
       } catch (error) {
@@ -164,14 +181,16 @@ export const openObjectStore = async (options: ObjectStoreOptions): Promise<Obje
         signal,
         async () => (await listAll({ sdk, client }, { Bucket, Prefix, Delimiter: '/' }, signal)).folders,
       ),
-    remove: (key, signal) =>
-      withErrorMapping(signal, async () => {
-        await client
-          .send(new sdk.DeleteObjectCommand({ Bucket, Key: key }), { abortSignal: signal })
-          .catch((error: unknown) => {
-            if (!isObjectNotFound(error)) throw error;
-          });
-      }),
+    remove: (key, signal) => withErrorMapping(signal, () => removeObject(context, { key }, signal)),
+    readBucketLock: (signal) => withErrorMapping(signal, () => locks.readBucketLock(signal)),
+    extendLock: (key, retention, signal) => withErrorMapping(signal, () => locks.extend(key, retention, signal)),
+    isVersioned: (signal) => withErrorMapping(signal, () => isVersioned(context, signal)),
+    listVersions: (prefix, visit, signal) =>
+      withErrorMapping(signal, () => listVersions(context, { prefix, visit }, signal)),
+    removeVersion: (key, versionId, signal) =>
+      withErrorMapping(signal, () => removeObject(context, { key, versionId }, signal)),
+    copyVersion: (key, version, signal) =>
+      withErrorMapping(signal, () => copyVersion(context, { key, version }, signal)),
     abortIncompleteUploads: (prefix, { beforeMs, signal }) =>
       withErrorMapping(signal, () => uploader.abortIncompleteUploads(prefix, { beforeMs, signal })),
     close: () => {
@@ -179,6 +198,22 @@ export const openObjectStore = async (options: ObjectStoreOptions): Promise<Obje
       closed.abort();
     },
   };
+};
+
+const getObjectBody = async (
+  { sdk, client, bucket: Bucket }: BucketContext,
+  { key: Key, range }: { readonly key: string; readonly range?: ByteRange | undefined },
+  abortSignal: AbortSignal,
+): Promise<Readable | null> => {
+  const Range = range && `bytes=${range.offset}-${range.offset + range.length - 1}`;
+  try {
+    const { Body } = await client.send(new sdk.GetObjectCommand({ Bucket, Key, Range }), { abortSignal });
+    return Body instanceof Readable ? Body : null;
+  } catch (error) {
+    if (isObjectNotFound(error)) return null;
+    if (error instanceof Error && error.name === 'InvalidRange') return Readable.from([]);
+    throw error;
+  }
 };
 
 /** NO_PROXY is compared with the host that requests go to, which includes the bucket unless path style is used. */

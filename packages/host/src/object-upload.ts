@@ -5,7 +5,7 @@
 
 import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
-import type { S3Client } from '@aws-sdk/client-s3';
+import type { PutObjectCommandInput, S3Client } from '@aws-sdk/client-s3';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import type { ExternalPass } from '@quorate/kit/external-gate';
@@ -29,6 +29,11 @@ export type UploadOptions = {
 export type Sdk = typeof import('@aws-sdk/client-s3') & Pick<typeof import('@aws-sdk/lib-storage'), 'Upload'>;
 /** The SDK, the client and the bucket that an upload uses. */
 export type BucketContext = { readonly sdk: Sdk; readonly client: S3Client; readonly bucket: string };
+/** The parameters that give a new object an S3 Object Lock. Both are absent for an object without a lock. */
+export type LockParameters = Pick<PutObjectCommandInput, 'ObjectLockMode' | 'ObjectLockRetainUntilDate'>;
+type UploadContext = BucketContext & {
+  readonly getLockParameters: (key: string, signal: AbortSignal) => Promise<LockParameters>;
+};
 type UploadJob = UploadStream & { readonly key: string; readonly metadata: Record<string, string> };
 
 /** S3 requires at least 5 MiB for every part except the last, and allows at most 10,000 parts. */
@@ -41,7 +46,10 @@ const READ_BYTES = 1_048_576;
  */
 const ABORT_TIMEOUT_MS = 10_000;
 
-export const createUploader = (context: BucketContext) => ({
+/** Returns the size of all parts but the last in the upload of an object. */
+export const getPartBytes = (sizeBytes: number): number => Math.max(PART_BYTES, Math.ceil(sizeBytes / PARTS_MAX));
+
+export const createUploader = (context: UploadContext) => ({
   send: (key: string, file: UploadFile, options: UploadOptions): Promise<void> => {
     const { sizeBytes, sha256 } = file;
     return uploadAndVerify(context, { key, content: readVerifiedFile(file), sizeBytes, metadata: { sha256 } }, options);
@@ -91,18 +99,19 @@ async function* readVerifiedFile({ path, sizeBytes, sha256 }: UploadFile): Async
  * `Upload` sends the last part only after the content has ended, and aborts a multipart upload after any failure.
  * Content that fails at its end therefore never becomes an object.
  */
-const uploadAndVerify = async (context: BucketContext, job: UploadJob, options: UploadOptions): Promise<void> => {
+const uploadAndVerify = async (context: UploadContext, job: UploadJob, options: UploadOptions): Promise<void> => {
   const { key: Key, content, sizeBytes, metadata: Metadata } = job;
   const { signal } = options;
   // Abort any upload left by an earlier attempt. No other process uploads this key at the same time.
   if (sizeBytes > PART_BYTES)
     await abortIncompleteUploads(context, Key, { beforeMs: Number.POSITIVE_INFINITY, signal });
+  const lock = await context.getLockParameters(Key, signal);
   const { client, getExpectedEtags } = createUploadClient(context, options);
   const Body = Readable.from(content, { highWaterMark: 1 });
   await new context.sdk.Upload({
     client,
-    params: { Bucket: context.bucket, Key, Body, Metadata, ContentType: 'application/octet-stream' },
-    partSize: Math.max(PART_BYTES, Math.ceil(sizeBytes / PARTS_MAX)),
+    params: { Bucket: context.bucket, Key, Body, Metadata, ContentType: 'application/octet-stream', ...lock },
+    partSize: getPartBytes(sizeBytes),
     queueSize: 1,
   }).done();
   await verifyStoredObject(context, { key: Key, sizeBytes, expectedEtags: getExpectedEtags() }, signal);

@@ -106,7 +106,9 @@ const filesByNeed = {
   ceph: /(ceph|rbd)[^/]*\.(e2e|drill)/,
   debianGuest: /(real-guests|guest-access|vlans|seed-guest)\.(e2e|drill)/,
   debianKernel: /debian-kernel\.drill/,
+  guestfs: /file-restore\.drill/,
   openTofu: /opentofu\.e2e/,
+  seaweedFs: /object-lock\.e2e/,
   docker: /installation\/compose/,
   etcdVersions:
     /(etcd-upgrade|etcd-versions|snapshot-version|\/upgrades?|standbys?|multiple-learners|drills\/restore|documents)\.(e2e|drill)/,

@@ -3,6 +3,7 @@
 import { formatEncoding } from '@quorate/core/backup/format-encoding';
 import { isOffSite } from '@quorate/core/backup/off-site-location';
 import type { BackupStatus, Snapshot } from '@quorate/core/backup/reports';
+import { describeObjectLock } from '@quorate/core/descriptions/object-lock';
 import { formatDuration } from '@quorate/core/text/duration';
 import { formatBytes, formatSeconds, formatTimeAgo, formatTimestamp, formatTimeUntil } from './format';
 import { type DisplayOptions, formatKeyValues, formatTable, sanitizeLine } from './table';
@@ -84,6 +85,7 @@ export const formatBackupStatus = (status: BackupStatus, nowMs: number): string 
     ['latest off-host copy', age(status.newestOffHostAgeMs)],
     ['restore time', status.restoreMs === null ? null : formatDuration(Math.round(status.restoreMs))],
     ['continuous backup', status.continuous === undefined ? null : formatContinuousBackup(status.continuous)],
+    ['Object Lock', formatObjectLock(status)],
   ]);
   if (status.replicas.length === 0)
     return `${details}\nNo replica has reported its backup status yet. Replicas report shortly after they start.\n`;
@@ -115,6 +117,12 @@ export const formatBackupStatus = (status: BackupStatus, nowMs: number): string 
   );
   const notes = [...deliveryLines, ...status.replicas.flatMap(formatFixHints)];
   return `${details}\n${replicas}${notes.length === 0 ? '' : `\n${notes.join('')}`}`;
+};
+
+const formatObjectLock = ({ objectLock, replicas }: BackupStatus): string | null => {
+  if (objectLock === undefined) return replicas.some(({ offSite }) => offSite !== undefined) ? 'off' : null;
+  const { rule, locks, problems } = describeObjectLock(objectLock);
+  return sanitizeLine([rule, ...(locks === null ? [] : [locks]), ...problems].join('; '));
 };
 
 const formatFixHints = ({ replica, lastFailure, offSite }: BackupStatus['replicas'][number]): readonly string[] =>

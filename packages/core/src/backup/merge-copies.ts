@@ -5,6 +5,7 @@
 
 import { AppError } from '../errors/app-error';
 import type { BackupState, CatalogRecord } from './catalog';
+import { summarizeObjectLock } from './object-lock-status';
 import { isOffSite } from './off-site-location';
 import { isFromEarlierGeneration, type Lineage } from './protected-snapshots';
 import type { BackupStatus, Snapshot } from './reports';
@@ -155,12 +156,14 @@ export const computeBackupStatus = (
   const ageOf = (candidate: Candidate | undefined): number | null =>
     candidate === undefined ? null : Math.max(0, nowMs - Date.parse(candidate.at));
   const targetAges = states.filter(({ policy }) => policy.enabled).map(({ policy }) => policy.targetAgeMs);
+  const objectLock = summarizeObjectLock(states, nowMs);
   return {
     replicas: states.map(toReplicaStatus),
     newestVerifiedAgeMs: ageOf(verified),
     newestOffHostAgeMs: ageOf(offHost),
     targetAgeMs: targetAges.length === 0 ? null : Math.min(...targetAges),
     restoreMs: restored?.restoreMs ?? null,
+    ...(objectLock !== null && { objectLock }),
   };
 };
 

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { ContinuousStatusSchema } from './continuous';
 import { SnapshotEncodingSchema } from './encoding';
 import { SnapshotOriginSchema } from './manifest';
+import { ObjectLockStatusSchema } from './object-lock-status';
 import { VerificationCheckSchema } from './verification';
 
 const CheckSchema = z.object({
@@ -118,5 +119,7 @@ export const BackupStatusSchema = z.object({
    * failed. Absent if continuous backup is disabled or has not started.
    */
   continuous: ContinuousStatusSchema.optional(),
+  /** The status of S3 Object Lock. Absent if neither a replica nor the bucket uses it. */
+  objectLock: ObjectLockStatusSchema.optional(),
 });
 export type BackupStatus = z.infer<typeof BackupStatusSchema>;

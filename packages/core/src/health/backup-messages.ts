@@ -1,7 +1,10 @@
 /** The messages of the health checks about cluster backups and the recovery kit. Part of `message-catalog.ts`. */
+import type { ObjectLockStatus } from '../backup/object-lock-status';
+import { MISSING_LOCK_REASONS } from '../backup/object-lock-status';
 import type { Retention, RetentionTier } from '../backup/retention';
 import type { KitProblem } from '../recovery/kit';
 import { formatDuration } from '../text/duration';
+import { formatTime } from '../text/format';
 import { formatList } from './format-list';
 import { formatTimeAgo } from './format-time';
 import type { HealthCheck } from './health-check';
@@ -26,6 +29,9 @@ export type BackupFacts = {
   RECOVERY_KIT_MISSING: Record<string, never>;
   RECOVERY_KIT_OUTDATED: { readonly problem: Exclude<KitProblem, 'never'> };
   BACKUP_OFF_SITE_FAILING: FailureFacts & { readonly place: string };
+  BACKUP_LOCK_MISSING: ObjectLockStatus['missing'][number];
+  BACKUP_LOCK_NOT_EXTENDED: Pick<ObjectLockStatus, 'place' | 'lockedUntil' | 'error'>;
+  BACKUP_LOCK_REDUCED: ObjectLockStatus['reduced'][number];
   BACKUP_PING_FAILING: FailureFacts;
   CONTINUOUS_BACKUP_LAGGING: { readonly place: string; readonly lagMs: number; readonly problem: string | null };
 };
@@ -107,6 +113,31 @@ export const backupMessages = {
     evidence: `${message}; ${formatFailureCount(failuresInRow)}, most recently ${formatTimeAgo(agoMs)}`,
     remedy: `${hint ?? 'Check the object store and the workers.backup.s3 settings.'} "quorate backup policy show" shows where each setting is defined.`,
     subject: name,
+  }),
+  BACKUP_LOCK_MISSING: ({ replica, reason }) => ({
+    severity: 'warning',
+    title: `${replica} does not protect backups with S3 Object Lock.`,
+    impact: "Anyone with the bucket's access key, or with root on a replica, can permanently delete the backups.",
+    evidence: MISSING_LOCK_REASONS[reason],
+    remedy: `Use a bucket with Object Lock, and set workers.backup.object_lock_period in the configuration of ${replica}. To work without locks, set it to 0s.`,
+    subject: replica,
+  }),
+  BACKUP_LOCK_NOT_EXTENDED: ({ place, lockedUntil, error }) => ({
+    severity: 'warning',
+    title: `The Object Locks in ${place ?? 'the object store'} are not being extended.`,
+    impact: 'After its lock ends, an object can be permanently deleted, even if a backup still needs it.',
+    evidence: `${lockedUntil === null ? 'some objects may have no lock' : `the first locks end at ${formatTime(lockedUntil)}`}; ${error ?? 'no replica has finished extending them in time'}`,
+    remedy:
+      'Run "quorate backup status". Check that the replicas can reach the object store, and that the access key can read and set the retention of objects.',
+    subject: null,
+  }),
+  BACKUP_LOCK_REDUCED: ({ replica, place, mode, periodMs }) => ({
+    severity: 'warning',
+    title: `${replica} has stopped or weakened the Object Locks in ${place}.`,
+    impact: 'The existing locks stay until they end. An attacker may be waiting for that time to delete the backups.',
+    evidence: `the replica used ${mode} mode and a period of ${formatDuration(periodMs)}, before the object store or the bucket's default retention changed`,
+    remedy: `Look for changes of the backup policy in the audit log, and check the bucket's default retention. If the change is intended, delete object-lock.json in the data directory of ${replica}.`,
+    subject: replica,
   }),
   BACKUP_PING_FAILING: ({ name, message, failuresInRow, agoMs }) => ({
     severity: 'warning',

@@ -1,6 +1,7 @@
-// The side panels of the Backups page that show the status of each replica and of continuous backup.
+// The side panels of the Backups page that show the status of each replica, continuous backup and Object Lock.
 
 import type { BackupStatus } from '@quorate/core/backup/reports';
+import { describeObjectLock } from '@quorate/core/descriptions/object-lock';
 import type { ReactNode } from 'react';
 import { TimeText } from '../../components/time-text';
 import { formatBytes, formatSpan } from '../../lib/format';
@@ -42,6 +43,28 @@ export const ContinuousPanel = ({
     </div>
   </Panel>
 );
+
+/** Shows how long the objects in the bucket are locked, and why the protection is incomplete. */
+export const ObjectLockPanel = ({ status }: { readonly status: NonNullable<BackupStatus['objectLock']> }) => {
+  const { rule, locks, problems } = describeObjectLock(status);
+  return (
+    <Panel title="Object Lock">
+      <div className="flex flex-col gap-2">
+        {problems.length > 0 ? (
+          <StatusLabel tone="warning">Needs attention</StatusLabel>
+        ) : (
+          <StatusLabel tone={locks === null ? 'info' : 'ok'}>{locks === null ? 'Locking' : 'Locked'}</StatusLabel>
+        )}
+        <dl className="grid grid-cols-[auto_minmax(0,1fr)] gap-x-3 gap-y-1 text-xs wrap-anywhere">
+          {problems.length > 0 && <DetailRow name="Problem">{problems.join(' ')}</DetailRow>}
+          <DetailRow name="Setting">{rule}</DetailRow>
+          {locks !== null && <DetailRow name="Locks">{locks}</DetailRow>}
+          {status.place !== null && <DetailRow name="Destination">{status.place}</DetailRow>}
+        </dl>
+      </div>
+    </Panel>
+  );
+};
 
 const ReplicaItem = ({ replica }: { readonly replica: Replica }) => (
   <li aria-label={replica.replica} className="flex flex-col gap-2 px-4 py-3">

@@ -89,6 +89,10 @@ export const createLocalBackupState = (
         carryOverFollowUps(update, { offSite: state.offSite ?? stored?.offSite, ping: state.ping ?? stored?.ping }),
       );
     },
+    setObjectLock: (objectLock: BackupState['objectLock']): void => {
+      const { objectLock: _previous, ...rest } = state;
+      state = objectLock === undefined ? rest : { ...rest, objectLock };
+    },
     /** Records a new effective policy. */
     setPolicy: (update: Pick<BackupState, 'policy' | 'followedEdit' | 'desiredRetention'>): void => {
       state = { ...state, ...update };

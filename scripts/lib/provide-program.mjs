@@ -1,0 +1,48 @@
+// Provides test programs in `.quorate/tools/bin`, which tests search first. Programs that Debian lacks come from
+// conda-forge, without root.
+import { existsSync, mkdirSync, rmSync, symlinkSync } from 'node:fs';
+import { join, relative } from 'node:path';
+import { capture, which } from './exec.mjs';
+import { etcdBin, toolsDir } from './paths.mjs';
+import { SetupProblem } from './problem.mjs';
+
+/** Links the program whose path `provide` returns, unless the link already exists. */
+export async function linkProgram(name, provide) {
+  const file = join(etcdBin, name);
+  if (existsSync(file)) return;
+  const program = await provide();
+  mkdirSync(etcdBin, { recursive: true });
+  rmSync(file, { force: true });
+  symlinkSync(program.startsWith(toolsDir) ? relative(etcdBin, program) : program, file);
+}
+
+/**
+ * Links an installed program, or else downloads it from conda-forge.
+ *
+ * @param {{ program: string, title: string, spec: string, log: (line: string) => void }} options `spec` is the package
+ *   with its version, and `title` is the name for messages.
+ * @throws {SetupProblem} if the program is missing and cannot be downloaded
+ */
+export function ensureCondaProgram(options) {
+  return linkProgram(options.program, () => which(options.program) ?? download(options));
+}
+
+/** Provides SeaweedFS, the S3 server of the Object Lock drill. Throws as `ensureCondaProgram` does. */
+export function ensureSeaweedFs({ log }) {
+  return ensureCondaProgram({ program: 'weed', title: 'SeaweedFS', spec: 'seaweedfs=4.18', log });
+}
+
+async function download({ program, title, spec, log }) {
+  const conda = ['micromamba', 'mamba', 'conda'].find((name) => which(name) !== undefined);
+  if (conda === undefined)
+    throw new SetupProblem(`${title} was not found`, {
+      detail: `Add "${program}" to the PATH, or install micromamba or conda so that setup can download ${title}.`,
+    });
+  log(`downloading ${title} from conda-forge`);
+  const prefix = join(toolsDir, title.toLowerCase());
+  rmSync(prefix, { recursive: true, force: true });
+  const args = ['create', '--yes', '--prefix', prefix, '--override-channels', '-c', 'conda-forge', spec];
+  const { status, stderr } = await capture(conda, args);
+  if (status !== 0) throw new SetupProblem(`${conda} failed to download ${title}`, { detail: stderr.trim() });
+  return join(prefix, 'bin', program);
+}
