@@ -98,7 +98,7 @@ describe.skipIf(installedQemu === null)('a developer', () => {
     'follows the jobs of a backup',
     async () => {
       const { id } = JSON.parse(await developer('vm backup create web --node n1 --no-verify --json'));
-      await developer(`vm backup restore ${id} --name restored`);
+      await developer(`vm backup restore ${id} --name restored --copy-first`);
       const path = join(quorated.directory, 'second');
       await mkdir(path);
       await admin(`pool create second --node n1 --path ${path}`);

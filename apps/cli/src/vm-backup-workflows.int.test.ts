@@ -1,6 +1,16 @@
 /** In-place restores and VM backup policies from the command line, on one real replica that runs QEMU. */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { randomBytes } from 'node:crypto';
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { killQemusUnder } from '@quorate/agent/testing/test-node';
@@ -205,6 +215,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backup w
         'requires confirmation',
       );
       expect(await outputOf(`${restore} --delete-snapshots --start --yes`)).toContain('The VM is running.');
+      await outputOf('vm backup wait web');
 
       const restored = await getVm('web');
       expect(restored).toMatchObject({
@@ -217,6 +228,42 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backup w
       expect(await listEventTypes('web')).toContain('vm.restored');
       expect(await errorOf(`${restore} --yes`)).toContain('must be stopped');
       await outputOf('vm delete web --yes');
+    });
+
+    it('keeps the backup and the old disks while the copy cannot finish, and is undone', EXTENDED, async () => {
+      await createVm('wiki', '--disk', '8M');
+      writeFileSync(join(root, 'random'), randomBytes(4 * MIB));
+      execFileSync('qemu-io', ['-c', `write -s ${join(root, 'random')} 2M 4M`, await getDiskPath('wiki', 0)]);
+      const backup = await backUp('wiki');
+      await writePattern('wiki', 0, 7);
+      const oldFiles = listDiskFiles('wiki');
+      const files = readdirSync(join(root, 'vault'), { recursive: true }).map((name) => join(root, 'vault', `${name}`));
+      const pack = files.find((path) => statSync(path).size > 3 * MIB) ?? expect.fail('no pack has the random data');
+      const intact = readFileSync(pack);
+      const replacePack = (content: Buffer): void => {
+        rmSync(pack);
+        writeFileSync(pack, content);
+      };
+      replacePack(Buffer.from(intact).fill(0, 2 * MIB, 2 * MIB + 100));
+
+      await outputOf(`vm backup restore ${backup} --in-place --yes`);
+      expect(await errorOf('vm backup wait wiki')).toContain('quorate vm backup undo wiki');
+      expect(await getStatus('wiki')).toMatchObject({ restore: { backup, state: 'failed', canUndo: true } });
+      expect(await errorOf(`vm backup delete ${backup} --yes`)).toContain('VM wiki is still being restored');
+      for (const command of [
+        'snapshot create wiki now',
+        'clone wiki copy',
+        'resize wiki 16M',
+        'migrate wiki --pool slow',
+      ])
+        expect(await errorOf(`vm ${command}`), command).toContain('is still being restored');
+
+      await outputOf('vm backup undo wiki --yes');
+      replacePack(intact);
+      expect(await hasPattern('wiki', 0, 7)).toBe(true);
+      await expect.poll(() => listDiskFiles('wiki'), POLL).toEqual(oldFiles);
+      expect(await errorOf('vm backup undo wiki --yes')).toContain('has no earlier disks');
+      await outputOf('vm delete wiki --yes');
     });
 
     it('handles disks that were added, deleted or resized, and keeps each disk in its pool', EXTENDED, async () => {
@@ -236,14 +283,14 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backup w
 
       const preview = await errorOf(`vm backup restore ${backup} --in-place`);
       expect(preview).toMatch(
-        /Disk 1 .* from 8.* to 4.*Disk 2 .* created in pool fast.*Disk 3 .* detached.*"Profile" has changed/,
+        /Disk 1 .* from 8.* to 4.*Disk 2 .* created in pool slow.*Disk 3 .* detached.*"Profile" has changed/,
       );
       expect(await hasPattern('db', 1, 9)).toBe(true);
-      await outputOf(`vm backup restore ${backup} --in-place --yes`);
+      await outputOf(`vm backup restore ${backup} --in-place --yes --copy-first`);
 
       expect(await getStatus('db')).toMatchObject({
         state: 'stopped',
-        disks: [{ pool: 'fast' }, { pool: 'slow', sizeBytes: 4 * MIB }, { slot: 2 }],
+        disks: [{ pool: 'fast' }, { pool: 'slow', sizeBytes: 4 * MIB }, { slot: 2, pool: 'slow' }],
         unusedDisks: [{ slot: 3 }],
       });
       for (const slot of [1, 2, 3]) expect(await hasPattern('db', slot, slot)).toBe(true);
@@ -257,7 +304,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backup w
       async () => {
         await createVm('mail');
         await outputOf('vm disk create mail 8M');
-        const restore = `vm backup restore ${await backUp('mail')} --in-place --yes`;
+        const restore = `vm backup restore ${await backUp('mail')} --in-place --yes --copy-first`;
         await writePattern('mail', 0, 7);
         const files = listDiskFiles('mail');
         renameSync(join(root, 'vault'), join(root, 'unmounted'));

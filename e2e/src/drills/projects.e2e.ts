@@ -100,6 +100,7 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('projects', { 
     expect((await tryIn('blog', restore)).stderr).toContain('NOT_FOUND');
     await runIn('shop', restore);
     expect(await guest('db.shop', 'echo $(hostname) $(cat /home/data)')).toBe('db orders');
+    await runIn('shop', 'vm backup wait db');
     await serveName('db.shop');
     await expectIsolation();
   });
@@ -159,7 +160,7 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('projects', { 
     await runIn(project, `vm create second --image ${image} --memory 16M --node a --no-start --label app=web`);
     await runIn(project, `vm clone second ${name} --start`);
     await runIn(project, `vm migrate ${name} b`);
-    await runIn(project, `vm snapshot create ${name} ${name}`);
+    await runIn(project, `vm snapshot create ${name} ${name} --memory`);
     await runIn(project, `vm snapshot revert ${name} ${name} --yes`);
     await runIn(project, 'vm delete second --yes');
     const spec = { selector: 'app=web', schedule: { cron: '0 0 1 1 *' }, destination: { node: 'a' } };

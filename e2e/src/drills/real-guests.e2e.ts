@@ -23,7 +23,7 @@ import {
 import { connectToVm, createSshGuest, expectCopyOf, type Identity } from '../guests/ssh-guest';
 import { hasNamespaces } from '../harness/namespaces';
 import { canRunOverlay } from '../harness/overlay-requirements';
-import { hasQemu } from '../harness/vm-processes';
+import { hasQemu, withSpareMonitor } from '../harness/vm-processes';
 
 const STATIC_ADDRESS = `${OFFICE_PREFIX}.50`;
 const KEY_OPTIONS = 'no-agent-forwarding,environment="NOTE=a b"';
@@ -47,6 +47,14 @@ describe.runIf(canRun)('a Debian guest', { timeout: 2 * STEP_MS }, () => {
   const cluster = useGuestCluster('real-guests');
   const { file, quorate, getVm, getVmStatus } = cluster;
   const connect = (userAndHost: string, key?: string) => createSshGuest(cluster, `ssh ${userAndHost}`, key);
+
+  /** Limits the copy of the first disk to this many bytes per second. 0 removes the limit. */
+  const limitRestoreSpeed = async (vm: string, speed: number): Promise<void> => {
+    const { pid } = await getVmStatus(vm);
+    const setSpeed = () =>
+      withSpareMonitor(`/proc/${pid}/cwd`, (run) => run('block-job-set-speed', { device: 'restore-disk0', speed }));
+    await expect.poll(setSpeed, { timeout: 10_000, interval: 20 }).toEqual({});
+  };
 
   /** Defines a part whose steps depend on each other. Steps after a failed step are skipped. */
   const definePart = (title: string, defineSteps: (step: DefineStep) => void) =>
@@ -107,13 +115,17 @@ describe.runIf(canRun)('a Debian guest', { timeout: 2 * STEP_MS }, () => {
       });
     });
 
-    step('is deleted, and restored from a frozen backup with its identity, variables and TPM', async () => {
+    step('is deleted, and boots with its identity, variables and TPM while its restore is still copying', async () => {
       await quorate('vm delete secure --yes');
       await quorate(`vm backup restore ${backupId} --start`);
+      await limitRestoreSpeed('secure', 1);
       const restored = await connectToVm(cluster, 'secure');
       expect(await restored.waitForBoot()).toEqual(original);
       await state.expectWord(restored, 'kept');
       await state.write(restored, 'copy');
+      expect((await getVmStatus('secure')).restore, 'the login happened during the copy').toBeDefined();
+      await limitRestoreSpeed('secure', 0);
+      await quorate('vm backup wait secure');
       await quorate('vm stop secure --timeout 10m');
     });
 

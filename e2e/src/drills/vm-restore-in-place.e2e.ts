@@ -41,6 +41,7 @@ describe.skipIf(!hasQemu())('restore in place', { timeout: 180_000 }, () => {
       execFileSync('qemu-io', ['-c', `write -P ${byte} ${REGION}`, poolPath(volume)]);
   };
   const expectDisks = async (byte: number): Promise<void> => {
+    await runCli('vm backup wait web');
     const volumes = await getVolumes();
     await expect.poll(listDiskFiles, POLL).toEqual(volumes);
     const read = (volume: string) => spawnSync('qemu-io', ['-rU', '-c', `read -P ${byte} ${REGION}`, poolPath(volume)]);
@@ -51,13 +52,13 @@ describe.skipIf(!hasQemu())('restore in place', { timeout: 180_000 }, () => {
     replica().start(failpoint === undefined ? {} : { env: { QUORATE_FAILPOINT: failpoint } });
     await replica().waitReady({ timeoutMs: POLL.timeout });
   };
-  const requestRestore = async (): Promise<string> => {
+  const requestRestore = async (copyFirst = false): Promise<string> => {
     // The console log comes from the node, so it is available once the agent has connected.
     await expect.poll(() => replica().query('vms.consoleLog', { name: 'web' }), POLL).toBeDefined();
     await helpers().waitForNodeState(node.name, 'ready');
     await fillDisks(CURRENT);
-    return VmTaskSchema.parse(await replica().mutate('vmBackups.restoreInPlace', { id: backupId, confirm: 'web' }))
-      .jobId;
+    const input = { id: backupId, confirm: 'web', copyFirst };
+    return VmTaskSchema.parse(await replica().mutate('vmBackups.restoreInPlace', input)).jobId;
   };
   /** Kills the agent as soon as the first of the two new disks is complete. */
   const killAgentWhileWriting = async (): Promise<void> => {
@@ -78,24 +79,25 @@ describe.skipIf(!hasQemu())('restore in place', { timeout: 180_000 }, () => {
     backupId = JSON.parse(await runCli('vm backup create web --node node-b --no-verify --json')).id;
   });
 
-  it.each(['recorded', 'written', 'switched', 'deleting'])(
-    'finishes once if the daemon is killed at "%s"',
-    async (step) => {
-      const countRestores = async () =>
-        (await helpers().events('web')).filter(({ type }) => type === 'vm.restored').length;
-      await restartReplica(`restore-in-place.${step}`);
-      const before = await countRestores();
-      const jobId = await requestRestore();
-      await expect.poll(() => replica().isRunning(), POLL).toBe(false);
-      await restartReplica();
-      await runCli(`job wait ${jobId}`);
-      await expectDisks(BACKED_UP);
-      expect(await countRestores()).toBe(before + 1);
-    },
-  );
+  it.each([
+    ...['recorded', 'written', 'switched', 'deleting'].map((step) => `restore-in-place.${step}`),
+    'restore-copy.copying',
+    'restore-copy.complete',
+  ])('finishes once if the daemon is killed at "%s"', async (step) => {
+    const countRestores = async () =>
+      (await helpers().events('web')).filter(({ type }) => type === 'vm.restored').length;
+    await restartReplica(step);
+    const before = await countRestores();
+    const jobId = await requestRestore();
+    await expect.poll(() => replica().isRunning(), POLL).toBe(false);
+    await restartReplica();
+    await runCli(`job wait ${jobId}`);
+    await expectDisks(BACKED_UP);
+    expect(await countRestores()).toBe(before + 1);
+  });
 
   it('finishes if the agent is killed while it writes the disks', async () => {
-    const jobId = await requestRestore();
+    const jobId = await requestRestore(true);
     await killAgentWhileWriting();
     node.start();
     await runCli(`job wait ${jobId}`);
@@ -103,7 +105,7 @@ describe.skipIf(!hasQemu())('restore in place', { timeout: 180_000 }, () => {
   });
 
   it('keeps the old disks if the job is canceled while the agent is down, and rejects a retry', async () => {
-    const jobId = await requestRestore();
+    const jobId = await requestRestore(true);
     await killAgentWhileWriting();
     await replica().mutate('jobs.cancel', { id: jobId });
     await restartReplica();

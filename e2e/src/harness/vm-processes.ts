@@ -45,7 +45,9 @@ export const findNodeProcesses = (root: string): readonly NodeProcess[] => {
       // The unpacked QEMU 10 is an argument of its own dynamic loader. See scripts/lib/qemu-10.mjs.
       const isLoader = path.basename(binary).startsWith('ld-linux');
       const command = isLoader ? readFileSync(`/proc/${pid}/cmdline`, 'utf8') : binary;
-      const isVm = command.includes('/qemu-system-');
+      // An instant restore copies the disks of a stopped VM with a QEMU that has no guest.
+      const isCopy = readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes('qmp-restore.sock');
+      const isVm = command.includes('/qemu-system-') && !isCopy;
       return isVm || binary === process.execPath ? [{ pid: Number(pid), dir, isVm }] : [];
     } catch {
       // The process has exited or belongs to another user.

@@ -63,6 +63,7 @@ export const checkTransfersUnderSystemd = async ({ replica, replicaNode, agent }
     const [latest] = ListVmBackupsOutputSchema.parse(JSON.parse(await quorate('vm backup list data -o json'))).backups;
     if (!latest?.isIncremental) throw new Error(`the second backup is not incremental: ${JSON.stringify(latest)}`);
     await quorate(`vm backup restore ${latest.id} --name restored --node ${agent.name}`);
+    await quorate('vm backup wait restored');
     await quorate('vm stop data');
     await agent.runOrThrow(`qemu-img compare ${getDiskPattern('data')} ${getDiskPattern('restored')}`);
     for (const name of ['data', 'restored']) await quorate(`vm delete ${name} --yes`);

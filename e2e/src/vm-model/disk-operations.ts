@@ -26,10 +26,10 @@ const detachAll = ({ disks }: ModelVm): Disk[] => disks.map((disk) => ({ ...disk
 
 export const snapshot = onVm(
   (vm) => vm.snapshots.length < MAX_SNAPSHOTS,
-  (vm, { api, model, number }) => {
-    const added = { name: `s${number}`, hasMemory: vm.isRunning, disks: listAttached(vm) };
+  (vm, { api, model, number, pick }) => {
+    const added = { name: `s${number}`, hasMemory: vm.isRunning && pick([true, false]), disks: listAttached(vm) };
     return {
-      request: toRequest(api.vms.snapshot, { name: vm.name, snapshot: added.name }),
+      request: toRequest(api.vms.snapshot, { name: vm.name, snapshot: added.name, memory: added.hasMemory }),
       after: withChangedVm(model, vm, { snapshots: [...vm.snapshots, added] }),
     };
   },
@@ -124,11 +124,16 @@ export const restoreInPlace = onVm(
   (vm, { api, model, pick }) => {
     const { id, vm: saved } = pick(listOwnBackups(vm, model));
     const restored = listAttached(saved).map((disk) => {
-      const { pool } = findDisk(vm.disks, disk.slot) ?? vm.disks[0] ?? disk;
+      const { pool } = findDisk(vm.disks, disk.slot) ?? disk;
       return { ...disk, pool };
     });
     return {
-      request: toRequest(api.vmBackups.restoreInPlace, { id: id ?? '', confirm: vm.name, deleteSnapshots: true }),
+      request: toRequest(api.vmBackups.restoreInPlace, {
+        id: id ?? '',
+        confirm: vm.name,
+        deleteSnapshots: true,
+        copyFirst: true,
+      }),
       after: withChangedVm(model, vm, { disks: mergeDisks(detachAll(vm), restored), snapshots: [] }),
     };
   },

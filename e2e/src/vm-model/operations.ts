@@ -124,7 +124,7 @@ const stop = onVm(
 );
 
 const clone = onVm(
-  (vm, model) => !vm.isRunning && hasCapacity(model),
+  (_vm, model) => hasCapacity(model),
   (vm, context) => {
     const { api, model, pick } = context;
     const copy = { name: pickFreeName(context, vm.project), isRunning: pick([true, false]), isIsolated: true };
@@ -196,7 +196,15 @@ const restoreAsCopy: Operation['plan'] = (context) => {
   const { id, vm } = pick(model.backups);
   const pool = pick(POOLS);
   const copy = { name: pickFreeName(context, vm.project), node: pick(NODES), isRunning: pick([true, false]) };
-  const input = { id: id ?? '', as: copy.name, newIdentity: true, node: copy.node, pool, start: copy.isRunning };
+  const input = {
+    id: id ?? '',
+    as: copy.name,
+    newIdentity: true,
+    node: copy.node,
+    pool,
+    start: copy.isRunning,
+    copyFirst: true,
+  };
   const disks = listAttached(vm).map((disk) => ({ ...disk, pool }));
   return {
     request: toRequest(api.vmBackups.restore, input),

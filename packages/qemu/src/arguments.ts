@@ -15,6 +15,10 @@ export const FILES = {
   /** The channel to the QEMU guest agent. */
   guestAgent: 'guest-agent.sock',
   incoming: 'incoming.sock',
+  /** The NBD server from which QEMU reads the backup during an instant restore. */
+  restoreSource: 'restore.sock',
+  /** The monitor of the process that copies the disks of a stopped VM from its backup. */
+  restoreMonitor: 'qmp-restore.sock',
   /** Contains the key of an RBD pool while a running QEMU opens a volume in that pool. */
   cephConfig: 'ceph.conf',
   consoleLog: 'console.log',
@@ -27,6 +31,9 @@ export const FILES = {
 
 /** Returns the QMP block node name of the disk in a slot. */
 export const diskNode = (slot: number): string => `disk${slot}`;
+
+/** Returns the block node of the backup from which the disk in a slot is being restored. */
+export const restoreSourceNode = (slot: number): string => `restore-source${slot}`;
 
 /** Returns the disk's node for a node that a backup has added to that disk. Any other name is returned unchanged. */
 export const withoutBackupPrefix = (node: string): string => node.replace(/^backup-[a-z]+-/, '');

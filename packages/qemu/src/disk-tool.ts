@@ -22,6 +22,7 @@ type Conversion = {
   readonly base: Base | null;
   readonly isTargetEmpty?: boolean;
 };
+type Bitmap = { readonly name: string; readonly granularityBytes: number | null };
 type ProgressOptions = { readonly signal: AbortSignal; readonly onPercent?: (percent: number) => void };
 
 const SHORT_TIMEOUT_MS = 60_000;
@@ -39,11 +40,7 @@ const InfoSchema = z.object({
   'format-specific': z.object({ data: z.object({ 'data-file': z.string().optional() }) }).optional(),
 });
 
-/**
- * Creates the disk tool. Its methods throw QEMU_MISSING, POOL_FULL, QEMU_FAILED, or IN_USE if a process has the disk
- * open.
- */
-export const createDiskTool = (searchPath: string) => {
+const createRunners = (searchPath: string) => {
   const runTool = (program: string, args: readonly string[], options: ExecOptions): Promise<ExecResult> =>
     abortOnHang(args, options.signal, (signal) =>
       exec(program, args, { timeoutMs: SHORT_TIMEOUT_MS, env: { PATH: searchPath }, ...options, signal }),
@@ -60,14 +57,24 @@ export const createDiskTool = (searchPath: string) => {
     runTool('qemu-io', ['-f', 'raw', '-c', 'quit', path], { signal });
   const info = ({ path, format }: Disk, signal: AbortSignal) =>
     runTool('qemu-img', ['info', '-f', format, '--output=json', path], { signal });
+  return { runTool, runQemuImg, openForWriting, info };
+};
+
+/**
+ * Creates the disk tool. Its methods throw QEMU_MISSING, POOL_FULL, QEMU_FAILED, or IN_USE if a process has the disk
+ * open.
+ */
+export const createDiskTool = (searchPath: string) => {
+  const { runTool, runQemuImg, openForWriting, info } = createRunners(searchPath);
   return {
     /**
      * Creates an empty disk with `qemu-img create` and flushes it. An existing file is overwritten, and a new file gets
      * mode 0600. The base is not opened, so it does not have to exist yet.
      */
     create: async ({ path, format, sizeBytes, base, clusterBytes }: NewDisk, signal: AbortSignal): Promise<void> => {
-      const backing = base === null ? [] : ['-u', '-b', base.name, '-F', base.format, ...OVERLAY_OPTIONS];
-      const cluster = clusterBytes === undefined ? [] : ['-o', `cluster_size=${clusterBytes}`];
+      const backing = base === null ? [] : ['-u', '-b', base.name, '-F', base.format];
+      const defaultCluster = base === null ? [] : OVERLAY_OPTIONS;
+      const cluster = clusterBytes === undefined ? defaultCluster : ['-o', `cluster_size=${clusterBytes}`];
       // If qemu-img created the file, other users could read it.
       const file = await open(path, 'w', 0o600);
       try {
@@ -90,6 +97,17 @@ export const createDiskTool = (searchPath: string) => {
       const formats = ['-f', from.format, '-O', to.format, ...(isTargetEmpty ? ['-n', '--target-is-zero'] : [])];
       const args = ['convert', '-p', '-t', 'writeback', ...formats, ...backing, from.path, to.path];
       return runQemuImg(args, { signal, timeoutMs: LONG_TIMEOUT_MS, onOutput });
+    },
+    /** Discards everything after the first `sizeBytes` bytes of a disk. */
+    shrink: ({ path, format }: Disk, sizeBytes: number, signal: AbortSignal): Promise<void> =>
+      runQemuImg(['resize', '-q', '--shrink', '-f', format, path, String(sizeBytes)], {
+        signal,
+        timeoutMs: LONG_TIMEOUT_MS,
+      }),
+    /** Adds an empty dirty bitmap to a qcow2 file, or removes a bitmap if `granularityBytes` is null. */
+    setBitmap: (path: string, { name, granularityBytes }: Bitmap, signal: AbortSignal): Promise<void> => {
+      const action = granularityBytes === null ? ['--remove'] : ['--add', '-g', String(granularityBytes)];
+      return runQemuImg(['bitmap', ...action, '-f', 'qcow2', path, name], { signal });
     },
     /** Returns the size in bytes that a guest sees. */
     readSize: async (disk: Disk, signal: AbortSignal): Promise<number> => {

@@ -21,12 +21,14 @@ import {
 import type { Qmp } from '@quorate/qemu/qmp';
 import { createSerial, type Serial } from '@quorate/qemu/serial';
 import { z } from 'zod';
-import { type ActiveRun, compareWithRun, describeDiskError, type ObservedState, QEMU_STATES } from './active-run';
+import { type ActiveRun, compareWithRun, isCausedByAgent, type ObservedState, observeState } from './active-run';
 import type { VmContext } from './deps';
 import { withReservedSpace } from './full-pool';
 import type { LocalVmRecord } from './record';
 import { releaseRunResources } from './release-run';
+import { createRestoreState } from './restore-state';
 import { createSampleBuffer } from './samples';
+import { exportBitmapsAtShutdown } from './stored-bitmaps';
 
 const QUIT_TIMEOUT_MS = 3_000;
 const KILL_TIMEOUT_MS = 30_000;
@@ -46,6 +48,7 @@ export class ManagedVm {
   migrationAbort = new AbortController();
   /** When the guest resumed after its last migration, on the monotonic clock. */
   migrationResumedAtMs: number | null = null;
+  readonly restore = createRestoreState(() => this.context.onStatusChange());
   readonly dir: string;
   readonly serial: Serial;
   readonly context: VmContext;
@@ -85,6 +88,7 @@ export class ManagedVm {
       ...compareWithRun(this.activeRun, spec, this.context),
       change: this.record.change,
       guestAgent: this.activeRun?.guestAgent?.getReport(),
+      restore: this.restore.getReport(spec),
     };
   }
 
@@ -124,6 +128,7 @@ export class ManagedVm {
     const abort = (): void => operation.abort(callerSignal.reason);
     callerSignal.addEventListener('abort', abort, { once: true });
     this.pending.add(operation);
+    this.restore.yieldLock();
     try {
       return await this.operationLock(async () => {
         if (fence !== null) this.checkFence(fence);
@@ -301,12 +306,12 @@ export class ManagedVm {
     const { status } = StatusSchema.parse(
       await qmp.run('query-status', {}, { timeoutMs: null, ...(signal === NEVER_ABORTED ? {} : { signal }) }),
     );
-    const observed = status === 'io-error' ? await describeDiskError(qmp, activeRun) : QEMU_STATES[status];
+    const observed = await observeState(qmp, activeRun, status);
     if (activeRun === null || this.activeRun !== activeRun || activeRun.exitHandled !== null) return status;
     if (this.transientState === 'unresponsive') this.setTransientState(null);
-    const isPausedByAgent = this.record.run?.isPausedForSnapshot || this.record.state === 'out-of-space';
-    if (status === 'paused' && isPausedByAgent) return status;
-    if (status === 'shutdown')
+    if (isCausedByAgent(status, this.record)) return status;
+    if (status === 'shutdown') await exportBitmapsAtShutdown(this, activeRun);
+    if (status === 'shutdown' && this.activeRun === activeRun)
       await this.terminate(activeRun.requestedExit ?? { state: 'powered-off', needsReport: true });
     else if (observed !== undefined && observed.state !== this.record.state) await this.setState(observed);
     if (observed?.state === 'panicked') this.context.onPanic(this.record.spec.id);

@@ -29,6 +29,8 @@ import { isPoolFull, poolFullError } from './full-pool';
 import type { ManagedVm } from './managed-vm';
 import { startSampling } from './periodic-tasks';
 import { releaseRunResources } from './release-run';
+import { waitForRestoreSource } from './restore-disks';
+import { takeStoredBitmaps } from './stored-bitmaps';
 
 const LAUNCH_TIMEOUT_MS = 60_000;
 /** The power button is pressed repeatedly, because a guest that is still booting ignores it. */
@@ -108,10 +110,12 @@ export const launch = async (
       const tool = createDiskTool(dirname(requireQemu(context).img));
       await waitForDiskLocks(context, spec, { tool, signal, progress: options.progress });
     }
+    await waitForRestoreSource(vm, spec, signal);
     const devices = await prepareDevices({ context, dir, spec, accel, bootIso, isIncoming, signal });
     const { writableVolumes, readOnlyVolumes, hostDevices } = devices;
     const needsActivation = DEVICES.some((device) => device.needsActivation?.(spec));
-    const startsImmediately = onStarted === undefined && !spec.ha && !needsClientRecords(spec) && !needsActivation;
+    const loadBitmaps = await takeStoredBitmaps(vm, { spec, isIncoming });
+    const startsImmediately = !(onStarted || loadBitmaps || spec.ha || needsClientRecords(spec) || needsActivation);
     const command = [
       system,
       ...buildQemuArguments({
@@ -140,6 +144,7 @@ export const launch = async (
     await requireCpuFeatures(qmp, spec);
     for (const device of DEVICES) await device.activate?.(context, run, signal);
     for (const device of DEVICES) await device.attach?.(vm, qmp, spec);
+    await loadBitmaps?.(qmp);
     if (!startsImmediately) await (onStarted === undefined ? claimAndResume(vm, signal) : onStarted(qmp));
     startSampling(vm);
   } catch (error) {
@@ -317,7 +322,7 @@ export const reset = async (vm: ManagedVm, signal: AbortSignal): Promise<void> =
   try {
     await qmp.run('system_reset', {}, { signal });
     // QEMU responds before it has performed the reset, and a paused guest does not resume automatically afterward.
-    await qmp.until(async () => isReset || null, { everyMs: 1_000 });
+    await qmp.until(async () => isReset || null, { signal, everyMs: 1_000 });
   } finally {
     unlisten();
   }
@@ -328,9 +333,10 @@ export const reset = async (vm: ManagedVm, signal: AbortSignal): Promise<void> =
 /**
  * Pauses the guest.
  *
- * @throws AppError `VM_STATE` unless the VM is running or already paused.
+ * @throws AppError `VM_STATE` unless the VM is running or already paused, or the errors of `waitForRestoreSource`.
  */
 export const pause = async (vm: ManagedVm, signal: AbortSignal): Promise<void> => {
+  if (vm.status().state === 'running') await waitForRestoreSource(vm, vm.record.spec, signal);
   await requireMonitorInState(vm, ['running', 'paused'], 'only a running VM can be paused').run('stop', {}, { signal });
   const status = await vm.refreshState(signal);
   // The space guard has paused the guest at the same time, and would resume it later.

@@ -31,6 +31,7 @@ import { restartAfterPanic } from './panic';
 import { interruptForForcedStop, pause, reset, resume, start, stop } from './power';
 import { reattach, restartAfterReboot } from './reattach';
 import { openRecordStore } from './record';
+import { createRestoreCopies } from './restore-copy';
 import { revertToSnapshot } from './revert';
 import { getBusyCpus } from './samples';
 import { createSpaceGuard } from './space-guard';
@@ -77,6 +78,7 @@ export type VmService = {
   /** Returns the VMs whose processes have a monitor, without waiting for their locks. */
   readonly listRunning: () => RunningVm[];
   readonly firmware: FirmwareService;
+  readonly restores: Pick<ReturnType<typeof createRestoreCopies>, 'awaitTurn' | 'copy'>;
 };
 
 /**
@@ -91,15 +93,17 @@ export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promi
     [...vms.values()].flatMap((vm) => (vm.isStored ? [vm.status()] : [])),
   );
   const spaceGuard = createSpaceGuard(agent, deps, () => vms.values());
+  const restores = createRestoreCopies(vms);
   const context: VmContext = {
     onStatusChange: () => {
       reporter.check();
       spaceGuard.wake();
+      restores.wake();
     },
     onPanic: (id) => restartAfterPanic(vms.get(id)),
     ...deps,
     firmware: await startFirmwareService(agent, deps),
-    ...{ logger, clock, signal, callReplica, records, spaceGuard },
+    ...{ logger, clock, signal, callReplica, records, spaceGuard, searchPath: agent.searchPath },
     // The start time of PID 1 is part of the boot ID, because a container restarts without a kernel boot. A simulated
     // host, as in the lab, signals a reboot with the file `boot`.
     boot: `${(await processStartTime(1)) ?? ''}${(await readFileIfExists(join(agent.dir, 'boot'))) ?? ''}`,
@@ -161,6 +165,7 @@ export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promi
           : [],
       ),
     firmware: context.firmware,
+    restores,
   };
 };
 
@@ -209,7 +214,7 @@ const registerChangeCalls = ({ handle }: ServiceContext, { find, get, change }: 
     changeAndGetStatus(input, call, (vm, signal) => revertToSnapshot(vm, input, signal)),
   );
   handleDiskCall(vmCalls.snapshot, (input, call) =>
-    change(input, call.signal, (vm, signal) => createSnapshot(vm, input.name, signal)),
+    change(input, call.signal, (vm, signal) => createSnapshot(vm, input, { ...call, signal })),
   );
   handleDiskCall(vmCalls.deleteSnapshot, async (input, call) => {
     await change(input, call.signal, (vm) => deleteSnapshot(vm, input.name));

@@ -15,6 +15,7 @@ import type { Session } from '../session';
 import { formatTimeAgo } from '../view/format';
 import { formatTable, sanitizeLine } from '../view/table';
 import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { COPY_FIRST_OPTION } from './vm-instant-restore';
 import { followTask, NO_WAIT_OPTION, type TaskOptions, YES_OPTION } from './vm-task';
 
 type RestoreOptions = TaskOptions & {
@@ -22,6 +23,7 @@ type RestoreOptions = TaskOptions & {
   readonly start: boolean;
   readonly scan: boolean;
   readonly fallbackPool?: string;
+  readonly copyFirst?: boolean;
   readonly includeDeleted?: boolean;
 };
 
@@ -81,10 +83,11 @@ const uploadCommand: CommandFactory = (run) =>
       }),
     );
 
-const restore = async (session: Session, { yes, wait, start, scan, fallbackPool, includeDeleted }: RestoreOptions) => {
+const restore = async (session: Session, options: RestoreOptions) => {
+  const { yes, wait, start, scan, fallbackPool, includeDeleted, copyFirst } = options;
   const client = await session.connect();
   const status = await getStatus(client);
-  const request = { lostNodes: status.unreachableNodes, start, scan, fallbackPool, includeDeleted };
+  const request = { lostNodes: status.unreachableNodes, start, scan, fallbackPool, includeDeleted, copyFirst };
   const input = validateInput(RestoreSiteInputSchema, { ...request, confirm: SITE_RESTORE_CONFIRMATION });
   if (!yes) {
     session.terminal.err(
@@ -112,6 +115,7 @@ const restoreCommand: CommandFactory = (run) =>
     ['quorate site restore', 'quorate site restore --fallback-pool local --no-start'],
   )
     .option('--fallback-pool <pool>', 'storage pool for the disks whose own pool is unavailable')
+    .option(...COPY_FIRST_OPTION)
     .option('--include-deleted', 'also restore the deleted VMs that still have backups')
     .option('--no-scan', 'use only the VM backups that are already listed')
     .option('--no-start', 'leave all VMs stopped')

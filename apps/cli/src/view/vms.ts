@@ -2,6 +2,7 @@
 
 import type { ListVmsInput, ListVmsOutput, Vm } from '@quorate/core/api/vms';
 import { listNicAddresses } from '@quorate/core/compute/guest-addresses';
+import { describeRestore } from '@quorate/core/compute/instant-restore';
 import { describeMigration } from '@quorate/core/compute/migration-report';
 import { listPlacementRules, mergePlacementRules, NO_PLACEMENT_RULES } from '@quorate/core/compute/placement-rules';
 import type { TaskKindName } from '@quorate/core/compute/task-kinds';
@@ -51,10 +52,11 @@ const formatStaleness = ({ reportedAt }: VmStatus, nowMs: number): string =>
   reportedAt === null ? 'last known' : `last known, ${formatTimeAgo(reportedAt, nowMs)}`;
 
 const formatStateWithActivity = (status: VmStatus, nowMs: number): string => {
-  const { state, task, isStale } = status;
+  const { state, task, isStale, restore } = status;
   const activity = task === null ? (findUnmetSpec(status)?.summary ?? state) : (ACTIVITIES[task.kind] ?? task.kind);
   const notes = [
     ...(activity === state ? [] : [activity]),
+    ...(restore && task === null ? [`restore ${restore.state}, ${restore.percent}%`] : []),
     ...(isStale && state !== 'unknown' ? [formatStaleness(status, nowMs)] : []),
   ];
   return notes.length === 0 ? state : `${state} (${notes.join('; ')})`;
@@ -232,6 +234,7 @@ export const formatVm = (vm: Vm, nowMs: number): string => {
     ),
     ...VM_SETTING_ENTRIES.map(([name, { label }]) => [label, formatVmSetting(getVmSettings(spec)[name])] as const),
     ...listPlacementRules(placement ?? NO_PLACEMENT_RULES),
+    ['Restore', status.restore ? describeRestore(status.restore) : null],
     ['Violated rule', status.placementProblem ?? null],
     ['Last migration', status.lastMigration ? describeMigration(status.lastMigration) : null],
     ['Relayed because', status.lastMigration?.relayReason ?? null],

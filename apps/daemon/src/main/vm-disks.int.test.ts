@@ -84,7 +84,8 @@ const importIso = async (name: string): Promise<void> => {
 describe.skipIf(installedQemu === null)('VMs with several disks', { timeout: 120_000 }, () => {
   beforeAll(async () => {
     replica = await createLocalReplica('127.0.97.41', 'r0');
-    await replica.serve({ node: NODE, workers: { http_allow_local: true }, vms: { quota_disk_bytes: 64 * MIB } });
+    // A snapshot of 16 MiB of memory counts as 104 MiB until it has been written.
+    await replica.serve({ node: NODE, workers: { http_allow_local: true }, vms: { quota_disk_bytes: 128 * MIB } });
     const dir = join(replica.dataDir, 'h1');
     const path = getPoolDir('r0', 'shared');
     for (const entry of [dir, path]) mkdirSync(entry);
@@ -109,7 +110,7 @@ describe.skipIf(installedQemu === null)('VMs with several disks', { timeout: 120
   it('keeps a detached disk, and refuses to delete it while the guest has it', async () => {
     const disks = [{ image: 'tiny' }, { size: '1MiB' }, { size: '1MiB', pool: 'shared' }];
     await expectJobSucceeds('vms.create', toCreateInput(WEB, { memory: '16MiB', node: 'r0', nics: [], disks }));
-    await expect(mutate('vms.addDisk', { ...WEB, sizeBytes: 64 * MIB })).rejects.toThrow('disk space quota');
+    await expect(mutate('vms.addDisk', { ...WEB, sizeBytes: 128 * MIB })).rejects.toThrow('disk space quota');
     await expect(mutate('vms.detachDisk', { ...WEB, disk: 0 })).rejects.toThrow('system disk');
     await expect(mutate('vms.deleteDisk', { ...WEB, disk: 1, confirm: 'web' })).rejects.toThrow('is attached');
     for (const slot of [1, 2]) await writePattern(slot);
@@ -138,7 +139,7 @@ describe.skipIf(installedQemu === null)('VMs with several disks', { timeout: 120
 
   it('reverts to the disks of a snapshot, and keeps a later disk as unused', async () => {
     const snapshot = { ...WEB, snapshot: 'before' };
-    await expectJobSucceeds('vms.snapshot', snapshot);
+    await expectJobSucceeds('vms.snapshot', { ...snapshot, memory: true });
     await expectChangeApplied('vms.attachDisk', { ...WEB, disk: 1 });
     await expectNode('disk1');
     await expectChangeApplied('vms.detachDisk', { ...WEB, disk: 3 });
@@ -154,7 +155,7 @@ describe.skipIf(installedQemu === null)('VMs with several disks', { timeout: 120
     await expectJobSucceeds('vms.addDisk', { ...WEB, sizeBytes: MIB, bus: 'sata' });
     expect(await listStates()).toContain('4 attach pending (applies at the next start)');
     const { id } = await runJob('vmBackups.create', { vm: 'web' });
-    await expectJobSucceeds('vmBackups.restore', { id, as: 'restored', start: false });
+    await expectJobSucceeds('vmBackups.restore', { id, as: 'restored', start: false, copyFirst: true });
     await expectChangeApplied('vms.stop', { ...WEB, force: true });
     await expectJobSucceeds('vms.clone', { ...WEB, as: 'clone' });
     for (const name of ['restored', 'clone']) {

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { ComputeNameSchema } from '../compute/vm';
 import { JobIdSchema } from './jobs';
+import { CopyFirstSchema } from './vm-instant-restore';
 
 /** The word that confirms a site restore. */
 export const SITE_RESTORE_CONFIRMATION = 'restore-site';
@@ -32,6 +33,7 @@ export const SiteRestoreOptionsSchema = z.object({
     .max(2_000)
     .describe('The nodes that are permanently down. This must include every unreachable node.'),
   start: z.boolean().default(true).describe('Start the VMs that were running.'),
+  copyFirst: CopyFirstSchema,
   fallbackPool: ComputeNameSchema.optional().describe(
     'Storage pool for the disks whose own pool is unavailable. If this pool is not shared, HA is disabled for those VMs.',
   ),

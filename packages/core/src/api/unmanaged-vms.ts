@@ -39,6 +39,8 @@ const UnmanagedVmSchema = z.object({
   memoryBytes: z.number(),
   /** The volumes of the VM, as `POOL/VOLUME`. */
   volumes: z.array(z.string()),
+  /** The ID of the VM backup from which the VM is still being restored. */
+  backup: z.string().optional(),
   nics: z.array(z.object({ slot: z.number().int(), network: z.string() })),
 });
 export type UnmanagedVm = z.infer<typeof UnmanagedVmSchema>;

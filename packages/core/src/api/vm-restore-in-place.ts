@@ -1,6 +1,7 @@
 /** API schemas for an in-place restore, which replaces the disks of an existing VM with those of one of its backups. */
 import { z } from 'zod';
 import { OneVmBackupSchema } from './vm-backups';
+import { CopyFirstSchema } from './vm-instant-restore';
 import { WarningsSchema } from './warnings';
 
 export const RestoreInPlaceInputSchema = OneVmBackupSchema.extend({
@@ -10,6 +11,7 @@ export const RestoreInPlaceInputSchema = OneVmBackupSchema.extend({
     .default(false)
     .describe("Delete the VM's snapshots, which are stored in the replaced disks. Required if the VM has snapshots."),
   start: z.boolean().default(false).describe('Start the VM after the restore.'),
+  copyFirst: CopyFirstSchema,
 });
 export type RestoreInPlaceInput = z.output<typeof RestoreInPlaceInputSchema>;
 

@@ -23,6 +23,7 @@ import { DurationSchema } from '../text/duration';
 import { JobErrorSchema, JobIdSchema } from './jobs';
 import { defineKind, ListResourcesInputSchema, type ResourceOf, WatchResourcesInputSchema } from './resources';
 import { DiskBytesSchema, ExpectedVmIdSchema, VmDiskInfoSchema } from './vm-disks';
+import { VmRestoreStatusSchema } from './vm-instant-restore';
 import { NicRequestSchema, VmRequestSpecSchema, VmResponseSpecSchema } from './vm-spec';
 import { WarningsSchema } from './warnings';
 
@@ -86,6 +87,8 @@ const VM_STATUS = {
   /** Present if the VM violates a required placement rule on its node, with a sentence that says which rule. */
   placementProblem: z.string().optional(),
   lastMigration: MigrationReportSchema.optional(),
+  /** Present while the VM's disks are being copied from a backup. */
+  restore: VmRestoreStatusSchema.optional(),
   snapshots: z.array(VmSnapshotSchema),
   /** The job that is currently operating on the VM. Until it finishes, only a forced stop is accepted. */
   task: z.object({ jobId: z.string(), kind: z.string() }).nullable(),
@@ -267,6 +270,13 @@ export const VmSnapshotInputSchema = NamedVmSchema.extend({
   expectedId: ExpectedVmIdSchema,
 });
 export type VmSnapshotInput = z.output<typeof VmSnapshotInputSchema>;
+export const CreateVmSnapshotInputSchema = VmSnapshotInputSchema.extend({
+  memory: z
+    .boolean()
+    .optional()
+    .describe('Also save the memory of a running or paused VM, so that a revert resumes the guest. Default: false.'),
+});
+export type CreateVmSnapshotInput = z.output<typeof CreateVmSnapshotInputSchema>;
 export const CloneVmInputSchema = NamedVmSchema.extend({
   as: FullNameSchema.describe('Name of the new VM.'),
   isolated: z

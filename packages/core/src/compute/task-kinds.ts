@@ -17,6 +17,8 @@ type TaskTrait =
   | 'vacatesNode'
   /** A forced stop may replace the task, because the task never leaves a disk partly written. */
   | 'interruptible'
+  /** The task copies, moves or restructures the disks, so it is rejected during an instant restore. */
+  | 'needsCompleteDisks'
   /** The task opens no disk, so it does not have to wait until an earlier HA lease of the VM has expired. */
   | 'opensNoDisk'
   /**
@@ -35,7 +37,7 @@ const TASK_TRAITS = {
   'vm.restore': ['createsVm'],
   'vm.recover': ['setsPowerState'],
   'vm.import': ['createsVm'],
-  'vm.replace': ['setsPowerState', 'stopsVm'],
+  'vm.replace': ['needsCompleteDisks', 'setsPowerState', 'stopsVm'],
   'vm.start': ['setsPowerState', 'interruptible'],
   'vm.stop': ['setsPowerState', 'stopsVm', 'vacatesNode', 'interruptible', 'opensNoDisk', 'delaysFailover'],
   'vm.reboot': ['setsPowerState', 'interruptible'],
@@ -44,15 +46,15 @@ const TASK_TRAITS = {
   'vm.resume': ['interruptible', 'opensNoDisk'],
   'vm.edit': ['opensNoDisk', 'survivesPowerOff'],
   'vm.cloud-init': ['survivesPowerOff'],
-  'vm.resize': ['survivesPowerOff'],
-  'vm.add-disk': ['survivesPowerOff'],
-  'vm.replace-disk': ['survivesPowerOff'],
-  'vm.delete-disk': ['survivesPowerOff'],
-  'vm.snapshot': ['survivesPowerOff'],
-  'vm.revert': ['setsPowerState', 'delaysFailover'],
+  'vm.resize': ['needsCompleteDisks', 'survivesPowerOff'],
+  'vm.add-disk': ['needsCompleteDisks', 'survivesPowerOff'],
+  'vm.replace-disk': ['needsCompleteDisks', 'survivesPowerOff'],
+  'vm.delete-disk': ['needsCompleteDisks', 'survivesPowerOff'],
+  'vm.snapshot': ['needsCompleteDisks', 'survivesPowerOff'],
+  'vm.revert': ['needsCompleteDisks', 'setsPowerState', 'delaysFailover'],
   'vm.restore-in-place': ['setsPowerState'],
-  'vm.delete-snapshot': ['survivesPowerOff'],
-  'vm.migrate': ['vacatesNode'],
+  'vm.delete-snapshot': ['needsCompleteDisks', 'survivesPowerOff'],
+  'vm.migrate': ['needsCompleteDisks', 'vacatesNode'],
   'vm.delete': ['setsPowerState', 'stopsVm', 'vacatesNode'],
 } as const satisfies Partial<Record<BuiltInKind, readonly TaskTrait[]>>;
 

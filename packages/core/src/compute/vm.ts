@@ -164,8 +164,12 @@ export const getSlot = ({ slot }: { readonly slot?: number | undefined }, index:
 /** A versioned QEMU machine type, such as "pc-q35-7.2". */
 export const MachineTypeSchema = z.string().regex(/^[\w.-]{1,64}$/);
 
-/** The QEMU process whose memory a snapshot contains. Only a process with the same properties can load that memory. */
+/** A snapshot's saved memory and its QEMU process. Only a process with the same properties can load that memory. */
 const SnapshotMemorySchema = z.object({
+  /** The raw volume with QEMU's migration stream, which is in the pool of the VM's first disk. */
+  volumeName: VolumeNameSchema,
+  /** The size of that volume. */
+  storedBytes: z.number().int().positive(),
   /** The exact size of the memory, which may include padding (see `guest-memory.ts`). */
   sizeBytes: z.number().int().positive(),
   cpus: z.number().int().positive(),
@@ -184,6 +188,8 @@ export const VmSnapshotSchema = z.object({
   hasMemory: z.boolean(),
   /** Absent if the snapshot contains only disks. */
   memory: SnapshotMemorySchema.optional(),
+  /** Whether the guest's file systems were frozen. Present only for a snapshot without the memory of a running VM. */
+  wasFrozen: z.boolean().optional(),
   /** The disks that contain the snapshot. */
   disks: z.array(SlottedDiskSchema.pick({ slot: true }).extend({ bus: DiskBusSchema })).max(MAX_DISKS),
 });
@@ -195,6 +201,26 @@ export const CloudInitSummarySchema = z.object({
   hasNetworkConfig: z.boolean(),
   /** The ID of the last change of the settings. A process that started before that change needs a restart. */
   changeId: BoundedTextSchema.optional(),
+});
+
+/** An instant restore whose copy has not finished. */
+const InstantRestoreSchema = z.object({
+  /** Distinguishes the restores of one VM. */
+  id: BoundedTextSchema,
+  /** The ID of the backup, which cannot be deleted while a spec names it here. */
+  backup: BoundedTextSchema,
+  /** The disks that are copied in the background. */
+  slots: z.array(SlottedDiskSchema.shape.slot).max(MAX_DISKS),
+  /** The fields of the spec that an in-place restore has replaced. Their volumes still exist. */
+  previous: z
+    .object({
+      disks: z.array(VmDiskSchema).max(MAX_DISKS),
+      unusedDisks: z.array(SlottedDiskSchema).max(MAX_DISKS).optional(),
+      firmwareVars: VolumeSchema.optional(),
+      tpmState: VolumeSchema.optional(),
+      snapshots: z.array(VmSnapshotSchema).max(64),
+    })
+    .optional(),
 });
 
 /**
@@ -219,6 +245,7 @@ export const VmSpecSchema = z.object({
   tpmState: VolumeSchema.optional(),
   /** The job that last reverted the VM or restored it in place. The guest's generation ID depends on this field. */
   revertedBy: BoundedTextSchema.optional(),
+  restore: InstantRestoreSchema.optional(),
   /** The cloud-init seed. The node rewrites it before a start if the NICs have changed. */
   seed: VolumeSchema.nullable(),
   cloudInit: CloudInitSummarySchema.optional(),
@@ -250,17 +277,33 @@ export type VmSpec = z.infer<typeof VmSpecSchema>;
 export const getVolumePrefix = ({ id, name }: Pick<VmSpec, 'id' | 'name'>): string =>
   `${getLocalName(name)}-${id.slice(0, 8)}`;
 
-/** Returns the volumes that belong only to this VM and are deleted with it: its disks, firmware volumes and seed. */
+/** Returns the name of the volume for the memory of a new snapshot. A migration gives its copy another name. */
+export const nameMemoryVolume = ({ id }: Pick<VmSpec, 'id'>, snapshot: string): string =>
+  `memory-${id}-${snapshot}.raw`;
+
+/** Returns the volume with this name in the pool of a VM's saved memory, or undefined for a VM without disks. */
+export const locateMemoryVolume = ({ disks }: Pick<VmSpec, 'disks'>, name: string): Volume | undefined =>
+  disks[0] && { pool: disks[0].volume.pool, name, format: 'raw' };
+
+type OwnedFields = Pick<VmSpec, 'disks' | 'firmwareVars' | 'tpmState' | 'seed' | 'unusedDisks'> &
+  Partial<Pick<VmSpec, 'snapshots'>>;
+
+/**
+ * Returns the volumes that belong only to this VM and are deleted with it: its disks, firmware volumes and seed, and
+ * the memory of its snapshots.
+ */
 export const getOwnedVolumes = ({
   disks,
   firmwareVars,
   tpmState,
   seed,
   unusedDisks = [],
-}: Pick<VmSpec, 'disks' | 'firmwareVars' | 'tpmState' | 'seed' | 'unusedDisks'>): readonly Volume[] => [
+  snapshots = [],
+}: OwnedFields): readonly Volume[] => [
   ...disks.map(({ volume }) => volume),
   ...[firmwareVars, tpmState, seed].flatMap((volume) => volume ?? []),
   ...unusedDisks.map(({ volume }) => volume),
+  ...snapshots.flatMap(({ memory }) => (memory && locateMemoryVolume({ disks }, memory.volumeName)) ?? []),
 ];
 
 /**
@@ -335,6 +378,17 @@ export const ChangeResultSchema = z.object({
 });
 export type ChangeResult = z.infer<typeof ChangeResultSchema>;
 
+/** The progress of the instant restore with this ID. */
+export const RestoreReportSchema = z.object({
+  id: BoundedTextSchema,
+  state: z
+    .enum(['copying', 'waiting', 'failed'])
+    .describe('`waiting`: the repository or the pool is unavailable. `failed`: the backup is corrupt.'),
+  percent: z.number().min(0).max(100),
+  detail: ChangeErrorTextSchema.nullable().describe('The reason why the copy is waiting or has failed.'),
+});
+export type RestoreReport = z.infer<typeof RestoreReportSchema>;
+
 /** The status that a node reports for a VM. */
 export const VmStatusSchema = z.object({
   id: VmIdSchema,
@@ -356,6 +410,7 @@ export const VmStatusSchema = z.object({
   change: ChangeResultSchema.optional(),
   /** Absent unless the QEMU guest agent in the VM responds. */
   guestAgent: GuestAgentReportSchema.optional(),
+  restore: RestoreReportSchema.optional(),
 });
 export type VmStatus = z.infer<typeof VmStatusSchema>;
 

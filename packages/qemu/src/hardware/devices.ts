@@ -3,12 +3,13 @@
  * hot-plugged device has the same address after a restart or a migration. `Properties` suit both `-device` and QMP's
  * `device_add`.
  */
+import { backupDiskFile } from '@quorate/core/compute/backup-calls';
 import { getNicModel } from '@quorate/core/compute/nic-options';
 import { getGuestMtu } from '@quorate/core/compute/overlay';
 import { MAX_DISKS, MAX_NICS, type VmDisk, type VmNic, type VmSpec, type Volume } from '@quorate/core/compute/vm';
 import { getDiskBus, getDiskSerial, type SlottedDisk } from '@quorate/core/compute/vm-disks';
 import { getVmSettings, type SomeVmSettings, type VmSettings } from '@quorate/core/compute/vm-settings';
-import { diskNode } from '../arguments';
+import { diskNode, FILES, restoreSourceNode } from '../arguments';
 import { getBlockDriver } from '../block-drivers/volumes';
 import type { FileAccess } from '../disk-access';
 import { deviceOption, jsonOption, PAUSE_ON_DISK_ERROR, type Properties } from './options';
@@ -20,6 +21,8 @@ type PreparedDisk = SlottedDisk & {
   readonly base?: Volume | null;
   /** Default: the host's page cache. */
   readonly access?: FileAccess;
+  /** True if the disk reads the data that it lacks from the backup of an instant restore. */
+  readonly isIncomplete?: boolean;
 };
 
 /** The PCI device number of the first root port. Each device number holds eight ports as its functions. */
@@ -34,6 +37,9 @@ const SPARE_PORTS = 7;
 const BUILT_IN_SATA_DISKS = 4;
 const SATA_PORTS = 6;
 const FIRST_SATA_CONTROLLER_ADDRESS = 0xa;
+
+/** A read waits this long for the agent to serve the backup again, so the guest never sees an outage as an error. */
+const RECONNECT_SECONDS = 10 * 365 * 24 * 3_600;
 
 const NIC_DRIVERS = { virtio: 'virtio-net-pci', e1000e: 'e1000e', e1000: 'e1000', vmxnet3: 'vmxnet3' } as const;
 
@@ -121,15 +127,35 @@ const readOnlyNodeOption = (node: string, volume: Volume, getPath: GetPath): str
     'read-only': true,
   });
 
+/** QEMU accepts this only as a node of its own, because it would combine inline options with the name in the header. */
+const describeRestoreSource = (slot: number): Properties => ({
+  'node-name': restoreSourceNode(slot),
+  driver: 'nbd',
+  'read-only': true,
+  server: { type: 'unix', path: FILES.restoreSource },
+  export: backupDiskFile(slot),
+  'reconnect-delay': RECONNECT_SECONDS,
+});
+
+/** Returns the QEMU arguments that open the block node `diskNode(slot)`. QEMU must run in the VM's directory. */
+export const buildDiskNodeArguments = (disk: PreparedDisk, getPath: GetPath): string[] => {
+  const { slot, volume, base, access, isIncomplete } = disk;
+  return [
+    ...(isIncomplete ? jsonOption('-blockdev', describeRestoreSource(slot)) : []),
+    ...jsonOption('-blockdev', {
+      'node-name': diskNode(slot),
+      ...getBlockDriver(volume).describe(volume, { getPath, base, access }),
+      ...(isIncomplete && { backing: restoreSourceNode(slot) }),
+      discard: 'unmap',
+    }),
+  ];
+};
+
 /** Returns the QEMU arguments for the attached disks and their controllers. */
 export const buildDiskArguments = (vm: SomeVmSettings, disks: readonly PreparedDisk[], getPath: GetPath): string[] => {
   const sataSlots = disks.filter((disk) => getDiskBus(vm, disk) === 'sata').map(({ slot }) => slot);
-  const buildDisk = ({ base, access, ...disk }: PreparedDisk): string[] => [
-    ...jsonOption('-blockdev', {
-      'node-name': diskNode(disk.slot),
-      ...getBlockDriver(disk.volume).describe(disk.volume, { getPath, base, access }),
-      discard: 'unmap',
-    }),
+  const buildDisk = (disk: PreparedDisk): string[] => [
+    ...buildDiskNodeArguments(disk, getPath),
     ...deviceOption(buildDiskDevice(vm, disk, disk.slot)),
   ];
   return [...buildSataControllers(sataSlots).flatMap(deviceOption), ...disks.flatMap(buildDisk)];

@@ -10,6 +10,7 @@ import { buildDiskArguments, diskDeviceId } from '@quorate/qemu/hardware/devices
 import { closeNode, plugDisk, queryNodesInUse, requestDiskRemoval, setDiskLimits } from '@quorate/qemu/live-storage';
 import type { Qmp } from '@quorate/qemu/qmp';
 import type { VmContext } from '../deps';
+import { findIncompleteDisks } from '../restore-disks';
 import type { Device, DeviceVm } from './device';
 import {
   canOpen,
@@ -44,8 +45,12 @@ export const DISK_DEVICE: Device = {
 
 /** Validates the headers of all attached disks, and then prepares each disk for writing. */
 const prepareDisks = async ({ getPath }: VmContext, spec: VmSpec) => {
+  const incomplete = await findIncompleteDisks({ getPath }, spec);
   const validated = await Promise.all(
-    getAttachedDisks(spec).map(async (disk) => ({ ...disk, base: await resolveBacking(disk, getPath) })),
+    getAttachedDisks(spec).map(async (disk) => {
+      const isIncomplete = incomplete.some(({ slot }) => slot === disk.slot);
+      return { ...disk, isIncomplete, base: isIncomplete ? null : await resolveBacking(disk, getPath) };
+    }),
   );
   const prepared = [];
   for (const disk of validated) {

@@ -252,6 +252,7 @@ export const fakeVms = (hasSampleData = false, networks = fakeNetworks(hasSample
         status: { node: plan.to, disks: vm.status.disks.map((disk) => ({ ...disk, pool: pool ?? disk.pool })) },
       };
     }),
+    undoRestore: change(() => ({ status: { restore: undefined } })),
     start: change(() => RUNNING),
     stop: change(() => STOPPED),
     reboot: change(() => ({ ...RUNNING, status: { ...RUNNING.status, isRestartNeeded: false } })),
@@ -265,9 +266,9 @@ export const fakeVms = (hasSampleData = false, networks = fakeNetworks(hasSample
     ...fakeDiskOperations(change),
     ...fakeRenameOperations({ all, get, put, set }),
     ...FAKE_UNMANAGED_OPERATIONS,
-    snapshot: change(({ status: { snapshots, pid } }, { snapshot: name }) => ({
+    snapshot: change(({ status: { snapshots } }, { snapshot: name, memory = false }) => ({
       status: {
-        snapshots: [...snapshots, { name, createdAt: new Date().toISOString(), hasMemory: pid !== null, disks: [] }],
+        snapshots: [...snapshots, { name, createdAt: new Date().toISOString(), hasMemory: memory, disks: [] }],
       },
     })),
     revert: change(() => RUNNING),

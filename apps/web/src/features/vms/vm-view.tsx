@@ -22,6 +22,7 @@ import { StatusLabel } from '../../ui/status-label';
 import { ConsolePanel } from './console-panel';
 import type { CreatedVm } from './create-vm-dialog';
 import { describeFailedJob, describeRunningJob, VM_STATE_DISPLAY } from './describe-vm';
+import { RestoreNotice } from './restore-notice';
 import { useVm } from './use-vm';
 import { useVmActions, type VmActions } from './vm-actions';
 import { VmBackupsPanel } from './vm-backups-panel';
@@ -258,6 +259,7 @@ const Notices = ({ vm, actions }: ActionProps) => {
         </Notice>
       )}
       <UnmetSpecNotice vm={vm} actions={actions} />
+      {vm.status.restore && <RestoreNotice vm={vm} restore={vm.status.restore} />}
       {failure && (
         <JobFailure title={describeFailedJob(failure.kind)} jobId={failure.jobId} error={failure}>
           {failure.code === 'VM_SHUTDOWN_TIMEOUT' && (

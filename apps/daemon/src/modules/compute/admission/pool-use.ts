@@ -1,7 +1,8 @@
 /** Computes the most that a project can occupy in each pool. See "Space in pools" in ../projects/DESIGN.md. */
+import { getKeptVolumes } from '@quorate/core/compute/instant-restore';
 import { getSnapshotBytes } from '@quorate/core/compute/project-limits';
 import { getOwnedVolumes, includesVolume, type VmSpec } from '@quorate/core/compute/vm';
-import { FIRST_DISK_SLOT, getAllDisks } from '@quorate/core/compute/vm-disks';
+import { FIRST_DISK_SLOT, getAllDisks, type SlottedDisk } from '@quorate/core/compute/vm-disks';
 import type { Resources } from '../../../platform/resources/resource-store';
 import { createPoolsStore } from '../definitions/pool';
 import { createVmsStore, type PoolUse, type VmRecord } from '../definitions/vm';
@@ -16,12 +17,22 @@ type PlacedVm = Pick<VmRecord, 'node' | 'spec'>;
 /** An allowance for a VM's seed, firmware volumes and console logs, and for the device state in each snapshot. */
 export const VM_OVERHEAD_BYTES = 16 * 2 ** 20;
 
-/** Returns one entry for each attached or unused disk. */
-export const listVmUse = ({ spec, node }: PlacedVm): PoolUse[] =>
-  getAllDisks(spec).map((disk) => {
-    const overheadBytes = disk.slot === FIRST_DISK_SLOT ? (1 + spec.snapshots.length) * VM_OVERHEAD_BYTES : 0;
-    return { pool: disk.volume.pool, node, bytes: disk.sizeBytes + getSnapshotBytes(spec, disk) + overheadBytes };
-  });
+/** Returns one entry for each attached or unused disk, and for each disk that an in-place restore still keeps. */
+export const listVmUse = ({ spec, node }: PlacedVm): PoolUse[] => {
+  const previous = spec.restore?.previous;
+  if (previous === undefined) return listDiskUse(spec, node);
+  const kept = getKeptVolumes(spec);
+  const isKept = ({ volume }: SlottedDisk): boolean => includesVolume(kept, volume);
+  return [...listDiskUse(spec, node), ...listDiskUse({ ...spec, unusedDisks: [], ...previous }, node, isKept)];
+};
+
+const listDiskUse = (spec: VmSpec, node: string, isCounted = (_: SlottedDisk) => true): PoolUse[] =>
+  getAllDisks(spec)
+    .filter(isCounted)
+    .map((disk) => {
+      const overheadBytes = disk.slot === FIRST_DISK_SLOT ? (1 + spec.snapshots.length) * VM_OVERHEAD_BYTES : 0;
+      return { pool: disk.volume.pool, node, bytes: disk.sizeBytes + getSnapshotBytes(spec, disk) + overheadBytes };
+    });
 
 /** Returns what a VM occupies until a job has given it `planned`. A replaced disk exists next to its successor. */
 export const listPlannedUse = ({ spec, node }: PlacedVm, planned: VmSpec): PoolUse[] => {

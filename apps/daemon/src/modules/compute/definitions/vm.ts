@@ -9,6 +9,7 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
 import { vmKind } from '@quorate/core/api/vms';
+import { requireRestoreComplete } from '@quorate/core/compute/instant-restore';
 import { MigrationReportSchema } from '@quorate/core/compute/migration-report';
 import { MoveMarkSchema } from '@quorate/core/compute/pool-calls';
 import {
@@ -167,10 +168,11 @@ export const getAllocatedNodes = ({ node, task }: VmRecord): readonly string[] =
   task?.targetNode === undefined || task.targetNode === node ? [node] : [node, task.targetNode];
 
 /**
- * Throws a retryable `VM_BUSY` for a restored or lost record, whose disks may belong to another project by now. Call
- * it before you read a VM's disks outside a task.
+ * Throws a retryable `VM_BUSY` for a restored or lost record, whose disks may belong to another project by now, and
+ * during an instant restore. Call it before you read a VM's disks outside a task.
  */
 export const requireCurrentRecord = (record: VmRecord, generation: number): void => {
+  requireRestoreComplete(record.spec);
   if (record.generation === generation && record.lost === undefined) return;
   throw new AppError('VM_BUSY', {
     message: `VM ${record.spec.name} has not been located on a node since the cluster was restored or recovered`,
@@ -179,13 +181,13 @@ export const requireCurrentRecord = (record: VmRecord, generation: number): void
   });
 };
 
-export const vmResource: ResourceDefinition<VmRecord, VmReport, 'id' | 'node' | 'port'> = {
+export const vmResource: ResourceDefinition<VmRecord, VmReport, 'id' | 'node' | 'port' | 'backup'> = {
   kind: vmKind,
   schema: VmRecordSchema,
   reportSchema: VmReportSchema,
   getIdentity: ({ spec }) => spec,
   // The ID gives every request a new generation, even a start of a VM that should already be running.
-  getSpec: ({ spec: { snapshots: _, ...spec }, desired, change }) => ({
+  getSpec: ({ spec: { snapshots: _, restore: _restore, ...spec }, desired, change }) => ({
     ...spec,
     powerState: desired,
     changeId: change?.id ?? null,
@@ -193,6 +195,7 @@ export const vmResource: ResourceDefinition<VmRecord, VmReport, 'id' | 'node' | 
   indexes: {
     id: ({ spec }) => [spec.id],
     node: getAllocatedNodes,
+    backup: ({ spec }) => (spec.restore === undefined ? [] : [spec.restore.backup]),
     port: ({ spec }) => [...new Set(spec.nics.flatMap((nic) => nic.forwards.map(({ hostPort }) => `${hostPort}`)))],
   },
 };

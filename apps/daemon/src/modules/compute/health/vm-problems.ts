@@ -13,8 +13,11 @@ import type { LatestBackups } from '../definitions/vm-backup-index';
 import { getOpenChange } from '../vms/state/change-state';
 import { isMissing } from '../vms/state/status';
 
-type VmProblems = Pick<ComputeFacts, 'VM_FAILED' | 'VM_CHANGE_FAILING' | 'VM_HA_RESTART_FAILED' | 'VM_BACKUP_FAILED'>;
-type VmStatus = Pick<ResourceStatus<Pick<VmReport, 'node' | 'state'>>, 'report' | 'conditions'>;
+type VmProblems = Pick<
+  ComputeFacts,
+  'VM_FAILED' | 'VM_CHANGE_FAILING' | 'VM_HA_RESTART_FAILED' | 'VM_RESTORE_STALLED' | 'VM_BACKUP_FAILED'
+>;
+type VmStatus = Pick<ResourceStatus<Pick<VmReport, 'node' | 'state' | 'restore'>>, 'report' | 'conditions'>;
 
 const CHANGE_ACTIONS = { running: 'start', stopped: 'stop', unchanged: 'update' } as const;
 
@@ -28,6 +31,7 @@ export const findVmProblems = (vms: readonly VmRecord[], getStatus: (name: strin
   const notRestarted: VmProblems['VM_HA_RESTART_FAILED'][number][] = [];
   const notBackedUp: VmProblems['VM_BACKUP_FAILED'][number][] = [];
   const failingChanges: VmProblems['VM_CHANGE_FAILING'][number][] = [];
+  const stalledRestores: VmProblems['VM_RESTORE_STALLED'][number][] = [];
   for (const vm of vms) {
     const { spec, node, desired } = vm;
     const status = getStatus(spec.name);
@@ -44,12 +48,16 @@ export const findVmProblems = (vms: readonly VmRecord[], getStatus: (name: strin
       const action = CHANGE_ACTIONS[change.power?.state ?? 'unchanged'];
       failingChanges.push({ vm: spec.name, action, reason: change.error?.message ?? '' });
     }
+    const restore = status.report?.node === node ? status.report.restore : undefined;
+    if (restore?.detail && restore.id === spec.restore?.id)
+      stalledRestores.push({ vm: spec.name, reason: restore.detail });
     const backupFailure = findFalseCondition(status, BACKED_UP_CONDITION);
     if (backupFailure !== undefined) notBackedUp.push({ vm: spec.name, reason: backupFailure.message });
   }
   return {
     VM_FAILED: failed,
     VM_CHANGE_FAILING: failingChanges,
+    VM_RESTORE_STALLED: stalledRestores,
     VM_HA_RESTART_FAILED: notRestarted,
     VM_BACKUP_FAILED: notBackedUp,
   };

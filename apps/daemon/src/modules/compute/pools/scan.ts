@@ -5,6 +5,7 @@
 import { TINY_IMAGE } from '@quorate/core/api/images';
 import type { PoolScanResult, PoolVolume } from '@quorate/core/api/pools';
 import { baseImageName } from '@quorate/core/compute/image-calls';
+import { getKeptVolumes } from '@quorate/core/compute/instant-restore';
 import { poolCalls } from '@quorate/core/compute/pool-calls';
 import { getOwnedVolumes } from '@quorate/core/compute/vm';
 import { getAllDisks, getInsertedIsos } from '@quorate/core/compute/vm-disks';
@@ -82,6 +83,8 @@ const readKnownVolumes = async (
       // A job may be creating, migrating or deleting the VM's volumes.
       const isNeeded = task === null || task.isDone;
       const ownedVolumes = getOwnedVolumes(spec).filter((volume) => volume.pool.name === pool);
+      const keptVolumes = getKeptVolumes(spec).filter((volume) => volume.pool.name === pool);
+      const owner = { kind: 'vm', name: spec.name } as const;
       const imageUsers = [...getAllDisks(spec), ...getInsertedIsos(spec)].filter(
         ({ volume }) => isNeeded && volume.pool.name === pool,
       );
@@ -94,6 +97,7 @@ const readKnownVolumes = async (
             isNeeded,
           }),
         ),
+        ...keptVolumes.map(({ name }) => ({ name, node: null, owner, isNeeded: false })),
         ...imageUsers.flatMap(({ image }) =>
           image !== null && bases.has(image) ? [baseImageEntry(image, bases.get(image) ?? '', node)] : [],
         ),

@@ -145,7 +145,7 @@ const restoreVm = async (deps: SiteDeps, { options, run, report }: Restore, vm: 
   const { name, backup } = vm;
   const context = { actor: { name: options.by }, signal: run.signal };
   if (vm.record === null && backup !== null) {
-    const input = { id: backup.name, as: name, project: backup.project, start: false };
+    const input = { id: backup.name, as: name, project: backup.project, start: false, copyFirst: options.copyFirst };
     const task = await deps.vms.restore(input, context).catch((error: unknown) => {
       if (options.fallbackPool === undefined) throw error;
       return deps.vms.restore({ ...input, pool: options.fallbackPool, ha: false }, context);

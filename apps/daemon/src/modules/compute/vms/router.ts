@@ -7,10 +7,12 @@ import {
   PlanRebalanceOutputSchema,
   SimulateNodeFailureInputSchema,
 } from '@quorate/core/api/placement';
+import { UndoRestoreInputSchema } from '@quorate/core/api/vm-instant-restore';
 import { VmSummarySchema } from '@quorate/core/api/vm-summary';
 import {
   CloneVmInputSchema,
   CreateVmInputSchema,
+  CreateVmSnapshotInputSchema,
   DeleteVmInputSchema,
   ListVmsInputSchema,
   ListVmsOutputSchema,
@@ -185,7 +187,7 @@ export const vmsRouter = t.router({
     .mutation(async ({ ctx, input, signal }) =>
       ctx.services.vms.create(await withAntiSpoofing(input, ctx), toMutationContext(ctx, signal)),
     ),
-  clone: taskProcedure('POST', `${VM_PATH}/clone`, 'Clone a stopped VM')
+  clone: taskProcedure('POST', `${VM_PATH}/clone`, 'Clone a running or stopped VM')
     .meta({ project: { names: ['name', 'as'] } })
     .input(CloneVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.clone(input, toMutationContext(ctx, signal))),
@@ -248,8 +250,8 @@ export const vmsRouter = t.router({
     .input(ResizeVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.resize(input, toMutationContext(ctx, signal))),
   ...diskRoutes,
-  snapshot: taskProcedure('PUT', SNAPSHOT_PATH, 'Create a VM snapshot, pausing a running VM to save its memory')
-    .input(SnapshotInput)
+  snapshot: taskProcedure('PUT', SNAPSHOT_PATH, 'Create a VM snapshot, with or without memory')
+    .input(CreateVmSnapshotInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.snapshot(input, toMutationContext(ctx, signal))),
   revert: taskProcedure('POST', `${SNAPSHOT_PATH}/revert`, 'Revert a VM to a snapshot, discarding all later changes')
     .input(SnapshotInput)
@@ -257,6 +259,9 @@ export const vmsRouter = t.router({
   deleteSnapshot: taskProcedure('DELETE', SNAPSHOT_PATH, 'Delete a VM snapshot')
     .input(SnapshotInput)
     .mutation(({ ctx, input, signal }) => ctx.services.vms.deleteSnapshot(input, toMutationContext(ctx, signal))),
+  undoRestore: changeProcedure('POST', `${VM_PATH}/undo-restore`, 'Undo an in-place restore that is still copying data')
+    .input(UndoRestoreInputSchema.strict())
+    .mutation(({ ctx, input, signal }) => ctx.services.vms.undoRestore(input, toMutationContext(ctx, signal))),
   delete: taskProcedure('DELETE', VM_PATH, 'Delete a VM and its disks, powering off the VM if it is running')
     .input(DeleteVmInputSchema.strict())
     .mutation(({ ctx, input, signal }) => ctx.services.vms.delete(input, toMutationContext(ctx, signal))),

@@ -48,7 +48,9 @@ import { createMigrationOperations } from './migration/plan-migration';
 import { planRebalanceWithMethods } from './migration/rebalance';
 import { createPlacementQueries } from './placement/placement-queries';
 import { createLostVmOperations, createRecoverHandler } from './restore/recover';
+import { startRestoreCopies } from './restore/restore-copies';
 import { createRestoreInPlaceHandler, createRestoreInPlaceOperations } from './restore/restore-in-place';
+import { createUndoRestoreOperation } from './restore/undo-restore';
 import { checkUnrecordedHaVm } from './state/adopt-signed';
 import { createAllocations } from './state/allocations';
 import { confirmRecord, isConfirmed } from './state/confirm-restored-records';
@@ -108,7 +110,9 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
   const startCleanup = lazy(() => [startOperationCleanup, startTombstoneTrimming].map((start) => start(deps)));
   const watchKey = lazy(() => reconcileAfterKeyRotation(deps, scheduleReconcile));
   const detectLocks = lazy(() => startLockDetection(deps));
+  const getCopyResumer = lazy(() => startRestoreCopies(deps));
   const onLinked = (node: string): void => {
+    getCopyResumer()(node);
     watchKey();
     detectLocks();
     startFailover();
@@ -124,6 +128,7 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
     kinds: createTaskKinds(context, handlers),
     drains: createDrainOperations(deps),
     countUnmanagedVms: (node: string): number => unmanaged.listOn(node).length,
+    isNeededByUnmanagedVm: unmanaged.needsBackup,
     lostVms: createLostVmOperations(deps),
     metricsText: () => renderVmMetrics(deps),
     vms: {
@@ -143,6 +148,7 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
       ...createSnapshotOperations(deps),
       ...createDeleteOperation(deps),
       ...createRestoreInPlaceOperations(deps),
+      undoRestore: createUndoRestoreOperation(deps, hooks),
       ...createMigrationOperations(deps),
       planRebalance: (input: PlanRebalanceInput, signal: AbortSignal) => planRebalanceWithMethods(deps, input, signal),
       wait: (input: WaitForVmInput, signals: Parameters<typeof waitForChange>[2]) =>

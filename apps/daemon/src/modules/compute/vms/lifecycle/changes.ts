@@ -6,6 +6,7 @@ import { randomBytes } from 'node:crypto';
 import type { VmChange, VmTask } from '@quorate/core/api/vms';
 import type { TaskKindName } from '@quorate/core/compute/task-kinds';
 import type { DesiredPower } from '@quorate/core/compute/vm';
+import type { Op } from '@quorate/etcd/api';
 import { commit } from '../../../../platform/store/txn';
 import type { SpecChange, VmRecord } from '../../definitions/vm';
 import { admitVm } from '../state/admission';
@@ -23,7 +24,12 @@ import {
 import { findVm, getRequestId, type RequestContext, takeTurn } from '../state/tasks';
 
 /** A plan without `power` keeps the power state, or the start or stop that is still open. */
-export type ChangePlan = Plan & { readonly power?: DesiredPower; readonly needsJob?: boolean };
+export type ChangePlan = Plan & {
+  readonly power?: DesiredPower;
+  readonly needsJob?: boolean;
+  /** Further writes in the transaction of a change that needs no job. */
+  readonly ops?: readonly Op[];
+};
 type Planner<Input> = (record: VmRecord, input: Input, signal: AbortSignal) => Promise<ChangePlan> | ChangePlan;
 
 /** The functions that follow up on a recorded request. */
@@ -84,7 +90,7 @@ const writeChange = async <Input extends Named>(
   }
   await requireAvailable(deps, { vm: found, input, replacesChange: true }, signal);
   const planned = await plan(current, input, signal);
-  const { record: after = current, power, needsJob, warnings, allocationGuard } = planned;
+  const { record: after = current, power, needsJob, warnings, allocationGuard, ops = [] } = planned;
   if (needsJob) return null;
   const { record, guard } = await admitVm(deps, { before: current, after, allocationGuard }, signal);
   context.audit?.change({ ...planned.audited });
@@ -97,6 +103,6 @@ const writeChange = async <Input extends Named>(
   const task = isForced && (await outlastsForcedStop(deps, current, signal)) ? current.task : null;
   const put = store.put({ ...record, provisional: undefined, change, task });
   const compares = [store.unchanged(name, modRevision), ...guard.compares];
-  if (!(await commit(deps, { compares, then: [put, ...guard.then] }, { signal })).ok) return 'retry';
+  if (!(await commit(deps, { compares, then: [put, ...ops, ...guard.then] }, { signal })).ok) return 'retry';
   return { name, node: record.node, generation, jobId: null, ...(warnings?.length ? { warnings } : {}) };
 };

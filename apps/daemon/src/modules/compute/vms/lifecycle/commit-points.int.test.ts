@@ -207,7 +207,10 @@ const CASES: readonly Case[] = [
   {
     kind: 'vm.restore',
     request: ({ vms }) =>
-      vms.restore({ id: 'backup', as: 'db', project: 'default', start: true, node: 'n1', newIdentity: false }, CONTEXT),
+      vms.restore(
+        { id: 'backup', as: 'db', project: 'default', start: true, node: 'n1', newIdentity: false, copyFirst: true },
+        CONTEXT,
+      ),
     lastCall: restoreDisks,
     result: { names: ['db', 'web'], states: ['running', 'running'] },
   },
@@ -220,7 +223,8 @@ const CASES: readonly Case[] = [
   {
     kind: 'vm.restore-in-place',
     isStopped: true,
-    request: ({ vms }) => vms.restoreInPlace({ id: 'b', confirm: 'web', start: false, deleteSnapshots: true }, CONTEXT),
+    request: ({ vms }) =>
+      vms.restoreInPlace({ id: 'b', confirm: 'web', start: false, deleteSnapshots: true, copyFirst: true }, CONTEXT),
     lastCall: restoreDisks,
     result: { vms: { web: { spec: { disks: [{ volume: { name: newVolume } }], snapshots: [] } } } },
   },
@@ -447,7 +451,7 @@ describe('a committed job after a quorum recovery', () => {
   });
 
   it('starts a VM that was restored in place', async () => {
-    const input = { id: 'b', confirm: 'web', start: true, deleteSnapshots: true };
+    const input = { id: 'b', confirm: 'web', start: true, deleteSnapshots: true, copyFirst: true };
     const jobId = await dieAt('restore-in-place.switched', ({ vms }) => vms.restoreInPlace(input, CONTEXT), 'stopped');
     await untilJob(await recover(), jobId, { phase: 'succeeded' });
     expect(n1.vms.get(ID)).toMatchObject({ state: 'running', spec: { disks: [{ volume: { name: newVolume } }] } });

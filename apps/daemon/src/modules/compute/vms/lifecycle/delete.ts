@@ -1,6 +1,7 @@
 /** Deletes a VM, for a `vm.delete` job, for a replacement, or to undo a creation. */
 import type { DeleteVmInput } from '@quorate/core/api/vms';
 import { requireUnprotected } from '@quorate/core/compute/deletion-protection';
+import { getKeptVolumes } from '@quorate/core/compute/instant-restore';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import { getOwnedVolumes, hasProcess } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
@@ -118,7 +119,8 @@ export const requireDeletable = async (deps: VmsDeps, task: TaskContext): Promis
   await requireNotRunningElsewhere(deps, record, run.signal);
   const status = await findStatus(task);
   const handlePoolError = await readPoolErrorHandler(deps, task, status !== undefined);
-  const acceptsOpenDisks = hasProcess(status?.state ?? 'stopped');
+  // An instant restore also opens the disks of a stopped VM, until the deletion commits.
+  const acceptsOpenDisks = hasProcess(status?.state ?? 'stopped') || record.spec.restore !== undefined;
   await requireClosedDisks(deps, { record, acceptsOpenDisks }, run.signal).catch(handlePoolError);
 };
 
@@ -158,7 +160,8 @@ export const removeVolumes = async (deps: VmsDeps, task: TaskContext, isDefined:
   const { spec } = record;
   const handlePoolError = await readPoolErrorHandler(deps, task, isDefined);
   await requireClosedDisks(deps, { record }, run.signal).catch(handlePoolError);
-  for (const volume of getOwnedVolumes(spec)) await call(volumeCalls.remove, { volume }).catch(handlePoolError);
+  for (const volume of [...getOwnedVolumes(spec), ...getKeptVolumes(spec)])
+    await call(volumeCalls.remove, { volume }).catch(handlePoolError);
   for (const { progress } of (await deps.store.operations.listForVm(spec.id, run.signal)).map(({ value }) => value))
     if ('volumes' in progress) await removeRestoreVolumes(deps, { record, progress }, run.signal);
 };

@@ -4,6 +4,7 @@
  */
 import type { AddVmDiskInput, DeleteVmDiskInput, EditVmDiskInput, VmDiskInput } from '@quorate/core/api/vm-disks';
 import { requireUnprotected } from '@quorate/core/compute/deletion-protection';
+import { requireRestoreComplete } from '@quorate/core/compute/instant-restore';
 import { getVolumePrefix, MAX_DISKS, type VmSpec } from '@quorate/core/compute/vm';
 import {
   FIRST_DISK_SLOT,
@@ -64,6 +65,7 @@ export const createDiskOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
       )(input, context),
     attachDisk: defineChange('vm.edit', (record, { disk }: VmDiskInput) => {
       const { spec } = record;
+      requireRestoreComplete(spec);
       const attachedSlots = [...getAttachedSlots(spec), requireDisk(spec, disk).slot];
       return toChange(record, withDisks(spec, getAllDisks(spec), attachedSlots));
     }),
@@ -74,6 +76,7 @@ export const createDiskOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
           message: `disk ${disk} of VM ${spec.name} cannot be detached, because it is the VM's system disk`,
           hint: `To start the VM from an ISO image, run "quorate vm start ${spec.name} --boot-iso IMAGE".`,
         });
+      requireRestoreComplete(spec);
       const attachedSlots = getAttachedSlots(spec).filter((slot) => slot !== disk);
       return toChange(record, withDisks(spec, getAllDisks(spec), attachedSlots));
     }),

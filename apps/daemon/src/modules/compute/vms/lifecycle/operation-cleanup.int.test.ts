@@ -200,7 +200,7 @@ describe('an in-place restore', () => {
     const template = { id, ...WEB, project: 'default', ...contents, settings: {} };
     const backups = { getVmTemplate: async () => template, restoreDisks };
     const replica = startReplica(server.client, { nodes: [n1], backups });
-    const input = { id: 'backup', confirm: 'web', start: false, deleteSnapshots: false };
+    const input = { id: 'backup', confirm: 'web', start: false, deleteSnapshots: false, copyFirst: true };
     return { replica, ...(await replica.vms.restoreInPlace(input, CONTEXT)) };
   };
 

@@ -6,6 +6,7 @@
 import type { PlanVmMoveInput, VmMovePlan } from '@quorate/core/api/vm-move';
 import { vmKind } from '@quorate/core/api/vms';
 import { isPublicImage } from '@quorate/core/catalog/public-images';
+import { requireRestoreComplete } from '@quorate/core/compute/instant-restore';
 import { ipv4ToNumber, type NetworkPlan } from '@quorate/core/compute/network';
 import type { MoveMark } from '@quorate/core/compute/pool-calls';
 import { toQuotaLimits, UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/compute/project';
@@ -200,6 +201,7 @@ const requireValidRequest = ({ name, project, nics }: VmSpec, input: PlanVmMoveI
 const requireMovable = async (deps: VmsDeps, record: VmRecord, signal: AbortSignal): Promise<void> => {
   const { name } = record.spec;
   requireNotLost(record);
+  requireRestoreComplete(record.spec);
   await requireIdle(deps, record, signal);
   const request = { record, to: 'move it to another project' };
   await requireStopped(deps, request, withTimeout(signal, QUERY_TIMEOUT_MS * 2)).catch((cause: unknown) => {

@@ -3,9 +3,11 @@
  * VM. `provision.ts` plans the requests.
  */
 import type { VmTask } from '@quorate/core/api/vms';
+import { backupCalls } from '@quorate/core/compute/backup-calls';
+import { requireRestoreComplete } from '@quorate/core/compute/instant-restore';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
 import { SeedSettingsSchema, seedCalls } from '@quorate/core/compute/seed-calls';
-import { FullNameSchema, getOwnedVolumes, type VmSpec } from '@quorate/core/compute/vm';
+import { FullNameSchema, getOwnedVolumes, VmIdSchema, type VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
@@ -126,22 +128,32 @@ export const createProvisioningHandlers = (deps: VmsDeps, watch: (task: VmTask) 
     shape: { backup: z.string() },
     prepare: async ({ backup: id }, task) => {
       const { node, spec } = task.record;
-      await deps.backups.restoreDisks({ id, node, volumes: getOwnedVolumes(spec) }, task.run);
+      await deps.backups.restoreDisks({ id, node, volumes: getOwnedVolumes(spec), spec }, task.run);
       await updateCopiedSeed(task);
       return spec;
     },
   }),
   defineProvisioningHandler(deps, {
     kind: 'vm.clone',
-    shape: { from: FullNameSchema },
-    prepare: async ({ from }, task) => {
+    // `liveId` is the ID of an original that was running, and that the task has therefore not locked.
+    shape: { from: FullNameSchema, liveId: VmIdSchema.optional() },
+    prepare: async ({ from, liveId }, task) => {
       const { record, run, call } = task;
       const { value: original } = await findVm(deps, from, run.signal);
-      if (original.task?.jobId !== run.id)
+      const isSameVm = original.spec.id === liveId && original.node === record.node;
+      if (liveId === undefined ? original.task?.jobId !== run.id : !isSameVm)
         throw new AppError('CONFLICT', { message: `VM ${from} was modified after the clone was requested` });
+      // An original that is not locked may have been restored in place since the request.
+      requireRestoreComplete(original.spec);
+      // A guest cannot write to its seed.
       if (original.spec.seed !== null && record.spec.seed !== null)
-        await call(volumeCalls.copy, { from: original.spec.seed, to: record.spec.seed });
+        await call(volumeCalls.copy, { from: original.spec.seed, to: record.spec.seed, isQuiescent: isSameVm });
       await updateCopiedSeed(task);
+      if (liveId !== undefined) {
+        const { wasFrozen } = await call(backupCalls.clone, { id: liveId, to: record.spec }, 'disks');
+        if (wasFrozen === false) run.log('the file systems were not frozen, so the clone is crash-consistent');
+        return record.spec;
+      }
       for (const [index, { volume: to }] of record.spec.disks.entries()) {
         const volume = original.spec.disks[index]?.volume;
         if (volume !== undefined) await call(volumeCalls.copy, { from: volume, to }, `disk${index}`);

@@ -8,11 +8,16 @@ import type { NicSpec } from '@quorate/core/api/vm-spec';
 import { type CloneVmInput, type CreateVmInput, type VmTask, vmKind } from '@quorate/core/api/vms';
 import { getRequiredCapabilities } from '@quorate/core/compute/capabilities';
 import { listFirmwareKinds, nameFirmwareVolumes } from '@quorate/core/compute/firmware';
+import {
+  getCopyFirstWarnings,
+  planInstantRestore,
+  requireRestoreComplete,
+} from '@quorate/core/compute/instant-restore';
 import { toClonedNicRequest } from '@quorate/core/compute/nic-options';
 import type { TaskKindName } from '@quorate/core/compute/task-kinds';
 import { getSlot, getVolumePrefix, type PoolLocation, type VmSpec, type Volume } from '@quorate/core/compute/vm';
 import { getVmSettings } from '@quorate/core/compute/vm-settings';
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import type { StoredVm } from '../../definitions/vm';
 import { getDiskOptions } from '../../definitions/vm-backup-devices';
@@ -157,8 +162,9 @@ export const planCreate = async (
 };
 
 /**
- * Plans a clone on the node and in the pools of the original, which the same task locks. The clone gets its own
- * addresses and no port forwards, because the original uses those ports.
+ * Plans a clone on the node and in the pools of the original, which the same task locks if the original is stopped.
+ * A running original stays free to stop or fail over, as during a backup. The clone gets its own addresses and no port
+ * forwards, because the original uses those ports.
  */
 const planClone = async (
   deps: VmsDeps,
@@ -173,8 +179,12 @@ const planClone = async (
   const { spec: originalSpec, node } = original.value;
   const { project } = originalSpec;
   requireNotLost(original.value);
+  requireRestoreComplete(original.value.spec);
   await requireIdle(deps, original.value, signal);
-  await requireStopped(deps, { record: original.value, to: 'clone it' }, signal);
+  const isLive = await requireStopped(deps, { record: original.value, to: 'clone it' }, signal).then(
+    () => false,
+    (error: unknown) => isAppError(error, 'VM_STATE') || Promise.reject(error),
+  );
   const pools = originalSpec.disks.map(({ volume }) => ({ name: volume.pool.name, bytes: 0 }));
   const requests = originalSpec.nics.map(toClonedNicRequest);
   const nics = await cluster.planNics({ name: as, project, requests });
@@ -205,9 +215,10 @@ const planClone = async (
   };
   const { labels } = original.metadata;
   const warnings = await readCopyWarnings(deps, { spec, labels, originalName: name }, signal);
+  const clone = withMetadata(newStoredVm(spec, node, start), { labels: original.value.metadata?.labels });
   return {
-    records: [withMetadata(newStoredVm(spec, node, start), { labels: original.value.metadata?.labels }), original],
-    payload: { from: name },
+    records: isLive ? [clone] : [clone, original],
+    payload: { from: name, ...(isLive && { liveId: originalSpec.id }) },
     warnings: [...warnings, ...getCustomNetworkWarnings(spec)],
     allocationGuard: cluster.inventory.allocationGuard,
   };
@@ -247,12 +258,16 @@ const planRestore = async (deps: VmsDeps, input: RestoreRequest, context: Reques
   const seed = includesSeed ? volume(pool, 'seed', 'qcow2') : null;
   const hardware = { ...settings, ...nameFirmwareVolumes({ ...fields, disks }, template.firmwareVolumes) };
   const spec = { ...fields, ...identity, ...hardware, cpus, memoryBytes, disks, iso: null, seed, nics, ha, placement };
+  const restore = planInstantRestore(spec, { id: fields.id, backup: id, copyFirst: input.copyFirst });
+  const vm = newStoredVm({ ...spec, restore }, node, start);
   return {
-    records: [withMetadata(newStoredVm(spec, node, start), { labels, description: template.description })],
+    records: [withMetadata(vm, { labels, description: template.description })],
     payload: { backup: id },
-    warnings: restored.isCopy
-      ? await readCopyWarnings(deps, { spec, labels, originalName: template.name }, signal)
-      : [],
+    warnings: [
+      ...(restored.isCopy ? await readCopyWarnings(deps, { spec, labels, originalName: template.name }, signal) : []),
+      ...restored.warnings,
+      ...getCopyFirstWarnings(spec, input),
+    ],
     allocationGuard: cluster.inventory.allocationGuard,
   };
 };
@@ -291,7 +306,7 @@ export const createProvisioning = (deps: VmsDeps, watch: (task: VmTask) => void)
     /** Restores a backup as a new VM. Throws the same errors as `create`. */
     restore: (input: RestoreRequest, context: RequestContext) =>
       submit({ name: input.as, kind: 'vm.restore' }, () => planRestore(deps, input, context), context),
-    /** Clones a stopped VM. Throws the same errors as `create`, and also `VM_BUSY` and `VM_STATE`. */
+    /** Clones a running or stopped VM. Throws the same errors as `create`, and also `VM_BUSY`. */
     clone: (input: CloneVmInput, context: RequestContext) =>
       submit({ name: input.as, kind: 'vm.clone' }, () => planClone(deps, input, context), context),
   };

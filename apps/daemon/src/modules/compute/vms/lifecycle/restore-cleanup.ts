@@ -4,8 +4,9 @@
  * DESIGN.md.
  */
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
-import { getOwnedVolumes, includesVolume, type VmSpec } from '@quorate/core/compute/vm';
+import { getOwnedVolumes, includesVolume, type VmSpec, type Volume } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
+import type { Op } from '@quorate/etcd/api';
 import { withTimeout } from '@quorate/kit/abort';
 import type { VmRecord } from '../../definitions/vm';
 import type { Progress } from '../../definitions/vm-operation';
@@ -17,6 +18,14 @@ type Restore = { readonly record: VmRecord; readonly progress: Extract<Progress,
 /** A node continues an operation for a minute without its caller, so a volume can appear after the job has ended. */
 const LATE_VOLUME_MS = 90_000;
 const DISCARD_TIMEOUT_MS = 10_000;
+
+/** Builds the write that has volumes deleted once the VM no longer uses them, at the end of its instant restore. */
+export const buildVolumeDeletion = ({ store }: VmsDeps, { spec, node }: VmRecord, volumes: Volume[]): Op[] => {
+  const id = { vmId: spec.id, jobId: `restore-${spec.restore?.id}` };
+  return volumes.length === 0
+    ? []
+    : [store.operations.write(id, { step: 'deleting-volumes', node, volumes, untilMs: 0 })];
+};
 
 /** Deletes the volumes of a restore, except those whose pool or node was removed. Throws the errors of the node. */
 export const removeRestoreVolumes = async (

@@ -7,6 +7,7 @@
  */
 
 import type { RestoreVmBackupInput } from '@quorate/core/api/vm-backups';
+import type { Warning } from '@quorate/core/api/warnings';
 import type { ProjectSpec } from '@quorate/core/compute/project';
 import { isAllowed } from '@quorate/core/compute/project-limits';
 import { getSlot, MAX_NICS, type PoolLocation, type VmNic } from '@quorate/core/compute/vm';
@@ -123,6 +124,14 @@ const choosePool = (restore: Restore, index: number, ha: boolean): PoolLocation 
   });
 };
 
+const getPoolWarnings = ({ devices }: Template, pools: readonly PoolLocation[]): Warning[] =>
+  devices.disks.flatMap((disk, index) => {
+    const { name } = pools[index] ?? {};
+    if ((devices.pools?.[index] ?? name) === name) return [];
+    const message = `Disk ${getSlot(disk, index)} is restored to storage pool ${name}, because its original pool no longer exists, is not available on the node, or is not allowed in the project.`;
+    return [{ code: 'POOL_CHANGED', message }];
+  });
+
 /**
  * Plans the identity, NICs, pools, HA and isolation of a restored VM. `identity` has no `id` if the VM gets a new ID.
  * `pool` is the pool of the first disk.
@@ -136,11 +145,13 @@ export const planRestoredVm = async (deps: VmsDeps, restore: Restore, signal: Ab
   const keepsIdentity = input.as === template.name && !template.hasMoved && !input.newIdentity;
   if (keepsIdentity) await requireOriginalGone(deps, template, signal);
   const ha = input.ha ?? (keepsIdentity && devices.ha);
+  const diskPools = devices.disks.map((_, index) => choosePool(restore, index, ha));
   return {
     identity: { ...getGuestFields(devices), ...(keepsIdentity && { id: template.id }) },
     nics: await planRestoredNics(deps, restore, keepsIdentity),
     pool: choosePool(restore, 0, ha),
-    diskPools: devices.disks.map((_, index) => choosePool(restore, index, ha)),
+    diskPools,
+    warnings: input.pool === undefined ? getPoolWarnings(template, diskPools) : [],
     ha,
     isCopy: !keepsIdentity,
     isolated: input.isolated ?? (!keepsIdentity || template.settings.isolated === true),

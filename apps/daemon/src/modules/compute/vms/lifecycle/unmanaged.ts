@@ -7,7 +7,7 @@ import { ipv4ToNumber } from '@quorate/core/compute/network';
 import { toClonedNicRequest } from '@quorate/core/compute/nic-options';
 import { getOwnedVolumes, getSlot, includesVolume, type VmNic, type VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
 import { getLocalName, toFullName } from '@quorate/core/resources/names';
 import { withTimeout } from '@quorate/kit/abort';
@@ -184,6 +184,7 @@ const planRecord = async (deps: VmsDeps, adoption: Adoption, { actor, signal }: 
     placement: reported.placement && { ...reported.placement, spread: [] },
     // Without a signature, nothing shows that the VM's pools are shared and that no other cluster restarts the VM.
     ha: signed?.spec.ha ?? false,
+    restore: signed === undefined ? await planUnsignedRestore(deps, adoption, signal) : signed.spec.restore,
     createdAt: new Date(deps.clock.now()).toISOString(),
     createdBy: actor.name,
   };
@@ -199,6 +200,23 @@ const planRecord = async (deps: VmsDeps, adoption: Adoption, { actor, signal }: 
     task: null,
     generation: deps.generation,
   };
+};
+
+/**
+ * Continues the instant restore that a node reports, because the disks are unusable without it. The node gets access to
+ * the backup's repository, so the backup must be in the chosen project. The old volumes could belong to another VM.
+ */
+const planUnsignedRestore = async ({ backups }: VmsDeps, { input, copy }: Adoption, signal: AbortSignal) => {
+  const { restore } = copy.spec;
+  if (restore === undefined) return undefined;
+  const template = await backups
+    .getVmTemplate(restore.backup, signal)
+    .catch((error: unknown) => (isAppError(error, 'NOT_FOUND') ? null : Promise.reject(error)));
+  if (template?.project === input.toProject) return { ...restore, previous: undefined };
+  throw new AppError('NOT_FOUND', {
+    message: `the VM is still being restored from VM backup ${restore.backup}, which project ${input.toProject} does not have`,
+    hint: 'Adopt the VM into the project of that backup. If the backup is not listed, undelete it or run "quorate vm backup scan".',
+  });
 };
 
 /** Otherwise, the members of the chosen project could read or delete the disks of another VM. */

@@ -10,6 +10,7 @@ import {
   isMethodAccepted,
   type PlannedMigration,
 } from '@quorate/core/compute/downtime';
+import { requireRestoreComplete } from '@quorate/core/compute/instant-restore';
 import { chooseMigrationMethod, planMigration } from '@quorate/core/compute/migration-plan';
 import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
@@ -71,6 +72,7 @@ export const openMigrationPlanner = async (deps: VmsDeps, signal: AbortSignal) =
 
   const plan = async (record: VmRecord, target: Target) => {
     const { node: from, desired } = record;
+    requireRestoreComplete(record.spec);
     const { pool, request } = await planRequirements(deps, { record, target, getPool: state.pool }, signal);
     const placeOnSameNode = () => state.place({ ...request, node: from });
     const placeOnOtherNode = () => state.place({ ...request, node: target.node, excludedNodes: [from] });

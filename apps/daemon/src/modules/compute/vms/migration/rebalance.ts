@@ -21,6 +21,8 @@ export const planRebalanceWithMethods = async (
   const planPlacement = await createRebalancePlanner(deps, { state: planner.state, input }, signal);
   const inspect = async ({ name, from, to }: RebalancePlan['migrations'][number]): Promise<PlannedMigration> => {
     const { value: record } = deps.store.cache.get(name) ?? (await findVm(deps, name, signal));
+    if (record.spec.restore !== undefined)
+      return { name, from, to: null, method: 'stay', reason: 'the VM is still being restored' };
     return planner.inspect(record, { to, pool: null }).catch((error: unknown) => {
       if (!isAppError(error, 'NODE_UNSCHEDULABLE')) throw error;
       return { name, from, to: null, method: 'stay', reason: error.message } as const;

@@ -3,10 +3,13 @@
  * identity and settings. Unlike a failed creation, a failed recovery never deletes the record.
  */
 import type { SiteRestoreOptions } from '@quorate/core/api/site';
+import { getCopyFirstWarnings, planInstantRestore } from '@quorate/core/compute/instant-restore';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
+import { isAllowed } from '@quorate/core/compute/project-limits';
 import { seedCalls } from '@quorate/core/compute/seed-calls';
 import {
   getOwnedVolumes,
+  getSlot,
   getVolumePrefix,
   includesVolume,
   type PoolLocation,
@@ -14,7 +17,7 @@ import {
   type Volume,
   VolumeSchema,
 } from '@quorate/core/compute/vm';
-import { getAllDisks } from '@quorate/core/compute/vm-disks';
+import { findDisk, getAllDisks } from '@quorate/core/compute/vm-disks';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import { commit } from '../../../../platform/store/txn';
@@ -24,6 +27,7 @@ import { provideFirmwareForNewVm } from '../lifecycle/firmware';
 import { withInsertedIsos } from '../lifecycle/isos';
 import { defineAndStart } from '../lifecycle/provision-tasks';
 import { getRequirements, type PlacementState, readPlacementState } from '../placement/placement-state';
+import { readProjectLimits } from '../state/admission';
 import type { VmsDeps } from '../state/deps';
 import { requireNoLaterMove } from '../state/move-marks';
 import { readKnownOrder } from '../state/record-order';
@@ -105,7 +109,9 @@ const planRecovery = async (deps: VmsDeps, { value: record, modRevision }: Store
   if (record.lost === undefined)
     throw new AppError('VM_BUSY', { message: 'the VM changed during the site restore, or still has an HA lease' });
   const surviving = await findSurvivingVolumes(deps, record.spec, planning);
-  const hasSurvived = surviving.length === getOwnedVolumes(record.spec).length;
+  // The VM can run without the memory of a snapshot, which may have been deleted since the cluster backup.
+  const required = getOwnedVolumes({ ...record.spec, snapshots: [] });
+  const hasSurvived = required.every((volume) => includesVolume(surviving, volume));
   if (hasSurvived) await requireNoLaterMove(deps, { value: record, modRevision }, signal);
   const { spec, source, changes } = hasSurvived
     ? { spec: record.spec, source: null, changes: [`VM ${request.name} uses its existing disks, not a backup.`] }
@@ -150,9 +156,11 @@ const planFromBackup = async (deps: VmsDeps, current: VmSpec, planning: Planning
   const template = await deps.backups.getVmTemplate(backup, signal);
   if (template.id !== current.id || template.project !== current.project)
     throw new AppError('VM_BUSY', { message: 'the VM was replaced or moved during the site restore' });
-  const suffix = `g${deps.generation}-${backup.slice(-6)}`;
-  const restored = planRestoredSpec(current, template, suffix);
+  // A complete copy must not take over the incomplete disks that an instant restore has left.
+  const suffix = `g${deps.generation}-${backup.slice(-6)}${request.copyFirst ? '-full' : ''}`;
   const fallbacks = await findFallbackPools(deps, current, planning);
+  const originalPools = await findOriginalPools(deps, { current, devices: template.devices, fallbacks }, planning);
+  const restored = planRestoredSpec(current, { ...template, originalPools }, suffix);
   const relocate = (volume: Volume): Volume => ({ ...volume, pool: fallbacks.get(volume.pool.name) ?? volume.pool });
   const keepIfRestored = (volume?: Volume) =>
     volume && restored.volumes.includes(volume) ? relocate(volume) : undefined;
@@ -176,10 +184,44 @@ const planFromBackup = async (deps: VmsDeps, current: VmSpec, planning: Planning
     ...[...fallbacks].map(([from, to]) => `VM ${name} uses storage pool ${to.name} instead of ${from}.`),
     ...(current.ha && !spec.ha ? [`VM ${name} no longer has high availability, because its pool is not shared.`] : []),
     ...lostDisks.map(({ slot }) => `VM ${name} has lost disk ${slot}, which is not in the backup.`),
-    ...restored.warnings.map(({ message }) => `VM ${name}: ${message}`),
+    ...[...restored.warnings, ...getCopyFirstWarnings(spec, request)].map(({ message }) => `VM ${name}: ${message}`),
   ];
   const volumes = [...restored.volumes.map(relocate), ...(includesSeed && seed !== null ? [seed] : [])];
-  return { spec, source: { backup, volumes, includesSeed }, changes };
+  const restore = planInstantRestore(spec, { id: suffix, backup, copyFirst: request.copyFirst });
+  return { spec: { ...spec, restore }, source: { backup, volumes, includesSeed }, changes };
+};
+
+type PoolSearch = Pick<Awaited<ReturnType<VmsDeps['backups']['getVmTemplate']>>, 'devices'> & {
+  readonly current: VmSpec;
+  readonly fallbacks: ReadonlyMap<string, PoolLocation>;
+};
+
+/**
+ * Returns the original pool of each disk that only the backup has. An entry is null for any other disk, and if no node
+ * can use that pool together with the VM's other pools.
+ */
+const findOriginalPools = async (deps: VmsDeps, { current, devices, fallbacks }: PoolSearch, planning: Planning) => {
+  const { request, cluster, signal } = planning;
+  const limits = await readProjectLimits(deps, current.project, signal);
+  const used = getOwnedVolumes(current).map(({ pool }) => cluster.pool((fallbacks.get(pool.name) ?? pool).name));
+  const allowed = cluster.pools.filter(
+    ({ place, isShared }) => (isShared || !current.ha) && isAllowed(limits.pools, place.name),
+  );
+  let nodes = cluster.nodes
+    .map(({ name }) => name)
+    .filter((node) => !request.lostNodes.includes(node) && used.every((pool) => pool.nodes.includes(node)));
+  const places: (PoolLocation | null)[] = devices.disks.map(() => null);
+  for (const [index, disk] of devices.disks.entries()) {
+    const pool = allowed.find(({ place }) => place.name === devices.pools?.[index]);
+    if (pool === undefined || findDisk(current, getSlot(disk, index)) !== undefined) continue;
+    const volume: Volume = { pool: pool.place, name: `${getVolumePrefix(current)}-probe.qcow2`, format: 'qcow2' };
+    const common = nodes.filter((node) => pool.nodes.includes(node));
+    const checks = common.map((node) => deps.links.call({ node, call: volumeCalls.inspect }, { volume }, { signal }));
+    if ((await Promise.any(checks).catch(() => null)) === null) continue;
+    nodes = common;
+    places[index] = pool.place;
+  }
+  return places;
 };
 
 /** Returns the replacement for each of the VM's pools that no node can use, by the name of that pool. */
@@ -230,7 +272,7 @@ const provideVolumes = async (deps: VmsDeps, task: TaskContext, source: z.infer<
   const { node, spec } = record;
   if (source !== null) {
     if (!source.includesSeed) await writeNewSeed(task);
-    await deps.backups.restoreDisks({ id: source.backup, node, volumes: source.volumes }, run);
+    await deps.backups.restoreDisks({ id: source.backup, node, volumes: source.volumes, spec }, run);
     if (spec.seed !== null) await call(seedCalls.update, spec);
   }
   const isos = { iso: spec.iso?.image, secondIso: spec.secondIso?.image };

@@ -6,6 +6,7 @@ import {
   getOwnedVolumes,
   getSlot,
   getVolumePrefix,
+  includesVolume,
   type PoolLocation,
   type VmSpec,
   type Volume,
@@ -24,7 +25,10 @@ import { requireDisk } from '../lifecycle/disks';
 import type { VmsDeps } from '../state/deps';
 
 type Template = Awaited<ReturnType<VmsDeps['backups']['getVmTemplate']>>;
-type BackupContents = Pick<Template, 'devices' | 'disks' | 'firmwareVolumes' | 'settings'>;
+type BackupContents = Pick<Template, 'devices' | 'disks' | 'firmwareVolumes' | 'settings'> & {
+  /** The pool for each disk of the backup that the VM no longer has. Default: the pool of the first disk. */
+  readonly originalPools?: readonly (PoolLocation | null)[] | undefined;
+};
 
 /** An installed guest may not boot after one of these settings has changed. */
 const BOOT_SETTINGS = ['profile', 'firmware', 'secureBoot', 'tpm', 'arch'] as const;
@@ -47,7 +51,7 @@ export const planRestoredSpec = (current: VmSpec, backup: BackupContents, suffix
     const options = getDiskOptions(backup.devices, index);
     const slot = getSlot(options, index);
     const replaced = findDisk(current, slot);
-    const volume = nameVolume(`disk${slot}`, replaced?.volume.pool);
+    const volume = nameVolume(`disk${slot}`, replaced?.volume.pool ?? backup.originalPools?.[index] ?? firstPool);
     // The guest depends on the bus and the serial number of the backup, but not on its I/O limits.
     return { ...options, limits: (replaced ?? options).limits, slot, volume, sizeBytes: virtualBytes, image: null };
   });
@@ -57,7 +61,7 @@ export const planRestoredSpec = (current: VmSpec, backup: BackupContents, suffix
   const slots = disks.map(({ slot }) => slot);
   const isOnlyInVm = ({ slot }: SlottedDisk): boolean => !slots.includes(slot);
   const allDisks = [...disks, ...getAllDisks(current).filter(isOnlyInVm)];
-  const spec: VmSpec = { ...withDisks(current, allDisks, slots), ...firmware, snapshots: [] };
+  const spec: VmSpec = { ...withDisks(current, allDisks, slots), ...firmware, snapshots: [], restore: undefined };
 
   const toChange = ({ slot, volume, sizeBytes }: SlottedDisk, action: DiskChange['action']): DiskChange => ({
     slot,
@@ -74,6 +78,19 @@ export const planRestoredSpec = (current: VmSpec, backup: BackupContents, suffix
   ];
   const volumes = getOwnedVolumes({ disks, ...firmware, seed: null });
   return { spec, volumes, changes, warnings: getSettingWarnings(current, backup) };
+};
+
+/**
+ * Returns what an instant restore keeps of the spec that it replaces with `restored`. Disks that are incomplete
+ * themselves are no way back, so a second restore keeps what the first one has kept.
+ */
+export const planPreviousFields = (current: VmSpec, restored: VmSpec): NonNullable<VmSpec['restore']>['previous'] => {
+  if (current.restore !== undefined) return current.restore.previous;
+  const { disks, unusedDisks, snapshots } = current;
+  const ifReplaced = (volume?: Volume) =>
+    volume && !includesVolume(getOwnedVolumes(restored), volume) ? volume : undefined;
+  const firmware = { firmwareVars: ifReplaced(current.firmwareVars), tpmState: ifReplaced(current.tpmState) };
+  return { disks, unusedDisks, snapshots, ...firmware };
 };
 
 const getSettingWarnings = (spec: VmSpec, backup: BackupContents): Warning[] => {

@@ -5,17 +5,12 @@
 import type { RestoreInPlaceInput, RestoreInPlacePlan } from '@quorate/core/api/vm-restore-in-place';
 import type { VmChange, VmTask } from '@quorate/core/api/vms';
 import { requireUnprotected } from '@quorate/core/compute/deletion-protection';
+import { getCopyFirstWarnings, listReleasedVolumes, planInstantRestore } from '@quorate/core/compute/instant-restore';
 import { volumeCalls } from '@quorate/core/compute/pool-calls';
-import {
-  getOwnedVolumes,
-  getVolumePrefix,
-  hasProcess,
-  includesVolume,
-  type VmSpec,
-  type Volume,
-  VolumeSchema,
-} from '@quorate/core/compute/vm';
+import { isAllowed } from '@quorate/core/compute/project-limits';
+import { getSlot, getVolumePrefix, hasProcess, type VmSpec, type Volume, VolumeSchema } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { findDisk } from '@quorate/core/compute/vm-disks';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
 import { randomHex } from '@quorate/kit/ids';
@@ -30,6 +25,7 @@ import { writeNewSeed } from '../lifecycle/cloud-init';
 import { validateDisks } from '../lifecycle/plan-disks';
 import { discardWrittenVolumes } from '../lifecycle/restore-cleanup';
 import { getRequirements, readPlacementState } from '../placement/placement-state';
+import { readProjectLimits } from '../state/admission';
 import type { VmsDeps } from '../state/deps';
 import { createOperationFactory, type Plan } from '../state/operation';
 import { requireStopped } from '../state/queries';
@@ -44,9 +40,10 @@ import { requireNotRunningElsewhere } from '../state/running-elsewhere';
 import { type CommittingTask, defineTaskHandler, type TaskHandler } from '../state/task-handler';
 import { findVm, type RequestContext, reserveDiskSpace, supersededError, throwVmNotFound } from '../state/tasks';
 import { waitForChange } from '../state/wait-for-change';
-import { planRestoredSpec } from './restore-in-place-plan';
+import { planPreviousFields, planRestoredSpec } from './restore-in-place-plan';
 
-type Template = Awaited<ReturnType<VmsDeps['backups']['getVmTemplate']>>;
+type Template = Awaited<ReturnType<VmsDeps['backups']['getVmTemplate']>> &
+  Pick<z.output<typeof PayloadSchema>, 'originalPools'>;
 type StartVm = (input: { readonly name: string }, context: RequestContext) => Promise<VmChange>;
 
 const KIND = 'vm.restore-in-place';
@@ -56,6 +53,8 @@ const PayloadSchema = z.object({
   /** The volume that replaces a lost cloud-init seed, or null. */
   seed: VolumeSchema.nullable(),
   start: z.boolean(),
+  copyFirst: z.boolean().optional(),
+  originalPools: z.array(VolumeSchema.shape.pool.nullable()).optional(),
 });
 /** Limits a VM's operation records while its node cannot delete volumes. */
 const MAX_PENDING_CLEANUPS = 8;
@@ -121,11 +120,28 @@ const originalNotFoundError = ({ name, project }: Template): AppError =>
 /** Another VM may have taken the original's name, and a VM that has moved must not get data of its old project. */
 const isOriginal = (spec: VmSpec, { id, project }: Template): boolean => spec.id === id && spec.project === project;
 
-const findOriginal = async ({ backups, store }: VmsDeps, backupId: string, signal: AbortSignal) => {
+/** Returns the original pool of each disk of the backup, or null if the VM cannot use that pool. */
+const findOriginalPools = async (
+  deps: VmsDeps,
+  { record: { spec, node }, template: { devices } }: Omit<Request, 'input'>,
+  signal: AbortSignal,
+) => {
+  if (devices.disks.every((disk, index) => findDisk(spec, getSlot(disk, index)) !== undefined)) return undefined;
+  const [known, limits] = await Promise.all([deps.pools.known(signal), readProjectLimits(deps, spec.project, signal)]);
+  const usable = known.filter(
+    ({ place, nodes, isShared }) =>
+      nodes.includes(node) && (isShared || !spec.ha) && isAllowed(limits.pools, place.name),
+  );
+  return devices.pools?.map((name) => usable.find(({ place }) => place.name === name)?.place ?? null);
+};
+
+const findOriginal = async (deps: VmsDeps, backupId: string, signal: AbortSignal) => {
+  const { backups, store } = deps;
   const template = await backups.getVmTemplate(backupId, signal);
   const [found] = (await store.read(signal)).find('id', template.id);
   if (found === undefined || !isOriginal(found.value.spec, template)) throw originalNotFoundError(template);
-  return { record: found.value, template };
+  const originalPools = await findOriginalPools(deps, { record: found.value, template }, signal);
+  return { record: found.value, template: { ...template, originalPools } };
 };
 
 const requireConfirmation = ({ name, snapshots }: VmSpec, { confirm, deleteSnapshots }: RestoreInPlaceInput): void => {
@@ -142,14 +158,14 @@ const requireConfirmation = ({ name, snapshots }: VmSpec, { confirm, deleteSnaps
 };
 
 /** Returns the record of the stopped VM. A stopped HA VM whose node is lost is assigned to another node. */
-const planStoppedRecord = async (
+export const planStoppedRecord = async (
   deps: VmsDeps,
-  record: VmRecord,
+  { record, to }: { readonly record: VmRecord; readonly to: string },
   signal: AbortSignal,
 ): Promise<Plan & { readonly record: VmRecord }> => {
   if (record.desired === 'stopped' && (await hasLostItsNode(deps, record, signal)))
     return planOnAnotherNode(deps, { record, memoryBytes: 0 }, signal);
-  await requireStopped(deps, { record, to: 'restore it in place' }, signal);
+  await requireStopped(deps, { record, to }, signal);
   // Failover must not restart a crashed HA VM during the restore.
   return { record: { ...record, desired: 'stopped' } };
 };
@@ -159,7 +175,7 @@ type Request = { readonly record: VmRecord; readonly template: Template; readonl
 const planTask = async (deps: VmsDeps, { record, template, input }: Request, signal: AbortSignal): Promise<Plan> => {
   if (!isOriginal(record.spec, template)) throw originalNotFoundError(template);
   requireUnprotected(record.spec, 'replace the disks of');
-  const stopped = await planStoppedRecord(deps, record, signal);
+  const stopped = await planStoppedRecord(deps, { record, to: 'restore it in place' }, signal);
   requireConfirmation(record.spec, input);
   const operations = await deps.store.operations.listForVm(record.spec.id, signal);
   if (operations.filter(({ value }) => 'volumes' in value.progress).length >= MAX_PENDING_CLEANUPS)
@@ -173,14 +189,14 @@ const planTask = async (deps: VmsDeps, { record, template, input }: Request, sig
   const { spec, volumes, warnings } = planRestoredSpec(record.spec, template, volumeSuffix);
   validateDisks(spec, spec.disks);
   const pools = [...new Set(volumes.map(({ pool }) => pool.name))].map((name) => ({ name, bytes: 0 }));
-  const { id: backup, start } = input;
+  const { id: backup, start, copyFirst = false } = input;
   const withoutStart = { memoryBytes: 0, nics: [], ignoresRules: true };
   await cluster.place({ ...getRequirements(spec), pools, node, ...(start ? {} : withoutStart) });
   const seed = await planSeed(deps, { record: stopped.record, template, volumeSuffix }, signal);
   return {
     ...stopped,
-    payload: { backup, seed, volumeSuffix, start },
-    warnings,
+    payload: { backup, seed, volumeSuffix, start, copyFirst, originalPools: template.originalPools ?? [] },
+    warnings: [...warnings, ...getCopyFirstWarnings(spec, input)],
     plannedSpec: spec,
   };
 };
@@ -206,21 +222,23 @@ const restoreAndSwitch = async (
   const { record, run, call, fenced } = task;
   const { node } = record;
   const template = await deps.backups.getVmTemplate(payload.backup, run.signal);
-  const { seed, volumeSuffix } = payload;
-  const planned = planRestoredSpec(record.spec, template, volumeSuffix);
-  const spec = { ...planned.spec, seed: seed ?? record.spec.seed };
+  const { seed, volumeSuffix, backup, copyFirst, originalPools } = payload;
+  const planned = planRestoredSpec(record.spec, { ...template, originalPools }, volumeSuffix);
+  const instant = planInstantRestore(planned.spec, { id: volumeSuffix, backup, copyFirst });
+  const restore = instant && { ...instant, previous: planPreviousFields(record.spec, planned.spec) };
+  const spec = { ...planned.spec, seed: seed ?? record.spec.seed, restore };
   const volumes = [...planned.volumes, ...(seed === null ? [] : [seed])];
   await task.updateProgress((current) => current ?? { step: 'writing-volumes', node, volumes });
   deps.failpoint('restore-in-place.recorded');
   await reserveDiskSpace(deps, task, spec);
-  await deps.backups.restoreDisks({ id: payload.backup, node, volumes }, run);
+  await deps.backups.restoreDisks({ id: backup, node, volumes, spec }, run);
   if (seed !== null && !template.includesSeed) await writeNewSeed({ ...task, record: { ...record, spec } });
   deps.failpoint('restore-in-place.written');
   await requireNotRunningElsewhere(deps, record, run.signal);
   // The fencing token of this call makes the node reject a delayed start.
   await call(vmCalls.define, { ...fenced, spec: record.spec });
   await requireStopped(deps, { record, to: 'restore it in place' }, run.signal);
-  await switchVolumes(deps, { spec: { ...spec, revertedBy: run.id }, backup: payload.backup }, run);
+  await switchVolumes(deps, { spec: { ...spec, revertedBy: run.id }, backup }, run);
   return 'done';
 };
 
@@ -241,7 +259,7 @@ const switchVolumes = async (
     if (current.spec.revertedBy === jobId) return;
     const { task } = current;
     if (task?.jobId !== jobId || operation?.value.progress.step !== 'writing-volumes') throw supersededError(name);
-    const replaced = getOwnedVolumes(current.spec).filter((volume) => !includesVolume(getOwnedVolumes(spec), volume));
+    const replaced = listReleasedVolumes(current.spec, spec);
     const put = store.put({
       ...current,
       spec,

@@ -84,7 +84,15 @@ export const toDiskStatus = (spec: VmSpec, report: VmReport | null) => {
     disks: getAttachedDisks(spec).map(toInfo),
     unusedDisks: spec.unusedDisks?.map(toInfo),
     bootIso: report?.bootIso,
+    restore: toRestoreStatus(spec, report),
   };
+};
+
+const toRestoreStatus = ({ restore }: VmSpec, report: VmReport | null): Vm['status']['restore'] => {
+  if (restore === undefined) return undefined;
+  const reported = report?.restore?.id === restore.id ? report.restore : undefined;
+  const { state = 'waiting', percent = 0, detail = null } = reported ?? {};
+  return { backup: restore.backup, state, percent, detail, canUndo: restore.previous !== undefined };
 };
 
 /** The filters are settings only on a bridge. */

@@ -7,9 +7,10 @@
 import type { Job } from '@quorate/core/api/jobs';
 import { type VmTask, vmKind } from '@quorate/core/api/vms';
 import type { Warning } from '@quorate/core/api/warnings';
+import { requireRestoreComplete } from '@quorate/core/compute/instant-restore';
 import type { NodeCall } from '@quorate/core/compute/link';
 import { getVmUsage } from '@quorate/core/compute/project-limits';
-import type { TaskKindName } from '@quorate/core/compute/task-kinds';
+import { hasTaskTrait, type TaskKindName } from '@quorate/core/compute/task-kinds';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isJobSettled } from '@quorate/core/jobs/phase';
@@ -203,6 +204,7 @@ const writeTask = async (
   // A recovery checks the marks only if it uses the existing disks.
   if (found !== null && found.value.lost !== undefined && kind !== 'vm.recover')
     await requireNoLaterMove(deps, found, signal);
+  if (found !== null && hasTaskTrait(kind, 'needsCompleteDisks')) requireRestoreComplete(found.value.spec);
   const planned = await plan(found);
   const { records, payload, secrets, warnings, allocationGuard, plannedSpec, targetNode, progress } = planned;
   const [{ value: after }, ...locked] = records;

@@ -17,6 +17,7 @@ export const toUnmanagedVm = (
   cpus: spec.cpus,
   memoryBytes: spec.memoryBytes,
   volumes: getOwnedVolumes(spec).map(({ pool, name }) => `${pool.name}/${name}`),
+  backup: spec.restore?.backup,
   nics: spec.nics.map((nic, index) => ({ slot: getSlot(nic, index), network: nic.network.name })),
 });
 
@@ -33,6 +34,8 @@ export const createUnmanagedVms = (
   return {
     listOn,
     listNodes,
+    /** Returns true if an unmanaged VM is still being restored from the backup with this ID. */
+    needsBackup: (id: string): boolean => [...byNode.keys()].flatMap(listOn).some(({ backup }) => backup === id),
     set: (node: string, vms: readonly UnmanagedVm[]): void => {
       if (vms.length > 0) byNode.set(node, vms);
       else if (!byNode.delete(node)) return;

@@ -1,0 +1,66 @@
+'use client';
+
+import type { VmRestoreStatus } from '@quorate/core/api/vm-instant-restore';
+import type { Vm } from '@quorate/core/api/vms';
+import { describeRestore } from '@quorate/core/compute/instant-restore';
+import { Undo2 } from 'lucide-react';
+import { useState } from 'react';
+import { ConfirmDialog } from '../../components/confirm-dialog';
+import { usePageContext } from '../../components/page-context';
+import { useApi } from '../../lib/api-context';
+import { useComputeMutation } from '../../lib/compute-queries';
+import { Button } from '../../ui/button';
+import { Notice } from '../../ui/notice';
+import { ProgressBar } from '../../ui/progress-bar';
+
+type Props = { readonly vm: Vm; readonly restore: VmRestoreStatus };
+
+/** Shows the background copy of an instant restore, and offers to undo an in-place restore. */
+export const RestoreNotice = ({ vm, restore }: Props) => {
+  const [isUndoing, setIsUndoing] = useState(false);
+  const isStalled = restore.detail !== null;
+  return (
+    <Notice tone={isStalled ? 'critical' : 'info'} title="This VM is being restored from a backup">
+      <p className="wrap-anywhere">{describeRestore(restore)}</p>
+      <ProgressBar label="Copy of the disks" percent={restore.percent} tone={isStalled ? 'warning' : 'accent'} />
+      <p>
+        The VM depends on its backup until the copy is complete. Until then, it cannot be migrated, cloned or backed up,
+        and its disks and snapshots cannot be changed.
+      </p>
+      {restore.canUndo && (
+        <div>
+          <Button size="small" icon={Undo2} onClick={() => setIsUndoing(true)}>
+            Undo the restore
+          </Button>
+        </div>
+      )}
+      {isUndoing && <UndoRestoreDialog vm={vm} onClose={() => setIsUndoing(false)} />}
+    </Notice>
+  );
+};
+
+const UndoRestoreDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onClose: () => void }) => {
+  const api = useApi();
+  const name = vm.metadata.fullName;
+  const undo = useComputeMutation({
+    run: (_input: undefined, idempotency) => api.vms.undoRestore.mutate({ name, confirm: name }, idempotency),
+    onSuccess: onClose,
+  });
+  const runningReason = vm.status.pid === null ? null : 'Stop the VM first.';
+  return (
+    <ConfirmDialog
+      title={`Undo the restore of ${name}?`}
+      name={name}
+      verb="Undo the restore"
+      icon={Undo2}
+      disabledReason={usePageContext().disabledReasonFor('developer') ?? runningReason}
+      busy={undo.isPending}
+      failure={undo.failure}
+      errorTitle="Failed to undo the restore"
+      onConfirm={() => undo.mutate(undefined)}
+      onClose={onClose}
+    >
+      <p>The VM returns to its disks and snapshots from before the restore. All data written since then is lost.</p>
+    </ConfirmDialog>
+  );
+};

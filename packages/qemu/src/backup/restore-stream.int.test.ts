@@ -1,0 +1,109 @@
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { createLatch, raceAbort } from '@quorate/kit/abort';
+import { expect, it, onTestFinished } from 'vitest';
+import { FILES } from '../arguments';
+import { hasRestoreBacking, RESTORE_BACKING, validateDiskHeader } from '../disk-header';
+import { createDiskTool } from '../disk-tool';
+import { buildDiskNodeArguments } from '../hardware/devices';
+import type { Qmp } from '../qmp';
+import { installedQemu, TEST_SEARCH_PATH } from '../testing/installed';
+import { startNbdServer } from './nbd-server';
+import { releaseStream, streamDisk, withOfflineNode } from './restore-stream';
+
+const MIB = 2 ** 20;
+const SIZE_BYTES = 16 * MIB;
+const DATA_BYTES = 4 * MIB;
+const { signal } = new AbortController();
+
+/** Creates an incomplete disk. Its backup consists of `DATA_BYTES` of the byte 7, followed by a hole. */
+const createRestore = async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'restore-stream-'));
+  onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
+  const path = join(dir, 'disk.qcow2');
+  const file = { path, format: 'qcow2', sizeBytes: SIZE_BYTES, base: RESTORE_BACKING, clusterBytes: 65_536 } as const;
+  await createDiskTool(TEST_SEARCH_PATH).create(file, signal);
+  const content = Buffer.alloc(SIZE_BYTES).fill(7, 0, DATA_BYTES);
+  const serve = async (beforeRead?: (offset: number, readSignal: AbortSignal) => Promise<void>) => {
+    const read = async (target: Buffer, offset: number, readSignal: AbortSignal) => {
+      await beforeRead?.(offset, readSignal);
+      content.copy(target, 0, offset, offset + target.length);
+    };
+    const disk = { sizeBytes: SIZE_BYTES, extents: [{ offset: 0, length: DATA_BYTES }], read };
+    const stop = await startNbdServer(join(dir, FILES.restoreSource), new Map([['disk0.raw', disk]]));
+    onTestFinished(stop);
+    return stop;
+  };
+  const volume = { pool: { name: 'local', type: 'dir', path: null }, name: 'disk.qcow2', format: 'qcow2' } as const;
+  const disk = { slot: 0, volume, sizeBytes: SIZE_BYTES, image: null, base: null, isIncomplete: true };
+  const process = { system: installedQemu?.system ?? '', searchPath: TEST_SEARCH_PATH, dir };
+  const withDisk = (use: (qmp: Qmp) => Promise<void>) =>
+    withOfflineNode({ ...process, nodeArgs: buildDiskNodeArguments(disk, () => path) }, use, signal);
+  const readDisk = (): Buffer => {
+    execFileSync('qemu-img', ['convert', '-U', '-f', 'qcow2', '-O', 'raw', path, join(dir, 'disk.raw')]);
+    return readFileSync(join(dir, 'disk.raw'));
+  };
+  return { path, content, serve, withDisk, readDisk };
+};
+const stream = (qmp: Qmp) =>
+  streamDisk(qmp, { slot: 0, onProgress: async () => true, syncFile: (flush) => flush() }, signal);
+
+it('keeps the writes and discards of the guest, and stores a thin disk before QEMU exits', async () => {
+  const { path, content, serve, withDisk, readDisk } = await createRestore();
+  await serve(async (offset) => {
+    if (offset >= DATA_BYTES) throw new Error('the copy must skip holes');
+  });
+  await withDisk(async (qmp) => {
+    for (const command of ['write -P 9 4k 4k', 'discard 1M 1M'])
+      await qmp.run('human-monitor-command', { 'command-line': `qemu-io disk0 "${command}"` });
+  });
+  await expect(validateDiskHeader({ path, name: 'disk', format: 'qcow2' })).rejects.toMatchObject({ code: 'VM_BUSY' });
+
+  await withDisk(async (qmp) => {
+    await stream(qmp);
+    // Another process sees what a crash of QEMU would leave.
+    const expected = Buffer.from(content).fill(9, 4_096, 8_192);
+    expect(readDisk().equals(expected.fill(0, MIB, 2 * MIB))).toBe(true);
+    await releaseStream(qmp, 0, signal);
+    expect(JSON.stringify(await qmp.run('query-named-block-nodes'))).not.toContain('restore-source0');
+  });
+  expect(await validateDiskHeader({ path, name: 'disk', format: 'qcow2' })).toBeNull();
+  expect(statSync(path).size).toBeLessThan(DATA_BYTES + MIB);
+});
+
+it('continues when the backup is served again', async () => {
+  const { content, serve, withDisk, readDisk } = await createRestore();
+  const blocked = createLatch<null>();
+  const stop = await serve(async (offset, readSignal) => {
+    if (offset < 2 * MIB) return;
+    blocked.resolve(null);
+    await raceAbort(new Promise<never>(() => undefined), readSignal);
+  });
+  await withDisk(async (qmp) => {
+    const copied = stream(qmp);
+    await expect.poll(() => blocked.peek(), { timeout: 10_000 }).not.toBeNull();
+    await stop();
+    await serve();
+    await copied;
+  });
+  expect(readDisk().equals(content)).toBe(true);
+});
+
+it('leaves a disk incomplete if the copied data cannot be synced', async () => {
+  const { path, serve, withDisk } = await createRestore();
+  await serve();
+  const request = { slot: 0, onProgress: async () => true, syncFile: () => Promise.reject(new Error('EIO')) };
+  await expect(withDisk((qmp) => streamDisk(qmp, request, signal))).rejects.toThrow('EIO');
+  expect(await hasRestoreBacking(path)).toBe(true);
+});
+
+it('leaves a disk incomplete if the backup cannot be read', async () => {
+  const { path, serve, withDisk } = await createRestore();
+  await serve(async (offset) => {
+    if (offset >= 2 * MIB) throw new Error('corrupt');
+  });
+  await expect(withDisk(stream)).rejects.toThrow('failed to copy disk 0');
+  expect(await hasRestoreBacking(path)).toBe(true);
+});

@@ -1,0 +1,145 @@
+/**
+ * Fills a qcow2 disk from the backup that is its backing file, with QEMU's `block-stream` job. The job never overwrites
+ * a cluster that the guest has written or discarded. See "Instant restore" in apps/agent/src/backups/DESIGN.md.
+ */
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { exec } from '@quorate/kit/exec';
+import { rm } from '@quorate/kit/isolated-fs';
+import { z } from 'zod';
+import { diskNode, FILES, restoreSourceNode } from '../arguments';
+import { toToolError } from '../disk-tool';
+import { toDiskError } from '../disks';
+import { findProgram } from '../import/sandbox';
+import { closeNode } from '../live-storage';
+import { openQmp, type Qmp } from '../qmp';
+import { connectSocket } from '../sockets';
+
+type StreamRequest = {
+  readonly slot: number;
+  /** Called about once a second with the position of the copy. The job pauses while it returns false. */
+  readonly onProgress: (offsetBytes: number) => Promise<boolean>;
+  /**
+   * Syncs the file from outside QEMU before and after `flush`. The first sync keeps QEMU's flush from delaying the
+   * guest, and the second throws if the flushed pages could not be written.
+   */
+  readonly syncFile: (flush: () => Promise<void>) => Promise<void>;
+};
+/** `dir` is the VM's directory, and `system` the path of a system emulator. */
+type OfflineRequest = {
+  readonly system: string;
+  readonly searchPath: string;
+  readonly dir: string;
+  readonly nodeArgs: readonly string[];
+};
+
+const JobsSchema = z.array(
+  z.object({ id: z.string(), status: z.string(), 'current-progress': z.number(), error: z.string().optional() }),
+);
+const POLL_MS = 1_000;
+const QUIT_TIMEOUT_MS = 2_000;
+const MAX_RUN_MS = 14 * 24 * 3_600_000;
+
+const jobId = (slot: number): string => `restore-${diskNode(slot)}`;
+
+/**
+ * Makes QEMU write the cached metadata of a disk, for which QMP has no command. QEMU is blocked until all open requests
+ * of the disk have finished, so a running guest must not be waiting for the backup. QEMU reports no I/O error of this
+ * flush.
+ *
+ * @throws AppError `POOL_FULL` or `QEMU_FAILED`.
+ */
+export const flushDisk = async (qmp: Qmp, slot: number, signal: AbortSignal): Promise<void> => {
+  const args = { 'command-line': `qemu-io ${diskNode(slot)} flush` };
+  const problem = String(await qmp.run('human-monitor-command', args, { signal, timeoutMs: null })).trim();
+  if (problem) throw toDiskError(`failed to flush disk ${slot}: ${problem}`);
+};
+
+/**
+ * Removes the finished job and the backup's node of a complete disk, if they exist. Until then, the job blocks other
+ * operations on the disk.
+ */
+export const releaseStream = async (qmp: Qmp, slot: number, signal: AbortSignal): Promise<void> => {
+  const id = jobId(slot);
+  const jobs = JobsSchema.parse(await qmp.run('query-jobs', {}, { signal }));
+  if (jobs.some((job) => job.id === id)) await qmp.run('job-dismiss', { id }, { signal });
+  await closeNode(qmp, restoreSourceNode(slot));
+};
+
+/**
+ * Copies a disk, and removes the backing file from its header. A job that an earlier call has left is continued. After
+ * an abort, the job stays in QEMU and waits for the backup. Call `releaseStream` when the disk is complete.
+ *
+ * @throws AppError `POOL_FULL` or `QEMU_FAILED`.
+ */
+export const streamDisk = async (qmp: Qmp, request: StreamRequest, signal: AbortSignal): Promise<void> => {
+  const { slot, onProgress, syncFile } = request;
+  const id = jobId(slot);
+  const run = (command: string, args = {}) => qmp.run(command, args, { signal, timeoutMs: null });
+  const findJob = async () => JobsSchema.parse(await run('query-jobs')).find((job) => job.id === id);
+  if ((await findJob()) === undefined)
+    await run('block-stream', { 'job-id': id, device: diskNode(slot), 'auto-finalize': false, 'auto-dismiss': false });
+  const advance = async () => {
+    const job = await findJob();
+    if (job === undefined) throw new AppError('QEMU_FAILED', { message: `the copy of disk ${slot} was removed` });
+    const mayWrite = await onProgress(job['current-progress']);
+    // QEMU also pauses a job briefly for its own purposes, and rejects these commands then.
+    if (job.status === (mayWrite ? 'paused' : 'running'))
+      await run(mayWrite ? 'job-resume' : 'job-pause', { id }).catch(() => undefined);
+    if (job.status === 'pending') {
+      // QEMU removes the backing file without a flush, so after a crash the copied clusters would read as zeros.
+      await syncFile(() => flushDisk(qmp, slot, signal));
+      await run('job-finalize', { id });
+    }
+    return job.status === 'concluded' ? job : null;
+  };
+  const { error } = await qmp.until(advance, { signal, everyMs: POLL_MS });
+  await run('job-dismiss', { id });
+  if (error !== undefined) throw toDiskError(`failed to copy disk ${slot}: ${error}`);
+};
+
+/**
+ * Opens a block node in a QEMU process without a guest while `use` runs. The process has exited when this settles.
+ *
+ * @throws AppError `QEMU_FAILED`, or `IN_USE` if another process has locked the disk.
+ */
+export const withOfflineNode = async (
+  { system, searchPath, dir, nodeArgs }: OfflineRequest,
+  use: (qmp: Qmp) => Promise<void>,
+  signal: AbortSignal,
+): Promise<void> => {
+  const setpriv = await findProgram('setpriv', searchPath);
+  const [program = '', ...args] = [
+    // The process must not keep the disk locked after the agent has died.
+    ...(setpriv ? [setpriv, '--pdeathsig=KILL', '--'] : []),
+    ...[system, '-machine', 'none', '-nodefaults', '-no-user-config', '-display', 'none'],
+    ...['-qmp', `unix:${FILES.restoreMonitor},server=on,wait=off`, ...nodeArgs],
+  ];
+  await rm(join(dir, FILES.restoreMonitor), { force: true });
+  const kill = new AbortController();
+  const options = { cwd: dir, env: { PATH: searchPath }, timeoutMs: MAX_RUN_MS, signal: kill.signal };
+  const exited = exec(program, args, options).then(toToolError, (error: unknown) => error);
+  const waitForExit = (ms: number) => Promise.race([exited, delay(ms, null, { ref: false })]);
+  let qmp: Qmp | undefined;
+  try {
+    while (qmp === undefined) {
+      signal.throwIfAborted();
+      qmp = await connectSocket(join(dir, FILES.restoreMonitor)).then(openQmp, () => undefined);
+      const error = qmp === undefined ? await waitForExit(10) : null;
+      if (error !== null) throw error;
+    }
+    // QEMU listens before it opens the disk, so its output explains a closed monitor.
+    await qmp.run('query-status', {}, { signal, timeoutMs: null }).catch(async (error: unknown) => {
+      throw (isAppError(error, 'QEMU_FAILED') && (await waitForExit(QUIT_TIMEOUT_MS))) || error;
+    });
+    await use(qmp);
+  } finally {
+    // A clean exit saves the progress. QEMU cannot exit while a read waits for the backup.
+    void qmp?.run('quit').catch(() => undefined);
+    if (qmp !== undefined) await waitForExit(QUIT_TIMEOUT_MS);
+    kill.abort();
+    await exited;
+    qmp?.close();
+  }
+};
