@@ -11,11 +11,13 @@ import type { Config } from '@quorate/core/config/schema';
 import type { ProxySettings } from '@quorate/kit/proxy-settings';
 import { findNfsServers } from '@quorate/qemu/disk-access';
 import { listUefiFirmware } from '@quorate/qemu/firmware/descriptors';
+import { findAppliance } from '@quorate/qemu/guestfs/appliance-image';
 import { isAwaitingKvm, watchQemuCapabilities } from '@quorate/qemu/hardware/emulators';
 import { probeQemu } from '@quorate/qemu/probe';
 import { chooseLauncher } from '@quorate/qemu/unit-launcher';
 import { findRestic } from '@quorate/restic/commands';
 import { startAccelerator } from './accelerator';
+import { registerFileRestore } from './backups/files/service';
 import { startBackupService } from './backups/service';
 import { createClaimService } from './claims';
 import type { AgentContext } from './context';
@@ -81,6 +83,7 @@ export const startServices = async (
   const repositories = createRepositoryService(context, { pools, proxySettings });
   const backupContext = { ...context, handle: pools.watch.guardCalls(context.handle) };
   await startBackupService(backupContext, { qemu, launcher, pools, repositories, vms });
+  registerFileRestore(context, { qemu, launcher, pools, repositories });
   registerGuestTest(context, { qemu, launcher, pools });
   registerMigrationLimits(context, config);
   const hasUnexpectedSharedUser = qemu !== null && launcher.users === null && !config.allow_shared_user;
@@ -91,6 +94,7 @@ export const startServices = async (
       ...networks.getCapabilities(),
       ...listFirmwareCapabilities(listUefiFirmware(), context.searchPath),
       ...(findRestic(context.searchPath) === undefined ? [] : ['restic']),
+      ...(findAppliance(context.searchPath) === null ? [] : ['libguestfs']),
     ],
     accel: qemu?.accel ?? null,
     kvmFailure: getKvmFailure(),

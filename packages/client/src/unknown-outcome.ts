@@ -25,6 +25,8 @@ const WITHOUT_EFFECT: ReadonlySet<string> = new Set([
   'backups.upload',
   'jobs.wait',
   'recordRestore.plan',
+  'vmBackups.browse',
+  'vmBackups.download',
   'vms.console',
   'vms.tunnel',
 ]);

@@ -32,6 +32,8 @@ export type LaunchOptions = {
   readonly sandbox: Sandbox;
   /** The runs of other VMs, which determine the order of shutdown. */
   readonly others: readonly { readonly name: string; readonly startOrder: number }[];
+  /** If true, a host shutdown stops QEMU without waiting for the guest to shut down. */
+  readonly isDisposable?: boolean;
   /** Aborts a start that still waits for the service manager. No process is left then. */
   readonly signal: AbortSignal;
 };
@@ -51,6 +53,8 @@ export type Helper = {
   readonly device?: string;
   /** The program switches to an unprivileged user itself, and writes no files after that. */
   readonly changesUser?: boolean;
+  /** Lets the helper read the files in /usr/lib/modules. It still cannot load a module. */
+  readonly readsKernelModules?: boolean;
 };
 
 export type Launcher = {

@@ -221,7 +221,7 @@ export const unitLauncher = (host: Host): Launcher => {
 };
 
 const buildHelperUnit = (
-  { name, file, args, cwd, logPath, mayKill = false, changesUser = false, device }: Helper,
+  { name, file, args, cwd, logPath, mayKill = false, changesUser = false, device, readsKernelModules }: Helper,
   host: Host,
 ): Unit => ({
   name: `quorate-helper-${name}-${randomBytes(3).toString('hex')}`,
@@ -238,6 +238,8 @@ const buildHelperUnit = (
     // A watchdog must be able to see the process that it monitors.
     ...(mayKill ? [] : ['ProtectProc=invisible']),
     ...(device === undefined ? [] : [`DeviceAllow=${device} w`]),
+    // This overrides the setting in `SANDBOX`. The capabilities and the system call filter still forbid loading modules.
+    ...(readsKernelModules ? ['ProtectKernelModules=no'] : []),
     'UMask=0077',
     'OOMScoreAdjust=-500',
   ],
@@ -290,7 +292,7 @@ const buildVmUnit = (launch: LaunchOptions, { version, unit, users }: Host): Uni
       'UMask=0000',
       ...[
         'ExecStartPre=/usr/bin/mkfifo -m 0600 host.in host.out',
-        'ExecStop=/bin/sh host-stops.sh',
+        ...(launch.isDisposable ? [] : ['ExecStop=/bin/sh host-stops.sh']),
         `TimeoutStopSec=${GUEST_SHUTDOWN_SECONDS}`,
       ],
       `ExecStopPost=-/bin/echo ${formatExitRecord(name, SYSTEMD_EXIT)}`,

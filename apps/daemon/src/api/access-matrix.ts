@@ -5,6 +5,7 @@
  */
 import type { AccessRule, ProjectRole, Scope } from '@quorate/core/access/role';
 import { roleAllows } from '@quorate/core/access/role-allows';
+import { VM_BACKUP_CONTENT_PATH } from '../modules/compute/backups/file-restore-router';
 import { CONSOLE_SOCKET_PATH, TUNNEL_SOCKET_PATH } from '../modules/compute/consoles/router';
 import { HEALTH_ROUTES } from './health-routes';
 import type { Route } from './http/tcp-server';
@@ -26,6 +27,7 @@ const AUTHORIZING_PROCEDURES: Readonly<Record<string, string>> = {
   [`PUT ${SNAPSHOT_FILE_PATH}`]: 'backups.upload',
   [`GET ${FILE_CONTENT_PATH}`]: 'files.get',
   [`PUT ${FILE_CONTENT_PATH}`]: 'files.upload',
+  [`GET ${VM_BACKUP_CONTENT_PATH}`]: 'vmBackups.download',
   [`GET ${CONSOLE_SOCKET_PATH}`]: 'vms.console',
   [`GET ${TUNNEL_SOCKET_PATH}`]: 'vms.tunnel',
 };

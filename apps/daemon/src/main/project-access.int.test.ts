@@ -45,6 +45,7 @@ const DENIED = ['FORBIDDEN', 'NOT_FOUND'];
 /** Values for required fields that name no resource. The example of a kind supplies the other fields of its spec. */
 const TEXTS: Readonly<Record<string, string>> = {
   node: 'n1',
+  path: '/disk0p1',
   selector: 'app=web',
   cron: '0 3 29 2 *',
   sha256: 'a'.repeat(64),
@@ -404,6 +405,7 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
     }
     for (const file of ['copy.image', `${SECRET}@zebra.image`])
       expect(await getCode(`/v1/files/${file}/content`)).toBe('FORBIDDEN');
+    expect(await getCode(`/v1/vm-backups/${zebra.id}/content?path=/disk0p1`)).toBe('NOT_FOUND');
     expect(await getCode(AUDIT_EXPORT_PATH)).toBe('FORBIDDEN');
   });
 
@@ -523,7 +525,9 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
       // The remaining routes need the VM under its old name.
       if (route.procedure === 'vms.rename')
         await call(asDeveloper(route.procedure, { name: input.newName, newName: input.name }));
-      const isMissingPart = code === 'NOT_FOUND' && text.includes('VM mine.shop has no');
+      // These errors follow the access check. The backup is only a record, which is not deleted and has no repository.
+      const isMissingPart =
+        code === 'NOT_FOUND' && /VM mine\.shop has no|no deleted VM backup|backup repository \w+ does not/.test(text);
       if (!isMissingPart) expect.soft([...DENIED, 'INTERNAL'], `${route.procedure}: ${text}`).not.toContain(code);
     }
   });

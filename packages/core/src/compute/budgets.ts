@@ -43,6 +43,7 @@ export const BUDGETS = {
   consoles: { label: 'open consoles', unit: 'count', default: 32, inDefaultProject: 32 },
   tunnels: { label: 'open tunnels', unit: 'count', default: 128, inDefaultProject: 128 },
   transfers: { label: 'concurrent file transfers', unit: 'count', default: 8, inDefaultProject: 8 },
+  fileRestores: { label: 'file restores on each node', unit: 'count', default: 2, inDefaultProject: 4 },
   writeBytesPerHour: { label: 'writes per hour', unit: 'bytes', default: 12 * 2 ** 20, inDefaultProject: 12 * 2 ** 20 },
   historyBytesPerDay: {
     label: 'audit entries and stored responses per day',

@@ -21,6 +21,7 @@ export type Capability =
   | CpuLevel
   | DeviceCapability
   | 'firewall'
+  | 'libguestfs'
   | 'overlay'
   | 'restic';
 
@@ -41,6 +42,7 @@ const DESCRIPTIONS: Readonly<Record<Capability, string>> = {
   'uefi-aarch64': describePackage('the UEFI firmware for aarch64', 'qemu-efi-aarch64'),
   firewall:
     'cannot enforce security groups or anti-spoofing (this requires its network service, and the kernel module nf_conntrack_bridge or br_netfilter)',
+  libguestfs: describePackage('libguestfs', '--no-install-recommends libguestfs0'),
   overlay: 'has no working network service (run "sudo quorated node enable" on it)',
   restic: describePackage('the backup program restic', 'restic'),
   'secure-boot': describePackage('UEFI firmware with Secure Boot', 'ovmf'),

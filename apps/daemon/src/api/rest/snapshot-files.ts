@@ -23,6 +23,7 @@ import {
   sendDownload,
   toFastifyPath,
 } from './file-transfer';
+import { addVmBackupContentRoute } from './vm-backup-content';
 
 export const SNAPSHOT_FILE_PATH = '/v1/backups/{name}/file';
 export const SNAPSHOT_MANIFEST_PATH = '/v1/backups/{name}/manifest';
@@ -30,8 +31,8 @@ export const SNAPSHOT_MANIFEST_PATH = '/v1/backups/{name}/manifest';
 const UPLOAD_MAX_BYTES = 64 * 1024 ** 3;
 
 /**
- * Registers the routes for backup files and replicated files, which share a streaming body parser. The public listener
- * and the admin socket both serve them.
+ * Registers the routes for backup files, replicated files and the files in VM backups, with a streaming body parser. The
+ * public listener and the admin socket both serve them.
  */
 export const registerSnapshotFiles = async (fastify: FastifyInstance, deps: FileRouteDeps): Promise<void> => {
   await fastify.register((scope, _options, done) => {
@@ -58,6 +59,7 @@ export const registerSnapshotFiles = async (fastify: FastifyInstance, deps: File
       }),
     );
     addFileContentRoutes(scope, deps);
+    addVmBackupContentRoute(scope, deps);
     done();
   });
 };

@@ -6,6 +6,7 @@ import { ImportedSnapshotSchema } from '@quorate/core/api/backups';
 import { StoredFileSchema } from '@quorate/core/api/files';
 import { ManifestSchema } from '@quorate/core/backup/manifest';
 import { z } from 'zod';
+import { VM_BACKUP_CONTENT_PATH } from '../../modules/compute/backups/file-restore-router';
 import { CONSOLE_SOCKET_PATH, TUNNEL_SOCKET_PATH } from '../../modules/compute/consoles/router';
 import { FILE_CONTENT_PATH } from './file-contents';
 import { describeAccess } from './operations';
@@ -42,6 +43,27 @@ const offset = {
   description: 'Byte offset in the file at which the request body starts.',
   schema: { type: 'integer' },
 };
+
+const vmBackupContent = {
+  tags: ['vms'],
+  description: describeAccess({ access: 'operator', scope: 'vms' }),
+  path: VM_BACKUP_CONTENT_PATH,
+  method: 'get',
+  operationId: 'vmBackups.content',
+  summary: 'Download a file from a VM backup, or a directory as a tar archive',
+  parameters: [
+    { name: 'id', in: 'path', required: true, schema: { type: 'string' } },
+    { name: 'path', in: 'query', required: true, schema: { type: 'string' } },
+    parameters[1],
+  ],
+  responses: {
+    200: {
+      description: 'The file or the archive.',
+      content: { ...binary, 'application/x-tar': binary['application/octet-stream'] },
+    },
+    default: problem,
+  },
+} as const;
 
 /** Builds the operations, each with its `path` and `method`. This is a function so that they are built on demand. */
 export const streamingOperations = () =>
@@ -116,6 +138,7 @@ export const streamingOperations = () =>
         default: problem,
       },
     },
+    vmBackupContent,
     {
       tags: ['vms'],
       description: `Opens a WebSocket (RFC 6455). Authenticate with a bearer token, or send the \`protocols\` returned by POST /v1/vms/{name}/console as subprotocols. ${describeAccess({ access: 'operator', scope: 'vms' })}`,

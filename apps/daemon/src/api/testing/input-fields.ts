@@ -30,6 +30,8 @@ const NEUTRAL_FIELDS = [
   ...['node', 'pool', 'requiredNodeSelectors', 'preferredNodeSelectors'],
   // These are evaluated within one VM or one project.
   ...['snapshot', 'selector', 'requiredAntiAffinity', 'preferredAntiAffinity', 'peer.name'],
+  // Paths in the file systems of the named backup.
+  ...['vmBackups.browse.path', 'vmBackups.download.path'],
   // The caller's own keys, and settings for the guest.
   ...['sshKeys.create.name', 'sshKeys.delete.name', 'publicKey', 'user', 'password', 'sshKeys', 'userData'],
   ...['userDataBase64', 'networkConfig', 'httpPath'],

@@ -1,5 +1,6 @@
 import { t } from '../../platform/rpc/init';
 import { vmBackupPoliciesRouter } from './backup-policies/router';
+import { fileRestoreRouter } from './backups/file-restore-router';
 import { vmBackupRepositoriesRouter, vmBackupsRouter } from './backups/router';
 import { imageCatalogsRouter } from './catalogs/router';
 import { loadBalancersRouter } from './load-balancers/router';
@@ -20,7 +21,7 @@ export const computeRoutes = {
   images: imagesRouter,
   imageCatalogs: imageCatalogsRouter,
   vms: vmsRouter,
-  vmBackups: t.mergeRouters(vmBackupsRouter, restoreInPlaceRouter),
+  vmBackups: t.mergeRouters(vmBackupsRouter, fileRestoreRouter, restoreInPlaceRouter),
   vmBackupRepositories: vmBackupRepositoriesRouter,
   nodes: nodesRouter,
   loadBalancers: loadBalancersRouter,

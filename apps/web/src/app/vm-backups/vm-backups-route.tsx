@@ -3,6 +3,7 @@
 import { useSearchParams } from 'next/navigation';
 import { PageTabs } from '../../components/page-tabs';
 import { BackupCoveragePanel, MissingBackupsNotice } from '../../features/vms/backup-coverage-panel';
+import { BackupFilesPanel } from '../../features/vms/backup-files-panel';
 import { BackupPoliciesPanel } from '../../features/vms/backup-policies-panel';
 import { BackupRepositoriesPanel } from '../../features/vms/backup-repositories-panel';
 import { SiteRecoveryPanel } from '../../features/vms/site-recovery-panel';
@@ -29,14 +30,17 @@ export const VmBackupsRoute = () => (
 );
 
 const VmBackupsPage = () => {
-  const requestedTab = useSearchParams().get('tab');
+  const params = useSearchParams();
+  const requestedTab = params.get('tab');
+  const browsedId = params.get('files');
   const tabs = useIsMember() ? TABS.filter(({ tab }) => tab !== 'repositories' && tab !== 'site') : TABS;
   const current = tabs.find(({ tab }) => tab === requestedTab)?.tab ?? null;
   return (
     <>
       <PageTabs label="VM backups" tabs={tabs.map(({ tab, ...link }) => ({ ...link, isCurrent: tab === current }))} />
-      {current === null && <MissingBackupsNotice />}
-      {current === null && <VmBackupsPanel vm={null} />}
+      {current === null && browsedId === null && <MissingBackupsNotice />}
+      {current === null && browsedId === null && <VmBackupsPanel vm={null} />}
+      {current === null && browsedId !== null && <BackupFilesPanel id={browsedId} path={params.get('path') ?? '/'} />}
       {current === 'policies' && <BackupPoliciesPanel />}
       {current === 'coverage' && <BackupCoveragePanel />}
       {current === 'repositories' && <BackupRepositoriesPanel />}

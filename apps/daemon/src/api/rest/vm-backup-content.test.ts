@@ -1,0 +1,74 @@
+// Tests downloads from VM backups on a real public listener, with fake files.
+
+import { VmBackupDownloadSchema } from '@quorate/core/api/vm-backup-files';
+import { AppError } from '@quorate/core/errors/app-error';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { LOCAL_ADMINISTRATOR } from '../../platform/rpc/actor';
+import { OPERATOR_TOKEN, SCOPED_TOKEN, VIEWER_TOKEN } from '../testing/fake-access';
+import { fakeServices } from '../testing/fake-services';
+import { fakeVmBackups } from '../testing/fake-storage';
+import { servePublic } from '../testing/serve-public';
+
+const BACKUP = '/v1/vm-backups/backup000002';
+const HOSTS = '/disk0p1/etc/hosts';
+const bearer = (token: string) => ({ authorization: `Bearer ${token}` });
+
+const serve = async () => {
+  const fake = fakeServices({ vmBackups: fakeVmBackups(true) });
+  const { url, close } = await servePublic({ fake });
+  onTestFinished(close);
+  const post = (action: string, token: string) =>
+    fetch(`${url}${BACKUP}/${action}`, {
+      method: 'POST',
+      headers: { ...bearer(token), 'content-type': 'application/json' },
+      body: JSON.stringify({ path: HOSTS }),
+    });
+  const get = (path: string, token = OPERATOR_TOKEN) =>
+    fetch(`${url}${BACKUP}/content?path=${path}`, { headers: bearer(token) });
+  return { services: fake, url, post, get };
+};
+
+describe('downloads from a VM backup', () => {
+  it('accept a ticket once, and only for its path', async () => {
+    const { url, post } = await serve();
+    const { content } = VmBackupDownloadSchema.parse(await (await post('download', OPERATOR_TOKEN)).json());
+    expect((await fetch(url + content.replace('hosts', 'shadow'))).status).toBe(403);
+    const response = await fetch(url + content);
+    expect(decodeURIComponent(response.headers.get('content-disposition') ?? '')).toBe(
+      "attachment; filename*=UTF-8''hosts",
+    );
+    expect(await response.text()).toBe('127.0.0.1 localhost\n');
+    expect((await fetch(url + content)).status).toBe(403);
+  });
+
+  it('require the role and the scope of a restore', async () => {
+    const { post, get } = await serve();
+    for (const token of [VIEWER_TOKEN, SCOPED_TOKEN]) {
+      const responses = await Promise.all([post('browse', token), post('download', token), get(HOSTS, token)]);
+      expect(responses.map(({ status }) => status)).toEqual([403, 403, 403]);
+    }
+    expect((await get('/disk0p1/etc')).headers.get('content-type')).toBe('application/x-tar');
+  });
+
+  it.each(['a read fails', 'the user loses access'])('break the connection if %s', async (reason) => {
+    const { services, get } = await serve();
+    let isAllowed = true;
+    let proceed = (): void => undefined;
+    const received = new Promise<void>((resolve) => {
+      proceed = resolve;
+    });
+    const content = async function* () {
+      yield Buffer.from('first');
+      await received;
+      if (reason === 'a read fails') throw new AppError('REPOSITORY_CORRUPT', { message: 'a pack is missing' });
+      isAllowed = false;
+      yield Buffer.from('second');
+    };
+    vi.spyOn(services.authenticate, 'byTicket').mockReturnValue(() => (isAllowed ? LOCAL_ADMINISTRATOR : null));
+    vi.spyOn(services.vmBackupFiles, 'open').mockResolvedValue({ sizeBytes: null, content: content() });
+    const response = await get('/disk0p1/etc');
+    proceed();
+    expect(response.status).toBe(200);
+    await expect(response.text()).rejects.toThrow();
+  });
+});
