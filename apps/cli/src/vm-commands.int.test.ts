@@ -135,7 +135,6 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
     ['vm create other --cpus 4', 'QUOTA_EXCEEDED'],
     ['vm create other --ha', 'INVALID_INPUT'],
     ['vm resize web 1M', 'INVALID_INPUT'],
-    ['vm clone web other', 'VM_STATE'],
     ['vm set web --ha', 'VM_STATE'],
     ['vm snapshot revert web none --yes', 'NOT_FOUND'],
     ['vm delete web', 'CONFIRMATION_REQUIRED'],
@@ -156,7 +155,7 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
     await outputOf('vm reset web');
     await expect.poll(() => bootCount('web')).toBe(2);
     await outputOf('vm resize web 8M');
-    await outputOf('vm snapshot create web clean');
+    await outputOf('vm snapshot create web clean --memory');
     await outputOf('vm stop web');
     expect(await getStatus('web')).toMatchObject({
       state: 'stopped',
@@ -188,6 +187,15 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
       error: { code: 'VM_STATE', hint: expect.stringContaining('Set these values') },
     });
     await outputOf('vm snapshot delete web clean --yes');
+    expect(await countVolumes('memory')).toBe(0);
+  });
+
+  it('clones a running VM without restarting it', async () => {
+    const { pid } = await getStatus('web');
+    await outputOf('vm clone web twin --start');
+    await expect.poll(() => bootCount('twin')).toBe(1);
+    expect(await getStatus('web')).toMatchObject({ state: 'running', pid });
+    await outputOf('vm delete twin --yes');
   });
 
   it('shows a failed and a pending shutdown, rejects a job during the shutdown, and lets a forced stop end it', async () => {

@@ -164,7 +164,7 @@ describe('familiar commands', () => {
     const { quorate, outputOf } = await connect();
     await outputOf('vm create app --image tiny --cpus 2 --memory 1G --no-wait');
     expect(await outputOf('vm snapshot ls app')).toContain('VM app has no snapshots');
-    await outputOf('vm snapshot create app first --no-wait');
+    await outputOf('vm snapshot create app first --memory --no-wait');
     await outputOf('vm snapshot create app --no-wait');
     expect(await outputOf('vm snapshot list app')).toMatch(/first .* yes\nsnap-20260102-030415 /);
     expect((await quorate('vm snapshot rollback app first')).err).toContain('CONFIRMATION_REQUIRED');

@@ -216,6 +216,9 @@ describe.runIf(hasCeph && hasQemu())('Ceph RBD pools', { timeout: 240_000 }, () 
 
   it('clones a VM, saves it as an image, and scans the pool', async () => {
     await type(await create('golden'), 'CW', 'disk 1');
+    await cli('vm clone golden live --start');
+    await type(await waitForPid('live'), 'D', 'disk 1');
+    await remove('live');
     await cli('vm stop golden');
     await cli('vm clone golden twin --start');
     await type(await waitForPid('twin'), 'D', 'disk 1');

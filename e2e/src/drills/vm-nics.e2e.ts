@@ -156,7 +156,8 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('overlay NICs', 
   });
 
   it('work after a revert to a snapshot with memory', async () => {
-    for (const procedure of ['snapshot', 'revert']) await vms().task(procedure, { name: 'web', snapshot: 'serving' });
+    await vms().task('snapshot', { name: 'web', snapshot: 'serving', memory: true });
+    await vms().task('revert', { name: 'web', snapshot: 'serving' });
     await expect.poll(() => fetchPage(18_173), POLL).toBe('Hello from web\n');
   });
 });

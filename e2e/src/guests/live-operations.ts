@@ -60,7 +60,7 @@ export const revertToSnapshot = async (cluster: GuestCluster, vm: string, state:
   await state.write(guest, 'snap');
   // A snapshot with a wrong clock stands in for an old snapshot.
   await guest.run('sync; date --set=2020-01-01; dmesg --clear');
-  await cluster.quorate(`vm snapshot create ${vm} before`);
+  await cluster.quorate(`vm snapshot create ${vm} before --memory`);
   await state.write(guest, 'lost');
   const revertedAt = Math.floor(Date.now() / 1_000);
   await cluster.quorate(`vm snapshot revert ${vm} before --yes`);

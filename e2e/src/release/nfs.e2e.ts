@@ -97,7 +97,7 @@ describe('VM disks on NFS', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
     // Only NFS 4.2 can punch holes.
     if (version === '4.2') expect(512 * Number(await nfs.run(`stat -c %b ${file}`))).toBeLessThan(MIB);
 
-    await cli(`vm snapshot create ${vm} before`);
+    await cli(`vm snapshot create ${vm} before --memory`);
     await cli(`vm resize ${vm} 2G --disk 1`);
     await runIo(vm, 1, ['write -P 3 8197k 1k', 'write -P 3 1500M 4k']);
     await cli(`vm snapshot revert ${vm} before --yes`);
@@ -151,13 +151,15 @@ describe('VM disks on NFS', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
     await cli('vm delete copy --yes');
     const { backups } = ListVmBackupsOutputSchema.parse(await replica().query('vmBackups.list', { vm: 'copy' }));
     await cli(`vm backup restore ${backups[0]?.id} --start`);
-    await runIo('copy', 1, ['read -P 4 40M 4k', 'write 48M 4k']);
+    await runIo('copy', 1, ['read -P 4 40M 4k', 'write -P 5 48M 4k']);
+    await cli('vm backup wait copy');
+    await runIo('copy', 1, ['read -P 4 40M 4k', 'read -P 5 48M 4k']);
     await cli('vm delete copy --yes');
   });
 
   it('include UEFI variables and TPM state in a snapshot with root_squash', async () => {
     await cli('vm create uefi --memory 128M --disk 64M --network none --firmware uefi --tpm --pool v42-squash');
-    await cli('vm snapshot create uefi before');
+    await cli('vm snapshot create uefi before --memory');
     await cli('vm snapshot revert uefi before --yes');
     expect(await getVm('uefi')).toMatchObject({ status: { state: 'running', detail: null } });
     await cli('vm delete uefi --yes');

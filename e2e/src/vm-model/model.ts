@@ -19,7 +19,7 @@ type Snapshot = { readonly name: string; readonly hasMemory: boolean; readonly d
 
 /**
  * Quorate chooses `id`, `nic` and `pid`. They are null until the next check has read them, and must not change after
- * that. Every check reads `image` and `hasMemory` again.
+ * that. Every check reads `image` again.
  */
 export type ModelVm = {
   readonly id: string | null;

@@ -127,15 +127,12 @@ const withChosenValues = (vm: ModelVm, listed: Vm | undefined, before: Model): M
   if (listed === undefined) return vm;
   const { metadata, status } = listed;
   const isNewId = !before.vms.some(({ id }) => id === metadata.id);
-  const hasMemory = (name: string) => status.snapshots.some((other) => other.name === name && other.hasMemory);
   return {
     ...vm,
     id: vm.id ?? (isNewId ? metadata.id : null),
     nic: vm.nic ?? formatNics(listed),
     pid: vm.isRunning ? (vm.pid ?? status.pid) : null,
     image: status.disks[0]?.image ?? null,
-    // After a power loss, the snapshot of a running VM can precede the VM's restart.
-    snapshots: vm.snapshots.map((snapshot) => ({ ...snapshot, hasMemory: hasMemory(snapshot.name) })),
   };
 };
 
@@ -202,6 +199,9 @@ const findOrphanedVolumes = ({ cluster }: Testbed, listed: readonly Vm[]): strin
       if (!files.delete(path.join(dir, volume))) problems.push(`VM ${fullName}: ${dir} lacks the volume ${volume}`);
       const seed = [...files].find((file) => path.dirname(file) === dir && file.includes(`-${id.slice(0, 8)}-seed`));
       if (slot === 0 && seed !== undefined) files.delete(seed);
+      for (const { name, memory } of slot === 0 ? vm.status.snapshots : [])
+        if (memory !== undefined && !files.delete(path.join(dir, memory.volumeName)))
+          problems.push(`VM ${fullName}: ${dir} lacks the memory of snapshot ${name}`);
     }
   }
   return [...problems, ...[...files].map((file) => `the volume ${file} belongs to no VM`)];

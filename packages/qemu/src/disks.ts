@@ -5,7 +5,7 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import { exec } from '@quorate/kit/exec';
 import { z } from 'zod';
-import { diskNode, withoutBackupPrefix } from './arguments';
+import { withoutBackupPrefix } from './arguments';
 import { type DiskLocation, toImageOptions } from './disk-location';
 import type { Qmp } from './qmp';
 
@@ -30,12 +30,14 @@ const StatsSchema = z.array(z.object({ stats: z.object({ rd_bytes: z.number(), w
 export type Disks = {
   readonly query: () => Promise<readonly Image[]>;
   readonly resize: (index: number, sizeBytes: number) => Promise<void>;
-  /** Creates a snapshot, which includes the memory if the VM is running. */
+  /** Creates a snapshot of all disks at one instant. */
   readonly snapshot: (name: string) => Promise<void>;
   /** Deletes the snapshot from every disk that has it. */
   readonly deleteSnapshot: (name: string) => Promise<void>;
-  readonly revert: (name: string) => Promise<void>;
 };
+
+/** Only disks that no process has open can be reverted. */
+export type OfflineDisks = Disks & { readonly revert: (name: string) => Promise<void> };
 
 /** Operations on one disk that no process has open. Like those of `Disks`, changes cannot be aborted. */
 export type OfflineDisk = {
@@ -94,7 +96,7 @@ export const openOfflineDisk = (disk: DiskLocation, { img, signal: stopping }: O
 };
 
 /** Returns the disk operations for a stopped VM. They change one disk after the other, and stop at the first error. */
-export const offlineDisks = (disks: readonly OfflineDisk[]): Disks => {
+export const offlineDisks = (disks: readonly OfflineDisk[]): OfflineDisks => {
   const query = () => Promise.all(disks.map((disk) => disk.query()));
   return {
     query,
@@ -116,34 +118,31 @@ export const offlineDisks = (disks: readonly OfflineDisk[]): Disks => {
   };
 };
 
-/** Returns the disk operations for these block nodes of a running VM, which use QMP. `vmstate` stores the memory. */
-export const onlineDisks = (qmp: Qmp, devices: readonly string[], vmstate = diskNode(0)): Disks => {
-  const job = (command: string, tag: string) =>
-    runJob(qmp, command, { tag, devices, ...(command === 'snapshot-delete' ? {} : { vmstate }) });
-  return {
-    query: async () => {
-      const blocks = BlocksSchema.parse(await qmp.run('query-block', {}, { timeoutMs: null }));
-      return devices.flatMap(
-        (node) => blocks.find(({ inserted }) => inserted?.['node-name'] === node)?.inserted?.image ?? [],
-      );
-    },
-    resize: async (index, size) => void (await qmp.run('block_resize', { 'node-name': devices[index], size })),
-    snapshot: (name) => job('snapshot-save', name),
-    deleteSnapshot: (name) => job('snapshot-delete', name),
-    revert: (name) => job('snapshot-load', name),
-  };
-};
-
-/**
- * Runs a snapshot job. The command succeeds even if the job fails, so the job's error is read before it is dismissed.
- */
-const runJob = async (qmp: Qmp, command: string, args: Readonly<Record<string, unknown>>): Promise<void> => {
-  // A previous agent may have died and left a job behind.
-  await finishJob(qmp, 'snapshot');
-  await qmp.run(command, { 'job-id': 'snapshot', ...args }, { timeoutMs: null });
-  const error = await finishJob(qmp, 'snapshot');
-  if (error !== null) throw toDiskError(`the QEMU command "${command}" failed: ${error}`);
-};
+/** Returns the disk operations for these block nodes of a running VM, which use QMP. */
+export const onlineDisks = (qmp: Qmp, devices: readonly string[]): Disks => ({
+  query: async () => {
+    const blocks = BlocksSchema.parse(await qmp.run('query-block', {}, { timeoutMs: null }));
+    return devices.flatMap(
+      (node) => blocks.find(({ inserted }) => inserted?.['node-name'] === node)?.inserted?.image ?? [],
+    );
+  },
+  resize: async (index, size) => void (await qmp.run('block_resize', { 'node-name': devices[index], size })),
+  snapshot: async (name) => {
+    // QEMU holds back the guest's requests to all disks until the transaction has finished.
+    const actions = devices.map((device) => ({ type: 'blockdev-snapshot-internal-sync', data: { device, name } }));
+    await qmp
+      .run('transaction', { actions }, { timeoutMs: null })
+      .catch((error: Error) => Promise.reject(toDiskError(error.message)));
+  },
+  deleteSnapshot: async (tag) => {
+    // A previous agent may have died and left a job behind.
+    await finishJob(qmp, 'snapshot');
+    await qmp.run('snapshot-delete', { 'job-id': 'snapshot', tag, devices }, { timeoutMs: null });
+    // The command succeeds even if the job fails.
+    const error = await finishJob(qmp, 'snapshot');
+    if (error !== null) throw toDiskError(`the QEMU command "snapshot-delete" failed: ${error}`);
+  },
+});
 
 /** Waits for the job with this ID, if it exists, and dismisses it. Returns the job's error message, or null. */
 export const finishJob = async (qmp: Qmp, id: string, signal?: AbortSignal): Promise<string | null> => {

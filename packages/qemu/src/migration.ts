@@ -8,7 +8,9 @@ import type { TransferState } from '@quorate/core/compute/transfer-progress';
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import { diskNode } from './arguments';
+import { queryBlockNodes } from './backup/bitmaps';
 import { finishJob, toDiskError } from './disks';
+import { countMigratedBits, createStallResolver } from './migration-bitmaps';
 import { MIGRATION_TLS_ID } from './migration-tls';
 import type { Qmp } from './qmp';
 
@@ -28,6 +30,8 @@ export const LISTENER_NAME = 'migration-listener';
 const UNLIMITED_BYTES_PER_SECOND = 2 ** 37;
 const MIRROR_PREFIX = 'mirror';
 const POLL_INTERVAL_MS = 500;
+/** The longest pause for which QEMU plans. This is QEMU's default. */
+const DOWNTIME_MS = 300;
 const MirrorsSchema = z.array(
   z.object({ device: z.string(), status: z.string(), offset: z.number(), len: z.number(), speed: z.number() }),
 );
@@ -41,9 +45,11 @@ const MigrationSchema = z.object({
       mbps: z.number(),
       'dirty-pages-rate': z.number(),
       'page-size': z.number(),
+      'dirty-sync-count': z.number(),
     })
     .optional(),
 });
+type MemoryProgress = NonNullable<z.infer<typeof MigrationSchema>['ram']>;
 const NodesSchema = z.array(z.object({ 'node-name': z.string() }));
 const VersionSchema = z.object({ qemu: z.object({ major: z.number(), minor: z.number(), micro: z.number() }) });
 const StatusSchema = z.object({ status: z.string() });
@@ -63,8 +69,10 @@ type MigrationOptions = {
   readonly onProgress: (state: TransferState) => void;
 };
 
-const enableCapabilities = (qmp: Qmp, ...names: string[]) =>
-  qmp.run('migrate-set-capabilities', { capabilities: names.map((capability) => ({ capability, state: true })) });
+const setCapabilities = (qmp: Qmp, states: Readonly<Record<string, boolean>>) =>
+  qmp.run('migrate-set-capabilities', {
+    capabilities: Object.entries(states).map(([capability, state]) => ({ capability, state })),
+  });
 const queryMigration = async (qmp: Qmp, signal: AbortSignal) =>
   MigrationSchema.parse(await qmp.run('query-migrate', {}, { signal, timeoutMs: null }));
 const queryMirrors = async (qmp: Qmp) =>
@@ -101,7 +109,7 @@ export const prepareIncomingMigration = async (
   { disks, isDirect }: Pick<MigrationOptions, 'disks' | 'isDirect'>,
 ): Promise<void> => {
   // Otherwise, the target would lock shared disks as soon as it has the memory, and the source could not resume.
-  await enableCapabilities(qmp, 'late-block-activate');
+  await setCapabilities(qmp, { 'late-block-activate': true });
   const server = isDirect
     ? { addr: { type: 'fd', data: { str: LISTENER_NAME } }, 'tls-creds': MIGRATION_TLS_ID }
     : { addr: { type: 'unix', data: { path: EXPORT_SOCKET } } };
@@ -185,44 +193,84 @@ export const mirrorDisks = async (qmp: Qmp, options: MigrationOptions): Promise<
 const copyFailure = (reason: string | null): AppError =>
   toDiskError(`failed to copy a disk: ${reason ?? 'the copy stopped before it was complete'}`);
 
+type OutgoingOptions = Pick<MigrationOptions, 'bytesPerSecond' | 'isDirect' | 'signal'> & {
+  readonly downtimeMs: number;
+  /** Sends the dirty bitmaps too. They are valid only for a process that continues on disks with the same content. */
+  readonly hasBitmaps: boolean;
+};
+
+/**
+ * Starts to send the memory. QEMU then pauses the guest and waits in the status `pre-switchover`. Every setting is
+ * given, because a process keeps those of its previous migration or snapshot.
+ */
+export const startOutgoingMigration = async (qmp: Qmp, options: OutgoingOptions): Promise<void> => {
+  const { isDirect, bytesPerSecond, downtimeMs, hasBitmaps, signal } = options;
+  // Auto-converge throttles a guest that dirties memory faster than it can be sent.
+  await setCapabilities(qmp, {
+    events: true,
+    'auto-converge': true,
+    'pause-before-switchover': true,
+    'dirty-bitmaps': hasBitmaps,
+  });
+  await qmp.run('migrate-set-parameters', {
+    'max-bandwidth': bytesPerSecond || UNLIMITED_BYTES_PER_SECOND,
+    'downtime-limit': downtimeMs,
+    'tls-creds': isDirect ? MIGRATION_TLS_ID : '',
+  });
+  const uri = isDirect ? `fd:${passedSocketName(null)}` : `unix:${outgoingSocketName(null)}`;
+  await qmp.run('migrate', { uri }, { signal });
+};
+
+/** Waits for a status of the outgoing migration, and calls `onProgress` until then. Throws `QEMU_FAILED`. */
+export const waitForMigrationStatus = (
+  qmp: Qmp,
+  expectedStatus: 'pre-switchover' | 'completed',
+  { signal, onProgress }: { readonly signal: AbortSignal; readonly onProgress?: (ram: MemoryProgress) => unknown },
+): Promise<true> =>
+  qmp.until(
+    async () => {
+      const { status, ram, 'error-desc': reason } = await queryMigration(qmp, signal);
+      if (status === expectedStatus) return true;
+      if (FINAL_STATUSES.includes(status))
+        throw new AppError('QEMU_FAILED', { message: `failed to transfer the memory of the VM: ${reason ?? status}` });
+      if (ram !== undefined && ram.total > 0) await onProgress?.(ram);
+      return null;
+    },
+    { signal, everyMs: POLL_INTERVAL_MS },
+  );
+
 /**
  * Sends the guest's memory from the source, and resolves when the guest is paused and the transfer is complete. After a
  * failure, the guest continues on the source.
  */
-export const sendGuest = async (qmp: Qmp, options: MigrationOptions): Promise<void> => {
-  const { disks, isDirect, bytesPerSecond, signal, onProgress } = options;
-  const waitForStatus = (expectedStatus: string) =>
-    qmp.until(
-      async () => {
-        const { status, ram, 'error-desc': reason } = await queryMigration(qmp, signal);
-        if (status === expectedStatus) return true;
-        if (FINAL_STATUSES.includes(status))
-          throw new AppError('QEMU_FAILED', {
-            message: `failed to transfer the memory of the VM: ${reason ?? status}`,
-          });
-        if (ram !== undefined && ram.total > 0)
-          onProgress({
-            totalBytes: ram.total,
-            remainingBytes: ram.remaining,
-            bytesPerSecond: (ram.mbps * 1e6) / 8,
-            dirtyBytesPerSecond: ram['dirty-pages-rate'] * ram['page-size'],
-          });
-        return null;
-      },
-      { signal, everyMs: POLL_INTERVAL_MS },
-    );
-  // Auto-converge throttles a guest that dirties memory faster than it can be sent.
-  await enableCapabilities(qmp, 'events', 'auto-converge', 'pause-before-switchover');
-  await qmp.run('migrate-set-parameters', {
-    'max-bandwidth': bytesPerSecond || UNLIMITED_BYTES_PER_SECOND,
-    'tls-creds': isDirect ? MIGRATION_TLS_ID : '',
+export const sendGuest = async (
+  qmp: Qmp,
+  options: MigrationOptions & { readonly keepsBitmaps: boolean },
+): Promise<void> => {
+  const { disks, signal, onProgress } = options;
+  const bits = options.keepsBitmaps ? countMigratedBits(await queryBlockNodes(qmp)) : 0;
+  const hasBitmaps = bits > 0;
+  const resolveStall = createStallResolver(bits, {
+    'downtime-limit': DOWNTIME_MS,
+    'max-bandwidth': options.bytesPerSecond || UNLIMITED_BYTES_PER_SECOND,
   });
-  const uri = isDirect ? `fd:${passedSocketName(null)}` : `unix:${outgoingSocketName(null)}`;
+  const report = (ram: MemoryProgress): void =>
+    onProgress({
+      totalBytes: ram.total,
+      remainingBytes: ram.remaining,
+      bytesPerSecond: (ram.mbps * 1e6) / 8,
+      dirtyBytesPerSecond: ram['dirty-pages-rate'] * ram['page-size'],
+    });
+  const observe = async (ram: MemoryProgress): Promise<void> => {
+    report(ram);
+    const limits = hasBitmaps ? resolveStall(ram.remaining, performance.now()) : null;
+    if (limits !== null) await qmp.run('migrate-set-parameters', limits, { signal, timeoutMs: null });
+  };
   try {
-    await qmp.run('migrate', { uri }, { signal });
+    await startOutgoingMigration(qmp, { ...options, hasBitmaps, downtimeMs: DOWNTIME_MS });
     // Before this status, QEMU pauses the guest and flushes all block nodes, which include the mirrors' targets. If a
     // flush fails, the migration fails.
-    await waitForStatus('pre-switchover');
+    await waitForMigrationStatus(qmp, 'pre-switchover', { signal, onProgress: observe });
     for (const job of disks.map((disk) => MIRROR_PREFIX + disk)) {
       // Canceling a mirror that is ready completes the copy, and keeps the source on its own disk.
       await qmp.run('block-job-cancel', { device: job }, { signal });
@@ -230,7 +278,7 @@ export const sendGuest = async (qmp: Qmp, options: MigrationOptions): Promise<vo
       if (error !== null) throw copyFailure(error);
     }
     await qmp.run('migrate-continue', { state: 'pre-switchover' }, { signal });
-    await waitForStatus('completed');
+    await waitForMigrationStatus(qmp, 'completed', { signal, onProgress: report });
   } catch (error) {
     await qmp.run('migrate_cancel').catch(() => undefined);
     throw error;

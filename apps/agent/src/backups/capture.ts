@@ -10,8 +10,10 @@ import {
   commitTracking,
   copyChanges,
   findParent,
+  listTrackingNames,
   queryBlockNodes,
   startTracking,
+  type TrackedBackup,
 } from '@quorate/qemu/backup/bitmaps';
 import { withDiskServer } from '@quorate/qemu/backup/disk-server';
 import {
@@ -21,10 +23,12 @@ import {
   startPointInTime,
 } from '@quorate/qemu/backup/point-in-time';
 import { resolveBacking } from '@quorate/qemu/disk-chain';
+import { validateDiskHeader } from '@quorate/qemu/disk-header';
 import type { Qmp } from '@quorate/qemu/qmp';
 import type { DiskSource } from '@quorate/restic/snapshot-writer';
 import { z } from 'zod';
 import type { LockedVm } from '../vms/service';
+import { openStoredBitmaps } from '../vms/stored-bitmaps';
 import { type BackupContext, LOCAL_POOL_LOCATION } from './deps';
 import { planScratchBytes, type Scratch, withScratchLimit } from './scratch-limit';
 
@@ -37,8 +41,8 @@ type Capture = {
   /** Makes the stored snapshot the parent of the next backup. Never throws. */
   readonly commit: (snapshotId: string) => Promise<void>;
 };
-/** `destination` is a stable name for the repository. */
-type CaptureRequest = { readonly vm: LockedVm; readonly destination: string; readonly isFull: boolean };
+/** `destination` is a stable name for the repository, or null for a copy whose changes are not tracked. */
+type CaptureRequest = { readonly vm: LockedVm; readonly destination: string | null; readonly isFull: boolean };
 type RunningVm = LockedVm & { readonly qmp: Qmp; readonly isPaused: boolean };
 type LiveDisk = Scratch & {
   readonly disk: SlottedDisk;
@@ -56,14 +60,11 @@ export const withCapture = async <T>(
   use: (capture: Capture) => Promise<T>,
 ): Promise<T> => {
   const { qmp, runName, spec } = request.vm;
-  if (runName === null)
-    return use({
-      wasFrozen: false,
-      withDisk: (disk, useContent) => withIdleDisk(context, disk, useContent),
-      commit: async () => undefined,
-    });
+  if (runName === null) return use(captureStoppedVm(context, request));
   if (qmp === null)
-    throw new AppError('VM_STATE', { message: `cannot back up VM ${spec.name} because QEMU is not responding` });
+    throw new AppError('VM_STATE', {
+      message: `cannot read the disks of VM ${spec.name} because QEMU is not responding`,
+    });
   // The commands that follow have no timeout.
   const status = await qmp.run('query-status', {}, { signal: context.signal });
   const vm = { ...request.vm, qmp, isPaused: PausedSchema.safeParse(status).success };
@@ -75,6 +76,45 @@ export const withCapture = async <T>(
     await removePointInTime(vm).catch((err: unknown) =>
       context.logger.warn({ vm: spec.name, err }, 'failed to clean up after a backup'),
     );
+  }
+};
+
+const captureStoppedVm = (context: Context, { vm, destination, isFull }: CaptureRequest): Capture => {
+  const store = { context: { ...context, ...context.pools }, dir: vm.dir };
+  const commits: ((backup: TrackedBackup) => Promise<void>)[] = [];
+  return {
+    wasFrozen: false,
+    withDisk: (disk, use) =>
+      withIdleDisk(context, disk, async (content) => {
+        const stored = destination === null ? null : await openStoredBitmaps(store, disk, content.sizeBytes);
+        if (destination === null || stored === null) return use(content);
+        commits.push(stored.commit);
+        const bitmap = isFull ? undefined : findParent(stored.names, destination);
+        return use({ ...content, parent: bitmap && (await readStoredChanges(context, stored.path, bitmap)) });
+      }),
+    commit: async (snapshotId) => {
+      if (destination !== null) for (const commit of commits) await commit({ destination, snapshotId });
+    },
+  };
+};
+
+/** Reads a stored bitmap completely before it is used, so that an unreadable one only causes a full read. */
+const readStoredChanges = async (
+  context: Context,
+  path: string,
+  { name, snapshotId }: NonNullable<LiveDisk['parent']>,
+): Promise<DiskContent['parent']> => {
+  try {
+    await validateDiskHeader({ path, name: 'the file with the changed blocks', format: 'qcow2' });
+    const changed: { readonly offset: number; readonly length: number }[] = [];
+    await withDiskServer(context, { path, format: 'qcow2', isWritable: false, bitmap: name }, async (server) => {
+      for await (const extent of server.listExtents()) changed.push(extent);
+    });
+    return { snapshotId, changed };
+  } catch (err) {
+    context.signal.throwIfAborted();
+    context.logger.warn({ path, err }, "failed to read a disk's changed blocks; the backup reads the whole disk");
+    return undefined;
   }
 };
 
@@ -91,13 +131,14 @@ const captureRunningVm = async (
     const node = allNodes.find((entry) => entry['node-name'] === diskNode(disk.slot));
     if (node === undefined) continue;
     const scratch = await prepareDisk(context, vm, { disk, node });
-    liveDisks.push({ disk, node, ...scratch, parent: isFull ? undefined : findParent(node, destination) });
+    const parent = isFull || destination === null ? undefined : findParent(listTrackingNames(node), destination);
+    liveDisks.push({ disk, node, ...scratch, parent });
   }
   const nodes = liveDisks.map(({ node }) => node);
   // A write between these steps is marked for both this backup and the next. In any other order, it could be missed.
   const start = async (): Promise<void> => {
     if (nodes.length === 0) return;
-    await startTracking(qmp, nodes);
+    if (destination !== null) await startTracking(qmp, nodes);
     await startPointInTime(vm, nodes);
     for (const { node, parent } of liveDisks) if (parent !== undefined) await copyChanges(qmp, node, parent.name);
   };
@@ -111,10 +152,12 @@ const captureRunningVm = async (
         return live === undefined ? withIdleDisk(limited, disk, use) : withLiveDisk(limited, { ...live, vm }, use);
       });
     },
-    commit: (snapshotId) =>
-      commitTracking(qmp, nodes, { destination, snapshotId }).catch((err: unknown) =>
+    commit: async (snapshotId) => {
+      if (destination === null) return;
+      await commitTracking(qmp, nodes, { destination, snapshotId }).catch((err: unknown) =>
         logger.warn({ vm: spec.name, err }, 'failed to track the changes since a backup'),
-      ),
+      );
+    },
   };
 };
 
@@ -157,7 +200,7 @@ const withLiveDisk = async <T>(
     // This reports a process that has exited.
     await vm.qmp.run('query-status', {}, { signal });
     throw new AppError('QEMU_FAILED', {
-      message: `failed to read disk ${disk.slot} of VM ${vm.spec.name} as it was when the backup started: either the guest overwrote more than the ${formatBytes(scratchBytes)} of temporary space, or the storage is full, too slow or failing`,
+      message: `failed to read disk ${disk.slot} of VM ${vm.spec.name} as it was when the backup or clone started: either the guest overwrote more than the ${formatBytes(scratchBytes)} of temporary space, or the storage is full, too slow or failing`,
       hint: 'Free up space in the storage pool of the disk (the local pool for a disk in Ceph), or retry when the guest writes less.',
       cause,
     });

@@ -1,7 +1,8 @@
 // Tests backups and restores on one node, with real QEMU processes and the real restic.
 import { execFileSync, spawnSync } from 'node:child_process';
-import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { backupCalls } from '@quorate/core/compute/backup-calls';
 import { repositoryCalls } from '@quorate/core/compute/repository-calls';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
@@ -148,7 +149,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
     expect(await backUpAndCompare({ to: 'to0' })).toMatchObject({ isIncremental: false });
   });
 
-  it('reads everything on request, and after a deleted parent, a revert, a resize or a stop', EXTENDED, async () => {
+  it('reads everything on request, and after a deleted parent, a revert, a resize or a kill', EXTENDED, async () => {
     const node = await openBackupNode();
     const { vm, content, write, backUpAndCompare } = await boot(node);
     await node.backUp(vm);
@@ -159,7 +160,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
     await node.call(repositoryCalls.forget, { repository, snapshotIds: [snapshotId] });
     expect((await backUpAndCompare()).isIncremental).toBe(false);
 
-    const snapshot = await node.call(vmCalls.snapshot, { ...vm, name: 'before' });
+    const snapshot = await node.call(vmCalls.snapshot, { ...vm, name: 'before', hasMemory: true });
     await node.call(vmCalls.define, { ...vm, spec: { ...vm.spec, snapshots: [snapshot] } });
     await write(2, 0, MIB);
     expect((await backUpAndCompare()).isIncremental).toBe(true);
@@ -170,8 +171,55 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
     await node.call(vmCalls.resizeDisk, { ...vm, disk: 1, sizeBytes: 40 * MIB });
     expect(await backUpAndCompare()).toMatchObject({ isIncremental: false, files: [{}, { sizeBytes: 40 * MIB }] });
 
-    await node.call(vmCalls.stop, { ...vm, isForced: false, waitMs: 30_000 });
+    await node.call(vmCalls.stop, { ...vm, isForced: true, waitMs: 0 });
     expect(await backUpAndCompare()).toMatchObject({ isIncremental: false, wasRunning: false });
+  });
+
+  it('keeps the changed blocks across a shutdown, unless the disk changes in the meantime', MANY_BACKUPS, async () => {
+    const node = await openBackupNode();
+    const { vm, terminal, content, write, backUpAndCompare } = await boot(node);
+    const shutDown = () => node.call(vmCalls.stop, { ...vm, isForced: false, waitMs: 30_000 });
+    const start = () => node.call(vmCalls.start, vm).then(() => terminal.waitFor(TINY_GREETING));
+    const changeOffline = (value: number): void => {
+      execFileSync('qemu-io', ['-c', `write -P ${value} 8M 1M`, vm.dataPath]);
+      content.fill(value, 8 * MIB, 9 * MIB);
+    };
+    await node.backUp(vm);
+    await write(2, 0, MIB);
+    await shutDown();
+    await start();
+    await write(3, 2 * MIB, MIB);
+    await shutDown();
+    expect(await backUpAndCompare()).toMatchObject({ isIncremental: true, readBytes: 2 * MIB, wasRunning: false });
+    await start();
+    await write(4, 0, MIB);
+    expect(await backUpAndCompare()).toMatchObject({ isIncremental: true, readBytes: MIB, wasRunning: true });
+
+    await shutDown();
+    changeOffline(5);
+    expect((await backUpAndCompare()).isIncremental).toBe(false);
+    changeOffline(6);
+    await start();
+    expect((await backUpAndCompare()).isIncremental).toBe(false);
+  });
+
+  it('clones a running VM onto the same base image, and copies every disk again after an interruption', async () => {
+    const node = await openBackupNode();
+    const { vm, content, write } = await boot(node);
+    // The copy must not show the data of the base image where the guest has discarded it.
+    await withSpareMonitor(vm.dir, (qmp) => runDiskCommand(qmp, 0, 'write -z 0 1M'));
+    const disks = vm.spec.disks.map((disk, index) => ({ ...disk, volume: testVolume(`clone${index}.qcow2`) }));
+    const [system = '', data = ''] = disks.map(({ volume }) => node.getPath(volume));
+    const clone = () => node.call(backupCalls.clone, { id: vm.id, to: { disks } });
+    await clone();
+    rmSync(system);
+    await write(2, DISK_BYTES - 512, 512);
+    expect([await clone(), await clone()]).toEqual([{ wasFrozen: false }, { wasFrozen: null }]);
+    writeFileSync(join(node.dir, 'expected'), content);
+    execFileSync('qemu-img', ['compare', '-F', 'raw', data, join(node.dir, 'expected')]);
+    execFileSync('qemu-io', ['-r', '-c', 'read -P 0 0 1M', system]);
+    expect(String(execFileSync('qemu-img', ['info', system]))).toContain('backing file: image-tiny@');
+    expect(await withSpareMonitor(vm.dir, listLeftovers)).toEqual([]);
   });
 
   it('reads a disk again that was changed while it was unplugged', EXTENDED, async () => {

@@ -72,7 +72,7 @@ describe.skipIf(installedQemu === null || !hasSwtpm)('TPM', () => {
   it('reverts with snapshots, and keeps the state while it is turned off', EXTENDED, async () => {
     const { node, vm, boot, stop, expectBootCount } = await setUp({ tpm: true });
     await boot();
-    const live = await node.call(vmCalls.snapshot, { ...vm, name: 'live' });
+    const live = await node.call(vmCalls.snapshot, { ...vm, name: 'live', hasMemory: true });
     await stop();
     await boot();
     await stop();
@@ -95,7 +95,7 @@ describe.skipIf(installedQemu === null || !hasSwtpm)('TPM', () => {
     let beforeLaunch = (): void => undefined;
     const { node, vm, boot, stop, expectBootCount } = await setUp({ tpm: true }, () => beforeLaunch());
     await boot();
-    const saved = await node.call(vmCalls.snapshot, { ...vm, name: 'live' });
+    const saved = await node.call(vmCalls.snapshot, { ...vm, name: 'live', hasMemory: true });
     await stop();
     // With memory that this node cannot load, the disk is reverted before the VM starts.
     await boot(TINY_GREETING, { snapshots: [{ ...saved, memory: saved.memory && { ...saved.memory, accel: 'kvm' } }] });
@@ -185,7 +185,7 @@ describe.skipIf(installedQemu === null || !hasOvmf || !hasSwtpm)('UEFI', () => {
     };
     await terminal.type(' ', 'Shell>');
     await setMarker('01');
-    const live = await node.call(vmCalls.snapshot, { ...vm, name: 'live' });
+    const live = await node.call(vmCalls.snapshot, { ...vm, name: 'live', hasMemory: true });
     await node.call(vmCalls.define, { ...vm, spec: { ...vm.spec, snapshots: [live] } });
     await setMarker('02');
     process.kill(pid, 'SIGKILL');

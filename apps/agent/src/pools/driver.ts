@@ -7,7 +7,6 @@ import type { FoundVolume, PoolSpace } from '@quorate/core/compute/pool-calls';
 import type { PoolCapabilities } from '@quorate/core/compute/pool-types';
 import type { PoolLocation, VmSpec, Volume } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { BlockOptions, LiveProcess } from '@quorate/qemu/block-drivers/block-driver';
 import type { DiskLocation } from '@quorate/qemu/disk-location';
 import type { DiskTool } from '@quorate/qemu/disk-tool';
 import type { OfflineDisk, OfflineTools } from '@quorate/qemu/disks';
@@ -31,23 +30,13 @@ export type NewDisk = PoolEntry & {
   readonly fill?: (disk: DiskLocation) => Promise<void>;
 };
 
-/**
- * The volumes in which a pool stores the memory of snapshots. QEMU saves memory only in a qcow2 image, so such a volume
- * contains an otherwise empty qcow2 image. The volume is hidden, and `PoolDriver.remove` deletes it with its disk.
- */
-type MemoryVolumes = {
-  readonly getName: (disk: string, snapshot: string) => string;
-  /** Opens a volume in a running process, with these additional options. */
-  readonly open: (live: LiveProcess, volume: Volume, node: BlockOptions) => Promise<void>;
-};
-
 /** The part of `PoolDriver` that the VM service uses. Its methods do not check that the pool is available. */
 export type VmPoolDriver = {
   readonly capabilities: PoolCapabilities;
   /** Returns the snapshot, revert and resize operations for a validated volume that no process has open. */
   readonly openOffline: (volume: PoolEntry, tools: OfflineTools) => OfflineDisk;
-  /** Absent if the VM's first disk can store the memory itself. */
-  readonly memoryVolumes?: MemoryVolumes;
+  /** See `PoolDriver.requireSpace`. If this is missing, the pool counts as large enough. */
+  readonly requireSpace?: (bytes: number) => Promise<void>;
   /** Returns true if writes to the volume fail for lack of space. Throws a system error if that is unknown. */
   readonly isFull: (name: string) => Promise<boolean>;
 };

@@ -155,12 +155,11 @@ export const testVolumes = (open: OpenNode): void => {
 
   it('stores volumes as its capabilities and its block driver declare', async () => {
     const { driver, base, createDisk, getPath, locate } = await open();
-    const { storesFiles, hasNativeClones, hasNativeSnapshots } = driver.capabilities;
+    const { storesFiles, hasNativeClones } = driver.capabilities;
     const { volume } = await createDisk();
     expect(locateVolume(volume, getPath)).toEqual(locate(volume));
     const backing = await getBlockDriver(volume).validate({ ...volume, path: getPath(volume) });
     expect(backing?.name).toBe(hasNativeClones ? undefined : base.name);
-    expect(driver.memoryVolumes !== undefined).toBe(hasNativeSnapshots);
     if (storesFiles) expect((await readFile(getPath(base))).equals(tinyGuestImage())).toBe(true);
   });
 
@@ -232,13 +231,15 @@ export const testVms = (open: OpenNode): void => {
     const cold = await call(vmCalls.snapshot, { ...vm, name: 'cold' });
     const terminal = await boot(vm);
     await terminal.type('CWC', 'count 2');
-    const warm = await call(vmCalls.snapshot, { ...vm, name: 'warm' });
+    const warm = await call(vmCalls.snapshot, { ...vm, name: 'warm', hasMemory: true });
     await call(vmCalls.define, { ...vm, spec: { ...vm.spec, snapshots: [cold, warm] } });
     await call(vmCalls.resizeDisk, { ...vm, disk: 0, sizeBytes: 16 * MIB });
     await terminal.type('CCW', 'disk 4');
     await call(vmCalls.revert, { ...vm, ...warm });
     await (await attach(vm)).type('DC', 'disk 1\r\ncount 3');
+    expect(await driver.fileSize(warm.memory?.volumeName ?? '')).toBe(warm.memory?.storedBytes);
     await call(vmCalls.deleteSnapshot, { ...vm, name: 'warm' });
+    expect(await driver.names()).not.toContain(warm.memory?.volumeName);
     await stop(vm);
     expect((await driver.describe(vm.volume.name))?.virtualBytes).toBe(16 * MIB);
     await expect(call(vmCalls.revert, { ...vm, ...warm })).rejects.toMatchObject({ code: 'NOT_FOUND' });
@@ -273,7 +274,7 @@ export const testVms = (open: OpenNode): void => {
     await expect
       .poll(async () => (await read(volumes.tpmState)).includes('"state":"'), { timeout: 60_000, interval: 500 })
       .toBe(true);
-    const snapshot = await call(vmCalls.snapshot, { ...vm, name: 'warm' });
+    const snapshot = await call(vmCalls.snapshot, { ...vm, name: 'warm', hasMemory: true });
     await call(vmCalls.define, { ...vm, spec: { ...vm.spec, snapshots: [snapshot] } });
     expect(await call(vmCalls.revert, { ...vm, ...snapshot })).toMatchObject({ state: 'running' });
     await call(vmCalls.pause, vm);

@@ -98,7 +98,7 @@ export const openTestNode = async (
       createVolume: (volume, fill) => fill(getPath(volume)),
       replaceVolume: (volume, fill) =>
         fill(`${getPath(volume)}.new`).then(() => renameSync(`${getPath(volume)}.new`, getPath(volume))),
-      removeVolume: async (volume) => rmSync(getPath(volume)),
+      removeVolume: async (volume) => rmSync(getPath(volume), { force: true }),
       withVolumeFile: (volume, use) => use(getPath(volume)),
       ...withPlainFiles(getPath),
       updateSeed: async () => undefined,

@@ -21,7 +21,7 @@ import type { SampleBuffer } from './samples';
  * Maps QEMU's run states (`RunState` in the QMP reference) to VM states. `io-error` and `shutdown` are handled
  * separately. `save-vm` and `restore-vm` are not listed, because QEMU answers no query while they last.
  */
-export const QEMU_STATES: Readonly<Record<string, ObservedState>> = {
+const QEMU_STATES: Readonly<Record<string, ObservedState>> = {
   running: { state: 'running' },
   paused: { state: 'paused' },
   prelaunch: { state: 'paused', detail: 'the guest was reset and has not run since' },
@@ -36,12 +36,18 @@ export const QEMU_STATES: Readonly<Record<string, ObservedState>> = {
   postmigrate: { state: 'migrating' },
 };
 
+/** The run states through which a process passes while a snapshot saves its memory. */
+const SAVING_STATES = ['running', 'paused', 'finish-migrate', 'postmigrate'];
+
 /** A state to record. `needsReport` marks a change that nobody requested, which must be reported to a replica. */
 export type ObservedState = {
   readonly state: ProcessState;
   readonly detail?: string | null;
   readonly needsReport?: boolean;
 };
+
+/** The names of the dirty bitmaps of one disk. `stamp` identifies the state of the disk's file. */
+export type ExportedBitmaps = { readonly slot: number; readonly stamp: string; readonly names: readonly string[] };
 
 /** A QEMU process that the agent is tracking. */
 export type ActiveRun = {
@@ -59,6 +65,8 @@ export type ActiveRun = {
   diskErrorReason?: string;
   /** The size of QEMU's log when QEMU last responded. Null until then. */
   aliveAtBytes: number | null;
+  /** Set when the guest has shut down. Resolves to the bitmaps that QEMU has copied to files. */
+  bitmapExport?: Promise<readonly ExportedBitmaps[]>;
   /** The state to record when the process exits, or null if no stop was requested. */
   requestedExit: ObservedState | null;
   /** Resolves when the exit has been recorded. Null until the exit is detected. */
@@ -76,6 +84,21 @@ export const compareWithRun = (activeRun: ActiveRun | null, spec: VmSpec, { qemu
     ...(hasOverlayNic(run.spec) && { networkBackend: run.networkBackend }),
     ...(run.bootIso && { bootIso: run.bootIso.image }),
   };
+};
+
+/** Returns the VM state for one of QEMU's run states, or undefined if there is none. */
+export const observeState = async (
+  qmp: Qmp,
+  activeRun: ActiveRun | null,
+  status: string,
+): Promise<ObservedState | undefined> =>
+  status === 'io-error' ? describeDiskError(qmp, activeRun) : QEMU_STATES[status];
+
+/** Returns true if a snapshot or the space guard has caused QEMU's run state, so the VM keeps its state. */
+export const isCausedByAgent = (status: string, { run, state, migration }: LocalVmRecord): boolean => {
+  if (run?.isSavingMemory === true && SAVING_STATES.includes(status)) return true;
+  // A save that was canceled in its final pause leaves a paused guest in `postmigrate`.
+  return state === 'out-of-space' && (status === 'paused' || (status === 'postmigrate' && migration === null));
 };
 
 /** Returns the state of a VM that QEMU has paused after a disk error, with the affected volume or pool. */

@@ -73,7 +73,7 @@ export type VmDeps = {
  * processes of the host have exited.
  */
 export type VmContext = VmDeps &
-  Pick<AgentContext, 'logger' | 'clock' | 'signal' | 'callReplica'> & {
+  Pick<AgentContext, 'logger' | 'clock' | 'signal' | 'callReplica' | 'searchPath'> & {
     readonly records: RecordStore;
     readonly firmware: FirmwareService;
     readonly spaceGuard: SpaceGuard;

@@ -2,11 +2,12 @@
 // counts, W writes the count to disk, and D prints the count that is on disk.
 
 import { execFileSync } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { DEFAULT_NETWORK } from '@quorate/core/compute/network';
 import type { SnapshotMemory, VmSnapshot, VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { withSpareMonitor } from '@quorate/qemu/testing/guest-writes';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { TINY_GREETING } from '@quorate/qemu/tiny-guest';
 import { describe, expect, it } from 'vitest';
@@ -40,7 +41,7 @@ describe.skipIf(installedQemu === null)('VM snapshots', () => {
     const nic = { network: DEFAULT_NETWORK, mac: '52:54:00:00:00:01', address: null, forwards: [] };
     const vm = await node.boot({ nics: [nic] });
     await vm.terminal.type('CW', 'disk 1');
-    const snapshots = [await node.call(vmCalls.snapshot, { ...vm, name: 'before' })];
+    const snapshots = [await node.call(vmCalls.snapshot, { ...vm, name: 'before', hasMemory: true })];
     await vm.terminal.type('CW', 'disk 2');
     await node.call(vmCalls.define, {
       ...vm,
@@ -60,13 +61,14 @@ describe.skipIf(installedQemu === null)('VM snapshots', () => {
   it.each([
     ['saved with KVM', { accel: 'kvm' }],
     ['machine type pc-q35-99.0', { machineType: 'pc-q35-99.0' }],
+    ['lost.raw', { volumeName: 'lost.raw' }],
     ['Machine type received is', { machineType: 'pc-q35-6.2' }],
   ] as const)(
     'boots from the reverted disks if the memory cannot be loaded, and reports "%s"',
     async (reason, change) => {
       const node = await openTestNode();
       const vm = await node.boot();
-      const saved = await node.call(vmCalls.snapshot, { ...vm, name: 'before' });
+      const saved = await node.call(vmCalls.snapshot, { ...vm, name: 'before', hasMemory: true });
       expect(saved.memory?.accel).toBe('tcg');
       await vm.terminal.type('CW', 'disk 1');
       await node.call(vmCalls.define, { ...vm, spec: { ...vm.spec, snapshots: [withMemory(saved, change)] } });
@@ -81,7 +83,7 @@ describe.skipIf(installedQemu === null)('VM snapshots', () => {
     const node = await openTestNode();
     const second = node.createVm();
     const vm = await node.boot({ disks: [...node.createVm().spec.disks, ...second.spec.disks] });
-    const saved = await node.call(vmCalls.snapshot, { ...vm, name: 'before' });
+    const saved = await node.call(vmCalls.snapshot, { ...vm, name: 'before', hasMemory: true });
     await vm.terminal.type('CW', 'disk 1');
     const revert = async (changes: Partial<VmSpec>, hasMemory = true) => {
       await node.call(vmCalls.define, { ...vm, spec: { ...vm.spec, snapshots: [saved], ...changes } });
@@ -105,6 +107,51 @@ describe.skipIf(installedQemu === null)('VM snapshots', () => {
     await vm.terminal.type('D', 'disk 1');
   });
 
+  it('saves only the disks by default, and never pauses the guest for that', async () => {
+    const node = await openTestNode();
+    const vm = await node.boot();
+    await vm.terminal.type('CW', 'disk 1');
+    const events: string[] = [];
+    const saved = await withSpareMonitor(vm.dir, async (qmp) => {
+      await qmp.run('query-status');
+      qmp.listen((event) => events.push(event));
+      return node.call(vmCalls.snapshot, { ...vm, name: 'disks' });
+    });
+    expect([saved.hasMemory, saved.wasFrozen, events.includes('STOP')]).toEqual([false, false, false]);
+    await vm.terminal.type('CW', 'disk 2');
+    expect(await node.call(vmCalls.revert, { ...vm, ...saved })).toMatchObject({ state: 'stopped' });
+    await expect(node.call(vmCalls.snapshot, { ...vm, name: 'none', hasMemory: true })).rejects.toMatchObject({
+      code: 'VM_STATE',
+    });
+    await node.call(vmCalls.start, vm);
+    await vm.terminal.waitFor(TINY_GREETING);
+    await vm.terminal.type('D', 'disk 1');
+  });
+
+  it('keeps a paused guest paused and its disks writable after saving its memory', async () => {
+    const node = await openTestNode();
+    const vm = await node.boot();
+    await node.call(vmCalls.pause, vm);
+    for (const name of ['first', 'second']) await node.call(vmCalls.snapshot, { ...vm, name, hasMemory: true });
+    expect(await withSpareMonitor(vm.dir, (qmp) => qmp.run('query-status'))).toMatchObject({ status: 'paused' });
+    expect([(await node.status(vm))?.state, inspectImage(vm.disk).snapshots]).toEqual(['paused', ['first', 'second']]);
+  });
+
+  it('resumes the guest without a new agent if the agent stops during the final pause', async () => {
+    const node = await openTestNode();
+    const vm = await node.boot();
+    await withSpareMonitor(vm.dir, async (qmp) => {
+      await qmp.run('query-status');
+      const paused = new Promise((resolve) => qmp.listen((event) => event === 'STOP' && resolve(event)));
+      void node.call(vmCalls.snapshot, { ...vm, name: 'cut', hasMemory: true }).catch(() => undefined);
+      await paused;
+      await node.restart(() => expect.poll(() => qmp.run('query-status')).toMatchObject({ status: 'running' }));
+    });
+    await (await node.serial(vm)).type('CW', 'disk 1');
+    await node.call(vmCalls.deleteSnapshot, { ...vm, name: 'cut' });
+    expect(readdirSync(dirname(vm.disk)).filter((name) => name.startsWith('memory-'))).toEqual([]);
+  });
+
   it('resumes a guest that a killed agent had paused for a snapshot', async () => {
     const node = await openTestNode();
     const vm = await node.boot();
@@ -112,7 +159,7 @@ describe.skipIf(installedQemu === null)('VM snapshots', () => {
     await node.restart(() => {
       const file = join(vm.dir, 'record.json');
       const record = JSON.parse(readFileSync(file, 'utf8'));
-      const run = { ...record.run, isPausedForSnapshot: true };
+      const run = { ...record.run, isSavingMemory: true };
       writeFileSync(file, JSON.stringify({ ...record, run, state: 'running' }));
     });
     await (await node.serial(vm)).type('C', 'count 1');
@@ -129,8 +176,10 @@ describe.skipIf(installedQemu === null)('VM snapshots', () => {
     };
     const node = await openTestNode({ updateSeed });
     const vm = await node.boot();
-    const saved = await node.call(vmCalls.snapshot, { ...vm, name: 'before' });
-    await node.call(vmCalls.define, { ...vm, spec: { ...vm.spec, snapshots: [saved] } });
+    const saved = await node.call(vmCalls.snapshot, { ...vm, name: 'before', hasMemory: true });
+    // Only a guest that boots instead of loading its memory needs a seed.
+    const snapshots = [withMemory(saved, { accel: 'kvm' })];
+    await node.call(vmCalls.define, { ...vm, spec: { ...vm.spec, snapshots } });
     const request = { ...vm, ...saved, requestId: 'job1' };
     await expect(node.call(vmCalls.revert, request)).rejects.toMatchObject({
       message: expect.stringContaining('partly reverted'),
@@ -148,7 +197,7 @@ describe.skipIf(installedQemu === null)('VM snapshots', () => {
     const vm = await node.boot();
     const { terminal } = vm;
     await terminal.type('CWC', 'count 2');
-    const warm = await node.call(vmCalls.snapshot, { ...vm, name: 'warm' });
+    const warm = await node.call(vmCalls.snapshot, { ...vm, name: 'warm', hasMemory: true });
     expect(warm).toMatchObject({ name: 'warm', hasMemory: true });
     vm.spec.snapshots.push(warm);
     await node.call(vmCalls.define, vm);

@@ -12,17 +12,19 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { diskNode } from '@quorate/qemu/arguments';
 import { resolveBacking } from '@quorate/qemu/disk-chain';
-import { type Disks, findSnapshot, offlineDisks, onlineDisks } from '@quorate/qemu/disks';
+import { type Disks, findSnapshot, type OfflineDisks, offlineDisks, onlineDisks } from '@quorate/qemu/disks';
 import type { Qmp } from '@quorate/qemu/qmp';
+import type { CallContext } from '../context';
 import type { ActiveRun } from './active-run';
 import { DEVICE_SNAPSHOTS } from './devices/table';
 import { poolFullError, withPoolFullError } from './full-pool';
 import type { ManagedVm } from './managed-vm';
 import { requireQemu } from './power';
-import { deleteSnapshotMemory, saveSnapshotWithMemory } from './snapshot-memory';
+import { deleteSnapshotMemory, saveSnapshotMemory } from './snapshot-memory';
+import { discardStoredBitmaps } from './stored-bitmaps';
 
 /** Returns access to disks that no process has open. */
-export const openOffline = async ({ context, record }: ManagedVm, disks: readonly VmDisk[]): Promise<Disks> => {
+export const openOffline = async ({ context, record }: ManagedVm, disks: readonly VmDisk[]): Promise<OfflineDisks> => {
   const volumes = disks.map(({ volume }) => volume);
   await context.activation.activate(record.spec, volumes);
   // Validate the headers first, because qemu-img also opens the files that a header names.
@@ -85,17 +87,24 @@ export const resizeDisk = async (
     throw new AppError('VM_STATE', {
       message: `disk ${disk} of VM ${spec.name} is already ${formatBytes(size)}, and disks cannot be shrunk`,
     });
-  if (size < sizeBytes) await withPoolFullError(vm, () => opened.disks.resize(opened.index, sizeBytes));
+  if (size < sizeBytes) {
+    await discardStoredBitmaps(vm.dir, [disk]);
+    await withPoolFullError(vm, () => opened.disks.resize(opened.index, sizeBytes));
+  }
   await vm.trySave({ spec: withChangedDisk(spec, disk, { sizeBytes }) });
 };
 
 /**
- * Creates a snapshot of all disks, which includes the memory if the VM has a process. A snapshot that already exists is
- * returned unchanged.
+ * Creates a snapshot of all disks at one instant. Without `hasMemory`, the guest's file systems are frozen for that
+ * instant if possible. A snapshot that already exists is returned unchanged.
  *
  * @throws AppError `VM_STATE` if a disk is not qcow2 or the VM's state does not allow a snapshot, or `POOL_FULL`.
  */
-export const createSnapshot = async (vm: ManagedVm, name: string, signal: AbortSignal): Promise<VmSnapshot> => {
+export const createSnapshot = async (
+  vm: ManagedVm,
+  { name, hasMemory = false }: { readonly name: string; readonly hasMemory?: boolean | undefined },
+  call: CallContext,
+): Promise<VmSnapshot> => {
   const { activeRun, record, context } = vm;
   const existing = record.spec.snapshots.find((entry) => entry.name === name);
   const disks = await openDisks(vm);
@@ -109,33 +118,38 @@ export const createSnapshot = async (vm: ManagedVm, name: string, signal: AbortS
     throw poolFullError(vm, `cannot create a snapshot of VM ${record.spec.name}: ${record.detail}`);
   if (activeRun !== null && record.state !== 'running' && record.state !== 'paused')
     vm.throwInvalidState('a snapshot requires a running, paused or stopped VM');
+  if (activeRun === null && hasMemory) vm.throwInvalidState('a snapshot with memory requires a running or paused VM');
   // A snapshot with this name that the spec does not list was left by an earlier attempt, and may be of any age.
   await deleteSnapshot(vm, name);
-  const memory = activeRun?.qmp ? await describeMemory(vm, activeRun.run, activeRun.qmp) : undefined;
-  const captured = activeRun?.run.spec ?? record.spec;
+  const snapshotDisks = () => withPoolFullError(vm, () => disks.snapshot(name), ['QEMU_FAILED', 'POOL_FULL']);
+  const capture = async (): Promise<Pick<VmSnapshot, 'memory' | 'wasFrozen'>> => {
+    if (activeRun === null) return snapshotDisks().then(() => ({}));
+    if (hasMemory) {
+      const process = await describeProcess(vm, activeRun.run);
+      return { memory: { ...process, ...(await saveSnapshotMemory(vm, { name, snapshotDisks }, call)) } };
+    }
+    const freezing = activeRun.guestAgent?.whileFrozen(snapshotDisks, call.signal);
+    return { wasFrozen: await (freezing ?? snapshotDisks().then(() => false)) };
+  };
+  const layout = getDiskLayout(activeRun?.run.spec ?? record.spec);
   try {
-    await withPoolFullError(vm, () =>
-      activeRun === null ? disks.snapshot(name) : saveSnapshotWithMemory(vm, name, signal),
-    );
+    const captured = await withPoolFullError(vm, capture);
     for (const device of DEVICE_SNAPSHOTS) await withPoolFullError(vm, () => device.create(vm, name));
-    signal.throwIfAborted();
+    call.signal.throwIfAborted();
+    return { name, createdAt: new Date(context.clock.now()).toISOString(), hasMemory, ...captured, disks: layout };
   } catch (error) {
     await deleteSnapshot(vm, name).catch(() => undefined);
     throw error;
   }
-  return {
-    name,
-    createdAt: new Date(context.clock.now()).toISOString(),
-    hasMemory: activeRun !== null,
-    ...(memory && { memory }),
-    disks: getDiskLayout(captured),
-  };
 };
 
-const describeMemory = async (vm: ManagedVm, run: ActiveRun['run'], qmp: Qmp): Promise<SnapshotMemory> => ({
+const describeProcess = async (
+  vm: ManagedVm,
+  run: ActiveRun['run'],
+): Promise<Omit<SnapshotMemory, 'storedBytes' | 'volumeName'>> => ({
   sizeBytes: vm.processMemoryBytes(),
   cpus: run.spec.cpus,
-  machineType: await queryMachineType(qmp),
+  machineType: await queryMachineType(vm.requireMonitor('the QEMU process has exited')),
   settings: getVmSettings(run.spec),
   accel: run.accel,
   nics: getNicAddresses(run.spec.nics),

@@ -1,6 +1,6 @@
 /**
  * Uses the QEMU guest agent of one run: it reads the guest's addresses, sets the guest's clock after a pause, and
- * freezes the guest's file systems for backups. See "The QEMU guest agent" in DESIGN.md.
+ * freezes the guest's file systems for backups, snapshots and clones. See "The QEMU guest agent" in DESIGN.md.
  */
 import { isDeepStrictEqual } from 'node:util';
 import {
@@ -156,7 +156,7 @@ const runWhileFrozen = async (
     );
   };
   const frozenCount = await freeze().catch(
-    warn("failed to freeze the guest's file systems; the backup is only crash-consistent"),
+    warn("failed to freeze the guest's file systems; the copy is only crash-consistent"),
   );
   let thawedCount = 0;
   try {

@@ -74,14 +74,14 @@ describe.skipIf(installedQemu === null)('hardware version 2', () => {
     const node = await openTestNode();
     const vm = await node.boot();
     await vm.terminal.type('C', 'count 1');
-    const old = await node.call(vmCalls.snapshot, { ...vm, name: 'old' });
+    const old = await node.call(vmCalls.snapshot, { ...vm, name: 'old', hasMemory: true });
     const edited = { ...vm.spec, ...VERSION_2, snapshots: [old] };
     await node.call(vmCalls.stop, { ...vm, waitMs: 0, isForced: true });
     await node.call(vmCalls.start, { ...vm, spec: edited });
     const first = await openSpareMonitor(vm.dir);
     expect(await first.machineType()).toMatch(/^pc-q35-/);
     const generationId = await first.qmp.run('query-vm-generation-id');
-    const snapshots = [old, await node.call(vmCalls.snapshot, { ...vm, name: 'new' })];
+    const snapshots = [old, await node.call(vmCalls.snapshot, { ...vm, name: 'new', hasMemory: true })];
 
     await node.call(vmCalls.define, { ...vm, spec: { ...edited, snapshots, revertedBy: 'a job' } });
     expect(await node.call(vmCalls.revert, { ...vm, name: 'new', hasMemory: true })).toMatchObject({

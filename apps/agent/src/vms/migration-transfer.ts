@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { Duplex, PassThrough } from 'node:stream';
 import { finished } from 'node:stream/promises';
 import { migrationCalls, migrationStreams } from '@quorate/core/compute/migration-calls';
-import { toTransferProgress } from '@quorate/core/compute/transfer-progress';
+import { type TransferState, toTransferProgress } from '@quorate/core/compute/transfer-progress';
 import { AppError } from '@quorate/core/errors/app-error';
 import { joinStreams } from '@quorate/kit/wire-stream';
 import { FILES } from '@quorate/qemu/arguments';
@@ -170,9 +170,10 @@ const sendMemory = async (input: StepInput, { vm, getMonitor, progress, signal }
     // If the migration fails, `resumeAfterMigration` resumes the guest, even after a restart of the agent.
     if (await mustPauseGuest(qmp, vm.processMemoryBytes())) await qmp.run('stop', {}, { signal, timeoutMs: null });
     const activity = (await vm.refreshState(signal)) === 'running' ? 'copying memory' : 'copying memory (VM paused)';
-    await withPoolFullError(vm, () =>
-      sendGuest(qmp, { ...input, signal, onProgress: (state) => progress(toTransferProgress(activity, state)) }),
-    );
+    const onProgress = (state: TransferState): void => progress(toTransferProgress(activity, state));
+    // The disks of a VM with failed writes are copied as files, which may lack data that a backup has read.
+    const keepsBitmaps = vm.record.migration?.savedMemory === undefined;
+    await withPoolFullError(vm, () => sendGuest(qmp, { ...input, signal, keepsBitmaps, onProgress }));
     return pausedAtMs;
   } finally {
     stopListening();

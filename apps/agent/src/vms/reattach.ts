@@ -1,6 +1,7 @@
 import { needsClientRecords } from '@quorate/core/compute/devices';
 import { errorChain } from '@quorate/core/errors/app-error';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
+import { closeBitmapStore } from '@quorate/qemu/backup/bitmaps';
 import { removePointInTime } from '@quorate/qemu/backup/point-in-time';
 import { resumeGuest } from '@quorate/qemu/migration';
 import { findQemu } from '@quorate/qemu/process';
@@ -50,6 +51,9 @@ export const reattach = async (vm: ManagedVm): Promise<boolean> => {
     if (qmp === null) return;
     startSampling(vm);
     const status = await vm.refreshState();
+    // The previous agent died while a revert was loading memory. The revert's job starts over.
+    if (record.state === 'migrating' && record.migration === null && ['inmigrate', 'paused'].includes(status))
+      return vm.terminate({ state: 'powered-off', detail: 'a snapshot revert was interrupted, so repeat the revert' });
     const cleanUp = (work: () => Promise<void>): void =>
       void vm
         .withLock(null, context.signal, work)
@@ -58,6 +62,7 @@ export const reattach = async (vm: ManagedVm): Promise<boolean> => {
         );
     cleanUp(() => resumeAfterSnapshot(vm));
     cleanUp(() => removePointInTime({ qmp, dir }));
+    if (status === 'prelaunch') await closeBitmapStore(qmp);
     for (const device of DEVICES) device.reattach?.(vm, qmp);
     if (status !== 'prelaunch' || vm.record.migration !== null) return;
     // The previous agent died during a start. It is unknown whether that agent had acquired the claim, and

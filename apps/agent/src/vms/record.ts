@@ -47,8 +47,8 @@ const RecordSchema = z.object({
       networkAccess: z.enum(NETWORK_ACCESS_LEVELS),
       /** The pools that reject a fenced node's writes. An agent that starts during an outage cannot ask them. */
       fencingPools: z.array(z.string()).optional(),
-      /** True while the agent has paused the guest to save its memory. The VM still counts as running. */
-      isPausedForSnapshot: z.boolean().optional(),
+      /** True while a snapshot saves the memory. The VM keeps its state, although QEMU pauses the guest at the end. */
+      isSavingMemory: z.boolean().optional(),
     })
     .nullable(),
   /**

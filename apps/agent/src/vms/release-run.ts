@@ -4,8 +4,10 @@ import type { VmSpec } from '@quorate/core/compute/vm';
 import { FILES } from '@quorate/qemu/arguments';
 import type { DeviceVm } from './devices/device';
 import { DEVICES } from './devices/table';
+import { storeExportedBitmaps } from './stored-bitmaps';
+import { HELPER_LOGS } from './thaw-helper';
 
-/** A killed QEMU leaves these files behind. */
+/** A killed QEMU and the helpers of its run leave these files behind. */
 const RUN_FILES = [
   FILES.monitor,
   FILES.spareMonitor,
@@ -16,13 +18,15 @@ const RUN_FILES = [
   FILES.incoming,
   FILES.pid,
   FILES.cephConfig,
+  ...HELPER_LOGS,
 ];
 
 /** Releases the devices, the claim (HA lease) and the sockets of a finished run. Failures are logged, not thrown. */
 export const releaseRunResources = async (vm: DeviceVm, spec: VmSpec): Promise<void> => {
   const { context, dir, record } = vm;
   const steps = [
-    // The devices save their state while the claim is still held.
+    // The bitmaps and the devices save their state while the claim is still held.
+    () => storeExportedBitmaps(vm),
     ...DEVICES.toReversed().map((device) => () => device.release?.(vm, spec)),
     () => spec.ha && context.claims?.release(spec),
     () => record.run && context.fencing.release(record.run),

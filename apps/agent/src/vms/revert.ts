@@ -16,11 +16,17 @@ import { openDisk, openOffline } from './disk-operations';
 import { isPoolFull, poolFullError, withPoolFullError } from './full-pool';
 import type { ManagedVm } from './managed-vm';
 import { acquireExclusiveUse, fencePreviousRuns, launch, requireQemu } from './power';
-import { loadSnapshotWithMemory } from './snapshot-memory';
+import { loadSnapshotMemory } from './snapshot-memory';
+import { discardStoredBitmaps } from './stored-bitmaps';
 
 type RevertRequest = { readonly name: string; readonly hasMemory: boolean; readonly requestId?: string | undefined };
-/** The process that runs after a revert. `machineType` and `memoryBytes` are set if it loads the saved memory. */
-type NewProcess = { readonly spec: VmSpec; readonly machineType?: string; readonly memoryBytes?: number };
+/** The process that runs after a revert. The fields other than `spec` are set if it loads the saved memory. */
+type NewProcess = {
+  readonly spec: VmSpec;
+  readonly machineType?: string;
+  readonly memoryBytes?: number;
+  readonly volumeName?: string;
+};
 type RevertPlan = {
   readonly name: string;
   /** The VM's spec with the snapshot's disks attached. */
@@ -110,7 +116,7 @@ const planProcess = async (
   { name, spec, memory }: Pick<RevertPlan, 'name' | 'spec'> & { readonly memory: SnapshotMemory | undefined },
   signal: AbortSignal,
 ): Promise<{ readonly process: NewProcess; readonly bootReason: string | null }> => {
-  if (memory === undefined) return { process: { spec, memoryBytes: spec.memoryBytes }, bootReason: null };
+  if (memory === undefined) return { process: { spec }, bootReason: "the VM's record does not describe that memory" };
   // The memory needs the hardware version and the settings that it was saved with. The VM then shows a pending change.
   const savedSpec = {
     ...spec,
@@ -121,7 +127,8 @@ const planProcess = async (
   const bootReason = await findBootReason(context, { spec: savedSpec, memory }, signal);
   if (bootReason !== null) return { process: { spec }, bootReason };
   requireSameSize(spec, name, memory);
-  return { process: { spec: savedSpec, machineType: memory.machineType, memoryBytes: memory.sizeBytes }, bootReason };
+  const { machineType, sizeBytes: memoryBytes, volumeName } = memory;
+  return { process: { spec: savedSpec, machineType, memoryBytes, volumeName }, bootReason };
 };
 
 /** Returns why this node cannot load the saved memory, or null if no reason is known. */
@@ -187,14 +194,18 @@ const checkStoppedVm = async (vm: ManagedVm, { spec, process }: RevertPlan, sign
 const applyRevert = async (vm: ManagedVm, plan: RevertPlan, signal: AbortSignal): Promise<void> => {
   const { name, spec, process, bootReason } = plan;
   await vm.trySave({ spec });
-  if (process !== null && bootReason === null) {
-    const failure = await loadMemory(vm, { ...plan, process }, signal);
-    // QEMU reverts the disks before it validates the memory, so the revert can only be completed without the memory.
-    if (failure !== null) await applyRevert(vm, { ...plan, bootReason: failure }, signal);
+  await discardStoredBitmaps(vm.dir, getAttachedSlots(spec));
+  const disks = await openOffline(vm, spec.disks);
+  await withPoolFullError(vm, () => disks.revert(name));
+  // The devices follow the disks. If the first disk cannot be reverted, the guest still has the keys for its disks.
+  for (const device of DEVICE_SNAPSHOTS) await withPoolFullError(vm, () => device.revert(vm, name));
+  if (process?.volumeName !== undefined) {
+    const failure = await loadMemory(vm, { ...process, volumeName: process.volumeName }, signal);
+    // The guest may have run for a moment, so the disks are reverted again.
+    if (failure !== null) await applyRevert(vm, { ...plan, process: { spec }, bootReason: failure }, signal);
     return;
   }
-  await revertOffline(vm, name, spec.disks);
-  await revertDevices(vm, name);
+  await restoreSizes(disks, spec.disks);
   vm.setTransientState(null);
   await vm.setState({ state: 'stopped' }, { run: null });
   if (process === null) return;
@@ -204,29 +215,24 @@ const applyRevert = async (vm: ManagedVm, plan: RevertPlan, signal: AbortSignal)
   });
 };
 
-/**
- * Reverts the disks, and continues the guest in a new process. Returns QEMU's reason if that fails, and otherwise null.
- */
+/** Continues the guest in a new process. Returns QEMU's reason if that fails, and otherwise null. */
 const loadMemory = async (
   vm: ManagedVm,
-  { name, spec, process }: RevertPlan & { readonly process: NewProcess },
+  process: NewProcess & { readonly volumeName: string },
   signal: AbortSignal,
 ): Promise<string | null> => {
-  // A running QEMU would not notice that the rollback of a native snapshot has changed the disk's size.
-  const nativeDisks = spec.disks.filter(
-    ({ volume }) => vm.context.getDriver(volume.pool).capabilities.hasNativeSnapshots,
-  );
-  await revertOffline(vm, name, nativeDisks);
-  await revertDevices(vm, name);
+  const { spec } = vm.record;
   const onStarted = async (qmp: Qmp): Promise<void> => {
-    // Reverting writes to the disks, so an HA VM needs its claim first.
+    await loadSnapshotMemory(vm, process.volumeName, signal);
     await acquireExclusiveUse(vm, signal);
-    await withPoolFullError(vm, () => loadSnapshotWithMemory(vm, name));
-    await restoreSizes(onlineDisks(qmp, getAttachedSlots(spec).map(diskNode)), spec.disks);
     await resumeGuest(qmp, signal);
+    await vm.refreshState(signal);
+    // QEMU notifies the guest of the new sizes. It cannot resize a disk before `cont` has activated the disk.
+    await restoreSizes(onlineDisks(qmp, getAttachedSlots(spec).map(diskNode)), spec.disks);
   };
   try {
-    await launch(vm, process.spec, { ...process, signal, onStarted });
+    // The trial start has fenced the VM's earlier processes, which an incoming process does not do.
+    await launch(vm, process.spec, { ...process, signal, isIncoming: true, onStarted });
     return null;
   } catch (error) {
     if (signal.aborted || !isAppError(error, 'QEMU_FAILED')) throw error;
@@ -234,20 +240,6 @@ const loadMemory = async (
   } finally {
     await vm.trySave({ spec });
   }
-};
-
-/**
- * Reverts the TPM and the UEFI variables, as late as possible. If the first disk cannot be reverted, the guest then
- * still has the keys for its current disks. Only the disks that QEMU reverts together with the memory follow later.
- */
-const revertDevices = async (vm: ManagedVm, name: string): Promise<void> => {
-  for (const device of DEVICE_SNAPSHOTS) await withPoolFullError(vm, () => device.revert(vm, name));
-};
-
-const revertOffline = async (vm: ManagedVm, name: string, specs: readonly VmDisk[]): Promise<void> => {
-  const disks = await openOffline(vm, specs);
-  await withPoolFullError(vm, () => disks.revert(name));
-  await restoreSizes(disks, specs);
 };
 
 /** A snapshot also restores the size of a disk, but disks must never shrink. */

@@ -5,21 +5,16 @@
  */
 
 import { constants } from 'node:fs';
-import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
-import { pipeline } from 'node:stream/promises';
 import type { Volume } from '@quorate/core/compute/vm';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { open, writeFile } from '@quorate/kit/isolated-fs';
-import { FILES } from '@quorate/qemu/arguments';
 import { prepareIncomingMigration, receiveGuest } from '@quorate/qemu/migration';
 import type { Qmp } from '@quorate/qemu/qmp';
-import { connectSocket } from '@quorate/qemu/sockets';
+import { sendSavedGuest } from '@quorate/qemu/save-guest';
 import { createDuplex } from '../pools/streams';
 import type { ManagedVm } from './managed-vm';
 import { launch } from './power';
-
-const CLOSED_BY_PEER = ['ERR_STREAM_PREMATURE_CLOSE', 'EPIPE', 'ECONNRESET'];
 
 /** `machineType` and `memoryBytes` describe the process whose memory was saved to `volume`. */
 type SavedMemory = { readonly volume: Volume; readonly machineType: string; readonly memoryBytes: number };
@@ -49,13 +44,9 @@ export const loadSavedMemory = (
   signal: AbortSignal,
 ): Promise<void> => {
   const copyToQemu = async (path: string): Promise<void> => {
-    const socket = await connectSocket(join(vm.dir, FILES.incoming));
     const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW);
-    await pipeline(file.createReadStream(), socket, { signal }).catch((error: NodeJS.ErrnoException) => {
-      // QEMU closes the socket as soon as it has read the last section, which can be before the file stream ends.
-      // `receiveGuest` reports whether the load succeeded.
-      if (!CLOSED_BY_PEER.includes(error.code ?? '')) throw error;
-    });
+    const stream = file.createReadStream();
+    await sendSavedGuest(vm.dir, stream, signal).finally(() => stream.destroy());
   };
   const load = async (qmp: Qmp): Promise<void> => {
     await prepareIncomingMigration(qmp, { disks: [], isDirect: false });

@@ -1,100 +1,152 @@
 /**
- * Saves and loads a snapshot that includes memory. QEMU stores memory only in a qcow2 image, which is normally the
- * VM's first disk. If that disk's driver has `memoryVolumes`, each snapshot gets such a volume instead.
+ * Saves, loads and deletes the memory of a snapshot, which is a migration stream in a volume of its own. See
+ * "Snapshots" in DESIGN.md.
  */
 
-import { dirname } from 'node:path';
-import type { VmSpec, Volume } from '@quorate/core/compute/vm';
-import { findDisk, getAttachedDisks } from '@quorate/core/compute/vm-disks';
-import { truncate } from '@quorate/kit/isolated-fs';
-import { diskNode } from '@quorate/qemu/arguments';
+import { join } from 'node:path';
+import { getSavedMemoryLimits } from '@quorate/core/compute/guest-memory';
+import { locateMemoryVolume, nameMemoryVolume, type Volume } from '@quorate/core/compute/vm';
+import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
+import { truncate, writeFile } from '@quorate/kit/isolated-fs';
+import { FILES } from '@quorate/qemu/arguments';
+import { withDiskServer } from '@quorate/qemu/backup/disk-server';
+import type { NbdClient } from '@quorate/qemu/backup/nbd-client';
+import { locateVolume } from '@quorate/qemu/block-drivers/volumes';
+import { resolveBacking } from '@quorate/qemu/disk-chain';
 import { createDiskTool } from '@quorate/qemu/disk-tool';
-import { finishJob, onlineDisks } from '@quorate/qemu/disks';
-import { closeNode } from '@quorate/qemu/live-storage';
+import { mustPauseGuest, prepareIncomingMigration, receiveGuest } from '@quorate/qemu/migration';
+import type { Qmp } from '@quorate/qemu/qmp';
+import { cancelSave, readSavedGuest, saveGuest, sendSavedGuest } from '@quorate/qemu/save-guest';
+import type { CallContext } from '../context';
 import type { ManagedVm } from './managed-vm';
-import { requireQemu } from './power';
+import { startThawHelper } from './thaw-helper';
 
-const MEMORY_NODE = 'snapshot-memory';
+/** `snapshotDisks` runs at the instant that the saved memory represents. */
+type SaveRequest = { readonly name: string; readonly snapshotDisks: () => Promise<void> };
+type VolumeAccess = { readonly volume: Volume; readonly isWritable: boolean; readonly signal: AbortSignal };
 
-/** Returns the volume for a snapshot's memory and the driver's function that opens it, or null if none is needed. */
-const findMemoryVolume = ({ context }: ManagedVm, spec: VmSpec, snapshot: string) => {
-  const disk = findDisk(spec, 0)?.volume;
-  const memoryVolumes = disk && context.getDriver(disk.pool).memoryVolumes;
-  if (disk === undefined || memoryVolumes === undefined) return null;
-  const volume: Volume = { pool: disk.pool, name: memoryVolumes.getName(disk.name, snapshot), format: 'raw' };
-  return { volume, open: memoryVolumes.open };
-};
+const requireVolume = (vm: ManagedVm, name: string): Volume =>
+  locateMemoryVolume(vm.record.spec, name) ?? vm.throwInvalidState('a VM without disks has no saved memory');
 
-const runSnapshotJob = async (vm: ManagedVm, job: 'snapshot' | 'revert', name: string): Promise<void> => {
-  const qmp = vm.requireMonitor('the QEMU process has exited');
-  const spec = vm.activeRun?.run.spec ?? vm.record.spec;
-  const listNodes = (isNative: boolean): string[] =>
-    getAttachedDisks(spec)
-      .filter(({ volume }) => vm.context.getDriver(volume.pool).capabilities.hasNativeSnapshots === isNative)
-      .map(({ slot }) => diskNode(slot));
-  // Disks with native snapshots come first, because they reject the numeric ID that a qcow2 image assigns.
-  const nodes = [...(job === 'snapshot' ? listNodes(true) : []), ...listNodes(false)];
-  const memory = findMemoryVolume(vm, spec, name);
-  if (memory === null) return onlineDisks(qmp, nodes)[job](name);
-  // QEMU opens the header only after it has dropped its privileges, and does not follow a backing file.
-  const node = { 'node-name': MEMORY_NODE, driver: 'qcow2', backing: null };
-  await memory.open({ ...vm.context, qmp, dir: vm.dir }, memory.volume, node);
-  try {
-    await onlineDisks(qmp, [...nodes, MEMORY_NODE], MEMORY_NODE)[job](name);
-  } finally {
-    await closeNode(qmp, MEMORY_NODE).catch(() => undefined);
-  }
-};
+const withVolume = <T>(
+  { context: { searchPath, getPath }, dir }: ManagedVm,
+  { volume, isWritable, signal }: VolumeAccess,
+  use: (client: NbdClient) => Promise<T>,
+): Promise<T> =>
+  withDiskServer({ searchPath, scratch: dir, signal }, { ...locateVolume(volume, getPath), isWritable }, use);
 
-/** Creates a snapshot of the disks and the memory of the VM's process. Throws `POOL_FULL` or `QEMU_FAILED`. */
-export const saveSnapshotWithMemory = async (vm: ManagedVm, name: string, signal: AbortSignal): Promise<void> => {
-  const volume = findDisk(vm.record.spec, 0)?.volume;
-  const save = () => saveSnapshot(vm, name, signal);
-  await (volume === undefined ? save() : vm.context.spaceGuard.withSpace(volume, vm.processMemoryBytes(), save));
-};
-
-const saveSnapshot = async (vm: ManagedVm, name: string, signal: AbortSignal): Promise<void> => {
-  const memory = findMemoryVolume(vm, vm.record.spec, name);
-  if (memory !== null)
-    await vm.context.createVolume(memory.volume, async (path) => {
-      const tool = createDiskTool(dirname(requireQemu(vm.context).img));
-      await tool.create({ path, format: 'qcow2', sizeBytes: 2 ** 20, base: null }, signal);
-      // Otherwise, QEMU would resize the volume for every write. The unused part takes no space.
-      await truncate(path, 2 * vm.processMemoryBytes());
+/**
+ * Saves the memory of the VM's process while the guest runs. After a failure, call `deleteSnapshotMemory`.
+ *
+ * @throws AppError `POOL_FULL`, `QEMU_FAILED`, or `VM_STATE` if the guest stops running during the save.
+ */
+export const saveSnapshotMemory = async (vm: ManagedVm, request: SaveRequest, call: CallContext) => {
+  const { context } = vm;
+  const { signal } = call;
+  const volume = requireVolume(vm, nameMemoryVolume(vm.record.spec, request.name));
+  const { maxBytes } = getSavedMemoryLimits(vm.processMemoryBytes());
+  return context.spaceGuard.withSpace(volume, maxBytes, async () => {
+    await context.getDriver(volume.pool).requireSpace?.(maxBytes);
+    await context.createVolume(volume, async (path) => {
+      await writeFile(path, '', { mode: 0o600 });
+      // The unused part takes no space.
+      await truncate(path, maxBytes);
     });
+    const save = (client: NbdClient) => saveAndResume(vm, { ...request, client }, call);
+    const storedBytes = await withVolume(vm, { volume, isWritable: true, signal }, save);
+    await createDiskTool(context.searchPath).shrink(locateVolume(volume, context.getPath), storedBytes, signal);
+    return { volumeName: volume.name, storedBytes };
+  });
+};
+
+const saveAndResume = async (
+  vm: ManagedVm,
+  { client, snapshotDisks }: SaveRequest & { readonly client: NbdClient },
+  { signal, progress }: CallContext,
+): Promise<number> => {
+  const { dir } = vm;
   const qmp = vm.requireMonitor('the QEMU process has exited');
+  const memoryBytes = vm.processMemoryBytes();
   const { run, state } = vm.record;
-  if (run === null || state !== 'running') return runSnapshotJob(vm, 'snapshot', name);
-  // QEMU would pause the guest itself, but it can crash if a vCPU is active when the job starts (QEMU issue 2111).
-  await vm.save({ run: { ...run, isPausedForSnapshot: true } });
+  await vm.save({ run: run && { ...run, isSavingMemory: true } });
+  const helper = state === 'running' ? await startResumeHelper(vm, signal) : null;
+  // The `cont` at the end of the save would resume a guest that has panicked or has run out of space.
+  const requireSameState = (): void => {
+    if (vm.record.state !== state) vm.throwInvalidState('the guest stopped running while its memory was being saved');
+  };
+  const onProgress = (percent: number): void => {
+    requireSameState();
+    progress({ percent, message: 'saving memory' });
+  };
+  const atSwitchover = async (): Promise<void> => {
+    requireSameState();
+    await snapshotDisks();
+  };
   try {
-    await qmp.run('stop', {}, { timeoutMs: null });
-    await runSnapshotJob(vm, 'snapshot', name);
+    if (await mustPauseGuest(qmp, memoryBytes)) await qmp.run('stop', {}, { signal, timeoutMs: null });
+    const steps = { atSwitchover, onSent: () => activateGuest(vm, qmp), onProgress };
+    return await saveGuest({ qmp, dir, signal }, { ...getSavedMemoryLimits(memoryBytes), ...steps, volume: client });
   } finally {
-    await resumeAfterSnapshot(vm);
+    const needsResume = () => vm.record.run?.isSavingMemory === true && vm.record.state === 'running';
+    await resumeAfterSnapshot(vm).finally(() => helper?.release({ isThawed: !needsResume() }));
   }
 };
 
-/** Resumes a guest that `saveSnapshotWithMemory` has paused, even if an earlier agent did. The caller holds the lock. */
+/** Returns null if the helper cannot start. If this agent then dies, the guest waits for the next one. */
+const startResumeHelper = ({ context, dir, record }: ManagedVm, signal: AbortSignal) => {
+  const options = { action: 'resume', socketPath: join(dir, FILES.fileMonitor), timeoutMs: 0 } as const;
+  return startThawHelper(context.launcher, options, signal).catch((err: unknown) => {
+    context.logger.warn({ vm: record.spec.name, err }, 'failed to start the helper that resumes the guest');
+    return null;
+  });
+};
+
+/** Even a guest that must stay paused needs `cont` after a save, because only that command activates its disks. */
+const activateGuest = async (vm: ManagedVm, qmp: Qmp): Promise<void> => {
+  const commands = vm.record.state === 'running' ? ['cont'] : ['cont', 'stop'];
+  await Promise.all(commands.map((command) => qmp.run(command, {}, { timeoutMs: null })));
+};
+
+/** Returns the guest to its recorded state after a save, even that of an earlier agent. The caller holds the lock. */
 export const resumeAfterSnapshot = async (vm: ManagedVm): Promise<void> => {
   const qmp = vm.activeRun?.qmp;
-  if (!qmp || !vm.record.run?.isPausedForSnapshot) return;
-  await finishJob(qmp, 'snapshot');
-  if ((await vm.refreshState()) === 'paused') await qmp.run('cont', {}, { timeoutMs: null });
+  if (!qmp || !vm.record.run?.isSavingMemory) return;
+  await cancelSave(qmp, vm.context.signal);
+  const status = await vm.refreshState();
+  const { state } = vm.record;
+  // A guest without space must not run at all. Its save was canceled before QEMU deactivated the disks.
+  if ((status === 'postmigrate' && state !== 'out-of-space') || (status === 'paused' && state === 'running'))
+    await activateGuest(vm, qmp);
+  // QEMU resumes the guest after a canceled save, even if the space guard has paused the guest in the meantime.
+  else if (status === 'running' && state !== 'running') await qmp.run('stop', {}, { timeoutMs: null });
   const { run } = vm.record;
-  if (run !== null) await vm.trySave({ run: { ...run, isPausedForSnapshot: undefined } });
+  if (run !== null) await vm.trySave({ run: { ...run, isSavingMemory: undefined } });
+  vm.refreshStateInBackground();
 };
 
-/** Loads a snapshot into the VM's new process. Disks with native snapshots must be reverted before it starts. */
-export const loadSnapshotWithMemory = (vm: ManagedVm, name: string): Promise<void> =>
-  runSnapshotJob(vm, 'revert', name);
+/**
+ * Loads a snapshot's memory into the VM's new process, which waits for an incoming migration. The guest stays paused.
+ *
+ * @throws AppError `QEMU_FAILED` if the volume is missing or corrupt, or if QEMU rejects the memory.
+ */
+export const loadSnapshotMemory = async (vm: ManagedVm, volumeName: string, signal: AbortSignal): Promise<void> => {
+  const qmp = vm.requireMonitor('the QEMU process has exited');
+  const volume = requireVolume(vm, volumeName);
+  await prepareIncomingMigration(qmp, { disks: [], isDirect: false });
+  try {
+    await resolveBacking({ volume, image: null }, vm.context.getPath);
+    const send = (client: NbdClient) => sendSavedGuest(vm.dir, readSavedGuest(client), signal);
+    await withVolume(vm, { volume, isWritable: false, signal }, send);
+  } catch (cause) {
+    if (signal.aborted || isAppError(cause, 'QEMU_MISSING')) throw cause;
+    throw new AppError('QEMU_FAILED', { message: `the memory cannot be read: ${errorChain(cause)[0]}`, cause });
+  }
+  await receiveGuest(qmp, { disks: [], signal });
+};
 
-/** Deletes the volume that stores a snapshot's memory, if there is one. */
-export const deleteSnapshotMemory = async (vm: ManagedVm, name: string): Promise<void> => {
-  const { record, activeRun, context } = vm;
-  const memory = findMemoryVolume(vm, record.spec, name);
-  if (memory === null) return;
-  // An agent that died during a snapshot has left the node open.
-  if (activeRun?.qmp) await closeNode(activeRun.qmp, MEMORY_NODE);
-  await context.removeVolume(memory.volume);
+/** Deletes the volume with a snapshot's memory, also if the snapshot is incomplete. */
+export const deleteSnapshotMemory = async ({ record: { spec }, context }: ManagedVm, name: string): Promise<void> => {
+  const recorded = spec.snapshots.find((snapshot) => snapshot.name === name)?.memory?.volumeName;
+  const volume = locateMemoryVolume(spec, recorded ?? nameMemoryVolume(spec, name));
+  if (volume !== undefined) await context.removeVolume(volume);
 };

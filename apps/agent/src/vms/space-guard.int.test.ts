@@ -106,7 +106,9 @@ describe.skipIf(installedQemu === null)('the space that etcd needs', () => {
     await waitForReserve();
     expect(await readGuestReserveBytes({ ...directories, root: node.dir })).toBe((30 - 16) * MIB);
     expect(await readGuestReserveBytes({ ...directories, root: tmpdir() })).toBe(0);
-    await expect(node.call(vmCalls.snapshot, { ...vm, name: 'large' })).rejects.toMatchObject({ code: 'POOL_FULL' });
+    await expect(node.call(vmCalls.snapshot, { ...vm, name: 'large', hasMemory: true })).rejects.toMatchObject({
+      code: 'POOL_FULL',
+    });
     expect(await node.status(vm)).toMatchObject({ state: 'running' });
 
     const copy = async (copySignal: AbortSignal): Promise<void> => {

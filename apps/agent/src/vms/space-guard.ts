@@ -230,7 +230,7 @@ const createPauses = () => {
     pause: async (vm: ManagedVm, detail: string): Promise<void> => {
       const { activeRun, record } = vm;
       if (activeRun === null || pausing.has(activeRun) || vm.transientState === 'starting') return;
-      if (record.state !== 'running' || record.run?.isPausedForSnapshot) return;
+      if (record.state !== 'running') return;
       pausing.add(activeRun);
       examined.delete(activeRun);
       await pauseGuest(vm, activeRun, detail).finally(() => pausing.delete(activeRun));
@@ -278,7 +278,8 @@ const pauseGuest = async (vm: ManagedVm, activeRun: ActiveRun, detail: string): 
 /** Resumes a guest that the guard has paused. After a failed write, a user decides whether the storage works again. */
 const resumeGuestOfGuard = async (vm: ManagedVm, signal: AbortSignal): Promise<'done' | 'failed-write'> => {
   if (vm.status().state !== 'out-of-space') return 'done';
-  if ((await vm.refreshState(signal)) !== 'paused') return vm.record.state === 'out-of-space' ? 'failed-write' : 'done';
+  if (!['paused', 'postmigrate'].includes(await vm.refreshState(signal)))
+    return vm.record.state === 'out-of-space' ? 'failed-write' : 'done';
   await resume(vm, signal);
   if (vm.record.state !== 'running') return 'done';
   await vm.trySave({ detail: 'the VM was resumed because its storage pool has free space', needsReport: true });

@@ -1,11 +1,12 @@
 // Implements `quorate vm snapshot`, which manages the snapshots that are stored inside a VM's disk files.
 
-import { VmSnapshotInputSchema, vmKind } from '@quorate/core/api/vms';
+import { CreateVmSnapshotInputSchema, VmSnapshotInputSchema, vmKind } from '@quorate/core/api/vms';
 import { formatVmSnapshots } from '../view/vms';
 import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
 import { getResource } from './resource-requests';
 import { defineVmTaskCommand, runTask, type TaskOptions, VM_ARGUMENT, YES_OPTION } from './vm-task';
 
+type CreateOptions = TaskOptions & { readonly memory?: boolean };
 type ConfirmOptions = TaskOptions & { readonly yes?: boolean };
 
 const SNAPSHOT_ARGUMENT = ['<snapshot>', 'name of the snapshot'] as const;
@@ -17,13 +18,14 @@ const defaultName = (nowMs: number): string =>
 const createCommand: CommandFactory = (run) =>
   defineVmTaskCommand(
     'create',
-    "Create a snapshot of a VM. A running VM is paused while its memory is saved in the snapshot. Snapshots are stored in the VM's disks, so they do not replace backups.",
-    ['quorate vm snapshot create web1 before-upgrade'],
+    "Create a snapshot of a VM's disks. A running VM keeps running, and its guest agent freezes the file systems for a moment. Snapshots are stored with the VM's disks, so they do not replace backups.",
+    ['quorate vm snapshot create web1 before-upgrade', 'quorate vm snapshot create web1 running --memory'],
   )
     .argument('[snapshot]', 'name of the snapshot (default: "snap-" followed by the UTC date and time)')
+    .option('--memory', 'also save the memory while the guest runs, so that a revert resumes the guest')
     .action(
-      run((session, { wait }: TaskOptions, [name = '', snapshot = defaultName(session.terminal.now())]) => {
-        const input = validateInput(VmSnapshotInputSchema, { name, snapshot }, 'vm snapshot create');
+      run((session, { wait, memory }: CreateOptions, [name = '', snapshot = defaultName(session.terminal.now())]) => {
+        const input = validateInput(CreateVmSnapshotInputSchema, { name, snapshot, memory }, 'vm snapshot create');
         return runTask(session, {
           wait,
           request: (api, callOptions) => api.vms.snapshot.mutate(input, callOptions),
@@ -45,7 +47,7 @@ const listCommand: CommandFactory = (run) =>
 const revertCommand: CommandFactory = (run) =>
   defineVmTaskCommand(
     'revert',
-    "Revert a VM to a snapshot. All data that the guest has written since the snapshot is lost. The VM's configuration is not reverted.",
+    "Revert a VM to a snapshot. All data that the guest has written since the snapshot is lost. The VM is then stopped, unless the snapshot includes memory. The VM's configuration is not reverted.",
     ['quorate vm snapshot revert web1 before-upgrade'],
   )
     .aliases(['restore', 'rollback'])

@@ -95,7 +95,7 @@ type CloneOptions = TaskOptions & { readonly start?: boolean; readonly isolated:
 const cloneCommand: CommandFactory = (run) =>
   defineVmTaskCommand(
     'clone',
-    'Clone a stopped VM. The clone gets new MAC and IP addresses. It is isolated, so it receives no traffic from load balancers or bridge networks.',
+    'Clone a running or stopped VM. The clone gets new MAC and IP addresses. It is isolated, so it receives no traffic from load balancers or bridge networks.',
     ['quorate vm clone web1 web2 --start', 'quorate vm clone web1 web2 --start --no-isolated'],
   )
     .argument('<new-name>', 'name of the clone')

@@ -79,3 +79,16 @@ describe.each(Object.entries<DeviceCase>(CASES))('the device type %s', (_, devic
     expect(planMigration(spec, { ...options, isShared: () => true })).toEqual({ spec, copies: [] });
   });
 });
+
+it("copies the memory of a VM's snapshots with its disks", () => {
+  const snapshots = [{ name: 'cold' }, { name: 'warm', memory: { volumeName: 'warm.raw' } }] as VmSpec['snapshots'];
+  const spec = { ...EMPTY, ...CASES.disk.add, snapshots };
+  const { spec: migrated, copies } = planMigration(spec, {
+    attempt: 'a',
+    isSameNode: false,
+    pool: null,
+    isShared: () => false,
+  });
+  expect(copies.at(-1)).toMatchObject({ disk: null, from: { name: 'warm.raw' }, to: { format: 'raw' } });
+  expect(copies.map(({ to }) => to)).toEqual(getOwnedVolumes(migrated));
+});

@@ -45,3 +45,12 @@ export const possibleMemorySizes = (configuredBytes: number): readonly number[] 
   const unpadded = withoutPadding(configuredBytes);
   return [unpadded, unpadded + PADDING_BYTES];
 };
+
+/**
+ * Returns the size limit for the saved memory of a snapshot. A page that the guest changes during the save is written
+ * again, so the guest is paused after `pauseAtBytes`. The rest of `maxBytes` fits all memory and device state.
+ */
+export const getSavedMemoryLimits = (memoryBytes: number): { pauseAtBytes: number; maxBytes: number } => {
+  const mebibytes = withoutPadding(memoryBytes) / MIB;
+  return { pauseAtBytes: (Math.ceil(1.4 * mebibytes) + 16) * MIB, maxBytes: (Math.ceil(2.5 * mebibytes) + 64) * MIB };
+};

@@ -8,7 +8,15 @@ import type { PlannedMigration } from './downtime';
 import { MIGRATION_PAUSE_REASON } from './guest-memory';
 import type { MigrationHost } from './migration-calls';
 import type { NetworkBackend } from './network-backend';
-import { getVolumePrefix, isPausedByDisk, type PoolLocation, type VmSpec, type VmStatus, type Volume } from './vm';
+import {
+  getVolumePrefix,
+  isPausedByDisk,
+  locateMemoryVolume,
+  type PoolLocation,
+  type VmSpec,
+  type VmStatus,
+  type Volume,
+} from './vm';
 import { getVmSettings } from './vm-settings';
 
 /** A volume to copy. `disk` is the slot of an attached disk or variable store, or null if QEMU does not write to it. */
@@ -46,7 +54,13 @@ export const planMigration = (
     return to;
   };
   const changes = DEVICE_RULES.map((rules) => rules.planMigration?.(spec, planVolume));
-  return { spec: Object.assign({ ...spec }, ...changes), copies };
+  const snapshots = spec.snapshots.map((snapshot, index) => {
+    const { memory } = snapshot;
+    const volume = memory && locateMemoryVolume(spec, memory.volumeName);
+    if (memory === undefined || volume === undefined) return snapshot;
+    return { ...snapshot, memory: { ...memory, volumeName: planVolume(volume, null, `memory${index}`).name } };
+  });
+  return { spec: Object.assign({ ...spec, snapshots }, ...changes), copies };
 };
 
 /** The VM's process on the source node. `hosts` are the source and the target. */

@@ -20,11 +20,6 @@ export type PoolCapabilities = {
    * image with a checksum, and a volume can be sent to another such pool without a conversion.
    */
   readonly storesFiles: boolean;
-  /**
-   * The storage keeps the snapshots itself, instead of a qcow2 image. Such a snapshot has no numeric ID, and can be
-   * rolled back only while no process has the disk open.
-   */
-  readonly hasNativeSnapshots: boolean;
   /** The storage links a disk to its base image, and QEMU cannot tell the data of the two apart. */
   readonly hasNativeClones: boolean;
   /**
@@ -63,7 +58,6 @@ export const POOL_TYPES: Readonly<Record<PoolType, PoolTypeDefinition>> = {
     capabilities: {
       isAlwaysShared: false,
       storesFiles: true,
-      hasNativeSnapshots: false,
       hasNativeClones: false,
       fencing: 'file-locks',
     },
@@ -76,7 +70,6 @@ export const POOL_TYPES: Readonly<Record<PoolType, PoolTypeDefinition>> = {
     capabilities: {
       isAlwaysShared: true,
       storesFiles: false,
-      hasNativeSnapshots: true,
       hasNativeClones: true,
       fencing: 'blocklist',
     },

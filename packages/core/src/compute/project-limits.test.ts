@@ -60,10 +60,12 @@ it('counts each snapshot with the full size of its disks and with its memory', (
     unusedDisks: [{ slot: 1, sizeBytes: MIB }],
     snapshots: [
       { hasMemory: false, disks: [{ slot: 0 }, { slot: 1 }] },
-      { hasMemory: true, memory: { sizeBytes: 32 * MIB + 8_192 }, disks: [{ slot: 0 }] },
+      { hasMemory: true, memory: { storedBytes: 32 * MIB }, disks: [{ slot: 0 }] },
+      // This memory is still being saved, so it counts with its size limit.
+      { hasMemory: true, disks: [{ slot: 0 }] },
     ],
   } as unknown as VmSpec;
-  expect(getVmUsage(vm).diskBytes).toBe((3 * 64 + 2 + 32) * MIB);
+  expect(getVmUsage(vm).diskBytes).toBe((4 * 64 + 2 + 32 + 104) * MIB);
 });
 
 it.each(['0', '9-8', '65536', '80,', '1-2-3', 'http'])('rejects the port list "%s"', (publishedPorts) => {

@@ -2,7 +2,7 @@
 
 import { formatBytes } from '../text/format';
 import { createBudgetError, getBudget } from './budgets';
-import { withoutPadding } from './guest-memory';
+import { getSavedMemoryLimits } from './guest-memory';
 import { isPortInRanges } from './load-balancer';
 import { ALLOW_ALL, type ProjectSpec, type ProjectUsage, toQuotaLimits } from './project';
 import type { VmSnapshot, VmSpec } from './vm';
@@ -63,11 +63,13 @@ export const isAllowed = (allowed: readonly string[] | string, value: string | n
 
 /**
  * Returns the most bytes that the snapshots of a disk can hold. The guest can overwrite the whole disk after each
- * snapshot, and the first disk also stores the saved memory.
+ * snapshot. The saved memory counts with the first disk, and with its size limit until it has been written.
  */
 export const getSnapshotBytes = (spec: VmSpec, { slot, sizeBytes }: SlottedDisk): number => {
   const getMemoryBytes = ({ hasMemory, memory }: VmSnapshot): number =>
-    hasMemory && slot === FIRST_DISK_SLOT ? withoutPadding(memory?.sizeBytes ?? spec.memoryBytes) : 0;
+    hasMemory && slot === FIRST_DISK_SLOT
+      ? (memory?.storedBytes ?? getSavedMemoryLimits(spec.memoryBytes).maxBytes)
+      : 0;
   return spec.snapshots
     .filter((snapshot) => getSnapshotSlots(snapshot).includes(slot))
     .reduce((sum, snapshot) => sum + sizeBytes + getMemoryBytes(snapshot), 0);

@@ -129,8 +129,12 @@ export const vmCalls = {
     FencedSchema.extend({ disk: z.number().int().min(0), sizeBytes: z.number().int().positive() }),
     VmStatusSchema,
   ),
-  /** Creates a snapshot inside the VM's disk files. The snapshot includes the memory if the VM has a process. */
-  snapshot: nodeCall('vm.snapshot', SnapshotInputSchema, VmSnapshotSchema),
+  /** Creates a snapshot of all disks at one instant. `hasMemory` also saves the memory, and requires a process. */
+  snapshot: nodeCall(
+    'vm.snapshot',
+    SnapshotInputSchema.extend({ hasMemory: z.boolean().optional() }),
+    VmSnapshotSchema,
+  ),
   /**
    * Reverts to a snapshot. If the snapshot includes memory, the VM continues from that state. Otherwise the VM is
    * stopped.

@@ -13,6 +13,9 @@ import { connectNbd, type NbdClient, type NbdConnection, openNbdClient } from '.
 /** `scratch` is a private directory for the server's socket. */
 export type DiskServerOptions = { readonly searchPath: string; readonly scratch: string; readonly signal: AbortSignal };
 
+/** With `bitmap`, `listExtents` lists the ranges that this bitmap in the qcow2 file marks. */
+type ServedDisk = DiskLocation & { readonly isWritable: boolean; readonly bitmap?: string };
+
 const SOCKET = 'nbd.sock';
 const MAX_RUN_MS = 14 * 24 * 3_600_000;
 
@@ -27,7 +30,7 @@ export const withDiskServer: typeof runDiskServer = (options, disk, use) =>
 
 const runDiskServer = async <T>(
   { searchPath, scratch, signal }: DiskServerOptions,
-  { path, format, isWritable }: DiskLocation & { readonly isWritable: boolean },
+  { path, format, isWritable, bitmap }: ServedDisk,
   use: (disk: NbdClient) => Promise<T>,
 ): Promise<T> => {
   const [qemuNbd, setpriv] = await Promise.all(['qemu-nbd', 'setpriv'].map((name) => findProgram(name, searchPath)));
@@ -38,6 +41,7 @@ const runDiskServer = async <T>(
     // The path of the socket must be absolute and short.
     ...[qemuNbd, `--socket=/proc/self/cwd/${SOCKET}`, `--format=${format}`, '--cache=writeback'],
     ...(isWritable ? [] : ['--read-only']),
+    ...(bitmap === undefined ? [] : [`--bitmap=${bitmap}`]),
     path,
   ];
   const cwd = await mkdtemp(join(scratch, 'nbd-'));
@@ -48,7 +52,7 @@ const runDiskServer = async <T>(
   try {
     const socket = await waitForSocket(join(cwd, SOCKET), exited);
     // qemu-nbd listens before it opens the disk, so its output explains a failed handshake.
-    const disk = await openNbdClient(socket, { name: '' }, signal).catch(async (error) => {
+    const disk = await openNbdClient(socket, { name: '', bitmap }, signal).catch(async (error) => {
       throw isAppError(error, 'QEMU_FAILED')
         ? await Promise.race([exited, delay(5_000, error, { ref: false })])
         : error;

@@ -19,11 +19,7 @@ const toUncachedOptions = (path: string) => ({
  * Opens an RBD volume as a block node with the given properties. A confined QEMU cannot read the pool's configuration
  * file, so it gets a temporary copy in the VM's directory, which other users cannot reach.
  */
-export const openRbdNode = async (
-  { qmp, dir, getPath }: LiveProcess,
-  volume: Volume,
-  node: BlockOptions,
-): Promise<void> => {
+const openRbdNode = async ({ qmp, dir, getPath }: LiveProcess, volume: Volume, node: BlockOptions): Promise<void> => {
   const options = toUncachedOptions(getPath(volume));
   const copy = join(dir, FILES.cephConfig);
   try {

@@ -5,7 +5,6 @@ import type { PoolLocation } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { randomHex } from '@quorate/kit/ids';
 import { stat, truncate } from '@quorate/kit/isolated-fs';
-import { openRbdNode } from '@quorate/qemu/block-drivers/rbd';
 import { findStandaloneQcow2Problem } from '@quorate/qemu/disk-header';
 import type { DiskLocation } from '@quorate/qemu/disk-location';
 import { openOfflineDisk } from '@quorate/qemu/disks';
@@ -28,7 +27,6 @@ import {
   removeImage,
   requireSpace,
   sweepImages,
-  toMemoryVolumeName,
   writeMoveMark,
 } from './images';
 
@@ -73,7 +71,6 @@ export const createRbdDriver = (pool: PoolLocation, rbdContext: RbdContext): Poo
     getPath: ceph.getPath,
     locate,
     openOffline: (volume, tools) => openOfflineDisk(locate(volume), tools),
-    memoryVolumes: { getName: toMemoryVolumeName, open: openRbdNode },
     // Ceph blocks writes to a full pool instead of failing them.
     isFull: async () => false,
     requireReadable: () => withPool(() => requireNotFull(ceph)),

@@ -29,9 +29,6 @@ const InfoSchema = z.object({ size: z.number(), parent: z.object({ image: z.stri
 const ListSchema = z.array(InfoSchema.extend({ image: z.string(), snapshot: z.string().optional() }));
 const UsageSchema = z.object({ images: z.array(z.object({ name: z.string(), used_size: z.number() })) });
 
-/** Returns the name of the hidden volume that stores the memory of a snapshot. It is deleted with the disk. */
-export const toMemoryVolumeName = (disk: string, snapshot: string): string => `.${disk}.memory-${snapshot}`;
-
 /** Returns the sorted names of all volumes. */
 export const listNames = async ({ pool, ceph }: ImageContext): Promise<string[]> => {
   const output = await ceph.rbd(['ls', '--format=json', `${pool.path}`]);
@@ -99,13 +96,12 @@ const deleteImage = async ({ ceph }: ImageContext, name: string): Promise<void> 
   await ceph.rbd(['rm', '--no-progress', ceph.toSpec(name)], options);
 };
 
-/** Deletes a volume with its snapshots and their memory. Throws `IN_USE` for a base image that has clones. */
+/** Deletes a volume with its snapshots. Throws `IN_USE` for a base image that has clones. */
 export const removeImage = async (context: ImageContext, name: string): Promise<void> => {
   const { ceph } = context;
   if ((await ceph.rbd(['children', ceph.toSpec(name)], { allowsMissing: true })).trim() !== '')
     throw new AppError('IN_USE', { message: `volume ${name} has clones in Ceph` });
-  const memoryVolumes = (await listNames(context)).filter((entry) => entry.startsWith(toMemoryVolumeName(name, '')));
-  for (const entry of [...memoryVolumes, name]) await deleteImage(context, entry);
+  await deleteImage(context, name);
 };
 
 /** Deletes an incomplete image. A tool that was killed still counts as a client, which would prevent the deletion. */

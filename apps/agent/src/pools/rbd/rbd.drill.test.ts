@@ -33,7 +33,7 @@ describe.runIf(hasCeph)('an RBD pool', { timeout: 120_000 }, () => {
     await call(volumeCalls.create, { volume, sizeBytes: 2 ** 20, base: null });
     vm.spec.disks.push({ volume, sizeBytes: 2 ** 20, image: null });
     await (await boot(vm)).type('CW', 'disk 1');
-    const snapshot = await call(vmCalls.snapshot, { ...vm, name: 'mixed' });
+    const snapshot = await call(vmCalls.snapshot, { ...vm, name: 'mixed', hasMemory: true });
     await call(vmCalls.define, { ...vm, spec: { ...vm.spec, snapshots: [snapshot] } });
     await call(vmCalls.revert, { ...vm, ...snapshot });
     await (await attach(vm)).type('C', 'count 2');

@@ -131,7 +131,10 @@ describe.skipIf(installedQemu === null).each(Object.entries<DeviceCase>(CASES))(
 
     await node.restart();
     await node.waitForState(vm, 'running');
-    const spec = { ...vm.spec, snapshots: [await node.call(vmCalls.snapshot, { ...vm, name: 'first' })] };
+    const spec = {
+      ...vm.spec,
+      snapshots: [await node.call(vmCalls.snapshot, { ...vm, name: 'first', hasMemory: true })],
+    };
     await node.call(vmCalls.define, { ...vm, spec });
     const reverted = await node.call(vmCalls.revert, { ...vm, name: 'first', hasMemory: true });
     expect(reverted).toMatchObject({ state: 'running', detail: null, isRestartNeeded: false });

@@ -131,7 +131,7 @@ describe.skipIf(installedQemu === null)('disks and CDs of a running VM', () => {
     const added = createDisk(7);
     await apply({ ...withSlots(vm.spec, [old], [0, 3]), iso: createIso('a', 4096) });
     await vm.terminal.type('CC');
-    const snapshots = [await node.call(vmCalls.snapshot, { ...vm, name: 'before' })];
+    const snapshots = [await node.call(vmCalls.snapshot, { ...vm, name: 'before', hasMemory: true })];
     const later = withSlots({ ...vm.spec, snapshots }, [old, added], [0, 7]);
     await node.call(vmCalls.stop, { ...vm, waitMs: 0, isForced: true });
     await node.call(vmCalls.start, { ...vm, spec: later });

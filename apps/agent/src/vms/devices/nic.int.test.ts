@@ -141,7 +141,7 @@ describe.skipIf(installedQemu === null)('the NICs of a running VM', () => {
     expect(await monitor(vm, 'info network')).toMatch(/nic-device5:.*model=e1000e,macaddr=52:54:00:00:01:05/);
 
     await (await node.serial(vm)).type('C', 'count 1');
-    const snapshot = await node.call(vmCalls.snapshot, { ...vm, name: 'attached' });
+    const snapshot = await node.call(vmCalls.snapshot, { ...vm, name: 'attached', hasMemory: true });
     await node.call(vmCalls.define, { ...vm, spec: { ...vm.spec, nics, snapshots: [snapshot] } });
     await node.call(vmCalls.revert, { ...vm, name: 'attached', hasMemory: true });
     await (await node.serial(vm)).type('C', 'count 2');
@@ -203,7 +203,7 @@ describe.skipIf(installedQemu === null || !existsSync(LINUX_IMAGE))(
         (await fetch(`http://${FORWARD_ADDRESS}:18106/`, { headers: { connection: 'close' } })).text();
       expect(await fetchPage()).toBe('page\n');
 
-      const snapshot = await node.call(vmCalls.snapshot, { ...vm, name: 'added' });
+      const snapshot = await node.call(vmCalls.snapshot, { ...vm, name: 'added', hasMemory: true });
       await node.call(vmCalls.define, { ...vm, spec: { ...vm.spec, nics, snapshots: [snapshot] } });
       await node.call(vmCalls.revert, { ...vm, name: 'added', hasMemory: true });
       await expect.poll(fetchPage, POLL).toBe('page\n');

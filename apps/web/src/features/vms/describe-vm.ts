@@ -143,7 +143,6 @@ const STATE_CHECKS: Partial<Record<VmOperation, (vm: Vm) => string | null>> = {
   reset: requireState(['running', 'paused', 'panicked'], 'The VM is not running.'),
   pause: requireState(['running'], 'The VM is not running.'),
   resume: requireState(['paused', 'out-of-space', 'io-error'], 'The VM is not paused.'),
-  clone: (vm) => (isOff(vm) ? null : 'Shut down the VM before cloning it.'),
   move: (vm) => (isOff(vm) ? null : 'Shut down the VM before moving it to another project.'),
   saveImage: (vm) => (isOff(vm) ? null : 'Shut down the VM before saving it as an image.'),
 };

@@ -140,7 +140,7 @@ export const CloneDialog = ({ vm, onClose }: Props) => {
     <FormDialog
       form={form}
       title={`Clone ${name}`}
-      description="Creates a new VM with copies of this VM's disks and with new MAC and IP addresses."
+      description="Creates a new VM with copies of this VM's disks and with new MAC and IP addresses. A running VM keeps running, and its memory is not copied."
       verb="Clone"
       icon={Copy}
       mutation={clone}
@@ -247,13 +247,13 @@ export const SnapshotDialog = ({ vm, onClose }: Props) => {
   const api = useApi();
   const existingNames = vm.status.snapshots.map(({ name }) => name);
   const { form, control } = useApiForm({
-    schema: z.object({ snapshot: ComputeNameSchema }),
-    defaultValues: { snapshot: findUnusedName('snapshot', existingNames) },
-    toInput: (values) => values,
+    schema: z.object({ snapshot: ComputeNameSchema, memory: z.boolean() }),
+    defaultValues: { snapshot: findUnusedName('snapshot', existingNames), memory: false },
+    toInput: ({ snapshot, memory }) => ({ snapshot, memory: memory && !isOff(vm) }),
   });
   const create = useComputeMutation({
-    run: (snapshot: string, idempotency) =>
-      api.vms.snapshot.mutate({ name: vm.metadata.fullName, snapshot }, idempotency),
+    run: (options: { readonly snapshot: string; readonly memory: boolean }, idempotency) =>
+      api.vms.snapshot.mutate({ name: vm.metadata.fullName, ...options }, idempotency),
     onSuccess: onClose,
   });
   return (
@@ -263,16 +263,21 @@ export const SnapshotDialog = ({ vm, onClose }: Props) => {
       description={
         isOff(vm)
           ? "The snapshot contains the VM's disks."
-          : "The snapshot contains the VM's disks and memory. The VM is paused while the snapshot is written."
+          : "The snapshot contains the VM's disks, and the VM keeps running. Without memory, a revert leaves the VM stopped."
       }
       verb="Create"
       icon={Camera}
       mutation={create}
       errorTitle="Failed to create the snapshot"
-      onSubmit={({ snapshot }) => create.mutate(snapshot)}
+      onSubmit={(options) => create.mutate(options)}
       onClose={onClose}
     >
       <NameField control={control} name="snapshot" />
+      {!isOff(vm) && (
+        <FormCheckbox control={control} name="memory">
+          Include the memory
+        </FormCheckbox>
+      )}
     </FormDialog>
   );
 };

@@ -108,7 +108,7 @@ export const SnapshotsPanel = ({ vm }: { readonly vm: Vm }) => {
   return (
     <Panel
       title="Snapshots"
-      note="Snapshots are stored in the VM's disks. To protect against disk loss, use backups."
+      note="Snapshots are stored with the VM's disks. To protect against disk loss, use backups."
       actions={createButton}
       flush={vm.status.snapshots.length > 0}
     >
@@ -126,7 +126,10 @@ export const SnapshotsPanel = ({ vm }: { readonly vm: Vm }) => {
               <Cell>
                 <RelativeTime at={snapshot.createdAt} />
               </Cell>
-              <Cell>{snapshot.hasMemory ? 'disks and memory' : 'disks'}</Cell>
+              <Cell>
+                {snapshot.hasMemory ? 'disks and memory' : 'disks'}
+                {snapshot.wasFrozen === false && ' (crash-consistent)'}
+              </Cell>
               <ActionsCell>
                 <ActionMenu
                   name={snapshot.name}

@@ -1,12 +1,11 @@
 /** Creates and deletes the snapshots of a VM, and reverts a VM to a snapshot. */
-import type { VmSnapshotInput } from '@quorate/core/api/vms';
-import { ComputeNameSchema, type VmSpec } from '@quorate/core/compute/vm';
+import type { CreateVmSnapshotInput, VmSnapshotInput } from '@quorate/core/api/vms';
+import { ComputeNameSchema, nameMemoryVolume, type VmSnapshot, type VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { getDiskLayout, withSnapshotDisks } from '@quorate/core/compute/vm-disks';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import { mayBeRunning } from '../../admission/usage';
-import type { VmRecord } from '../../definitions/vm';
 import { hasLostItsNode } from '../ha/failover';
 import { getRequirements, readPlacementState } from '../placement/placement-state';
 import { toDesiredState } from '../state/confirm-restored-records';
@@ -31,7 +30,7 @@ const MAX_SNAPSHOTS = 32;
 export const createSnapshotOperations = (deps: VmsDeps) => {
   const defineOperation = createOperationFactory(deps);
   return {
-    snapshot: defineOperation('vm.snapshot', (record, { snapshot }: VmSnapshotInput) => {
+    snapshot: defineOperation('vm.snapshot', (record, { snapshot, memory = false }: CreateVmSnapshotInput) => {
       const { spec } = record;
       if (spec.snapshots.some(({ name }) => name === snapshot))
         throw new AppError('CONFLICT', {
@@ -43,7 +42,12 @@ export const createSnapshotOperations = (deps: VmsDeps) => {
           message: `a VM can have at most ${MAX_SNAPSHOTS} snapshots`,
           hint: 'Delete a snapshot with "quorate vm snapshot delete".',
         });
-      return { payload: { snapshot }, plannedSpec: withPlannedSnapshot(deps, record, snapshot) };
+      if (memory && !mayBeRunning(record, deps.store.cache))
+        throw new AppError('VM_STATE', {
+          message: `VM ${spec.name} is not running, so it has no memory to save`,
+          hint: 'Create the snapshot without memory.',
+        });
+      return { payload: { snapshot, hasMemory: memory }, plannedSpec: withPlannedSnapshot(spec, snapshot, memory) };
     }),
     revert: defineOperation('vm.revert', async (record, { snapshot }: VmSnapshotInput, signal) => {
       const { hasMemory } = requireSnapshot(record.spec, snapshot);
@@ -62,11 +66,16 @@ export const createSnapshotOperations = (deps: VmsDeps) => {
 };
 
 /** Returns the spec that counts toward the quotas until the node has described the snapshot. */
-const withPlannedSnapshot = ({ store }: VmsDeps, record: VmRecord, name: string): VmSpec => {
-  const { spec } = record;
-  const snapshot = { name, createdAt: '', hasMemory: mayBeRunning(record, store.cache), disks: getDiskLayout(spec) };
-  return { ...spec, snapshots: [...spec.snapshots, snapshot] };
-};
+const withPlannedSnapshot = (spec: VmSpec, name: string, hasMemory: boolean): VmSpec => ({
+  ...spec,
+  snapshots: [...spec.snapshots, { name, createdAt: '', hasMemory, disks: getDiskLayout(spec) }],
+});
+
+/** A compromised node must not make another VM's volume a part of this VM, with which it would be copied or deleted. */
+const withOwnVolume = (spec: VmSpec, name: string, snapshot: VmSnapshot): VmSnapshot =>
+  snapshot.memory === undefined
+    ? snapshot
+    : { ...snapshot, memory: { ...snapshot.memory, volumeName: nameMemoryVolume(spec, name) } };
 
 const requireSnapshot = ({ name, snapshots }: VmSpec, snapshotName: string) => {
   const found = snapshots.find((snapshot) => snapshot.name === snapshotName);
@@ -111,12 +120,16 @@ export const createSnapshotHandlers = (deps: VmsDeps): readonly TaskHandler[] =>
   return [
     defineTaskHandler(deps, {
       kind: 'vm.snapshot',
-      shape: { snapshot },
-      work: async ({ snapshot: name }, task) => {
-        if (task.isResumed) return defineOnNode(task, task.record.spec);
-        await reserveDiskSpace(deps, task, withPlannedSnapshot(deps, task.record, name));
-        const created = await changeNode(task, () => task.call(vmCalls.snapshot, { ...task.fenced, name }, 'snapshot'));
-        const spec = { ...task.record.spec, snapshots: [...task.record.spec.snapshots, created] };
+      shape: { snapshot, hasMemory: z.boolean() },
+      work: async ({ snapshot: name, hasMemory }, task) => {
+        const before = task.record.spec;
+        if (task.isResumed) return defineOnNode(task, before);
+        await reserveDiskSpace(deps, task, withPlannedSnapshot(before, name, hasMemory));
+        const request = { ...task.fenced, name, hasMemory };
+        const created = await changeNode(task, () => task.call(vmCalls.snapshot, request, 'snapshot'));
+        if (created.wasFrozen === false)
+          task.run.log('the file systems were not frozen, so the snapshot is crash-consistent');
+        const spec = { ...before, snapshots: [...before.snapshots, withOwnVolume(before, name, created)] };
         await task.commit((record) => ({ ...record, spec }));
         return defineOnNode(task, spec);
       },

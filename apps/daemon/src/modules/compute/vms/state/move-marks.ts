@@ -29,7 +29,8 @@ const CHECK_INTERVAL_MS = 10_000;
 const IDLE_INTERVAL_MS = 3_600_000;
 
 /** The local pool needs no marks, because it is stored together with the node's signed copies. */
-const listMarkedVolumes = (spec: VmSpec): Volume[] => getOwnedVolumes(spec).filter(({ pool }) => pool.path !== null);
+const listMarkedVolumes = (spec: VmSpec): Volume[] =>
+  getOwnedVolumes({ ...spec, snapshots: [] }).filter(({ pool }) => pool.path !== null);
 
 /**
  * Marks the volumes of a VM that is about to move. The move must commit only if the record is still unchanged.

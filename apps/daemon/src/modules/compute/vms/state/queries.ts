@@ -59,7 +59,7 @@ export const fetchVmStatuses = async (
 
 /**
  * Checks that a VM has no process and no open start or stop. `to` names the action for the error message, such as
- * "clone it".
+ * "restore it in place".
  *
  * @throws AppError `VM_STATE` if the VM has a process, or `NODE_UNREACHABLE`.
  */
