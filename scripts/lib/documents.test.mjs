@@ -67,7 +67,7 @@ describe('references in the documents', () => {
 
   it('mention only npm scripts that exist', () => {
     const { scripts } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
-    expect(findMentions(/npm run ([a-z:]+)/g).filter((name) => !(name.split(' in ')[0] in scripts))).toEqual([]);
+    expect(findMentions(/npm run ([a-z:-]+)/g).filter((name) => !(name.split(' in ')[0] in scripts))).toEqual([]);
   });
 });
 

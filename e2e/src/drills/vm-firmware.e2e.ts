@@ -102,8 +102,9 @@ describe.runIf(canRun)('UEFI variables and TPM state', { timeout: 300_000 }, () 
   });
 
   it('are restored from a backup', async () => {
-    await runCli(`vm backup restore ${backupId} --name restored --node quorate-1 --start`);
+    await runCli(`vm backup restore ${backupId} --name restored --node quorate-1 --pool local --start`);
     await expectState('restored', { bootCount: 2 });
+    await runCli('vm backup wait restored');
     await runCli('vm delete restored --yes');
     expect(readdirSync(path.join(getCluster().replica(1).dataDir, 'node/pools/local')).join()).not.toMatch(
       /efivars|tpm/,

@@ -123,7 +123,7 @@ const DIALOGS: readonly DialogSpec[] = [
     name: 'snapshot-delete',
     path: `/backups?name=${SNAPSHOT}`,
     button: 'Delete…',
-    expectedText: /permanently deleted from/,
+    expectedText: /will be deleted from .* You can undelete/,
   },
   { name: 'snapshot-import', path: '/backups?import=1', expectedText: 'Import backup' },
   { name: 'backup-policy', path: '/backups?policy=edit', expectedText: 'No restart is required.' },

@@ -201,6 +201,8 @@ test.describe('the life cycle of a VM in the dashboard', () => {
     await saveScreenshot(page, 'first-vm-restore-in-place');
     await vmsPage.confirm(VM_NAME, 'Restore in place');
     await expect(vmsPage.state).toHaveText('running', guestWait);
+    // The next test backs up the VM, which requires the background copy to be complete.
+    await expect.poll(async () => (await getVm()).status.restore, guestWait).toBeUndefined();
     const after = await getVm();
     expect(after.metadata.id).toBe(before.metadata.id);
     expect(after.status.disks[0]?.volume).not.toBe(before.status.disks[0]?.volume);

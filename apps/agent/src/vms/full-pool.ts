@@ -31,13 +31,19 @@ export const poolFullError = ({ record }: Vm, message: string): AppError =>
 
 /**
  * Runs an operation that writes to a VM's disks. QEMU reports many failed writes only as "Input/output error", so a
- * failure while one of the VM's pools is full is rethrown as `POOL_FULL`.
+ * failure while one of the VM's pools is full is rethrown as `POOL_FULL`, with the pool's name and the remedies.
+ *
+ * @param codes - The errors to rethrow. Include `POOL_FULL` only if QEMU reports it for one of the VM's own pools.
  */
-export const withPoolFullError = async <T>(vm: Vm, operation: () => Promise<T>): Promise<T> => {
+export const withPoolFullError = async <T>(
+  vm: Vm,
+  operation: () => Promise<T>,
+  codes: readonly AppError['code'][] = ['QEMU_FAILED'],
+): Promise<T> => {
   try {
     return await operation();
   } catch (error) {
-    if (!isAppError(error, 'QEMU_FAILED')) throw error;
+    if (!isAppError(error) || !codes.includes(error.code)) throw error;
     for (const { volume } of vm.record.spec.disks)
       if (await isPoolFull(vm, volume).catch(() => false))
         throw poolFullError(vm, `storage pool ${volume.pool.name} is full: ${error.message}`);

@@ -112,9 +112,9 @@ const listVmFiles = (): string[] => {
   return [
     ...['r0', 'h1'].flatMap((node) => [
       ...labelMatches(join(getDir(node), 'vms'), /^[0-9a-f-]{36}$/, `kept by ${node}`),
-      ...labelMatches(join(getDir(node), 'pools/local'), /^web-|part/, `volume on ${node}`),
+      ...labelMatches(join(getDir(node), 'pools/local'), /^web-|^memory-|part/, `volume on ${node}`),
     ]),
-    ...labelMatches(getPoolDir('shared'), /^web-|part/, 'shared volume'),
+    ...labelMatches(getPoolDir('shared'), /^web-|^memory-|part/, 'shared volume'),
   ];
 };
 
@@ -192,7 +192,8 @@ beforeAll(async () => {
   };
   await replica.serve({ node: NODE }, { failpoint });
   for (const dir of [getDir('h1'), getPoolDir('shared')]) mkdirSync(dir);
-  if (CAN_MOUNT) execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=100m', 'tmpfs', getDir('h1')]);
+  // A snapshot of 16 MiB of memory requires 120 MiB of free space.
+  if (CAN_MOUNT) execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=160m', 'tmpfs', getDir('h1')]);
   const { invitation } = CreateJoinTokenOutputSchema.parse(
     await replica.call('mutation', 'joinTokens.create', { kind: 'node' }),
   );
@@ -252,14 +253,14 @@ describe.skipIf(installedQemu === null)('VM migration', { timeout: 90_000 }, () 
   });
 
   it('preserves snapshots and the paused state with a shared pool', { tags: ['extended'] }, async () => {
-    await expectTaskSucceeds('snapshot', { snapshot: 'five' });
+    await expectTaskSucceeds('snapshot', { snapshot: 'five', memory: true });
     await typeAndExpect('CW', 'disk 6');
     await expectTaskSucceeds('pause');
     await expectTaskSucceeds('migrate');
     expect(await getStatus()).toMatchObject({ node: 'h1', state: 'paused' });
     await expectTaskSucceeds('resume');
     await typeAndExpect('DC', 'disk 6\r\ncount 7');
-    expect(listVmFiles()).toEqual(['kept by h1', 'shared volume', 'shared volume']);
+    expect(listVmFiles()).toEqual(['kept by h1', 'shared volume', 'shared volume', 'shared volume']);
   });
 
   it('restarts the VM if a live copy would lose its snapshots, and reports the reason', {
@@ -274,7 +275,7 @@ describe.skipIf(installedQemu === null)('VM migration', { timeout: 90_000 }, () 
     await typeAndExpect('DC', 'disk 6\r\ncount 1');
     await expectTaskSucceeds('revert', { snapshot: 'five' });
     await typeAndExpect('DC', 'disk 4\r\ncount 6');
-    expect(listVmFiles()).toEqual(['kept by r0', 'volume on r0', 'volume on r0']);
+    expect(listVmFiles()).toEqual(['kept by r0', 'volume on r0', 'volume on r0', 'volume on r0']);
   });
 
   it('moves a stopped VM between pools, migrates it off a drained node, and stops it when no node is left', {
@@ -289,7 +290,7 @@ describe.skipIf(installedQemu === null)('VM migration', { timeout: 90_000 }, () 
     await expectTaskSucceeds('migrate', { pool: 'shared' });
     expect([await getStatus(), listVmFiles()]).toMatchObject([
       { node: 'r0', state: 'stopped' },
-      ['kept by r0', 'shared volume', 'shared volume'],
+      ['kept by r0', 'shared volume', 'shared volume', 'shared volume'],
     ]);
     await drain('r0');
     expect(await getStatus()).toMatchObject({ node: 'h1', state: 'stopped' });
@@ -498,7 +499,7 @@ describe.skipIf(installedQemu === null)('a migrated VM', { tags: ['extended'], t
       await expect(runVmTask('migrate')).rejects.toThrow('requires a pause');
       failAt('migration.transferred');
       expect([await runVmTask('migrate', consent), (await getStatus()).state]).toEqual(['failed: a trap', 'running']);
-      await expectTaskSucceeds('snapshot', { snapshot: 'old' });
+      await expectTaskSucceeds('snapshot', { snapshot: 'old', memory: true });
       await expectTaskSucceeds('revert', { snapshot: 'old' });
       for (const node of ['r0', 'h1']) {
         expect(await migrateInRounds(consent)).toBe(0);
@@ -539,7 +540,7 @@ describe.skipIf(installedQemu === null || !CAN_MOUNT)(
     const ballast = (): string => join(getDir('h1'), 'ballast');
     afterEach(() => rmSync(ballast(), { force: true }));
     /** Fills the file system that holds both the pool `local` and the records of h1. */
-    const fillH1 = (): void => expect(() => appendFileSync(ballast(), Buffer.alloc(100 * MIB))).toThrow(/ENOSPC/);
+    const fillH1 = (): void => expect(() => appendFileSync(ballast(), Buffer.alloc(160 * MIB))).toThrow(/ENOSPC/);
     const pauseByFullPool = async (): Promise<void> => {
       await typeAndExpect('C', 'count');
       await vi.waitUntil(() => existsSync(join(getVmDir('h1'), 'reserve')), POLL_OPTIONS);
@@ -557,7 +558,7 @@ describe.skipIf(installedQemu === null || !CAN_MOUNT)(
     it('reports POOL_FULL with the remedy, and migrates to another node with its snapshots', async () => {
       await recreate({ node: 'h1' });
       await waitForBoot(1);
-      await expectTaskSucceeds('snapshot', { snapshot: 'before' });
+      await expectTaskSucceeds('snapshot', { snapshot: 'before', memory: true });
       fillH1();
       expect(await runVmTask('snapshot', { snapshot: 'full' })).toMatch(/^failed: storage pool local is full/);
       await pauseByFullPool();
@@ -571,7 +572,7 @@ describe.skipIf(installedQemu === null || !CAN_MOUNT)(
       });
       await expectTaskSucceeds('migrate');
       await expectNothingLost('r0');
-      expect(listVmFiles()).toEqual(['kept by r0', 'volume on r0']);
+      expect(listVmFiles()).toEqual(['kept by r0', 'volume on r0', 'volume on r0']);
       await expectTaskSucceeds('revert', { snapshot: 'before' });
       await typeAndExpect('C', 'count 1');
     });

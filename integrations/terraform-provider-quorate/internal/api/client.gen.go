@@ -740,8 +740,15 @@ type VmStatus struct {
 	Pid                nullable.Nullable[int64]  `json:"pid"`
 	PlacementProblem   *string                   `json:"placementProblem,omitempty"`
 	ReportedAt         nullable.Nullable[string] `json:"reportedAt"`
-	Since              nullable.Nullable[string] `json:"since"`
-	Snapshots          []struct {
+	Restore            *struct {
+		Backup  string                    `json:"backup"`
+		CanUndo bool                      `json:"canUndo"`
+		Detail  nullable.Nullable[string] `json:"detail"`
+		Percent float64                   `json:"percent"`
+		State   string                    `json:"state"`
+	} `json:"restore,omitempty"`
+	Since     nullable.Nullable[string] `json:"since"`
+	Snapshots []struct {
 		CreatedAt string `json:"createdAt"`
 		Disks     []struct {
 			Bus  string `json:"bus"`
@@ -774,9 +781,12 @@ type VmStatus struct {
 				StartOrder         *int64    `json:"startOrder,omitempty"`
 				Tpm                *bool     `json:"tpm,omitempty"`
 			} `json:"settings"`
-			SizeBytes int64 `json:"sizeBytes"`
+			SizeBytes   int64  `json:"sizeBytes"`
+			StoredBytes int64  `json:"storedBytes"`
+			VolumeName  string `json:"volumeName"`
 		} `json:"memory,omitempty"`
-		Name string `json:"name"`
+		Name      string `json:"name"`
+		WasFrozen *bool  `json:"wasFrozen,omitempty"`
 	} `json:"snapshots"`
 	Ssh nullable.Nullable[struct {
 		Command string                    `json:"command"`

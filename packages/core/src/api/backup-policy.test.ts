@@ -52,7 +52,9 @@ describe('the cluster-wide backup policy', () => {
     const text = toRulesText(config);
     expect(text).toMatchObject({ enabled: true, interval: '90m', target_age: '12h', copies: false });
     expect(text).not.toHaveProperty('dir');
-    const { dir: _, ping_url: _url, s3: _store, ...rules } = config;
+    // No API caller may change these two settings.
+    const { recovery_period: _period, object_lock_mode: _mode, ...changeable } = config;
+    const { dir: _, ping_url: _url, s3: _store, ...rules } = changeable;
     expect(BackupRulesSchema.parse(text)).toEqual(rules);
   });
 

@@ -138,14 +138,15 @@ export const requireChangeSchedule = (caller: JobCaller, kind: string): void => 
 
 /**
  * Checks that the caller may pause, resume, drain or limit a queue. Controlling a system queue affects all of its
- * kinds, so the caller needs the permissions of each.
+ * kinds, so the caller needs the scope of each. The role operator is sufficient even if a kind requires the role admin,
+ * because controlling a queue can only delay its jobs.
  *
  * @throws AppError `FORBIDDEN` if the caller lacks a required role or scope.
  */
 export const requireControlQueue = (caller: JobCaller, queue: string): void => {
   const subject = `the queue ${queue}`;
-  for (const permission of SYSTEM_QUEUE_RULES.get(queue) ?? [EXTERNAL_KIND])
-    requirePermission(caller, permission, subject);
+  for (const { scope } of SYSTEM_QUEUE_RULES.get(queue) ?? [EXTERNAL_KIND])
+    requirePermission(caller, { role: 'operator', scope }, subject);
 };
 
 /** Creates the error for a kind that has a reserved prefix but is not one of the `available` built-in kinds. */

@@ -5,6 +5,8 @@ import { LifeBuoy } from 'lucide-react';
 import { FailureNotice } from '../../components/failure-notice';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
 import { usePageContext } from '../../components/page-context';
+import { describeKit } from '../../components/recovery-kit/describe-kit';
+import { recoveryKitQuery } from '../../components/recovery-kit/recovery-kit-query';
 import { TimeText } from '../../components/time-text';
 import { useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
@@ -15,10 +17,10 @@ import { Fact } from '../../ui/fact';
 import { Panel } from '../../ui/panel';
 import { Skeleton } from '../../ui/skeleton';
 import { StatusLabel } from '../../ui/status-label';
-import { describeKit } from './describe-kit';
-import { recoveryKitQuery } from './recovery-kit-query';
 
-const kitDialog = createLazyDialog(() => import('./recovery-kit-dialog').then((file) => file.RecoveryKitDialog));
+const kitDialog = createLazyDialog(() =>
+  import('../../components/recovery-kit/recovery-kit-dialog').then((file) => file.RecoveryKitDialog),
+);
 
 /** Shows whether an up-to-date recovery kit exists. The URL parameter `kit=new` opens the dialog that creates one. */
 export const RecoveryKitPanel = () => {

@@ -4,17 +4,17 @@ import { CreateRecoveryKitInputSchema } from '@quorate/core/api/recovery-kit';
 import { useQueryClient } from '@tanstack/react-query';
 import { Download } from 'lucide-react';
 import { useId } from 'react';
-import { FailureNotice } from '../../components/failure-notice';
-import { FormText } from '../../components/form/fields';
-import { Form } from '../../components/form/form';
-import { useApiForm } from '../../components/form/use-api-form';
-import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { saveFile } from '../../lib/save-file';
 import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { CopyBlock } from '../../ui/copy-block';
 import { Dialog } from '../../ui/dialog';
+import { FailureNotice } from '../failure-notice';
+import { FormText } from '../form/fields';
+import { Form } from '../form/form';
+import { useApiForm } from '../form/use-api-form';
+import { usePageContext } from '../page-context';
 import { validatePassphrase } from './describe-kit';
 
 type RecoveryKitDialogProps = {
