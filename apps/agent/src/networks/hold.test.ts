@@ -26,6 +26,10 @@ const member = (number: number, selectors: string[] = [], address = `10.0.0.${nu
   address,
   selectors,
 });
+const newNic = (selectors: string[]): StateEntry => ({
+  type: 'member',
+  ...{ vm: 'vm-3', mac: '52:54:00:00:01:03', address: '10.0.0.13', selectors },
+});
 /** The group admits the VMs with the selector `peer`, or nothing. */
 const group = (id: string, selector: string, peer?: string): StateEntry => ({
   type: 'group',
@@ -34,9 +38,9 @@ const group = (id: string, selector: string, peer?: string): StateEntry => ({
   inbound: peer === undefined ? [] : [{ protocol: 'any', ports: [], peers: [], selector: peer }],
   outbound: null,
 });
-const balancer = (allowedSources: string[] | null): StateEntry => ({
+const balancer = (allowedSources: string[] | null, name = 'shop'): StateEntry => ({
   type: 'balancer',
-  ...{ id: 'shop', name: 'shop', address: '10.0.0.99', port: 80, ownerIndex: 1 },
+  ...{ id: name, name, address: '10.0.0.99', port: 80, ownerIndex: 1 },
   published: allowedSources && { port: 30_080, allowedSources },
 });
 const backend = (number: number): StateEntry => ({
@@ -83,7 +87,7 @@ describe('mergeKeptFilters', () => {
       merged: [overlay(['192.0.2.5']), group('db', DB), member(3, [DB])],
     },
     {
-      title: 'applies changed labels, but leaves the VM in a group that the cluster has lost',
+      title: 'gives a new VM its own labels, but leaves a known NIC in a group that the cluster has lost',
       kept: [group('db', DB), group('admin', ADMIN), member(3, [ADMIN, DB])],
       restored: [member(3), hold(['vm/vm-3'], [ADMIN])],
       merged: [group('db', DB), member(3, [DB])],
@@ -111,6 +115,69 @@ describe('mergeKeptFilters', () => {
       kept: [overlay(['192.0.2.5']), balancer([]), group('db', DB), member(3, [DB])],
       restored: [overlay(), member(4, [DB]), hold(['project/default.shop'])],
       merged: [overlay(), member(4, [DB])],
+    },
+  ])('$title', ({ kept, restored, merged }) => {
+    expect(byKey(mergeKeptFilters(kept, restored))).toEqual(byKey(merged));
+  });
+});
+
+describe('mergeKeptFilters after a write', () => {
+  it.each([
+    {
+      title: 'keeps a group that a user has deleted',
+      kept: [group('db', DB), member(3, [DB])],
+      restored: [member(3), hold(['group/db'])],
+      merged: [group('db', DB), member(3, [DB])],
+    },
+    {
+      title: 'keeps a group and rules whose names a user has given to new resources',
+      kept: [overlay(['192.0.2.5']), group('db', DB), member(3, [DB])],
+      restored: [overlay(), group('db', ADMIN, DB), member(3, [DB]), hold(['network/lab', 'group/db'])],
+      merged: [overlay(['192.0.2.5']), group('db', DB), member(3, [DB])],
+    },
+    {
+      title: 'applies rules that deny everything',
+      kept: [overlay(['192.0.2.5'])],
+      restored: [overlay(['0.0.0.0/0']), hold(['network/lab'])],
+      merged: [overlay(['0.0.0.0/0'])],
+    },
+    {
+      title: 'applies the allow rules of a new group only if the node restricts none of its NICs',
+      kept: [group('db', DB), member(3, [DB]), member(4)],
+      restored: [group('a', DB, DB), group('b', ADMIN, DB), member(3, [DB]), member(4, [ADMIN])].concat(
+        hold(['group/a', 'group/b']),
+      ),
+      merged: [group('db', DB), group('a', DB), group('b', ADMIN, DB), member(3, [DB]), member(4, [ADMIN])],
+    },
+    {
+      title: 'puts a new NIC of a known VM into the groups of that VM',
+      kept: [group('db', DB), member(3, [DB])],
+      restored: [newNic([])],
+      merged: [group('db', DB), newNic([DB])],
+    },
+    {
+      title: "keeps the filters of a lost project's VMs if a new project has its name",
+      kept: [overlay(['192.0.2.5']), group('db', DB), member(3, [DB])],
+      restored: [overlay(), member(3), hold(['project/default.shop'])],
+      merged: [overlay(['192.0.2.5']), group('db', DB), member(3, [DB])],
+    },
+    {
+      title: 'keeps the allowed sources of a load balancer that a user has created again',
+      kept: [balancer(['192.0.2.0/24'])],
+      restored: [balancer([]), hold(['balancer/shop'])],
+      merged: [balancer(['192.0.2.0/24'])],
+    },
+    {
+      title: 'keeps the allowed sources of a published port that a new load balancer takes',
+      kept: [balancer(['192.0.2.0/24'])],
+      restored: [balancer([], 'other'), hold(['balancer/other'])],
+      merged: [balancer(['192.0.2.0/24'], 'other')],
+    },
+    {
+      title: 'applies fewer allowed sources',
+      kept: [balancer([])],
+      restored: [balancer(['192.0.2.0/24']), hold(['balancer/shop'])],
+      merged: [balancer(['192.0.2.0/24'])],
     },
     {
       title: 'does not publish a port of an unknown network',

@@ -1,7 +1,8 @@
 /**
  * Combines the filters that a node had before a restore with the restored state of one network. The node's version
- * wins, unless a user has changed the resource since. See "Filters after a restore" in DESIGN.md.
+ * wins, and a user's change since then can only restrict it. See "Filters after a restore" in DESIGN.md.
  */
+import { isDenyingAll, type NetworkRules } from '@quorate/core/compute/network-rules';
 import type { Member, ResolvedGroup, StateEntry } from '@quorate/core/compute/network-state';
 
 type Entry<Type extends StateEntry['type']> = Extract<StateEntry, { type: Type }>;
@@ -11,8 +12,8 @@ type States = {
   readonly isReleased: (kind: 'network' | 'group' | 'balancer' | 'vm', name: string) => boolean;
 };
 /**
- * - `kept`: the node knows the NIC, and ignores its restored labels.
- * - `suspect`: the node knows the address from another NIC, so the record may be that of a deleted VM.
+ * - `kept`: the node knows the NIC or its VM, and ignores the restored labels.
+ * - `suspect`: the node knows the address from another VM, so the record may be that of a deleted VM.
  */
 type MergedMember = { readonly entry: Entry<'member'>; readonly origin: 'kept' | 'restored' | 'suspect' };
 
@@ -32,9 +33,12 @@ export const mergeKeptFilters = (kept: readonly StateEntry[], restored: readonly
   if (restored.length === 0) return [];
   const holds = select(restored, 'hold');
   const released = new Set(holds.flatMap((hold) => hold.released));
-  // What the node has kept belongs to an earlier project with the same name.
-  if (kept.length > 0 && [...released].some((subject) => subject.startsWith('project/')))
+  const keptMacs = new Set(select(kept, 'member').map(({ mac }) => mac));
+  const isNewProject = [...released].some((subject) => subject.startsWith('project/'));
+  // What the node has kept belongs to an earlier project with the same name, and is needed only for that project's VMs.
+  if (kept.length > 0 && isNewProject && !select(restored, 'member').some(({ mac }) => keptMacs.has(mac)))
     return mergeKeptFilters([], restored);
+  for (const { id } of select(kept, 'group')) released.delete(`group/${id}`);
   const states: States = { kept, restored, isReleased: (kind, name) => released.has(`${kind}/${name}`) };
   const members = mergeMembers(states);
   const groups = mergeGroups(states, members);
@@ -44,17 +48,25 @@ export const mergeKeptFilters = (kept: readonly StateEntry[], restored: readonly
   );
   const [keptOverlay] = select(kept, 'overlay');
   const overlays = select(restored, 'overlay').map((overlay) =>
-    keptOverlay === undefined || states.isReleased('network', overlay.name)
+    keptOverlay === undefined ||
+    (states.isReleased('network', overlay.name) && isAtLeastAsStrict(overlay.rules, keptOverlay.rules))
       ? overlay
       : { ...overlay, rules: keptOverlay.rules },
   );
   return [...overlays, ...groups, ...mergeBalancers(states, admitted), ...admitted.map(({ entry }) => entry), ...holds];
 };
 
+const isAtLeastAsStrict = (rules: NetworkRules, kept: NetworkRules): boolean =>
+  isDenyingAll(rules) ||
+  (rules.allow.every((rule) => kept.allow.includes(rule)) && kept.deny.every((rule) => rules.deny.includes(rule)));
+
 const mergeMembers = ({ kept, restored, isReleased }: States): MergedMember[] => {
   const keptMembers = select(kept, 'member');
   const byMac = new Map(keptMembers.map((member) => [member.mac, member]));
-  const addresses = new Set(keptMembers.map(({ address }) => address));
+  const byVm = new Map(keptMembers.map((member) => [member.vm, member]));
+  const addressOwners = new Map<string, string>(
+    keptMembers.flatMap(({ address, vm }) => (address === null ? [] : [[address, vm] as const])),
+  );
   const known = new Set([...collectSelectors(keptMembers), ...select(kept, 'group').flatMap(listSelectors)]);
   const evaluated = new Set(select(restored, 'hold').flatMap(({ selectors }) => selectors));
   const edited = new Set(
@@ -68,26 +80,56 @@ const mergeMembers = ({ kept, restored, isReleased }: States): MergedMember[] =>
       const lost = old?.selectors.filter((selector) => !evaluated.has(selector)) ?? [];
       return { entry: withSelectors([...entry.selectors, ...lost]), origin: 'restored' };
     }
-    if (old === undefined)
-      return { entry, origin: entry.address !== null && addresses.has(entry.address) ? 'suspect' : 'restored' };
+    const owner = entry.address === null ? undefined : addressOwners.get(entry.address);
+    // A VM must not leave its groups by getting a new NIC.
+    const keptSelectors = (old ?? byVm.get(entry.vm))?.selectors;
+    if (old === undefined && owner !== undefined && owner !== entry.vm)
+      return { entry: withSelectors([...entry.selectors, ...(keptSelectors ?? [])]), origin: 'suspect' };
+    if (keptSelectors === undefined) return { entry, origin: 'restored' };
     const added = entry.selectors.filter((selector) => edited.has(selector) && !known.has(selector));
-    return { entry: withSelectors([...old.selectors, ...added]), origin: 'kept' };
+    return { entry: withSelectors([...keptSelectors, ...added]), origin: 'kept' };
   });
 };
 
 /** Every group adds allow rules, so a group that the node would have known must not return from the backup. */
 const mergeGroups = ({ kept, restored, isReleased }: States, members: readonly MergedMember[]): Entry<'group'>[] => {
-  const keptGroups = select(kept, 'group').filter(({ id }) => !isReleased('group', id));
+  const keptGroups = select(kept, 'group');
   const keptIds = new Set(keptGroups.map(({ id }) => id));
-  const ofKeptMembers = collectSelectors([
-    ...select(kept, 'member'),
-    ...members.flatMap(({ entry, origin }) => (origin === 'kept' ? entry : [])),
-  ]);
+  const keptMembers = members.flatMap(({ entry, origin }) => (origin === 'kept' ? entry : []));
+  const ofKeptMembers = collectSelectors([...select(kept, 'member'), ...keptMembers]);
   const others = select(restored, 'group').filter(
     ({ id, selector }) => isReleased('group', id) || (!keptIds.has(id) && !ofKeptMembers.has(selector)),
   );
   const used = collectSelectors(members.map(({ entry }) => entry));
-  return [...keptGroups, ...others].filter(({ selector }) => used.has(selector));
+  /** A new group gets no allow rules for a direction in which the node restricts one of the group's NICs. */
+  const limitRules = (direction: 'inbound' | 'outbound') => {
+    const restricting = new Set(keptGroups.flatMap((group) => (group[direction] === null ? [] : group.selector)));
+    const restricted = collectSelectors(
+      keptMembers.filter(({ selectors }) => selectors.some((id) => restricting.has(id))),
+    );
+    return (group: ResolvedGroup) =>
+      group[direction] !== null && restricted.has(group.selector) ? [] : group[direction];
+  };
+  const limitInbound = limitRules('inbound');
+  const limitOutbound = limitRules('outbound');
+  const limited = others.map((group) => ({ ...group, inbound: limitInbound(group), outbound: limitOutbound(group) }));
+  return [...keptGroups, ...limited].filter(({ selector }) => used.has(selector));
+};
+
+/** Returns the published port of a user's new load balancer, which must not admit more than one that it replaces. */
+const limitPublished = ({ name, published }: Entry<'balancer'>, kept: readonly Entry<'balancer'>[]) => {
+  if (published === null) return null;
+  const sources = published.allowedSources;
+  const isStricter = ({ published: old }: Entry<'balancer'>): boolean => {
+    if (old === null) return true;
+    // An empty list admits all clients.
+    if (old.allowedSources.length === 0) return false;
+    return sources.length === 0 || sources.some((source) => !old.allowedSources.includes(source));
+  };
+  const stricter =
+    kept.find((old) => old.name === name && isStricter(old)) ??
+    kept.find((old) => old.published?.port === published.port && isStricter(old));
+  return stricter === undefined ? published : stricter.published;
 };
 
 const mergeBalancers = ({ kept, restored, isReleased }: States, members: readonly MergedMember[]): StateEntry[] => {
@@ -103,7 +145,8 @@ const mergeBalancers = ({ kept, restored, isReleased }: States, members: readonl
   const restoredBalancers = select(restored, 'balancer');
   const merged = restoredBalancers.flatMap((balancer): StateEntry[] => {
     const backends = listBackends(restored, balancer.id);
-    if (isReleased('balancer', balancer.name)) return [balancer, ...backends];
+    if (isReleased('balancer', balancer.name))
+      return [{ ...balancer, published: limitPublished(balancer, select(kept, 'balancer')) }, ...backends];
     const old = keptBalancers.find(({ name }) => name === balancer.name);
     // A node has every load balancer of its networks, and the network of every published load balancer.
     if (old === undefined) return kept.length > 0 ? [] : [{ ...balancer, published: null }, ...backends];

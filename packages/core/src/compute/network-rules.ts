@@ -198,3 +198,7 @@ export const checkDestination = (
   const rule = formatRule(matching[0]);
   return { isAllowed: matching[0].isAllowed, message: `Network ${network} has the rule "${rule}".`, rule };
 };
+
+/** Returns true if the rules cannot allow more than any other rules, including those that only the nodes know. */
+export const isDenyingAll = ({ allow, deny }: NetworkRules): boolean =>
+  allow.length === 0 && deny.includes('0.0.0.0/0');

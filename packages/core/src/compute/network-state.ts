@@ -129,7 +129,7 @@ export type Overlay = z.infer<typeof OverlaySchema>;
 
 /** Present while nodes keep their own filters after a restore. See `StateVersion.hold`. */
 const HoldSchema = z.object({
-  /** What users have changed since the restore, such as `group/NAME` or `vm/NAME`. Nodes do not keep these. */
+  /** What users have changed since the restore, such as `group/NAME`, and each new VM as `vm/NAME`. */
   released: z.array(z.string()),
   /** The selectors with which the labels of the members were compared. */
   selectors: z.array(SelectorIdSchema),

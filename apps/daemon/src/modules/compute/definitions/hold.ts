@@ -5,7 +5,7 @@
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
 import type { LoadBalancerSpec } from '@quorate/core/compute/load-balancer';
 import { getDefaultNetwork } from '@quorate/core/compute/network';
-import { type NetworkRules, NO_RULES } from '@quorate/core/compute/network-rules';
+import { isDenyingAll, type NetworkRules, NO_RULES } from '@quorate/core/compute/network-rules';
 import type { GroupDefinition } from '@quorate/core/compute/security-groups';
 import { AppError } from '@quorate/core/errors/app-error';
 import { parseFullName } from '@quorate/core/resources/names';
@@ -25,7 +25,6 @@ import { FILTER_KINDS, getHeldFiltersCache, type HeldFilters } from '../../backu
 import { type LoadBalancerRecord, loadBalancerResource } from './load-balancer';
 import { DENY_ALL, isDefaultNetwork, networkResource } from './network';
 import {
-  isDenyingAll,
   type ListOpenings,
   listBalancerOpenings,
   listGroupOpenings,
@@ -114,7 +113,7 @@ const deleteHeld = ({ id }: Hold, plural: string, name: string): Op => ({
   key: `${keys.reviewFilters(id)}${keyToPath(keysForResource(plural).getKey(name))}`,
 });
 
-/** A marker voids a held record that the review stores later, and makes nodes drop a version that only they know. */
+/** A marker voids a held record that the review stores later, and lets nodes apply the change if it opens nothing. */
 const writeMarker = ({ id }: Hold, subject: string, kind: 'put' | 'delete'): Op[] => {
   const key = `${keys.reviewReleased(id)}${subject}`;
   return [kind === 'put' ? { kind, key, value: MARKER } : { kind, key }];
@@ -136,6 +135,7 @@ const getRules = (spec: unknown): NetworkRules => (spec as { rules?: NetworkRule
 /**
  * Returns true if a write would replace restrictions that only the nodes know: the deny rules of a network, or the
  * selector and the restricted directions of a group. The hold must be incomplete, and the resource not released.
+ * Nodes also keep their version against every other write, because the cluster cannot know the names that it has lost.
  */
 const replacesUnknownFilters = async (
   { resources, hold, signal }: { readonly resources: Resources; readonly hold: Hold; readonly signal: AbortSignal },
@@ -164,7 +164,7 @@ const unknownFiltersError = (hold: Hold, plural: string, subject: string): AppEr
       : 'create a group with another name, and then delete this group';
   return new AppError('IN_USE', {
     message: `cannot change ${subject}, because nodes may enforce restrictions that the restore has lost, and the change would replace them`,
-    hint: `Ask an administrator to review "quorate restore changes" and run "quorate restore accept ${hold.id}". To replace the restrictions now, ${alternative}.`,
+    hint: `Ask an administrator to review "quorate restore changes" and run "quorate restore accept ${hold.id}". To correct the resource before the acceptance, ${alternative}.`,
   });
 };
 

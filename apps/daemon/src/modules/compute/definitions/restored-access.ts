@@ -40,10 +40,6 @@ export const listNetworkOpenings: ListOpenings<NetworkRules> = (inForce, rules) 
   ...subtract(inForce?.deny, rules?.deny).map((rule) => `the removal of the rule "deny ${rule}"`),
 ];
 
-/** Returns true if the rules cannot allow more than any other rules, including those that only the nodes know. */
-export const isDenyingAll = ({ allow, deny }: NetworkRules): boolean =>
-  allow.length === 0 && deny.includes('0.0.0.0/0');
-
 export const listBalancerOpenings: ListOpenings<LoadBalancerSpec> = (inForce, spec) => {
   if (spec === null) return [];
   if (inForce === null) return ['the whole load balancer'];

@@ -114,15 +114,16 @@ export const listHeldSubjects = (recorded: Filters, inForce: Filters): Set<Subje
   return held;
 };
 
-/** Lists what nodes must apply in a project's networks as it is sent, although they keep their other filters. */
+/**
+ * Lists the changed resources and the new VMs of a project, for nodes that keep their filters. An older VM is not
+ * listed after a change of its labels, because both a new and a removed label can open access.
+ */
 export const listReleasedSubjects = (
   hold: Hold,
   { project, vms }: { readonly project: string; readonly vms: readonly VmResource[] },
   generation: number,
 ): string[] => {
   const isReleased = ({ value }: VmResource): boolean =>
-    value.spec.project === project &&
-    (hold.released.has(`vm/${value.spec.id}`) ||
-      (value.generation === generation && isNewerThanHold(hold, value.spec)));
+    value.spec.project === project && value.generation === generation && isNewerThanHold(hold, value.spec);
   return [...listReleased(hold, project), ...vms.filter(isReleased).map(({ name }) => `vm/${name}`)];
 };

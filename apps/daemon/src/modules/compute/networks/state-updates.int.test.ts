@@ -400,7 +400,7 @@ describe('while a restore awaits acceptance', () => {
     expect(await planProjectRelease(getResources(), 'lost', signal)).toEqual([]);
   });
 
-  it('a node keeps the filters that the cluster has lost, except for those that a user changes', async () => {
+  it('a node keeps the lost filters, even if a user deletes a group or changes labels', async () => {
     const groups = createSecurityGroupsStore(getResources());
     const labeled = (number: number, app: string) => putVm(number, { metadata: { labels: { app } } });
     await write(putGroup(buildGroup('late', 'default')), labeled(21, 'late'), labeled(22, 'safe'));
@@ -410,13 +410,19 @@ describe('while a restore awaits acceptance', () => {
     expect(await readStatus('safe', 'default')).toMatchObject({ status: 'false', reason: 'RestorePending' });
     await expect(setRules('safe', SSH)).rejects.toMatchObject({ code: 'IN_USE' });
     await expect(setRules('safe', [])).rejects.toThrow('restrictions that the restore has lost');
-    // A deletion releases the group, so a new group with its name takes effect.
+    const before = buildVm(22, { metadata: { labels: { app: 'safe' } } });
+    const after = { ...before, metadata: { labels: {} } };
+    await write(putVm(22, after), ...(await planVmRelease(getResources(), { before, after }, signal)));
+    expect(await readGroups(a, 'vm-22')).toEqual({ safe: 2 });
+    await write(labeled(22, 'safe'));
     const safe = buildGroup('safe', 'default');
     const deletion = { definition: securityGroupResource, name: 'safe', before: safe, after: null };
-    await write(...(await planRelease(getResources(), deletion, signal)), putGroup(safe));
-    expect(await readGroups(a, 'vm-22')).toEqual({ safe: 0 });
-    // The review can store the held version after the user's change.
-    await write(toHeld(putGroup(buildGroup('safe', 'default', SSH))));
+    await write(...(await planRelease(getResources(), deletion, signal)), ...groups.remove('safe'));
+    expect(await readGroups(a, 'vm-22')).toEqual({ safe: 2 });
+    await write(putGroup(safe));
+    expect(await readGroups(a, 'vm-22')).toEqual({ safe: 2 });
+    // A complete review can store the held version after the user's change, which then applies.
+    await write(putReview({}), toHeld(putGroup(buildGroup('safe', 'default', SSH))));
     expect(await readGroups(a, 'vm-22')).toEqual({ safe: 0 });
     await write(putReview({ state: 'accepted' }));
     await expect.poll(() => a.list('group').map((group) => group.id), POLL).not.toContain('late');
