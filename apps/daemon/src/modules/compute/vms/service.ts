@@ -24,7 +24,6 @@ import { defineVmJobKind, type TaskPayload, TaskPayloadSchema } from '../vm-job'
 import { startFailoverLoop } from './ha/failover';
 import { checkTakeover } from './ha/takeover';
 import { createClaims } from './leases/claims';
-import type { Requester } from './leases/node-lease';
 import { createCloudInitHandler, createCloudInitOperation } from './lifecycle/cloud-init';
 import { startConverging } from './lifecycle/converge';
 import { createDeleteHandler, createDeleteOperation } from './lifecycle/delete';
@@ -51,8 +50,8 @@ import { createLostVmOperations, createRecoverHandler } from './restore/recover'
 import { startRestoreCopies } from './restore/restore-copies';
 import { createRestoreInPlaceHandler, createRestoreInPlaceOperations } from './restore/restore-in-place';
 import { createUndoRestoreOperation } from './restore/undo-restore';
-import { checkUnrecordedHaVm } from './state/adopt-signed';
 import { createAllocations } from './state/allocations';
+import { findFormerNodes, mayRunUnassigned } from './state/claim-evidence';
 import { confirmRecord, isConfirmed } from './state/confirm-restored-records';
 import type { VmsContext, VmsDeps, VmsServiceDeps } from './state/deps';
 import { describeVm } from './state/describe';
@@ -87,9 +86,13 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
   const { links } = services;
   const store = createVmsStore(context.resources);
   const unmanaged = createUnmanagedVms(store, services.reportUnmanaged);
-  const checkUnrecorded = (id: string, { node, signal }: Requester): Promise<'signed' | 'unverified' | null> =>
-    checkUnrecordedHaVm(deps, { id, node }, signal);
-  const claims = createClaims({ ...context, ...services, store, checkUnrecorded });
+  const claims = createClaims({
+    ...context,
+    ...services,
+    store,
+    mayRunUnassigned: (id, requester): Promise<boolean> => mayRunUnassigned(deps, id, requester),
+    findFormerNodes: (id, nodes, signal): Promise<string[]> => findFormerNodes(deps, { id, nodes }, signal),
+  });
   const base = { ...context, ...services, logger: context.logger.child({ component: 'vms' }), store, claims };
   const deps: VmsDeps = {
     ...base,

@@ -1,9 +1,10 @@
 /**
  * Stores HA claims in etcd. A claim allows one QEMU process on one node to run a high-availability VM. Claims are keyed
  * by VM ID, and each starts with its own etcd lease. `node-lease.ts` renews them and moves them to a shared lease.
+ * A rival claim has the key `<id>/<node>` and keeps its own lease. See "Rival claims" in DESIGN.md.
  */
 import { randomUUID } from 'node:crypto';
-import type { Compare, EtcdClient, Op } from '@quorate/etcd/api';
+import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { confirmedRead } from '../../../../platform/store/confirmed-read';
 import { keysForKind } from '../../../../platform/store/keys';
@@ -15,14 +16,7 @@ const OPEN = keysForKind('compute/claims-open');
 const CLOSED = keysForKind('compute/claims-closed').getKey('all');
 
 /** `run` identifies the QEMU process. `by` is a random value that distinguishes one write from another. */
-const ClaimSchema = z.object({
-  v: z.literal(1),
-  node: z.string(),
-  run: z.string(),
-  by: z.string(),
-  /** True if neither a record nor a valid signature assigned the VM to the node. */
-  isUnverified: z.boolean().optional(),
-});
+const ClaimSchema = z.object({ v: z.literal(1), node: z.string(), run: z.string(), by: z.string() });
 export const claimCodec = createCodec(ClaimSchema);
 type ClaimRequest = {
   readonly id: string;
@@ -30,15 +24,27 @@ type ClaimRequest = {
   readonly run: string;
   readonly ttlSeconds: number;
   readonly precondition?: Compare | undefined;
-  readonly isUnverified?: boolean;
-  /** The create revision of the claim to replace. Its holder could keep changing the mod revision. */
-  readonly replaces?: bigint | undefined;
+  /** True for a process that is already running, which rival claims do not exclude. */
+  readonly isHeld?: boolean;
+  readonly isRival?: boolean;
 };
+/** A VM's claim or one of its rival claims. */
+export type StoredClaim = z.infer<typeof ClaimSchema> & { readonly kv: KeyValue; readonly isRival: boolean };
+
+const isRivalKey = (key: string): boolean => key.includes('/', CLAIMS.prefix.length);
 
 export const createClaimsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant' | 'watch'>) => {
   const records = createRecords(etcd, { schema: ClaimSchema, ...CLAIMS });
   const absent = (key: string): Compare => ({ kind: 'create-revision', key, equals: 0n });
+  // All VM IDs have the same length, so the prefix matches the keys of only one VM.
+  const unclaimed = (id: string): Compare => ({ kind: 'none-created-after', prefix: CLAIMS.getKey(id), revision: 0n });
+  const getAll = async (id: string, signal: AbortSignal): Promise<StoredClaim[]> => {
+    const { kvs } = await confirmedRead(etcd, () => etcd.range({ prefix: CLAIMS.getKey(id) }, { signal }));
+    return kvs.map((kv) => ({ ...claimCodec.decode(kv).value, kv, isRival: isRivalKey(kv.key) }));
+  };
   return {
+    /** Reads a VM's claim and its rival claims with a linearizable read. */
+    getAll,
     /** Reads a VM's claim with a linearizable read. */
     get: (id: string, signal: AbortSignal) => records.get(id, { signal }),
     /** Returns the IDs of the VMs that have a claim, and the revision of the read. */
@@ -46,31 +52,30 @@ export const createClaimsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
       const { kvs, revision } = await confirmedRead(etcd, () =>
         etcd.range({ prefix: CLAIMS.prefix, keysOnly: true }, { signal }),
       );
-      return { ids: new Set(kvs.map(({ key }) => key.slice(CLAIMS.prefix.length))), revision };
+      const ids = kvs.flatMap(({ key }) => (isRivalKey(key) ? [] : [key.slice(CLAIMS.prefix.length)]));
+      return { ids: new Set(ids), revision };
     },
-    /** Creates a claim. Returns false if the VM's claim is not the one in `replaces`, or if `precondition` fails. */
+    /** Creates a claim. Returns false if another claim excludes it, or if `precondition` fails. */
     take: async (request: ClaimRequest, signal: AbortSignal): Promise<boolean> => {
-      const { id, node, run, ttlSeconds, precondition, isUnverified, replaces = 0n } = request;
-      const key = CLAIMS.getKey(id);
-      const value = records.codec.encode({ v: 1, node, run, by: randomUUID(), ...(isUnverified && { isUnverified }) });
+      const { id, node, run, ttlSeconds, precondition, isHeld, isRival } = request;
+      const key = CLAIMS.getKey(isRival ? `${id}/${node}` : id);
+      const value = records.codec.encode({ v: 1, node, run, by: randomUUID() });
       const lease = await grantLease({ etcd }, ttlSeconds, { signal });
-      const compares: Compare[] = [{ kind: 'create-revision', key, equals: replaces }];
+      const compares: Compare[] = [isHeld ? absent(key) : unclaimed(id)];
       if (precondition !== undefined) compares.push(precondition);
       return (await commit({ etcd }, { compares, then: [{ kind: 'put', key, value, lease }] }, { signal })).ok;
     },
-    /** Deletes a claim. Returns false if the claim was written after this revision. Other claims may share its lease. */
-    remove: async (id: string, modRevision: bigint, signal: AbortSignal): Promise<boolean> => {
-      const key = CLAIMS.getKey(id);
+    /** Deletes a claim. Returns false if the claim was written after it was read. Other claims may share its lease. */
+    remove: async ({ key, modRevision }: KeyValue, signal: AbortSignal): Promise<boolean> => {
       const compares: Compare[] = [{ kind: 'mod-revision', key, equals: modRevision }];
       return (await commit({ etcd }, { compares, then: [{ kind: 'delete', key }] }, { signal })).ok;
     },
     /** Returns a comparison that succeeds if the VM has no claim. */
-    unclaimed: (id: string): Compare => absent(CLAIMS.getKey(id)),
+    unclaimed,
     /** Returns a comparison that succeeds if the VM has no claim, or still has the claim that `node` holds now. */
     unclaimedByOthers: async (id: string, node: string, signal: AbortSignal): Promise<Compare> => {
-      const key = CLAIMS.getKey(id);
-      const found = await records.get(id, { signal });
-      return found?.value.node === node ? { kind: 'mod-revision', key, equals: found.modRevision } : absent(key);
+      const own = (await getAll(id, signal)).find((claim) => claim.node === node)?.kv;
+      return own === undefined ? unclaimed(id) : { kind: 'mod-revision', key: own.key, equals: own.modRevision };
     },
 
     /** Returns true if `open` has recorded that the claims of all earlier generations have expired. */
@@ -109,7 +114,8 @@ export const createClaimsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
     /** Yields each write or deletion of a claim after the revision. Throws `TIMEOUT` if the history was compacted. */
     changesAfter: async function* (revision: bigint, signal: AbortSignal) {
       for await (const { events } of etcd.watch({ prefix: CLAIMS.prefix, fromRevision: revision + 1n, signal }))
-        for (const { kind, kv } of events) yield { id: kv.key.slice(CLAIMS.prefix.length), isClaimed: kind === 'put' };
+        for (const { kind, kv } of events)
+          if (!isRivalKey(kv.key)) yield { id: kv.key.slice(CLAIMS.prefix.length), isClaimed: kind === 'put' };
     },
   };
 };

@@ -8,16 +8,20 @@ import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ServiceContext } from '../../../../platform/context';
 import type { VmRecord, VmsStore } from '../../definitions/vm';
-import { createClaimsStore } from './claims-store';
+import { createClaimsStore, type StoredClaim } from './claims-store';
 import { createNodeLeases, type Requester } from './node-lease';
 
 type Deps = Pick<ServiceContext, 'clock' | 'config' | 'etcd' | 'gate' | 'generation' | 'logger' | 'signal'> & {
   readonly store: VmsStore;
   /** Returns false while the claims of an undone recovery may be in use without this cluster knowing it. */
   readonly mayGrantClaims: (signal: AbortSignal) => Promise<boolean>;
-  /** Returns the node's evidence that it runs an HA VM whose record a restore has lost, or null if it has none. */
-  readonly checkUnrecorded: (id: string, requester: Requester) => Promise<'signed' | 'unverified' | null>;
+  /** Returns true if the node may be running an HA VM that a restore has lost, or has assigned to another node. */
+  readonly mayRunUnassigned: (id: string, requester: Requester) => Promise<boolean>;
+  /** Returns those of `nodes` whose signed copies show that the VM has left them. */
+  readonly findFormerNodes: (id: string, nodes: readonly string[], signal: AbortSignal) => Promise<string[]>;
 };
+/** The requester's own claim, and all claims of the VM. */
+type HeldClaim = { readonly id: string; readonly own: StoredClaim; readonly all: readonly StoredClaim[] };
 
 export const createClaims = (deps: Deps) => {
   const { clock, config, etcd, gate, generation, signal: serviceSignal, store } = deps;
@@ -54,40 +58,47 @@ export const createClaims = (deps: Deps) => {
       );
   };
 
-  /** Checks that a node may acquire a VM's claim, and returns the conditions for `take`. */
-  const requireAssigned = async ({ id, isHeld }: { id: string; isHeld: boolean }, { node, signal }: Requester) => {
+  /** Returns the conditions for `take`, or null if the node may not acquire the VM's claim. */
+  const checkAssigned = async ({ id, isHeld }: { id: string; isHeld: boolean }, { node, signal }: Requester) => {
     const stored = (await store.read(signal)).find('id', id)[0];
+    const conditions = { precondition: stored && store.unchanged(stored.name, stored.modRevision) };
     // After a restore, the adoption can take longer than the lease, or wait for an administrator.
-    const evidence = stored === undefined && isHeld ? await deps.checkUnrecorded(id, { node, signal }) : null;
-    if (evidence !== null) return { isUnverified: evidence === 'unverified' };
-    if (stored?.value.node !== node || (!isHeld && mustStayStopped(stored.value)))
-      throw new AppError('JOB_LEASE_LOST', {
-        message: `this VM must remain stopped or is not assigned to node ${node}`,
-      });
+    if (stored?.value.node !== node)
+      return isHeld && (await deps.mayRunUnassigned(id, { node, signal })) ? conditions : null;
     // A process that is still within its deadline is itself the previous holder, so it does not have to wait.
-    if (!isHeld) await requirePreviousClaimsExpired(stored.name, signal);
-    return { isUnverified: false, precondition: store.unchanged(stored.name, stored.modRevision) };
+    if (isHeld) return conditions;
+    if (mustStayStopped(stored.value)) return null;
+    await requirePreviousClaimsExpired(stored.name, signal);
+    return conditions;
+  };
+
+  const renew = async (held: HeldClaim, requester: Requester): Promise<{ ttlSeconds: number }> => {
+    const renewedSeconds = held.own.isRival
+      ? await renewRival({ ...deps, claims }, held, requester.signal)
+      : await nodeLeases.renewOne({ id: held.id, run: held.own.run }, requester);
+    if (renewedSeconds !== null) return { ttlSeconds: renewedSeconds };
+    throw new AppError('JOB_LEASE_LOST', { message: "the VM's HA lease has expired" });
   };
 
   /** Acquires or renews one claim. */
   const hold = async (
     { id, run, isHeld }: ProcessRef & { readonly isHeld: boolean },
-    { node, signal }: Requester,
+    requester: Requester,
   ): Promise<{ ttlSeconds: number }> => {
+    const { node, signal } = requester;
     for (;;) {
-      const found = await claims.get(id, signal);
-      if (found?.value.node === node && found.value.run === run) {
-        const renewedSeconds = await nodeLeases.renewOne({ id, run }, { node, signal });
-        if (renewedSeconds !== null) return { ttlSeconds: renewedSeconds };
-        throw new AppError('JOB_LEASE_LOST', { message: "the VM's HA lease has expired" });
-      }
-      // Only one process can be within its deadline, so a verified one shows that an unverified claim is false.
-      const mayReplace = isHeld && found?.value.isUnverified === true && found.value.node !== node;
-      if (found !== null && !mayReplace) throw heldByError(found.value.node);
-      const grant = await requireAssigned({ id, isHeld }, { node, signal });
-      if (found !== null && grant.isUnverified) throw heldByError(found.value.node);
-      const request = { ...grant, id, node, run, ttlSeconds, replaces: found?.createRevision };
-      if (await claims.take(request, signal)) return { ttlSeconds };
+      const all = await claims.getAll(id, signal);
+      const own = all.find((claim) => claim.node === node);
+      if (own?.run === run) return renew({ id, own, all }, requester);
+      const [holder] = all;
+      if (holder !== undefined && (!isHeld || own !== undefined)) throw heldByError(holder.node);
+      const conditions = await checkAssigned({ id, isHeld }, requester);
+      if (conditions === null) throw holder === undefined ? notAssignedError(node) : heldByError(holder.node);
+      // Only one honest process can be within its deadline, but the first one to ask need not be that process.
+      const isRival = holder?.isRival === false;
+      if (!(await claims.take({ ...conditions, id, node, run, ttlSeconds, isHeld, isRival }, signal))) continue;
+      if (isRival) deps.logger.warn({ id, nodes: [holder.node, node] }, 'two nodes report that they run one HA VM');
+      return { ttlSeconds };
     }
   };
 
@@ -100,8 +111,8 @@ export const createClaims = (deps: Deps) => {
     { exceptNode, signal }: { readonly exceptNode: string | null; readonly signal: AbortSignal },
   ): Promise<void> => {
     await requirePreviousClaimsExpired(spec.name, signal);
-    const holder = (await claims.get(spec.id, signal))?.value.node;
-    if (holder !== undefined && holder !== exceptNode)
+    const holder = (await claims.getAll(spec.id, signal)).find(({ node }) => node !== exceptNode)?.node;
+    if (holder !== undefined)
       throw vmBusyError(
         `VM ${spec.name} may still be running on node ${holder}, whose HA lease expires within ${ttlSeconds} s unless it is renewed`,
       );
@@ -116,11 +127,31 @@ export const createClaims = (deps: Deps) => {
     list: claims.list,
     unclaimed: claims.unclaimed,
     unclaimedByOthers: claims.unclaimedByOthers,
-    isClaimed: async (id: string, signal: AbortSignal): Promise<boolean> => (await claims.get(id, signal)) !== null,
+    isClaimed: async (id: string, signal: AbortSignal): Promise<boolean> =>
+      (await claims.getAll(id, signal)).length > 0,
     changesAfter: claims.changesAfter,
   };
 };
 export type Claims = ReturnType<typeof createClaims>;
+
+/**
+ * Renews a rival claim, and removes the claims of the nodes that the VM has verifiably left. The rival also gets the
+ * VM's claim once that is free. Returns the TTL in seconds, or null if the rival claim has ended.
+ */
+const renewRival = async (
+  { claims, etcd, findFormerNodes }: Deps & { readonly claims: ReturnType<typeof createClaimsStore> },
+  { id, own, all }: HeldClaim,
+  signal: AbortSignal,
+): Promise<number | null> => {
+  const formerNodes = await findFormerNodes(id, [...new Set(all.map(({ node }) => node))], signal);
+  if (formerNodes.includes(own.node)) return null;
+  const { ttlSeconds } = await etcd.leaseKeepAliveOnce(own.kv.lease, { signal });
+  if (ttlSeconds === 0) return null;
+  for (const { node, kv } of all) if (formerNodes.includes(node)) await claims.remove(kv, signal);
+  if (all.every(({ node, isRival }) => isRival || formerNodes.includes(node)))
+    await claims.take({ id, node: own.node, run: own.run, ttlSeconds, isHeld: true }, signal);
+  return ttlSeconds;
+};
 
 const releaseClaim = async (
   claims: ReturnType<typeof createClaimsStore>,
@@ -128,15 +159,18 @@ const releaseClaim = async (
   { node, signal }: Requester,
 ): Promise<Record<string, never>> => {
   for (;;) {
-    const found = await claims.get(id, signal);
-    if (found?.value.node !== node || found.value.run !== run) return {};
-    if (await claims.remove(id, found.modRevision, signal)) return {};
+    const found = (await claims.getAll(id, signal)).find((claim) => claim.node === node && claim.run === run);
+    if (found === undefined) return {};
+    await claims.remove(found.kv, signal);
   }
 };
 
 /** Returns true if the VM must not start. A superseded start call may still be on its way to the node. */
 const mustStayStopped = ({ desired, task }: VmRecord): boolean =>
   desired === 'stopped' && (task === null || task.isDone || hasTaskTrait(task.kind, 'stopsVm'));
+
+const notAssignedError = (node: string): AppError =>
+  new AppError('JOB_LEASE_LOST', { message: `this VM must remain stopped or is not assigned to node ${node}` });
 
 const heldByError = (node: string): AppError => vmBusyError(`node ${node} holds the HA lease of this VM`);
 

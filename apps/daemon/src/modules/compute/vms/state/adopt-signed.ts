@@ -59,32 +59,8 @@ export const adoptSignedVm = async (
   }
 };
 
-/**
- * Checks whether a running HA VM without a record may keep its claim until it is adopted. A deleted VM may not.
- *
- * @returns `signed` if `node` has a valid copy, and null if the VM gets no claim. `unverified` means that a restore
- *   may have lost the key of the copy. Any node can forge such a copy.
- */
-export const checkUnrecordedHaVm = async (
-  deps: VmsDeps,
-  { id, node }: { readonly id: string; readonly node: string },
-  signal: AbortSignal,
-): Promise<'signed' | 'unverified' | null> => {
-  const [copy] = (await fetchCopies(deps, { id, nodes: [node] }, signal)).copies;
-  if (copy === undefined) return null;
-  const { verified, spec, clusterId } = copy;
-  if (typeof verified !== 'string')
-    return verified.spec.ha && !(await wasDeleted(deps, verified, signal)) ? 'signed' : null;
-  // Another cluster would restart its VM elsewhere when its own claim expires.
-  const mayHaveLostKey = verified === 'invalid-signature' && clusterId === deps.clusterId && deps.generation > 1;
-  if (!mayHaveLostKey || !spec.ha || (await deps.store.wasDeleted(spec, signal))) return null;
-  // A false report must not take the claim of a VM that runs on another node.
-  const nodes = (await locateOnAllNodes(deps, copy, signal)).holders.filter((other) => other !== node);
-  const { copies, unreachable } = await fetchCopies(deps, { id, nodes }, signal);
-  return unreachable.length === 0 && !copies.some(({ status }) => hasProcess(status.state)) ? 'unverified' : null;
-};
-
-const wasDeleted = async ({ store }: VmsDeps, { spec, node, order }: VerifiedVm, signal: AbortSignal) =>
+/** Returns true if the VM was deleted after this copy was signed. */
+export const wasDeleted = async ({ store }: VmsDeps, { spec, node, order }: VerifiedVm, signal: AbortSignal) =>
   (await store.wasDeleted(spec, signal)) || order <= (await store.deletedUpTo.read(node, signal));
 
 const toRecord = ({ generation }: VmsDeps, { verified, status }: TrustedCopy, spec: VmRecord['spec']): VmRecord => {

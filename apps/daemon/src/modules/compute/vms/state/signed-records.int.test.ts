@@ -240,7 +240,7 @@ describe('after a restore', () => {
     await expect(replica.hold('n1', { id: spec.id, run: 'a', isHeld: true })).resolves.toBeDefined();
   });
 
-  it('an HA VM with an unknown key keeps its lease, unless it is from another cluster or runs twice', async () => {
+  it('an HA VM with an unknown key keeps its lease, unless it is from another cluster', async () => {
     const run = (name: string, node: FakeNode, { id = randomUUID() as string, clusterId = 'fake-cluster' } = {}) => {
       const spec = buildSpec({ id, name, ha: true });
       const record: VmRecord = { v: 1, spec, node: node.name, desired: 'running', task: null };
@@ -256,29 +256,10 @@ describe('after a restore', () => {
     await expect.poll(() => listUnmanaged(replica), POLL).toHaveLength(4);
     const hold = (id: string, isHeld: boolean) => replica.hold('n1', { id, run: 'a', isHeld });
     await expect(hold(foreign, true)).rejects.toThrow('not assigned');
-    await expect(hold(twice, true)).rejects.toThrow('not assigned');
+    // The report of n2 may be forged.
+    await expect(hold(twice, true)).resolves.toBeDefined();
     await expect(hold(own, false)).rejects.toThrow('not assigned');
     await expect(hold(own, true)).resolves.toBeDefined();
-  });
-
-  it('a running HA VM with a valid signature takes its lease from a node that has forged a copy', async () => {
-    const spec = buildSpec({ ha: true });
-    const record: VmRecord = { v: 1, spec, node: 'n1', desired: 'running', task: null };
-    const forgedKey = clusterKeyFromBytes(Buffer.alloc(32, 3));
-    const forged = signVm(forgedKey, record, { order: 5n, projectId: null, generation: 1 });
-    runSignedVm(n1, spec).signed = { ...forged, clusterId: 'fake-cluster' };
-    const replica = start(2);
-    await expect.poll(() => listUnmanaged(replica), POLL).toHaveLength(1);
-    const process = { id: spec.id, run: 'a' };
-    const hold = (node: string, isHeld = true) => replica.hold(node, { ...process, isHeld });
-    await hold('n1');
-    await expect(hold('n2')).rejects.toThrow('not assigned');
-    runSignedVm(n2, spec);
-    await expect(hold('n2', false)).rejects.toMatchObject({ code: 'VM_BUSY' });
-    await hold('n2');
-    await expect(hold('n1')).rejects.toThrow('node n2 holds the HA lease');
-    expect(await replica.renew('n1', [process])).toEqual({ renewed: [] });
-    expect(await replica.renew('n2', [process])).toMatchObject({ renewed: [{ id: spec.id }] });
   });
 
   it('neither project gets a VM whose move was signed with an unknown key', async () => {

@@ -1,0 +1,88 @@
+/** Tests two nodes that both report a running HA VM after a restore, against real etcd and with fake nodes. */
+import { randomUUID } from 'node:crypto';
+import type { VmSpec } from '@quorate/core/compute/vm';
+import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { clusterKeyFromBytes } from '@quorate/pki/secret-cipher';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { createResources } from '../../../../platform/resources/resource-store';
+import { createVmsStore, type VmRecord } from '../../definitions/vm';
+import { createClaimsStore } from '../leases/claims-store';
+import { type FakeNode, fakeNode, runSignedVm, startReplica } from '../testing/fake-nodes';
+import { signVm } from './vm-signature';
+
+const { signal } = new AbortController();
+const POLL = { timeout: 45_000, interval: 20 };
+
+let server: TestEtcd;
+let attacker: FakeNode;
+let host: FakeNode;
+let spec: VmSpec;
+beforeAll(async () => {
+  server = await startTestEtcd({ address: '127.0.52.162' });
+});
+afterAll(() => server?.stop());
+beforeEach(async () => {
+  await server.clear();
+  attacker = fakeNode('n1');
+  host = fakeNode('n2');
+  spec = {
+    ...{ id: randomUUID(), name: 'web', project: 'default', cpus: 1, memoryBytes: 2 ** 28, iso: null, seed: null },
+    ...{ disks: [], nics: [], ha: true, startOrder: 100, snapshots: [], createdAt: '', createdBy: 'ada' },
+  };
+});
+
+const vms = () => createVmsStore(createResources({ etcd: server.client }));
+const claims = () => createClaimsStore(server.client);
+const readNode = async () => (await vms().read(signal)).get('web')?.value.node;
+const buildRecord = ({ name }: FakeNode): VmRecord => ({ v: 1, spec, node: name, desired: 'running', task: null });
+const runWithUnknownKey = (node: FakeNode): void => {
+  const key = clusterKeyFromBytes(Buffer.alloc(32, 3));
+  const signed = signVm(key, buildRecord(node), { order: 5n, projectId: null, generation: 1 });
+  runSignedVm(node, spec).signed = { ...signed, clusterId: 'fake-cluster' };
+};
+const startRestored = () => {
+  const replica = startReplica(server.client, { nodes: [attacker, host], generation: 2, fenceOffset: 10n ** 9n });
+  const hold = ({ name }: FakeNode) => replica.hold(name, { id: spec.id, run: name, isHeld: true });
+  return { replica, hold };
+};
+
+describe('after a restore, a node that asks first for the lease of a running HA VM', () => {
+  it.each(['lost', 'restored'])('loses it to a newer signed copy (%s record)', async (record) => {
+    if (record === 'restored') await server.client.txn({ compares: [], then: [vms().put(buildRecord(attacker))] });
+    runSignedVm(attacker, spec, { order: 1_000_000n });
+    runSignedVm(host, spec, { order: 2_000_000n });
+    host.isAlive = false;
+    const { replica, hold } = startRestored();
+    await expect.poll(async () => (await vms().read(signal)).get('web')?.value.generation, POLL).toBe(2);
+    await hold(attacker);
+
+    host.isAlive = true;
+    await hold(host);
+    replica.reconnect(host);
+    await expect.poll(readNode, POLL).toBe('n2');
+    const renewAndReadHolder = () => hold(host).then(async () => (await claims().get(spec.id, signal))?.value.node);
+    await expect.poll(renewAndReadHolder, POLL).toBe('n2');
+    await expect(hold(attacker)).rejects.toThrow('node n2 holds the HA lease');
+    expect(await replica.renew('n2', [{ id: spec.id, run: 'n2' }])).toMatchObject({ renewed: [{ id: spec.id }] });
+  });
+
+  it.each([
+    ['a forged copy', 'a signed VM', runWithUnknownKey, (node: FakeNode) => void runSignedVm(node, spec)],
+    ['a forged copy', 'a VM whose key is lost', runWithUnknownKey, runWithUnknownKey],
+    ['an old copy', 'a VM whose key is lost', (node: FakeNode) => void runSignedVm(node, spec), runWithUnknownKey],
+  ])('cannot use %s to stop %s, or to start it twice', async (_copy, _vm, runOnAttacker, runOnHost) => {
+    runOnAttacker(attacker);
+    runOnHost(host);
+    const { replica, hold } = startRestored();
+    for (const node of [attacker, host, attacker, host]) await hold(node);
+    await expect.poll(async () => (await replica.vms.listUnmanaged(signal)).items.length, POLL).toBeGreaterThan(0);
+
+    // The attacker's claim ends, and the rival claim alone must exclude a new process.
+    await server.client.leaseRevoke((await claims().get(spec.id, signal))?.lease ?? 0n);
+    const newProcess = { id: spec.id, run: 'new' };
+    await expect(replica.hold('n1', { ...newProcess, isHeld: false })).rejects.toThrow('node n2 holds the HA lease');
+    expect(await claims().take({ ...newProcess, node: 'n1', ttlSeconds: 30 }, signal)).toBe(false);
+    await hold(host);
+    expect((await claims().get(spec.id, signal))?.value.node).toBe('n2');
+  });
+});
