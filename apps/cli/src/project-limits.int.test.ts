@@ -231,6 +231,9 @@ describe.skipIf(installedQemu === null || installedRestic === null)('a project',
     await expectRejected(`still contains VM backups (${backupId})`, ['project delete shop --yes']);
     expect(await run(`vm backup delete ${backupId} --yes`)).toContain('It can be undeleted until');
     await expectRejected('deleted VM backups in their recovery period', ['project delete shop --yes']);
+    const { backups: deleted } = await readJson('vm backup list --deleted');
+    const { recoverableUntil } = deleted.find(({ id }: { id: string }) => id === backupId);
+    await expectRejected(`The last period ends at ${recoverableUntil}.`, ['project delete shop --yes']);
     await run(`vm backup undelete ${backupId}`);
     await run(`vm backup delete ${backupId} --yes`);
     const purgeOverNetwork = await fetch(`http://${ADDRESS}:8080/trpc/vmBackups.purge`, {

@@ -211,9 +211,16 @@ export const DeleteVmBackupInputSchema = OneVmBackupSchema.extend({
 });
 export type DeleteVmBackupInput = z.output<typeof DeleteVmBackupInputSchema>;
 
-/** Explains why a project, a pool or a node is still in use after its backups were deleted. */
-export const DELETED_BACKUPS_HINT =
-  'Deleted backups stay until their recovery period ends, unless root on a replica runs "quorated backup purge".';
+/**
+ * Explains why, and until when, a project, a pool or a node is still in use after its backups were deleted.
+ *
+ * @param deadlinesMs - The end of each backup's recovery period in Unix milliseconds, or 0 if it has none.
+ */
+export const getDeletedBackupsHint = (deadlinesMs: readonly number[]): string => {
+  const lastMs = deadlinesMs.reduce((latestMs, deadlineMs) => Math.max(latestMs, deadlineMs), 0);
+  const end = lastMs === 0 ? '' : ` The last period ends at ${new Date(lastMs).toISOString()}.`;
+  return `Deleted backups are removed within a day after their recovery period ends.${end} To remove them earlier, list them with "quorate vm backup list --deleted", and run "quorated backup purge ID" as root on a replica.`;
+};
 
 /** The repository whose next prune frees the space of a backup that root has removed. */
 export const PurgeVmBackupOutputSchema = z.object({ id: z.string(), repository: z.string() });

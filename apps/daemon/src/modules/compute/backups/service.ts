@@ -83,7 +83,10 @@ export const createVmBackupsService = (context: VmBackupsContext, services: VmBa
       await prepareRepository(deps, { project, place }, signal);
     },
     /** Returns the backups that are reachable only through this node. */
-    backupsOn: async (node: string, signal: AbortSignal): Promise<readonly Pick<VmBackup, 'vm'>[]> => {
+    backupsOn: async (
+      node: string,
+      signal: AbortSignal,
+    ): Promise<readonly Pick<VmBackup, 'vm' | 'recoverableUntil'>[]> => {
       const shared = (await deps.pools.known(signal)).flatMap(({ place, isShared }) => (isShared ? [place.name] : []));
       const lists = await Promise.all([false, true].map((deleted) => api.list({ deleted }, signal)));
       return lists.flatMap((list) => findBackupsOnlyOnNode(node, list, shared));

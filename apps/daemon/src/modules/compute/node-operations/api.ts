@@ -11,7 +11,7 @@ import {
   type RemoveNodeOutput,
   type SetNodeTrustInput,
 } from '@quorate/core/api/nodes';
-import { DELETED_BACKUPS_HINT } from '@quorate/core/api/vm-backups';
+import { getDeletedBackupsHint } from '@quorate/core/api/vm-backups';
 import { nodeCalls } from '@quorate/core/compute/node-wire';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { EventType } from '@quorate/core/events/event';
@@ -194,7 +194,9 @@ const requireEmpty = async (
   { name, vms }: { readonly name: string; readonly vms: readonly string[] },
   signal: AbortSignal,
 ) => {
-  const backedUp = [...new Set((await backupsOn(name, signal)).map(({ vm }) => vm))];
+  const backups = await backupsOn(name, signal);
+  const backedUp = [...new Set(backups.map(({ vm }) => vm))];
+  const deadlinesMs = backups.map(({ recoverableUntil }) => (recoverableUntil ? Date.parse(recoverableUntil) : 0));
   const found = [
     {
       names: vms,
@@ -204,7 +206,7 @@ const requireEmpty = async (
     {
       names: backedUp,
       problem: `node ${name} stores the only copy of backups of these VMs`,
-      remedy: `Create new VM backups in another location, then delete the backups on this node (see "quorate vm backup list"). ${DELETED_BACKUPS_HINT}`,
+      remedy: `Create new VM backups in another location, then delete the backups on this node (see "quorate vm backup list"). ${getDeletedBackupsHint(deadlinesMs)}`,
     },
     {
       names: await imagesOnlyOn(name, signal),

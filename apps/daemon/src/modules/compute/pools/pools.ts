@@ -9,7 +9,7 @@ import {
   poolKind,
   type UpdatePoolInput,
 } from '@quorate/core/api/pools';
-import { DELETED_BACKUPS_HINT } from '@quorate/core/api/vm-backups';
+import { getDeletedBackupsHint } from '@quorate/core/api/vm-backups';
 import { findForeignSettings, POOL_TYPES } from '@quorate/core/compute/pool-types';
 import { getOwnedVolumes } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -195,16 +195,18 @@ const requireUnused = async (
       message: `storage pool ${name} contains the disks of ${formatNames(users)}`,
       data: { vms: users },
     });
-  const backedUpVms = (await deps.backups.all(signal)).flatMap(({ value: { place: location, vm } }) =>
-    location.kind === 'node' && location.pool.name === name && nodes?.includes(location.node) !== false
-      ? [vm.name]
-      : [],
-  );
-  if (backedUpVms.length > 0)
+  const backups = (await deps.backups.all(signal))
+    .map(({ value }) => value)
+    .filter(({ place }) => place.kind === 'node' && place.pool.name === name && nodes?.includes(place.node) !== false);
+  if (backups.length > 0) {
+    const areDeleted = backups.every(({ phase }) => phase === 'deleted');
+    const vmNames = formatNames([...new Set(backups.map(({ vm }) => vm.name))]);
+    const hint = getDeletedBackupsHint(backups.map(({ recoverableUntilMs }) => recoverableUntilMs ?? 0));
     throw new AppError('IN_USE', {
-      message: `storage pool ${name} contains backups of ${formatNames([...new Set(backedUpVms)])}`,
-      hint: `Delete the backups first. ${DELETED_BACKUPS_HINT}`,
+      message: `storage pool ${name} contains ${areDeleted ? 'deleted backups' : 'backups'} of ${vmNames}`,
+      hint: areDeleted ? hint : `Delete the backups first. ${hint}`,
     });
+  }
   const images = await findImagesOnlyIn(
     deps,
     ({ pool, node }) => pool === name && (nodes === null || (node !== null && nodes.includes(node))),

@@ -2,7 +2,7 @@
 
 import { imageFileName } from '@quorate/core/api/images';
 import { networkKind } from '@quorate/core/api/networks';
-import { DELETED_BACKUPS_HINT } from '@quorate/core/api/vm-backups';
+import { getDeletedBackupsHint } from '@quorate/core/api/vm-backups';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Compare } from '@quorate/etcd/api';
 import type { Resources } from '../../../platform/resources/resource-store';
@@ -56,10 +56,11 @@ export const requireEmpty = async (resources: Resources, project: string, signal
         .filter((name) => name.endsWith(imageFileName(`@${project}`))),
     },
   ].filter(({ names }) => names.length > 0);
+  const backupsHint = getDeletedBackupsHint(ownBackups.map(({ recoverableUntilMs }) => recoverableUntilMs ?? 0));
   if (contents.length > 0)
     throw new AppError('IN_USE', {
       message: `project ${project} still contains ${contents.map(({ noun, names }) => `${noun} (${formatNames(names)})`).join(', ')}`,
-      hint: `Delete these resources first. Only an empty project can be deleted.${ownBackups.length > 0 ? ` ${DELETED_BACKUPS_HINT}` : ''}`,
+      hint: `Delete these resources first. Only an empty project can be deleted.${ownBackups.length > 0 ? ` ${backupsHint}` : ''}`,
     });
   const keys = [...kinds.map(({ kind }) => keysForResource(kind.plural)), keysForKind('compute/vm-backups'), FILES];
   return keys.map(({ prefix }) => ({ kind: 'none-created-after', prefix, revision }));
