@@ -37,10 +37,12 @@ let directory: string;
 let socket: AdminSocket;
 let preview: BackupPolicyPreview;
 let requests: unknown[];
+let kitProblem: 'never' | null;
 beforeEach(async () => {
   directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
   requests = [];
   preview = noRemovals;
+  kitProblem = 'never';
   const recordChange = async (input: object) => {
     requests.push(input);
     const after: BackupPolicy = {
@@ -60,7 +62,9 @@ beforeEach(async () => {
     reset: recordChange,
   };
   const local = { restart: () => undefined, state: () => ({}) as never };
-  socket = await createAdminSocket({ services: () => fakeServices({ backupPolicy }), local, logger: silentLogger });
+  const recoveryKit = { ...fakeServices().recoveryKit, state: async () => ({ last: null, problem: kitProblem }) };
+  const services = () => fakeServices({ backupPolicy, recoveryKit });
+  socket = await createAdminSocket({ services, local, logger: silentLogger });
   await socket.listen(path.join(directory, 's'));
 });
 afterEach(async () => {
@@ -111,6 +115,17 @@ it('sets the backup destinations and reads the S3 secret from standard input', a
     { s3: null },
   ]);
   expect(requests[1]).not.toHaveProperty('dir');
+});
+
+it('uses a new bucket only after a recovery kit has been saved, but previews it without one', async () => {
+  const s3 = ['--s3-endpoint', 'https://s3.example.com', '--s3-bucket', 'acme', '--s3-access-key-id', 'AK'];
+  const setUp = (...more: string[]) => quorate(['set', ...s3, '--s3-secret-stdin', ...more], { input: 'secret\n' });
+  expect(await setUp('--dry-run')).toMatchObject({ status: 0 });
+  expect((await setUp()).err).toContain('no recovery kit has been saved');
+  expect(requests).toEqual([]);
+  kitProblem = null;
+  expect(await setUp()).toMatchObject({ status: 0 });
+  expect(requests).toMatchObject([{ s3: { bucket: 'acme' } }]);
 });
 
 it.each([

@@ -21,7 +21,7 @@ import { startLoadBalancersService } from './load-balancers/service';
 import { startNetworksService } from './networks/service';
 import { createNodesApi } from './node-operations/api';
 import { watchDepartures } from './node-operations/departed-replicas';
-import { type NodesService, startNodesService } from './nodes/service';
+import { createNodeCache, type NodesService, startNodesService } from './nodes/service';
 import { storagePoolScanKind, withDirectoryScans } from './pools/jobs/storage-pool-scan';
 import { createPoolsService } from './pools/service';
 import { startHistoryTrimming } from './projects/history';
@@ -91,6 +91,7 @@ const startVmServices = (
   const backups = createVmBackupsService(context, {
     links: trustedLinks,
     nodes: nodes.all,
+    nodeCache: createNodeCache(nodes.store, context.generation),
     pools,
     policy: snapshots.vmBackupSettings,
     queue,

@@ -321,11 +321,11 @@ export const runCopyJob = async (deps: BackupsDeps, request: CopyVmBackupInput, 
   const { node, access: to } = repository;
   const writeSnapshot: NewBackup['writeSnapshot'] = async ({ readData }) => {
     onProgress({ percent: null, message: `copying the backup to ${describeLocation(target.place)}` });
-    const copy = await withNodeAccess(deps, { repository: source, node, permission: 'read', run }, (from) =>
+    const copy = await withNodeAccess(deps, { repository: source, node, permission: 'read', run }, (from, useSignal) =>
       deps.links.call(
         { node, call: repositoryCalls.copy },
         { from, to, snapshotId: content.snapshotId, readData },
-        { signal, onProgress },
+        { signal: useSignal, onProgress },
       ),
     );
     if (copy.treeId === content.treeId) return { vm, wasRunning, content: { ...content, snapshotId: copy.id } };

@@ -21,7 +21,8 @@ import { purgeBackup, removeExpiredBackups, undeleteBackup } from './deleted-bac
 import type { BackupsDeps } from './deps';
 import { completeBackup, deleteBackup, recoverBackup } from './maintenance';
 import { encryptManifest, encryptPassword } from './manifest';
-import { openRepository } from './repositories';
+import { getRepository, locateRepository, openRepository } from './repositories';
+import { scanBackups } from './scan';
 import { createBackupRecord } from './testing/backup-record';
 
 type Call = { readonly call: { readonly name: string } };
@@ -138,6 +139,40 @@ it('keeps a deleted backup for as long as an unmanaged VM is being restored from
   await expect(purgeBackup(deps, id, mutation)).rejects.toMatchObject({ code: 'IN_USE' });
   state.isNeeded = false;
   expect(await pruneAfter(1)).toEqual([undefined, false]);
+});
+
+it('lets a scan list a backup with a deletion marker as deleted, with the deadline of the marker', async () => {
+  const { id, deps, state } = await setUp();
+  const untilMs = state.nowMs + 7 * DAY_MS;
+  const { vm, place, content } = createBackupRecord(1);
+  const address = { project: 'default', lineage: '', place };
+  const { id: repositoryId } = await locateRepository(deps, address, signal);
+  const repository = { ...(await getRepository(deps, REPOSITORY, signal)), id: repositoryId };
+  const then = [deps.store.remove(id), deps.repositories.put(repositoryId, repository)];
+  await server.client.txn({ compares: [], then }, { signal });
+  state.nowMs += 3 * DAY_MS;
+  const snapshots = [{ id: content?.snapshotId, treeId: content?.treeId }];
+  const enqueue = vi.fn(async () => undefined);
+  const scanDeps = {
+    ...deps,
+    resources: createResources({ etcd: server.client }),
+    events: { toPut: async () => ({ kind: 'delete', key: 'event' }) },
+    pools: { known: async () => [] },
+    suspension: { lineage: async () => ({ lineage: '', former: [] }) },
+    queue: { jobFactory: { enqueue } },
+    links: {
+      ...deps.links,
+      call: async (...args: Parameters<BackupsDeps['links']['call']>) => ({
+        ...((await deps.links.call(...args)) as object),
+        names: [],
+        snapshots,
+      }),
+    },
+  } as unknown as BackupsDeps;
+  const result = await scanBackups(scanDeps, { acceptProject: vm.project }, { ...run, progress: () => undefined });
+  expect(result).toMatchObject({ found: 0, ignored: 0, errors: [] });
+  expect((await deps.store.get(id, signal))?.value).toMatchObject({ phase: 'deleted', recoverableUntilMs: untilMs });
+  expect(enqueue).toHaveBeenCalledWith(expect.objectContaining({ kind: 'vm.backup-prune' }), expect.anything());
 });
 
 it('lets root remove a deleted backup early, but not a listed one', async () => {

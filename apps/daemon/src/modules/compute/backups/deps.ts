@@ -9,7 +9,7 @@ import type { WithJobsStores } from '../../jobs/stores';
 import type { VmsStore } from '../definitions/vm';
 import type { RepositoriesStore, VmBackupsStore } from '../definitions/vm-backup';
 import type { VmBackupIndex } from '../definitions/vm-backup-index';
-import type { NodesService } from '../nodes/service';
+import type { NodeCache, NodesService } from '../nodes/service';
 import type { PoolsService } from '../pools/service';
 import type { NodeQueue } from './node-queue';
 
@@ -33,6 +33,7 @@ export type VmBackupsContext = Pick<
 export type VmBackupsServiceDeps = {
   readonly links: NodeLinks;
   readonly nodes: NodesService['all'];
+  readonly nodeCache: NodeCache;
   readonly pools: Pick<PoolsService, 'getFreeBytes' | 'known'>;
   /** The retention rules and the object store of cluster backups, which also apply to VM backups. */
   readonly policy: SnapshotService['vmBackupSettings'];

@@ -11,7 +11,7 @@ import { findMissingCapabilities } from '@quorate/core/compute/capabilities';
 import { fileRestoreCalls } from '@quorate/core/compute/file-restore-calls';
 import type { GuestListing } from '@quorate/core/compute/guest-files';
 import { isDataLoss } from '@quorate/core/compute/repository-calls';
-import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { readBudgetedProject } from '../admission/record-budgets';
 import type { StoredVmBackup } from '../definitions/vm-backup';
@@ -22,8 +22,14 @@ import { findCompleteBackup } from './maintenance';
 import { listReaderNodes } from './reader-nodes';
 import { type OpenRepository, openRepository, withNodeAccess } from './repositories';
 
-/** `touch` postpones the end of the node's access to the repository. */
-type Session = { readonly node: string; readonly session: string; readonly touch: () => void };
+type Session = {
+  readonly node: string;
+  readonly session: string;
+  /** Postpones the end of the node's access to the repository. */
+  readonly touch: () => void;
+  /** Aborts with `FILE_RESTORE_ENDED` if the node has lost its access. The node's responses then no longer count. */
+  readonly revoked: AbortSignal;
+};
 /** A listing is kept until a request has received it, or until it expires. */
 type PendingListing = { readonly id: string; readonly listing: Promise<GuestListing>; readonly expiresAtMs: number };
 /** `sizeBytes` is null for the archive of a directory. `content` throws if it is incomplete. */
@@ -40,8 +46,8 @@ export type VmBackupFiles = {
 };
 
 const MAX_NODES = 3;
-/** These errors concern one node, so another node is tried. */
-const NODE_ERRORS = ['NODE_UNSCHEDULABLE', 'NODE_UNREACHABLE', 'POOL_FULL', 'LIBGUESTFS_MISSING'];
+/** These errors concern one node, so another node is tried. `CONFLICT` means that the node has lost its access. */
+const NODE_ERRORS = ['CONFLICT', 'NODE_UNSCHEDULABLE', 'NODE_UNREACHABLE', 'POOL_FULL', 'LIBGUESTFS_MISSING'];
 /** Clients and proxies wait longer than this for a response. */
 const BROWSE_WAIT_MS = 15_000;
 const UNCLAIMED_RESULT_MS = 30_000;
@@ -92,14 +98,18 @@ const runSession = async (deps: BackupsDeps, record: StoredVmBackup, onReady: (s
     const message = `node ${node} did not open the backup in time`;
     const idleTimer = setTimeout(() => idle.abort(new AppError('NODE_UNREACHABLE', { message })), MAX_IDLE_MS).unref();
     try {
-      return await withNodeAccess(deps, { repository, node, permission: 'read', run }, async (access) => {
+      const grant = { repository, node, permission: 'read', run, readerOf: record.vm } as const;
+      return await withNodeAccess(deps, grant, async (access, accessSignal) => {
         const session = randomUUID();
         const input = { ...request, session, repository: access };
-        const sessionSignal = AbortSignal.any([signal, idle.signal]);
+        const sessionSignal = AbortSignal.any([accessSignal, idle.signal]);
         const stream = await deps.links.open({ node, stream: fileRestoreCalls.session }, input, sessionSignal);
-        onReady({ node, session, touch: () => void idleTimer.refresh() });
+        const revocation = new AbortController();
+        onReady({ node, session, touch: () => void idleTimer.refresh(), revoked: revocation.signal });
         // The requests that are in progress report why a session has failed.
-        await finished(stream).catch(() => undefined);
+        await raceAbort(finished(stream), accessSignal).catch(() => undefined);
+        if (accessSignal.aborted)
+          revocation.abort(new AppError('FILE_RESTORE_ENDED', { message: toAppError(accessSignal.reason).message }));
       });
     } catch (error) {
       const remedy = 'Wait for the downloads from other backups to finish.';
@@ -164,8 +174,10 @@ async function* requireSize(stream: Duplex, sizeBytes: number | null, touch: () 
 export const createVmBackupFiles = (deps: BackupsDeps): VmBackupFiles => {
   const withSession = createSessionRunner(deps);
   const pending = new Map<string, PendingListing>();
-  const list = ({ node, session }: Session, page: Omit<BrowseVmBackupInput, 'id'>, signal: AbortSignal) =>
-    deps.links.call({ node, call: fileRestoreCalls.list }, { ...page, session }, { signal });
+  const list = ({ node, session, revoked }: Session, page: Omit<BrowseVmBackupInput, 'id'>, signal: AbortSignal) => {
+    const options = { signal: AbortSignal.any([signal, revoked]) };
+    return deps.links.call({ node, call: fileRestoreCalls.list }, { ...page, session }, options);
+  };
   const startListing = (record: StoredVmBackup, { id, ...page }: BrowseVmBackupInput, key: string) => {
     if ([...pending.values()].filter((entry) => entry.id === id).length >= MAX_PENDING_LISTINGS)
       throw new AppError('RATE_LIMITED', { message: `too many listings of VM backup ${id} are in progress` });
@@ -196,10 +208,11 @@ export const createVmBackupFiles = (deps: BackupsDeps): VmBackupFiles => {
     open: async ({ id, path }, signal) => {
       const record = await findCompleteBackup(deps, id, signal);
       return withSession(record, signal, async (ready) => {
-        const { node, session, touch } = ready;
+        const { node, session, touch, revoked } = ready;
         const { kind, files } = await list(ready, { path, limit: 1 }, signal);
         const sizeBytes = kind === 'file' ? (files[0]?.sizeBytes ?? 0) : null;
-        const stream = await deps.links.open({ node, stream: fileRestoreCalls.read }, { session, path }, signal);
+        const readSignal = AbortSignal.any([signal, revoked]);
+        const stream = await deps.links.open({ node, stream: fileRestoreCalls.read }, { session, path }, readSignal);
         const readContent = async function* () {
           try {
             yield* requireSize(stream, sizeBytes, touch);

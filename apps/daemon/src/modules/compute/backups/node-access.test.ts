@@ -1,7 +1,8 @@
 // Tests which hosts get a repository's secrets, and when a node loses its access.
 import { PassThrough } from 'node:stream';
-import { repositoryCalls } from '@quorate/core/compute/repository-calls';
+import { repositoryCalls, repositoryStreams } from '@quorate/core/compute/repository-calls';
 import { AppError } from '@quorate/core/errors/app-error';
+import { createLatch } from '@quorate/kit/abort';
 import { describe, expect, it, vi } from 'vitest';
 import type { StoredVmBackup } from '../definitions/vm-backup';
 import { THIS_REPLICA } from '../trusted-hosts/choose-host';
@@ -10,6 +11,7 @@ import type { BackupsDeps } from './deps';
 import { listReaderNodes } from './reader-nodes';
 import { type OpenRepository, withNodeAccess } from './repositories';
 import { createRepositoryLinks } from './repository-links';
+import { createFakeCaches } from './testing/fake-caches';
 
 const READY_NODE = { state: 'ready', isAlive: true, qemuVersion: '7.2.22' };
 const { signal } = new AbortController();
@@ -17,6 +19,7 @@ const password = 'p'.repeat(64);
 const pool = { name: 'local', type: 'dir', path: null } as const;
 const destination = { kind: 'pool', pool, name: 'default', storageNode: 'storage' } as const;
 const repository = { destination, password, repositoryId: 'id' };
+const LOST_ACCESS = { code: 'CONFLICT', data: { isFinal: false } };
 
 /** Returns the links, and everything that was sent to each node. */
 const createLinks = () => {
@@ -41,6 +44,28 @@ describe('the links of the backup service', () => {
     const pruning = links.call({ node: 'storage', call: repositoryCalls.prune }, { repository }, { signal });
     await expect(pruning).rejects.toMatchObject({ code: 'FORBIDDEN' });
     expect(sent).toEqual({});
+  });
+
+  it('cancel a prune and its grant when the node loses its trust', async () => {
+    const { deps, change, countListeners } = createFakeCaches({ trusted: ['other'] });
+    const grant = new PassThrough();
+    const started = createLatch<AbortSignal>();
+    const links = {
+      open: async (to: { readonly stream: unknown }) =>
+        to.stream === repositoryStreams.grant ? grant : new PassThrough(),
+      call: async (to: { readonly call: unknown }, _input: unknown, options: { readonly signal: AbortSignal }) => {
+        if (to.call !== repositoryCalls.prune) return {};
+        started.resolve(options.signal);
+        return createLatch().wait(options.signal);
+      },
+    };
+    const { call } = createRepositoryLinks({ ...deps, links: links as never, findPassword: async () => null });
+    const pruning = call({ node: 'other', call: repositoryCalls.prune }, { repository }, { signal });
+    const failure = expect(pruning).rejects.toMatchObject(LOST_ACCESS);
+    const pruneSignal = await started.wait(signal);
+    await change({ trusted: [] });
+    expect([pruneSignal.aborted, grant.writableEnded, countListeners()]).toEqual([true, true, 0]);
+    await failure;
   });
 
   it('give no password to the node that only stores a repository', async () => {
@@ -68,6 +93,39 @@ describe('the nodes that may verify or browse a backup', () => {
     const deps = { nodes: async () => nodes, vms: { read: async () => ({ find }) } } as unknown as BackupsDeps;
     const found = await listReaderNodes(deps, { vm: { id: 'id', project: 'shop' } } as StoredVmBackup, signal);
     expect(found.nodes.map(({ name }) => name)).toEqual(expected);
+  });
+});
+
+describe('the access to a repository in a bucket', () => {
+  /** The repository was opened while the node `other` was trusted. */
+  const setUp = (node: string, trusted: string[]) => {
+    const { deps: caches, change } = createFakeCaches({ trusted });
+    const open = vi.fn(async () => new PassThrough());
+    const deps = {
+      ...caches,
+      clock: { sleep: (_ms: number, sleepSignal: AbortSignal) => createLatch().wait(sleepSignal) },
+      clusterKey: () => ({ cipher: { decrypt: (text: string) => text } }),
+      repositories: { get: async () => ({ value: { project: 'shop', password } }) },
+      links: { open, call: async () => ({}) },
+    } as unknown as BackupsDeps;
+    const opened = { destination: { kind: 's3' }, node: 'other', directNodes: ['other'] } as unknown as OpenRepository;
+    const request = { repository: opened, node, permission: 'read', run: { signal, log: vi.fn() } } as const;
+    const use = vi.fn((_access: unknown, useSignal: AbortSignal) => createLatch().wait(useSignal));
+    return { change, open, use, result: withNodeAccess(deps, request, use) };
+  };
+
+  it.each(['other', 'own'])('ends for %s when the host with the key loses its trust', async (node) => {
+    const { change, use, result } = setUp(node, ['other']);
+    const failure = expect(result).rejects.toMatchObject(LOST_ACCESS);
+    await vi.waitFor(() => expect(use).toHaveBeenCalled());
+    await change({ trusted: [] });
+    await failure;
+  });
+
+  it.each(['other', 'own'])('sends no key for %s if the trust ended while the job was waiting', async (node) => {
+    const { open, use, result } = setUp(node, []);
+    await expect(result).rejects.toMatchObject(LOST_ACCESS);
+    expect([open.mock.calls, use.mock.calls]).toEqual([[], []]);
   });
 });
 

@@ -1,22 +1,30 @@
 /** Decides which nodes may verify or browse a backup. Such a node can read every backup in the repository. */
-import { isInService } from '@quorate/core/compute/node';
+import { isInService, type NodeInfo } from '@quorate/core/compute/node';
 import type { StoredVmBackup } from '../definitions/vm-backup';
 import { isTrustedNode } from '../trusted-hosts/choose-host';
 import type { BackupsDeps } from './deps';
 
-/**
- * Returns the ready nodes with QEMU that are trusted or have the backup's VM, and the name of the VM's node. A VM that
- * has moved to another project gives its node no access to the repositories of the former project.
- */
+export type BackedUpVm = Pick<StoredVmBackup['vm'], 'id' | 'project'>;
+
+/** A VM that has moved to another project gives its node no access to the repositories of the former project. */
+export const findVmNode = (cache: BackupsDeps['vms']['cache'], vm: BackedUpVm): string | undefined => {
+  const current = cache.find('id', vm.id)[0]?.value;
+  return current?.spec.project === vm.project ? current.node : undefined;
+};
+
+/** `vmNode` is the result of `findVmNode`. */
+export const mayRead = (node: NodeInfo, vmNode: string | undefined): boolean =>
+  isTrustedNode(node) || node.name === vmNode;
+
+/** Returns the ready nodes with QEMU that are trusted or have the backup's VM, and the name of the VM's node. */
 export const listReaderNodes = async (
   deps: Pick<BackupsDeps, 'nodes' | 'vms'>,
   { vm }: Pick<StoredVmBackup, 'vm'>,
   signal: AbortSignal,
 ) => {
-  const current = (await deps.vms.read(signal)).find('id', vm.id)[0]?.value;
-  const vmNode = current?.spec.project === vm.project ? current.node : undefined;
+  const vmNode = findVmNode(await deps.vms.read(signal), vm);
   const nodes = (await deps.nodes(signal))
     .filter((node) => isInService(node) && node.qemuVersion !== null)
-    .filter((node) => isTrustedNode(node) || node.name === vmNode);
+    .filter((node) => mayRead(node, vmNode));
   return { nodes, vmNode };
 };

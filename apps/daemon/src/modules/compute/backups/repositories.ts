@@ -13,10 +13,11 @@ import { commit } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
 import type { RepositoryRecord } from '../definitions/vm-backup';
 import { chooseTrustedHost, isTrustedNode } from '../trusted-hosts/choose-host';
-import { removeStaleLocksFor, watchVmOnNode } from './access-watch';
+import { removeStaleLocksFor, watchReader, watchTrust, watchVmOnNode } from './access-watch';
 import type { BackupsDeps } from './deps';
 import { claimLocation, getBucket, getPool, listNodesOfPool, locationExists, noAccessError } from './locations';
 import { decryptPassword, encryptPassword, getPasswordFileName, PASSWORD_PREFIX } from './manifest';
+import type { BackedUpVm } from './reader-nodes';
 
 export type RepositoryAddress = Pick<RepositoryRecord, 'lineage' | 'place' | 'project'>;
 
@@ -323,17 +324,21 @@ type NodeAccess = {
   readonly run: Pick<JobRun, 'log' | 'signal'>;
   /** The ID of a VM on `node`. The access ends early if the node loses this VM. */
   readonly vmId?: string;
+  /** The VM whose backup `node` verifies or browses. The access ends early if the node may no longer do that. */
+  readonly readerOf?: BackedUpVm;
 };
 
 /**
  * Runs `use` with the access for a call to `node`. Unless that node has the repository's pool or is trusted with the
  * bucket, it gets a connection to another host that enforces `permission`, and that closes when `use` ends.
  *
- * @param use - Its signal also aborts if the node loses the VM. It runs again if the password was outdated.
+ * @param use - It must observe its signal. It runs again if the password was outdated.
+ * @throws AppError A retryable `CONFLICT` if the node loses its reason for the access, or if the host that uses the
+ *   bucket's key loses its trust. Either can have happened since the repository was opened.
  */
 export const withNodeAccess = async <T>(
   deps: BackupsDeps,
-  { repository, node, permission, run, vmId }: NodeAccess,
+  { repository, node, permission, run, vmId, readerOf }: NodeAccess,
   use: (access: RepositoryAccess, signal: AbortSignal) => Promise<T>,
 ): Promise<T> => {
   const { storageNode: server = repository.node, ...destination } = repository.destination;
@@ -355,11 +360,19 @@ export const withNodeAccess = async <T>(
     }
   };
   try {
+    const isDirect = repository.directNodes.includes(node);
     if (vmId !== undefined) watchVmOnNode(deps, { vmId, node }, ended);
-    if (repository.directNodes.includes(node)) return await useDestination(destination);
+    if (readerOf !== undefined) watchReader(deps, { vm: readerOf, node }, ended);
+    if (destination.kind === 's3') watchTrust(deps, isDirect ? node : server, ended);
+    ended.signal.throwIfAborted();
+    if (isDirect) return await useDestination(destination);
     removeStaleLocksFor(deps, repository, signal);
     const route = { client: node, server, destination, permission, signal, log: run.log };
     return await withRemoteRepository(deps.links, route, useDestination);
+  } catch (error) {
+    // The errors that follow from the end of the access say nothing about the repository.
+    if (!run.signal.aborted) ended.signal.throwIfAborted();
+    throw error;
   } finally {
     ended.abort();
   }

@@ -6,10 +6,11 @@ import type { NodeLinks } from '@quorate/agent/client/links';
 import { withRemoteRepository } from '@quorate/agent/client/remote-repository';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isTrustedNode, THIS_REPLICA } from '../trusted-hosts/choose-host';
+import { watchTrust } from './access-watch';
 import type { BackupsDeps } from './deps';
 import type { LocatedRepository, TrustedAccess } from './repositories';
 
-type LinksDeps = Pick<BackupsDeps, 'links' | 'nodes'> & {
+type LinksDeps = Pick<BackupsDeps, 'links' | 'nodes' | 'nodeCache'> & {
   /** Returns the password that opens a repository now, or null if none does. */
   readonly findPassword: (repositoryId: string, signal: AbortSignal) => Promise<string | null>;
 };
@@ -31,6 +32,22 @@ const requireTrusted = async ({ nodes }: LinksDeps, { node, signal }: Call): Pro
     hint: 'Retry the operation, which then runs on a trusted host.',
     data: { isFinal: false },
   });
+};
+
+/** Runs a call that needs a trusted host, and cancels the call and its grants if the host loses its trust. */
+const whileTrusted = async <T>(deps: LinksDeps, call: Call, send: (call: Call) => Promise<T>): Promise<T> => {
+  await requireTrusted(deps, call);
+  const ended = new AbortController();
+  try {
+    watchTrust(deps, call.node, ended);
+    ended.signal.throwIfAborted();
+    return await send({ ...call, signal: AbortSignal.any([call.signal, ended.signal]) });
+  } catch (error) {
+    if (!call.signal.aborted) ended.signal.throwIfAborted();
+    throw error;
+  } finally {
+    ended.abort();
+  }
 };
 
 /** Connects the trusted host to each repository that is in another node's pool. That node gets no password. */
@@ -59,7 +76,8 @@ const withCurrentPasswords = async ({ findPassword }: LinksDeps, { input, signal
 /**
  * Wraps `links.call`:
  *
- * - A call with the bucket's key or a `TrustedAccess` throws `FORBIDDEN` unless its host is trusted.
+ * - A call with the bucket's key or a `TrustedAccess` throws `FORBIDDEN` unless its host is trusted. It
+ *   throws a retryable `CONFLICT` if the host loses its trust during the call.
  * - A call without a password, such as for a side file, goes directly to the repository's `storageNode`.
  * - A call with a password is repeated once if the password has been changed.
  */
@@ -71,9 +89,12 @@ export const createRepositoryLinks = (deps: LinksDeps): NodeLinks => ({
     const { destination } = call.input;
     if (destination?.storageNode !== undefined)
       return links.call({ ...to, node: destination.storageNode }, typedInput, options);
-    if (destination?.kind === 's3' || listAccesses(call.input).length > 0) await requireTrusted(deps, call);
-    const attempt = (input: Input) =>
-      withStorageNodes(links, { ...call, input }, (routed) => links.call(to, routed as typeof typedInput, options));
+    const needsTrust = destination?.kind === 's3' || listAccesses(call.input).length > 0;
+    const send = (sent: Call) =>
+      withStorageNodes(links, sent, (routed) =>
+        links.call(to, routed as typeof typedInput, { ...options, signal: sent.signal }),
+      );
+    const attempt = (input: Input) => (needsTrust ? whileTrusted(deps, { ...call, input }, send) : send(call));
     return attempt(call.input).catch(async (error: unknown) => {
       const input = isAppError(error, 'REPOSITORY_PASSWORD_INVALID') ? await withCurrentPasswords(deps, call) : null;
       if (input === null) throw error;

@@ -83,10 +83,11 @@ export const createRestoreOperations = (deps: BackupsDeps) => ({
         { call: backupCalls.prepareRestore, files: deferred },
         { call: backupCalls.restore, files: files.filter((file) => !deferred.includes(file)) },
       ].filter((step) => step.files.length > 0);
-      await withNodeAccess(deps, { repository, node, permission: 'read', run }, async (access) => {
+      await withNodeAccess(deps, { repository, node, permission: 'read', run }, async (access, useSignal) => {
         const snapshot = { repository: access, snapshotId, treeId };
+        const options = { signal: useSignal, onProgress };
         for (const step of steps)
-          await deps.links.call({ node, call: step.call }, { ...snapshot, files: step.files }, { signal, onProgress });
+          await deps.links.call({ node, call: step.call }, { ...snapshot, files: step.files }, options);
       }).catch(async (error: unknown) => {
         if (isDataLoss(error)) await recordFailedRestore(deps, { record, error }, signal);
         throw error;

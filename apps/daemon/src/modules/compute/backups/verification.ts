@@ -74,10 +74,14 @@ const runBootTest = async (
     const maxBytes = await findRemainingShare(deps, { project, pool, node }, signal);
     try {
       return await deps.verificationQueue({ node, project }, run, () =>
-        withNodeAccess(deps, { repository, node, permission: 'read', run }, (access) => {
-          const request = { ...input, maxBytes, repository: access };
-          return deps.links.call({ node, call: backupCalls.verify }, request, { signal, onProgress });
-        }),
+        withNodeAccess(
+          deps,
+          { repository, node, permission: 'read', run, readerOf: record.vm },
+          (access, useSignal) => {
+            const request = { ...input, maxBytes, repository: access };
+            return deps.links.call({ node, call: backupCalls.verify }, request, { signal: useSignal, onProgress });
+          },
+        ),
       );
     } catch (error) {
       if (!isAppError(error) || !['NODE_UNSCHEDULABLE', 'POOL_FULL', 'QUOTA_EXCEEDED'].includes(error.code))

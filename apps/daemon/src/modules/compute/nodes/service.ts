@@ -14,7 +14,7 @@ import { memoizeByObject } from '@quorate/kit/memoize';
 import type { Wire } from '@quorate/kit/wire';
 import type { ServiceContext } from '../../../platform/context';
 import type { CaRotationService } from '../../cluster/certificates/ca-rotation-service';
-import { createNodesStore, type NodeRecord } from '../definitions/node';
+import { createNodesStore, type NodeRecord, type NodesStore } from '../definitions/node';
 import { getUndoneGeneration, hasUnsettledUndo, type UndoneRecoveryContext } from '../recovery/undone-recovery-effects';
 import {
   type AdmissionContext,
@@ -84,6 +84,16 @@ const reportGeneration = async (context: NodesContext): Promise<NodeGeneration> 
     quorateVersion: QUORATE_VERSION,
   };
 };
+
+/** Exposes the cache behind `all`. It is empty before the first call of `all`, and its listeners must not throw. */
+export const createNodeCache = (store: NodesStore, generation: number) => ({
+  get: (name: string): NodeInfo | undefined => {
+    const record = store.cache.get(name)?.value;
+    return record && toNodeInfoWithTrust(record, generation);
+  },
+  subscribe: (listener: () => void): (() => void) => store.subscribe(listener),
+});
+export type NodeCache = ReturnType<typeof createNodeCache>;
 
 /** Creates the node service. Other services use `links` and `all`, and the replica listener uses `endpoints`. */
 export const startNodesService = (context: NodesContext, deps: NodesServiceDeps) => {
