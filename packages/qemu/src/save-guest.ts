@@ -17,6 +17,7 @@ import {
   waitForMigrationStatus,
 } from './migration';
 import type { Qmp } from './qmp';
+import { removeSaveImage } from './save-paused-guest';
 import { connectSocket, listenSocket } from './sockets';
 
 /** A running QEMU process. `dir` is the VM's directory. */
@@ -97,6 +98,7 @@ export const saveGuest = async ({ qmp, dir, signal }: Process, options: SaveOpti
 
 /** Stops a save that may be in progress, also one of a previous agent. The guest may then still need `cont`. */
 export const cancelSave = async (qmp: Qmp, signal: AbortSignal): Promise<void> => {
+  await removeSaveImage(qmp, signal);
   await cancelOutgoingMigration(qmp, signal);
   await waitUntilFinalized(qmp, signal);
 };

@@ -97,7 +97,7 @@ export const observeState = async (
 /** Returns true if a snapshot or the space guard has caused QEMU's run state, so the VM keeps its state. */
 export const isCausedByAgent = (status: string, { run, state, migration }: LocalVmRecord): boolean => {
   if (run?.isSavingMemory === true && SAVING_STATES.includes(status)) return true;
-  // A save that was canceled in its final pause leaves a paused guest in `postmigrate`.
+  // A migration that has failed in its final pause can leave a paused guest in `postmigrate`.
   return state === 'out-of-space' && (status === 'paused' || (status === 'postmigrate' && migration === null));
 };
 

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { getSavedMemoryLimits } from '@quorate/core/compute/guest-memory';
 import { locateMemoryVolume, nameMemoryVolume, type Volume } from '@quorate/core/compute/vm';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
+import { formatBytes } from '@quorate/core/text/format';
 import { truncate, writeFile } from '@quorate/kit/isolated-fs';
 import { FILES } from '@quorate/qemu/arguments';
 import { withDiskServer } from '@quorate/qemu/backup/disk-server';
@@ -17,6 +18,7 @@ import { createDiskTool } from '@quorate/qemu/disk-tool';
 import { mustPauseGuest, prepareIncomingMigration, receiveGuest } from '@quorate/qemu/migration';
 import type { Qmp } from '@quorate/qemu/qmp';
 import { cancelSave, readSavedGuest, saveGuest, sendSavedGuest } from '@quorate/qemu/save-guest';
+import { savePausedGuest } from '@quorate/qemu/save-paused-guest';
 import type { CallContext } from '../context';
 import type { ManagedVm } from './managed-vm';
 import { startThawHelper } from './thaw-helper';
@@ -24,6 +26,7 @@ import { startThawHelper } from './thaw-helper';
 /** `snapshotDisks` runs at the instant that the saved memory represents. */
 type SaveRequest = { readonly name: string; readonly snapshotDisks: () => Promise<void> };
 type VolumeAccess = { readonly volume: Volume; readonly isWritable: boolean; readonly signal: AbortSignal };
+type ServedVolume = { readonly client: NbdClient; readonly socketPath: string };
 
 const requireVolume = (vm: ManagedVm, name: string): Volume =>
   locateMemoryVolume(vm.record.spec, name) ?? vm.throwInvalidState('a VM without disks has no saved memory');
@@ -31,12 +34,15 @@ const requireVolume = (vm: ManagedVm, name: string): Volume =>
 const withVolume = <T>(
   { context: { searchPath, getPath }, dir }: ManagedVm,
   { volume, isWritable, signal }: VolumeAccess,
-  use: (client: NbdClient) => Promise<T>,
-): Promise<T> =>
-  withDiskServer({ searchPath, scratch: dir, signal }, { ...locateVolume(volume, getPath), isWritable }, use);
+  use: (client: NbdClient, socketPath: string) => Promise<T>,
+): Promise<T> => {
+  const disk = { ...locateVolume(volume, getPath), isWritable, isShared: isWritable };
+  return withDiskServer({ searchPath, scratch: dir, signal }, disk, use);
+};
 
 /**
- * Saves the memory of the VM's process while the guest runs. After a failure, call `deleteSnapshotMemory`.
+ * Saves the memory of the VM's process. A running guest keeps running, and a paused guest executes no instruction.
+ * After a failure, call `deleteSnapshotMemory`.
  *
  * @throws AppError `POOL_FULL`, `QEMU_FAILED`, or `VM_STATE` if the guest stops running during the save.
  */
@@ -45,23 +51,33 @@ export const saveSnapshotMemory = async (vm: ManagedVm, request: SaveRequest, ca
   const { signal } = call;
   const volume = requireVolume(vm, nameMemoryVolume(vm.record.spec, request.name));
   const { maxBytes } = getSavedMemoryLimits(vm.processMemoryBytes());
-  return context.spaceGuard.withSpace(volume, maxBytes, async () => {
+  let hasSpace = false;
+  const write = async () => {
     await context.getDriver(volume.pool).requireSpace?.(maxBytes);
+    hasSpace = true;
     await context.createVolume(volume, async (path) => {
       await writeFile(path, '', { mode: 0o600 });
       // The unused part takes no space.
       await truncate(path, maxBytes);
     });
-    const save = (client: NbdClient) => saveAndResume(vm, { ...request, client }, call);
+    const save = (client: NbdClient, socketPath: string) => saveAndResume(vm, { ...request, client, socketPath }, call);
     const storedBytes = await withVolume(vm, { volume, isWritable: true, signal }, save);
     await createDiskTool(context.searchPath).shrink(locateVolume(volume, context.getPath), storedBytes, signal);
     return { volumeName: volume.name, storedBytes };
+  };
+  return context.spaceGuard.withSpace(volume, maxBytes, write).catch((error: unknown) => {
+    if (hasSpace || !isAppError(error) || error.code !== 'POOL_FULL') throw error;
+    const required = `${formatBytes(maxBytes)} of free space (2.5 times the VM's memory plus 64 MiB)`;
+    throw new AppError('POOL_FULL', {
+      message: `a snapshot with memory of VM ${vm.record.spec.name} temporarily requires ${required}: ${error.message}`,
+      hint: `Free up space in storage pool ${volume.pool.name}, or create the snapshot without memory.`,
+    });
   });
 };
 
 const saveAndResume = async (
   vm: ManagedVm,
-  { client, snapshotDisks }: SaveRequest & { readonly client: NbdClient },
+  { client, socketPath, snapshotDisks }: SaveRequest & ServedVolume,
   { signal, progress }: CallContext,
 ): Promise<number> => {
   const { dir } = vm;
@@ -82,10 +98,17 @@ const saveAndResume = async (
     requireSameState();
     await snapshotDisks();
   };
+  const limits = getSavedMemoryLimits(memoryBytes);
   try {
+    if (state === 'paused') {
+      const options = { volume: client, socketPath, imageOffset: limits.pauseAtBytes, onProgress };
+      const storedBytes = await savePausedGuest({ qmp, dir, signal }, options);
+      await atSwitchover();
+      return storedBytes;
+    }
     if (await mustPauseGuest(qmp, memoryBytes)) await qmp.run('stop', {}, { signal, timeoutMs: null });
     const steps = { atSwitchover, onSent: () => activateGuest(vm, qmp), onProgress };
-    return await saveGuest({ qmp, dir, signal }, { ...getSavedMemoryLimits(memoryBytes), ...steps, volume: client });
+    return await saveGuest({ qmp, dir, signal }, { ...limits, ...steps, volume: client });
   } finally {
     const needsResume = () => vm.record.run?.isSavingMemory === true && vm.record.state === 'running';
     await resumeAfterSnapshot(vm).finally(() => helper?.release({ isThawed: !needsResume() }));
@@ -101,7 +124,10 @@ const startResumeHelper = ({ context, dir, record }: ManagedVm, signal: AbortSig
   });
 };
 
-/** Even a guest that must stay paused needs `cont` after a save, because only that command activates its disks. */
+/**
+ * Even a guest that was paused during its save, for example by the space guard, needs `cont`. Only that command leaves
+ * the run state `postmigrate`, in which QEMU rejects a migration and the disks can be inactive.
+ */
 const activateGuest = async (vm: ManagedVm, qmp: Qmp): Promise<void> => {
   const commands = vm.record.state === 'running' ? ['cont'] : ['cont', 'stop'];
   await Promise.all(commands.map((command) => qmp.run(command, {}, { timeoutMs: null })));
@@ -114,9 +140,7 @@ export const resumeAfterSnapshot = async (vm: ManagedVm): Promise<void> => {
   await cancelSave(qmp, vm.context.signal);
   const status = await vm.refreshState();
   const { state } = vm.record;
-  // A guest without space must not run at all. Its save was canceled before QEMU deactivated the disks.
-  if ((status === 'postmigrate' && state !== 'out-of-space') || (status === 'paused' && state === 'running'))
-    await activateGuest(vm, qmp);
+  if (status === 'postmigrate' || (status === 'paused' && state === 'running')) await activateGuest(vm, qmp);
   // QEMU resumes the guest after a canceled save, even if the space guard has paused the guest in the meantime.
   else if (status === 'running' && state !== 'running') await qmp.run('stop', {}, { timeoutMs: null });
   const { run } = vm.record;

@@ -108,6 +108,7 @@ describe.skipIf(installedQemu === null)('the space that etcd needs', () => {
     expect(await readGuestReserveBytes({ ...directories, root: tmpdir() })).toBe(0);
     await expect(node.call(vmCalls.snapshot, { ...vm, name: 'large', hasMemory: true })).rejects.toMatchObject({
       code: 'POOL_FULL',
+      message: expect.stringMatching(/requires 184(\.0)? MiB of free space \(2\.5 times/),
     });
     expect(await node.status(vm)).toMatchObject({ state: 'running' });
 

@@ -22,7 +22,10 @@ const createCommand: CommandFactory = (run) =>
     ['quorate vm snapshot create web1 before-upgrade', 'quorate vm snapshot create web1 running --memory'],
   )
     .argument('[snapshot]', 'name of the snapshot (default: "snap-" followed by the UTC date and time)')
-    .option('--memory', 'also save the memory while the guest runs, so that a revert resumes the guest')
+    .option(
+      '--memory',
+      'also save the memory, so that a revert resumes the guest (needs 2.5 times its size plus 64 MiB free)',
+    )
     .action(
       run((session, { wait, memory }: CreateOptions, [name = '', snapshot = defaultName(session.terminal.now())]) => {
         const input = validateInput(CreateVmSnapshotInputSchema, { name, snapshot, memory }, 'vm snapshot create');

@@ -13,8 +13,13 @@ import { connectNbd, type NbdClient, type NbdConnection, openNbdClient } from '.
 /** `scratch` is a private directory for the server's socket. */
 export type DiskServerOptions = { readonly searchPath: string; readonly scratch: string; readonly signal: AbortSignal };
 
-/** With `bitmap`, `listExtents` lists the ranges that this bitmap in the qcow2 file marks. */
-type ServedDisk = DiskLocation & { readonly isWritable: boolean; readonly bitmap?: string };
+type ServedDisk = DiskLocation & {
+  readonly isWritable: boolean;
+  /** With `bitmap`, `listExtents` lists the ranges that this bitmap in the qcow2 file marks. */
+  readonly bitmap?: string;
+  /** Accepts a second client on the socket that `use` receives. That client must disconnect before `use` returns. */
+  readonly isShared?: boolean;
+};
 
 const SOCKET = 'nbd.sock';
 const MAX_RUN_MS = 14 * 24 * 3_600_000;
@@ -30,8 +35,8 @@ export const withDiskServer: typeof runDiskServer = (options, disk, use) =>
 
 const runDiskServer = async <T>(
   { searchPath, scratch, signal }: DiskServerOptions,
-  { path, format, isWritable, bitmap }: ServedDisk,
-  use: (disk: NbdClient) => Promise<T>,
+  { path, format, isWritable, bitmap, isShared }: ServedDisk,
+  use: (disk: NbdClient, socketPath: string) => Promise<T>,
 ): Promise<T> => {
   const [qemuNbd, setpriv] = await Promise.all(['qemu-nbd', 'setpriv'].map((name) => findProgram(name, searchPath)));
   if (!qemuNbd) throw new AppError('QEMU_MISSING', { message: 'qemu-nbd is not installed on this node' });
@@ -41,6 +46,7 @@ const runDiskServer = async <T>(
     // The path of the socket must be absolute and short.
     ...[qemuNbd, `--socket=/proc/self/cwd/${SOCKET}`, `--format=${format}`, '--cache=writeback'],
     ...(isWritable ? [] : ['--read-only']),
+    ...(isShared ? ['--shared=2'] : []),
     ...(bitmap === undefined ? [] : [`--bitmap=${bitmap}`]),
     path,
   ];
@@ -57,7 +63,7 @@ const runDiskServer = async <T>(
         ? await Promise.race([exited, delay(5_000, error, { ref: false })])
         : error;
     });
-    const result = await use(disk)
+    const result = await use(disk, join(cwd, SOCKET))
       .then(async (value) => {
         if (isWritable) await disk.flush();
         return value;

@@ -263,7 +263,7 @@ export const SnapshotDialog = ({ vm, onClose }: Props) => {
       description={
         isOff(vm)
           ? "The snapshot contains the VM's disks."
-          : "The snapshot contains the VM's disks, and the VM keeps running. Without memory, a revert leaves the VM stopped."
+          : "The snapshot contains the VM's disks, and the VM keeps running. Without memory, a revert leaves the VM stopped. Saving the memory temporarily requires free space for 2.5 times the VM's memory plus 64 MiB."
       }
       verb="Create"
       icon={Camera}
