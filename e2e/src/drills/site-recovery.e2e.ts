@@ -152,11 +152,10 @@ describe.skipIf(!hasQemu())('site recovery', { timeout: 300_000 }, () => {
     await replica().waitReady();
     const { stdout, stderr } = await tryCli(`job wait ${jobId}`);
     expect(stdout + stderr).toMatch(/failed to restore VM on-ssd \(no node can use storage pool ssd[^)]*\)(?!,)/);
-    for (const name of ['web', 'db.shop', 'idle', 'late.blog', 'on-nas'] as const) {
-      await expectDisks(name, name === 'on-nas' ? NEWER_PATTERN : PATTERNS[name]);
-      // A guest that was booting without its backup is `unresponsive` until QEMU has reconnected.
-      await expect.poll(() => getIdentity(name), { timeout: 30_000, message: name }).toEqual(identities.get(name));
-    }
+    const names = ['web', 'db.shop', 'idle', 'late.blog', 'on-nas'] as const;
+    // The copies can still be running, and a guest can still be waiting for its backup.
+    for (const name of names) expect(await getIdentity(name), name).toEqual(identities.get(name));
+    for (const name of names) await expectDisks(name, name === 'on-nas' ? NEWER_PATTERN : PATTERNS[name]);
     expect((await tryCli('vm start on-ssd')).stderr).toContain('has not been restored yet');
   });
 

@@ -22,11 +22,11 @@ export const registerInstantRestoreCalls = (handle: AgentContext['handle'], cont
   handle(backupCalls.copyRestore, async ({ id, restoreId, ...snapshot }, { signal }) => {
     await restores.copy(
       { id, restoreId },
-      ({ disks, socketPath, onReadError }, serveSignal) => {
+      ({ disks, onReadError, ...source }, serveSignal) => {
         const files = disks.map(({ slot, sizeBytes }) => ({ name: backupDiskFile(slot), sizeBytes }));
         const handleError = async (error: unknown, readSignal: AbortSignal) =>
           onReadError(await findCause(context, { ...snapshot, error }, serveSignal), readSignal);
-        return serveBackup(context, { ...snapshot, files, socketPath, onReadError: handleError }, serveSignal);
+        return serveBackup(context, { ...snapshot, ...source, files, onReadError: handleError }, serveSignal);
       },
       signal,
     );

@@ -10,6 +10,12 @@ import type { BackupContext } from './deps';
  * when `signal` aborts: then the client has disconnected, or the server is closing. `fail` gives QEMU the error `EIO`.
  */
 type OnReadError = (error: unknown, signal: AbortSignal) => Promise<'retry' | 'fail'>;
+type TrackRead = (read: Promise<void>) => Promise<void>;
+type ReadOptions = {
+  readonly onReadError: OnReadError;
+  readonly trackRead: TrackRead | undefined;
+  readonly readSignal: AbortSignal;
+};
 type ServeRequest = {
   readonly repository: RepositoryAccess;
   readonly snapshotId: string;
@@ -18,6 +24,8 @@ type ServeRequest = {
   /** A path of any length. Every user can connect to the socket, so its directory must be private. */
   readonly socketPath: string;
   readonly onReadError?: OnReadError | undefined;
+  /** Observes each read from the repository, and returns its outcome. */
+  readonly trackRead?: TrackRead | undefined;
 };
 /** `reader` gives the agent itself access to the backup until the server closes. */
 export type BackupServer = { readonly reader: Omit<SnapshotReader, 'close'>; readonly close: () => Promise<void> };
@@ -30,7 +38,7 @@ export type BackupServer = { readonly reader: Omit<SnapshotReader, 'close'>; rea
  */
 export const serveBackup = async (
   context: Pick<BackupContext, 'repositories'>,
-  { repository, snapshotId, treeId, files, socketPath, onReadError = async () => 'fail' }: ServeRequest,
+  { repository, snapshotId, treeId, files, socketPath, trackRead, onReadError = async () => 'fail' }: ServeRequest,
   signal: AbortSignal,
 ): Promise<BackupServer> => {
   const closing = new AbortController();
@@ -49,7 +57,7 @@ export const serveBackup = async (
   try {
     const exports = new Map<string, NbdExport>();
     for (const file of files)
-      exports.set(file.name, toExport(await reader.openDisk(file), { onReadError, readSignal }));
+      exports.set(file.name, toExport(await reader.openDisk(file), { onReadError, trackRead, readSignal }));
     stopServer = await startNbdServer(socketPath, exports);
     signal.throwIfAborted();
   } catch (error) {
@@ -62,14 +70,14 @@ export const serveBackup = async (
 
 const toExport = (
   disk: StoredDisk,
-  { onReadError, readSignal }: { readonly onReadError: OnReadError; readonly readSignal: AbortSignal },
+  { onReadError, trackRead = (read) => read, readSignal }: ReadOptions,
 ): NbdExport => ({
   sizeBytes: disk.sizeBytes,
   extents: disk.extents,
   read: async (target, offset, signal) => {
     for (;;) {
       try {
-        return await disk.read(target, offset);
+        return await trackRead(disk.read(target, offset));
       } catch (error) {
         if (readSignal.aborted || signal.aborted || (await onReadError(error, signal)) === 'fail') throw error;
         signal.throwIfAborted();

@@ -20,6 +20,7 @@ import { DEVICE_SNAPSHOTS } from './devices/table';
 import { poolFullError, withPoolFullError } from './full-pool';
 import type { ManagedVm } from './managed-vm';
 import { requireQemu } from './power';
+import { isWaitingForBackup } from './restore-state';
 import { deleteSnapshotMemory, saveSnapshotMemory } from './snapshot-memory';
 import { discardStoredBitmaps } from './stored-bitmaps';
 
@@ -40,7 +41,7 @@ export const openOffline = async ({ context, record }: ManagedVm, disks: readonl
 const openDisks = async (vm: ManagedVm): Promise<Disks> => {
   const { activeRun, record } = vm;
   if (activeRun === null) return openOffline(vm, record.spec.disks);
-  if (vm.status().state === 'unresponsive')
+  if (vm.status().state === 'unresponsive' || isWaitingForBackup(vm))
     vm.throwInvalidState('the disks are not accessible because QEMU is not responding');
   // QEMU would stop responding while it waits for a Ceph pool that is full or unreachable.
   await vm.context.activation.activate(record.spec);

@@ -26,7 +26,7 @@ import type { VmContext } from './deps';
 import { withReservedSpace } from './full-pool';
 import type { LocalVmRecord } from './record';
 import { releaseRunResources } from './release-run';
-import { createRestoreState } from './restore-state';
+import { createRestoreState, isWaitingForBackup, WAITING_FOR_BACKUP } from './restore-state';
 import { createSampleBuffer } from './samples';
 import { exportBitmapsAtShutdown } from './stored-bitmaps';
 
@@ -48,7 +48,7 @@ export class ManagedVm {
   migrationAbort = new AbortController();
   /** When the guest resumed after its last migration, on the monotonic clock. */
   migrationResumedAtMs: number | null = null;
-  readonly restore = createRestoreState(() => this.context.onStatusChange());
+  readonly restore = createRestoreState(() => this.context);
   readonly dir: string;
   readonly serial: Serial;
   readonly context: VmContext;
@@ -77,8 +77,11 @@ export class ManagedVm {
   }
 
   status(): VmStatus {
-    const { spec, state, since, detail, migration } = this.record;
-    const reportedState = migration === null ? (this.transientState ?? state) : 'migrating';
+    const { spec, state, since, migration } = this.record;
+    const isWaiting = isWaitingForBackup(this);
+    const transientState = isWaiting ? null : this.transientState;
+    const detail = isWaiting ? WAITING_FOR_BACKUP : this.record.detail;
+    const reportedState = migration === null ? (transientState ?? state) : 'migrating';
     return {
       id: spec.id,
       state: reportedState,

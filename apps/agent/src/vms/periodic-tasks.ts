@@ -41,6 +41,8 @@ export const startSampling = (vm: ManagedVm): void => {
     for (;;) {
       // Trimming does not wait for the sample, which can block indefinitely.
       await (async () => vm.serial.trim())().catch(logFailure);
+      // The time for which a backup explains QEMU's silence ends without an event. See `isWaitingForBackup`.
+      if (vm.transientState === 'unresponsive') vm.context.onStatusChange();
       if (sampling === null)
         sampling = takeSample(vm, activeRun)
           .catch(logFailure)

@@ -30,6 +30,7 @@ import type { ManagedVm } from './managed-vm';
 import { startSampling } from './periodic-tasks';
 import { releaseRunResources } from './release-run';
 import { waitForRestoreSource } from './restore-disks';
+import { isWaitingForBackup, WAITING_FOR_BACKUP } from './restore-state';
 import { takeStoredBitmaps } from './stored-bitmaps';
 
 const LAUNCH_TIMEOUT_MS = 60_000;
@@ -301,8 +302,11 @@ const requestShutdown = async (vm: ManagedVm, waitMs: number, callerSignal: Abor
   }
 };
 
-const requireMonitorInState = (vm: ManagedVm, states: readonly string[], reason: string): Qmp =>
-  states.includes(vm.status().state) ? vm.requireMonitor(reason) : vm.throwInvalidState(reason);
+const requireMonitorInState = (vm: ManagedVm, states: readonly string[], reason: string): Qmp => {
+  // QEMU would execute the command at an arbitrary time after the operation has failed.
+  if (isWaitingForBackup(vm)) vm.throwInvalidState(WAITING_FOR_BACKUP);
+  return states.includes(vm.status().state) ? vm.requireMonitor(reason) : vm.throwInvalidState(reason);
+};
 
 /**
  * Resets the guest, like a hardware reset button, and lets it run.

@@ -26,6 +26,7 @@ type Source = {
   readonly disks: readonly SlottedDisk[];
   readonly socketPath: string;
   readonly onReadError: (error: unknown, signal: AbortSignal) => Promise<'retry' | 'fail'>;
+  readonly trackRead: (read: Promise<void>) => Promise<void>;
 };
 /** Serves the backups of the disks over NBD until `signal` aborts. */
 type Serve = (source: Source, signal: AbortSignal) => Promise<{ readonly close: () => Promise<void> }>;
@@ -143,7 +144,7 @@ const serveAndCopy = async ({ vm, spec, turns, signal: callSignal }: Copy, serve
     return 'retry';
   };
   const source = { disks: getRestoringDisks(spec), socketPath: join(vm.dir, FILES.restoreSource), onReadError };
-  const server = await serve(source, signal);
+  const server = await restore.waits.track(serve({ ...source, trackRead: restore.waits.track }, signal));
   restore.servedId = spec.restore?.id ?? null;
   try {
     if (!restore.getReport(spec)?.detail) restore.update(spec, { state: 'copying' });
@@ -156,6 +157,7 @@ const serveAndCopy = async ({ vm, spec, turns, signal: callSignal }: Copy, serve
         await context.clock.sleep(isKnownCorrupt ? CORRUPT_RETRY_MS : RETRY_MS, signal);
         return false;
       });
+    restore.completeId = restore.servedId;
   } finally {
     turns.release(spec.id);
     restore.servedId = null;
@@ -223,7 +225,7 @@ const copyOffline = async ({ vm, spec, turns, signal: lockSignal }: Copy, disk: 
     const use = (qmp: Qmp) => {
       const saveProgress = async (): Promise<void> => {
         if (context.clock.monotonic() - flushedAtMs < OFFLINE_FLUSH_MS) return;
-        await flushDisk(qmp, disk.slot, signal);
+        await flushDisk({ qmp, dir }, disk.slot, signal);
         flushedAtMs = context.clock.monotonic();
       };
       return copyDisk({ vm, spec, turns, signal }, { qmp, disk, saveProgress });
@@ -252,5 +254,6 @@ const copyDisk = (copy: Copy, { qmp, disk, saveProgress }: DiskCopy): Promise<vo
     lastOffsetBytes = offsetBytes;
     return true;
   };
-  return streamDisk(qmp, { slot: disk.slot, onProgress, syncFile: (flush) => syncFile(vm, disk, flush) }, signal);
+  const request = { dir: vm.dir, slot: disk.slot, onProgress };
+  return streamDisk(qmp, { ...request, syncFile: (flush) => syncFile(vm, disk, flush) }, signal);
 };

@@ -1,5 +1,32 @@
+import { systemClock } from '@quorate/kit/clock';
 import { expect, it } from 'vitest';
-import { createCopyTurns } from './restore-state';
+import { createSpec } from '../testing/test-node';
+import { createCopyTurns, createRestoreState, isWaitingForBackup } from './restore-state';
+
+it("blames QEMU's silence on the backup only while the backup is missing, slow or just back", async () => {
+  let nowMs = 0;
+  const clock = { ...systemClock, monotonic: () => nowMs };
+  const restore = createRestoreState(() => ({ clock, onStatusChange: () => undefined }));
+  const spec = createSpec({ restore: { id: 'r', backup: 'b', slots: [0] } }, 'local');
+  const vm = { transientState: 'unresponsive', record: { spec }, restore };
+  expect(isWaitingForBackup(vm)).toBe(true);
+  expect(isWaitingForBackup({ ...vm, transientState: null })).toBe(false);
+  expect(isWaitingForBackup({ ...vm, record: { spec: createSpec({}, 'local') } })).toBe(false);
+
+  restore.servedId = 'r';
+  const read = restore.waits.track(Promise.resolve());
+  nowMs += 60_000;
+  expect(isWaitingForBackup(vm)).toBe(true);
+  await read;
+  nowMs += 16_000;
+  expect(isWaitingForBackup(vm)).toBe(true);
+  nowMs += 60_000;
+  expect(isWaitingForBackup(vm)).toBe(false);
+
+  restore.servedId = null;
+  restore.completeId = 'r';
+  expect(isWaitingForBackup(vm)).toBe(false);
+});
 
 it('lets four VMs copy at a time, and another one when a turn is released', () => {
   const turns = createCopyTurns();

@@ -11,9 +11,9 @@
  * pass-through node, the switch. One `blockdev-reopen` then points all switches at their filters.
  */
 
-import { dirname, join } from 'node:path';
+import { dirname } from 'node:path';
 import { withTimeout } from '@quorate/kit/abort';
-import { chmod, mkdir, rm, stat, truncate } from '@quorate/kit/isolated-fs';
+import { stat, truncate } from '@quorate/kit/isolated-fs';
 import { z } from 'zod';
 import { withoutBackupPrefix } from '../arguments';
 import { allowGuestWrites, readMount } from '../disk-access';
@@ -21,15 +21,10 @@ import type { DiskTool } from '../disk-tool';
 import { withPassedFiles } from '../pass-file';
 import type { Qmp } from '../qmp';
 import { type BlockNode, CHANGED_BITMAP, queryBlockNodes, removeTemporaryBitmaps } from './bitmaps';
-import { connectNbd, openNbdClient } from './nbd-client';
+import { openExport, type Process, removeExportSocket, startExportServer } from './export-server';
 
-/** A running QEMU process. `dir` is the VM's directory. */
-type Process = { readonly qmp: Qmp; readonly dir: string };
 type Role = 'switch' | 'filter' | 'view' | 'scratch';
 
-/** QEMU creates its socket after it has changed its user, so this directory is world-writable. */
-const SOCKET_DIR = 'backup-export';
-const SOCKET = `${SOCKET_DIR}/nbd.sock`;
 /** The longest time that a guest's write waits for the scratch file. Guests typically time out after 30 seconds. */
 const COPY_TIMEOUT_SECONDS = 10;
 const RELEASE_TIMEOUT_MS = 30_000;
@@ -112,9 +107,7 @@ export const preparePointInTime = async (
 export const startPointInTime = async ({ qmp, dir }: Process, disks: readonly BlockNode[]): Promise<void> => {
   const options = disks.map(({ 'node-name': name }) => describeSwitch(name, nodeName('filter', name)));
   await run(qmp, 'blockdev-reopen', { options });
-  await mkdir(join(dir, SOCKET_DIR), { recursive: true });
-  await chmod(join(dir, SOCKET_DIR), 0o777);
-  await run(qmp, 'nbd-server-start', { addr: { type: 'unix', data: { path: SOCKET } } });
+  await startExportServer({ qmp, dir });
 };
 
 /**
@@ -133,8 +126,7 @@ export const openPointInTime = async (
     const bitmaps = name === disk && hasChanges ? [CHANGED_BITMAP] : [];
     await run(qmp, 'block-export-add', { type: 'nbd', id: `export-${name}`, 'node-name': name, bitmaps });
   }
-  const connect = async (name: string, bitmap?: string) =>
-    openNbdClient(await connectNbd(join(dir, SOCKET)), { name, bitmap }, signal);
+  const connect = (name: string, bitmap?: string) => openExport(dir, { name, bitmap }, signal);
   async function* listExtents(name: string, bitmap?: string) {
     const client = await connect(name, bitmap);
     try {
@@ -189,7 +181,7 @@ export const removePointInTime = async ({ qmp, dir }: Process): Promise<void> =>
     await remove('scratch');
   }
   await removeTemporaryBitmaps(qmp, nodes);
-  await rm(join(dir, SOCKET_DIR), { recursive: true, force: true });
+  await removeExportSocket(dir);
 };
 
 /** QEMU frees exports and unplugged devices in the background, and their nodes are in use until then. */

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { chmodSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createLatch, raceAbort } from '@quorate/kit/abort';
@@ -7,11 +7,13 @@ import { expect, it, onTestFinished } from 'vitest';
 import { FILES } from '../arguments';
 import { hasRestoreBacking, RESTORE_BACKING, validateDiskHeader } from '../disk-header';
 import { createDiskTool } from '../disk-tool';
+import { canChangeUser, confinementArguments } from '../guest-users';
 import { buildDiskNodeArguments } from '../hardware/devices';
 import type { Qmp } from '../qmp';
 import { installedQemu, TEST_SEARCH_PATH } from '../testing/installed';
+import { startExportServer } from './export-server';
 import { startNbdServer } from './nbd-server';
-import { releaseStream, streamDisk, withOfflineNode } from './restore-stream';
+import { flushDisk, releaseStream, streamDisk, withOfflineNode } from './restore-stream';
 
 const MIB = 2 ** 20;
 const SIZE_BYTES = 16 * MIB;
@@ -39,19 +41,20 @@ const createRestore = async () => {
   const volume = { pool: { name: 'local', type: 'dir', path: null }, name: 'disk.qcow2', format: 'qcow2' } as const;
   const disk = { slot: 0, volume, sizeBytes: SIZE_BYTES, image: null, base: null, isIncomplete: true };
   const process = { system: installedQemu?.system ?? '', searchPath: TEST_SEARCH_PATH, dir };
-  const withDisk = (use: (qmp: Qmp) => Promise<void>) =>
-    withOfflineNode({ ...process, nodeArgs: buildDiskNodeArguments(disk, () => path) }, use, signal);
+  const diskArgs = buildDiskNodeArguments(disk, () => path);
+  const withDisk = (use: (qmp: Qmp) => Promise<void>, nodeArgs = diskArgs) =>
+    withOfflineNode({ ...process, nodeArgs }, use, signal);
+  const stream = (qmp: Qmp) =>
+    streamDisk(qmp, { dir, slot: 0, onProgress: async () => true, syncFile: (flush) => flush() }, signal);
   const readDisk = (): Buffer => {
     execFileSync('qemu-img', ['convert', '-U', '-f', 'qcow2', '-O', 'raw', path, join(dir, 'disk.raw')]);
     return readFileSync(join(dir, 'disk.raw'));
   };
-  return { path, content, serve, withDisk, readDisk };
+  return { dir, path, content, diskArgs, serve, withDisk, stream, readDisk };
 };
-const stream = (qmp: Qmp) =>
-  streamDisk(qmp, { slot: 0, onProgress: async () => true, syncFile: (flush) => flush() }, signal);
 
 it('keeps the writes and discards of the guest, and stores a thin disk before QEMU exits', async () => {
-  const { path, content, serve, withDisk, readDisk } = await createRestore();
+  const { path, content, serve, withDisk, stream, readDisk } = await createRestore();
   await serve(async (offset) => {
     if (offset >= DATA_BYTES) throw new Error('the copy must skip holes');
   });
@@ -74,7 +77,7 @@ it('keeps the writes and discards of the guest, and stores a thin disk before QE
 });
 
 it('continues when the backup is served again', async () => {
-  const { content, serve, withDisk, readDisk } = await createRestore();
+  const { content, serve, withDisk, stream, readDisk } = await createRestore();
   const blocked = createLatch<null>();
   const stop = await serve(async (offset, readSignal) => {
     if (offset < 2 * MIB) return;
@@ -92,15 +95,68 @@ it('continues when the backup is served again', async () => {
 });
 
 it('leaves a disk incomplete if the copied data cannot be synced', async () => {
-  const { path, serve, withDisk } = await createRestore();
+  const { dir, path, serve, withDisk } = await createRestore();
   await serve();
-  const request = { slot: 0, onProgress: async () => true, syncFile: () => Promise.reject(new Error('EIO')) };
+  const request = { dir, slot: 0, onProgress: async () => true, syncFile: () => Promise.reject(new Error('EIO')) };
   await expect(withDisk((qmp) => streamDisk(qmp, request, signal))).rejects.toThrow('EIO');
   expect(await hasRestoreBacking(path)).toBe(true);
 });
 
+it.each([
+  { iotype: 'write', errno: 5, code: 'QEMU_FAILED' },
+  { iotype: 'write', errno: 28, code: 'POOL_FULL' },
+  { iotype: 'flush', errno: 5, code: 'QEMU_FAILED' },
+])('repeats a final flush whose $iotype has failed in QEMU with error $errno', async ({ code, ...fault }) => {
+  const { dir, path, content, diskArgs, serve, withDisk, stream, readDisk } = await createRestore();
+  await serve();
+  const node = JSON.parse(diskArgs.at(-1) ?? '');
+  const file = {
+    driver: 'blkdebug',
+    image: node.file,
+    'inject-error': [{ event: 'flush_to_os', once: true, ...fault }],
+  };
+  // As the process of a running VM does, QEMU changes its user if the test runs as root.
+  const confinement = confinementArguments((await canChangeUser()) ? 65_534 : null, installedQemu?.version ?? '');
+  chmodSync(dir, 0o711);
+  const use = async (qmp: Qmp) => {
+    await expect(stream(qmp)).rejects.toMatchObject({ code });
+    expect(await hasRestoreBacking(path)).toBe(true);
+    await stream(qmp);
+    expect(readDisk().equals(content)).toBe(true);
+  };
+  await withDisk(use, [...diskArgs.slice(0, -1), JSON.stringify({ ...node, file }), ...confinement]);
+});
+
+it('replaces an NBD server that an interrupted flush has left, and leaves none behind', async () => {
+  const { dir, serve, withDisk } = await createRestore();
+  await serve();
+  await withDisk(async (qmp) => {
+    await startExportServer({ qmp, dir });
+    await qmp.run('block-export-add', { type: 'nbd', id: 'flush-disk0', 'node-name': 'disk0' });
+    await flushDisk({ qmp, dir }, 0, signal);
+    expect(await qmp.run('query-block-exports')).toEqual([]);
+    await startExportServer({ qmp, dir });
+  });
+});
+
+it('flushes a disk while it is being copied', async () => {
+  const { dir, content, serve, withDisk, readDisk } = await createRestore();
+  await serve();
+  await withDisk(async (qmp) => {
+    const job = { 'job-id': 'restore-disk0', device: 'disk0', 'auto-finalize': false, 'auto-dismiss': false };
+    await qmp.run('block-stream', { ...job, speed: 1 });
+    const onProgress = async () => {
+      await flushDisk({ qmp, dir }, 0, signal);
+      await qmp.run('block-job-set-speed', { device: job['job-id'], speed: 0 }).catch(() => undefined);
+      return true;
+    };
+    await streamDisk(qmp, { dir, slot: 0, onProgress, syncFile: (flush) => flush() }, signal);
+    expect(readDisk().equals(content)).toBe(true);
+  });
+});
+
 it('leaves a disk incomplete if the backup cannot be read', async () => {
-  const { path, serve, withDisk } = await createRestore();
+  const { path, serve, withDisk, stream } = await createRestore();
   await serve(async (offset) => {
     if (offset >= 2 * MIB) throw new Error('corrupt');
   });

@@ -5,6 +5,7 @@
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { raceAbort } from '@quorate/kit/abort';
 import { exec } from '@quorate/kit/exec';
 import { rm } from '@quorate/kit/isolated-fs';
 import { z } from 'zod';
@@ -15,8 +16,11 @@ import { findProgram } from '../import/sandbox';
 import { closeNode } from '../live-storage';
 import { openQmp, type Qmp } from '../qmp';
 import { connectSocket } from '../sockets';
+import { openExport, type Process, removeExportSocket, startExportServer } from './export-server';
 
 type StreamRequest = {
+  /** The VM's directory, in which QEMU runs. */
+  readonly dir: string;
   readonly slot: number;
   /** Called about once a second with the position of the copy. The job pauses while it returns false. */
   readonly onProgress: (offsetBytes: number) => Promise<boolean>;
@@ -44,16 +48,32 @@ const MAX_RUN_MS = 14 * 24 * 3_600_000;
 const jobId = (slot: number): string => `restore-${diskNode(slot)}`;
 
 /**
- * Makes QEMU write the cached metadata of a disk, for which QMP has no command. QEMU is blocked until all open requests
- * of the disk have finished, so a running guest must not be waiting for the backup. QEMU reports no I/O error of this
- * flush.
+ * Makes QEMU write the cached metadata of a disk and sync its file. QMP has no command for that, and the monitor's
+ * `qemu-io` hides the errors of a flush, so the request is sent to a read-only NBD export. Backups and migrations,
+ * which also use QEMU's only NBD server, are rejected during a restore.
+ *
+ * QEMU can block until all open requests of the disk have finished, so a guest must not be waiting for the backup.
  *
  * @throws AppError `POOL_FULL` or `QEMU_FAILED`.
  */
-export const flushDisk = async (qmp: Qmp, slot: number, signal: AbortSignal): Promise<void> => {
-  const args = { 'command-line': `qemu-io ${diskNode(slot)} flush` };
-  const problem = String(await qmp.run('human-monitor-command', args, { signal, timeoutMs: null })).trim();
-  if (problem) throw toDiskError(`failed to flush disk ${slot}: ${problem}`);
+export const flushDisk = async ({ qmp, dir }: Process, slot: number, signal: AbortSignal): Promise<void> => {
+  const name = diskNode(slot);
+  const options = { signal, timeoutMs: null };
+  // This also removes the export. QEMU rejects the command if no server is running.
+  const stopServer = () => qmp.run('nbd-server-stop', {}, { timeoutMs: null }).catch(() => undefined);
+  // An agent that was interrupted can have left the server running.
+  await raceAbort(stopServer(), signal);
+  try {
+    await startExportServer({ qmp, dir }, signal);
+    await qmp.run('block-export-add', { type: 'nbd', id: `flush-${name}`, 'node-name': name }, options);
+    const client = await openExport(dir, { name }, signal);
+    await client.flush().finally(client.close);
+  } catch (error) {
+    if (signal.aborted || !isAppError(error, 'QEMU_FAILED')) throw error;
+    throw toDiskError(`failed to flush disk ${slot}: ${error.message}`);
+  } finally {
+    await raceAbort(stopServer(), signal).finally(() => removeExportSocket(dir));
+  }
 };
 
 /**
@@ -74,7 +94,7 @@ export const releaseStream = async (qmp: Qmp, slot: number, signal: AbortSignal)
  * @throws AppError `POOL_FULL` or `QEMU_FAILED`.
  */
 export const streamDisk = async (qmp: Qmp, request: StreamRequest, signal: AbortSignal): Promise<void> => {
-  const { slot, onProgress, syncFile } = request;
+  const { dir, slot, onProgress, syncFile } = request;
   const id = jobId(slot);
   const run = (command: string, args = {}) => qmp.run(command, args, { signal, timeoutMs: null });
   const findJob = async () => JobsSchema.parse(await run('query-jobs')).find((job) => job.id === id);
@@ -89,7 +109,7 @@ export const streamDisk = async (qmp: Qmp, request: StreamRequest, signal: Abort
       await run(mayWrite ? 'job-resume' : 'job-pause', { id }).catch(() => undefined);
     if (job.status === 'pending') {
       // QEMU removes the backing file without a flush, so after a crash the copied clusters would read as zeros.
-      await syncFile(() => flushDisk(qmp, slot, signal));
+      await syncFile(() => flushDisk({ qmp, dir }, slot, signal));
       await run('job-finalize', { id });
     }
     return job.status === 'concluded' ? job : null;

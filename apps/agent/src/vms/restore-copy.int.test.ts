@@ -1,0 +1,80 @@
+// Tests a VM whose QEMU is blocked because the backup of its instant restore is unavailable.
+
+import { randomUUID } from 'node:crypto';
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { backupDiskFile } from '@quorate/core/compute/backup-calls';
+import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { untilAborted } from '@quorate/kit/abort';
+import { FILES } from '@quorate/qemu/arguments';
+import { startNbdServer } from '@quorate/qemu/backup/nbd-server';
+import { RESTORE_BACKING } from '@quorate/qemu/disk-header';
+import { createDiskTool } from '@quorate/qemu/disk-tool';
+import { openQmp } from '@quorate/qemu/qmp';
+import { connectSocket } from '@quorate/qemu/sockets';
+import { installedQemu, TEST_SEARCH_PATH } from '@quorate/qemu/testing/installed';
+import { tinyGuestImage } from '@quorate/qemu/tiny-guest';
+import { describe, expect, it } from 'vitest';
+import { findQemusUnder, openTestNode, signal } from '../testing/test-node';
+import { WAITING_FOR_BACKUP } from './restore-state';
+import type { VmService } from './service';
+
+const SIZE_BYTES = 2 ** 20;
+
+/** Boots a VM from a backup, pauses QEMU while a read of the copy is open, and restarts the agent. */
+const blockQemu = async () => {
+  let service: VmService | undefined;
+  const node = await openTestNode({}, async (_, vms) => {
+    service = vms;
+  });
+  const restore = { id: randomUUID(), backup: randomUUID(), slots: [0] };
+  const vm = node.createVm({ restore });
+  rmSync(vm.disk);
+  const file = { format: 'qcow2', sizeBytes: SIZE_BYTES, base: RESTORE_BACKING, clusterBytes: 65_536 } as const;
+  await createDiskTool(TEST_SEARCH_PATH).create({ ...file, path: vm.disk }, signal);
+  const content = Buffer.concat([tinyGuestImage()], SIZE_BYTES);
+  const source = { isStalled: true, openReads: 0 };
+  const read = async (target: Buffer, offset: number, readSignal: AbortSignal) => {
+    if (source.isStalled && offset + target.length === SIZE_BYTES) {
+      source.openReads += 1;
+      await untilAborted(readSignal);
+      source.openReads -= 1;
+    }
+    content.copy(target, 0, offset, offset + target.length);
+  };
+  const disk = { sizeBytes: SIZE_BYTES, extents: [{ offset: 0, length: SIZE_BYTES }], read };
+  const serve = async ({ socketPath }: { readonly socketPath: string }) => ({
+    close: await startNbdServer(socketPath, new Map([[backupDiskFile(0), disk]])),
+  });
+  const copy = async () => service?.restores.copy({ id: vm.id, restoreId: restore.id }, serve, signal);
+
+  await node.call(vmCalls.define, vm);
+  const interrupted = copy().catch(() => undefined);
+  const { pid } = await node.call(vmCalls.start, vm);
+  await expect.poll(() => source.openReads).toBeGreaterThan(0);
+  // The guest's boot may have blocked QEMU already, and then QEMU pauses when the backup returns.
+  const qmp = openQmp(await connectSocket(join(vm.dir, FILES.spareMonitor)));
+  void qmp.run('stop', {}, { timeoutMs: null }).catch(() => undefined);
+  await expect.poll(() => node.status(vm), { timeout: 40_000 }).toMatchObject({ detail: WAITING_FOR_BACKUP });
+  await node.restart(() => interrupted);
+  source.isStalled = false;
+  return { node, vm, pid, copy };
+};
+
+describe.skipIf(installedQemu === null)('a VM whose QEMU waits for its backup', { timeout: 120_000 }, () => {
+  it('keeps its state, names the cause, and continues when the backup returns', async () => {
+    const { node, vm, pid, copy } = await blockQemu();
+    expect(await node.status(vm)).toMatchObject({ state: 'running', pid, detail: WAITING_FOR_BACKUP });
+    await expect(node.call(vmCalls.reset, vm)).rejects.toThrow(WAITING_FOR_BACKUP);
+    await copy();
+    await expect.poll(() => node.status(vm)).toMatchObject({ state: 'paused', pid, detail: null });
+    expect(await node.call(vmCalls.resume, vm)).toMatchObject({ state: 'running', pid });
+  });
+
+  it('accepts a repeated start, and can be powered off', async () => {
+    const { node, vm, pid } = await blockQemu();
+    expect(await node.call(vmCalls.start, vm)).toMatchObject({ state: 'running', pid });
+    expect(await node.call(vmCalls.stop, { ...vm, waitMs: 0, isForced: true })).toMatchObject({ state: 'stopped' });
+    expect(findQemusUnder(node.dir)).toEqual([]);
+  });
+});
