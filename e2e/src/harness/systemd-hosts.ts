@@ -33,11 +33,27 @@ export type SystemdHost = {
 
 export type SystemdHosts = { readonly hosts: readonly SystemdHost[]; readonly close: () => Promise<void> };
 
+/** `install` is a shell command that adds packages to a host image. The image is cached by `name`. */
+type Layer = { readonly name: string; readonly install: string };
+
 const TOOLS = ['podman', 'runc', 'debootstrap', 'ip'];
 const PACKAGES =
   'ca-certificates,curl,iproute2,jq,libstdc++6,netcat-openbsd,openssh-server,procps,sudo,systemd,systemd-sysv';
 const LIMITS = ['--ulimit', 'nofile=20000:20000', '--ulimit', 'nproc=10000:10000'];
 const NETWORK_PACKAGES = 'conntrack dnsmasq-base haproxy iputils-ping nftables wireguard-go wireguard-tools';
+const APT_INSTALL = 'apt-get install -y -q --no-install-recommends';
+/** The hosts have no mirror, so `quorated node enable` installs the network programs from apt's cache. */
+const QEMU_LAYER: Layer = {
+  name: 'qemu-restic-networks',
+  install:
+    `${APT_INSTALL} qemu-system-x86 qemu-utils restic && apt-get clean && ` +
+    `${APT_INSTALL} --download-only ${NETWORK_PACKAGES}`,
+};
+/** tiny-initramfs avoids building a large initramfs. */
+const LIBGUESTFS_LAYER: Layer = {
+  name: 'libguestfs',
+  install: `${APT_INSTALL} libguestfs0 linux-image-amd64 tiny-initramfs`,
+};
 /** Only the network settings become writable, because the other kernel settings are shared with the real host. */
 const NODE_INIT =
   'mount --bind /proc/sys/net /proc/sys/net && mount -o remount,bind,rw /proc/sys/net && exec /sbin/init';
@@ -76,6 +92,8 @@ export type HostsOptions = {
    * of a unit's sandbox.
    */
   readonly areNodes?: boolean;
+  /** Installs what file restore requires: libguestfs and a kernel package. */
+  readonly hasLibguestfs?: boolean;
 };
 
 /** Creates and boots `count` hosts. Builds the image and the packages first if necessary. */
@@ -86,7 +104,8 @@ export const createSystemdHosts = async (
 ): Promise<SystemdHosts> => {
   const { areNodes = false } = options;
   const baseImage = await buildHostImage(log, options.suite);
-  const image = areNodes ? await addQemu(log, baseImage) : baseImage;
+  const nodeImage = areNodes ? await addLayer(log, baseImage, QEMU_LAYER) : baseImage;
+  const image = options.hasLibguestfs ? await addLayer(log, nodeImage, LIBGUESTFS_LAYER) : nodeImage;
   const packages = options.packages ?? (await buildPackages(log));
   const prefix = `qs${randomBytes(2).toString('hex')}`;
   const bridgeNamespace = `${prefix}w`;
@@ -253,14 +272,13 @@ export const buildHostImage = async (log: (line: string) => void, requestedSuite
   return image;
 };
 
-/** Builds a variant of the host image with QEMU unless it is cached. Returns the image name. */
-const addQemu = async (log: (line: string) => void, baseImage: string): Promise<string> => {
-  const image = `${baseImage}-qemu-restic-networks`;
+/** Builds a variant of a host image unless it is cached. Returns the image name. */
+const addLayer = async (log: (line: string) => void, baseImage: string, layer: Layer): Promise<string> => {
+  const image = `${baseImage}-${layer.name}`;
   if ((await command(podman('image', 'exists', image))).code === 0) return image;
-  log('adding QEMU to the host image (once)');
+  log(`adding ${layer.name} to the host image (once)`);
   const name = `qs${randomBytes(2).toString('hex')}`;
-  // The hosts have no mirror, so `quorated node enable` installs the network programs from apt's cache.
-  const install = `apt-get update -q && apt-get install -y -q --no-install-recommends qemu-system-x86 qemu-utils restic && apt-get clean && apt-get install -y -q --no-install-recommends --download-only ${NETWORK_PACKAGES}`;
+  const install = `export DEBIAN_FRONTEND=noninteractive && apt-get update -q && ${layer.install}`;
   try {
     await runOrThrow(podman('run', ...LIMITS, '--network', 'host', '--name', name, baseImage, 'sh', '-c', install), {
       timeoutMs: 600_000,

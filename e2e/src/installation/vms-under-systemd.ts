@@ -13,7 +13,8 @@ const WAIT = { timeoutMs: 180_000 };
 /** The VM names in start order, which differs from the order in which the VMs are created. */
 const VM_NAMES = ['db', 'app', 'web'];
 
-const REPLICA_NODE = 'quorate-0';
+/** The name of the node on the replica's host. */
+export const REPLICA_NODE = 'quorate-0';
 
 const assertTrue = (isTrue: boolean, message: string): void => {
   if (!isTrue) throw new Error(message);
@@ -57,7 +58,8 @@ const expectOrder = (actual: readonly unknown[], expected: readonly string[]): s
   return expected.join(', ');
 };
 
-const setUpNodes = async ([replica, agent]: readonly [SystemdHost, SystemdHost]): Promise<void> => {
+/** Installs the packages. The first host becomes a replica and a node, and the second joins as a node. */
+export const setUpNodes = async ([replica, agent]: readonly [SystemdHost, SystemdHost]): Promise<void> => {
   const { quorate } = createHostHelpers(replica);
   await step('set up one replica as a node, and one agent-only node', async () => {
     await Promise.all(
