@@ -26,9 +26,9 @@ const member = (number: number, selectors: string[] = [], address = `10.0.0.${nu
   address,
   selectors,
 });
-const newNic = (selectors: string[]): StateEntry => ({
+const newNic = (selectors: string[], address = '10.0.0.13'): StateEntry => ({
   type: 'member',
-  ...{ vm: 'vm-3', mac: '52:54:00:00:01:03', address: '10.0.0.13', selectors },
+  ...{ vm: 'vm-3', mac: '52:54:00:00:01:03', address, selectors },
 });
 /** The group admits the VMs with the selector `peer`, or nothing. */
 const group = (id: string, selector: string, peer?: string): StateEntry => ({
@@ -150,6 +150,18 @@ describe('mergeKeptFilters after a write', () => {
       merged: [group('db', DB), group('a', DB), group('b', ADMIN, DB), member(3, [DB]), member(4, [ADMIN])],
     },
     {
+      title: 'does not let a new group open a NIC that waits for its adoption',
+      kept: [group('db', DB), member(3, [DB])],
+      restored: [group('a', DB, DB), member(4, [DB]), hold(['group/a', 'vm/vm-4'])],
+      merged: [group('db', DB), group('a', DB), member(4, [DB])],
+    },
+    {
+      title: "does not let a new group open a known VM's new NIC that has the address of a deleted VM",
+      kept: [group('db', DB), member(3, [DB]), member(4)],
+      restored: [group('a', ADMIN, 'ef'), newNic([ADMIN], '10.0.0.4'), hold(['group/a'])],
+      merged: [group('db', DB), group('a', ADMIN), newNic([ADMIN, DB], '10.0.0.4')],
+    },
+    {
       title: 'puts a new NIC of a known VM into the groups of that VM',
       kept: [group('db', DB), member(3, [DB])],
       restored: [newNic([])],
@@ -267,6 +279,16 @@ describe('openHold', () => {
     }
     await send(without, { generation: 2, revision: '3' });
     expect(read()).toEqual(byKey(without));
+  });
+
+  it("blocks an unadopted NIC when a new project takes its project's name", async () => {
+    const { send, read } = await setUp()();
+    await send([PEER], BEFORE, PEERS_ID);
+    await send(STRICT, BEFORE);
+    await send([], HELD);
+    expect(read()).toEqual(byKey(STRICT));
+    await send([overlay(), member(4), hold(['project/default.shop'])], { ...HELD, revision: '11' });
+    expect(read()).toEqual(byKey([overlay(), member(4)]));
   });
 
   it('uses the restored state on a node that joins after the restore', async () => {

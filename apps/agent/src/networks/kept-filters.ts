@@ -101,11 +101,16 @@ const mergeGroups = ({ kept, restored, isReleased }: States, members: readonly M
     ({ id, selector }) => isReleased('group', id) || (!keptIds.has(id) && !ofKeptMembers.has(selector)),
   );
   const used = collectSelectors(members.map(({ entry }) => entry));
+  // This includes a NIC that waits for its adoption, and a known VM's new NIC with a suspect address.
+  const knownMembers = [
+    ...select(kept, 'member'),
+    ...members.flatMap(({ entry, origin }) => (origin === 'restored' ? [] : entry)),
+  ];
   /** A new group gets no allow rules for a direction in which the node restricts one of the group's NICs. */
   const limitRules = (direction: 'inbound' | 'outbound') => {
     const restricting = new Set(keptGroups.flatMap((group) => (group[direction] === null ? [] : group.selector)));
     const restricted = collectSelectors(
-      keptMembers.filter(({ selectors }) => selectors.some((id) => restricting.has(id))),
+      knownMembers.filter(({ selectors }) => selectors.some((id) => restricting.has(id))),
     );
     return (group: ResolvedGroup) =>
       group[direction] !== null && restricted.has(group.selector) ? [] : group[direction];

@@ -8,6 +8,8 @@ import type { StateEntry } from '@quorate/core/compute/network-state';
 export type UnadoptedNics = (network: string, state: readonly StateEntry[]) => StateEntry[];
 
 const listMembers = (entries: readonly StateEntry[]) => entries.filter((entry) => entry.type === 'member');
+const isNewProjectMarker = (entry: StateEntry): boolean =>
+  entry.type === 'hold' && entry.released.some((subject) => subject.startsWith('project/'));
 
 /**
  * A NIC keeps its earlier entry and groups until a state lists its MAC address or uses its IP address.
@@ -21,6 +23,8 @@ export const createUnadoptedNics = (networks: Iterable<readonly [string, readonl
     // The cluster knows this network, and the node no longer needs it.
     if (state.length === 0 && received.has(network)) earlier.delete(network);
     if (state.length > 0) received.add(network);
+    // A new project has the name of the lost one, whose VMs cannot be adopted and must not get the new rules.
+    if (state.some(isNewProjectMarker)) earlier.delete(network);
     const taken = new Set([
       ...listMembers(state).flatMap(({ mac, address }) => (address === null ? [mac] : [mac, address])),
       ...state.flatMap((entry) => (entry.type === 'balancer' ? [entry.address] : [])),
