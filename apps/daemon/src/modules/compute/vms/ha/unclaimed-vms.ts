@@ -59,10 +59,11 @@ export const startUnclaimedVmTracker = (deps: VmsDeps, onChange: () => void) => 
   const follow = async (runSignal: AbortSignal): Promise<void> => {
     await deps.untilServing(runSignal);
     await store.read(runSignal);
-    const { ids, revision } = await claims.list(runSignal);
+    const listed = await claims.list(runSignal);
+    const { ids } = listed;
     claimedIds = ids;
     for (const { name } of store.cache.all()) update(name);
-    for await (const { id, isClaimed } of claims.changesAfter(revision, runSignal)) {
+    for await (const { id, isClaimed } of claims.changesAfter(listed, runSignal)) {
       if (isClaimed) ids.add(id);
       else ids.delete(id);
       for (const { name } of store.cache.find('id', id)) update(name);

@@ -30,8 +30,24 @@ type ClaimRequest = {
 };
 /** A VM's claim or one of its rival claims. */
 export type StoredClaim = z.infer<typeof ClaimSchema> & { readonly kv: KeyValue; readonly isRival: boolean };
+type ClaimList = { readonly ids: Set<string>; readonly keys: readonly string[]; readonly revision: bigint };
 
 const isRivalKey = (key: string): boolean => key.includes('/', CLAIMS.prefix.length);
+const toVmId = (key: string): string => key.slice(CLAIMS.prefix.length).split('/')[0] ?? '';
+
+/** Returns a function that records a write or a deletion of a key, and returns whether its VM still has any claim. */
+const trackClaimKeys = (initialKeys: readonly string[]) => {
+  const keysById = new Map<string, string[]>();
+  const track = (key: string, exists: boolean) => {
+    const id = toVmId(key);
+    const keys = [...(keysById.get(id) ?? []).filter((other) => other !== key), ...(exists ? [key] : [])];
+    if (keys.length > 0) keysById.set(id, keys);
+    else keysById.delete(id);
+    return { id, isClaimed: keys.length > 0 };
+  };
+  for (const key of initialKeys) track(key, true);
+  return track;
+};
 
 export const createClaimsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGrant' | 'watch'>) => {
   const records = createRecords(etcd, { schema: ClaimSchema, ...CLAIMS });
@@ -47,13 +63,13 @@ export const createClaimsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
     getAll,
     /** Reads a VM's claim with a linearizable read. */
     get: (id: string, signal: AbortSignal) => records.get(id, { signal }),
-    /** Returns the IDs of the VMs that have a claim, and the revision of the read. */
-    list: async (signal: AbortSignal): Promise<{ ids: Set<string>; revision: bigint }> => {
+    /** Returns the IDs of the VMs that have a claim or a rival claim, the keys, and the revision of the read. */
+    list: async (signal: AbortSignal): Promise<ClaimList> => {
       const { kvs, revision } = await confirmedRead(etcd, () =>
         etcd.range({ prefix: CLAIMS.prefix, keysOnly: true }, { signal }),
       );
-      const ids = kvs.flatMap(({ key }) => (isRivalKey(key) ? [] : [key.slice(CLAIMS.prefix.length)]));
-      return { ids: new Set(ids), revision };
+      const keys = kvs.map(({ key }) => key);
+      return { ids: new Set(keys.map(toVmId)), keys, revision };
     },
     /** Creates a claim. Returns false if another claim excludes it, or if `precondition` fails. */
     take: async (request: ClaimRequest, signal: AbortSignal): Promise<boolean> => {
@@ -111,11 +127,11 @@ export const createClaimsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
     isClosed: async (signal: AbortSignal): Promise<boolean> =>
       (await confirmedRead(etcd, () => etcd.get(CLOSED, { signal }))) !== null,
 
-    /** Yields each write or deletion of a claim after the revision. Throws `TIMEOUT` if the history was compacted. */
-    changesAfter: async function* (revision: bigint, signal: AbortSignal) {
+    /** Yields each write or deletion of a claim after `list`. Throws `TIMEOUT` if the history was compacted. */
+    changesAfter: async function* ({ keys, revision }: ClaimList, signal: AbortSignal) {
+      const track = trackClaimKeys(keys);
       for await (const { events } of etcd.watch({ prefix: CLAIMS.prefix, fromRevision: revision + 1n, signal }))
-        for (const { kind, kv } of events)
-          if (!isRivalKey(kv.key)) yield { id: kv.key.slice(CLAIMS.prefix.length), isClaimed: kind === 'put' };
+        for (const { kind, kv } of events) yield track(kv.key, kind === 'put');
     },
   };
 };

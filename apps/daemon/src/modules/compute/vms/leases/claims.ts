@@ -5,7 +5,7 @@
 
 import type { ProcessRef } from '@quorate/core/compute/claims';
 import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import type { ServiceContext } from '../../../../platform/context';
 import type { VmRecord, VmsStore } from '../../definitions/vm';
 import { createClaimsStore, type StoredClaim } from './claims-store';
@@ -139,7 +139,7 @@ export type Claims = ReturnType<typeof createClaims>;
  * VM's claim once that is free. Returns the TTL in seconds, or null if the rival claim has ended.
  */
 const renewRival = async (
-  { claims, etcd, findFormerNodes }: Deps & { readonly claims: ReturnType<typeof createClaimsStore> },
+  { claims, etcd, findFormerNodes, logger }: Deps & { readonly claims: ReturnType<typeof createClaimsStore> },
   { id, own, all }: HeldClaim,
   signal: AbortSignal,
 ): Promise<number | null> => {
@@ -147,9 +147,14 @@ const renewRival = async (
   if (formerNodes.includes(own.node)) return null;
   const { ttlSeconds } = await etcd.leaseKeepAliveOnce(own.kv.lease, { signal });
   if (ttlSeconds === 0) return null;
-  for (const { node, kv } of all) if (formerNodes.includes(node)) await claims.remove(kv, signal);
-  if (all.every(({ node, isRival }) => isRival || formerNodes.includes(node)))
-    await claims.take({ id, node: own.node, run: own.run, ttlSeconds, isHeld: true }, signal);
+  try {
+    for (const { node, kv } of all) if (formerNodes.includes(node)) await claims.remove(kv, signal);
+    if (all.every(({ node, isRival }) => isRival || formerNodes.includes(node)))
+      await claims.take({ id, node: own.node, run: own.run, ttlSeconds, isHeld: true }, signal);
+  } catch (error) {
+    // The lease is renewed, so the VM keeps running while etcd is full. The next renewal tries again.
+    logger.debug({ id, chain: errorChain(error) }, 'failed to replace a rival HA claim');
+  }
   return ttlSeconds;
 };
 

@@ -1,6 +1,7 @@
 /** Tests two nodes that both report a running HA VM after a restore, against real etcd and with fake nodes. */
 import { randomUUID } from 'node:crypto';
 import type { VmSpec } from '@quorate/core/compute/vm';
+import type { EtcdClient } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { clusterKeyFromBytes } from '@quorate/pki/secret-cipher';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
@@ -40,8 +41,8 @@ const runWithUnknownKey = (node: FakeNode): void => {
   const signed = signVm(key, buildRecord(node), { order: 5n, projectId: null, generation: 1 });
   runSignedVm(node, spec).signed = { ...signed, clusterId: 'fake-cluster' };
 };
-const startRestored = () => {
-  const replica = startReplica(server.client, { nodes: [attacker, host], generation: 2, fenceOffset: 10n ** 9n });
+const startRestored = (etcd: EtcdClient = server.client) => {
+  const replica = startReplica(etcd, { nodes: [attacker, host], generation: 2, fenceOffset: 10n ** 9n });
   const hold = ({ name }: FakeNode) => replica.hold(name, { id: spec.id, run: name, isHeld: true });
   return { replica, hold };
 };
@@ -84,5 +85,37 @@ describe('after a restore, a node that asks first for the lease of a running HA 
     expect(await claims().take({ ...newProcess, node: 'n1', ttlSeconds: 30 }, signal)).toBe(false);
     await hold(host);
     expect((await claims().get(spec.id, signal))?.value.node).toBe('n2');
+  });
+});
+
+describe('a rival claim that is the only claim of its VM', () => {
+  /** No other lease of a replica has this TTL. */
+  const ttlSeconds = 53;
+  const takeRival = () =>
+    claims().take({ id: spec.id, node: 'n2', run: 'n2', ttlSeconds, isHeld: true, isRival: true }, signal);
+
+  it('counts as a claim for the failover loop until it ends', async () => {
+    await takeRival();
+    const listed = await claims().list(signal);
+    expect([...listed.ids]).toEqual([spec.id]);
+    await claims().take({ id: spec.id, node: 'n1', run: 'n1', ttlSeconds, isHeld: true }, signal);
+    for (const { kv } of await claims().getAll(spec.id, signal)) await claims().remove(kv, signal);
+    const watching = new AbortController();
+    const states: boolean[] = [];
+    for await (const { isClaimed } of claims().changesAfter(listed, watching.signal)) {
+      states.push(isClaimed);
+      if (!isClaimed) break;
+    }
+    watching.abort();
+    expect(states).toEqual([true, true, false]);
+  });
+
+  it('is renewed even if etcd rejects the write of the free claim', async () => {
+    await takeRival();
+    const leaseGrant: EtcdClient['leaseGrant'] = (ttl, options) =>
+      ttl === ttlSeconds ? Promise.reject(new Error('etcd is full')) : server.client.leaseGrant(ttl, options);
+    const { hold } = startRestored({ ...server.client, leaseGrant });
+    expect(await hold(host)).toEqual({ ttlSeconds });
+    expect(await claims().get(spec.id, signal)).toBeNull();
   });
 });
