@@ -60,6 +60,8 @@ const RecordSchema = z.object({
   detail: z.string().nullable(),
   /** True if the state still has to be reported to a replica. */
   needsReport: z.boolean(),
+  /** The ID of an instant restore whose copied data the kernel may have discarded. That restore never completes. */
+  failedRestoreId: z.string().optional(),
   /**
    * The migration mark. While the VM is migrating from or to this node, only the cluster can decide whether it may run
    * here. `isRunning` says whether the VM should run on the node where it ends up.

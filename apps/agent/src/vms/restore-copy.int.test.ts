@@ -1,28 +1,29 @@
-// Tests a VM whose QEMU is blocked because the backup of its instant restore is unavailable.
+// Tests a VM whose QEMU is blocked because the backup of its instant restore is unavailable, and a failing disk.
 
 import { randomUUID } from 'node:crypto';
-import { rmSync } from 'node:fs';
+import { fstatSync, rmSync, statSync } from 'node:fs';
+import { type FileHandle, open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { backupDiskFile } from '@quorate/core/compute/backup-calls';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { untilAborted } from '@quorate/kit/abort';
 import { FILES } from '@quorate/qemu/arguments';
 import { startNbdServer } from '@quorate/qemu/backup/nbd-server';
-import { RESTORE_BACKING } from '@quorate/qemu/disk-header';
+import { hasRestoreBacking, RESTORE_BACKING } from '@quorate/qemu/disk-header';
 import { createDiskTool } from '@quorate/qemu/disk-tool';
 import { openQmp } from '@quorate/qemu/qmp';
 import { connectSocket } from '@quorate/qemu/sockets';
 import { installedQemu, TEST_SEARCH_PATH } from '@quorate/qemu/testing/installed';
 import { tinyGuestImage } from '@quorate/qemu/tiny-guest';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { findQemusUnder, openTestNode, signal } from '../testing/test-node';
 import { WAITING_FOR_BACKUP } from './restore-state';
 import type { VmService } from './service';
 
 const SIZE_BYTES = 2 ** 20;
 
-/** Boots a VM from a backup, pauses QEMU while a read of the copy is open, and restarts the agent. */
-const blockQemu = async () => {
+/** Defines a VM that is being restored. While `source.isStalled` is true, a read of the backup's end never finishes. */
+const defineRestoringVm = async () => {
   let service: VmService | undefined;
   const node = await openTestNode({}, async (_, vms) => {
     service = vms;
@@ -49,6 +50,12 @@ const blockQemu = async () => {
   const copy = async () => service?.restores.copy({ id: vm.id, restoreId: restore.id }, serve, signal);
 
   await node.call(vmCalls.define, vm);
+  return { node, vm, source, copy };
+};
+
+/** Boots a VM from a backup, pauses QEMU while a read of the copy is open, and restarts the agent. */
+const blockQemu = async () => {
+  const { node, vm, source, copy } = await defineRestoringVm();
   const interrupted = copy().catch(() => undefined);
   const { pid } = await node.call(vmCalls.start, vm);
   await expect.poll(() => source.openReads).toBeGreaterThan(0);
@@ -76,5 +83,31 @@ describe.skipIf(installedQemu === null)('a VM whose QEMU waits for its backup', 
     expect(await node.call(vmCalls.start, vm)).toMatchObject({ state: 'running', pid });
     expect(await node.call(vmCalls.stop, { ...vm, waitMs: 0, isForced: true })).toMatchObject({ state: 'stopped' });
     expect(findQemusUnder(node.dir)).toEqual([]);
+  });
+});
+
+describe.skipIf(installedQemu === null)('a restore into the page cache', { timeout: 120_000 }, () => {
+  it('never completes after an I/O error, although later syncs succeed', async () => {
+    const { node, vm, source, copy } = await defineRestoringVm();
+    source.isStalled = false;
+    const file = await open(vm.disk);
+    const prototype: FileHandle = Object.getPrototypeOf(file);
+    await file.close();
+    const { sync } = prototype;
+    const spy = vi.spyOn(prototype, 'sync');
+    spy.mockImplementation(async function (this: FileHandle) {
+      if (fstatSync(this.fd).ino !== statSync(vm.disk).ino) return sync.call(this);
+      // Linux reports a failed write-back only once.
+      spy.mockRestore();
+      throw Object.assign(new Error('EIO: i/o error, fsync'), { code: 'EIO' });
+    });
+    onTestFinished(() => spy.mockRestore());
+
+    for (let round = 0; round < 2; round += 1) {
+      const interrupted = copy().catch(() => undefined);
+      await expect.poll(async () => (await node.status(vm))?.restore?.state, { timeout: 40_000 }).toBe('failed');
+      await node.restart(() => interrupted);
+      expect(await hasRestoreBacking(vm.disk)).toBe(true);
+    }
   });
 });

@@ -12,7 +12,7 @@ import { untilAborted } from '@quorate/kit/abort';
 import { abortOnHang } from '@quorate/kit/isolated-directories';
 import { open } from '@quorate/kit/isolated-fs';
 import { FILES } from '@quorate/qemu/arguments';
-import { flushDisk, releaseStream, streamDisk, withOfflineNode } from '@quorate/qemu/backup/restore-stream';
+import { flushDisk, isIoError, releaseStream, streamDisk, withOfflineNode } from '@quorate/qemu/backup/restore-stream';
 import { getBlockDriver } from '@quorate/qemu/block-drivers/volumes';
 import { buildDiskNodeArguments } from '@quorate/qemu/hardware/devices';
 import type { Qmp } from '@quorate/qemu/qmp';
@@ -110,17 +110,39 @@ export const createRestoreCopies = (vms: ReadonlyMap<string, ManagedVm>) => {
 const toDetail = (problem: unknown): string =>
   (typeof problem === 'string' ? problem : toAppError(problem).message).slice(0, MAX_CHANGE_ERROR_LENGTH);
 
-const syncFile = async ({ context }: ManagedVm, { volume }: SlottedDisk, flush: () => Promise<void>) => {
-  const file = await open(context.getPath(volume), constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
-  try {
-    await file.sync();
-    await flush();
-    // Linux reports a failed write-back to every descriptor that was open at the time.
-    await file.sync();
-  } finally {
-    await file.close();
+/**
+ * Runs `flush`, and fails the restore permanently after an I/O error of a file in the page cache. Linux does not write
+ * the affected pages again, so a later flush would succeed although the data is not on the disk.
+ */
+const guardFlush = async (vm: ManagedVm, { volume }: SlottedDisk, flush: () => Promise<void>): Promise<void> => {
+  const { spec, failedRestoreId } = vm.record;
+  if (spec.restore === undefined || spec.restore.id !== failedRestoreId) {
+    try {
+      return await flush();
+    } catch (error) {
+      const options = { path: vm.context.getPath(volume), ha: false };
+      if (!isIoError(error) || (await getBlockDriver(volume).prepare(volume, options)).isDirect) throw error;
+      await vm.trySave({ failedRestoreId: spec.restore?.id });
+    }
   }
+  const message = "the node's storage reported an I/O error, and may have lost copied data";
+  vm.restore.update(spec, { state: 'failed', detail: message });
+  throw new AppError('POOL_UNUSABLE', { message });
 };
+
+const syncFile = (vm: ManagedVm, disk: SlottedDisk, flush: () => Promise<void>): Promise<void> =>
+  guardFlush(vm, disk, async () => {
+    const path = vm.context.getPath(disk.volume);
+    const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+    try {
+      await file.sync();
+      await flush();
+      // Linux reports a failed write-back to every descriptor that was open at the time.
+      await file.sync();
+    } finally {
+      await file.close();
+    }
+  });
 
 /** An agent that was interrupted can also have left a finished job behind. */
 const releaseStreams = async (vm: ManagedVm, signal: AbortSignal): Promise<void> => {
@@ -154,7 +176,7 @@ const serveAndCopy = async ({ vm, spec, turns, signal: callSignal }: Copy, serve
         signal.throwIfAborted();
         if (!vm.isStored || vm.record.spec.restore?.id !== spec.restore?.id) throw error;
         restore.update(spec, { state: 'waiting', detail: toDetail(error) });
-        await context.clock.sleep(isKnownCorrupt ? CORRUPT_RETRY_MS : RETRY_MS, signal);
+        await context.clock.sleep(restore.getReport(spec)?.state === 'failed' ? CORRUPT_RETRY_MS : RETRY_MS, signal);
         return false;
       });
     restore.completeId = restore.servedId;
@@ -225,7 +247,7 @@ const copyOffline = async ({ vm, spec, turns, signal: lockSignal }: Copy, disk: 
     const use = (qmp: Qmp) => {
       const saveProgress = async (): Promise<void> => {
         if (context.clock.monotonic() - flushedAtMs < OFFLINE_FLUSH_MS) return;
-        await flushDisk({ qmp, dir }, disk.slot, signal);
+        await guardFlush(vm, disk, () => flushDisk({ qmp, dir }, disk.slot, signal));
         flushedAtMs = context.clock.monotonic();
       };
       return copyDisk({ vm, spec, turns, signal }, { qmp, disk, saveProgress });

@@ -75,7 +75,7 @@ export const createRestoreState = (getContext: () => Pick<VmContext, 'clock' | '
     yieldLock: (): void => undefined,
     /** Returns undefined until the restore in this spec has had a result on this agent. */
     getReport,
-    /** Changes the report. A restore that has found corrupt data stays `failed`, with that reason. */
+    /** Changes the report. A restore that has found corrupt data or lost data stays `failed`, with that reason. */
     update: (spec: VmSpec, change: Partial<RestoreReport>): void => {
       if (spec.restore === undefined) return;
       const current = getReport(spec) ?? { id: spec.restore.id, state: 'waiting', percent: 0, detail: null };

@@ -61,6 +61,6 @@ export const requireRestoreComplete = ({ name, restore }: Pick<VmSpec, 'name' | 
 export const describeRestore = ({ state, percent, detail }: Omit<RestoreReport, 'id'>): string => {
   const reason = detail === null ? '' : `: ${detail}`;
   if (state === 'copying') return `Copying the disks from the backup (${percent}%).`;
-  if (state === 'failed') return `The copy cannot finish, because the backup is corrupt (${percent}%)${reason}.`;
+  if (state === 'failed') return `The copy cannot finish (${percent}%)${reason}.`;
   return `The copy of the disks is waiting (${percent}%)${reason || ': connecting to the backup repository'}.`;
 };

@@ -383,7 +383,7 @@ export const RestoreReportSchema = z.object({
   id: BoundedTextSchema,
   state: z
     .enum(['copying', 'waiting', 'failed'])
-    .describe('`waiting`: the repository or the pool is unavailable. `failed`: the backup is corrupt.'),
+    .describe('`waiting`: the repository or the pool is unavailable. `failed`: data is corrupt or was lost.'),
   percent: z.number().min(0).max(100),
   detail: ChangeErrorTextSchema.nullable().describe('The reason why the copy is waiting or has failed.'),
 });

@@ -37,6 +37,7 @@ export type NbdClient = {
 /** Makes the server answer a read with a single chunk. */
 const FLAG_DO_NOT_FRAGMENT = 4;
 const STATE_DIRTY = 1;
+const NBD_EIO = 5;
 const NBD_ENOSPC = 28;
 const MAX_STATUS_SPAN_BYTES = 2 ** 30;
 const RECEIVE_BUFFER_BYTES = 2 ** 19;
@@ -46,8 +47,8 @@ export type NbdConnection = Awaited<ReturnType<typeof connectNbd>>;
 type Reader = NbdConnection['reader'];
 type Request = { readonly command: number; readonly offset: number; readonly length: number; readonly data?: Buffer };
 
-const nbdError = (reason: string): AppError =>
-  new AppError('QEMU_FAILED', { message: `failed to access a disk through QEMU: ${reason}` });
+const nbdError = (reason: string, data = {}): AppError =>
+  new AppError('QEMU_FAILED', { message: `failed to access a disk through QEMU: ${reason}`, data });
 
 /**
  * Opens an export on a connection, which the client then owns. The client sends one request at a time.
@@ -174,7 +175,7 @@ const encodeRequest = ({ command, offset, length }: Request): Buffer => {
 const toRequestError = (errorNumber: number): AppError =>
   errorNumber === NBD_ENOSPC
     ? new AppError('POOL_FULL', { message: 'failed to write a disk because the storage pool is full' })
-    : nbdError(`the request failed with error number ${errorNumber}`);
+    : nbdError(`the request failed with error number ${errorNumber}`, { isIoError: errorNumber === NBD_EIO });
 
 /** Reads the reply to a request. Fills `data` for a read, and returns the payload of a block status. */
 const readReply = async ({ fill, take }: Reader, { command, offset, data }: Request): Promise<Buffer> => {

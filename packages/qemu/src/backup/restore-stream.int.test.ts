@@ -13,7 +13,7 @@ import type { Qmp } from '../qmp';
 import { installedQemu, TEST_SEARCH_PATH } from '../testing/installed';
 import { startExportServer } from './export-server';
 import { startNbdServer } from './nbd-server';
-import { flushDisk, releaseStream, streamDisk, withOfflineNode } from './restore-stream';
+import { flushDisk, isIoError, releaseStream, streamDisk, withOfflineNode } from './restore-stream';
 
 const MIB = 2 ** 20;
 const SIZE_BYTES = 16 * MIB;
@@ -119,7 +119,9 @@ it.each([
   const confinement = confinementArguments((await canChangeUser()) ? 65_534 : null, installedQemu?.version ?? '');
   chmodSync(dir, 0o711);
   const use = async (qmp: Qmp) => {
-    await expect(stream(qmp)).rejects.toMatchObject({ code });
+    const error = await stream(qmp).catch((cause: unknown) => cause);
+    expect(error).toMatchObject({ code });
+    expect(isIoError(error)).toBe(fault.errno === 5);
     expect(await hasRestoreBacking(path)).toBe(true);
     await stream(qmp);
     expect(readDisk().equals(content)).toBe(true);

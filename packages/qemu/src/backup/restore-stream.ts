@@ -47,6 +47,10 @@ const MAX_RUN_MS = 14 * 24 * 3_600_000;
 
 const jobId = (slot: number): string => `restore-${diskNode(slot)}`;
 
+/** Returns true if `flushDisk` or a system call has failed with `EIO`. */
+export const isIoError = (error: unknown): boolean =>
+  isAppError(error) ? error.data['isIoError'] === true : (error as NodeJS.ErrnoException | null)?.code === 'EIO';
+
 /**
  * Makes QEMU write the cached metadata of a disk and sync its file. QMP has no command for that, and the monitor's
  * `qemu-io` hides the errors of a flush, so the request is sent to a read-only NBD export. Backups and migrations,
@@ -69,7 +73,7 @@ export const flushDisk = async ({ qmp, dir }: Process, slot: number, signal: Abo
     const client = await openExport(dir, { name }, signal);
     await client.flush().finally(client.close);
   } catch (error) {
-    if (signal.aborted || !isAppError(error, 'QEMU_FAILED')) throw error;
+    if (signal.aborted || !isAppError(error, 'QEMU_FAILED') || isIoError(error)) throw error;
     throw toDiskError(`failed to flush disk ${slot}: ${error.message}`);
   } finally {
     await raceAbort(stopServer(), signal).finally(() => removeExportSocket(dir));
