@@ -3,6 +3,7 @@ import { mkdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import type { Cluster } from '../harness/cluster';
 import { treeCpuMs } from '../harness/cpu-time';
+import { lastLines } from '../harness/log-lines';
 import { createNodeHosts, createVmHelpers, getLocalAgentCommand, type NodeHost } from '../harness/node-host';
 import { listChildPids } from '../harness/process-tree';
 import { findNodeProcesses } from '../harness/vm-processes';
@@ -13,7 +14,9 @@ import type { BenchContext } from './benchmark';
 
 export type Nodes = Record<'source' | 'storage', NodeHost>;
 
-const RESTORE_TIMEOUT_MS = 3_600_000;
+const RESTORE_TIMEOUT_MS = 600_000;
+/** The number of log lines to print for each node when a benchmark fails. */
+const LOG_LINES = 30;
 
 /** Starts the cluster, and gives each node a pool with the node's name, in the cluster's directory `backups`. */
 export const withBackupCluster = <T>(
@@ -31,7 +34,11 @@ export const withBackupCluster = <T>(
         mkdirSync(poolDir, { recursive: true });
         await replica.mutate('pools.create', { metadata: { name }, spec: { path: poolDir, nodes: [name] } });
       }
-      return await use(cluster, nodes);
+      return await use(cluster, nodes).catch((error: unknown) => {
+        for (const { name, agent } of Object.values(nodes))
+          context.log(`===== ${name}\n${lastLines(agent().output(), LOG_LINES)}`);
+        throw error;
+      });
     } finally {
       await hosts.close();
     }

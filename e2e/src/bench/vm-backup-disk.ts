@@ -31,11 +31,21 @@ export const fillDisk = async (image: string, range: Omit<DiskWrite, 'file'>, di
   if (filledBytes < sample.length) throw new Error('/usr does not contain enough files; use --share');
   const file = path.join(dir, 'sample');
   for (let done = 0, variant = 0; done < range.length; done += sample.length, variant += 1) {
-    const content = sample.subarray(0, range.length - done).map((byte) => byte ^ variant);
-    await writeFile(file, content);
-    await applyChange(image, 'qcow2', [{ file, offset: range.offset + done, length: content.length }]);
+    // This replaces the previous variant with the current one.
+    if (variant > 0) xorInPlace(sample, variant ^ (variant - 1));
+    await writeFile(file, sample);
+    const length = Math.min(sample.length, range.length - done);
+    await applyChange(image, 'qcow2', [{ file, offset: range.offset + done, length }]);
+    // ext4 would flush a file that is overwritten.
+    await rm(file);
   }
-  await rm(file);
+};
+
+/** Combines every byte with `value`. The offset and the length of `data` must be multiples of four. */
+const xorInPlace = (data: Buffer, value: number): void => {
+  const view = new Int32Array(data.buffer, data.byteOffset, data.length / 4);
+  const mask = value * 0x01_01_01_01;
+  for (let index = 0; index < view.length; index += 1) view[index] = (view[index] ?? 0) ^ mask;
 };
 
 /** Creates a raw ext4 disk that is half full, with `dataBytes` of the files in /usr. Its boot sector halts the CPU. */

@@ -1,4 +1,4 @@
-/** The steps that the benchmarks of `vm-recovery.ts` combine. All requests use the API with its default options. */
+/** The steps that the benchmarks of `vm-recovery.ts` combine. All requests use the API. */
 import { execFile } from 'node:child_process';
 import { randomBytes, randomInt } from 'node:crypto';
 import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -18,11 +18,12 @@ import { createCpuReader, type Nodes, restoreCompletely, withBackupCluster } fro
 import { fillDisk } from './vm-backup-disk';
 
 export type Steps = ReturnType<typeof createSteps>;
-type RestoreOptions = { readonly node: keyof Nodes; readonly start?: true; readonly copyFirst?: true };
+type RestoreOptions = { readonly node: keyof Nodes; readonly copyFirst?: true };
 
 export const MIB = 2 ** 20;
 const BLOCK_BYTES = 64 * 1_024;
-const TIMEOUT_MS = 3_600_000;
+const TIMEOUT_MS = 120_000;
+const BACKUP_TIMEOUT_MS = 900_000;
 const run = promisify(execFile);
 
 /** Runs `use` with a new cluster. */
@@ -78,23 +79,30 @@ const createSteps = (cluster: Cluster, nodes: Nodes, dir: string) => {
         }
       });
     },
-    /** Backs up a VM to the node `storage`. Throws unless the backup has passed its verification. */
-    backUp: async (vm: string) => {
-      const response = await replica.mutate('vmBackups.create', { vm, node: 'storage', pool: 'storage' });
+    /** Backs up a VM to the node `storage`. Throws if the backup is empty, or has not passed its verification. */
+    backUp: async (vm: string, { verify = true } = {}) => {
+      const response = await replica.mutate('vmBackups.create', { vm, node: 'storage', pool: 'storage', verify });
       const { id, jobId } = VmBackupTaskSchema.parse(response);
-      await waitForJob(replica, jobId, TIMEOUT_MS);
+      await waitForJob(replica, jobId, BACKUP_TIMEOUT_MS);
       const backup = VmBackupSchema.parse(await replica.query('vmBackups.get', { id }));
-      if (backup.verification?.outcome !== 'passed') throw new Error(`not verified: ${JSON.stringify(backup)}`);
+      // QEMU's monitor does not report a write of `change` that has failed.
+      if (backup.readBytes === 0) throw new Error(`the backup has read no data: ${JSON.stringify(backup)}`);
+      if (verify && backup.verification?.outcome !== 'passed')
+        throw new Error(`the backup has not passed its verification: ${JSON.stringify(backup)}`);
       return backup;
     },
+    /** Restores a backup as the running VM `restored` on the node `source`, without waiting for the copy. */
+    startFromBackup: (id: string) => request('vmBackups.restore', { id, as: 'restored', node: 'source', start: true }),
     /** Restores a backup as the VM `restored`, and waits until all data is copied. */
     restore: (id: string, options: RestoreOptions) => restoreCompletely(cluster, { id, ...options }),
     /** Measures the CPU time of the whole cluster, including its idle load. */
     measure: async <T>(work: () => Promise<T>) => {
-      const readCpuMs = createCpuReader(cluster, nodes);
-      const before = { cpuMs: readCpuMs(), timeMs: performance.now() };
+      const readOnce = createCpuReader(cluster, nodes);
+      // A reading fails if a child process exits during it.
+      const readCpuMs = () => waitFor(readOnce, { timeoutMs: TIMEOUT_MS, everyMs: 10, description: 'the CPU times' });
+      const before = { cpuMs: await readCpuMs(), timeMs: performance.now() };
       const result = await work();
-      return { wallMs: performance.now() - before.timeMs, cpuMs: readCpuMs() - before.cpuMs, result };
+      return { wallMs: performance.now() - before.timeMs, cpuMs: (await readCpuMs()) - before.cpuMs, result };
     },
     /** Returns the directory of the repository, and a function that runs stock restic on it and returns the output. */
     openRepository: async (id: string) => {

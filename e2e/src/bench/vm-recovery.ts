@@ -5,6 +5,7 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { inspect } from 'node:util';
 import { exitedChildrenCpuMs } from '../harness/cpu-time';
 import { hasQemu } from '../harness/vm-processes';
 import { type Benchmark, notMeasured, type ResultRow, rowWithLimit, rowWithoutTarget } from './benchmark';
@@ -12,17 +13,19 @@ import { formatMs } from './stats';
 import { writeSyntheticIndex } from './synthetic-index';
 import { formatMib, formatRatio, formatTimes } from './vm-backups';
 import { MIB, type Steps, withSteps } from './vm-recovery-steps';
-import { fillGuestMemory, measurePauses } from './vm-snapshot-pause';
+import { fillGuestMemory, measurePause } from './vm-snapshot-pause';
 
-/** `scale` converts a size in MiB to bytes, and applies `--share`. */
+/** Yields each result as soon as it is known. `scale` converts a size in MiB to bytes, and applies `--share`. */
 type Measure = (
   steps: Steps,
   options: { readonly scale: (mib: number) => number; readonly rounds: number },
-) => Promise<readonly ResultRow[]>;
+) => AsyncIterable<ResultRow>;
 
 const MAX_ROUNDS = 3;
 const MIN_MIB = 16;
 const AGE_IN_BACKUPS = 30;
+/** For backups whose CPU time is not measured. Verification does not change what a backup stores. */
+const UNVERIFIED = { verify: false };
 
 const define = (name: string, measure: Measure): Benchmark => ({
   name,
@@ -30,8 +33,20 @@ const define = (name: string, measure: Measure): Benchmark => ({
     if (!hasQemu()) return [notMeasured(name, 'needs QEMU')];
     const scale = (mib: number): number => Math.max(MIN_MIB, Math.ceil(mib * (context.share ?? 1))) * MIB;
     const rounds = Math.min(MAX_ROUNDS, context.rounds);
-    const rows = await withSteps(context, (steps) => measure(steps, { scale, rounds }));
-    for (const { label, measured } of rows) context.log(`${label}: ${measured}`);
+    const rows: ResultRow[] = [];
+    const collectRows = async (steps: Steps): Promise<void> => {
+      for await (const row of measure(steps, { scale, rounds })) {
+        rows.push(row);
+        context.log(`${row.label}: ${row.measured}; ${row.comparison}; ${row.verdict}`);
+      }
+    };
+    try {
+      await withSteps(context, collectRows);
+    } catch (error) {
+      // Unlike the stack, this includes the cause of a timeout.
+      context.log(`${name} failed: ${inspect(error)}`);
+      rows.push({ ...notMeasured(name, 'the benchmark failed'), verdict: 'missed' });
+    }
     return rows;
   },
 });
@@ -49,7 +64,7 @@ const findMedian = async (rounds: number, measure: () => Promise<number>): Promi
   return values.sort((a, b) => a - b)[Math.floor(rounds / 2)] ?? Number.NaN;
 };
 
-const measureRestoreStart: Measure = async (steps, { scale, rounds }) => {
+const measureRestoreStart: Measure = async function* (steps, { scale, rounds }) {
   const timeUntilRunning = (name: string, create: () => Promise<void>): Promise<number> =>
     findMedian(rounds, async () => {
       const startMs = performance.now();
@@ -58,36 +73,32 @@ const measureRestoreStart: Measure = async (steps, { scale, rounds }) => {
       await steps.deleteVm(name);
       return elapsedMs;
     });
-  const rows: ResultRow[] = [];
   for (const [index, dataBytes] of [scale(512), scale(8_192)].entries()) {
     await steps.createVmWithData(`vm${index}`, dataBytes);
-    const { id } = await steps.backUp(`vm${index}`);
+    const { id } = await steps.backUp(`vm${index}`, UNVERIFIED);
     await steps.deleteVm(`vm${index}`);
     const base = await timeUntilRunning('created', () => steps.createVm('created'));
-    const value = await timeUntilRunning('restored', () => steps.restore(id, { node: 'source', start: true }));
+    const value = await timeUntilRunning('restored', () => steps.startFromBackup(id));
     const label = `Time until a restored VM with ${formatMib(dataBytes)} runs / a new VM`;
-    rows.push(toRatioRow(label, { value, base }, { limit: 5, format: formatMs }));
+    yield toRatioRow(label, { value, base }, { limit: 5, format: formatMs });
   }
-  return rows;
 };
 
-const measureVerifiedBackup: Measure = async (steps, { scale }) => {
+const measureVerifiedBackup: Measure = async function* (steps, { scale }) {
   const dataBytes = scale(4_096);
   await steps.createVmWithData('vm', dataBytes);
   const first = await steps.measure(() => steps.backUp('vm'));
+  yield rowWithoutTarget(`First verified backup of ${formatMib(dataBytes)}`, formatTimes(first));
   await steps.change('vm', dataBytes);
   const second = await steps.measure(() => steps.backUp('vm'));
   const label = `Verified backup after a 1 % change of ${formatMib(dataBytes)}: CPU time / first backup`;
-  return [toRatioRow(label, { value: second.cpuMs, base: first.cpuMs }, { limit: 1 / 8, format: formatMs })];
+  yield toRatioRow(label, { value: second.cpuMs, base: first.cpuMs }, { limit: 1 / 8, format: formatMs });
 };
 
-const measureRestoreCpu: Measure = async (steps, { scale }) => {
+const measureRestoreCpu: Measure = async function* (steps, { scale }) {
   await steps.createVmWithData('vm', scale(512));
-  const backup = await steps.backUp('vm');
+  const backup = await steps.backUp('vm', UNVERIFIED);
   await steps.deleteVm('vm');
-  const instant = await steps.measure(() => steps.restore(backup.id, { node: 'storage' }));
-  await steps.deleteVm('restored');
-  const copyFirst = await steps.measure(() => steps.restore(backup.id, { node: 'storage', copyFirst: true }));
   const { restic } = await steps.openRepository(backup.repository);
   const dir = path.join(steps.dir, 'restored');
   const beforeMs = exitedChildrenCpuMs();
@@ -97,21 +108,22 @@ const measureRestoreCpu: Measure = async (steps, { scale }) => {
   const label = "Complete restore on the repository's node: CPU time / restic restore";
   const base = exitedChildrenCpuMs() - beforeMs;
   const target = { limit: 1.5, format: formatMs };
-  return [
-    toRatioRow(label, { value: instant.cpuMs, base }, target),
-    toRatioRow(`${label}, with --copy-first`, { value: copyFirst.cpuMs, base }, target),
-  ];
+  const instant = await steps.measure(() => steps.restore(backup.id, { node: 'storage' }));
+  yield toRatioRow(label, { value: instant.cpuMs, base }, target);
+  await steps.deleteVm('restored');
+  const copyFirst = await steps.measure(() => steps.restore(backup.id, { node: 'storage', copyFirst: true }));
+  yield toRatioRow(`${label}, with --copy-first`, { value: copyFirst.cpuMs, base }, target);
 };
 
 const readProcNumber = (pid: number | undefined, file: string, field: string): number =>
   Number(new RegExp(`^${field}:\\s+(\\d+)`, 'm').exec(readFileSync(`/proc/${pid}/${file}`, 'utf8'))?.[1]);
 
-const measureAgedRestore: Measure = async (steps, { scale }) => {
+const measureAgedRestore: Measure = async function* (steps, { scale }) {
   const dataBytes = scale(512);
   // The agent that has the repository writes little else than the data that it sends.
   const readSentBytes = (): number => readProcNumber(steps.nodes.storage.agent().pid, 'io', 'wchar');
   const backUpAndRestore = async (): Promise<number> => {
-    const { id } = await steps.backUp('vm');
+    const { id } = await steps.backUp('vm', UNVERIFIED);
     const before = readSentBytes();
     await steps.restore(id, { node: 'source' });
     const sentBytes = readSentBytes() - before;
@@ -122,41 +134,44 @@ const measureAgedRestore: Measure = async (steps, { scale }) => {
   const base = await backUpAndRestore();
   for (let count = 1; count < AGE_IN_BACKUPS; count += 1) {
     await steps.change('vm', dataBytes);
-    await steps.backUp('vm');
+    await steps.backUp('vm', UNVERIFIED);
   }
   await steps.change('vm', dataBytes);
   const label = `Bytes fetched by a restore after ${AGE_IN_BACKUPS} backups / after the first`;
-  return [toRatioRow(label, { value: await backUpAndRestore(), base }, { limit: 1.3, format: formatMib })];
+  yield toRatioRow(label, { value: await backUpAndRestore(), base }, { limit: 1.3, format: formatMib });
 };
 
-const measureLargeDisk: Measure = async (steps, { scale }) => {
+const measureLargeDisk: Measure = async function* (steps, { scale }) {
   const dataBytes = scale(512);
   const measureChange = async (name: string, diskBytes: number): Promise<number> => {
     await steps.createVmWithData(name, dataBytes, diskBytes);
-    await steps.backUp(name);
+    await steps.backUp(name, UNVERIFIED);
     await steps.change(name, dataBytes);
-    return (await steps.backUp(name)).sizeBytes;
+    return (await steps.backUp(name, UNVERIFIED)).sizeBytes;
   };
   const base = await measureChange('small', 2 * dataBytes);
   const value = await measureChange('large', 500 * 1_024 * MIB);
   const label = 'Bytes stored for a 1 % change: 500 GiB disk / small disk';
-  return [toRatioRow(label, { value, base }, { limit: 2, format: formatMib })];
+  yield toRatioRow(label, { value, base }, { limit: 2, format: formatMib });
 };
 
-const measureSnapshotPause: Measure = async (steps, { scale }) => {
+const measureSnapshotPause: Measure = async function* (steps, { scale }) {
   const memoryBytes = scale(1_024);
   await steps.createVm('vm', { memory: `${memoryBytes / MIB}MiB` });
   await steps.waitForGreeting('vm');
   const dir = await steps.getVmDir('vm');
   fillGuestMemory(dir, memoryBytes);
-  const { liveMs: value, stoppedMs: base } = await measurePauses(dir, () =>
+  const value = await measurePause(dir, () =>
     steps.request('vms.snapshot', { name: 'vm', snapshot: 'live', memory: true }),
   );
-  const label = `Guest pause for a snapshot with ${formatMib(memoryBytes)} of memory / QEMU's savevm`;
-  return [toRatioRow(label, { value, base }, { limit: 1 / 15, format: formatMs })];
+  const label = `Guest pause for a snapshot with ${formatMib(memoryBytes)} of memory`;
+  yield rowWithoutTarget(label, formatMs(value));
+  // This command stops the guest until all memory is written. It runs last, because it blocks the agent's monitor.
+  const base = await measurePause(dir, (run) => run('human-monitor-command', { 'command-line': 'savevm baseline' }));
+  yield toRatioRow(`${label} / QEMU's savevm`, { value, base }, { limit: 1 / 15, format: formatMs });
 };
 
-const measureLargeIndex: Measure = async (steps, { scale }) => {
+const measureLargeIndex: Measure = async function* (steps, { scale }) {
   const dataBytes = scale(512);
   const indexedBytes = scale(2 ** 20);
   const { pid } = steps.nodes.source.agent();
@@ -170,18 +185,20 @@ const measureLargeIndex: Measure = async (steps, { scale }) => {
   };
   await steps.createVmWithData('vm', dataBytes);
   const { repository } = await steps.backUp('vm');
-  const small = await measureBackup('small index');
+  yield await measureBackup('small index');
   await writeSyntheticIndex(await steps.openRepository(repository), indexedBytes);
   const index = `index for ${Math.round(indexedBytes / 2 ** 30)} GiB`;
-  return [small, await measureBackup(`${index}, not cached`), await measureBackup(`${index}, cached`)];
+  yield await measureBackup(`${index}, not cached`);
+  yield await measureBackup(`${index}, cached`);
 };
 
+/** The shortest benchmarks run first. */
 export const VM_RECOVERY_BENCHMARKS: readonly Benchmark[] = [
-  define('vm-restore-start', measureRestoreStart),
-  define('vm-backup-verified', measureVerifiedBackup),
-  define('vm-restore-cpu', measureRestoreCpu),
-  define('vm-restore-aged', measureAgedRestore),
-  define('vm-backup-large-disk', measureLargeDisk),
   define('vm-snapshot-pause', measureSnapshotPause),
+  define('vm-restore-cpu', measureRestoreCpu),
+  define('vm-backup-large-disk', measureLargeDisk),
+  define('vm-restore-aged', measureAgedRestore),
   define('vm-backup-index', measureLargeIndex),
+  define('vm-backup-verified', measureVerifiedBackup),
+  define('vm-restore-start', measureRestoreStart),
 ];

@@ -3,9 +3,12 @@ import { randomBytes } from 'node:crypto';
 import { closeSync, openSync, readFileSync, writeSync } from 'node:fs';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
+import { withoutPadding } from '@quorate/core/compute/guest-memory';
 import { FILES } from '@quorate/qemu/arguments';
 import { connectSocket } from '@quorate/qemu/sockets';
 import { z } from 'zod';
+
+type RunCommand = (execute: string, args?: object) => Promise<void>;
 
 const MIB = 2 ** 20;
 /** The firmware and the tiny guest use only the first and the last few MiB of the memory. */
@@ -22,7 +25,7 @@ export const fillGuestMemory = (dir: string, memoryBytes: number): void => {
   const pid = readFileSync(path.join(dir, FILES.pid), 'utf8').trim();
   const mapping = [...readFileSync(`/proc/${pid}/maps`, 'utf8').matchAll(/^(\w+)-(\w+) rw-/gm)]
     .map(([, start = '', end = '']) => ({ start: Number.parseInt(start, 16), end: Number.parseInt(end, 16) }))
-    .find(({ start, end }) => end - start === memoryBytes);
+    .find(({ start, end }) => withoutPadding(end - start) === memoryBytes);
   if (mapping === undefined) throw new Error("the guest's memory was not found in the QEMU process");
   const data = randomBytes(MIB);
   const fd = openSync(`/proc/${pid}/mem`, 'r+');
@@ -34,20 +37,19 @@ export const fillGuestMemory = (dir: string, memoryBytes: number): void => {
   }
 };
 
-/** Returns the guest's pause for `savevm`, which saves the memory of a stopped guest, and for `createSnapshot`. */
-export const measurePauses = async (dir: string, createSnapshot: () => Promise<void>) => {
+/** Returns the sum of the guest's pauses during `createSnapshot`, in milliseconds. `run` sends a QMP command. */
+export const measurePause = async (dir: string, createSnapshot: (run: RunCommand) => Promise<void>) => {
   const socket = await connectSocket(path.join(dir, 'qmp-spare.sock'));
   const lines = createInterface({ input: socket })[Symbol.asyncIterator]();
-  /** Runs a command, and returns the sum of the pauses since the previous command. */
-  const run = async (execute: string, args: object = {}): Promise<number> => {
+  let stoppedAtMs = 0;
+  let pausedMs = 0;
+  const run: RunCommand = async (execute, args = {}) => {
     socket.write(`${JSON.stringify({ execute, arguments: args })}\n`);
-    let stoppedAtMs = 0;
-    let pausedMs = 0;
     for (let line = await lines.next(); !line.done; line = await lines.next()) {
       const { event, timestamp, error, return: result } = MessageSchema.parse(JSON.parse(line.value));
       // A command of the human monitor returns its error as text.
       if (error !== undefined || (typeof result === 'string' && result !== '')) throw new Error(line.value);
-      if (result !== undefined) return pausedMs;
+      if (result !== undefined) return;
       const timeMs = (timestamp?.seconds ?? 0) * 1_000 + (timestamp?.microseconds ?? 0) / 1_000;
       if (event === 'STOP') stoppedAtMs = timeMs;
       if (event === 'RESUME') pausedMs += timeMs - stoppedAtMs;
@@ -56,12 +58,11 @@ export const measurePauses = async (dir: string, createSnapshot: () => Promise<v
   };
   try {
     await run('qmp_capabilities');
-    const stoppedMs = await run('human-monitor-command', { 'command-line': 'savevm baseline' });
-    await run('human-monitor-command', { 'command-line': 'delvm baseline' });
-    await createSnapshot();
-    const liveMs = await run('query-status');
-    if (liveMs === 0 || stoppedMs === 0) throw new Error('a snapshot did not pause the guest, so it has no memory');
-    return { liveMs, stoppedMs };
+    await createSnapshot(run);
+    // The response follows all earlier events.
+    await run('query-status');
+    if (pausedMs === 0) throw new Error('the snapshot did not pause the guest, so it has no memory');
+    return pausedMs;
   } finally {
     socket.destroy();
   }
