@@ -99,7 +99,8 @@ describe('a new administrator', () => {
     await expect.poll(async () => (await shell(complete, contextOnly)).stdout, { timeout: 30_000 }).toBe('n1\n');
     expect((await shell('quorate logout', contextOnly)).stdout).toBe('signed out of lab and revoked the token\n');
     await expect(shell('quorate whoami', contextOnly)).rejects.toMatchObject({ code: 77 });
-  });
+    // The test starts eleven CLI processes in sequence, in addition to the wait for the completion.
+  }, 120_000);
 
   it('reads the certificates, settings, metrics and audit log', async () => {
     const out = await withToken(

@@ -23,7 +23,8 @@ import {
 import { connectToVm, createSshGuest, expectCopyOf, type Identity } from '../guests/ssh-guest';
 import { hasNamespaces } from '../harness/namespaces';
 import { canRunOverlay } from '../harness/overlay-requirements';
-import { hasQemu, withSpareMonitor } from '../harness/vm-processes';
+import { findNodeProcesses, hasQemu, withSpareMonitor } from '../harness/vm-processes';
+import { waitFor } from '../harness/wait-for';
 
 const STATIC_ADDRESS = `${OFFICE_PREFIX}.50`;
 const KEY_OPTIONS = 'no-agent-forwarding,environment="NOTE=a b"';
@@ -48,12 +49,16 @@ describe.runIf(canRun)('a Debian guest', { timeout: 2 * STEP_MS }, () => {
   const { file, quorate, getVm, getVmStatus } = cluster;
   const connect = (userAndHost: string, key?: string) => createSshGuest(cluster, `ssh ${userAndHost}`, key);
 
-  /** Limits the copy of the first disk to this many bytes per second. 0 removes the limit. */
-  const limitRestoreSpeed = async (vm: string, speed: number): Promise<void> => {
-    const { pid } = await getVmStatus(vm);
-    const setSpeed = () =>
-      withSpareMonitor(`/proc/${pid}/cwd`, (run) => run('block-job-set-speed', { device: 'restore-disk0', speed }));
-    await expect.poll(setSpeed, { timeout: 10_000, interval: 20 }).toEqual({});
+  /**
+   * Waits until the only running VM copies its first disk, and limits the copy to this many bytes per second. 0 removes
+   * the limit. The process is found directly, because the copy would continue until the API reports its PID.
+   */
+  const limitRestoreSpeed = async (speed: number): Promise<void> => {
+    const setSpeed = () => {
+      const qemu = findNodeProcesses(file('.')).find(({ isVm }) => isVm) ?? expect.fail('no QEMU runs');
+      return withSpareMonitor(qemu.dir, (run) => run('block-job-set-speed', { device: 'restore-disk0', speed }));
+    };
+    await waitFor(setSpeed, { timeoutMs: 180_000, everyMs: 20, description: 'the copy of the first disk' });
   };
 
   /** Defines a part whose steps depend on each other. Steps after a failed step are skipped. */
@@ -100,9 +105,12 @@ describe.runIf(canRun)('a Debian guest', { timeout: 2 * STEP_MS }, () => {
 
     defineLiveSteps(step, 'secure', state, `${LAN_PREFIX}.11`);
 
-    step('is restored in place with its SSH host keys, addresses, data, variables and TPM', async () => {
+    step('is backed up with frozen file systems', async () => {
       const guest = await connectToVm(cluster, 'secure');
       backupId = await backUpFrozen(cluster, { vm: 'secure', guest }, state);
+    });
+
+    step('is restored in place with its SSH host keys, addresses, data, variables and TPM', async () => {
       const { metadata, status } = await getVm('secure');
       await quorate('vm stop secure --force');
       await quorate(`vm backup restore ${backupId} --in-place --delete-snapshots --start --yes`);
@@ -117,14 +125,13 @@ describe.runIf(canRun)('a Debian guest', { timeout: 2 * STEP_MS }, () => {
 
     step('is deleted, and boots with its identity, variables and TPM while its restore is still copying', async () => {
       await quorate('vm delete secure --yes');
-      await quorate(`vm backup restore ${backupId} --start`);
-      await limitRestoreSpeed('secure', 1);
+      await Promise.all([limitRestoreSpeed(1), quorate(`vm backup restore ${backupId} --start`)]);
       const restored = await connectToVm(cluster, 'secure');
       expect(await restored.waitForBoot()).toEqual(original);
       await state.expectWord(restored, 'kept');
       await state.write(restored, 'copy');
       expect((await getVmStatus('secure')).restore, 'the login happened during the copy').toBeDefined();
-      await limitRestoreSpeed('secure', 0);
+      await limitRestoreSpeed(0);
       await quorate('vm backup wait secure');
       await quorate('vm stop secure --timeout 10m');
     });

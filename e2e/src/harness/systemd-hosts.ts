@@ -49,10 +49,12 @@ const QEMU_LAYER: Layer = {
     `${APT_INSTALL} qemu-system-x86 qemu-utils restic && apt-get clean && ` +
     `${APT_INSTALL} --download-only ${NETWORK_PACKAGES}`,
 };
-/** tiny-initramfs avoids building a large initramfs. */
+/** No initramfs is built, because supermin needs none and the root file system of a container has no device. */
 const LIBGUESTFS_LAYER: Layer = {
   name: 'libguestfs',
-  install: `${APT_INSTALL} libguestfs0 linux-image-amd64 tiny-initramfs`,
+  install:
+    'dpkg-divert --local --no-rename --add /usr/sbin/update-tirfs && ln -s /bin/true /usr/sbin/update-tirfs && ' +
+    `${APT_INSTALL} libguestfs0 linux-image-amd64 tiny-initramfs`,
 };
 /** Only the network settings become writable, because the other kernel settings are shared with the real host. */
 const NODE_INIT =
