@@ -36,13 +36,13 @@ test.describe('a VM that is being restored', () => {
     const undo = page.getByRole('button', { name: 'Undo the restore' });
     status = { restore: COPYING };
     await resetAndGoTo(page, '/vms?name=web1');
-    await expect(page.getByRole('progressbar', { name: 'Copy of the disks' })).toHaveAttribute('aria-valuenow', '40');
+    await expect(page.getByRole('progressbar', { name: 'Disk copy progress' })).toHaveAttribute('aria-valuenow', '40');
     await expect(undo).toHaveCount(0);
 
     const restore: VmRestoreStatus = { ...COPYING, state: 'failed', detail: 'a pack is missing', canUndo: true };
     status = { state: 'stopped', pid: null, restore };
     await page.reload();
-    await expect(page.getByText('the backup is corrupt (40%): a pack is missing.')).toBeVisible();
+    await expect(page.getByText('The copy cannot finish (40%): a pack is missing.')).toBeVisible();
     await undo.click();
     const dialog = page.getByRole('alertdialog');
     await dialog.getByRole('textbox').fill('web1');

@@ -167,7 +167,7 @@ const trustCommand = defineTrustCommand(
 );
 const untrustCommand = defineTrustCommand(
   'untrust',
-  "Stop giving a node the object store's key and the maintenance of backup repositories. Requires the admin role.",
+  "Stop trusting a node with the object store's key and repository maintenance. Requires the admin role.",
 );
 
 const deleteCommand = defineDeleteCommand({

@@ -87,7 +87,7 @@ export const undoRestoreCommand: CommandFactory = (run) =>
         await runChange(session, {
           wait: true,
           request: (api, callOptions) => api.vms.undoRestore.mutate(input, callOptions),
-          formatSuccess: () => `VM ${name} has its disks from before the restore again.`,
+          formatSuccess: () => `Undid the restore of VM ${name}. The VM uses its previous disks.`,
         });
       }),
     );

@@ -24,7 +24,7 @@ const createCommand: CommandFactory = (run) =>
     .argument('[snapshot]', 'name of the snapshot (default: "snap-" followed by the UTC date and time)')
     .option(
       '--memory',
-      'also save the memory, so that a revert resumes the guest (needs 2.5 times its size plus 64 MiB free)',
+      'also save the memory, so that a revert resumes the guest (requires pool space of 2.5 times the memory plus 64 MiB)',
     )
     .action(
       run((session, { wait, memory }: CreateOptions, [name = '', snapshot = defaultName(session.terminal.now())]) => {

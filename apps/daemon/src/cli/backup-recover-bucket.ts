@@ -110,7 +110,7 @@ const rollBack = async ({ objects, s3 }: Bucket, atMs: number, options: Options)
   (options.json ? process.stderr : process.stdout).write(describePlan(summary, atMs));
   const isApplied = options.dryRun !== true && steps.length > 0;
   if (isApplied) {
-    process.stderr.write('No cluster may write to these backups during the recovery.\n');
+    process.stderr.write('Stop all replicas that use this bucket before you continue.\n');
     await requireConfirmation(options.confirm, s3.bucket);
     await withInterruptSignal((signal) => applySteps(objects, steps, signal));
   }

@@ -152,7 +152,7 @@ export const computeErrors = {
   },
   LIBGUESTFS_MISSING: {
     ...conflict,
-    remedy: 'Run "sudo apt-get install --no-install-recommends libguestfs0 restic" on at least one node.',
+    remedy: 'Run "sudo apt-get install --no-install-recommends libguestfs0" on the VM host or on a trusted node.',
   },
   VOLUME_ENCRYPTED: {
     ...conflict,

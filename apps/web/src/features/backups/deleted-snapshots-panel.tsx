@@ -14,7 +14,7 @@ import { Panel } from '../../ui/panel';
 import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
 import { deletedSnapshotsQuery, invalidateBackups } from './backup-queries';
 
-const REASONS = { request: 'Deleted by a user', retention: 'Expired', move: 'In a former directory' } as const;
+const REASONS = { request: 'Deleted by a user', retention: 'Expired', move: 'Backup directory changed' } as const;
 
 /** Lists the cluster backups that are in their recovery period. Shows nothing if there are none. */
 export const DeletedSnapshotsPanel = ({ onMessage }: { readonly onMessage: (message: string) => void }) => {

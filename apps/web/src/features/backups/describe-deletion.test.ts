@@ -9,7 +9,7 @@ describe('describeDeletion', () => {
   it('requires the word "delete" for an older backup and lists what remains', () => {
     expect(describeDeletion(older, [newest, older], Date.now())).toEqual({
       consequences: [
-        'The backup file and its manifest will be deleted from r1. You can undelete the backup during the recovery period.',
+        'The backup file and its manifest will be deleted from r1. You can undelete the backup during the recovery period, unless that period is set to 0.',
         '1 verified backup will remain. The latest is quorate-20261121T031500Z.db.',
       ],
       confirmationText: 'delete',

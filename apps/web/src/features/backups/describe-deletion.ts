@@ -33,7 +33,7 @@ export const describeDeletion = (
   const force = rejection !== null;
   return {
     consequences: [
-      `The backup file and its manifest will be deleted from ${formatList(from)}. You can undelete the backup during the recovery period.`,
+      `The backup file and its manifest will be deleted from ${formatList(from)}. You can undelete the backup during the recovery period, unless that period is set to 0.`,
       ...(offlineReplicas.length === 0
         ? []
         : [

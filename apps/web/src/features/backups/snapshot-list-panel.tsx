@@ -85,7 +85,7 @@ const DeleteBackupsBar = (props: { readonly selection: Selection<Snapshot>; read
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const consequence =
-    'All copies of these backups will be deleted. You can undelete them during the recovery period. Offline replicas delete their copies when they reconnect. The latest verified backup cannot be deleted here.';
+    'All copies of these backups will be deleted. You can undelete them during the recovery period, unless that period is set to 0. Offline replicas delete their copies when they reconnect. The latest verified backup cannot be deleted here.';
   return (
     <BulkBar
       {...props}

@@ -163,7 +163,7 @@ export const TrustNodeDialog = ({ node, onClose }: Props) => {
   });
   return (
     <ConfirmDialog
-      title={trusted ? `Trust node ${name} with backups?` : `Revoke the trust in node ${name}?`}
+      title={trusted ? `Trust node ${name} with backups?` : `Revoke trust in node ${name}?`}
       name={null}
       verb={trusted ? 'Trust node' : 'Revoke trust'}
       icon={trusted ? ShieldCheck : ShieldOff}
@@ -171,7 +171,7 @@ export const TrustNodeDialog = ({ node, onClose }: Props) => {
       disabledReason={usePageContext().disabledReasonFor('admin')}
       busy={setTrust.isPending}
       failure={setTrust.failure}
-      errorTitle="Failed to change the trust in the node"
+      errorTitle="Failed to update the node"
       onConfirm={() => setTrust.mutate(undefined)}
       onClose={onClose}
     >

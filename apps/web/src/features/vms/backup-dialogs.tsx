@@ -262,7 +262,8 @@ export const DeleteBackupDialog = ({
       onClose={onClose}
     >
       <p>
-        The backup from <TimeText at={takenAt} /> will be deleted. You can undelete it during the recovery period.
+        The backup from <TimeText at={takenAt} /> will be deleted. You can undelete it during the recovery period,
+        unless that period is set to 0.
         {retainedUntil && ' Its retention has not ended yet.'}
       </p>
     </ConfirmDialog>
