@@ -47,8 +47,8 @@ type ReplicaProcessSpec = {
   readonly readyz: () => Promise<HttpResponse>;
 };
 
-/** The default time that a replica has to become ready after it starts. */
-const READY_TIMEOUT_MS = 30_000;
+/** The default time that a replica has to become ready. Next to a Ceph drill on two cores, a start has taken 30 s. */
+const READY_TIMEOUT_MS = 60_000;
 
 /** Creates the process handle for a replica without starting the daemon. */
 export const createReplicaProcess = (group: ProcessGroup, spec: ReplicaProcessSpec): ReplicaProcess => {

@@ -12,7 +12,7 @@ const POLL = { timeout: 90_000, interval: 2_000 };
 /** The type 2, a creation time, the length 32, and the secret. */
 const AES256K_KEY = Buffer.from(`0200${'01'.repeat(8)}2000${'07'.repeat(32)}`, 'hex').toString('base64');
 
-describe.runIf(hasCeph)('an RBD pool', { timeout: 120_000 }, () => {
+describe.runIf(hasCeph)('an RBD pool', { timeout: 240_000 }, () => {
   let ceph: TestCeph;
   const pool = { name: 'ceph', type: 'rbd', path: 'vms/tenant' } as const;
   const open = () => openPoolNode(pool, () => ceph.connection);
