@@ -144,7 +144,7 @@ const syncFile = (vm: ManagedVm, disk: SlottedDisk, flush: () => Promise<void>):
     }
   });
 
-/** An agent that was interrupted can also have left a finished job behind. */
+/** An agent that was interrupted can also have left the backup's node open. */
 const releaseStreams = async (vm: ManagedVm, signal: AbortSignal): Promise<void> => {
   // A process that starts now opens only complete disks.
   if (vm.activeRun === null || vm.transientState === 'starting') return;

@@ -145,7 +145,7 @@ it('flushes a disk while it is being copied', async () => {
   const { dir, content, serve, withDisk, readDisk } = await createRestore();
   await serve();
   await withDisk(async (qmp) => {
-    const job = { 'job-id': 'restore-disk0', device: 'disk0', 'auto-finalize': false, 'auto-dismiss': false };
+    const job = { 'job-id': 'restore-disk0', device: 'disk0', 'auto-finalize': false };
     await qmp.run('block-stream', { ...job, speed: 1 });
     const onProgress = async () => {
       await flushDisk({ qmp, dir }, 0, signal);
@@ -155,6 +155,19 @@ it('flushes a disk while it is being copied', async () => {
     await streamDisk(qmp, { dir, slot: 0, onProgress, syncFile: (flush) => flush() }, signal);
     expect(readDisk().equals(content)).toBe(true);
   });
+});
+
+it('leaves no finished job in QEMU if the caller is interrupted at the end', async () => {
+  const { dir, path, serve, withDisk } = await createRestore();
+  await serve();
+  await withDisk(async (qmp) => {
+    const interrupt = new AbortController();
+    qmp.listen((event) => event === 'BLOCK_JOB_COMPLETED' && interrupt.abort());
+    const request = { dir, slot: 0, onProgress: async () => true, syncFile: (flush: () => Promise<void>) => flush() };
+    await streamDisk(qmp, request, interrupt.signal).catch(() => undefined);
+    expect(await qmp.run('query-jobs')).toEqual([]);
+  });
+  expect(await hasRestoreBacking(path)).toBe(false);
 });
 
 it('leaves a disk incomplete if the backup cannot be read', async () => {

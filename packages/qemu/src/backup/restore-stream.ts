@@ -38,9 +38,8 @@ type OfflineRequest = {
   readonly nodeArgs: readonly string[];
 };
 
-const JobsSchema = z.array(
-  z.object({ id: z.string(), status: z.string(), 'current-progress': z.number(), error: z.string().optional() }),
-);
+const JobsSchema = z.array(z.object({ id: z.string(), status: z.string(), 'current-progress': z.number() }));
+const JobEndSchema = z.object({ device: z.string(), error: z.string().optional() });
 const POLL_MS = 1_000;
 const QUIT_TIMEOUT_MS = 2_000;
 const MAX_RUN_MS = 14 * 24 * 3_600_000;
@@ -80,14 +79,12 @@ export const flushDisk = async ({ qmp, dir }: Process, slot: number, signal: Abo
   }
 };
 
-/**
- * Removes the finished job and the backup's node of a complete disk, if they exist. Until then, the job blocks other
- * operations on the disk.
- */
+/** Removes the backup's node of a complete disk, if it exists. */
 export const releaseStream = async (qmp: Qmp, slot: number, signal: AbortSignal): Promise<void> => {
   const id = jobId(slot);
   const jobs = JobsSchema.parse(await qmp.run('query-jobs', {}, { signal }));
-  if (jobs.some((job) => job.id === id)) await qmp.run('job-dismiss', { id }, { signal });
+  // A call of `streamDisk` can have started another job just after the disk became complete.
+  if (jobs.some((job) => job.id === id)) await qmp.run('job-cancel', { id }, { signal });
   await closeNode(qmp, restoreSourceNode(slot));
 };
 
@@ -102,11 +99,10 @@ export const streamDisk = async (qmp: Qmp, request: StreamRequest, signal: Abort
   const id = jobId(slot);
   const run = (command: string, args = {}) => qmp.run(command, args, { signal, timeoutMs: null });
   const findJob = async () => JobsSchema.parse(await run('query-jobs')).find((job) => job.id === id);
-  if ((await findJob()) === undefined)
-    await run('block-stream', { 'job-id': id, device: diskNode(slot), 'auto-finalize': false, 'auto-dismiss': false });
+  let end: z.infer<typeof JobEndSchema> | undefined;
   const advance = async () => {
     const job = await findJob();
-    if (job === undefined) throw new AppError('QEMU_FAILED', { message: `the copy of disk ${slot} was removed` });
+    if (job === undefined) return end ?? { error: 'its job was removed' };
     const mayWrite = await onProgress(job['current-progress']);
     // QEMU also pauses a job briefly for its own purposes, and rejects these commands then.
     if (job.status === (mayWrite ? 'paused' : 'running'))
@@ -116,11 +112,23 @@ export const streamDisk = async (qmp: Qmp, request: StreamRequest, signal: Abort
       await syncFile(() => flushDisk({ qmp, dir }, slot, signal));
       await run('job-finalize', { id });
     }
-    return job.status === 'concluded' ? job : null;
+    return null;
   };
-  const { error } = await qmp.until(advance, { signal, everyMs: POLL_MS });
-  await run('job-dismiss', { id });
-  if (error !== undefined) throw toDiskError(`failed to copy disk ${slot}: ${error}`);
+  // QEMU 7.2 has crashed while it kept a finished job. The job must remove itself, so only an event has its result.
+  const stopListening = qmp.listen((event, data) => {
+    const result = event === 'BLOCK_JOB_COMPLETED' ? JobEndSchema.safeParse(data).data : undefined;
+    if (result?.device === id) end = result;
+  });
+  try {
+    if ((await findJob()) === undefined) {
+      end = undefined;
+      await run('block-stream', { 'job-id': id, device: diskNode(slot), 'auto-finalize': false });
+    }
+    const { error } = await qmp.until(advance, { signal, everyMs: POLL_MS });
+    if (error !== undefined) throw toDiskError(`failed to copy disk ${slot}: ${error}`);
+  } finally {
+    stopListening();
+  }
 };
 
 /**
