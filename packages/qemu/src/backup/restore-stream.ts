@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { isAppError } from '@quorate/core/errors/app-error';
 import { raceAbort } from '@quorate/kit/abort';
 import { exec } from '@quorate/kit/exec';
 import { rm } from '@quorate/kit/isolated-fs';
