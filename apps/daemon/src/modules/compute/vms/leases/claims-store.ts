@@ -35,7 +35,7 @@ type ClaimList = { readonly ids: Set<string>; readonly keys: readonly string[]; 
 const isRivalKey = (key: string): boolean => key.includes('/', CLAIMS.prefix.length);
 const toVmId = (key: string): string => key.slice(CLAIMS.prefix.length).split('/')[0] ?? '';
 
-/** Returns a function that records a write or a deletion of a key, and returns whether its VM still has any claim. */
+/** A VM can have a claim and rival claims, so the deletion of one key does not mean that the VM is unclaimed. */
 const trackClaimKeys = (initialKeys: readonly string[]) => {
   const keysById = new Map<string, string[]>();
   const track = (key: string, exists: boolean) => {
