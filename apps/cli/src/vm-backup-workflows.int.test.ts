@@ -247,7 +247,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backup w
       replacePack(Buffer.from(intact).fill(0, 2 * MIB, 2 * MIB + 100));
 
       await outputOf(`vm backup restore ${backup} --in-place --yes`);
-      expect(await errorOf('vm backup wait wiki')).toContain('quorate vm backup undo wiki');
+      expect(await errorOf('vm backup wait wiki')).toMatch(/INSTANT_RESTORE_FAILED.*quorate vm backup undo wiki/s);
       expect(await getStatus('wiki')).toMatchObject({ restore: { backup, state: 'failed', canUndo: true } });
       expect(await errorOf(`vm backup delete ${backup} --yes`)).toContain('VM wiki is still being restored');
       for (const command of [

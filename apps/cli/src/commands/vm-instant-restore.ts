@@ -41,7 +41,7 @@ const waitForCopy = async (session: Session, name: string) => {
       const { restore } = vm.status;
       if (restore === undefined) return vm;
       if (restore.state === 'failed')
-        throw new AppError('REPOSITORY_CORRUPT', {
+        throw new AppError('INSTANT_RESTORE_FAILED', {
           message: `the restore of VM ${name} cannot finish: ${restore.detail}`,
           hint: `Power off the VM. Then restore another backup${restore.canUndo ? `, or run "quorate vm backup undo ${name}"` : ''}.`,
         });

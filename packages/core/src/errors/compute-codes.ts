@@ -119,6 +119,11 @@ export const computeErrors = {
     ...conflict,
     remedy: 'Fix the reported causes, and run "quorate site restore" again. The command restores only what is missing.',
   },
+  INSTANT_RESTORE_FAILED: {
+    ...conflict,
+    exit: 65,
+    remedy: 'Power off the VM. Fix the reported cause, and restore a backup again.',
+  },
   REPOSITORY_FULL: {
     http: 507,
     trpc: 'PRECONDITION_FAILED',
