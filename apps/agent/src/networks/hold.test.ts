@@ -13,8 +13,9 @@ import { mergeKeptFilters } from './kept-filters';
 const DB = 'db';
 const ADMIN = 'ad';
 
-const overlay = (deny: string[] = []): StateEntry => ({
+const overlay = (deny: string[] = [], projectId?: string): StateEntry => ({
   type: 'overlay',
+  ...(projectId !== undefined && { projectId }),
   ...{ vni: 1, name: 'lab', project: 'default', cidr: '10.0.0.0/24', ipv6Cidr: 'fd00::/64' },
   ...{ mtu: 1_370, domain: 'lab.internal', upstreamDns: [], searchDomains: [], nodeIndexes: [1] },
   rules: { allow: [], deny },
@@ -289,6 +290,22 @@ describe('openHold', () => {
     expect(read()).toEqual(byKey(STRICT));
     await send([overlay(), member(4), hold(['project/default.shop'])], { ...HELD, revision: '11' });
     expect(read()).toEqual(byKey([overlay(), member(4)]));
+  });
+
+  it.each([
+    { title: 'blocks an unadopted NIC if another project has the name', projectId: 'new', unadopted: [] },
+    { title: 'keeps an unadopted NIC if its project has returned', projectId: 'lost', unadopted: [member(3)] },
+    { title: 'keeps an unadopted NIC if its project has no record', projectId: undefined, unadopted: [member(3)] },
+  ])('without a hold, $title', async ({ projectId, unadopted }) => {
+    const { send, read } = await setUp()();
+    const before = [overlay([], 'lost'), member(3)];
+    await send([PEER], BEFORE, PEERS_ID);
+    await send(before, BEFORE);
+    await send([], { generation: 2, revision: '10' });
+    expect(read()).toEqual(byKey(before));
+    const after = [overlay([], projectId), member(4)];
+    await send(after, { generation: 2, revision: '11' });
+    expect(read()).toEqual(byKey([...after, ...unadopted]));
   });
 
   it('uses the restored state on a node that joins after the restore', async () => {

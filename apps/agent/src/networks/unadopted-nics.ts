@@ -10,6 +10,14 @@ export type UnadoptedNics = (network: string, state: readonly StateEntry[]) => S
 const listMembers = (entries: readonly StateEntry[]) => entries.filter((entry) => entry.type === 'member');
 const isNewProjectMarker = (entry: StateEntry): boolean =>
   entry.type === 'hold' && entry.released.some((subject) => subject.startsWith('project/'));
+const getProjectId = (entries: readonly StateEntry[]) => entries.find((entry) => entry.type === 'overlay')?.projectId;
+
+/** The marker exists only during an incomplete hold, and the ID only in an overlay network. */
+const isOfOtherProject = (state: readonly StateEntry[], earlier: readonly StateEntry[]): boolean => {
+  const before = getProjectId(earlier);
+  const after = getProjectId(state);
+  return state.some(isNewProjectMarker) || (before !== undefined && after !== undefined && before !== after);
+};
 
 /**
  * A NIC keeps its earlier entry and groups until a state lists its MAC address or uses its IP address.
@@ -23,8 +31,8 @@ export const createUnadoptedNics = (networks: Iterable<readonly [string, readonl
     // The cluster knows this network, and the node no longer needs it.
     if (state.length === 0 && received.has(network)) earlier.delete(network);
     if (state.length > 0) received.add(network);
-    // A new project has the name of the lost one, whose VMs cannot be adopted and must not get the new rules.
-    if (state.some(isNewProjectMarker)) earlier.delete(network);
+    // Another project has the name of the lost one, whose VMs cannot be adopted and must not get the new rules.
+    if (isOfOtherProject(state, earlier.get(network) ?? [])) earlier.delete(network);
     const taken = new Set([
       ...listMembers(state).flatMap(({ mac, address }) => (address === null ? [mac] : [mac, address])),
       ...state.flatMap((entry) => (entry.type === 'balancer' ? [entry.address] : [])),

@@ -110,6 +110,8 @@ const OverlaySchema = z.object({
   vni: VniSchema,
   name: IdSchema,
   project: ProjectNameSchema,
+  /** Distinguishes projects with the same name. Absent for the project `default`, and for one without a record. */
+  projectId: z.string().optional(),
   /** The gateway and the name server have the first two addresses. See `getNatAddresses`. */
   cidr: z.cidrv4(),
   /** A unique local /64. A NIC's address is derived from its MAC address (EUI-64, RFC 4291). */

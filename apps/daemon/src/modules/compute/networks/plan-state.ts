@@ -45,6 +45,7 @@ type StateInput = {
   readonly balancers: readonly BalancerResource[];
   readonly virtualIps: readonly string[];
   readonly getGeneration: (subject: Subject) => number;
+  readonly getProjectId: (project: string) => string | undefined;
   /** Set while nodes keep their own filters after a restore. Returns the exceptions in a project. */
   readonly listReleased?: ((project: string) => string[]) | undefined;
 };
@@ -149,7 +150,8 @@ const planNetwork = (id: string, network: Network, input: StateInput & { readonl
   const views = vms.map(getNetworkView);
   const own = [config, vni, allow, deny, getGeneration(`network/${name}`), nodeIndexes, groups, resources, views];
   const released = input.listReleased?.(project);
-  return reuse(`network ${id}`, [...own, released], () => {
+  const projectId = project === DEFAULT_PROJECT ? undefined : input.getProjectId(project);
+  return reuse(`network ${id}`, [...own, released, projectId], () => {
     const getNodeIndex = (node: string) => nodeIndexes.get(node);
     const balancers = resources
       .filter((balancer) => findAddressHolder(balancer, vms) === undefined)
@@ -182,6 +184,7 @@ const planNetwork = (id: string, network: Network, input: StateInput & { readonl
     if (ipv6Cidr !== null && cidr !== null)
       entries.unshift({
         ...{ type: 'overlay', vni: vni ?? 0, name, project, cidr, ipv6Cidr, mtu: getOverlayMtu(config) },
+        ...(projectId !== undefined && { projectId }),
         domain: getNetworkDomain(name),
         upstreamDns: config.dns ?? [],
         searchDomains: config.searchDomains ?? [],

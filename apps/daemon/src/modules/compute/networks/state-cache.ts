@@ -164,6 +164,7 @@ export const createStateCache = (context: StateCacheContext, { onChange, onWrite
       vnis: vnis.get(),
       nodeIndexes,
       getGeneration: (subject) => (heldSubjects.has(subject) ? 0 : getGeneration(subject)),
+      getProjectId: (project) => projects.cache.get(project)?.metadata.id,
       listReleased:
         hold === null || hold.isComplete
           ? undefined

@@ -8,6 +8,7 @@ import { linkInMemory } from '@quorate/agent/testing/link-in-memory';
 import { DEFAULT_NETWORK, getDefaultNetwork, numberToIpv4, parseCidr } from '@quorate/core/compute/network';
 import { networkCalls } from '@quorate/core/compute/network-calls';
 import { PEERS_ID, type StateEntry } from '@quorate/core/compute/network-state';
+import { UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/compute/project';
 import { parseSecurityRule } from '@quorate/core/compute/security-rules';
 import type { NetworkConfig } from '@quorate/core/compute/vm';
 import { ConfigSchema } from '@quorate/core/config/schema';
@@ -27,6 +28,7 @@ import { admitNetworkState, admitVmNetworks } from '../admission/network-budgets
 import { planProjectRelease, planRelease, planVmRelease } from '../definitions/hold';
 import { DENY_ALL, type NetworkRecord, networkResource } from '../definitions/network';
 import { buildNodeRecord, createNodesStore } from '../definitions/node';
+import { createProjectsStore } from '../definitions/project';
 import { createSecurityGroupsStore, securityGroupResource } from '../definitions/security-group';
 import { createVmsStore, type VmRecord } from '../definitions/vm';
 import { serialForKey } from '../nodes/admission';
@@ -458,6 +460,18 @@ describe('while a restore awaits acceptance', () => {
     await write(putReview({ state: 'accepted' }), ...vms.remove('vm-23'));
     expect(await edit('default')).toEqual([]);
   });
+});
+
+it("sends a project's ID, so that nodes can distinguish projects with the same name", async () => {
+  const network = getDefaultNetwork('reused');
+  const projects = createProjectsStore(getResources());
+  const record = { v: 1, name: 'reused', spec: UNRESTRICTED_PROJECT_SPEC, createdAt: '', createdBy: '' } as const;
+  await write(putVm(40, {}, network));
+  for (const id of ['first', 'second']) {
+    await write(projects.put({ ...record, id }));
+    await expect.poll(() => a.list('overlay', network.name), POLL).toMatchObject([{ projectId: id }]);
+  }
+  await write(...projects.remove('reused'), ...createVmsStore(getResources()).remove('vm-40.reused'));
 });
 
 it('rejects rules, labels and NICs that exceed the budgets of a project', async () => {
