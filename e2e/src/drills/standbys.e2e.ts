@@ -186,6 +186,7 @@ describe('a cluster with a standby', () => {
   it('upgrades etcd on all replicas, including the standby, without a failed write', { timeout: 400_000 }, async () => {
     const { replica, replicas, adminToken } = getCluster();
     const writes = startClientWrites({ replicas, adminToken });
+    await writes.warmUp();
     await run(replica(0), 'upgrade', 'start', '--etcd', path.join(to.dir, 'etcd'), '--yes');
     expect((await writes.stop()).failed).toEqual([]);
     expect(await replica(3).query('upgrade.status')).toMatchObject({

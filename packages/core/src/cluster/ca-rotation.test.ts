@@ -94,6 +94,15 @@ describe('planCaRotation', () => {
     });
   });
 
+  it('waits for a slow member, and does not call that member unreachable', () => {
+    const withSlow = members({ down: ['3'] }).map((member) => ({ ...member, isSlow: !member.isReady }));
+    const reports = [report('1'), report('2'), report('3')];
+    expect(planCaRotation({ rotation: rotationAt('trust-both'), members: withSlow, reports })).toEqual({
+      kind: 'wait',
+      reason: 'n3 is responding slowly',
+    });
+  });
+
   it('does not advance while a member that has finished the phase is down', () => {
     const reports = ['1', '2', '3'].map((id) => report(id, { trusts: [OLD, NEW], issuer: NEW }));
     expect(planCaRotation({ rotation: rotationAt('issue'), members: members({ down: ['2'] }), reports })).toEqual({

@@ -6,7 +6,7 @@
  * its trusted CAs only at startup, so both trust changes require a rolling restart.
  */
 import { z } from 'zod';
-import { MemberIdSchema } from './member';
+import { describeNotReady, MemberIdSchema } from './member';
 
 /**
  * A rotation goes through `trust-both` → `issue` → `drop-old` → `done`. Before any certificate is issued, it can be
@@ -97,6 +97,8 @@ export type RotatingMember = {
   readonly id: string;
   readonly name: string;
   readonly isReady: boolean;
+  /** The member is up, but is not ready because it responds slowly. */
+  readonly isSlow?: boolean;
   readonly isLeader: boolean;
 };
 export type CaRotationView = {
@@ -145,25 +147,23 @@ export const planCaRotation = ({ rotation, members, reports }: CaRotationView): 
       reason: 'every replica trusts both CAs; the rotation is paused so that clients can install the new CA',
     };
   if (pending.length === 0)
-    return down.length === 0 ? { kind: 'advance', phase: next } : { kind: 'wait', reason: describeUnreachable(down) };
+    return down.length === 0 ? { kind: 'advance', phase: next } : { kind: 'wait', reason: describeNotReady(down) };
   const restarting = pending.find(({ id }) => id === rotation.restartingId);
   if (restarting !== undefined) return { kind: 'wait', reason: `${restarting.name} is restarting` };
   const pendingAndDown = pending.filter(({ isReady }) => !isReady);
-  if (pendingAndDown.length > 0) return { kind: 'wait', reason: describeUnreachable(pendingAndDown) };
+  if (pendingAndDown.length > 0) return { kind: 'wait', reason: describeNotReady(pendingAndDown) };
   const preparing = pending.filter(({ id }) => progress(id) === 'prepares');
   if (preparing.length > 0)
     return {
       kind: 'wait',
       reason: `${formatNames(preparing)} ${preparing.length === 1 ? 'is' : 'are'} preparing certificates`,
     };
-  if (down.length > 0) return { kind: 'wait', reason: `${describeUnreachable(down)}, so restarts are paused` };
+  if (down.length > 0) return { kind: 'wait', reason: `${describeNotReady(down)}, so restarts are paused` };
   const [first] = [...pending].sort((a, b) => Number(a.isLeader) - Number(b.isLeader) || (a.name < b.name ? -1 : 1));
   return first === undefined
     ? { kind: 'wait', reason: 'no more replicas need to be restarted' }
     : { kind: 'restart', to: first.id, reason: `${first.name} restarts next` };
 };
 
-const describeUnreachable = (members: readonly RotatingMember[]): string =>
-  `${formatNames(members)} ${members.length === 1 ? 'is' : 'are'} unreachable`;
 const formatNames = (members: readonly RotatingMember[]): string =>
   members.map(({ id, name }) => name || id).join(', ');

@@ -49,6 +49,16 @@ export type MemberPhase = z.infer<typeof MemberPhaseSchema>;
 /** Whether a voter or a standby is up, however slowly it responds. Safety checks require the phase `ready` instead. */
 export const isUp = ({ phase }: { readonly phase: MemberPhase }): boolean => phase === 'ready' || phase === 'slow';
 
+/** Says why members are not ready, such as "n2 is unreachable". Slow members are named only if no member is down. */
+export const describeNotReady = (
+  members: readonly { readonly id: string; readonly name: string; readonly isSlow?: boolean }[],
+): string => {
+  const down = members.filter(({ isSlow }) => !isSlow);
+  const names = (down.length > 0 ? down : members).map(({ id, name }) => name || id);
+  const state = down.length > 0 ? 'unreachable' : 'responding slowly';
+  return `${names.join(', ')} ${names.length === 1 ? 'is' : 'are'} ${state}`;
+};
+
 /**
  * A voter's leadership preference.
  * - `any`: the voter leads whenever it is elected.

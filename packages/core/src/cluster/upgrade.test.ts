@@ -142,6 +142,12 @@ describe('evaluateGates', () => {
   const failedGate = (members: readonly UpgradingMember[], view: Partial<UpgradeView> = {}) =>
     findGateFailure(evaluateGates({ members, alarms: [], operations: [], ...view }));
 
+  it('distinguishes a slow replica from an unreachable replica', () => {
+    const slow = member('n4', '3.5.36', { isReady: false, isSlow: true });
+    expect(failedGate([...oldMembers, slow])).toBe('n4 is responding slowly');
+    expect(failedGate([...oldMembers, slow, member('n5', '3.5.36', { isReady: false })])).toBe('n5 is unreachable');
+  });
+
   it('blocks restarts while any gate fails', () => {
     expect(failedGate(oldMembers)).toBeNull();
     expect(failedGate([...oldMembers.slice(1), member('n1', '3.5.36', { isReady: false })])).toBe('n1 is unreachable');

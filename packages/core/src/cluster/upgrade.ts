@@ -6,7 +6,7 @@
  */
 import { z } from 'zod';
 import { type EtcdData, evaluateEtcdChange, toMinorVersion } from './etcd-change';
-import { MemberIdSchema } from './member';
+import { describeNotReady, MemberIdSchema } from './member';
 import type { ProgramStatus } from './programs';
 
 const UPGRADE_PROGRAMS = ['quorate', 'etcd'] as const;
@@ -60,6 +60,8 @@ export type UpgradingMember = {
   /** A standby is restarted like a voter, but does not count toward failure tolerance. */
   readonly isStandby?: boolean;
   readonly isReady: boolean;
+  /** The member is up, but is not ready because it responds slowly. */
+  readonly isSlow?: boolean;
   readonly isLeader: boolean;
   /** The number of log entries behind the leader, or null if unknown. */
   readonly lagEntries: number | null;
@@ -151,10 +153,9 @@ export const evaluateGates = ({ members, alarms, operations }: GateView): readon
 
 const findMembershipProblem = (members: readonly UpgradingMember[]): string | null => {
   const learners = members.filter(({ isVoter, isStandby }) => !isVoter && !isStandby);
-  const unreachable = members.filter(({ isReady }) => !isReady);
+  const notReady = members.filter(({ isReady }) => !isReady);
   if (members.length === 0) return 'the member list is not available yet';
-  if (unreachable.length > 0)
-    return `${formatNames(unreachable)} ${unreachable.length === 1 ? 'is' : 'are'} unreachable`;
+  if (notReady.length > 0) return describeNotReady(notReady);
   return learners.length > 0 ? `${formatNames(learners)} ${learners.length === 1 ? 'is' : 'are'} joining` : null;
 };
 

@@ -199,6 +199,7 @@ const createCoordinatorDeps = (
       id,
       name,
       isReady: phase === 'ready',
+      isSlow: phase === 'slow',
       isLeader,
       isSelf,
       isVoter: role !== 'learner',

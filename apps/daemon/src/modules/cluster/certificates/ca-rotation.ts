@@ -256,7 +256,7 @@ const requireStartable = (
   if (joins() > 0 || blockingMembers.length > 0 || members().length === 0)
     throw new AppError('CONFLICT', {
       message: `the CA can be rotated only when all members are reachable voters and no replica is joining${blockingMembers.length > 0 ? `; check ${blockingMembers.map(({ name, id }) => name || id).join(', ')}` : ''}`,
-      hint: 'Start all replicas, wait for joins to finish, and retry.',
+      hint: 'Start all replicas, wait for joins to finish and for slow replicas to recover, and retry.',
     });
 };
 
@@ -276,13 +276,13 @@ const toCaRotationStatus = ({ rotation, reports, members }: CaRotationView): CaR
     now: describeStep(step),
     canAbort: rotation.phase === 'trust-both',
     isHeld: rotation.phase === 'trust-both' && rotation.isHeld === true,
-    replicas: members.map(({ id, name, isReady }) => {
+    replicas: members.map(({ id, name, isReady, isSlow }) => {
       const report = reports.find(({ memberId, rotationId }) => memberId === id && rotationId === rotation.id) ?? null;
       const [only, ...more] = (report?.trusts ?? []).map(classifyCa);
       return {
         memberId: id,
         name,
-        isReachable: isReady,
+        isReachable: isReady || isSlow === true,
         trusts: only === undefined ? null : more.length > 0 ? ('both' as const) : only,
         issuer: report === null ? null : classifyCa(report.issuer),
         isStepComplete: caProgress(report, rotation) === 'complete',

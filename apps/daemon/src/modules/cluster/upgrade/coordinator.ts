@@ -266,7 +266,7 @@ const describeUpgrade = (view: UpgradeView): UpgradeStatus => {
     replicas: members.map((member) => ({
       memberId: member.id,
       name: member.name,
-      isReachable: member.isReady,
+      isReachable: member.isReady || member.isSlow === true,
       isLeader: member.isLeader,
       quorate: member.programs?.quorate ?? null,
       etcd: member.programs?.etcd ?? null,

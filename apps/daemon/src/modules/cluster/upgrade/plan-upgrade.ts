@@ -20,6 +20,8 @@ import { planRounds } from '@quorate/core/versions/upgrade-rounds';
 import type { Clock } from '@quorate/kit/clock';
 
 const STABLE_TIMEOUT_MS = 5_000;
+/** This wait and the 10-second request for the versions must fit in a client's 30-second timeout for a query. */
+const SLOW_TIMEOUT_MS = 15_000;
 const POLL_INTERVAL_MS = 250;
 
 export type PlanDeps = {
@@ -87,12 +89,13 @@ export const buildUpgradePlan = async (
 
 /**
  * Returns the cluster state, and retries for a few seconds while a check fails. A busy host occasionally misses a
- * response, which should not block an upgrade.
+ * response, which should not block an upgrade. The wait is longer while a replica is slow.
  */
 const waitForStableView = async ({ view, clock }: PlanDeps, signal: AbortSignal): ReturnType<PlanDeps['view']> => {
-  for (const untilMs = clock.now() + STABLE_TIMEOUT_MS; ; ) {
+  for (const startedAtMs = clock.now(); ; ) {
     const current = await view();
-    if (findGateFailure(evaluateGates(current)) === null || clock.now() >= untilMs) return current;
+    const timeoutMs = current.members.some(({ isSlow }) => isSlow) ? SLOW_TIMEOUT_MS : STABLE_TIMEOUT_MS;
+    if (findGateFailure(evaluateGates(current)) === null || clock.now() - startedAtMs >= timeoutMs) return current;
     await clock.sleep(POLL_INTERVAL_MS, signal);
   }
 };

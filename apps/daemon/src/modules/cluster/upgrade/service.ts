@@ -309,6 +309,7 @@ const toUpgradingMember = (
     isVoter: role === 'voter',
     isStandby: role === 'standby',
     isReady,
+    isSlow: phase === 'slow',
     isLeader,
     lagEntries,
     programs,
