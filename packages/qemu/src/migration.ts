@@ -296,7 +296,20 @@ export const breakMigrationConnections = async (
       await qmp.run('yank', { instances: [instance] }, options).catch(() => undefined);
 };
 
-/** Cancels a migration on the source and removes its mirrors, including those that a previous agent started. */
+/** QEMU reports the outcome of a migration shortly before it accepts `cont`. */
+export const waitUntilFinalized = (qmp: Qmp, signal: AbortSignal): Promise<true> =>
+  qmp.until(
+    async () => {
+      const { status } = StatusSchema.parse(await qmp.run('query-status', {}, { signal, timeoutMs: null }));
+      return status !== 'finish-migrate' || null;
+    },
+    { signal, everyMs: 2 },
+  );
+
+/**
+ * Cancels a migration on the source and removes its mirrors, including those that a previous agent started. QEMU
+ * accepts `cont` afterwards.
+ */
 export const cancelOutgoingMigration = async (qmp: Qmp, signal: AbortSignal): Promise<void> => {
   await breakMigrationConnections(qmp, { isOutOfBand: false });
   await qmp.run('migrate_cancel');
@@ -304,6 +317,7 @@ export const cancelOutgoingMigration = async (qmp: Qmp, signal: AbortSignal): Pr
     signal,
     everyMs: 50,
   });
+  await waitUntilFinalized(qmp, signal);
   for (const { device } of await queryMirrors(qmp)) {
     // The job may have finished in the meantime.
     await qmp.run('block-job-cancel', { device, force: true }).catch(() => undefined);

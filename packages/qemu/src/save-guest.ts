@@ -7,7 +7,6 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { AppError } from '@quorate/core/errors/app-error';
 import { raceAbort } from '@quorate/kit/abort';
-import { z } from 'zod';
 import { FILES } from './arguments';
 import type { NbdClient } from './backup/nbd-client';
 import {
@@ -15,6 +14,7 @@ import {
   outgoingSocketName,
   startOutgoingMigration,
   waitForMigrationStatus,
+  waitUntilFinalized,
 } from './migration';
 import type { Qmp } from './qmp';
 import { removeSaveImage } from './save-paused-guest';
@@ -41,7 +41,6 @@ const MAX_PASSES = 10;
 const CHUNK_BYTES = 4 * 2 ** 20;
 const SECTOR_BYTES = 512;
 const CLOSED_BY_PEER = ['ERR_STREAM_PREMATURE_CLOSE', 'EPIPE', 'ECONNRESET'];
-const StatusSchema = z.object({ status: z.string() });
 
 /**
  * Saves the state of the guest. After a failure, call `cancelSave`.
@@ -100,18 +99,7 @@ export const saveGuest = async ({ qmp, dir, signal }: Process, options: SaveOpti
 export const cancelSave = async (qmp: Qmp, signal: AbortSignal): Promise<void> => {
   await removeSaveImage(qmp, signal);
   await cancelOutgoingMigration(qmp, signal);
-  await waitUntilFinalized(qmp, signal);
 };
-
-/** QEMU reports the outcome of a migration shortly before it accepts `cont`. */
-const waitUntilFinalized = (qmp: Qmp, signal: AbortSignal): Promise<true> =>
-  qmp.until(
-    async () => {
-      const { status } = StatusSchema.parse(await qmp.run('query-status', {}, { signal, timeoutMs: null }));
-      return status !== 'finish-migrate' || null;
-    },
-    { signal, everyMs: 2 },
-  );
 
 /** Fills one buffer from the socket while the other one is being written. */
 const writeStream = async (

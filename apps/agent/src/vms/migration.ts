@@ -302,9 +302,14 @@ const resumeAfterMigration = async (vm: ManagedVm, { role, isPaused }: Mark, sig
   // The guest is already running if an earlier agent exited just after `cont`. The remaining steps are still needed in
   // that case.
   if (!['paused', 'postmigrate', 'io-error', 'running'].includes(status)) return;
-  // Even a guest that should stay paused needs `cont`, because only that command activates its disks.
-  await qmp.run('cont');
+  // The space guard resumes the guests that it has paused.
+  if (status === 'paused' && vm.record.state === 'out-of-space') return;
+  // A source that is not in `postmigrate` still has active disks.
+  if (status === 'paused' && isPaused && role === 'source') return;
+  // Otherwise, even a guest that should stay paused needs `cont` to activate its disks. `stop` is sent with it, so that
+  // a slow or dying agent does not leave the guest running.
+  await Promise.all((isPaused ? ['cont', 'stop'] : ['cont']).map((command) => qmp.run(command)));
   if (status !== 'running') vm.migrationResumedAtMs = vm.context.clock.monotonic();
-  await (isPaused ? qmp.run('stop') : announceGuest(qmp));
+  if (!isPaused) await announceGuest(qmp);
   await vm.refreshState(signal);
 };
