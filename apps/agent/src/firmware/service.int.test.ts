@@ -3,16 +3,25 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { firmwareCalls, listMissingFirmwareKinds, nameFirmwareVolumes } from '@quorate/core/compute/firmware';
+import {
+  FIRMWARE_VARS_SLOT,
+  firmwareCalls,
+  listMissingFirmwareKinds,
+  nameFirmwareVolumes,
+} from '@quorate/core/compute/firmware';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
+import { diskNode } from '@quorate/qemu/arguments';
+import { withOfflineNode } from '@quorate/qemu/backup/restore-stream';
 import { findUefiFirmware, listUefiFirmware } from '@quorate/qemu/firmware/descriptors';
 import { findSwtpmProcess, TPM_DIR, TPM_STATE_DIR } from '@quorate/qemu/firmware/swtpm';
+import type { Qmp } from '@quorate/qemu/qmp';
 import { hasOvmf, hasSwtpm, readTpmBootCount, readUefiVariable, writeUefiGuest } from '@quorate/qemu/testing/firmware';
-import { createTestLauncher, installedQemu } from '@quorate/qemu/testing/installed';
+import { createTestLauncher, installedQemu, TEST_SEARCH_PATH } from '@quorate/qemu/testing/installed';
 import { TINY_GREETING } from '@quorate/qemu/tiny-guest';
 import { describe, expect, it } from 'vitest';
-import { openTestNode } from '../testing/test-node';
+import { openTestNode, signal } from '../testing/test-node';
+import type { FirmwareService } from './service';
 
 const EXTENDED = { tags: ['extended'], timeout: 240_000 };
 const POLL = { timeout: 30_000 };
@@ -158,6 +167,47 @@ describe.skipIf(installedQemu === null || !hasSwtpm)('TPM', () => {
     const { vm, boot } = await setUp({ tpm: true, cpus: 100_000 });
     await expect(boot()).rejects.toMatchObject({ code: 'QEMU_FAILED' });
     expect([findSwtpmProcess(vm.dir), existsSync(join(vm.dir, TPM_DIR))]).toEqual([undefined, false]);
+  });
+});
+
+describe.skipIf(installedQemu === null)('reading the variable store of a running VM', () => {
+  const STORE_BYTES = 65_536;
+  const createStore = async () => {
+    let firmware: FirmwareService | undefined;
+    const node = await openTestNode({}, async (_, vms) => {
+      firmware = vms.firmware;
+    });
+    const pool = { name: 'local', type: 'dir', path: null } as const;
+    const { spec } = node.createVm({ firmwareVars: { pool, name: 'vars.qcow2', format: 'qcow2' } });
+    const { dir } = node;
+    const path = join(dir, pool.name, 'vars.qcow2');
+    execFileSync('qemu-img', ['create', '-q', '-f', 'qcow2', path, String(STORE_BYTES)]);
+    const emulator = { system: installedQemu?.system ?? '', searchPath: TEST_SEARCH_PATH, dir };
+    return {
+      path,
+      read: async (qmp: Qmp) => firmware?.read({ spec, dir, qmp }, 'firmwareVars'),
+      withProcess: (nodeArgs: readonly string[], use: (qmp: Qmp) => Promise<void>) =>
+        withOfflineNode({ ...emulator, nodeArgs }, use, signal),
+    };
+  };
+
+  it('fails if QEMU cannot flush the store, and then returns the latest content', async () => {
+    const { path, read, withProcess } = await createStore();
+    const name = diskNode(FIRMWARE_VARS_SLOT);
+    const fault = { event: 'flush_to_os', iotype: 'write', errno: 28, once: true };
+    const file = { driver: 'blkdebug', image: { driver: 'file', filename: path }, 'inject-error': [fault] };
+    await withProcess(['-blockdev', JSON.stringify({ 'node-name': name, driver: 'qcow2', file })], async (qmp) => {
+      await qmp.run('human-monitor-command', { 'command-line': `qemu-io ${name} "write -P 9 0 64k"` });
+      await expect(read(qmp)).rejects.toMatchObject({ code: 'POOL_FULL' });
+      expect((await read(qmp))?.equals(Buffer.alloc(STORE_BYTES, 9))).toBe(true);
+    });
+  });
+
+  it('reads a store that the process has not opened', async () => {
+    const { read, withProcess } = await createStore();
+    await withProcess([], async (qmp) => {
+      expect(await read(qmp)).toHaveLength(STORE_BYTES);
+    });
   });
 });
 

@@ -2,6 +2,7 @@
 
 import { join } from 'node:path';
 import {
+  FIRMWARE_VARS_SLOT,
   type FirmwareVolumeKind,
   FirmwareVolumeKindSchema,
   type FirmwareVolumes,
@@ -10,11 +11,12 @@ import type { VmSpec, Volume } from '@quorate/core/compute/vm';
 import { type GuestArchitecture, getVmSettings } from '@quorate/core/compute/vm-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { mkdir, readFile, rm } from '@quorate/kit/isolated-fs';
+import { flushDisk } from '@quorate/qemu/backup/restore-stream';
 import { getBlockDriver } from '@quorate/qemu/block-drivers/volumes';
 import type { DiskLocation } from '@quorate/qemu/disk-location';
 import { offlineDisks } from '@quorate/qemu/disks';
 import { findUefiFirmware, listUefiFirmware, requireUefiFirmware } from '@quorate/qemu/firmware/descriptors';
-import { buildTpmArguments, buildUefiArguments, flushVariableStore } from '@quorate/qemu/firmware/devices';
+import { buildTpmArguments, buildUefiArguments, openOnlineVariableStore } from '@quorate/qemu/firmware/devices';
 import {
   inspectSmallVolume,
   locateSmallVolume,
@@ -154,12 +156,15 @@ const startTpm = async ({ tpms }: Context, vm: VmLocation, signal: AbortSignal):
 };
 
 /** Reads a variable store that the guest may be writing, and retries until two consecutive reads are equal. */
-const readVariableStore = async ({ getTools }: Context, store: DiskLocation, qmp: Qmp | null): Promise<Buffer> => {
-  if (qmp === null) return readSmallVolume(getTools(), store);
+const readVariableStore = async (context: Context, { spec, dir, qmp }: LockedVm): Promise<Buffer> => {
+  const tools = context.getTools();
+  const store = locateVariableStore(context, spec);
+  // A process that has booted with BIOS has not opened the store.
+  if (qmp === null || (await openOnlineVariableStore(qmp)) === null) return readSmallVolume(tools, store);
   let previous: Buffer | undefined;
   for (let attempt = 0; attempt < MAX_READ_ATTEMPTS; attempt += 1) {
-    await flushVariableStore(qmp);
-    const content = await readSmallVolume(getTools(), store);
+    await flushDisk({ qmp, dir }, FIRMWARE_VARS_SLOT, tools.signal);
+    const content = await readSmallVolume(tools, store);
     if (previous?.equals(content)) return content;
     previous = content;
   }
@@ -170,8 +175,8 @@ const readVariableStore = async ({ getTools }: Context, store: DiskLocation, qmp
 };
 
 const readVolume = async (context: Context, vm: LockedVm, kind: FirmwareVolumeKind): Promise<Buffer> => {
-  const { spec, qmp } = vm;
-  if (kind === 'firmwareVars') return readVariableStore(context, locateVariableStore(context, spec), qmp);
+  const { spec } = vm;
+  if (kind === 'firmwareVars') return readVariableStore(context, vm);
   const state = await context.tpms.readState(vm, requireVolume(spec, spec.tpmState, 'TPM state'));
   return encodeTpmArchive(newTpmArchive(state));
 };

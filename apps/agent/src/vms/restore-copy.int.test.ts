@@ -1,8 +1,19 @@
 // Tests a VM whose QEMU is blocked because the backup of its instant restore is unavailable, and a failing disk.
 
+import { execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { fstatSync, rmSync, statSync } from 'node:fs';
+import {
+  copyFileSync,
+  fstatSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { backupDiskFile } from '@quorate/core/compute/backup-calls';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
@@ -87,6 +98,30 @@ describe.skipIf(installedQemu === null)('a VM whose QEMU waits for its backup', 
 });
 
 describe.skipIf(installedQemu === null)('a restore into the page cache', { timeout: 120_000 }, () => {
+  it.for(['stopped', 'running'])('ignores tables that are only in the cache while the VM is %s', async (state) => {
+    // This `dd` simulates the removal from the cache, after which the file has the content that reached the disk.
+    const dir = mkdtempSync(join(tmpdir(), 'quorate-page-cache-'));
+    onTestFinished(() => {
+      vi.unstubAllEnvs();
+      rmSync(dir, { recursive: true, force: true });
+    });
+    writeFileSync(join(dir, 'dd'), `#!/bin/sh\ncat ${dir}/durable > ${dir}/disk\n`, { mode: 0o755 });
+    vi.stubEnv('PATH', `${dir}:${TEST_SEARCH_PATH}`);
+    const { node, vm, source, copy } = await defineRestoringVm();
+    source.isStalled = false;
+    copyFileSync(vm.disk, join(dir, 'durable'));
+    symlinkSync(vm.disk, join(dir, 'disk'));
+    const image = { driver: 'qcow2', backing: null, file: { driver: 'file', filename: vm.disk } };
+    execFileSync('qemu-io', ['-c', 'write -P 0 0 64k', `json:${JSON.stringify(image)}`]);
+
+    // A start holds the VM's lock until the backup is served, so the guest's process opens the disk first.
+    const started = state === 'running' ? node.call(vmCalls.start, vm) : null;
+    if (started !== null) await node.waitForState(vm, 'starting');
+    await Promise.all([started, copy()]);
+    execFileSync('qemu-img', ['convert', '-U', '-f', 'qcow2', '-O', 'raw', vm.disk, join(dir, 'raw')]);
+    expect(readFileSync(join(dir, 'raw')).subarray(0, 512)).toEqual(tinyGuestImage().subarray(0, 512));
+  });
+
   it('never completes after an I/O error, although later syncs succeed', async () => {
     const { node, vm, source, copy } = await defineRestoringVm();
     source.isStalled = false;

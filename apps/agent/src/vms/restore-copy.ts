@@ -18,7 +18,7 @@ import { buildDiskNodeArguments } from '@quorate/qemu/hardware/devices';
 import type { Qmp } from '@quorate/qemu/qmp';
 import type { ManagedVm } from './managed-vm';
 import { requireQemu } from './power';
-import { findIncompleteDisks } from './restore-disks';
+import { dropCachedPages, findIncompleteDisks } from './restore-disks';
 import { createCopyTurns } from './restore-state';
 
 type Target = { readonly id: string; readonly restoreId: string };
@@ -241,6 +241,7 @@ const copyOffline = async ({ vm, spec, turns, signal: lockSignal }: Copy, disk: 
   const { searchPath } = context;
   const path = context.getPath(disk.volume);
   const access = await getBlockDriver(disk.volume).prepare(disk.volume, { path, ha: spec.ha });
+  if (!access.isDirect) await dropCachedPages(context, path, lockSignal);
   const nodeArgs = buildDiskNodeArguments({ ...disk, base: null, access, isIncomplete: true }, context.getPath);
   await abortOnHang([path], lockSignal, (signal) => {
     let flushedAtMs = context.clock.monotonic();

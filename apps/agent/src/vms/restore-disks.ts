@@ -3,6 +3,7 @@ import { getRestoringDisks } from '@quorate/core/compute/instant-restore';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import type { SlottedDisk } from '@quorate/core/compute/vm-disks';
 import { AppError } from '@quorate/core/errors/app-error';
+import { exec } from '@quorate/kit/exec';
 import { resolveBacking } from '@quorate/qemu/disk-chain';
 import { hasRestoreBacking } from '@quorate/qemu/disk-header';
 import type { VmContext } from './deps';
@@ -29,6 +30,22 @@ export const findIncompleteDisks = async ({ getPath }: Pick<VmContext, 'getPath'
     else await resolveBacking(disk, getPath);
   }
   return incomplete;
+};
+
+/**
+ * Removes an incomplete disk from the page cache before a process opens it. After a failed write-back, the cache can
+ * list clusters as copied that the tables on the disk do not. A failure is only logged, so that the VM can still start.
+ */
+export const dropCachedPages = async (context: VmContext, path: string, signal: AbortSignal): Promise<void> => {
+  try {
+    // Node.js has no `posix_fadvise`.
+    const args = [`if=${path}`, 'iflag=nocache,nofollow,nonblock', 'count=0'];
+    const { code, stderr } = await exec('dd', args, { env: { PATH: context.searchPath }, signal });
+    if (code !== 0) throw new Error(stderr.trim());
+  } catch (err) {
+    signal.throwIfAborted();
+    context.logger.warn({ path, err }, 'failed to remove a disk from the page cache');
+  }
 };
 
 /**

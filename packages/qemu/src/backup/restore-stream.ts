@@ -52,8 +52,8 @@ export const isIoError = (error: unknown): boolean =>
 
 /**
  * Makes QEMU write the cached metadata of a disk and sync its file. QMP has no command for that, and the monitor's
- * `qemu-io` hides the errors of a flush, so the request is sent to a read-only NBD export. Backups and migrations,
- * which also use QEMU's only NBD server, are rejected during a restore.
+ * `qemu-io` hides the errors of a flush, so the request is sent to a read-only NBD export. This stops QEMU's only
+ * NBD server, so no backup or migration may be using that server. A restore and the VM's lock both ensure that.
  *
  * QEMU can block until all open requests of the disk have finished, so a guest must not be waiting for the backup.
  *

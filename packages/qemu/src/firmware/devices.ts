@@ -48,7 +48,10 @@ export const buildTpmArguments = (arch: GuestArchitecture): string[] => [
   ...['-device', `${arch === 'x86_64' ? 'tpm-crb' : 'tpm-tis-device'},tpmdev=tpm`],
 ];
 
-/** Writes QEMU's cached changes of the variable store to disk. QEMU's flash device never requests that. */
+/**
+ * Writes QEMU's cached changes of the variable store to disk. QEMU's flash device never requests that. The monitor
+ * hides the errors of this flush, so use `flushDisk` before reading the store.
+ */
 export const flushVariableStore = async (qmp: Qmp): Promise<void> =>
   // QMP has no command that flushes a block node.
   void (await qmp.run('human-monitor-command', { 'command-line': `qemu-io ${VARS_NODE} flush` }, { timeoutMs: null }));

@@ -10,7 +10,7 @@ import { buildDiskArguments, diskDeviceId } from '@quorate/qemu/hardware/devices
 import { closeNode, plugDisk, queryNodesInUse, requestDiskRemoval, setDiskLimits } from '@quorate/qemu/live-storage';
 import type { Qmp } from '@quorate/qemu/qmp';
 import type { VmContext } from '../deps';
-import { findIncompleteDisks } from '../restore-disks';
+import { dropCachedPages, findIncompleteDisks } from '../restore-disks';
 import type { Device, DeviceVm } from './device';
 import {
   canOpen,
@@ -27,10 +27,15 @@ const ALL_SLOTS = Array.from({ length: MAX_DISKS }, (_, slot) => slot);
 
 export const DISK_DEVICE: Device = {
   requireSupport: (context, spec) => prepareDisks(context, spec),
-  prepare: async ({ context, spec, bootIso }) => ({
-    args: buildDiskArguments(withBootIso(spec, bootIso), await prepareDisks(context, spec), context.getPath),
-    writableVolumes: spec.disks.map(({ volume }) => volume),
-  }),
+  prepare: async ({ context, spec, bootIso, signal }) => {
+    const disks = await prepareDisks(context, spec);
+    for (const { volume, isIncomplete, access } of disks)
+      if (isIncomplete && !access.isDirect) await dropCachedPages(context, context.getPath(volume), signal);
+    return {
+      args: buildDiskArguments(withBootIso(spec, bootIso), disks, context.getPath),
+      writableVolumes: spec.disks.map(({ volume }) => volume),
+    };
+  },
   attach: async (vm, qmp, spec) => {
     for (const { slot, limits } of getAttachedDisks(spec))
       if (limits !== undefined) await setDiskLimits(qmp, slot, limits);
