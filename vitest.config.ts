@@ -136,7 +136,7 @@ export default defineConfig({
         plugins,
         test: {
           ...clusterTestOptions,
-          ...threeWorkers,
+          // With a third worker, the replicas on a slow host with two CPUs miss their deadlines.
           name: 'drills',
           include: ['**/*.e2e.ts', '**/*.drill.test.ts'],
           exclude: [...alwaysExcluded, 'e2e/src/story/**'],

@@ -53,7 +53,8 @@ const QEMU_LAYER: Layer = {
 const LIBGUESTFS_LAYER: Layer = {
   name: 'libguestfs',
   install:
-    'dpkg-divert --local --no-rename --add /usr/sbin/update-tirfs && ln -s /bin/true /usr/sbin/update-tirfs && ' +
+    'for file in /usr/sbin/update-tirfs /usr/sbin/mktirfs; do ' +
+    'dpkg-divert --local --no-rename --add $file && ln -s /bin/true $file; done && ' +
     `${APT_INSTALL} libguestfs0 linux-image-amd64 tiny-initramfs`,
 };
 /** Only the network settings become writable, because the other kernel settings are shared with the real host. */
