@@ -11,6 +11,7 @@ import type { ManagedVm } from './managed-vm';
 import { startSampling } from './periodic-tasks';
 import { launch } from './power';
 import { releaseRunResources } from './release-run';
+import { findIncompleteDisks } from './restore-disks';
 import { resumeAfterSnapshot } from './snapshot-memory';
 
 /**
@@ -19,6 +20,7 @@ import { resumeAfterSnapshot } from './snapshot-memory';
 const REATTACH_TIMEOUT_MS = 1_000;
 const MAX_RESTART_DELAY_MS = 15_000;
 const RESTART_WINDOW_MS = 600_000;
+const RESTART_NEEDS_BACKUP = 'the VM is still being restored, and starts automatically when its backup is available';
 
 /**
  * Reattaches to the process that the VM's record names, or records that the process is gone.
@@ -87,7 +89,8 @@ export const reattach = async (vm: ManagedVm): Promise<boolean> => {
 
 /**
  * Starts the VMs that were running when the host went down, in the given order. Failed starts are retried for ten
- * minutes, because a file server or a bridge may come up later than the host.
+ * minutes, because a file server or a bridge may come up later than the host. A VM that needs the backup of its
+ * instant restore waits without a limit, and does not delay the other VMs.
  */
 export const restartAfterReboot = async ({ clock, signal }: VmContext, vms: readonly ManagedVm[]): Promise<void> => {
   const untilMs = clock.monotonic() + RESTART_WINDOW_MS;
@@ -104,12 +107,26 @@ export const restartAfterReboot = async ({ clock, signal }: VmContext, vms: read
 };
 
 /**
+ * Returns true if a disk depends on a backup that the agent does not serve. The replicas provide the backup whether or
+ * not the VM runs. An unreadable disk is left for `launch` to report.
+ */
+const isBackupMissing = async ({ context, record: { spec }, restore }: ManagedVm): Promise<boolean> =>
+  restore.servedId !== spec.restore?.id && (await findIncompleteDisks(context, spec).catch(() => [])).length > 0;
+
+/**
  * Makes one restart attempt, and returns false if it should be retried. Another operation may have started or stopped
  * the VM in the meantime.
  */
 const tryRestart = async (vm: ManagedVm, isLast: boolean, signal: AbortSignal): Promise<boolean> => {
   const { run, spec } = vm.record;
   if (run === null || vm.activeRun !== null) return true;
+  if (await isBackupMissing(vm)) {
+    // The state `stopped` would allow an undo of the restore, which does not cancel this restart as a stop does.
+    if (vm.record.detail !== RESTART_NEEDS_BACKUP)
+      await vm.setState({ state: 'starting', detail: RESTART_NEEDS_BACKUP });
+    vm.setTransientState(null);
+    return false;
+  }
   try {
     await launch(vm, spec, { signal });
     await vm.trySave({ detail: 'the VM was restarted after its node rebooted', needsReport: true });
@@ -117,9 +134,10 @@ const tryRestart = async (vm: ManagedVm, isLast: boolean, signal: AbortSignal): 
     return true;
   } catch (error) {
     vm.setTransientState(null);
-    const detail = `the VM failed to start after its node rebooted${isLast ? '' : ' (retrying)'}: ${errorChain(error)[0]}`;
-    if (isLast && !signal.aborted) await vm.setState({ state: 'crashed', detail, needsReport: true }, { run: null });
+    const isFinal = isLast && !(await isBackupMissing(vm));
+    const detail = `the VM failed to start after its node rebooted${isFinal ? '' : ' (retrying)'}: ${errorChain(error)[0]}`;
+    if (isFinal && !signal.aborted) await vm.setState({ state: 'crashed', detail, needsReport: true }, { run: null });
     else await vm.trySave({ ...vm.stateFields({ state: 'stopped', detail }), run });
-    return isLast;
+    return isFinal;
   }
 };

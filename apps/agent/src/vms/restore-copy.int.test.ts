@@ -1,4 +1,4 @@
-// Tests a VM whose QEMU is blocked because the backup of its instant restore is unavailable, and a failing disk.
+// Tests an instant restore with an unavailable backup, a host reboot, and a failing disk.
 
 import { execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
@@ -27,7 +27,7 @@ import { connectSocket } from '@quorate/qemu/sockets';
 import { installedQemu, TEST_SEARCH_PATH } from '@quorate/qemu/testing/installed';
 import { tinyGuestImage } from '@quorate/qemu/tiny-guest';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { findQemusUnder, openTestNode, signal } from '../testing/test-node';
+import { findQemusUnder, killQemusUnder, openTestNode, signal } from '../testing/test-node';
 import { WAITING_FOR_BACKUP } from './restore-state';
 import type { VmService } from './service';
 
@@ -94,6 +94,39 @@ describe.skipIf(installedQemu === null)('a VM whose QEMU waits for its backup', 
     expect(await node.call(vmCalls.start, vm)).toMatchObject({ state: 'running', pid });
     expect(await node.call(vmCalls.stop, { ...vm, waitMs: 0, isForced: true })).toMatchObject({ state: 'stopped' });
     expect(findQemusUnder(node.dir)).toEqual([]);
+  });
+});
+
+describe.skipIf(installedQemu === null)('a host reboot during the copy', { timeout: 120_000 }, () => {
+  it('starts the other VMs first, and starts the VM when its backup returns after the last retry', async () => {
+    const { node, vm, source, copy } = await defineRestoringVm();
+    const later = await node.boot({ name: 'later', startOrder: vm.spec.startOrder + 1 });
+    const broken = await node.boot({ name: 'broken', startOrder: vm.spec.startOrder + 2 });
+    const interrupted = copy().catch(() => undefined);
+    await node.call(vmCalls.start, vm);
+    await expect.poll(() => source.openReads).toBeGreaterThan(0);
+    await node.restart(async () => {
+      killQemusUnder(node.dir);
+      await interrupted;
+      await expect.poll(() => findQemusUnder(node.dir)).toEqual([]);
+      rmSync(broken.disk);
+      writeFileSync(join(node.dir, 'boot'), 'second');
+    });
+    const waiting = { state: 'starting', pid: null, detail: expect.stringContaining('when its backup is available') };
+    await node.waitForState(later, 'running');
+    expect(await node.status(vm)).toMatchObject(waiting);
+
+    // The VM without a disk shows that the time for retries has ended.
+    const now = performance.now.bind(performance);
+    const spy = vi.spyOn(performance, 'now').mockImplementation(() => now() + 3_600_000);
+    onTestFinished(() => spy.mockRestore());
+    await expect.poll(() => node.status(broken), { timeout: 40_000 }).toMatchObject({ state: 'crashed' });
+    expect(await node.status(vm)).toMatchObject(waiting);
+
+    // The end of the backup is still stalled, so the VM starts with an incomplete disk.
+    void copy().catch(() => undefined);
+    await expect.poll(() => node.status(vm), { timeout: 40_000 }).toMatchObject({ state: 'running' });
+    expect(await hasRestoreBacking(vm.disk)).toBe(true);
   });
 });
 

@@ -3,12 +3,13 @@
  * root.
  */
 import { randomUUID } from 'node:crypto';
-import { MAX_CLAIMS_PER_RENEWAL, RESTART_LIMIT } from '@quorate/core/compute/claims';
+import { backupCalls } from '@quorate/core/compute/backup-calls';
+import { claimRequests, MAX_CLAIMS_PER_RENEWAL, RESTART_LIMIT } from '@quorate/core/compute/claims';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
-import { createLatch } from '@quorate/kit/abort';
+import { createLatch, untilAborted } from '@quorate/kit/abort';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { createEventsStore } from '../../../../platform/events/store';
 import { createResources } from '../../../../platform/resources/resource-store';
@@ -338,6 +339,44 @@ describe('failover', () => {
     await expect.poll(readHolders, POLL_OPTIONS).not.toContain(undefined);
     expect((await readHolders()).sort()).toEqual([...Array(10).fill('n2'), ...Array(10).fill('n3')]);
     expect([replica.commitAttempts(), (await readEvents('vm.restarted')).length]).toEqual([1, 20]);
+  });
+
+  it('moves the copy of an instant restore, and retries the start until the repository returns', async () => {
+    const spec = await recordVm({}, { restore: { id: randomUUID(), backup: randomUUID(), slots: [0] } });
+    const servedNodes = new Set<string>();
+    let isRepositoryUp = true;
+    let failedStarts = 0;
+    const copyRestore = async ({ node }: { readonly node: string }, copySignal: AbortSignal): Promise<void> => {
+      if (!isRepositoryUp) throw new AppError('REPOSITORY_UNUSABLE', { message: 'the repository is unreachable' });
+      servedNodes.add(node);
+      await untilAborted(copySignal);
+      servedNodes.delete(node);
+    };
+    n1.registerHandlers = ({ handle }) => handle(backupCalls.awaitRestore, async () => ({ isComplete: false }));
+    n2.registerHandlers = ({ handle, callReplica }) => {
+      handle(backupCalls.awaitRestore, async () => ({ isComplete: false }));
+      handle(vmCalls.start, async ({ id, fence }, call) => {
+        n2.vms.set(id, { spec, fence, state: 'stopped' });
+        if (!servedNodes.has('n2')) {
+          failedStarts += 1;
+          throw new AppError('TIMEOUT', { message: 'the backup is unavailable' });
+        }
+        await callReplica(claimRequests.hold, { id, run: 'second', isHeld: false }, call.signal);
+        n2.vms.set(id, { spec, fence, state: 'running' });
+        return { id, state: 'running' as const, since: '', pid: null, detail: null, isRestartNeeded: false };
+      });
+    };
+    await startReplica(server.client, { nodes, backups: { copyRestore } }).hold('n1', firstRun(spec));
+    await expect.poll(() => [...servedNodes], POLL_OPTIONS).toEqual(['n1']);
+    isRepositoryUp = false;
+    n1.isAlive = false;
+    await expireLease(spec);
+    await expect.poll(() => failedStarts, POLL_OPTIONS).toBeGreaterThan(2);
+    isRepositoryUp = true;
+    await untilRestartedOn('n2', spec);
+    expect([...servedNodes]).toEqual(['n2']);
+    // The failed starts belong to one restart, so they do not count toward the restart limit.
+    expect((await readRecord(spec))?.restartsMs).toHaveLength(1);
   });
 
   it('restarts a VM only after the VMs with a lower start order have their leases', async () => {
