@@ -82,15 +82,20 @@ export const planRestoredSpec = (current: VmSpec, backup: BackupContents, suffix
 
 /**
  * Returns what an instant restore keeps of the spec that it replaces with `restored`. Disks that are incomplete
- * themselves are no way back, so a second restore keeps what the first one has kept.
+ * themselves are no way back, so a second restore keeps what the first one has kept. It also keeps a
+ * firmware volume that the first restore has not replaced, because that volume belongs to the old disks.
  */
 export const planPreviousFields = (current: VmSpec, restored: VmSpec): NonNullable<VmSpec['restore']>['previous'] => {
-  if (current.restore !== undefined) return current.restore.previous;
-  const { disks, unusedDisks, snapshots } = current;
+  const { disks, unusedDisks, snapshots, restore } = current;
+  if (restore !== undefined && restore.previous === undefined) return undefined;
+  const kept = restore?.previous;
   const ifReplaced = (volume?: Volume) =>
     volume && !includesVolume(getOwnedVolumes(restored), volume) ? volume : undefined;
-  const firmware = { firmwareVars: ifReplaced(current.firmwareVars), tpmState: ifReplaced(current.tpmState) };
-  return { disks, unusedDisks, snapshots, ...firmware };
+  return {
+    ...(kept ?? { disks, unusedDisks, snapshots }),
+    firmwareVars: kept?.firmwareVars ?? ifReplaced(current.firmwareVars),
+    tpmState: kept?.tpmState ?? ifReplaced(current.tpmState),
+  };
 };
 
 const getSettingWarnings = (spec: VmSpec, backup: BackupContents): Warning[] => {
