@@ -14,6 +14,7 @@ import { createClusterReplicaApi, openClusterModule, startClusterModule } from '
 import type { EtcdSupervisor } from '../modules/cluster/supervisor/etcd-supervisor';
 import type { RunLog } from '../modules/cluster/supervisor/run-log';
 import { readBudgetedProject } from '../modules/compute/admission/record-budgets';
+import { listVmsRestoringFrom } from '../modules/compute/backups/backup-users';
 import { imagesUsingFile } from '../modules/compute/definitions/pool';
 import { createProjectsStore } from '../modules/compute/definitions/project';
 import { startComputeModule } from '../modules/compute/module';
@@ -127,7 +128,11 @@ export const startModules = (
 ): ApiServices => {
   const jobs = startJobsModule(context);
   const { queue } = jobs;
-  const backup = startBackupModule(context, modules.backup, { queue, validateRecord });
+  const backup = startBackupModule(context, modules.backup, {
+    queue,
+    validateRecord,
+    listVmsRestoringFrom: (location, signal) => listVmsRestoringFrom(context.resources, location, signal),
+  });
   const parsing = startParsing(context);
   const compute = startComputeModule(context, {
     parsing,

@@ -11,6 +11,7 @@ import { createReplicaRecordRestoreService } from './record-restore/service';
 import { startRecoveryService } from './recovery/service';
 import { startRestoreService } from './restore/service';
 import type { SnapshotContext } from './snapshots/context';
+import type { BucketUsers } from './snapshots/edit-policy';
 import { createSnapshotBeforeUpgrade, takeBeforeRestore } from './snapshots/safety-snapshots';
 import { startSnapshotService } from './snapshots/service';
 import { readVerifiedKindCounts } from './snapshots/snapshot-dir';
@@ -56,18 +57,19 @@ export type BackupModule = ReturnType<typeof openBackupModule>;
 export type BackupReplicaApi = BackupModule['replicaApi'];
 
 /** `validateRecord` includes the record kinds of higher modules, so `main` passes it in. */
-type StartDeps = Pick<SnapshotContext, 'validateRecord'> & Pick<JobsModule, 'queue'>;
+type StartDeps = Pick<SnapshotContext, 'validateRecord'> & Pick<JobsModule, 'queue'> & BucketUsers;
 
 /** Starts the snapshot loops, and returns the module's job kinds and API services. */
 export const startBackupModule = (
   context: BackupContext,
   { recovery, restore }: BackupModule,
-  { validateRecord: formProblemOf, queue }: StartDeps,
+  { validateRecord: formProblemOf, queue, listVmsRestoringFrom }: StartDeps,
 ) => {
   restore.review.start();
   const snapshots = startSnapshotService(
     { ...context, validateRecord: formProblemOf, isRestoring: restore.isInProgress },
     queue,
+    { listVmsRestoringFrom },
   );
   const { backups, backupPolicy } = snapshots;
   const { browse, withSnapshot } = createBackupBrowser({

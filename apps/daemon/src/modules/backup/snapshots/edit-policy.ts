@@ -11,6 +11,7 @@ import type {
 } from '@quorate/core/api/backup-policy';
 import type { BackupState } from '@quorate/core/backup/catalog';
 import type { CatalogView } from '@quorate/core/backup/merge-copies';
+import { type BucketAddress, formatBucketLocation } from '@quorate/core/backup/off-site-location';
 import { toPlanningPolicy } from '@quorate/core/backup/planning-policy';
 import { previewPolicy } from '@quorate/core/backup/preview-policy';
 import { findDifferingRules, toRulesText } from '@quorate/core/backup/rules-text';
@@ -28,7 +29,13 @@ import type { BackupsStore } from './store';
 /** The result of a policy change. `before` is null if no policy was set or the policy was unreadable. */
 export type PolicyChanged = { readonly before: object | null; readonly after: BackupPolicy };
 
-type PolicyDeps = {
+/** The VMs belong to a higher module, so `main` passes this in. */
+export type BucketUsers = {
+  /** Returns the names of the VMs whose instant restore reads from an object store. */
+  readonly listVmsRestoringFrom: (location: string, signal: AbortSignal) => Promise<readonly string[]>;
+};
+
+type PolicyDeps = BucketUsers & {
   readonly policies: Pick<BackupPolicyStore, 'find' | 'put' | 'remove'>;
   readonly store: Pick<BackupsStore, 'list' | 'states'>;
   readonly clock: Pick<Clock, 'now'>;
@@ -68,13 +75,13 @@ export const createPolicyEditor = (deps: PolicyDeps) => ({
     preview(deps, input, signal),
   /**
    * Stores the policy.
-   * @throws AppError `STALE_EDIT` if `ifMatch` is outdated, `INVALID_INPUT`, or `CLUSTER_KEY_MISSING` if a secret
-   *   cannot be encrypted.
+   * @throws AppError `STALE_EDIT` if `ifMatch` is outdated, `INVALID_INPUT`, `CLUSTER_KEY_MISSING` if a secret cannot
+   *   be encrypted, or `IN_USE` if a VM is being restored from an object store that the change removes.
    */
   set: (input: SetBackupPolicy, mutation: MutationContext): Promise<PolicyChanged> => setPolicy(deps, input, mutation),
   /**
    * Deletes the policy, if there is one.
-   * @throws AppError `STALE_EDIT` if `ifMatch` is outdated.
+   * @throws AppError `STALE_EDIT` if `ifMatch` is outdated, or `IN_USE` like `set`.
    */
   reset: (input: ResetBackupPolicy, mutation: MutationContext): Promise<PolicyChanged> =>
     resetPolicy(deps, input, mutation),
@@ -96,6 +103,7 @@ const setPolicy = async (
       return { before: null, after: await describePolicy(deps, found, signal) };
     requireMatch(ifMatch, found);
     const destination = applyDestinationChanges(deps, before?.place ?? {}, { dir, s3, ping_url });
+    await requireBucketKept(deps, { before: before?.place?.s3, after: destination.s3 }, signal);
     const record = {
       ...before,
       v: 1,
@@ -112,6 +120,25 @@ const setPolicy = async (
         after: await describePolicy(deps, { modRevision: result.revision, record }, signal),
       };
   }
+};
+
+/** Rejects a change that takes the object store away from an instant restore, because the guest would hang. */
+const requireBucketKept = async (
+  deps: PolicyDeps,
+  { before, after }: Record<'before' | 'after', BucketAddress | undefined>,
+  signal: AbortSignal,
+): Promise<void> => {
+  if (before === undefined) return;
+  const location = formatBucketLocation(before);
+  // One replica with the object store in its configuration file is enough to serve the copies.
+  if ([after, deps.self.file.s3].some((s3) => s3 !== undefined && formatBucketLocation(s3) === location)) return;
+  const vms = await deps.listVmsRestoringFrom(location, signal);
+  if (vms[0] === undefined) return;
+  throw new AppError('IN_USE', {
+    message: `the object store cannot be changed or removed, because VM ${vms[0]} is still being restored from it`,
+    hint: `Wait for the copy with "quorate vm backup wait ${vms[0]}". If the object store is lost, delete the VM, undo its restore, or restore another backup in place.`,
+    data: { vms },
+  });
 };
 
 type DestinationChanges = Pick<SetBackupPolicy, 'dir' | 's3' | 'ping_url'>;
@@ -183,6 +210,7 @@ const resetPolicy = async (
     if (found === null && (idempotency.isRetry || ifMatch === undefined))
       return { before: null, after: await describePolicy(deps, null, signal) };
     requireMatch(ifMatch, found);
+    await requireBucketKept(deps, { before: found?.record?.place?.s3, after: undefined }, signal);
     if (found === null || (await deps.policies.remove(found.modRevision, { signal })).ok)
       return { before: toAuditValue(deps, found?.record ?? null), after: await describePolicy(deps, null, signal) };
   }

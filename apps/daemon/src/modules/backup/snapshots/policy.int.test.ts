@@ -49,8 +49,9 @@ const makeEffectivePolicy = (
     remember: async (memory) => options.remember?.(memory),
     logger: silentLogger,
   });
-const makeEditor = (file: BackupConfig, explicitKeys = {}) =>
+const makeEditor = (file: BackupConfig, explicitKeys = {}, restoringVms: Record<string, string[]> = {}) =>
   createPolicyEditor({
+    listVmsRestoringFrom: async (location) => restoringVms[location] ?? [],
     policies: createBackupPolicyStore(etcd.client),
     store: createBackupsStore(etcd.client),
     clock: { now: () => Date.UTC(2026, 5, 7) },
@@ -160,6 +161,22 @@ describe('the backup policy', () => {
 describe('the destination settings of a policy', () => {
   const s3 = { endpoint: 'https://s3.example.com', bucket: 'acme', access_key_id: 'AK' };
   const stored = async () => (await createBackupPolicyStore(etcd.client).find(signal))?.record ?? null;
+
+  it('keep the object store while a VM is being restored from it, but accept new credentials', async () => {
+    const restoringVms = { 's3:acme@s3.example.com': ['web'] };
+    const editor = makeEditor(config(), {}, restoringVms);
+    const inUse = { code: 'IN_USE', data: { vms: ['web'] } };
+    await editor.set(makeInput({ s3: { ...s3, secret_access_key: 'old' } }), makeChange());
+    for (const changed of [null, { ...s3, bucket: 'other' }, { ...s3, prefix: 'other/' }])
+      await expect(editor.set(makeInput({ s3: changed }), makeChange())).rejects.toMatchObject(inUse);
+    await expect(editor.reset({}, makeChange())).rejects.toMatchObject(inUse);
+    await editor.set(makeInput({ s3: { ...s3, access_key_id: 'NEW', secret_access_key: 'new' } }), makeChange());
+    await editor.set(makeInput({ retention: 3 }), makeChange());
+    expect((await stored())?.place?.s3).toMatchObject({ bucket: 'acme', access_key_id: 'NEW' });
+
+    const withBucketInFile = makeEditor(config({ s3: { ...s3, secret_access_key: 'new' } }), {}, restoringVms);
+    expect((await withBucketInFile.reset({}, makeChange())).after.source).toBe('files');
+  });
 
   it('store secrets encrypted, never return them, and keep them when an edit omits them', async () => {
     const editor = makeEditor(config());

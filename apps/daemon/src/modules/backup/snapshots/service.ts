@@ -22,7 +22,7 @@ import { fetchFromReplica, startCatalogLoops } from './catalog-loops';
 import { buildVerifyJob, getBackupReplicas, getLineage, removeOpenedSnapshots, type SnapshotContext } from './context';
 import { createDeletedFiles, type DeletedFiles } from './deleted-files';
 import { type BackupDestination, runForEachDestination } from './destination';
-import { createPolicyEditor } from './edit-policy';
+import { type BucketUsers, createPolicyEditor } from './edit-policy';
 import {
   createFetchHandler,
   createVmBackupSettings,
@@ -57,6 +57,7 @@ const RESTORE_POLL_MS = 500;
 export const startSnapshotService = (
   context: SnapshotContext,
   queue: Pick<JobQueue, 'enqueueFor' | 'enqueueInternal'>,
+  bucketUsers: BucketUsers,
 ) => {
   const { backupPolicy: policy, clock } = context;
   const replica = context.self().name;
@@ -131,7 +132,7 @@ export const startSnapshotService = (
     jobKinds,
     vmBackupSettings,
     backups: createBackupsApi(context, queue.enqueueFor, deletedFiles),
-    backupPolicy: createPolicyApi(context, policies),
+    backupPolicy: createPolicyApi(context, policies, bucketUsers),
   };
 };
 export type SnapshotService = ReturnType<typeof startSnapshotService>;
@@ -190,9 +191,10 @@ const createBackupsApi = (context: SnapshotContext, enqueue: EnqueueOne, deleted
   return { ...backups, ...transfers, ...createUndeleteApi(context, deletedFiles), remove, status };
 };
 
-const createPolicyApi = (context: SnapshotContext, policies: BackupPolicyStore) => {
+const createPolicyApi = (context: SnapshotContext, policies: BackupPolicyStore, bucketUsers: BucketUsers) => {
   const { file, explicitKeys, now } = context.backupPolicy;
   return createPolicyEditor({
+    ...bucketUsers,
     policies,
     store: context.stores.backups,
     clock: context.clock,

@@ -1,7 +1,9 @@
 /** Finds what still reads a backup, so that the backup is not deleted. See "Backups in use" in DESIGN.md. */
 import { isDeepStrictEqual } from 'node:util';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { VmBackupRecord } from '../definitions/vm-backup';
+import type { Resources } from '../../../platform/resources/resource-store';
+import { createVmsStore } from '../definitions/vm';
+import { createVmBackupsStore, type VmBackupRecord } from '../definitions/vm-backup';
 import type { BackupsDeps } from './deps';
 
 type UserDeps = Pick<BackupsDeps, 'isNeededByUnmanagedVm' | 'queue' | 'vms'>;
@@ -10,6 +12,22 @@ type UserDeps = Pick<BackupsDeps, 'isNeededByUnmanagedVm' | 'queue' | 'vms'>;
 export const listActiveReaders = async ({ queue }: UserDeps, { readers = [] }: VmBackupRecord, signal: AbortSignal) => {
   const areFinished = await Promise.all(readers.map((jobId) => queue.jobFactory.isFinished(jobId, signal)));
   return readers.filter((_, index) => !areFinished[index]);
+};
+
+/**
+ * Returns the names of the VMs whose instant restore reads from an object store. A lost VM copies nothing.
+ *
+ * @param location - The result of `formatBucketLocation` without a lineage. Backups of all lineages count.
+ */
+export const listVmsRestoringFrom = async (resources: Resources, location: string, signal: AbortSignal) => {
+  const backups = createVmBackupsStore(resources.etcd);
+  const names: string[] = [];
+  for (const { name, value } of (await createVmsStore(resources).read(signal)).all()) {
+    if (value.spec.restore === undefined || value.lost !== undefined) continue;
+    const place = (await backups.get(value.spec.restore.backup, signal))?.value.place;
+    if (place?.kind === 'object-store' && `${place.bucket}#`.startsWith(`${location}#`)) names.push(name);
+  }
+  return names;
 };
 
 /**

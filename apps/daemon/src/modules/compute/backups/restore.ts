@@ -55,7 +55,8 @@ export const createRestoreOperations = (deps: BackupsDeps) => ({
   /** Returns the configuration for a VM that is restored from the backup, with the fields of `BackupOwner`. */
   getVmTemplate: async (id: string, signal: AbortSignal) => {
     const record = await findCompleteBackup(deps, id, signal);
-    return { ...record.vm, ...(await findOwner(deps, record, signal)), disks: listDisks(record) };
+    const owner = await findOwner(deps, record, signal);
+    return { ...record.vm, ...owner, disks: listDisks(record), damage: record.damage };
   },
   /**
    * Restores a backup to new volumes on a node. `volumes` lists the disks, the firmware volumes and optionally the seed.

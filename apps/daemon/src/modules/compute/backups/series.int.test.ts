@@ -25,6 +25,7 @@ import type { VmsDeps } from '../vms/state/deps';
 import { startReplica } from '../vms/testing/fake-nodes';
 import { createVmBackups } from './api';
 import { runBackupJob } from './backup-jobs';
+import { listVmsRestoringFrom } from './backup-users';
 import type { BackupsDeps } from './deps';
 import { cleanUpBackups } from './maintenance';
 import { onBackupSettled } from './report-outcome';
@@ -111,6 +112,32 @@ const planInPlace = (id: string) => {
   return createRestoreInPlaceOperations(vmsDeps).planRestoreInPlace(id, signal);
 };
 const getTemplate = (id: string) => createRestoreOperations(deps).getVmTemplate(id, signal);
+
+describe('a backup that is restored', () => {
+  it('reports that it is corrupt', async () => {
+    const damage = { at: '2026-01-02T00:00:00.000Z', reason: 'missing-data' } as const;
+    const record = createBackupRecord(1, { damage });
+    await write(deps.store.put(record.id, record));
+    expect(await getTemplate(record.id)).toMatchObject({ damage });
+  });
+
+  it.each(['', '#g2-1f0a9c'])('keeps its object store in use, with the lineage suffix "%s"', async (suffix) => {
+    const location = 's3:backups@example.com';
+    const listVms = (bucket: string) => listVmsRestoringFrom(deps.resources, bucket, signal);
+    const record = createBackupRecord(1, { place: { kind: 'object-store', bucket: location + suffix } });
+    await write(deps.store.put(record.id, record));
+    const { id, name } = await createVm('web');
+    expect(await listVms(location)).toEqual([]);
+    const restore = { id, backup: record.id, slots: [0] };
+    await deps.vms.modify(
+      name,
+      async (found) => found && { record: { ...found.value, spec: { ...found.value.spec, restore } } },
+      { signal },
+    );
+    expect(await listVms(location)).toEqual(['web']);
+    expect(await listVms('s3:backups@example.co')).toEqual([]);
+  });
+});
 
 describe('the backups of a renamed VM', () => {
   it('are listed under its new name, count as coverage, can be restored in place, and expire', async () => {

@@ -458,6 +458,18 @@ describe('a committed job after a quorum recovery', () => {
   });
 });
 
+describe('a restore as a new VM', () => {
+  it('warns about a corrupt backup', async () => {
+    const template = { ...TEMPLATE, damage: { at: '', reason: 'missing-data' } };
+    const backups = { getVmTemplate: async () => template, restoreDisks };
+    const replica = startReplica(server.client, { nodes, backups });
+    const input = { id: 'backup', as: 'db', project: 'default', node: 'n1', newIdentity: false };
+    const { jobId, warnings } = await replica.vms.restore({ ...input, start: false, copyFirst: true }, CONTEXT);
+    expect(warnings).toContainEqual(expect.objectContaining({ code: 'VM_BACKUP_CORRUPT' }));
+    await untilJob(replica, jobId, { phase: 'succeeded' });
+  });
+});
+
 describe('a replacement', () => {
   const failOnNode = (call: typeof volumeCalls.create | typeof vmCalls.start, code: 'POOL_FULL' | 'QEMU_FAILED') => {
     n1.registerHandlers = (agent) => {

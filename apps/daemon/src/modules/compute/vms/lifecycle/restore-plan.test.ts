@@ -64,6 +64,7 @@ const plan = (request: object, { idsOnNode = [] as string[], hasMoved = false, p
     ...createBackupRecord(1).vm,
     ...owner,
     networks: ['lan'],
+    damage: undefined,
     disks: [],
     devices: { ...devices, pools, disks: pools.map(() => ({})) },
   };

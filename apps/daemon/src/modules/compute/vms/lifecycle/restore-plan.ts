@@ -6,7 +6,7 @@
  * A copy is isolated by default, and does not get the original's IP addresses even if they are free.
  */
 
-import type { RestoreVmBackupInput } from '@quorate/core/api/vm-backups';
+import { BACKUP_DAMAGE_TEXTS, type RestoreVmBackupInput } from '@quorate/core/api/vm-backups';
 import type { Warning } from '@quorate/core/api/warnings';
 import type { ProjectSpec } from '@quorate/core/compute/project';
 import { isAllowed } from '@quorate/core/compute/project-limits';
@@ -132,6 +132,12 @@ const getPoolWarnings = ({ devices }: Template, pools: readonly PoolLocation[]):
     return [{ code: 'POOL_CHANGED', message }];
   });
 
+const getCorruptionWarnings = ({ damage }: Template): Warning[] => {
+  if (!damage) return [];
+  const message = `This backup is corrupt, because ${BACKUP_DAMAGE_TEXTS[damage.reason]}. The restore will probably not finish. Restore another backup if you can.`;
+  return [{ code: 'VM_BACKUP_CORRUPT', message }];
+};
+
 /**
  * Plans the identity, NICs, pools, HA and isolation of a restored VM. `identity` has no `id` if the VM gets a new ID.
  * `pool` is the pool of the first disk.
@@ -146,12 +152,13 @@ export const planRestoredVm = async (deps: VmsDeps, restore: Restore, signal: Ab
   if (keepsIdentity) await requireOriginalGone(deps, template, signal);
   const ha = input.ha ?? (keepsIdentity && devices.ha);
   const diskPools = devices.disks.map((_, index) => choosePool(restore, index, ha));
+  const poolWarnings = input.pool === undefined ? getPoolWarnings(template, diskPools) : [];
   return {
     identity: { ...getGuestFields(devices), ...(keepsIdentity && { id: template.id }) },
     nics: await planRestoredNics(deps, restore, keepsIdentity),
     pool: choosePool(restore, 0, ha),
     diskPools,
-    warnings: input.pool === undefined ? getPoolWarnings(template, diskPools) : [],
+    warnings: [...getCorruptionWarnings(template), ...poolWarnings],
     ha,
     isCopy: !keepsIdentity,
     isolated: input.isolated ?? (!keepsIdentity || template.settings.isolated === true),
