@@ -222,6 +222,21 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
     expect(await withSpareMonitor(vm.dir, listLeftovers)).toEqual([]);
   });
 
+  it("clones a running VM as of the freeze of the guest's file systems", async () => {
+    const node = await openBackupNode({
+      whileFrozen: async (work) => {
+        await write(2, 0, MIB);
+        await work();
+        await write(3, 0, MIB);
+        return true;
+      },
+    });
+    const { vm, write } = await boot(node);
+    const disks = vm.spec.disks.map((disk, index) => ({ ...disk, volume: testVolume(`clone${index}.qcow2`) }));
+    expect(await node.call(backupCalls.clone, { id: vm.id, to: { disks } })).toEqual({ wasFrozen: true });
+    execFileSync('qemu-io', ['-r', '-c', 'read -P 2 0 1M', node.getPath(testVolume('clone1.qcow2'))]);
+  });
+
   it('reads a disk again that was changed while it was unplugged', EXTENDED, async () => {
     const node = await openBackupNode();
     const { vm, content, write, backUpAndCompare } = await boot(node);

@@ -10,8 +10,9 @@ import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { withSpareMonitor } from '@quorate/qemu/testing/guest-writes';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { TINY_GREETING } from '@quorate/qemu/tiny-guest';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { openTestNode } from '../testing/test-node';
+import * as guestAgent from './guest-agent';
 
 const MIB = 2 ** 20;
 const inspectImage = (disk: string) => {
@@ -126,6 +127,25 @@ describe.skipIf(installedQemu === null)('VM snapshots', () => {
     await node.call(vmCalls.start, vm);
     await vm.terminal.waitFor(TINY_GREETING);
     await vm.terminal.type('D', 'disk 1');
+  });
+
+  it("creates a snapshot of the disks while the guest's file systems are frozen", async () => {
+    const snapshots: { atFreeze?: string[]; atThaw?: string[] } = {};
+    const startGuestAgent = vi.spyOn(guestAgent, 'startGuestAgent');
+    onTestFinished(() => void startGuestAgent.mockRestore());
+    startGuestAgent.mockReturnValue({
+      getReport: () => undefined,
+      whileFrozen: async (work) => {
+        snapshots.atFreeze = inspectImage(vm.disk).snapshots;
+        await work();
+        snapshots.atThaw = inspectImage(vm.disk).snapshots;
+        return true;
+      },
+    });
+    const node = await openTestNode();
+    const vm = await node.boot();
+    expect(await node.call(vmCalls.snapshot, { ...vm, name: 'frozen' })).toMatchObject({ wasFrozen: true });
+    expect(snapshots).toEqual({ atFreeze: [], atThaw: ['frozen'] });
   });
 
   it('keeps a paused guest paused and its disks writable after saving its memory', async () => {

@@ -3,7 +3,10 @@
 import { VmBackupDownloadSchema } from '@quorate/core/api/vm-backup-files';
 import { AppError } from '@quorate/core/errors/app-error';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { toAuditJson } from '../../platform/audit/redact-input';
+import { toAuditRecord } from '../../platform/idempotency/mutation';
 import { LOCAL_ADMINISTRATOR } from '../../platform/rpc/actor';
+import type { ApiServices, MutationService } from '../../platform/rpc/services';
 import { OPERATOR_TOKEN, SCOPED_TOKEN, VIEWER_TOKEN } from '../testing/fake-access';
 import { fakeServices } from '../testing/fake-services';
 import { fakeVmBackups } from '../testing/fake-storage';
@@ -13,8 +16,8 @@ const BACKUP = '/v1/vm-backups/backup000002';
 const HOSTS = '/disk0p1/etc/hosts';
 const bearer = (token: string) => ({ authorization: `Bearer ${token}` });
 
-const serve = async () => {
-  const fake = fakeServices({ vmBackups: fakeVmBackups(true) });
+const serve = async (overrides: Partial<ApiServices> = {}) => {
+  const fake = fakeServices({ vmBackups: fakeVmBackups(true), ...overrides });
   const { url, close } = await servePublic({ fake });
   onTestFinished(close);
   const post = (action: string, token: string) =>
@@ -39,6 +42,29 @@ describe('downloads from a VM backup', () => {
     );
     expect(await response.text()).toBe('127.0.0.1 localhost\n');
     expect((await fetch(url + content)).status).toBe(403);
+  });
+
+  it('are audited with the backup and the path, as are listings', async () => {
+    const entries: unknown[] = [];
+    const mutations: MutationService = {
+      run: async (mutation, run) => {
+        const result = await run({ idempotency: { seed: () => Buffer.alloc(32), isRetry: false } });
+        entries.push(toAuditRecord(mutation, result));
+        return result.outcome;
+      },
+      recordRejection: async () => undefined,
+      auditText: (_procedure, value) => toAuditJson(value),
+    };
+    const { post, get } = await serve({ mutations });
+    await post('browse', OPERATOR_TOKEN);
+    await post('download', OPERATOR_TOKEN);
+    await (await get('/disk0p1/mail')).arrayBuffer();
+    const entry = { actor: { role: 'operator' }, target: 'backup000002', result: 'done' };
+    expect(entries).toMatchObject([
+      { ...entry, action: 'vmBackups.browse', input: expect.stringContaining(HOSTS) },
+      { ...entry, action: 'vmBackups.download', input: expect.stringContaining(HOSTS) },
+      { ...entry, action: 'vmBackups.download', input: expect.stringContaining('/disk0p1/mail') },
+    ]);
   });
 
   it('require the role and the scope of a restore', async () => {

@@ -1,4 +1,4 @@
-import type { ProcessState } from '@quorate/core/compute/vm';
+import type { ProcessState, RestoreReport } from '@quorate/core/compute/vm';
 import { withCondition } from '@quorate/core/resources/metadata';
 import { describe, expect, it } from 'vitest';
 import type { VmRecord } from '../definitions/vm';
@@ -39,6 +39,23 @@ describe('findVmProblems', () => {
     ['a start that was given up', 'stopped', { change, desired: 'stopped' }, []],
     ['a failed backup', 'running', { falseCondition: 'BackedUp' }, ['VM_BACKUP_FAILED']],
   ])('classifies %s', (_title, state, vm, codes) => expect(findCodes(state, vm)).toEqual(codes));
+
+  it('reports an instant restore only while its copy is waiting or has failed', () => {
+    const record = { spec: { name: 'web', restore: { id: 'current' } }, node: 'n1', desired: 'running' } as VmRecord;
+    const findStalled = (restore: RestoreReport | undefined, node = 'n1') =>
+      findVmProblems([record], () => ({ report: { node, state: 'running', restore }, conditions: [] }));
+    const waiting = { id: 'current', state: 'waiting', percent: 40, detail: 'the pool is full' } as const;
+    const stalled = { VM_RESTORE_STALLED: [{ vm: 'web', reason: 'the pool is full' }] };
+    const cleared = { VM_RESTORE_STALLED: [] };
+
+    expect(findStalled(waiting)).toMatchObject(stalled);
+    expect(findStalled({ ...waiting, state: 'failed' })).toMatchObject(stalled);
+    expect(findStalled({ ...waiting, state: 'copying', detail: null })).toMatchObject(cleared);
+    expect(findStalled(undefined)).toMatchObject(cleared);
+    // A report about an earlier restore, or from the previous node, does not count.
+    expect(findStalled({ ...waiting, id: 'earlier' })).toMatchObject(cleared);
+    expect(findStalled(waiting, 'n2')).toMatchObject(cleared);
+  });
 });
 
 describe('findOverdueBackups', () => {
