@@ -22,6 +22,7 @@ import { expectSuccess } from '../harness/run-command';
 import { type BackupsPage, createBackupsPage } from '../pages/backups-page';
 import { createDashboardPage } from '../pages/dashboard-page';
 import { expectAccessible } from '../pages/expect-accessible';
+import { openPageByShortcut } from '../pages/shortcuts';
 import { test } from './testing/drill-fixtures';
 
 /** The timeout for the page to show a result on a busy host. It is long because verifying a backup starts etcd. */
@@ -73,9 +74,7 @@ test.describe('the Cluster backups page', () => {
     const replica = await cluster.bootstrap();
     await createDashboardPage(page).open(replica.publicUrl, cluster.adminToken());
     await expect(createDashboardPage(page).streamStatus).toContainText('Live', uiWait);
-    await page.keyboard.press('g');
-    await page.keyboard.press('b');
-    await expect(page.getByRole('heading', { level: 1, name: 'Cluster backups' })).toBeVisible();
+    await openPageByShortcut(page, 'b', 'Cluster backups');
     await expect(backups.policy('quorate-0')).toContainText(BACKUP_DIR, uiWait);
     await expect(backups.policy('quorate-0')).toContainText('the last 7 backups');
     // The scheduler creates the first backup automatically.

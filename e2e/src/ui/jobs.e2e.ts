@@ -9,6 +9,7 @@ import { saveScreenshot } from '../harness/browser';
 import { expectStatus } from '../harness/operator';
 import { createDashboardPage } from '../pages/dashboard-page';
 import { expectAccessible } from '../pages/expect-accessible';
+import { openPageByShortcut } from '../pages/shortcuts';
 import { test } from './testing/drill-fixtures';
 
 /** The timeout for the page to show a change in the job queue on a busy host. */
@@ -56,9 +57,7 @@ test.describe('the Jobs page', () => {
     const replica = await cluster.bootstrap();
     await createDashboardPage(page).open(replica.publicUrl, cluster.adminToken());
     await expect(createDashboardPage(page).streamStatus).toContainText('Live');
-    await page.keyboard.press('g');
-    await page.keyboard.press('w');
-    await expect(page.getByRole('heading', { level: 1, name: 'Jobs' })).toBeVisible();
+    await openPageByShortcut(page, 'w', 'Jobs');
     await expect(page.getByText('No jobs yet')).toBeVisible();
     await expect(page.getByRole('group', { name: 'REST API example' })).toContainText(
       `curl -X POST ${replica.publicUrl}/v1/jobs`,

@@ -8,6 +8,7 @@ import { ALL_PAGES, goTo, type PageSpec, resetAndGoTo } from '../pages/all-pages
 import { createDashboardPage } from '../pages/dashboard-page';
 import { expectAccessible } from '../pages/expect-accessible';
 import { expectAccessibleAndResponsive, expectLoaded, expectTabOrder } from '../pages/page-assertions';
+import { openPageByShortcut } from '../pages/shortcuts';
 import { createSignInPage } from '../pages/sign-in-page';
 import { type TestReplica, test } from './testing/page-fixtures';
 
@@ -63,9 +64,7 @@ test.describe('every page of the dashboard', () => {
     await expect(page.getByRole('heading', { level: 1, name: 'Certificates' })).toBeVisible();
     // The palette captures key presses until it has faded out.
     await expect(page.getByRole('combobox', { name: /^Search pages/ })).toHaveCount(0);
-    await page.keyboard.press('g');
-    await page.keyboard.press('e');
-    await expect(page.getByRole('heading', { level: 1, name: 'Events' })).toBeVisible();
+    await openPageByShortcut(page, 'e', 'Events');
     await page.keyboard.press('?');
     await expect(page.getByRole('dialog', { name: 'Keyboard shortcuts' })).toBeVisible();
     await page.keyboard.press('Escape');
