@@ -16,7 +16,7 @@ import { Notice } from '../../ui/notice';
  * @returns `isPending` is true until a current kit exists. The form renders `content` outside its `form` element.
  */
 export const useRecoveryKitStep = (isNewBucket: boolean) => {
-  const { data } = useQuery({ ...recoveryKitQuery(useTRPC()), enabled: isNewBucket });
+  const { data, isError } = useQuery({ ...recoveryKitQuery(useTRPC()), enabled: isNewBucket });
   const session = useSessionState();
   const user = session.phase === 'signed-in' ? session.user : null;
   const [isOpen, setIsOpen] = useState(false);
@@ -35,7 +35,7 @@ export const useRecoveryKitStep = (isNewBucket: boolean) => {
     isPending,
     content: (
       <>
-        {isPending && data !== undefined && (
+        {isPending && (data !== undefined || isError) && (
           <Notice tone="warning" title="Save a recovery kit first" actions={action}>
             <p>
               Backups in the object store are encrypted. If all replicas are lost, you can restore them only with a

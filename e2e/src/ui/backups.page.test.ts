@@ -1,0 +1,119 @@
+/** Tests the recovery kit step, deleted backups and Object Lock on the Cluster backups page, against a fake replica. */
+
+import { expect } from '@playwright/test';
+import type { DeletedSnapshot } from '@quorate/core/api/backups';
+import type { ObjectLockStatus } from '@quorate/core/backup/object-lock-status';
+import { resetAndGoTo } from '../pages/all-pages';
+import { test } from './testing/page-fixtures';
+
+const PASSPHRASE = 'five grey herons and a cat';
+const DELETED: DeletedSnapshot = {
+  name: 'quorate-20260606T031500Z.db',
+  sizeBytes: 3_145_728,
+  reason: 'retention',
+  recoverableUntil: '2026-06-20T03:15:00.000Z',
+  locations: ['quorate-0', 'quorate-2'],
+};
+const OBJECT_LOCK: ObjectLockStatus = {
+  place: 's3:acme@s3.example.com',
+  mode: 'compliance',
+  periodMs: 14 * 86_400_000,
+  lockedUntil: '2026-06-20T03:15:00.000Z',
+  objects: 12,
+  isBehind: true,
+  error: null,
+  missing: [],
+  reduced: [],
+};
+
+test.describe('the Cluster backups page', () => {
+  let hasKit = false;
+  let deleted = [DELETED];
+  const savedBuckets: unknown[] = [];
+  test.use({
+    replicaOptions: {
+      services: ({ backupPolicy, backups, recoveryKit }) => ({
+        recoveryKit: {
+          ...recoveryKit,
+          create: (...args) => {
+            hasKit = true;
+            return recoveryKit.create(...args);
+          },
+          state: async () => ({ last: null, problem: hasKit ? null : 'never' }),
+        },
+        backupPolicy: {
+          ...backupPolicy,
+          set: async ({ s3 }, { signal }) => {
+            savedBuckets.push(s3);
+            return { before: null, after: await backupPolicy.get(signal) };
+          },
+        },
+        backups: {
+          ...backups,
+          status: async (...args) => ({ ...(await backups.status(...args)), objectLock: OBJECT_LOCK }),
+          listDeleted: async () => ({ snapshots: deleted }),
+          undelete: async (name) => {
+            deleted = deleted.filter((snapshot) => snapshot.name !== name);
+            return { restored: ['quorate-0'], waiting: ['quorate-2'] };
+          },
+        },
+      }),
+    },
+  });
+
+  test('saves a new bucket only after a recovery kit was downloaded', async ({ page, replica }) => {
+    await resetAndGoTo(page, '/backups?policy=edit');
+    const form = page.getByRole('dialog', { name: 'Backup policy' });
+    const save = form.getByRole('button', { name: 'Save', exact: true });
+    const createKit = form.getByRole('button', { name: 'Create recovery kit' });
+    // A policy without an object store needs no kit.
+    await expect(save).toBeEnabled();
+    await expect(createKit).toHaveCount(0);
+
+    await form.getByLabel('Endpoint URL').fill('https://s3.example.com');
+    await form.getByLabel('Bucket').fill('acme');
+    await form.getByLabel('Access key ID').fill('backup-writer');
+    await form.getByLabel('Secret access key').fill('an example secret');
+    await expect(createKit).toBeVisible();
+    await expect(save).toHaveAccessibleDescription('Save a recovery kit first.');
+    await form.getByLabel('Bucket').press('Enter');
+
+    const kitDialog = page.getByRole('dialog', { name: 'Create recovery kit' });
+    await createKit.click();
+    await kitDialog.getByRole('button', { name: 'Cancel' }).click();
+    await expect(save).toBeDisabled();
+
+    await createKit.click();
+    await kitDialog.getByLabel('Kit passphrase').fill(PASSPHRASE);
+    await kitDialog.getByLabel('Confirm passphrase').fill(PASSPHRASE);
+    await kitDialog.getByLabel('Current password').fill(replica.administrator.password);
+    const download = page.waitForEvent('download');
+    await kitDialog.getByRole('button', { name: 'Create and download' }).click();
+    expect((await download).suggestedFilename()).toMatch(/^quorate-recovery-kit-.*\.age$/);
+    await page.getByRole('dialog', { name: 'Recovery kit created' }).getByRole('button', { name: 'Done' }).click();
+    await expect(save).toBeEnabled();
+    await expect(createKit).toHaveCount(0);
+    expect(savedBuckets).toEqual([]);
+
+    await save.click();
+    await expect(page.getByText('The backup policy was saved')).toBeVisible();
+    expect(savedBuckets).toMatchObject([{ endpoint: 'https://s3.example.com', bucket: 'acme' }]);
+  });
+
+  test('undeletes a backup, and names the replica that has not restored its copy yet', async ({ page }) => {
+    await resetAndGoTo(page, '/backups');
+    const panel = page.getByRole('region', { name: 'Recently deleted', exact: true });
+    await panel.getByRole('button', { name: 'Show' }).click();
+    await expect(panel.getByRole('row').last()).toContainText(/Expired.*quorate-0 and quorate-2/);
+    await panel.getByRole('button', { name: `Undelete ${DELETED.name}` }).click();
+    await expect(page.getByText(`${DELETED.name} will be undeleted on quorate-2.`)).toBeVisible();
+    await expect(panel).toHaveCount(0);
+  });
+
+  test('shows why Object Lock needs attention', async ({ page }) => {
+    await resetAndGoTo(page, '/backups');
+    await expect(page.getByRole('region', { name: 'Object Lock' })).toContainText(
+      /Needs attention.*not extended in time.*compliance mode.*12 objects locked/,
+    );
+  });
+});
