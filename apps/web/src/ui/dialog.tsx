@@ -38,7 +38,11 @@ export const Dialog = ({
   return (
     <Base.Root open={open} onOpenChange={(isOpen) => !isOpen && onClose()} disablePointerDismissal={alert || sticky}>
       <Base.Portal>
-        <Base.Backdrop className="fixed inset-0 z-40 bg-scrim transition-opacity duration-150 data-ending-style:opacity-0 data-starting-style:opacity-0" />
+        {/* Without `forceRender`, a dialog inside another dialog has no backdrop. */}
+        <Base.Backdrop
+          forceRender
+          className="fixed inset-0 z-40 bg-scrim transition-opacity duration-150 data-ending-style:opacity-0 data-starting-style:opacity-0"
+        />
         <Base.Viewport className="fixed inset-0 z-40 grid justify-items-center sm:items-start sm:overflow-y-auto sm:p-8 sm:pt-[10vh]">
           <Base.Popup
             ref={popup}

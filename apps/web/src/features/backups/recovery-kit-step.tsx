@@ -36,11 +36,12 @@ export const useRecoveryKitStep = (isNewBucket: boolean) => {
     content: (
       <>
         {isPending && (data !== undefined || isError) && (
-          <Notice tone="warning" title="Save a recovery kit first" actions={action}>
+          <Notice tone="warning" title="Save a recovery kit first">
             <p>
               Backups in the object store are encrypted. If all replicas are lost, you can restore them only with a
               current recovery kit and its passphrase.
             </p>
+            <div>{action}</div>
           </Notice>
         )}
         {isOpen && user && <RecoveryKitDialog hasPassword={user.hasPassword} onClose={() => setIsOpen(false)} />}

@@ -112,7 +112,9 @@ const RepositoryCells = ({ repository }: { readonly repository: BackupRepository
         </span>
       </RowHead>
       <Cell>{backupCount}</Cell>
-      <Cell>{formatBytes(sizeBytes)}</Cell>
+      <Cell>
+        <span className="whitespace-nowrap">{formatBytes(sizeBytes)}</span>
+      </Cell>
       <Cell>{prunedAt === null ? <span className="text-soft">Never</span> : <RelativeTime at={prunedAt} />}</Cell>
       <Cell>
         {lastCheck === null ? <StatusLabel tone="neutral">not checked</StatusLabel> : <CheckResult {...lastCheck} />}
