@@ -157,10 +157,15 @@ const serveAndCopy = async ({ vm, spec, turns, signal: callSignal }: Copy, serve
   const { context, restore } = vm;
   const failure = new AbortController();
   const signal = AbortSignal.any([callSignal, failure.signal]);
-  const isKnownCorrupt = restore.getReport(spec)?.state === 'failed';
+  const hasFailed = (): boolean => restore.getReport(spec)?.state === 'failed';
+  const isKnownCorrupt = hasFailed();
   // QEMU repeats the read when a replica has called again, which renews the access to the repository.
   const onReadError: Source['onReadError'] = async (error, readSignal) => {
-    if (isKnownCorrupt && isAppError(error, 'REPOSITORY_CORRUPT')) return 'fail';
+    if (isKnownCorrupt && isAppError(error, 'REPOSITORY_CORRUPT')) {
+      // The copy may have passed other data that has been repaired.
+      if (!hasFailed()) restore.update(spec, { state: 'failed', detail: toDetail(error) });
+      return 'fail';
+    }
     failure.abort(error);
     await untilAborted(readSignal);
     return 'retry';
@@ -176,7 +181,8 @@ const serveAndCopy = async ({ vm, spec, turns, signal: callSignal }: Copy, serve
         signal.throwIfAborted();
         if (!vm.isStored || vm.record.spec.restore?.id !== spec.restore?.id) throw error;
         restore.update(spec, { state: 'waiting', detail: toDetail(error) });
-        await context.clock.sleep(restore.getReport(spec)?.state === 'failed' ? CORRUPT_RETRY_MS : RETRY_MS, signal);
+        if (hasFailed() && vm.record.failedRestoreId !== spec.restore?.id) restore.recordStoppedCopy(spec);
+        await context.clock.sleep(hasFailed() ? CORRUPT_RETRY_MS : RETRY_MS, signal);
         return false;
       });
     restore.completeId = restore.servedId;
@@ -272,8 +278,7 @@ const copyDisk = (copy: Copy, { qmp, disk, saveProgress }: DiskCopy): Promise<vo
     // A new job first skips the data that is already copied, which does not show that a problem has ended.
     const percent = Math.floor((100 * (startBytes + offsetBytes)) / sum(disks));
     const hasAdvanced = offsetBytes > (lastOffsetBytes ?? offsetBytes);
-    if (hasAdvanced && percent >= (restore.getReport(spec)?.percent ?? 0))
-      restore.update(spec, { state: 'copying', percent, detail: null });
+    if (hasAdvanced && percent >= (restore.getReport(spec)?.percent ?? 0)) restore.advance(spec, percent);
     lastOffsetBytes = offsetBytes;
     return true;
   };

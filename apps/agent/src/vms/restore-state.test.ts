@@ -34,3 +34,21 @@ it('lets four VMs copy at a time, and another one when a turn is released', () =
   turns.release('b');
   expect(['e', 'b'].map(turns.take)).toEqual([true, false]);
 });
+
+it('reports a corrupt restore as failed until the copy passes the place where it stopped', () => {
+  const restore = createRestoreState(() => ({ clock: systemClock, onStatusChange: () => undefined }));
+  const spec = createSpec({ restore: { id: 'r', backup: 'b', slots: [0] } }, 'local');
+  // The guest finds the corrupt data before the copy does.
+  restore.update(spec, { state: 'failed', detail: 'a blob is missing' });
+  restore.advance(spec, 40);
+  restore.recordStoppedCopy(spec);
+  restore.advance(spec, 40);
+  expect(restore.getReport(spec)).toEqual({ id: 'r', state: 'failed', percent: 40, detail: 'a blob is missing' });
+
+  restore.advance(spec, 41);
+  expect(restore.getReport(spec)).toEqual({ id: 'r', state: 'copying', percent: 41, detail: null });
+
+  restore.update(spec, { state: 'failed', detail: 'another blob is missing' });
+  restore.advance(spec, 60);
+  expect(restore.getReport(spec)?.state).toBe('failed');
+});

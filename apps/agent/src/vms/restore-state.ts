@@ -56,6 +56,8 @@ const createSourceWaits = (now: () => number) => {
 /** Creates the state. The context's `onStatusChange` is called after each change of the report. */
 export const createRestoreState = (getContext: () => Pick<VmContext, 'clock' | 'onStatusChange'>) => {
   let report: RestoreReport | undefined;
+  /** The report at the time when corrupt data last stopped the copy itself, and not only a read of the guest. */
+  let stoppedCopy: RestoreReport | undefined;
   const getReport = ({ restore }: VmSpec): RestoreReport | undefined =>
     restore !== undefined && report?.id === restore.id ? report : undefined;
   return {
@@ -82,6 +84,18 @@ export const createRestoreState = (getContext: () => Pick<VmContext, 'clock' | '
       const failure = current.state === 'failed' ? { state: current.state, detail: current.detail } : {};
       report = { ...current, ...change, ...failure };
       getContext().onStatusChange();
+    },
+    /** Records that corrupt data has stopped the copy at the reported percentage. */
+    recordStoppedCopy: (spec: VmSpec): void => {
+      stoppedCopy = getReport(spec);
+    },
+    /** Reports progress. Passing the place where corrupt data stopped the copy shows a repair, and ends `failed`. */
+    advance(spec: VmSpec, percent: number): void {
+      if (stoppedCopy !== undefined && stoppedCopy.id === spec.restore?.id && percent > stoppedCopy.percent) {
+        report = undefined;
+        stoppedCopy = undefined;
+      }
+      this.update(spec, { state: 'copying', percent, detail: null });
     },
   };
 };
