@@ -68,7 +68,10 @@ const checkCommand: CommandFactory = (run) =>
           api.vmBackupRepositories.check.mutate({ id, readData }, callOptions),
         );
         if (wait) await followTask(session, client, task.jobId);
-        printResult(session, task, () => (wait ? `Repository ${id} has no errors.\n` : `${task.jobId}\n`));
+        const result = readData
+          ? `Repository ${id} has no errors.`
+          : `The structure of repository ${id} has no errors. To check the data as well, add --read-data.`;
+        printResult(session, task, () => `${wait ? result : task.jobId}\n`);
       }),
     );
 

@@ -36,7 +36,7 @@ const PRUNE_INTERVAL_MS = 24 * 3_600_000;
 export const backupNotFoundError = (id: string): AppError =>
   new AppError('NOT_FOUND', {
     message: `VM backup ${id} does not exist`,
-    hint: 'Run "quorate vm backup list" to list the VM backups.',
+    hint: 'Run "quorate vm backup list" to list the VM backups. Add --deleted to find a deleted backup, which "quorate vm backup undelete" recovers.',
     data: { id },
   });
 
