@@ -21,7 +21,17 @@ const BlocksSchema = z.array(
   }),
 );
 const JobsSchema = z.array(z.object({ id: z.string(), status: z.string(), error: z.string().optional() }));
-const StatsSchema = z.array(z.object({ stats: z.object({ rd_bytes: z.number(), wr_bytes: z.number() }) }));
+const DiskStatsSchema = z.object({
+  rd_bytes: z.number(),
+  wr_bytes: z.number(),
+  rd_operations: z.number(),
+  wr_operations: z.number(),
+  flush_operations: z.number(),
+  rd_total_time_ns: z.number(),
+  wr_total_time_ns: z.number(),
+  flush_total_time_ns: z.number(),
+});
+const StatsSchema = z.array(z.object({ stats: DiskStatsSchema }));
 
 /**
  * Operations on all disks of a VM. Changes cannot be aborted, because that could leave a partially written snapshot
@@ -168,11 +178,15 @@ export const findFailedDisk = async (qmp: Qmp): Promise<{ readonly slot: number;
   };
 };
 
-/** Returns the total bytes read and written on all disks since QEMU started. */
-export const readDiskCounters = async (
-  qmp: Qmp,
-): Promise<{ readonly diskReadBytes: number; readonly diskWrittenBytes: number }> => {
+/** Returns the totals of all disks since QEMU started. `diskSeconds` is the duration of all reads, writes and flushes. */
+export const readDiskCounters = async (qmp: Qmp) => {
   const blockStats = StatsSchema.parse(await qmp.run('query-blockstats', {}, { timeoutMs: null }));
-  const sum = (key: 'rd_bytes' | 'wr_bytes'): number => blockStats.reduce((bytes, { stats }) => bytes + stats[key], 0);
-  return { diskReadBytes: sum('rd_bytes'), diskWrittenBytes: sum('wr_bytes') };
+  const sum = (key: keyof z.infer<typeof DiskStatsSchema>): number =>
+    blockStats.reduce((total, { stats }) => total + stats[key], 0);
+  return {
+    diskReadBytes: sum('rd_bytes'),
+    diskWrittenBytes: sum('wr_bytes'),
+    diskOperations: sum('rd_operations') + sum('wr_operations') + sum('flush_operations'),
+    diskSeconds: (sum('rd_total_time_ns') + sum('wr_total_time_ns') + sum('flush_total_time_ns')) / 1e9,
+  };
 };

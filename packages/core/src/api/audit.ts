@@ -1,6 +1,7 @@
 /** API schemas for the audit log, which has one entry for every requested change. The entries form hash chains. */
 import { z } from 'zod';
 import { AuditClassSchema, AuditEntrySchema } from '../audit/entry';
+import { ProjectNameSchema } from '../resources/names';
 
 /** `GET /v1/audit`: lists entries, newest first. */
 export const ListAuditInputSchema = z.object({
@@ -20,6 +21,9 @@ export const ListAuditInputSchema = z.object({
     .optional()
     .describe('Filter by action prefix, for example "joinTokens" or "access.users.create".'),
   target: z.string().max(128).optional().describe('Filter by the name or ID of the affected resource.'),
+  project: ProjectNameSchema.optional().describe(
+    'Filter by the project of the request. Changes of the cluster are listed with the default project.',
+  ),
   result: z.enum(['done', 'refused', 'failed', 'unknown']).optional(),
   text: z.string().max(128).optional().describe('Return only entries that contain this text.'),
   since: z.iso.datetime().optional(),

@@ -5,8 +5,7 @@
 import { z } from 'zod';
 import { DiskSchema } from '../cluster/disk';
 import { MemberNameSchema } from '../cluster/member';
-import { TREND_DAYS } from '../health/trend-metrics';
-import { DurationSchema } from '../text/duration';
+import { nodeCall } from '../compute/link';
 
 /** The resource usage of a process. `cpuPercent` is relative to one CPU. */
 const ProcessSchema = z.object({ cpuPercent: z.number(), residentBytes: z.number() });
@@ -41,53 +40,8 @@ export const HostsOutputSchema = z.object({
 });
 export type HostsOutput = z.infer<typeof HostsOutputSchema>;
 
-const TREND_POINTS_MAX = 720;
-
-export const TrendsInputSchema = z.object({
-  span: DurationSchema.refine(
-    (ms) => ms >= 60_000 && ms <= TREND_DAYS * 86_400_000,
-    `must be between 1m and ${TREND_DAYS}d`,
-  )
-    .prefault('24h')
-    .describe('Length of the time range that ends at `until`, for example "90m", "24h" or "30d".'),
-  until: z
-    .string()
-    .max(40)
-    .regex(
-      /^\d{4}-\d\d-\d\dT.+(?:Z|[+-]\d\d:\d\d)$/,
-      'must be a timestamp with a time zone, for example 2026-11-21T14:00Z',
-    )
-    .refine((text) => Date.parse(text) > 0, 'must be a valid date and time')
-    .optional()
-    .describe('End of the time range (ISO 8601). Default: now.'),
-  points: z
-    .number()
-    .int()
-    .min(10)
-    .max(TREND_POINTS_MAX)
-    .default(360)
-    .describe('Maximum number of data points. The interval between points is a whole number of minutes.'),
-});
-export type TrendsInput = z.output<typeof TrendsInputSchema>;
-
-/**
- * The time range that one replica requests from another: `count` steps, starting at `firstMinute` (minutes since the
- * Unix epoch).
- */
-export const TrendGridSchema = z
-  .object({
-    firstMinute: z.number().int().min(0),
-    stepMinutes: z.number().int().min(1),
-    count: z.number().int().min(1).max(TREND_POINTS_MAX),
-  })
-  .refine(
-    ({ stepMinutes, count }) => stepMinutes * count <= 2 * TREND_DAYS * 1_440,
-    'the time range exceeds the retention period of the metrics',
-  );
-export type TrendGrid = z.infer<typeof TrendGridSchema>;
-
 /** One value per step for each metric ID, oldest first. A value is null if nothing was measured in that step. */
-export const TrendValuesSchema = z.record(z.string(), z.array(z.number().nullable()));
+const TrendValuesSchema = z.record(z.string(), z.array(z.number().nullable()));
 export type TrendValues = z.infer<typeof TrendValuesSchema>;
 
 /** The metrics history. Each replica has either `metrics` or a `problem` that explains why they are missing. */
@@ -149,6 +103,9 @@ export const ReadLogOutputSchema = z.object({
   hasGap: z.boolean(),
 });
 export type ReadLogOutput = z.infer<typeof ReadLogOutputSchema>;
+
+/** Returns recent log lines of an agent that runs as its own process. A replica's agent writes the replica's log. */
+export const nodeLogCall = nodeCall('node.log', LogQuerySchema, ReadLogOutputSchema);
 
 /**
  * A debug bundle. `parts` holds API responses by name, and `missing` holds the reason for each part that could not be

@@ -26,13 +26,45 @@ export const PoolVolumeSchema = z.object({
   /** The space that the volume uses in the pool. `virtualBytes` is the size that a guest sees. */
   sizeBytes: z.number().nullable(),
   virtualBytes: z.number().nullable(),
+  snapshotBytes: z
+    .number()
+    .nullish()
+    .describe(
+      'The part of `sizeBytes` that only snapshots use. For RBD, this is an upper limit. Absent if the volume has no snapshots, and null if they could not be measured.',
+    ),
   /** The volume's backing file. */
   base: z.string().nullable(),
 });
 export type PoolVolume = z.infer<typeof PoolVolumeSchema>;
 
+/** What fills a shared pool (`node` is null), or the directory of one node. */
+const PoolUsageSchema = z.object({
+  node: z.string().nullable(),
+  space: z
+    .object({
+      totalBytes: z.number(),
+      freeBytes: z.number(),
+      diskBytes: z.number(),
+      snapshotBytes: z.number(),
+      imageBytes: z.number(),
+      backupBytes: z.number(),
+      otherBytes: z.number().describe('Volumes without an owner, other data on the same storage, and reserved space.'),
+    })
+    .nullable()
+    .describe('Null if no node could read the storage.'),
+});
+export type PoolUsage = z.infer<typeof PoolUsageSchema>;
+
 /** `isComplete` is false if a node did not respond or truncated its list of volumes. */
-export const PoolVolumesSchema = z.object({ volumes: z.array(PoolVolumeSchema), isComplete: z.boolean() });
+export const PoolVolumesSchema = z.object({
+  volumes: z.array(PoolVolumeSchema),
+  /** The backup repositories in the pool. `node` is null if the pool is shared. */
+  repositories: z.array(
+    z.object({ id: z.string(), project: z.string(), node: z.string().nullable(), sizeBytes: z.number() }),
+  ),
+  usage: z.array(PoolUsageSchema),
+  isComplete: z.boolean(),
+});
 export type PoolVolumes = z.infer<typeof PoolVolumesSchema>;
 
 /** Deleting a pool deletes one scan record per node, and a transaction has at most 1,024 operations. */

@@ -89,15 +89,19 @@ export const BackupCoverageInputSchema = z.object({
   cursor: z.string().max(128).optional().describe('The `nextCursor` of the previous page.'),
   vm: FullNameSchema.optional().describe('Return only this VM.'),
   without: z
-    .enum(['backup', 'policy'])
+    .enum(['backup', 'verified-backup', 'policy'])
     .optional()
-    .describe('Return only VMs that have no backup, or only VMs that no active policy or schedule backs up.'),
+    .describe('Return only VMs without a backup, a recent verified backup, or an active policy or schedule.'),
 });
 export type BackupCoverageInput = z.output<typeof BackupCoverageInputSchema>;
 
-const VmCoverageSchema = z.object({
+export const VmCoverageSchema = z.object({
   name: z.string(),
   lastBackupAt: z.string().nullable().describe('The time of the latest complete, authenticated backup.'),
+  gap: z
+    .enum(['missing', 'outdated', 'unverified'])
+    .nullable()
+    .describe('Null if a backup of the last 8 days has passed its boot test. Otherwise, what the VM lacks.'),
   policies: z.array(z.string()).describe('The policies that select the VM and are not paused.'),
   schedules: z.array(z.string()).describe("The VM's schedules of the kind `vm.backup` that are not paused."),
 });

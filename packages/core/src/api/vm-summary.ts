@@ -13,9 +13,19 @@ export const VmSummarySchema = z.object({
   memoryBytes: z.object({ allocated: z.number(), used: z.number(), total: z.number() }),
   /** `allocated` is the size of all disks. `used` and `total` describe the pools, and are null until first measured. */
   storageBytes: z.object({ allocated: z.number(), used: z.number().nullable(), total: z.number().nullable() }),
-  /** The number of VMs that have a job or a pending start, stop or edit. `tasks` lists the first 100 of them by name. */
+  /** The number of VM operations that are not jobs. `tasks` lists 100 of them, starting with those in progress. */
   taskCount: z.number(),
-  /** `jobId` is null for a change that needs no job. Its `kind` is `vm.start`, `vm.stop` or `vm.edit`. */
-  tasks: z.array(z.object({ name: z.string(), node: z.string(), jobId: z.string().nullable(), kind: z.string() })),
+  tasks: z.array(
+    z.object({
+      id: z.string(),
+      name: z.string().describe('The name of the VM.'),
+      kind: z
+        .string()
+        .describe('`vm.start`, `vm.stop`, `vm.edit`, or `vm.restore-copy` for the copy of an instant restore.'),
+      isFailed: z.boolean(),
+      percent: z.number().nullable(),
+      detail: z.string().nullable().describe('What the operation is doing or waiting for, or why it failed.'),
+    }),
+  ),
 });
 export type VmSummary = z.infer<typeof VmSummarySchema>;

@@ -13,8 +13,8 @@ import {
   FullNameSchema,
   MAX_NICS,
   NicModelSchema,
+  RunningConfigSchema,
   VmIdSchema,
-  VmSampleSchema,
   VmSnapshotSchema,
   VmStateSchema,
 } from '../compute/vm';
@@ -32,6 +32,8 @@ const VmUsageSchema = z.object({
   cpuPercent: z.number().nullable(),
   /** The host memory that the VM's QEMU process uses. */
   memoryBytes: z.number(),
+  /** The memory that the guest reports as used. Absent if the guest does not report it. */
+  guestMemoryBytes: z.number().optional(),
 });
 
 const VM_STATUS = {
@@ -51,6 +53,8 @@ const VM_STATUS = {
   detail: z.string().nullable(),
   pid: z.number().int().nullable(),
   isRestartNeeded: z.boolean(),
+  /** The values that apply until the next restart. Present while `isRestartNeeded` is true. */
+  running: RunningConfigSchema.optional(),
   /** True if the QEMU guest agent in the VM responds. */
   hasGuestAgent: z.boolean(),
   /** The attached disks, with their volumes. */
@@ -121,9 +125,29 @@ export const vmKind = defineKind({
 });
 export type Vm = ResourceOf<typeof vmKind>;
 
+/** `cpus`, `memory` and `disk` are allocated amounts. `cpuUsage` is a percentage of the VM's vCPUs. */
+export const VmSortSchema = z.enum([
+  'name',
+  'state',
+  'node',
+  'cpus',
+  'cpuUsage',
+  'memory',
+  'disk',
+  'ha',
+  'lastBackup',
+  'uptime',
+]);
+export type VmSort = z.infer<typeof VmSortSchema>;
+
 export const ListVmsInputSchema = ListResourcesInputSchema.extend({
   node: MemberNameSchema.optional(),
   state: VmStateSchema.optional().describe('Return only VMs whose last reported state is this state.'),
+  sort: VmSortSchema.optional().describe(
+    'The value to sort by. A VM whose value changes between requests can be skipped or repeated. Default: the name.',
+  ),
+  descending: z.boolean().optional().describe('Reverse the order of `sort`.'),
+  withBackups: z.boolean().optional().describe("Add the time of each VM's latest backup as `lastBackups`."),
   limit: z.number().int().min(1).max(200).default(100),
 });
 export type ListVmsInput = z.output<typeof ListVmsInputSchema>;
@@ -137,6 +161,8 @@ const ResourceTotalsSchema = z.object({
 export const ListVmsOutputSchema = vmKind.listSchema.extend({
   used: ResourceTotalsSchema,
   quota: ResourceTotalsSchema,
+  /** The ISO 8601 time of the latest backup of each listed VM by full name, or null. Requires `withBackups`. */
+  lastBackups: z.record(z.string(), z.string().nullable()).optional(),
 });
 export type ListVmsOutput = z.infer<typeof ListVmsOutputSchema>;
 
@@ -313,5 +339,4 @@ export const DeleteVmInputSchema = vmKind.deleteSchema.extend({
 });
 export type DeleteVmInput = z.output<typeof DeleteVmInputSchema>;
 
-export const VmMetricsSchema = z.object({ samples: z.array(VmSampleSchema) });
 export const VmConsoleLogSchema = z.object({ text: z.string() });

@@ -32,6 +32,11 @@ export const AuditEntrySchema = z.object({
   action: z.string(),
   /** The ID or name of the affected resource, or an empty string if there is none. */
   target: z.string(),
+  /**
+   * The VM that was changed, with the job that carries out the change. `project` is the VM's project at the time, or
+   * null for a move, which concerns two projects. Absent for other resources, and for most rejected requests.
+   */
+  subject: z.object({ id: z.string(), project: z.string().nullable(), jobId: z.string().optional() }).optional(),
   /** The request's input as JSON text, with secrets replaced by "[redacted]". */
   input: z.string(),
   /** The record before and after the change, as JSON text without secrets. Null if the action has no such record. */

@@ -15,8 +15,20 @@ it('restarts HA VMs in start order until the remaining nodes are full, and leave
   ];
   expect(simulateNodeFailure(cluster, { failedNodes: ['n1'], vms })).toMatchObject([
     { name: 'db', restartsOn: 'n2', problem: null },
-    { name: 'web', restartsOn: null, problem: expect.stringContaining('n2 has 1536 MiB of unallocated memory') },
     { name: 'dev', restartsOn: null, problem: null },
+    { name: 'web', restartsOn: null, problem: expect.stringContaining('n2 has 1536 MiB of unallocated memory') },
   ]);
   expect(cluster.load.on('n2').memoryBytes).toBe(4 * GIB);
+});
+
+it('places the VMs of one start order by name, as a failover does, even if a larger VM then does not fit', () => {
+  const cluster = buildCluster([buildNode('n1'), buildNode('n2')], {
+    n1: [buildVm('web', 3), buildVm('db', 2)],
+    n2: [buildVm('mail', 4)],
+  });
+  const vms = ['web', 'db'].map((name) => ({ name, node: 'n1', ha: true, startOrder: 100 }));
+  expect(simulateNodeFailure(cluster, { failedNodes: ['n1'], vms })).toMatchObject([
+    { name: 'db', restartsOn: 'n2' },
+    { name: 'web', restartsOn: null },
+  ]);
 });

@@ -6,9 +6,15 @@ import type { VmFailureOutcome } from './placement-reports';
 
 type RunningVm = { readonly name: string; readonly node: string; readonly ha: boolean; readonly startOrder: number };
 
+type OrderedVm = Pick<RunningVm, 'name' | 'startOrder'>;
+
+/** Sorts VMs in the order in which a failover places them: by start order, and then by name. */
+export const compareRestartOrder = (a: OrderedVm, b: OrderedVm): number =>
+  a.startOrder - b.startOrder || (a.name < b.name ? -1 : 1);
+
 /**
- * Simulates the simultaneous failure of nodes. The HA VMs are placed in start order, and the largest first within the
- * same order. The cluster is not modified. The work is proportional to the affected HA VMs times the number of nodes.
+ * Simulates the simultaneous failure of nodes. The HA VMs are placed in the order of a real failover. The cluster
+ * is not modified. The work is proportional to the affected HA VMs times the number of nodes.
  *
  * @param vms - The running VMs. Those on other nodes than `failedNodes` are ignored.
  */
@@ -22,7 +28,7 @@ export const simulateNodeFailure = (
     const vm = failed.has(entry.node) ? cluster.load.on(entry.node).vms.get(entry.name) : undefined;
     return vm === undefined ? [] : [{ ...entry, vm }];
   });
-  affected.sort((a, b) => a.startOrder - b.startOrder || b.vm.memoryBytes - a.vm.memoryBytes);
+  affected.sort(compareRestartOrder);
   return affected.map(({ name, node, ha, vm }) => {
     const stopped = { name, node, ha, restartsOn: null, problem: null };
     if (!ha) return stopped;

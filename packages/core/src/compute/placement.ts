@@ -276,7 +276,7 @@ export const toPlacementError = (
   const reasons = rejections.slice(0, MAX_NODES_IN_ERROR).map(({ message }) => message);
   if (rejections.length > reasons.length) reasons.push(`${rejections.length - reasons.length} more were rejected`);
   return new AppError(otherCodes.length === 0 ? code : 'NODE_UNSCHEDULABLE', {
-    message: `no node can run VM ${request.vm.name}: ${reasons.join('; ')}`,
+    message: `no node can run VM ${request.vm.name}: ${[...new Set(reasons)].join('; ')}`,
     ...(rejections.some(({ isRule }) => isRule) && {
       hint: "Change the VM's placement rules or the labels that they select, or add a suitable node.",
     }),

@@ -28,6 +28,8 @@ const FoundVolumeSchema = z.object({
   format: z.enum(['qcow2', 'raw']).nullable(),
   sizeBytes: z.number(),
   virtualBytes: z.number().nullable(),
+  /** The part of `sizeBytes` that only snapshots use. Null if the volume has snapshots that could not be measured. */
+  snapshotBytes: z.number().nullish(),
   base: z.string().max(1_024).nullable(),
 });
 export type FoundVolume = z.infer<typeof FoundVolumeSchema>;
@@ -73,11 +75,11 @@ export const poolCalls = {
   health: nodeCall('pool.health', PoolInputSchema, PoolSpaceSchema),
   /**
    * Lists one page of volumes, in the order of their names. `next` is the value of `after` for the next page, or null
-   * on the last page.
+   * on the last page. `withSnapshots` requests `snapshotBytes`, for which a directory pool reads more of each disk.
    */
   list: nodeCall(
     'pool.list',
-    PoolInputSchema.extend({ after: z.string().max(255).optional() }),
+    PoolInputSchema.extend({ after: z.string().max(255).optional(), withSnapshots: z.boolean().optional() }),
     z.object({
       volumes: z.array(FoundVolumeSchema).max(VOLUMES_PER_PAGE),
       next: z.string().max(255).nullable(),

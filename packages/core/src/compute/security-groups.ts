@@ -22,8 +22,13 @@ export type GroupNetwork = {
 export type Selectors = ReadonlyMap<string, (labels: Metadata['labels']) => boolean>;
 
 /** Returns true if security groups apply to a NIC: always in an overlay network, and on request on a host bridge. */
-export const usesSecurityGroups = ({ network, securityGroups }: Pick<VmNic, 'network' | 'securityGroups'>): boolean =>
-  network.type === 'overlay' || securityGroups === true;
+export const usesSecurityGroups = ({
+  network,
+  securityGroups,
+}: {
+  readonly network: Pick<VmNic['network'], 'type'>;
+  readonly securityGroups?: boolean | undefined;
+}): boolean => network.type === 'overlay' || securityGroups === true;
 
 /** Returns the VMs of a project that match a selector. */
 export const selectVms = <Vm extends Omit<LabeledVm, 'nics'>>(

@@ -149,8 +149,6 @@ export const vmCalls = {
     VmStatusSchema,
   ),
   deleteSnapshot: nodeCall('vm.delete-snapshot', SnapshotInputSchema, z.object({})),
-  /** Returns the metric samples that the node has kept for one VM, oldest first. */
-  samples: nodeCall('vm.samples', VmInputSchema, z.object({ samples: z.array(VmSampleSchema) })),
   /** Returns the latest metric sample of each running VM. */
   counters: nodeCall('vm.counters', z.object({}), z.object({ vms: z.array(LatestVmSampleSchema) })),
   /** Returns the end of the serial console's output, including output of earlier processes. */

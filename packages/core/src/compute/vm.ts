@@ -389,6 +389,9 @@ export const RestoreReportSchema = z.object({
 });
 export type RestoreReport = z.infer<typeof RestoreReportSchema>;
 
+/** The size and the settings with which a VM's process was started. */
+export const RunningConfigSchema = z.object({ cpus: z.number().int(), memoryBytes: z.number(), ...VM_SETTING_FIELDS });
+
 /** The status that a node reports for a VM. */
 export const VmStatusSchema = z.object({
   id: VmIdSchema,
@@ -400,6 +403,8 @@ export const VmStatusSchema = z.object({
   detail: z.string().nullable(),
   /** True if the spec has changed since the process started. The changes take effect after a stop and a start. */
   isRestartNeeded: z.boolean(),
+  /** Present while `isRestartNeeded` is true. */
+  running: RunningConfigSchema.optional(),
   /** The slots of the disks that are attached in the spec but not in the process, or the reverse. Absent if none. */
   pendingDiskSlots: z.array(z.number().int()).max(MAX_DISKS).optional(),
   /** The ISO image from which this process has booted once, while that image is still in the drive. */
@@ -415,8 +420,8 @@ export const VmStatusSchema = z.object({
 export type VmStatus = z.infer<typeof VmStatusSchema>;
 
 /**
- * One sample of a VM's metrics. `memoryBytes` is the host memory that the process uses. The other metrics are totals
- * since the process started.
+ * One sample of a VM's metrics. `memoryBytes` is the host memory that the process uses, and `guestMemoryBytes` is what
+ * the guest reports as used. The other metrics are totals since the process started.
  */
 export const VmSampleSchema = z.object({
   atMs: z.number(),
@@ -426,5 +431,9 @@ export const VmSampleSchema = z.object({
   diskWrittenBytes: z.number(),
   networkReceivedBytes: z.number(),
   networkSentBytes: z.number(),
+  guestMemoryBytes: z.number().optional(),
+  cpuWaitSeconds: z.number().optional(),
+  diskOperations: z.number().optional(),
+  diskSeconds: z.number().optional(),
 });
 export type VmSample = z.infer<typeof VmSampleSchema>;

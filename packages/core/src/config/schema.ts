@@ -10,6 +10,7 @@ import { DurationSchema } from '../text/duration';
 import { BackupConfigSchema } from './backup-schema';
 import { EtcdConfigSchema } from './etcd-schema';
 import { FilesConfigSchema } from './files-schema';
+import { HistoryConfigSchema } from './history-schema';
 import { NodeNetworkConfigSchema } from './node-network-schema';
 import { OidcConfigSchema } from './oidc-schema';
 import { TRANSFER_KEYS } from './transfer-schema';
@@ -179,6 +180,7 @@ export const ConfigSchema = z.strictObject({
         ),
     })
     .prefault({}),
+  history: HistoryConfigSchema.prefault({}),
   maintenance: z
     .strictObject({
       auto_defragment: z

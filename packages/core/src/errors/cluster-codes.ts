@@ -360,4 +360,10 @@ export const clusterErrors = {
     remedy:
       'Pass run.signal to everything that the handler waits for. The worker continues with other jobs, but the handler may still be running.',
   },
+  HISTORY_UNAVAILABLE: {
+    http: 503,
+    trpc: 'SERVICE_UNAVAILABLE',
+    exit: 69,
+    remedy: "Check the disk of this replica's data directory, or use another replica. Each one has the whole history.",
+  },
 } as const satisfies Record<string, ErrorDefinition>;

@@ -3,14 +3,11 @@
  * it without loading any schemas.
  */
 
-/** The number of days for which a replica keeps the metrics, at one sample per minute. */
-export const TREND_DAYS = 60;
-
 /**
  * The recorded metrics. `aggregation` determines how several samples are combined: `mean`, `least` (minimum) or `most`
  * (maximum).
  *
- * The history file stores the metrics in this order and has space for 15, so a new metric must be added at the end.
+ * The history stores the metrics in this order, so a new metric must be added at the end.
  */
 export const TREND_METRICS = [
   {
@@ -85,23 +82,3 @@ export const TREND_METRICS = [
   },
 ] as const;
 export type TrendMetric = (typeof TREND_METRICS)[number];
-
-/** Combines several samples into one value, ignoring missing ones. Returns null if there are no valid samples. */
-export const aggregateSamples = (
-  values: readonly (number | null | undefined)[],
-  aggregation: TrendMetric['aggregation'],
-): number | null => {
-  let sum = 0;
-  let count = 0;
-  let least = Number.POSITIVE_INFINITY;
-  let most = Number.NEGATIVE_INFINITY;
-  // This loop makes one pass without copying, because a month of history has about half a million values.
-  for (const value of values) {
-    if (typeof value !== 'number' || !Number.isFinite(value)) continue;
-    sum += value;
-    count += 1;
-    least = Math.min(least, value);
-    most = Math.max(most, value);
-  }
-  return count === 0 ? null : { mean: sum / count, least, most }[aggregation];
-};

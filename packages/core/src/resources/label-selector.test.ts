@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { compileSelector, LabelSelectorSchema } from './label-selector';
+import { compileSelector, LabelSelectorSchema, toMatchingLabels } from './label-selector';
 
 const LABELS = { app: 'web', zone: 'a', 'example.com/team': 'shop', empty: '' };
 
@@ -38,4 +38,16 @@ describe('a label selector', () => {
       expect(compileSelector(selector)(LABELS)).toBe(false);
     },
   );
+});
+
+describe('toMatchingLabels', () => {
+  it.each<[string, Record<string, string>, Record<string, string> | null]>([
+    ['env=prod', { env: 'test', app: 'db' }, { env: 'prod', app: 'db' }],
+    ['env in (a,b)', { env: 'b' }, { env: 'b' }],
+    ['env in (a,b),env!=a', {}, { env: 'b' }],
+    ['backup,!scratch', { scratch: '' }, { backup: 'true' }],
+    ['env=a,env=b', {}, null],
+  ])('satisfies %s with few changes', (selector, labels, expected) => {
+    expect(toMatchingLabels(selector, labels)).toEqual(expected);
+  });
 });

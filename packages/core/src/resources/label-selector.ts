@@ -69,3 +69,22 @@ export const isSatisfiable = (selector: string): boolean => {
     return values.some((value) => sameKey.every((term) => (term.values?.includes(value) ?? true) !== term.isNegated));
   });
 };
+
+/**
+ * Returns `labels` with the changes that make a selector match, or null if no labels can match it. A label whose value
+ * the selector accepts is kept.
+ */
+export const toMatchingLabels = (selector: string, labels: Labels): Labels | null => {
+  const terms = parseSelector(selector) ?? [];
+  const result = { ...labels };
+  for (const key of new Set(terms.map((term) => term.key))) {
+    const sameKey = terms.filter((term) => term.key === key);
+    const isAccepted = (value: string | null): boolean =>
+      sameKey.every((term) => (value !== null && (term.values?.includes(value) ?? true)) !== term.isNegated);
+    const current = Object.hasOwn(labels, key) ? (labels[key] as string) : null;
+    const value = [current, null, ...sameKey.flatMap(({ values }) => values ?? []), 'true', ''].find(isAccepted);
+    if (typeof value === 'string') result[key] = value;
+    else delete result[key];
+  }
+  return compileSelector(selector)(result) ? result : null;
+};

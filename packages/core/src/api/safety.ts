@@ -1,0 +1,64 @@
+/** API schemas for the safety report: what happens if a host fails, and which VMs lack a recent verified backup. */
+import { z } from 'zod';
+import { MemberNameSchema } from '../cluster/member';
+import { VmCoverageSchema } from './vm-backup-policies';
+
+export const SafetyInputSchema = z.object({
+  host: MemberNameSchema.optional().describe('Return only this host, with up to 100 VMs in each of its lists.'),
+});
+export type SafetyInput = z.output<typeof SafetyInputSchema>;
+
+const DownReasonSchema = z
+  .enum(['ha-disabled', 'local-disks', 'no-target', 'no-quorum'])
+  .describe(
+    '`local-disks` means that HA is disabled and requires a shared pool. `no-target` means that no other node can run the HA VM.',
+  );
+export type DownReason = z.infer<typeof DownReasonSchema>;
+
+const StrandedVmSchema = z.object({
+  name: z.string(),
+  reason: DownReasonSchema,
+  detail: z.string().nullable().describe("The scheduler's explanation of `no-target`, if it is known."),
+});
+export type StrandedVm = z.infer<typeof StrandedVmSchema>;
+
+const HostFailureSchema = z.object({
+  name: z.string(),
+  isDown: z.boolean().describe('True if the host is not responding now.'),
+  isNode: z.boolean(),
+  quorum: z.enum(['kept', 'lost', 'not-a-voter']).describe('What happens to the quorum without this host.'),
+  restartCount: z.number().int(),
+  restarts: z
+    .array(z.object({ name: z.string(), on: z.string().nullable() }))
+    .describe('The first of the VMs that restart. In a large cluster, `on` is null unless `host` is given.'),
+  downCount: z.number().int(),
+  staysDown: z.array(StrandedVmSchema).describe('The first of the VMs that stay down.'),
+  fencedCount: z.number().int().describe('The HA VMs on other hosts that stop because the quorum is lost.'),
+});
+export type HostFailure = z.infer<typeof HostFailureSchema>;
+
+const SetupSchema = z.object({
+  voters: z.number().int(),
+  nodes: z.number().int(),
+  hasSharedPool: z.boolean(),
+  firstVm: z.string().nullable().describe('The VM that is closest to being protected. Null without VMs.'),
+  isRestartable: z.boolean().describe('True if `firstVm` restarts after the failure of its host.'),
+  isBackedUp: z.boolean().describe('True if `firstVm` has a recent verified backup.'),
+});
+export type SafetySetup = z.infer<typeof SetupSchema>;
+
+export const SafetyReportSchema = z.object({
+  vms: z.object({
+    total: z.number().int(),
+    running: z.number().int().describe('The VMs that should be running.'),
+    withoutFailover: z.number().int().describe('The running VMs that stay down if their host fails.'),
+    withoutBackup: z.number().int().describe('The VMs without a recent verified backup.'),
+    unprotected: z.number().int().describe('The VMs that lack a failover, a backup or both.'),
+  }),
+  hosts: z
+    .array(HostFailureSchema)
+    .describe('The hosts, with the greatest risk first. Only the first 20 name VMs. Empty for the member role.'),
+  backupGaps: z.array(VmCoverageSchema).describe('The first 20 VMs without a recent verified backup, worst first.'),
+  setup: SetupSchema.nullable().describe('The progress toward a protected VM in any project. Null for members.'),
+});
+export type SafetyReport = z.infer<typeof SafetyReportSchema>;

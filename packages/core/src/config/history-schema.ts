@@ -1,0 +1,19 @@
+/** The `history` section of the configuration. */
+import { z } from 'zod';
+
+export const HistoryConfigSchema = z.strictObject({
+  enabled: z
+    .boolean()
+    .default(true)
+    .describe(
+      'Keep a year of metrics of VMs, hosts and storage pools in the data directory of this replica. Requires Node.js 24.',
+    ),
+  max_bytes: z
+    .number()
+    .int()
+    .min(16_777_216)
+    .default(8_589_934_592)
+    .describe(
+      'Maximum size of the metrics history, in bytes. A VM uses less than 1 MiB. Above the limit, the oldest metrics are deleted.',
+    ),
+});

@@ -1,0 +1,137 @@
+import { describe, expect, it } from 'vitest';
+import type { ClusterStatus } from '../api/cluster';
+import type { VmCoverage } from '../api/vm-backup-policies';
+import type { Member } from '../cluster/member';
+import { reportQuorum, toQuorumMember } from '../cluster/quorum';
+import type { HealthCheck } from '../health/health-check';
+import { assessSafety, type PredictedVm, type SafetyScope } from './assess-safety';
+import { findBackupGap } from './backup-gap';
+import { toSafetyVerdict } from './describe-safety';
+
+type TestVm = PredictedVm & Pick<VmCoverage, 'gap'>;
+
+const voter = (name: string, fields: Partial<Member> = {}) =>
+  ({ id: name, name, role: 'voter', phase: 'ready', isLeader: false, ...fields }) as Member;
+const THREE_VOTERS = [voter('a'), voter('b'), voter('c')];
+
+/** Returns a protected VM on the host `a`, with the given differences. */
+const vm = (name: string, fields: Partial<TestVm> = {}): TestVm => ({
+  name,
+  project: 'default',
+  node: 'a',
+  isRunning: true,
+  ha: true,
+  hasSharedDisks: true,
+  failover: { kind: 'restart', node: 'b' },
+  gap: null,
+  ...fields,
+});
+
+const assess = (vms: readonly TestVm[], scope: Partial<SafetyScope> = {}, members = THREE_VOTERS) =>
+  assessSafety(
+    {
+      status: { members, links: [] },
+      nodes: [...new Set(['a', 'b', ...vms.map(({ node }) => node)])].map((name) => ({ name, isAlive: true })),
+      hasSharedPool: true,
+      vms,
+      coverage: vms.map(({ name, gap }) => ({ name, gap, lastBackupAt: null, policies: [], schedules: [] })),
+    },
+    { includesProject: () => true, isRestricted: false, ...scope },
+  );
+
+const toStatus = (members = THREE_VOTERS, ...severities: HealthCheck['severity'][]) => ({
+  quorum: reportQuorum(members.map(toQuorumMember)),
+  healthChecks: severities.map((severity) => ({ severity })) as ClusterStatus['healthChecks'],
+});
+
+describe('assessSafety', () => {
+  it('reports which VMs restart, and why the others stay down', () => {
+    const report = assess([
+      vm('local', { ha: false, hasSharedDisks: false }),
+      vm('plain', { ha: false }),
+      vm('stopped', { ha: false, isRunning: false }),
+      vm('large', { failover: { kind: 'no-target', problem: 'b is full' } }),
+      vm('safe'),
+    ]);
+    expect(report.vms).toEqual({ total: 5, running: 4, withoutFailover: 3, withoutBackup: 0, unprotected: 3 });
+    expect(report.hosts[0]).toMatchObject({
+      name: 'a',
+      quorum: 'kept',
+      restarts: [{ name: 'safe', on: 'b' }],
+      staysDown: [
+        { name: 'large', reason: 'no-target', detail: 'b is full' },
+        { name: 'local', reason: 'local-disks' },
+        { name: 'plain', reason: 'ha-disabled' },
+      ],
+    });
+  });
+
+  it('restarts no HA VM, and stops those of other hosts, if the failure loses the quorum', () => {
+    const members = [voter('a'), voter('b'), voter('c', { phase: 'unreachable' })];
+    const { hosts, vms } = assess([vm('one'), vm('two', { node: 'worker' })], {}, members);
+    expect(hosts).toMatchObject([
+      { name: 'c', isDown: true, quorum: 'kept' },
+      { name: 'a', quorum: 'lost', restartCount: 0, staysDown: [{ reason: 'no-quorum' }], fencedCount: 1 },
+      { name: 'b', quorum: 'lost', fencedCount: 2 },
+      { name: 'worker', quorum: 'not-a-voter', restartCount: 1 },
+    ]);
+    expect(vms).toMatchObject({ withoutFailover: 2, unprotected: 2 });
+  });
+
+  it('reports only the VMs of the selected project, and no hosts to a member', () => {
+    const vms = [vm('other', { ha: false, gap: 'missing' }), vm('web.shop', { project: 'shop' })];
+    const includesProject = (project: string) => project === 'shop';
+    expect(JSON.stringify(assess(vms, { includesProject }))).not.toContain('other');
+    expect(assess(vms, { includesProject, isRestricted: true })).toMatchObject({ hosts: [], setup: null });
+  });
+
+  it('counts all of 10,000 VMs, and names only a few', () => {
+    const vms = Array.from({ length: 10_000 }, (_, index) =>
+      vm(`vm${index}`, { node: `n${index % 50}`, ha: false, gap: 'missing' }),
+    );
+    const report = assess(vms);
+    expect(report.vms.unprotected).toBe(10_000);
+    expect(report.hosts.flatMap(({ staysDown }) => staysDown)).toHaveLength(100);
+    expect(report.backupGaps).toHaveLength(20);
+    expect(assess(vms, { host: 'n7' }).hosts).toMatchObject([{ downCount: 200, staysDown: { length: 100 } }]);
+  });
+
+  it('completes the setup only if one VM has both a failover and a backup', () => {
+    const halves = [vm('backed-up', { ha: false }), vm('restarts', { gap: 'unverified' })];
+    expect(assess(halves).setup).toMatchObject({ firstVm: 'restarts', isRestartable: true, isBackedUp: false });
+    expect(assess([...halves, vm('both')]).setup).toMatchObject({ isRestartable: true, isBackedUp: true });
+  });
+});
+
+describe('toSafetyVerdict', () => {
+  const safe = assess([vm('web')]);
+  const alone = [voter('a')];
+  const lost = [voter('a'), voter('b', { phase: 'unreachable' })];
+
+  it.each([
+    ['ok', 'All VMs are protected', toStatus(THREE_VOTERS, 'info'), safe],
+    ['warning', '1 VM is not protected', toStatus(), assess([vm('web', { ha: false })])],
+    ['warning', '1 VM is not protected', toStatus(), assess([vm('web', { isRunning: false, gap: 'outdated' })])],
+    ['critical', '2 problems need attention', toStatus(THREE_VOTERS, 'warning', 'critical'), safe],
+    ['warning', 'One host failure can stop the cluster', toStatus(alone), assess([], {}, alone)],
+    ['unknown', 'VM protection is unknown', toStatus(), null],
+    ['empty', 'No VMs yet', toStatus(), assess([])],
+    ['critical', 'The cluster has no quorum', toStatus(lost), safe],
+  ])('returns %s: %s', (level, headline, status, report) => {
+    expect(toSafetyVerdict(status, report)).toMatchObject({ level, headline });
+  });
+});
+
+describe('findBackupGap', () => {
+  const daysAgo = (days?: number) => (days === undefined ? undefined : -days * 86_400_000);
+
+  it.each([
+    [undefined, undefined, 'missing'],
+    [9, 9, 'outdated'],
+    [1, undefined, 'unverified'],
+    [1, 9, 'unverified'],
+    [1, 7, null],
+  ])('with a backup of %s days and a verified one of %s days returns %s', (latest, verified, gap) => {
+    expect(findBackupGap({ latestMs: daysAgo(latest), verifiedMs: daysAgo(verified) }, 0)).toBe(gap);
+  });
+});

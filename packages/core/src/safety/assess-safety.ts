@@ -1,0 +1,155 @@
+/** Builds the safety report from the members, the scheduler's predictions and the backup coverage. */
+import type { ClusterStatus } from '../api/cluster';
+import type { HostFailure, SafetyReport, SafetySetup, StrandedVm } from '../api/safety';
+import type { VmCoverage } from '../api/vm-backup-policies';
+import { findCutLinks, reportPartitionedQuorum } from '../cluster/partitions';
+import { toQuorumMember } from '../cluster/quorum';
+
+/** A VM, and what the scheduler predicts if only its node fails and the cluster keeps its quorum. */
+export type PredictedVm = {
+  readonly name: string;
+  readonly project: string;
+  readonly node: string;
+  /** True if the VM should be running. */
+  readonly isRunning: boolean;
+  readonly ha: boolean;
+  readonly hasSharedDisks: boolean;
+  /** For a running HA VM. `node` and `problem` are null if the prediction is only an estimate. */
+  readonly failover?:
+    | { readonly kind: 'restart'; readonly node: string | null }
+    | { readonly kind: 'no-target'; readonly problem: string | null }
+    | undefined;
+};
+
+export type FailoverFacts = {
+  readonly nodes: readonly { readonly name: string; readonly isAlive: boolean }[];
+  readonly vms: readonly PredictedVm[];
+  readonly hasSharedPool: boolean;
+};
+
+export type SafetyFacts = FailoverFacts & {
+  readonly status: Pick<ClusterStatus, 'members' | 'links'>;
+  /** The backup coverage of the VMs of all projects. */
+  readonly coverage: readonly VmCoverage[];
+};
+
+export type SafetyScope = {
+  readonly includesProject: (project: string) => boolean;
+  /** Omits everything that describes the cluster. */
+  readonly isRestricted: boolean;
+  readonly host?: string | undefined;
+};
+
+type Host = Pick<HostFailure, 'name' | 'isDown' | 'isNode' | 'quorum'>;
+
+const MAX_DETAILED_HOSTS = 20;
+const MAX_VMS_PER_LIST = { allHosts: 5, oneHost: 100 };
+const MAX_BACKUP_GAPS = 20;
+const GAP_ORDER = ['missing', 'outdated', 'unverified'];
+
+/** Reports the VMs of the projects in `scope`. The work is proportional to the number of VMs and hosts. */
+export const assessSafety = (facts: SafetyFacts, scope: SafetyScope): SafetyReport => {
+  const hosts = listHosts(facts);
+  const canLoseQuorum = hosts.some(({ quorum }) => quorum === 'lost');
+  // A loss of quorum also stops the HA VMs of the other hosts.
+  const staysDown = (vm: PredictedVm): boolean => vm.isRunning && (canLoseQuorum || toStrandedVm(vm, false) !== null);
+  const backedUp = new Set(facts.coverage.filter(({ gap }) => gap === null).map(({ name }) => name));
+  const vms = facts.vms.filter(({ project }) => scope.includesProject(project));
+  const running = vms.filter(({ isRunning }) => isRunning);
+  const names = new Set(vms.map(({ name }) => name));
+  return {
+    vms: {
+      total: vms.length,
+      running: running.length,
+      withoutFailover: vms.filter(staysDown).length,
+      withoutBackup: vms.filter(({ name }) => !backedUp.has(name)).length,
+      unprotected: vms.filter((vm) => staysDown(vm) || !backedUp.has(vm.name)).length,
+    },
+    hosts: scope.isRestricted ? [] : describeFailures(hosts, running, scope.host),
+    backupGaps: facts.coverage
+      .filter(({ name, gap }) => gap !== null && names.has(name))
+      .sort((a, b) => GAP_ORDER.indexOf(a.gap ?? '') - GAP_ORDER.indexOf(b.gap ?? ''))
+      .slice(0, MAX_BACKUP_GAPS),
+    setup: scope.isRestricted
+      ? null
+      : describeSetup(facts, (vm) => ({
+          isRestartable: vm.isRunning && !staysDown(vm),
+          isBackedUp: backedUp.has(vm.name),
+        })),
+  };
+};
+
+/** Joins replicas and nodes by name. Members and links that are already down count in each prediction. */
+const listHosts = ({ status, nodes }: SafetyFacts): Host[] => {
+  const members = status.members.map(toQuorumMember);
+  const cut = findCutLinks(members, status.links);
+  const hosts = new Map<string, Host>();
+  for (const { id, name, role, up } of members) {
+    // A learner that has never started has no name.
+    if (name === '') continue;
+    const effect = reportPartitionedQuorum({ members, down: [id], cut }).hasQuorum ? 'kept' : 'lost';
+    hosts.set(name, { name, isDown: !up, isNode: false, quorum: role === 'voter' ? effect : 'not-a-voter' });
+  }
+  for (const { name, isAlive } of nodes) {
+    const replica = hosts.get(name);
+    const isDown = !isAlive || replica?.isDown === true;
+    hosts.set(name, { name, isDown, isNode: true, quorum: replica?.quorum ?? 'not-a-voter' });
+  }
+  return [...hosts.values()];
+};
+
+const toStrandedVm = ({ name, ha, hasSharedDisks, failover }: PredictedVm, losesQuorum: boolean): StrandedVm | null => {
+  if (!ha) return { name, reason: hasSharedDisks ? 'ha-disabled' : 'local-disks', detail: null };
+  if (losesQuorum) return { name, reason: 'no-quorum', detail: null };
+  return failover?.kind === 'restart' ? null : { name, reason: 'no-target', detail: failover?.problem ?? null };
+};
+
+const describeFailures = (hosts: readonly Host[], running: readonly PredictedVm[], only?: string): HostFailure[] => {
+  const vmsByHost = new Map(hosts.map(({ name }) => [name, [] as PredictedVm[]]));
+  for (const vm of running) vmsByHost.get(vm.node)?.push(vm);
+  const haCount = running.filter(({ ha }) => ha).length;
+  const describe = (host: Host): HostFailure => {
+    const vms = vmsByHost.get(host.name) ?? [];
+    const losesQuorum = host.quorum === 'lost';
+    const staysDown = vms.flatMap((vm) => toStrandedVm(vm, losesQuorum) ?? []);
+    // An HA VM that stays down is unexpected, so it must not be hidden behind the VMs without HA.
+    staysDown.sort((a, b) => Number(b.reason.startsWith('no-')) - Number(a.reason.startsWith('no-')));
+    const restarts = vms.flatMap(({ name, ha, failover }) =>
+      ha && !losesQuorum && failover?.kind === 'restart' ? [{ name, on: failover.node }] : [],
+    );
+    const fencedCount = losesQuorum ? haCount - vms.filter(({ ha }) => ha).length : 0;
+    return { ...host, restartCount: restarts.length, restarts, downCount: staysDown.length, staysDown, fencedCount };
+  };
+  const limit = only === undefined ? MAX_VMS_PER_LIST.allHosts : MAX_VMS_PER_LIST.oneHost;
+  return hosts
+    .filter(({ name }) => name === (only ?? name))
+    .map(describe)
+    .sort(compareRisk)
+    .map((host, index) => {
+      const count = index < MAX_DETAILED_HOSTS ? limit : 0;
+      return { ...host, restarts: host.restarts.slice(0, count), staysDown: host.staysDown.slice(0, count) };
+    });
+};
+
+const compareRisk = (a: HostFailure, b: HostFailure): number =>
+  Number(b.isDown) - Number(a.isDown) ||
+  Number(b.quorum === 'lost') - Number(a.quorum === 'lost') ||
+  b.downCount - a.downCount ||
+  (a.name < b.name ? -1 : 1);
+
+const describeSetup = (
+  { status, nodes, vms, hasSharedPool }: SafetyFacts,
+  getProtection: (vm: PredictedVm) => Pick<SafetySetup, 'isRestartable' | 'isBackedUp'>,
+): SafetySetup => {
+  let best = { firstVm: null as string | null, isRestartable: false, isBackedUp: false };
+  let bestScore = -1;
+  for (const vm of vms) {
+    const protection = getProtection(vm);
+    const score = 2 * Number(protection.isRestartable) + Number(protection.isBackedUp);
+    if (score <= bestScore) continue;
+    best = { firstVm: vm.name, ...protection };
+    bestScore = score;
+  }
+  const voters = status.members.filter(({ role }) => role === 'voter').length;
+  return { voters, nodes: nodes.length, hasSharedPool, ...best };
+};

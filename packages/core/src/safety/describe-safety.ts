@@ -1,0 +1,98 @@
+/** Describes a safety report for users. The Overview page and `quorate status` show the same sentences. */
+import type { ClusterStatus } from '../api/cluster';
+import type { DownReason, HostFailure, SafetyReport } from '../api/safety';
+import type { VmCoverage } from '../api/vm-backup-policies';
+import { RECENT_BACKUP_DAYS } from './backup-gap';
+
+export type SafetyVerdict = {
+  /** `ok` requires that there are VMs, that all of them are protected, and that no problem is known. */
+  readonly level: 'critical' | 'warning' | 'unknown' | 'empty' | 'ok';
+  readonly headline: string;
+  /** Whole sentences. */
+  readonly details: readonly string[];
+};
+
+export const DOWN_REASONS = {
+  'ha-disabled': 'HA is disabled',
+  'local-disks': 'HA is disabled, and the disks are not in a shared pool',
+  'no-target': 'no other host can run the VM',
+  'no-quorum': 'HA requires quorum',
+} as const satisfies Record<DownReason, string>;
+
+export const BACKUP_GAPS = {
+  missing: 'no backup',
+  outdated: `no backup in ${RECENT_BACKUP_DAYS} days`,
+  unverified: 'backup not verified',
+} as const satisfies Record<NonNullable<VmCoverage['gap']>, string>;
+
+const count = (number: number, singular: string, plural: string): string =>
+  `${number.toLocaleString('en-US')} ${number === 1 ? singular : plural}`;
+
+/** Returns the overall result. `report` is null while the report is unavailable. */
+export const toSafetyVerdict = (
+  { quorum, healthChecks }: Pick<ClusterStatus, 'quorum' | 'healthChecks'>,
+  report: SafetyReport | null,
+): SafetyVerdict => {
+  if (!quorum.hasQuorum) {
+    const details = ['HA VMs are powered off until quorum returns. The state of the other VMs is unknown.'];
+    return { level: 'critical', headline: 'The cluster has no quorum', details };
+  }
+  const problems = healthChecks.filter(({ severity }) => severity !== 'info');
+  const isCritical = problems.some(({ severity }) => severity === 'critical');
+  const unprotected = report?.vms.unprotected ?? 0;
+  const isFragile = quorum.toleranceNow === 0;
+  const details = [
+    ...(report === null ? ['The protection of the VMs is unknown.'] : describeGaps(report)),
+    ...(isFragile ? ['The cluster loses quorum if one more voter fails.'] : []),
+  ];
+  const issues = [
+    ...(problems.length > 0 ? [count(problems.length, 'problem needs attention', 'problems need attention')] : []),
+    ...(unprotected > 0 ? [count(unprotected, 'VM is not protected', 'VMs are not protected')] : []),
+  ];
+  if (issues.length > 0)
+    return { level: isCritical ? 'critical' : 'warning', headline: issues.join(', and '), details };
+  if (isFragile) return { level: 'warning', headline: 'One host failure can stop the cluster', details };
+  if (report === null) return { level: 'unknown', headline: 'VM protection is unknown', details: [] };
+  if (report.vms.total === 0) return { level: 'empty', headline: 'No VMs yet', details: ['No problems were found.'] };
+  const protection = 'Every running VM restarts if its host fails, and every VM has a recent verified backup.';
+  return { level: 'ok', headline: 'All VMs are protected', details: [protection] };
+};
+
+const describeGaps = ({ vms: { total, running, withoutFailover, withoutBackup } }: SafetyReport): string[] => {
+  const sentences: string[] = [];
+  if (withoutFailover > 0)
+    sentences.push(
+      `${withoutFailover} of ${count(running, 'running VM', 'running VMs')} would stay down after a host failure.`,
+    );
+  if (withoutBackup > 0)
+    sentences.push(
+      `${withoutBackup} of ${count(total, 'VM', 'VMs')} ${withoutBackup === 1 ? 'has' : 'have'} no recent verified backup.`,
+    );
+  return sentences;
+};
+
+export type FailureEffect = { readonly level: 'critical' | 'warning' | 'ok' | 'neutral'; readonly text: string };
+
+/** Summarizes the failure of a host in short phrases, such as "Quorum is kept" and "2 VMs stay down". */
+export const listFailureEffects = (host: HostFailure): FailureEffect[] => {
+  const { quorum, downCount, restartCount, fencedCount } = host;
+  const effects: FailureEffect[] = [];
+  if (quorum === 'lost') effects.push({ level: 'critical', text: 'Quorum is lost' });
+  if (quorum === 'kept') effects.push({ level: 'ok', text: 'Quorum is kept' });
+  if (downCount > 0) effects.push({ level: 'warning', text: count(downCount, 'VM stays down', 'VMs stay down') });
+  if (fencedCount > 0)
+    effects.push({
+      level: 'critical',
+      text: count(fencedCount, 'HA VM on another host stops', 'HA VMs on other hosts stop'),
+    });
+  if (restartCount > 0) effects.push({ level: 'ok', text: count(restartCount, 'VM restarts', 'VMs restart') });
+  if (downCount + restartCount + fencedCount === 0) effects.push({ level: 'neutral', text: 'No VM is affected' });
+  return effects;
+};
+
+/** The usage of a whole host in percent. A value is null if the host has not reported it. */
+export const toHostUsage = (metrics: Readonly<Record<string, number>> = {}) => {
+  const { cpuPercent = null, memoryUsedBytes, memoryTotalBytes } = metrics;
+  const isMeasured = memoryUsedBytes !== undefined && memoryTotalBytes !== undefined && memoryTotalBytes > 0;
+  return { cpuPercent, memoryPercent: isMeasured ? (100 * memoryUsedBytes) / memoryTotalBytes : null };
+};
