@@ -1,6 +1,8 @@
 /** Starts an agent: first its services, and then its links to the replicas and its heartbeat. */
 
 import { availableParallelism, freemem, totalmem } from 'node:os';
+import type { LogQuery, ReadLogOutput } from '@quorate/core/api/diagnostics';
+import { nodeLogCall } from '@quorate/core/api/diagnostics';
 import { MAX_NODE_ADDRESSES, type NodeFacts } from '@quorate/core/compute/node';
 import { nodeCalls, nodeRequests } from '@quorate/core/compute/node-wire';
 import type { Config } from '@quorate/core/config/schema';
@@ -35,6 +37,8 @@ type AgentOptions = {
   readonly membership: Membership;
   /** The proxies for image downloads. Default: none. */
   readonly proxySettings?: ProxySettings;
+  /** Reads the log of this process for `nodeLogCall`. Default: the log is empty. */
+  readonly readLog?: (query: LogQuery) => ReadLogOutput;
   /** Called after every heartbeat, whether it succeeded or not. */
   readonly onHeartbeat?: (status: AgentStatus) => Promise<void>;
 };
@@ -47,7 +51,7 @@ type AgentOptions = {
  */
 export const startAgent = async (
   context: BaseContext,
-  { config, membership, proxySettings = DIRECT, onHeartbeat }: AgentOptions,
+  { config, membership, proxySettings = DIRECT, readLog, onHeartbeat }: AgentOptions,
 ): Promise<(urls: readonly string[]) => void> => {
   const { clock, dir, logger, signal } = context;
   const { handle, serve, dispatch } = createDispatcher(context);
@@ -55,6 +59,7 @@ export const startAgent = async (
   const getHost = () => config.transfer_address || getLocalAddress();
   const channels = createChannelService({ handle, serve, dispatch }, { getHost, ports: config.transfer_ports });
   handle(nodeCalls.free, async () => ({ diskBytes: await freeBytes(dir), memoryBytes: freemem() }));
+  handle(nodeLogCall, async (query) => readLog?.(query) ?? { lines: [], cursor: '', hasGap: false });
   const hostFacts = getHostFacts();
   const getServiceFacts = await startServices(
     { ...context, handle, serve, callReplica, channels, getHost, isRemoved },

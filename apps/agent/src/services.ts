@@ -8,6 +8,8 @@ import { readFileSync } from 'node:fs';
 import type { NodeFacts } from '@quorate/core/compute/node';
 import { MAX_NFS_SERVERS } from '@quorate/core/compute/node';
 import type { Config } from '@quorate/core/config/schema';
+import { historyCalls } from '@quorate/core/history/wire';
+import { startMetricsRecorder } from '@quorate/host/metrics-recorder';
 import type { ProxySettings } from '@quorate/kit/proxy-settings';
 import { findNfsServers } from '@quorate/qemu/disk-access';
 import { listUefiFirmware } from '@quorate/qemu/firmware/descriptors';
@@ -64,6 +66,8 @@ export const startServices = async (
   const seeds = await startSeedService(context, { img: qemu?.img ?? null, pools });
   const hostWatchdog = await startHostWatchdog(context, { launcher, device: config.watchdog_device });
   const claims = createClaimService(context, launcher, hostWatchdog.ensure);
+  const recorder = startMetricsRecorder(context);
+  context.handle(historyCalls.recent, async ({ minutes }) => recorder.recent(minutes));
   const vms: VmService = await startVmService(context, {
     qemu,
     launcher,
@@ -78,6 +82,7 @@ export const startServices = async (
     fencing: pools.fencing,
     poolWatch: pools.watch,
     updateSeed: seeds.update,
+    recordMetrics: recorder.record,
     networks,
   });
   const repositories = createRepositoryService(context, { pools, proxySettings });

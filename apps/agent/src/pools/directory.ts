@@ -38,6 +38,7 @@ import { createFileOperations } from './directory-operations';
 import type { DriverContext, PoolDriver, Workspace } from './driver';
 import { getSystemReserveBytes, limitWritesForEtcd, readSharedEtcdSpace } from './etcd-space';
 import { withExportHint } from './guest-test';
+import { measureSnapshotBytes } from './snapshot-space';
 
 const MARKER_FILE = '.quorate-pool';
 const MOVE_MARK_PREFIX = '.quorate-moved-';
@@ -57,6 +58,8 @@ const IMPORT_RESERVE = { fraction: 0.05, maxBytes: 2 * 2 ** 30 };
 /** The number of volume headers that are read concurrently. */
 const DESCRIBE_CONCURRENCY = 16;
 const HEADER_BYTES = 1_024;
+/** The time for measuring snapshots in one listing, for which a replica waits 5 seconds. */
+const SNAPSHOT_BUDGET_MS = 2_000;
 
 export const createDirectoryDriver = (
   pool: PoolLocation,
@@ -218,11 +221,14 @@ const createDiskAccess = (
     return create(name, write, needsBytes);
   },
   withFile: ({ name }, use) => use(getPath(name)),
-  describeAll: async (names, signal) => {
+  describeAll: async (names, signal, { withSnapshots = false } = {}) => {
     const found: FoundVolume[] = [];
+    const budget = withSnapshots ? AbortSignal.timeout(SNAPSHOT_BUDGET_MS) : undefined;
     for (let start = 0; start < names.length; start += DESCRIBE_CONCURRENCY) {
       signal.throwIfAborted();
-      const batch = names.slice(start, start + DESCRIBE_CONCURRENCY).map((name) => describeFile(getPath(name), name));
+      const batch = names
+        .slice(start, start + DESCRIBE_CONCURRENCY)
+        .map((name) => describeFile(getPath(name), name, budget));
       found.push(...(await Promise.all(batch)).filter((entry) => entry !== null));
     }
     return found;
@@ -349,7 +355,8 @@ const replaceFile = async (root: string, name: string, fill: (path: string) => P
   }
 };
 
-const describeFile = async (path: string, name: string): Promise<FoundVolume | null> => {
+/** With a `budget`, also measures the snapshots until that signal aborts. */
+const describeFile = async (path: string, name: string, budget?: AbortSignal): Promise<FoundVolume | null> => {
   const stats = await lstat(path).catch(nullUnlessHung);
   if (stats?.isFile() !== true) return null;
   const sizeBytes = stats.blocks * 512;
@@ -362,10 +369,13 @@ const describeFile = async (path: string, name: string): Promise<FoundVolume | n
     return buffer.subarray(0, bytesRead);
   };
   try {
-    const header = readQcow2Header(await read(0, HEADER_BYTES));
+    const head = await read(0, HEADER_BYTES);
+    const header = readQcow2Header(head);
     if (header === null) return { name, format: 'raw', sizeBytes, virtualBytes: stats.size, base: null };
     const base = header.backing === null ? null : (await read(header.backing.offset, header.backing.bytes)).toString();
-    return { name, format: 'qcow2', sizeBytes, virtualBytes: header.virtualBytes, base };
+    const snapshotBytes = budget && (await measureSnapshotBytes({ head, sizeBytes, read }, () => !budget.aborted));
+    const volume = { name, format: 'qcow2', sizeBytes, virtualBytes: header.virtualBytes, base } as const;
+    return snapshotBytes === undefined ? volume : { ...volume, snapshotBytes };
   } catch (error) {
     return nullUnlessHung(error) ?? unreadable;
   } finally {

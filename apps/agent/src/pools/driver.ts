@@ -86,8 +86,12 @@ export type PoolDriver = VmPoolDriver & {
    * regular file.
    */
   readonly describe: (name: string) => Promise<FoundVolume | null>;
-  /** Describes those of the volumes that exist. */
-  readonly describeAll: (names: readonly string[], signal: AbortSignal) => Promise<FoundVolume[]>;
+  /** Describes those of the volumes that exist. Without `withSnapshots`, a driver may omit `snapshotBytes`. */
+  readonly describeAll: (
+    names: readonly string[],
+    signal: AbortSignal,
+    options?: { readonly withSnapshots?: boolean | undefined },
+  ) => Promise<FoundVolume[]>;
   /** Returns true if a QEMU on any host has a writable disk open, whatever its format. Throws if that is unknown. */
   readonly isOpen: (name: string, signal: AbortSignal) => Promise<boolean>;
   /** Returns true if a process has the volume open and may write to it. */

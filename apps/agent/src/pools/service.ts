@@ -180,13 +180,13 @@ const registerPoolCalls = ({ handle, serve }: PoolContext, { getDriver, tool }: 
     volumes: (await getDriver(pool).names()).filter(isFinished).length,
   }));
   handle(poolCalls.health, ({ pool }, { signal }) => readSpace(pool, signal));
-  handle(poolCalls.list, async ({ pool, after = '' }, { signal }) => {
+  handle(poolCalls.list, async ({ pool, after = '', withSnapshots }, { signal }) => {
     const driver = getDriver(pool);
     if (after === '') await driver.sweep();
     const remaining = (await driver.names()).filter((name) => isFinished(name) && name > after);
     const page = remaining.slice(0, VOLUMES_PER_PAGE);
     const next = page.length < remaining.length ? (page.at(-1) ?? null) : null;
-    return { volumes: await driver.describeAll(page, signal), next };
+    return { volumes: await driver.describeAll(page, signal, { withSnapshots }), next };
   });
   // A "trial" is a probe that tests whether nodes share a pool. Each node creates and locks a probe file for as long as
   // its stream is open. The `witness` call then reports which probe files this node sees, and whether they are locked.

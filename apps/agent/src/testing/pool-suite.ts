@@ -153,6 +153,20 @@ export const testVolumes = (open: OpenNode): void => {
     expect(await driver.isFull(volume.name)).toBe(false);
   });
 
+  it('reports the space that only snapshots use', async () => {
+    const { pool, call, driver, createDisk, locate } = await open();
+    const { volume } = await createDisk();
+    const readSnapshotBytes = async () =>
+      (await call(poolCalls.list, { pool, withSnapshots: true })).volumes.find(({ name }) => name === volume.name)
+        ?.snapshotBytes;
+    runIo(locate(volume), 'write -P 7 0 2M');
+    expect(await readSnapshotBytes()).toBeUndefined();
+    await driver.openOffline(volume, { img: installedQemu?.img ?? 'qemu-img', signal }).snapshot('first');
+    expect(await readSnapshotBytes()).toBeLessThan(MIB / 4);
+    runIo(locate(volume), 'write -P 8 0 2M');
+    expect(Math.round(((await readSnapshotBytes()) ?? 0) / MIB)).toBe(2);
+  });
+
   it('stores volumes as its capabilities and its block driver declare', async () => {
     const { driver, base, createDisk, getPath, locate } = await open();
     const { storesFiles, hasNativeClones } = driver.capabilities;

@@ -5,18 +5,22 @@
  */
 import { randomBytes } from 'node:crypto';
 import { PassThrough } from 'node:stream';
+import { VM_METRICS } from '@quorate/core/api/history-metrics';
 import { networkCalls } from '@quorate/core/compute/network-calls';
 import type { NodeFacts } from '@quorate/core/compute/node';
 import { NODE_JOIN_PATH, NodeCertificateSchema, nodeCalls, nodeRequests } from '@quorate/core/compute/node-wire';
 import { poolCalls, poolStreams, volumeCalls } from '@quorate/core/compute/pool-calls';
 import { seedCalls } from '@quorate/core/compute/seed-calls';
 import { X86_CAPABILITIES } from '@quorate/core/compute/testing/placement-cluster';
+import { MINUTE_MS } from '@quorate/core/history/grid';
+import { historyCalls } from '@quorate/core/history/wire';
 import { parseInvitation } from '@quorate/core/join/invitation';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { createReplicaClient } from '@quorate/host/replica-client';
 import { systemClock as clock } from '@quorate/kit/clock';
 import { silentLogger as logger } from '@quorate/kit/logger';
 import { runLoop } from '@quorate/kit/loop';
+import { addSample, createSummary } from '@quorate/kit/metric-summary';
 import { createCsr } from '@quorate/pki/csr';
 import { generateKey } from '@quorate/pki/keys';
 import { fetchPinnedCa, pinnedTlsOptions } from '@quorate/pki/pinned-tls';
@@ -96,6 +100,7 @@ const startNode = ({ dir, facts, membership, probeFiles, urls }: JoinedNode, par
   };
   handleHostCalls({ handle, serve }, facts, probeFiles);
   const vms = startSimulatedVms({ callReplica, clock, dir, handle, logger, signal }, counters);
+  handleHistory(handle, vms.listRunning);
   let everyMs = DEFAULT_HEARTBEAT_MS;
   runLoop({
     name: 'heartbeat',
@@ -137,6 +142,31 @@ const handleHostCalls = (
   serve(poolStreams.trial, async ({ trial, part }) => {
     probeFiles.set(trial, [...(probeFiles.get(trial) ?? []), part]);
     return new PassThrough();
+  });
+};
+
+/** Reports as many metrics as an agent does, without the cost of sampling them. */
+const handleHistory = (handle: AgentContext['handle'], listRunning: () => readonly { readonly id: string }[]): void => {
+  const startMinute = Math.floor(clock.now() / MINUTE_MS);
+  handle(historyCalls.recent, async ({ minutes }) => {
+    const nowMs = clock.now();
+    const currentMinute = Math.floor(nowMs / MINUTE_MS);
+    const values = createSummary(VM_METRICS.length);
+    addSample(
+      values,
+      VM_METRICS.map(() => 100 * Math.random()),
+    );
+    const load = values.toString('base64');
+    const summaries = ['host', ...listRunning().map(({ id }) => id)].map((subject): [string, string] => [
+      subject,
+      load,
+    ]);
+    const length = Math.min(minutes, currentMinute - startMinute);
+    return {
+      nowMs,
+      load,
+      minutes: Array.from({ length }, (_, index) => ({ minute: currentMinute - length + index, summaries })),
+    };
   });
 };
 

@@ -4,8 +4,9 @@
  */
 
 import { hasOverlayNic } from '@quorate/core/compute/network-backend';
-import type { ProcessState, VmSpec } from '@quorate/core/compute/vm';
+import type { ProcessState, VmSample, VmSpec } from '@quorate/core/compute/vm';
 import { findDifferingSlots, findDisk } from '@quorate/core/compute/vm-disks';
+import { pickVmSettings } from '@quorate/core/compute/vm-settings';
 import { isSameVmConfig } from '@quorate/qemu/arguments';
 import { findFailedDisk } from '@quorate/qemu/disks';
 import { addQemuOutput, logSize } from '@quorate/qemu/exit-report';
@@ -15,7 +16,6 @@ import type { Qmp } from '@quorate/qemu/qmp';
 import type { VmContext } from './deps';
 import type { GuestAgent } from './guest-agent';
 import type { LocalVmRecord } from './record';
-import type { SampleBuffer } from './samples';
 
 /**
  * Maps QEMU's run states (`RunState` in the QMP reference) to VM states. `io-error` and `shutdown` are handled
@@ -54,7 +54,8 @@ export type ActiveRun = {
   readonly process: QemuProcess;
   /** A change that is applied to the running process replaces this value. */
   run: NonNullable<LocalVmRecord['run']>;
-  readonly samples: SampleBuffer;
+  /** The last two metric samples, latest first. */
+  samples: readonly VmSample[];
   /** Aborted when the process has exited or the agent stops. */
   readonly tracking: AbortController;
   /** The monitor connection, or null until it is connected. */
@@ -78,8 +79,11 @@ export const compareWithRun = (activeRun: ActiveRun | null, spec: VmSpec, { qemu
   if (activeRun === null) return { isRestartNeeded: false };
   const { run } = activeRun;
   const pendingDiskSlots = findDifferingSlots(run.spec, spec);
+  const isRestartNeeded = !isSameVmConfig(run.spec, spec) || isAwaitingKvm(qemu, run);
+  const { cpus, memoryBytes } = run.spec;
   return {
-    isRestartNeeded: !isSameVmConfig(run.spec, spec) || isAwaitingKvm(qemu, run),
+    isRestartNeeded,
+    ...(isRestartNeeded && { running: { cpus, memoryBytes, ...pickVmSettings(run.spec) } }),
     ...(pendingDiskSlots && { pendingDiskSlots }),
     ...(hasOverlayNic(run.spec) && { networkBackend: run.networkBackend }),
     ...(run.bootIso && { bootIso: run.bootIso.image }),

@@ -2,6 +2,7 @@
 
 import type { SeedChange } from '@quorate/core/compute/seed-calls';
 import type { PoolLocation, VmSpec, Volume } from '@quorate/core/compute/vm';
+import type { MetricsRecorder } from '@quorate/host/metrics-recorder';
 import type { Launcher } from '@quorate/qemu/launcher';
 import type { Qemu } from '@quorate/qemu/probe';
 import type { QemuProcess } from '@quorate/qemu/process';
@@ -65,6 +66,8 @@ export type VmDeps = {
   readonly networks: Omit<NetworkService, 'hotPlug' | 'getCapabilities'> & Partial<Pick<NetworkService, 'hotPlug'>>;
   /** If this is missing, HA VMs cannot be started. */
   readonly claims?: Claims;
+  /** If this is missing, the VMs have no metrics history. */
+  readonly recordMetrics?: MetricsRecorder['record'];
   readonly launcher: Launcher;
 };
 

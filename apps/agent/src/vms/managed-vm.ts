@@ -27,7 +27,6 @@ import { withReservedSpace } from './full-pool';
 import type { LocalVmRecord } from './record';
 import { releaseRunResources } from './release-run';
 import { createRestoreState, isWaitingForBackup, WAITING_FOR_BACKUP } from './restore-state';
-import { createSampleBuffer } from './samples';
 import { exportBitmapsAtShutdown } from './stored-bitmaps';
 
 const QUIT_TIMEOUT_MS = 3_000;
@@ -264,7 +263,7 @@ export class ManagedVm {
     const activeRun: ActiveRun = {
       process,
       run,
-      samples: createSampleBuffer(),
+      samples: [],
       tracking: new AbortController(),
       qmp: null,
       aliveAtBytes: null,

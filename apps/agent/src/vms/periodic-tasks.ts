@@ -4,15 +4,17 @@
  */
 
 import { join } from 'node:path';
+import { SAMPLE_EVERY_MS } from '@quorate/core/api/history-metrics';
 import { FILES } from '@quorate/qemu/arguments';
 import { readDiskCounters } from '@quorate/qemu/disks';
+import { createGuestMetricsReader, type GuestMetricsReader } from '@quorate/qemu/guest-metrics';
 import { readProcessUsage } from '@quorate/qemu/process';
 import type { ActiveRun } from './active-run';
 import { DEVICES, startDeviceSync } from './devices/table';
 import { reserveSpace } from './full-pool';
 import { startGuestAgent } from './guest-agent';
 import type { ManagedVm } from './managed-vm';
-import { SAMPLE_EVERY_MS } from './samples';
+import { getVmMetrics } from './samples';
 
 /** QEMU responds within milliseconds, unless it is frozen or is waiting for unresponsive storage. */
 const UNRESPONSIVE_AFTER_MS = 5_000;
@@ -36,6 +38,7 @@ export const startSampling = (vm: ManagedVm): void => {
   });
   const logFailure = (err: unknown): void =>
     logger.debug({ vm: vm.record.spec.name, err }, 'failed to collect VM metrics');
+  const readGuestMetrics = createGuestMetricsReader(activeRun.process.pid);
   let sampling: Promise<void> | null = null;
   const loop = async (): Promise<void> => {
     for (;;) {
@@ -44,7 +47,7 @@ export const startSampling = (vm: ManagedVm): void => {
       // The time for which a backup explains QEMU's silence ends without an event. See `isWaitingForBackup`.
       if (vm.transientState === 'unresponsive') vm.context.onStatusChange();
       if (sampling === null)
-        sampling = takeSample(vm, activeRun)
+        sampling = takeSample(vm, activeRun, readGuestMetrics)
           .catch(logFailure)
           .finally(() => {
             sampling = null;
@@ -59,26 +62,28 @@ export const startSampling = (vm: ManagedVm): void => {
   void loop().catch(() => undefined);
 };
 
-const takeSample = async (vm: ManagedVm, activeRun: ActiveRun): Promise<void> => {
-  const { clock, networks } = vm.context;
-  if (activeRun.qmp === null) return;
+const takeSample = async (vm: ManagedVm, activeRun: ActiveRun, readGuestMetrics: GuestMetricsReader): Promise<void> => {
+  const { clock, networks, recordMetrics } = vm.context;
+  const { qmp } = activeRun;
+  if (qmp === null) return;
   void vm.markAlive();
   if (vm.record.state === 'running' && vm.record.migration === null) reserveSpace(vm.dir);
   const unresponsiveTimer = setTimeout(() => {
     // A busy VM is exempt, because QEMU also does not respond while it saves the guest's memory.
     if (vm.activeRun === activeRun && vm.isIdle) vm.setTransientState(vm.transientState ?? 'unresponsive');
   }, UNRESPONSIVE_AFTER_MS).unref();
-  const disks = await readDiskCounters(activeRun.qmp).finally(() => clearTimeout(unresponsiveTimer));
+  const [disks, guest] = await Promise.all([
+    readDiskCounters(qmp),
+    readGuestMetrics(qmp, activeRun.run.spec.cpus),
+  ]).finally(() => clearTimeout(unresponsiveTimer));
   if (vm.transientState === 'unresponsive') vm.refreshStateInBackground();
   for (const device of DEVICES) device.retry?.(vm);
   const { receivedBytes, sentBytes } = await networks.counters(activeRun.run.spec);
   const usage = readProcessUsage(activeRun.process);
-  if (usage !== null)
-    activeRun.samples.add({
-      atMs: clock.now(),
-      ...usage,
-      ...disks,
-      networkReceivedBytes: receivedBytes,
-      networkSentBytes: sentBytes,
-    });
+  if (usage === null) return;
+  const network = { networkReceivedBytes: receivedBytes, networkSentBytes: sentBytes };
+  const sample = { atMs: clock.now(), ...usage, ...disks, ...guest, ...network };
+  const [previous] = activeRun.samples;
+  activeRun.samples = previous === undefined ? [sample] : [sample, previous];
+  if (previous !== undefined) recordMetrics?.(vm.record.spec.id, getVmMetrics(previous, sample, activeRun.run.spec));
 };

@@ -52,7 +52,13 @@ describe.skipIf(installedQemu === null)('VM lifecycle', () => {
     });
     await expect(node.call(vmCalls.undefine, vm)).rejects.toMatchObject({ code: 'VM_STATE' });
     expect((await node.call(vmCalls.counters, {})).vms).toMatchObject([
-      { id: vm.id, networkSentBytes: 2, memoryBytes: expect.toSatisfy((n) => n > 2 ** 20) },
+      {
+        id: vm.id,
+        networkSentBytes: 2,
+        cpuWaitSeconds: expect.any(Number),
+        diskOperations: expect.any(Number),
+        memoryBytes: expect.toSatisfy((n) => n > 2 ** 20),
+      },
     ]);
     expect(String((await once(await node.vnc(vm), 'data'))[0])).toMatch(/^RFB 003/);
 

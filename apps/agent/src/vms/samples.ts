@@ -1,47 +1,36 @@
-import type { VmSample } from '@quorate/core/compute/vm';
+/** Derives a VM's metrics from two consecutive samples of its counters. */
 
-/** The interval between two metric samples of a VM. */
-export const SAMPLE_EVERY_MS = 10_000;
-/** One hour of samples. */
-const CAPACITY = 360;
-const FIELDS = [
-  'atMs',
-  'cpuSeconds',
-  'memoryBytes',
-  'diskReadBytes',
-  'diskWrittenBytes',
-  'networkReceivedBytes',
-  'networkSentBytes',
-] as const;
-
-/**
- * Creates a ring buffer for the newest metric samples of one QEMU process. The samples are stored as plain numbers, in
- * 20 KiB.
- */
-export const createSampleBuffer = () => {
-  const ring = new Float64Array(CAPACITY * FIELDS.length);
-  let count = 0;
-  const sampleAt = (index: number): VmSample =>
-    Object.fromEntries(
-      FIELDS.map((field, fieldIndex) => [field, ring[(index % CAPACITY) * FIELDS.length + fieldIndex]]),
-    ) as VmSample;
-  return {
-    add: (sample: VmSample): void => {
-      const values = FIELDS.map((field) => sample[field]);
-      ring.set(values, (count % CAPACITY) * FIELDS.length);
-      count += 1;
-    },
-    /** Returns up to `limit` of the newest samples, oldest first. */
-    last: (limit = CAPACITY): VmSample[] => {
-      const length = Math.min(limit, count, CAPACITY);
-      return Array.from({ length }, (_, index) => sampleAt(count - length + index));
-    },
-  };
-};
-export type SampleBuffer = ReturnType<typeof createSampleBuffer>;
+import { VM_METRICS, type VmMetricId } from '@quorate/core/api/history-metrics';
+import type { VmSample, VmSpec } from '@quorate/core/compute/vm';
+import { getIncrease, getRatio, type MetricValues } from '@quorate/kit/metric-summary';
 
 /** Returns the average number of busy CPUs between two samples, or undefined if there is no earlier sample. */
 export const getBusyCpus = (previous: VmSample | undefined, latest: VmSample): number | undefined =>
   previous === undefined || latest.atMs <= previous.atMs
     ? undefined
     : ((latest.cpuSeconds - previous.cpuSeconds) * 1_000) / (latest.atMs - previous.atMs);
+
+/** Returns the values of `VM_METRICS`. A counter that has decreased, as after a disk was detached, gives null. */
+export const getVmMetrics = (
+  previous: VmSample,
+  latest: VmSample,
+  { cpus, memoryBytes }: Pick<VmSpec, 'cpus' | 'memoryBytes'>,
+): MetricValues => {
+  const increase = (counter: keyof VmSample) => getIncrease(previous[counter], latest[counter]);
+  const perSecond = (counter: keyof VmSample) => getRatio(increase(counter), increase('atMs'), 1_000);
+  // QEMU's own threads also use CPU time, so the share can exceed the VM's vCPUs.
+  const toPercent = (share: number | null) => (share === null ? null : Math.min(100, 100 * share));
+  const values: Record<VmMetricId, number | null> = {
+    cpuPercent: toPercent(getRatio(perSecond('cpuSeconds'), cpus)),
+    cpuWaitPercent: toPercent(perSecond('cpuWaitSeconds')),
+    memoryUsedBytes: latest.guestMemoryBytes === undefined ? null : Math.min(memoryBytes, latest.guestMemoryBytes),
+    memoryTotalBytes: memoryBytes,
+    diskReadBytesPerSecond: perSecond('diskReadBytes'),
+    diskWriteBytesPerSecond: perSecond('diskWrittenBytes'),
+    diskLatencyMs: getRatio(increase('diskSeconds'), increase('diskOperations'), 1_000),
+    networkReceiveBytesPerSecond: perSecond('networkReceivedBytes'),
+    networkSendBytesPerSecond: perSecond('networkSentBytes'),
+    cpuCores: perSecond('cpuSeconds'),
+  };
+  return VM_METRICS.map(({ id }) => values[id]);
+};

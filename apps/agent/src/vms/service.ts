@@ -270,10 +270,9 @@ const registerReadCalls = ({ handle, serve }: ServiceContext, { get, list }: VmT
         },
       })),
   }));
-  handle(vmCalls.samples, async ({ id }) => ({ samples: get(id).activeRun?.samples.last() ?? [] }));
   handle(vmCalls.counters, async () => ({
     vms: list().flatMap(({ activeRun, record }) => {
-      const [latest, previous] = activeRun?.samples.last(2).reverse() ?? [];
+      const [latest, previous] = activeRun?.samples ?? [];
       return latest === undefined ? [] : [{ ...latest, id: record.spec.id, busyCpus: getBusyCpus(previous, latest) }];
     }),
   }));

@@ -35,6 +35,8 @@ const AUTHORIZING_PROCEDURES: Readonly<Record<string, string>> = {
 const OPEN_ROUTES: readonly string[] = [
   'GET /',
   `GET ${OPENAPI_PATH}`,
+  'GET /downloads/quorate',
+  'GET /downloads/quorate-client.tgz',
   ...HEALTH_ROUTES.map(({ path }) => `GET ${path}`),
 ];
 

@@ -21,6 +21,7 @@ import { registerHealthRoutes } from './health-routes';
 import { type App, createApp, type ServerCertificate } from './http/app';
 import { admitByCredentials, authenticate, type Caller, getRequestOrigin, lookUpCaller } from './http/authenticate';
 import { type Dashboard, registerDashboard } from './http/dashboard';
+import { registerDownloads } from './http/downloads';
 import { classifySite, getBaseUrl, registerOrigins, type Site } from './http/origins';
 import { prioritizeHealthChecks } from './http/prioritize-health-checks';
 import { type RateLimits, registerRateLimits } from './http/rate-limits';
@@ -64,6 +65,8 @@ export type PublicServerDeps = {
   readonly certificate: (() => ServerCertificate) | null;
   /** The directory of the exported dashboard. No dashboard is served if this is null or the directory is missing. */
   readonly dashboardDir: string | null;
+  /** The directory of the CLI and the client package, which the listener offers for download. The default is none. */
+  readonly downloadsDir?: string | null;
   readonly behindProxy: boolean;
   /** The addresses and CIDR ranges of trusted proxies. The default is loopback and private networks. */
   readonly proxies?: readonly string[];
@@ -128,6 +131,7 @@ export const createPublicServer = async (deps: PublicServerDeps): Promise<TcpSer
   await app.fastify.register(restRoutes({ context }));
   registerConsoleSocket(app, { context, isForeign: (request) => classifySite(request, publicUrls) === 'foreign' });
   await registerTrpc(app.fastify, { context, logger: deps.logger });
+  registerDownloads(app.fastify, deps.downloadsDir ?? null);
   const dashboard = await registerDashboard(app.fastify, { directory: deps.dashboardDir, isTls: tls !== null });
   registerNotFoundHandler(app, dashboard);
   return createTcpServer(app, { isTls: tls !== null, routes });

@@ -69,7 +69,7 @@ const received: unknown[] = [];
 const fakePort = (overrides: Partial<ReplicaPort> = {}): ReplicaPort => ({
   readUploadedPackage: async () => Buffer.alloc(0),
   log: () => ({ lines: [], cursor: '', hasGap: false }),
-  trends: async () => ({}),
+  history: async () => ({ steps: [] }),
   fileBytes: () => Promise.reject(new Error('unused')),
   fileHoldings: () => Promise.reject(new Error('unused')),
   tunnel: () => Promise.reject(new Error('unused')),

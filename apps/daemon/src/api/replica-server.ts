@@ -11,7 +11,7 @@ import type { TLSSocket } from 'node:tls';
 import { SnapshotNameSchema } from '@quorate/core/api/backups';
 import { CA_SUCCESSOR_PATH, CaSuccessorInputSchema, CaSuccessorOutputSchema } from '@quorate/core/api/ca-rotation';
 import { LocalCertificatesSchema } from '@quorate/core/api/certificates';
-import { HostStatsSchema, LogQuerySchema, ReadLogOutputSchema, TrendGridSchema } from '@quorate/core/api/diagnostics';
+import { HostStatsSchema, LogQuerySchema, ReadLogOutputSchema } from '@quorate/core/api/diagnostics';
 import { FileInventorySchema } from '@quorate/core/api/files';
 import { RestartRequestSchema } from '@quorate/core/api/member-operations';
 import { JoinIdSchema } from '@quorate/core/cluster/join-saga';
@@ -25,6 +25,7 @@ import {
 } from '@quorate/core/compute/node-wire';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { FitnessSchema, SafetySchema } from '@quorate/core/health/safety';
+import { HistoryRequestSchema } from '@quorate/core/history/wire';
 import { PeerViewSchema } from '@quorate/core/join/join-record';
 import {
   CaKeyResponseSchema,
@@ -258,9 +259,9 @@ const addMaintenanceRoutes = (fastify: FastifyInstance, deps: RouteDeps): void =
   fastify.post('/v1/replica/vitals', FOR_MEMBERS, async (_request, reply) => {
     return reply.send(validateResponse(HostStatsSchema, await getReplicaPort(deps).vitals(requestSignal(reply))));
   });
-  fastify.post('/v1/replica/trends', FOR_MEMBERS, async (request, reply) => {
-    return reply.send(await getReplicaPort(deps).trends(TrendGridSchema.parse(request.body), requestSignal(reply)));
-  });
+  fastify.post('/v1/replica/history', FOR_MEMBERS, async (request, reply) =>
+    getReplicaPort(deps).history(HistoryRequestSchema.parse(request.body), requestSignal(reply)),
+  );
   fastify.post('/v1/replica/log', FOR_MEMBERS, async (request, reply) => {
     return reply.send(
       validateResponse(ReadLogOutputSchema, getReplicaPort(deps).log(LogQuerySchema.parse(request.body))),

@@ -18,10 +18,12 @@ import { createCloser } from '@quorate/kit/closer';
 import { ensureDataDir } from '@quorate/kit/data-dir';
 import { readEnvironment } from '@quorate/kit/environment';
 import { shortenHangTimeouts } from '@quorate/kit/isolated-directories';
+import { createLogTail } from '@quorate/kit/log-tail';
 import { createLogger } from '@quorate/kit/logger';
 import { parseProxySettings } from '@quorate/kit/proxy-settings';
 import { resolvePaths } from '../config/paths';
 import { checkFilePermissions } from '../main/file-permissions';
+import { readLog } from '../modules/cluster/diagnostics/read-log';
 import { enableNetworkService } from './install-network';
 import { withInterruptSignal } from './interrupt';
 import { type ConfigOptions, loadConfigForWriting } from './options';
@@ -57,10 +59,9 @@ export const runAgent = async (options: AgentOptions): Promise<void> => {
   // VMs keep running while the unit is stopped.
   if (unit === 'active') await systemctl('stop', AGENT_UNIT);
   const env = readEnvironment();
-  const logger = createLogger({
-    level: config.log.level,
-    forJournal: Boolean(env.JOURNAL_STREAM) && process.stdout.isTTY !== true,
-  });
+  const tail = createLogTail();
+  const forJournal = Boolean(env.JOURNAL_STREAM) && process.stdout.isTTY !== true;
+  const logger = createLogger({ level: config.log.level, forJournal, tail });
   const closer = createCloser();
   const lifetime = new AbortController();
   const stop = (): void => lifetime.abort(new AppError('STOPPING', { message: 'the node agent is stopping' }));
@@ -93,6 +94,7 @@ export const runAgent = async (options: AgentOptions): Promise<void> => {
         config: config.node,
         membership: createNodeMembership(context, joined),
         proxySettings: parseProxySettings(env),
+        readLog: (query) => readLog(tail, query),
         onHeartbeat,
       });
       dial(joined.replicaUrls);

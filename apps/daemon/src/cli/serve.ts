@@ -192,7 +192,14 @@ const createSystemdNotifier = (notifySocket: string | undefined, stop: AbortSign
 type ProcessOptions = Required<
   Pick<
     RunOptions,
-    'searchPath' | 'proxySettings' | 'dashboardDir' | 'programDir' | 'failpoint' | 'program' | 'onSetupSecret'
+    | 'searchPath'
+    | 'proxySettings'
+    | 'dashboardDir'
+    | 'downloadsDir'
+    | 'programDir'
+    | 'failpoint'
+    | 'program'
+    | 'onSetupSecret'
   >
 >;
 
@@ -201,7 +208,9 @@ const describeProcess = async (env: Environment): Promise<ProcessOptions> => ({
   searchPath: env.PATH ?? '',
   proxySettings: parseProxySettings(env),
   dashboardDir: findDashboard(),
-  programDir: fileURLToPath(new URL('.', import.meta.url)),
+  // An installation has the CLI next to the daemon, and a checkout has it in the CLI's workspace.
+  downloadsDir: resolveFromBundle(existsSync(resolveFromBundle('./quorate.mjs')) ? '.' : '../../cli/dist'),
+  programDir: resolveFromBundle('.'),
   failpoint: createFailpoint(env.QUORATE_FAILPOINT ?? null),
   program: await inspectRunningRelease({
     file: fileURLToPath(import.meta.url),
@@ -245,7 +254,8 @@ const printSetupSecret = ({ secret, file, publicUrl }: SetupNotice): void => {
  * exist yet. Returns null if neither applies.
  */
 const findDashboard = (): string | null => {
-  const resolveFromBundle = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
   if (existsSync(resolveFromBundle('./web'))) return resolveFromBundle('./web');
   return existsSync(resolveFromBundle('../../web/package.json')) ? resolveFromBundle('../../web/out') : null;
 };
+
+const resolveFromBundle = (path: string): string => fileURLToPath(new URL(path, import.meta.url));

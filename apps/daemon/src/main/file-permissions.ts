@@ -29,7 +29,7 @@ const STICKY = 0o1000;
 
 /** A data directory with any other subdirectory is shared with something else, so its own mode is not changed. */
 const OWN_DIRECTORIES = new Set(
-  'backups ca config etcd etcd-saved files from-bucket join lost+found node opened package pki quorated.lock recovery scans set-aside'.split(
+  'backups ca config etcd etcd-saved files from-bucket history join lost+found node opened package pki quorated.lock recovery scans set-aside'.split(
     ' ',
   ),
 );

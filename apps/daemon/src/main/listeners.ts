@@ -105,6 +105,7 @@ const openPublicListener = async (
     stopping: signal,
     certificate: publicOptions.tls.certificate,
     dashboardDir: options.dashboardDir,
+    downloadsDir: options.downloadsDir,
     behindProxy: listener.behind_proxy,
     proxies: splitList(listener.proxies),
     publicUrls: publicOptions.publicUrls,

@@ -58,6 +58,7 @@ export const openModules = (context: ReplicaContext, deps: OpenDeps) => {
       lines: runLog.lines,
       requireReplaceableData: (options) => requireNoClusterMembership(paths, options),
     },
+    loadHistoryProgram: async () => (await import('../modules/cluster/history/store-program.ts?program')).program,
     canServeInstaller: () => canServePackage(context.programDir),
     mayRestart: () => requireRestartable(paths, systemClock.now()),
     isRestoring: (): boolean => backup.restore.isSwitching(),

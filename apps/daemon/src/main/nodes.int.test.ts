@@ -115,6 +115,7 @@ const runAgent = async (
     await startAgent(agentContext, {
       config: ConfigSchema.parse({ node }).node,
       membership: createNodeMembership(agentContext, joined),
+      readLog: ({ text }) => ({ lines: [], cursor: `${joined.name} ${text}`, hasGap: false }),
     })
   )(joined.replicaUrls);
   return stop;
@@ -150,8 +151,12 @@ describe('nodes of a running replica', { timeout: 60_000 }, () => {
         )
       ).stdout;
     const before = await readLivenessRecord();
+    const readLog = (host: string) => replica.call('query', 'diagnostics.log', { replica: host, text: 'qemu' });
+    expect(await readLog('h1')).toMatchObject({ cursor: 'h1 qemu' });
+    await expect(readLog('nowhere')).rejects.toThrow('MEMBER_NOT_FOUND');
     await stop();
     await waitForState('h1', 'not-ready');
+    await expect(readLog('h1')).rejects.toThrow('NODE_UNREACHABLE');
     await vi.waitFor(async () => expect(await getStatusJson()).toContain('NODE_NOT_READY'), POLL_OPTIONS);
     expect([before.length > 0, await readLivenessRecord()]).toEqual([true, before]);
     await runAgent(dir, joined);

@@ -238,8 +238,10 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
       'projects.get',
       'projects.watch',
       'sshKeys.list',
+      'safety.get',
       'vms.summary',
-      'vms.metrics',
+      'history.vm',
+      'vms.activity',
       'vms.consoleLog',
       'vms.wait',
       'securityGroups.explain',
@@ -266,6 +268,7 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
     for (const { router } of PROJECT_KINDS)
       expect(await read(`${router}.list`, { search: SECRET }), router).toMatchObject({ items: [], total: 0 });
     expect(await read('vms.summary')).toMatchObject({ total: 1, cpus: { total: 0 } });
+    expect(await read('safety.get', {})).toMatchObject({ vms: { total: 1 }, hosts: [], setup: null });
     expect(await read('vmBackupPolicies.coverage', page)).toMatchObject({ nextCursor: null, counts: { vms: 1 } });
     const key = keysForResource('vm-backup-policies').getKey('corrupt.zebra');
     await runEtcdctl(replica, 'put', key, '{}');

@@ -40,6 +40,8 @@ export type RunOptions = {
   readonly proxySettings: ProxySettings;
   /** The directory with the dashboard's static files, or null if there is none. */
   readonly dashboardDir: string | null;
+  /** The directory with the CLI and the client package that users can download. The default is none. */
+  readonly downloadsDir?: string;
   /** The directory of the running release. Other hosts download their installation from it. */
   readonly programDir: string;
   readonly failpoint: Failpoint;

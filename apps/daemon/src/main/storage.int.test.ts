@@ -113,6 +113,9 @@ describe.skipIf(installedQemu === null)('storage pools and images', () => {
     writeFileSync(join(path, 'by hand.qcow2'), createQcow2());
     expect(await scan()).toMatchObject({ volumes: 1, first: { discovered: ['by hand.qcow2'], missing: [] } });
     expect(await listVolumes()).toEqual(['by hand.qcow2 new']);
+    const { usage } = await query(PoolVolumesSchema, 'pools.volumes', { name: 'fast' });
+    expect(usage).toMatchObject([{ node: 'n1', space: { diskBytes: 0, backupBytes: 0 } }]);
+    expect(usage[0]?.space?.otherBytes).toBeGreaterThan(0);
     expect(await scan()).toMatchObject({ volumes: 1, discovered: 0 });
     rmSync(join(path, 'by hand.qcow2'));
     expect(await scan()).toMatchObject({ volumes: 0, first: { missing: ['by hand.qcow2'] } });
@@ -138,7 +141,10 @@ describe.skipIf(installedQemu === null)('storage pools and images', () => {
     expect(await replica.call('query', 'pools.get', { name: 'fast' })).toMatchObject({
       status: { nodes: [{ state: 'unusable' }] },
     });
-    expect(await query(PoolVolumesSchema, 'pools.volumes', { name: 'fast' })).toMatchObject({ isComplete: false });
+    expect(await query(PoolVolumesSchema, 'pools.volumes', { name: 'fast' })).toMatchObject({
+      isComplete: false,
+      usage: [{ node: 'n1', space: null }],
+    });
     expect(await runJob('pools.scan', { name: 'fast' })).toMatchObject({
       phase: 'failed',
       error: { code: 'POOL_UNUSABLE' },

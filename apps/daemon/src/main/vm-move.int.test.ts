@@ -4,6 +4,7 @@
 import { once } from 'node:events';
 import { killQemusUnder } from '@quorate/agent/testing/test-node';
 import { ListAuditOutputSchema } from '@quorate/core/api/audit';
+import { VmActivitySchema } from '@quorate/core/api/vm-activity';
 import { VmMovePlanSchema } from '@quorate/core/api/vm-move';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -123,6 +124,48 @@ describe.runIf(installedQemu)('the identity of a VM', { timeout: 120_000 }, () =
       action: 'vms.move',
       before: expect.stringContaining('"name":"api","project":"zebra"'),
       after: expect.stringContaining('"name":"api","project":"shop"'),
+    });
+  });
+
+  it('keeps its activity, of which a member sees only the part in the project', async () => {
+    const name = 'api.shop';
+    await expectChangeApplied('vms.update', { name, spec: { cpus: 2 } });
+    expect((await getVm(name)).status.running).toMatchObject({ cpus: 1 });
+    await mutate('vms.setMetadata', { name, labels: { app: 'api' } });
+
+    const { items, isIncomplete } = await query(VmActivitySchema, 'vms.activity', { name });
+    const find = (action: string) => items.find((item) => item.action === action);
+    expect(isIncomplete).toBe(false);
+    expect(find('vms.update')?.changes).toEqual([{ field: 'vCPUs', before: '1', after: '2' }]);
+    expect(find('vms.setMetadata')?.changes).toEqual([{ field: 'Label app', before: 'web', after: 'api' }]);
+    expect(find('vms.move')?.changes).toContainEqual({ field: 'Project', before: 'zebra', after: 'shop' });
+    expect(items).toContainEqual(
+      expect.objectContaining({ user: 'old', changes: [{ field: 'Name', before: 'web', after: 'api' }] }),
+    );
+    expect(find('vms.create')?.job?.phase).toBe('succeeded');
+    expect([find('vm.created')?.source, find('vm.create'), find('vm.renamed')]).toEqual([
+      'event',
+      undefined,
+      undefined,
+    ]);
+
+    const paged: string[] = [];
+    for (let cursor: string | null | undefined; cursor !== null; ) {
+      const page = await query(VmActivitySchema, 'vms.activity', { name, limit: 2, cursor });
+      paged.push(...page.items.map(({ id }) => id));
+      cursor = page.nextCursor;
+    }
+    expect(paged).toEqual(items.map(({ id }) => id));
+
+    const read = (token: string) => call({ token, procedure: 'vms.activity', input: { name }, transport: 'REST' });
+    const { text } = await read(tokens.shop);
+    expect(text).toContain('"field":"vCPUs"');
+    expect(text).toContain('vm.moved');
+    expect(text).not.toMatch(/zebra|vms\.create|vms\.rename|127\.0\./);
+    expect((await read(tokens.zebra)).code).not.toBe('OK');
+    expect(await replica.call('query', 'vms.list', { sort: 'uptime', withBackups: true })).toMatchObject({
+      items: [{ metadata: { fullName: name } }],
+      lastBackups: { [name]: null },
     });
   });
 });

@@ -747,6 +747,23 @@ type VmStatus struct {
 		Percent float64                   `json:"percent"`
 		State   string                    `json:"state"`
 	} `json:"restore,omitempty"`
+	Running *struct {
+		Arch               *string   `json:"arch,omitempty"`
+		BootOrder          *[]string `json:"bootOrder,omitempty"`
+		CpuModel           *string   `json:"cpuModel,omitempty"`
+		Cpus               int64     `json:"cpus"`
+		DeletionProtection *bool     `json:"deletionProtection,omitempty"`
+		Emulate            *bool     `json:"emulate,omitempty"`
+		Firmware           *string   `json:"firmware,omitempty"`
+		HardwareVersion    *int64    `json:"hardwareVersion,omitempty"`
+		Isolated           *bool     `json:"isolated,omitempty"`
+		MemoryBytes        float64   `json:"memoryBytes"`
+		OnPanic            *string   `json:"onPanic,omitempty"`
+		Profile            *string   `json:"profile,omitempty"`
+		SecureBoot         *bool     `json:"secureBoot,omitempty"`
+		StartOrder         *int64    `json:"startOrder,omitempty"`
+		Tpm                *bool     `json:"tpm,omitempty"`
+	} `json:"running,omitempty"`
 	Since     nullable.Nullable[string] `json:"since"`
 	Snapshots []struct {
 		CreatedAt string `json:"createdAt"`
@@ -801,8 +818,9 @@ type VmStatus struct {
 	}] `json:"task"`
 	UnusedDisks *[]VmDisk `json:"unusedDisks,omitempty"`
 	Usage       nullable.Nullable[struct {
-		CpuPercent  nullable.Nullable[float64] `json:"cpuPercent"`
-		MemoryBytes float64                    `json:"memoryBytes"`
+		CpuPercent       nullable.Nullable[float64] `json:"cpuPercent"`
+		GuestMemoryBytes *float64                   `json:"guestMemoryBytes,omitempty"`
+		MemoryBytes      float64                    `json:"memoryBytes"`
 	}] `json:"usage"`
 }
 

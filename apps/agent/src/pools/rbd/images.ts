@@ -41,23 +41,33 @@ export const readInfo = async ({ ceph }: ImageContext, name: string) => {
   return output === '' ? null : InfoSchema.parse(JSON.parse(output));
 };
 
-/** Returns the bytes that each image uses, including its snapshots. `scope` selects one image or the pool. */
-const readUsage = async ({ ceph }: ImageContext, scope: readonly string[]): Promise<Map<string, number>> => {
+/**
+ * Returns for each image the bytes that were written before each snapshot and after the last one. `scope` selects one
+ * image or the pool.
+ */
+const readUsage = async ({ ceph }: ImageContext, scope: readonly string[]): Promise<Map<string, number[]>> => {
   // The command fails if an image is deleted while it runs.
   const output = await ceph.rbd(['du', '--format=json', ...scope], { allowsMissing: true });
-  const usage = new Map<string, number>();
+  const usage = new Map<string, number[]>();
   for (const { name, used_size } of output === '' ? [] : UsageSchema.parse(JSON.parse(output)).images)
-    usage.set(toVolumeName(name), (usage.get(toVolumeName(name)) ?? 0) + used_size);
+    usage.set(toVolumeName(name), [...(usage.get(toVolumeName(name)) ?? []), used_size]);
   return usage;
 };
 
-const toFoundVolume = (name: string, info: z.infer<typeof InfoSchema>, usage: Map<string, number>): FoundVolume => ({
-  name,
-  format: 'raw',
-  sizeBytes: usage.get(name) ?? info.size,
-  virtualBytes: info.size,
-  base: info.parent === undefined ? null : toVolumeName(info.parent.image),
-});
+const toFoundVolume = (name: string, info: z.infer<typeof InfoSchema>, usage: Map<string, number[]>): FoundVolume => {
+  const layers = usage.get(name) ?? [info.size];
+  const sizeBytes = layers.reduce((sum, bytes) => sum + bytes, 0);
+  return {
+    name,
+    format: 'raw',
+    sizeBytes,
+    virtualBytes: info.size,
+    // Ceph does not report which data was overwritten. Unless the guest has discarded data, the current content is at
+    // least as large as the largest layer, so the rest is an upper limit.
+    ...(layers.length > 1 && { snapshotBytes: sizeBytes - Math.max(...layers) }),
+    base: info.parent === undefined ? null : toVolumeName(info.parent.image),
+  };
+};
 
 /** Implements `PoolDriver.describe`. */
 export const describeImage = async (context: ImageContext, name: string): Promise<FoundVolume | null> => {

@@ -19,9 +19,9 @@ beforeAll(async () => {
 });
 afterAll(() => served.close());
 
-/** The document omits the dashboard and tRPC, which are not REST, and HEAD and OPTIONS routes, which mirror GET. */
+/** The document omits the dashboard, the downloads and tRPC, which are not REST, and HEAD and OPTIONS routes. */
 const isDocumented = ({ method, url }: { method: string; url: string }): boolean =>
-  method !== 'HEAD' && method !== 'OPTIONS' && url !== '/' && !url.startsWith('/trpc');
+  method !== 'HEAD' && method !== 'OPTIONS' && url !== '/' && !/^\/(trpc|downloads)/.test(url);
 
 describe('OpenAPI document', () => {
   it('lists exactly the routes that are served', () => {

@@ -31,6 +31,7 @@ const noJobs: JobsService = {
   cancel: noJob,
   retry: noJob,
   remove: noJob,
+  tasks: async () => ({ active: [], failed: [], isPartial: false }),
   queues: async () => [],
 };
 
@@ -127,7 +128,7 @@ const emptyAudit: ApiServices['audit'] = {
   verify: async () => combineChainReports([]),
 };
 
-/** The job, backup and audit services without any data. */
+/** The services without any data or limits. */
 export const emptyServices = {
   jobs: noJobs,
   workers: noWorkers,
@@ -139,4 +140,6 @@ export const emptyServices = {
   recordRestore: noRecordRestore,
   mutations: unrecordedMutations,
   audit: emptyAudit,
+  parsing: { admit: () => undefined, charge: () => undefined, check: () => undefined },
+  writes: { enter: () => ({ leave: () => undefined }) },
 } satisfies Partial<ApiServices>;

@@ -4,7 +4,8 @@ import type { Job, Queue } from '@quorate/core/api/jobs';
 import { filterBySearch } from '@quorate/core/api/search';
 import { AppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_QUEUE_RETENTION } from '@quorate/core/jobs/eviction';
-import { isJobFinished, type JobPhase, PHASES_BY_JOB_ACTION } from '@quorate/core/jobs/phase';
+import { isJobFinished, isJobSettled, type JobPhase, PHASES_BY_JOB_ACTION } from '@quorate/core/jobs/phase';
+import { isTaskKind } from '@quorate/core/tasks/task-jobs';
 import type { JobsService } from '../../modules/jobs/queue/jobs-service';
 
 /** Builds a job. The default is a queued HTTP request. */
@@ -139,6 +140,11 @@ export const fakeJobs = ({
         ),
         nextCursor: null,
       };
+    },
+    tasks: async ({ isVisible }) => {
+      const tasks = jobs.filter((candidate) => isTaskKind(candidate.kind) && isVisible(candidate));
+      const active = tasks.filter(({ phase }) => !isJobSettled(phase));
+      return { active, failed: tasks.filter(({ phase }) => phase === 'failed'), isPartial: false };
     },
     cancel: (id) => change('cancel', id, 'cancelled'),
     retry: (id) => change('retry', id, 'queued'),

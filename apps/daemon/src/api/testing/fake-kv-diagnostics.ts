@@ -5,9 +5,9 @@ import type { HostStats } from '@quorate/core/api/diagnostics';
 import type { KvEntry } from '@quorate/core/api/kv';
 import { filterBySearch } from '@quorate/core/api/search';
 import { AppError } from '@quorate/core/errors/app-error';
+import { planGrid } from '@quorate/core/history/grid';
 import { createLogTail } from '@quorate/kit/log-tail';
 import { readLog } from '../../modules/cluster/diagnostics/read-log';
-import { planGrid } from '../../modules/cluster/diagnostics/trends';
 import type { ApiServices } from '../../platform/rpc/services';
 
 const SAMPLE_ENTRIES = {

@@ -73,6 +73,17 @@ export const fakeNodes = (hasSampleData = false, vms?: ApiServices['vms']): ApiS
   return {
     ...service,
     planDrain,
+    readLog: async (name, { after }) => {
+      if (!initialNodes.some(({ metadata }) => metadata.name === name)) return null;
+      const line = {
+        id: '1',
+        at: new Date().toISOString(),
+        level: 'info',
+        message: 'ready',
+        facts: `name=${name}`,
+      } as const;
+      return { lines: after === undefined ? [line] : [], cursor: '1', hasGap: false };
+    },
     drain: async ({ name, allowDowntime, liveOnly, confirmed = [] }, mutation) => {
       const plan = (await planDrain(name)).vms;
       const unconfirmed = listUnconfirmed(plan, allowDowntime ? listDowntime(plan) : confirmed);

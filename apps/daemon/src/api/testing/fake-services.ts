@@ -19,6 +19,7 @@ import { fakeImageCatalogs } from './fake-catalogs';
 import { fakeConsoles } from './fake-consoles';
 import { fakeDuties } from './fake-duties';
 import { fakeFiles } from './fake-files';
+import { fakeHistory } from './fake-history';
 import { fakeDiagnostics, fakeKv } from './fake-kv-diagnostics';
 import { fakeLoadBalancers } from './fake-load-balancers';
 import { fakeManifests } from './fake-manifests';
@@ -30,12 +31,12 @@ import { fakeRecoveryKit } from './fake-recovery-kit';
 import { fakeRejoins } from './fake-rejoins';
 import { fakeResourceServices } from './fake-resources';
 import { fakeRestore } from './fake-restore';
+import { fakeSafety } from './fake-safety';
 import { fakeSecurityGroups } from './fake-security-groups';
 import { fakeSite } from './fake-site';
 import { fakeSshKeys } from './fake-ssh-keys';
 import { fakeStorage } from './fake-storage';
 import { fakeUpgrade } from './fake-upgrade';
-import { fakeVmBackupPolicies } from './fake-vm-backup-policies';
 import { fakeVms } from './fake-vms';
 
 export const quorum: QuorumReport = {
@@ -189,6 +190,7 @@ const fakeFeatureServices = (record: RecordCall) =>
     },
     alerts: fakeAlerts(),
     diagnostics: fakeDiagnostics(clusterStatus),
+    history: fakeHistory(clusterStatus, fakeVms()),
     kv: fakeKv(),
     files: fakeFiles(),
     loadBalancers: fakeLoadBalancers(),
@@ -199,8 +201,8 @@ const fakeFeatureServices = (record: RecordCall) =>
     consoles: fakeConsoles(),
     ...fakeStorage(),
     projects: fakeProjects(),
+    safety: fakeSafety(),
     securityGroups: fakeSecurityGroups(),
-    vmBackupPolicies: fakeVmBackupPolicies(),
     imageCatalogs: fakeImageCatalogs(),
     nodes: fakeNodes(),
     manifests: fakeManifests(),
@@ -352,8 +354,6 @@ export const fakeServices = (overrides: Partial<ApiServices> = {}): FakeServices
         yield { id: '41', message: { kind: lastEventId === null ? 'reset' : 'events', events: [] } };
       },
     },
-    parsing: { admit: () => undefined, charge: () => undefined, check: () => undefined },
-    writes: { enter: () => ({ leave: () => undefined }) },
     budgets: fakeBudgets(),
     ...fakeFeatureServices(record),
     health: {

@@ -1,14 +1,16 @@
 // In-memory fakes of the storage pool, image and VM backup services, for API and dashboard tests.
 
 import { type Image, imageKind, toImageDefaults } from '@quorate/core/api/images';
-import { type Pool, type PoolVolume, poolKind } from '@quorate/core/api/pools';
+import { type Pool, type PoolVolume, type PoolVolumes, poolKind } from '@quorate/core/api/pools';
 import type { VmBackup } from '@quorate/core/api/vm-backups';
 import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import { AppError } from '@quorate/core/errors/app-error';
+import { splitSpace } from '@quorate/core/pools/pool-usage';
 import { parseFullName } from '@quorate/core/resources/names';
 import type { ApiServices } from '../../platform/rpc/services';
 import { buildResource, createFakeResources } from './fake-resources';
 import { fakeVmBackupFiles } from './fake-vm-backup-files';
+import { fakeVmBackupPolicies } from './fake-vm-backup-policies';
 
 const REPOSITORY_ID = '3fa85f645717';
 const GIB = 1024 ** 3;
@@ -49,6 +51,8 @@ const VOLUMES: PoolVolume[] = [
     state: 'present',
     owner: { kind: 'vm', name: 'web1' },
     base: 'image-debian-13@5f1c2d3e4a5b6c7d.qcow2',
+    sizeBytes: 18 * GIB,
+    snapshotBytes: 11 * GIB,
   },
   { name: 'by-hand.qcow2', state: 'new', owner: null },
   { name: 'old.raw', state: 'missing', owner: null, format: null, sizeBytes: null, virtualBytes: null },
@@ -56,6 +60,15 @@ const VOLUMES: PoolVolume[] = [
   (volume) =>
     ({ node: null, format: 'qcow2', sizeBytes: GIB / 2, virtualBytes: 8 * GIB, base: null, ...volume }) as PoolVolume,
 );
+
+const describePoolContent = ({ metadata, spec, status }: Pool): PoolVolumes => {
+  const repository = { id: '3fa85f641c2d', project: 'default', node: null, sizeBytes: 42 * GIB };
+  const content =
+    metadata.name === 'shared' ? { volumes: VOLUMES, repositories: [repository] } : { volumes: [], repositories: [] };
+  const space = splitSpace(content, { totalBytes: 200 * GIB, freeBytes: 120 * GIB });
+  const nodes = spec.shared ? [null] : status.nodes.map(({ node }) => node);
+  return { ...content, usage: nodes.map((node) => ({ node, space })), isComplete: true };
+};
 
 /**
  * Creates an in-memory pools service. Creating a pool fails if its path ends with `/away`. `hasSampleData` adds a
@@ -108,7 +121,7 @@ export const fakePools = (hasSampleData = false, job = defaultJob): ApiServices[
   });
   return {
     ...pools.service,
-    volumes: async (name) => ({ volumes: pools.get(name).metadata.name === 'shared' ? VOLUMES : [], isComplete: true }),
+    volumes: async (name) => describePoolContent(pools.get(name)),
     delete: async (input, mutation) => {
       requireUnused(pools.get(input.name), input.confirm);
       return pools.service.delete(input, mutation);
@@ -306,5 +319,6 @@ export const fakeStorage = () => ({
   pools: fakePools(),
   vmBackups: fakeVmBackups(),
   vmBackupFiles: fakeVmBackupFiles(),
+  vmBackupPolicies: fakeVmBackupPolicies(),
   vmBackupRepositories: fakeBackupRepositories(),
 });

@@ -61,6 +61,7 @@ export const fakeVmBackupPolicies = (hasSampleData = false): ApiServices['vmBack
       const rows = (hasSampleData ? selectVms(input.selector) : []).map((name) => ({
         name,
         lastBackupAt: name === 'web1' ? run.startedAt : null,
+        gap: name === 'web1' ? null : ('missing' as const),
         policies: active.filter(({ status }) => status.vms.includes(name)).map(({ metadata }) => metadata.fullName),
         schedules: [],
       }));

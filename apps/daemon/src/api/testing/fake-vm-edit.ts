@@ -5,7 +5,7 @@ import type { UpdateVmInput, Vm } from '@quorate/core/api/vms';
 import { createAddressIndex, type NetworkPlan, planNics } from '@quorate/core/compute/network';
 import { getSlot } from '@quorate/core/compute/vm';
 import { pickVmSettings } from '@quorate/core/compute/vm-settings';
-import { toSize } from '@quorate/core/resources/size';
+import { toBytes, toSize } from '@quorate/core/resources/size';
 import { toNicRequests } from '../../modules/compute/vms/lifecycle/edit-nics';
 import { omitEmptyLists } from '../../modules/compute/vms/state/describe';
 
@@ -42,6 +42,7 @@ export const editVm = async (vm: Vm, input: UpdateVmInput, getNetwork: GetNetwor
   const { labels = metadata.labels, description = metadata.description } = input.metadata ?? {};
   const { cpus = spec.cpus, memory = spec.memory, ha = spec.ha, spread = spec.spread } = input.spec;
   const { iso = spec.iso, secondIso = spec.secondIso } = input.spec;
+  const running = vm.status.running ?? { cpus: spec.cpus, memoryBytes: toBytes(spec.memory), ...pickVmSettings(spec) };
   return withChanges(
     { ...vm, metadata: { ...metadata, labels, description } },
     {
@@ -55,7 +56,12 @@ export const editVm = async (vm: Vm, input: UpdateVmInput, getNetwork: GetNetwor
         placement: omitEmptyLists({ ...spec.placement, ...input.spec.placement }),
         spread: spread?.length ? spread : undefined,
       },
-      status: { nics: await editNics(vm, input, getNetwork), isRestartNeeded: vm.status.pid !== null, failure: null },
+      status: {
+        nics: await editNics(vm, input, getNetwork),
+        isRestartNeeded: vm.status.pid !== null,
+        running: vm.status.pid === null ? undefined : running,
+        failure: null,
+      },
     },
   );
 };

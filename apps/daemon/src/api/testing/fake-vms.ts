@@ -12,11 +12,12 @@ import {
 import { downtimeError, isDowntime } from '@quorate/core/compute/downtime';
 import { AppError } from '@quorate/core/errors/app-error';
 import { compileSelector } from '@quorate/core/resources/label-selector';
-import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
+import { DEFAULT_PROJECT, getLabelFields } from '@quorate/core/resources/metadata';
 import { toBytes } from '@quorate/core/resources/size';
 import { createFeed } from '@quorate/kit/feed';
 import { alreadyExistsError, requireUnchanged } from '../../modules/compute/resources/writer';
-import { omitEmptyLists } from '../../modules/compute/vms/state/describe';
+import { omitEmptyLists, toAuditSubject } from '../../modules/compute/vms/state/describe';
+import { getSortedPage, type SortableVm } from '../../modules/compute/vms/state/sort-vms';
 import type { ApiServices } from '../../platform/rpc/services';
 import { fakeNetworks } from './fake-networks';
 import { fakePlacement, planFakeMigration } from './fake-placement';
@@ -51,7 +52,7 @@ const buildVm = (metadata: NewMetadata, index: number, changes: VmChanges = {}):
         state: 'running',
         isStale: false,
         reportedAt: anHourAgo,
-        usage: { cpuPercent: 12.5, memoryBytes: 150 * MIB },
+        usage: { cpuPercent: 12.5, memoryBytes: 150 * MIB, guestMemoryBytes: 96 * MIB },
         since: anHourAgo,
         detail: null,
         pid: 4_000 + index,
@@ -95,17 +96,37 @@ const sampleVms = (): readonly Vm[] => [
   buildVm({ name: 'web1' }, 3),
 ];
 
-const listVms = (all: readonly Vm[], { node, state, selector, search = '' }: ListVmsInput): ListVmsOutput => {
+const BACKUP_TIME = new Date(Date.now() - 7_200_000).toISOString();
+const getBackupTime = (name: string): string | null => (name === 'db1' ? BACKUP_TIME : null);
+
+const toSortable = ({ metadata: { fullName: name }, spec, status }: Vm): SortableVm => ({
+  name,
+  state: status.state,
+  node: status.node,
+  cpus: spec.cpus,
+  cpuPercent: status.usage?.cpuPercent ?? null,
+  memoryBytes: toBytes(spec.memory),
+  diskBytes: status.disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
+  ha: spec.ha,
+  lastBackupAtMs: Date.parse(getBackupTime(name) ?? '') || null,
+  runningSinceMs: status.state === 'running' ? Date.parse(status.since ?? '') : null,
+});
+
+const listVms = (all: readonly Vm[], input: ListVmsInput): ListVmsOutput => {
+  const { node, state, selector, search = '' } = input;
   const matchesLabels = compileSelector(selector);
   const items = all
     .filter(({ status }) => status.node === (node ?? status.node) && status.state === (state ?? status.state))
     .filter(({ metadata }) => metadata.fullName.includes(search) && matchesLabels(metadata.labels))
     .sort((a, b) => a.metadata.fullName.localeCompare(b.metadata.fullName));
   const count = all.length;
+  const { page, nextCursor } = input.sort ? getSortedPage(items, input, toSortable) : { page: items, nextCursor: null };
+  const lastBackups = Object.fromEntries(page.map(({ metadata: { fullName } }) => [fullName, getBackupTime(fullName)]));
   return {
-    items,
+    items: [...page],
     total: items.length,
-    nextCursor: null,
+    nextCursor,
+    ...(input.withBackups && { lastBackups }),
     unreadable: [],
     used: { vms: count, cpus: count, memoryBytes: count * 256 * MIB, diskBytes: count * 1_024 * MIB },
     quota: { vms: 1_000, cpus: 0, memoryBytes: 0, diskBytes: 0 },
@@ -114,9 +135,6 @@ const listVms = (all: readonly Vm[], { node, state, selector, search = '' }: Lis
 
 const summarize = (vms: readonly Vm[]): VmSummary => {
   const sum = (getAmount: (vm: Vm) => number) => vms.reduce((total, vm) => total + getAmount(vm), 0);
-  const tasks = vms.flatMap(({ metadata, status: { node, task } }) =>
-    task === null ? [] : [{ name: metadata.fullName, node, ...task }],
-  );
   return {
     total: vms.length,
     byState: Object.fromEntries(
@@ -138,8 +156,8 @@ const summarize = (vms: readonly Vm[]): VmSummary => {
       used: 20_480 * MIB,
       total: 307_200 * MIB,
     },
-    taskCount: tasks.length,
-    tasks,
+    taskCount: 0,
+    tasks: [],
   };
 };
 
@@ -168,17 +186,6 @@ async function* watchVms(
     };
   }
 }
-
-const buildSamples = () =>
-  Array.from({ length: 30 }, (_, index) => ({
-    atMs: Date.now() - (30 - index) * 10_000,
-    cpuSeconds: index * 2 + (index % 3),
-    memoryBytes: (120 + index) * MIB,
-    diskReadBytes: index * MIB,
-    diskWrittenBytes: index * index * 9_000,
-    networkReceivedBytes: index * 80_000,
-    networkSentBytes: index * 20_000,
-  }));
 
 /** Creates the store of the fake, whose writes return the response of a job that has already finished. */
 const createVmStore = (initial: readonly Vm[]) => {
@@ -221,7 +228,6 @@ export const fakeVms = (hasSampleData = false, networks = fakeNetworks(hasSample
     ...fakePlacement(all, get),
     summary: async () => summarize(all()),
     watch,
-    metrics: async () => ({ samples: buildSamples() }),
     wait: async () => ({ state: 'applied', message: 'The node has applied the spec.', error: null }),
     consoleLog: async (name) => ({ text: `${get(name).metadata.fullName} login: ` }),
     create: async ({ metadata, spec }) => {
@@ -240,10 +246,13 @@ export const fakeVms = (hasSampleData = false, networks = fakeNetworks(hasSample
       put(withChanges(withChanges(get('web1'), { status: { snapshots: [] } }), start ? RUNNING : STOPPED)),
     clone: async ({ name, as, start, isolated = true }) =>
       add({ name: as, project: get(name).metadata.project }, start, { cpus: get(name).spec.cpus, isolated }),
-    update: async (input, { signal }) => {
+    update: async (input, { audit, signal }) => {
       const vm = get(input.name);
       requireUnchanged(vmKind, { name: input.name, metadata: vm.metadata }, input.metadata);
-      return put(await editVm(vm, input, (name) => networks.get(name, signal)));
+      const edited = await editVm(vm, input, (name) => networks.get(name, signal));
+      const toAudited = ({ metadata, spec }: Vm) => ({ metadata: getLabelFields(metadata), spec });
+      audit?.change({ ...toAuditSubject(vm.metadata), before: toAudited(vm), after: toAudited(edited) });
+      return put(edited);
     },
     migrate: change((vm, { node, pool, allowDowntime }) => {
       const plan = planFakeMigration(vm, node);
@@ -255,7 +264,7 @@ export const fakeVms = (hasSampleData = false, networks = fakeNetworks(hasSample
     undoRestore: change(() => ({ status: { restore: undefined } })),
     start: change(() => RUNNING),
     stop: change(() => STOPPED),
-    reboot: change(() => ({ ...RUNNING, status: { ...RUNNING.status, isRestartNeeded: false } })),
+    reboot: change(() => ({ ...RUNNING, status: { ...RUNNING.status, isRestartNeeded: false, running: undefined } })),
     setCloudInit: change(({ status }) => ({ status: { isRestartNeeded: status.pid !== null } })),
     reset: change(() => RUNNING),
     pause: change(() => ({ status: { state: 'paused' } })),

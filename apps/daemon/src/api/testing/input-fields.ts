@@ -20,6 +20,8 @@ const NEUTRAL_FIELDS = [
   // These IDs are only compared with that of the named VM.
   ...['expectedId', 'replaces'],
   ...['schedule.cron', 'schedule.zone', 'labels.*'],
+  // Time ranges.
+  ...['history.vm.span', 'history.vm.until'],
   // Sizes.
   ...['memory', 'diskSize', 'size', 'bytesPerSecond'],
   // The fields of a response that a client can send back. They are ignored, or compared with the resource in `name`.
@@ -27,7 +29,7 @@ const NEUTRAL_FIELDS = [
   ...['update.metadata.project', 'metadata.id', 'metadata.fullName', 'metadata.generation', 'metadata.createdAt'],
   ...['metadata.createdBy', 'metadata.isBuiltIn'],
   // The cluster's resources. The project's limits decide which pools it may use.
-  ...['node', 'pool', 'requiredNodeSelectors', 'preferredNodeSelectors'],
+  ...['node', 'safety.get.host', 'pool', 'requiredNodeSelectors', 'preferredNodeSelectors'],
   // These are evaluated within one VM or one project.
   ...['snapshot', 'selector', 'requiredAntiAffinity', 'preferredAntiAffinity', 'peer.name'],
   // Paths in the file systems of the named backup.

@@ -29,6 +29,7 @@ type ConfigOverrides = {
   readonly maintenance?: object;
   readonly replica?: object;
   readonly access?: object;
+  readonly history?: object;
   readonly kv?: object;
   readonly files?: object;
   readonly node?: object;

@@ -23,6 +23,7 @@ import type { startDiskMonitor } from './health/disk-monitor';
 import type { Observer } from './health/observer';
 import { type PendingWorkMonitor, startPendingWorkLoops } from './health/pending-work';
 import { checkReadiness } from './health/readiness';
+import { startHistoryService } from './history/service';
 import { createJoinService } from './join/service';
 import { reportPeerConnections } from './membership/disconnect-removed-members';
 import { createMembershipService } from './membership/service';
@@ -49,6 +50,7 @@ export type ClusterContext = ContextOf<
   | typeof createCorruptionService
   | typeof createDiagnosticsService
   | typeof createDutiesService
+  | typeof startHistoryService
   | typeof createJoinService
   | typeof createMaintenanceService
   | typeof createMembershipService
@@ -78,6 +80,7 @@ type ClusterDeps = Pick<JoinDeps, 'canServeInstaller' | 'wakeMembership'> & {
   readonly wakeObserver: () => void;
   /** Whether a restore is replacing the cluster's data. This is a callback because backup is a higher module. */
   readonly isRestoring: () => boolean;
+  readonly loadHistoryProgram: Parameters<typeof startHistoryService>[1];
 };
 
 /** Creates the services of the cluster module. `startClusterModule` starts the loops that depend on other modules. */
@@ -149,6 +152,7 @@ export const openClusterModule = (context: ClusterContext, deps: ClusterDeps) =>
     corruption,
     diagnostics: createDiagnosticsService(context, { logTail: context.logTail, etcdProcess: supervisor.process }),
     duties,
+    history: startHistoryService(context, deps.loadHistoryProgram),
     join,
     maintenance,
     membership,
@@ -190,7 +194,7 @@ export const createClusterReplicaApi = (
     restart: duties.handleRestartRequest,
     releaseActive: cluster.active.releaseForPeer,
     rotationKey: getKeyForPeer,
-    trends: cluster.diagnostics.localTrends,
+    history: cluster.history.handleRequest,
     tunnel: membership.openStandbyTunnel,
     vitals: cluster.diagnostics.localHostStats,
     handleAddressAnnouncement: handleAnnouncement,
@@ -243,7 +247,7 @@ export const startClusterModule = (context: ClusterContext, cluster: ClusterModu
       },
       clusterKey: certs.clusterKey,
       database: maintenance,
-      diagnostics: cluster.diagnostics,
+      diagnostics: { ...cluster.diagnostics, trends: cluster.history.trends },
       duties: { ...cluster.duties, rebootSafe },
       health: {
         check: (signal: AbortSignal) =>

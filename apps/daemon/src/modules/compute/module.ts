@@ -16,6 +16,7 @@ import { createConsolesService } from './consoles/service';
 import { createProjectsStore } from './definitions/project';
 import { startReadinessChecks } from './health/readiness';
 import { startComputeHealth } from './health/service';
+import { startComputeHistory } from './history/service';
 import { withVmBindings } from './job-bindings';
 import { startLoadBalancersService } from './load-balancers/service';
 import { startNetworksService } from './networks/service';
@@ -30,6 +31,7 @@ import { createRequestBudgets } from './projects/request-budgets';
 import { createProjectsService } from './projects/service';
 import { startUndoGuard } from './recovery/undo-guard';
 import { hasUnsettledUndo } from './recovery/undone-recovery-effects';
+import { createSafetyService } from './safety/service';
 import { createSecurityGroupsService } from './security-groups/service';
 import { startSiteService } from './site/service';
 import { createSshKeysService } from './ssh-keys/service';
@@ -47,6 +49,7 @@ type ComputeContext = ContextOf<
   | typeof startSiteService
   | typeof startVmBackupPoliciesService
   | typeof startComputeHealth
+  | typeof startComputeHistory
   | typeof startHistoryTrimming
   | typeof startUndoGuard
   | typeof withThisReplica
@@ -151,17 +154,28 @@ export const startComputeModule = (context: ComputeContext, deps: ComputeDeps) =
     reportMissing: (missing) => health.publish({ SITE_BACKUP_INCOMPLETE: missing }),
   });
 
+  const history = startComputeHistory(context, {
+    history: cluster.history,
+    links,
+    listNodes: nodes.all,
+    listPools: pools.known,
+    listPoolUsage: health.listPoolUsage,
+  });
+
   const projectMetrics = { metricsText: () => renderProjectMetrics(projects) };
   const kinds = [pools, catalogs, backups, vms, site].flatMap((service) => service.kinds);
   return {
     nodeApi: nodes.endpoints,
     listHostedVms: (host: string, signal: AbortSignal) =>
       nodes.last()?.length === 0 ? Promise.resolve([]) : vms.drains.listHostedVms(host, signal),
-    metricsText: () => renderMetrics(nodes, [vms, backups, networks, loadBalancers, projectMetrics]),
+    metricsText: async () =>
+      (await renderMetrics(nodes, [vms, backups, networks, loadBalancers, projectMetrics])) +
+      (await history.metricsText()),
     jobKinds: withVmBindings(context, withDirectoryScans([createDirectoryScanKind(context), policies.kind, ...kinds])),
     services: {
       budgets,
       consoles: createConsolesService(context, links),
+      history: history.api,
       imageCatalogs: catalogs.api,
       images: pools.images,
       loadBalancers: loadBalancers.api,
@@ -169,6 +183,7 @@ export const startComputeModule = (context: ComputeContext, deps: ComputeDeps) =
       nodes: nodesApi,
       pools: pools.pools,
       projects,
+      safety: createSafetyService({ predictFailovers: vms.predictFailovers, readCoverage: policies.readCoverage }),
       securityGroups: createSecurityGroupsService(context, { ...networks, nodes: nodes.all }),
       site: site.api,
       vmBackupFiles: backups.filesApi,

@@ -3,12 +3,14 @@ import { vmBackupPoliciesRouter } from './backup-policies/router';
 import { fileRestoreRouter } from './backups/file-restore-router';
 import { vmBackupRepositoriesRouter, vmBackupsRouter } from './backups/router';
 import { imageCatalogsRouter } from './catalogs/router';
+import { historyRouter } from './history/router';
 import { loadBalancersRouter } from './load-balancers/router';
 import { networksRouter } from './networks/router';
 import { nodesRouter } from './node-operations/router';
 import { imagesRouter } from './pools/images-router';
 import { poolsRouter } from './pools/router';
 import { projectsRouter } from './projects/router';
+import { safetyRouter } from './safety/router';
 import { securityGroupsRouter } from './security-groups/router';
 import { siteRouter } from './site/router';
 import { sshKeysRouter } from './ssh-keys/router';
@@ -26,9 +28,11 @@ export const computeRoutes = {
   nodes: nodesRouter,
   loadBalancers: loadBalancersRouter,
   networks: networksRouter,
+  safety: safetyRouter,
   site: siteRouter,
   securityGroups: securityGroupsRouter,
   vmBackupPolicies: vmBackupPoliciesRouter,
   sshKeys: sshKeysRouter,
   projects: projectsRouter,
+  history: historyRouter,
 };

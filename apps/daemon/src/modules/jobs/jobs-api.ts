@@ -127,6 +127,10 @@ export const createJobsApi = (
       );
       return { ...page, jobs: page.jobs.map(withCurrentState) };
     },
+    tasks: async (filter, signal) => {
+      const { active, failed, isPartial } = await jobs.tasks(filter, signal);
+      return { active: active.map(withCurrentState), failed: failed.map(withCurrentState), isPartial };
+    },
     watch: async function* (id, signal) {
       for await (const job of jobs.watch(id, signal)) yield withCurrentState(job);
     },

@@ -183,7 +183,8 @@ describe('listing audit entries', () => {
       ...(index === 2 ? { actor: { kind: 'api-token', name: 'ci', id: 't1', role: 'operator' } } : {}),
       ...(index === 3 ? { action: 'cluster.removeMember', target: '6e31' } : {}),
       ...(index === 4 ? { result: 'refused', code: 'FORBIDDEN' } : {}),
-      ...(index === 5 ? { input: '{"name":"Rack Seven"}' } : {}),
+      ...(index === 5 ? { input: '{"name":"Rack Seven","requestProject":"shop"}' } : {}),
+      ...(index === 1 ? { input: '{"cutAt":4096}' } : {}),
     }));
     const find = async (overrides: Parameters<typeof log.list>[0] extends infer I ? Partial<I> : never) =>
       seqs(await log.list({ limit: 50, ...overrides }, NEVER));
@@ -192,6 +193,8 @@ describe('listing audit entries', () => {
     expect(await find({ target: '6e31' })).toEqual([3]);
     expect(await find({ result: 'refused' })).toEqual([4]);
     expect(await find({ text: 'rack seven' })).toEqual([5]);
+    expect(await find({ project: 'shop' })).toEqual([5, 1]);
+    expect(await find({ project: 'default' })).toEqual([6, 4, 3, 2, 1]);
     expect(await find({ since: '2026-01-02T12:03:00.000Z', until: '2026-01-02T12:04:30.000Z' })).toEqual([5, 4]);
   });
 

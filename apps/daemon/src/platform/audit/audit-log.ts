@@ -25,7 +25,7 @@ import type { AuditStore } from './store';
 /** The caller's part of an audit entry: the request and its outcome. */
 export type AuditRecord = Pick<
   AuditEntry,
-  'actor' | 'from' | 'action' | 'target' | 'input' | 'requestId' | 'before' | 'after' | 'result'
+  'actor' | 'from' | 'action' | 'target' | 'subject' | 'input' | 'requestId' | 'before' | 'after' | 'result'
 > & {
   readonly code: ErrorCode | null;
 };

@@ -2,6 +2,8 @@
 
 import type { ListAuditInput, ListAuditOutput } from '@quorate/core/api/audit';
 import { AUDIT_CLASSES, type AuditEntry } from '@quorate/core/audit/entry';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
+import { z } from 'zod';
 import type { AuditIndex } from '../store/log-indexes';
 import { type ByAuditClass, mayMatchClass } from './classes';
 import type { AuditStore } from './store';
@@ -122,6 +124,30 @@ const CLOCK_SLACK_MS = 3_600_000;
 /** Whether an entry matches the filter. `stop` means that no older entry can match either. */
 type Match = 'yes' | 'no' | 'stop';
 
+const ProjectFieldsSchema = z.object({
+  requestProject: z.string().default(DEFAULT_PROJECT),
+  cutAt: z.number().optional(),
+});
+
+/**
+ * Returns true if the request was made in this project, which the input records as `requestProject`. A truncated input
+ * has lost that field, so its entry is listed in every project.
+ */
+const mayBelongTo = (entry: AuditEntry, project: string): boolean => {
+  const fields = ProjectFieldsSchema.safeParse(JSON.parse(entry.input)).data;
+  return fields?.cutAt !== undefined || (fields?.requestProject ?? DEFAULT_PROJECT) === project;
+};
+
+/** Returns true if the entry passes the filters that concern a single field. */
+const hasFields = (entry: AuditEntry, input: ListAuditInput): boolean => {
+  if (input.actor !== undefined && entry.actor.name !== input.actor) return false;
+  if (input.action !== undefined && !entry.action.startsWith(input.action)) return false;
+  if (input.target !== undefined && entry.target !== input.target) return false;
+  if (input.project !== undefined && !mayBelongTo(entry, input.project)) return false;
+  if (input.result !== undefined && entry.result !== input.result) return false;
+  return true;
+};
+
 /** Creates the filter for entries that are visited newest first. */
 const createMatcher = (input: ListAuditInput): ((entry: AuditEntry) => Match) => {
   const since = input.since === undefined ? null : Date.parse(input.since);
@@ -132,10 +158,7 @@ const createMatcher = (input: ListAuditInput): ((entry: AuditEntry) => Match) =>
     if (since !== null && entryTimeMs < since - CLOCK_SLACK_MS) return 'stop';
     if (since !== null && entryTimeMs < since) return 'no';
     if (until !== null && entryTimeMs > until) return 'no';
-    if (input.actor !== undefined && entry.actor.name !== input.actor) return 'no';
-    if (input.action !== undefined && !entry.action.startsWith(input.action)) return 'no';
-    if (input.target !== undefined && entry.target !== input.target) return 'no';
-    if (input.result !== undefined && entry.result !== input.result) return 'no';
+    if (!hasFields(entry, input)) return 'no';
     return text === undefined || JSON.stringify(entry).toLowerCase().includes(text) ? 'yes' : 'no';
   };
 };

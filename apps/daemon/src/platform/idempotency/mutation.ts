@@ -5,6 +5,7 @@
 
 import { createHmac } from 'node:crypto';
 import { gunzipSync, gzipSync } from 'node:zlib';
+import type { AuditEntry } from '@quorate/core/audit/entry';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type ErrorCode, getErrorDefinition, isErrorCode } from '@quorate/core/errors/codes';
 import type { Op } from '@quorate/etcd/api';
@@ -54,6 +55,7 @@ type HandlerContext = { readonly idempotency: Idempotency };
 export type MutationResult = {
   readonly outcome: Outcome;
   readonly target: string;
+  readonly subject?: AuditEntry['subject'];
   readonly before: string | null;
   readonly after: string | null;
   /** True if the change removed this replica from the cluster, so that another replica must write the audit entry. */
@@ -70,6 +72,7 @@ export type MutationHandler = (scope: HandlerContext) => Promise<MutationResult>
 export type IdentifiedMutation = { readonly id: string; readonly digest: string | null; readonly mutation: Mutation };
 
 type AuditRecord = PlannedEntry & {
+  readonly subject?: AuditEntry['subject'];
   readonly before: string | null;
   readonly after: string | null;
   readonly result: 'done' | 'refused' | 'failed' | 'unknown';
@@ -183,9 +186,13 @@ export const decryptOutcome = (
 };
 
 /** Combines the planned audit entry with the result of the mutation. */
-export const toAuditRecord = (mutation: Mutation, { outcome, target, before, after }: MutationResult): AuditRecord => ({
+export const toAuditRecord = (
+  mutation: Mutation,
+  { outcome, target, subject, before, after }: MutationResult,
+): AuditRecord => ({
   ...mutation.entry,
   target,
+  ...(subject && { subject }),
   before,
   after,
   ...toAuditResult(outcome),

@@ -76,8 +76,20 @@ const retryWhenFull = async <T>({ ctx, signal }: MiddlewareOptions, run: () => P
 };
 
 /** What a procedure has reported through `ctx.audit` so far. */
-type AuditDetails = { target: string | null; before: unknown; after: unknown; removesSelf: boolean };
-const NO_AUDIT_DETAILS: AuditDetails = { target: null, before: undefined, after: undefined, removesSelf: false };
+type AuditDetails = {
+  target: string | null;
+  subject: AuditEntry['subject'];
+  before: unknown;
+  after: unknown;
+  removesSelf: boolean;
+};
+const NO_AUDIT_DETAILS: AuditDetails = {
+  target: null,
+  subject: undefined,
+  before: undefined,
+  after: undefined,
+  removesSelf: false,
+};
 type MutationCall = {
   readonly mutations: MutationService;
   readonly ctx: MiddlewareOptions['ctx'];
@@ -279,6 +291,7 @@ const shouldAuditRejection = ({ code }: AppError): boolean =>
 const createAuditNotes = (details: AuditDetails): AuditNotes => ({
   change: (update) => {
     if (update.target !== undefined) details.target = update.target;
+    if (update.subject !== undefined) details.subject = update.subject;
     if (update.before !== undefined) details.before = update.before;
     if (update.after !== undefined) details.after = update.after;
   },
@@ -294,6 +307,7 @@ const toMutationResult = (
 ): MutationResult => ({
   outcome,
   target: details.target ?? findTarget(rawInput),
+  ...(details.subject && { subject: details.subject }),
   before: mutations.auditText(path, details.before),
   after: mutations.auditText(path, details.after),
   removesSelf: details.removesSelf,

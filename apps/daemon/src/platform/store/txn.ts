@@ -11,6 +11,7 @@
  * holds exactly the value that the transaction writes, the write succeeded. Most records contain a unique ID or a
  * timestamp, so another writer does not produce the same value by accident.
  */
+import type { AuditEntry } from '@quorate/core/audit/entry';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { Compare, EtcdClient, KeyValue, Op, TxnResult } from '@quorate/etcd/api';
 import type { GroupMember } from './group-member';
@@ -348,7 +349,12 @@ export type Idempotency = {
  */
 export type AuditNotes = {
   /** Sets the target of the change and the record before and after it. Omitted fields keep their earlier values. */
-  readonly change: (part: { readonly target?: string; readonly before?: unknown; readonly after?: unknown }) => void;
+  readonly change: (part: {
+    readonly target?: string;
+    readonly subject?: AuditEntry['subject'];
+    readonly before?: unknown;
+    readonly after?: unknown;
+  }) => void;
   /**
    * Declares that the change removes this replica from the cluster. The call then succeeds even if this replica cannot
    * write the audit entry, and another replica writes the entry.

@@ -14,11 +14,13 @@ import { fakeAlerts } from '../fake-alerts';
 import { fakeConsoles } from '../fake-consoles';
 import { fakeDuties } from '../fake-duties';
 import { fakeFiles } from '../fake-files';
+import { fakeHistory } from '../fake-history';
 import { fakeDiagnostics, fakeKv } from '../fake-kv-diagnostics';
 import { fakeLoadBalancers } from '../fake-load-balancers';
 import { fakeNetworks } from '../fake-networks';
 import { fakeNodes } from '../fake-nodes';
 import { listFakeHostedVms } from '../fake-placement';
+import { fakeSafety } from '../fake-safety';
 import { fakeServices } from '../fake-services';
 import { fakeBackupRepositories, fakeImages, fakePools, fakeVmBackups } from '../fake-storage';
 import { upgradeStatus } from '../fake-upgrade';
@@ -121,6 +123,7 @@ export const startFakeReplica = async (options: FakeReplicaOptions): Promise<Fak
     cluster: { ...base.cluster, ...cluster.port },
     alerts: fakeAlerts(hasSampleData),
     diagnostics: fakeDiagnostics(status),
+    history: fakeHistory(status, vms),
     kv: fakeKv(hasSampleData, cluster.requireQuorum),
     files: fakeFiles(hasSampleData),
     loadBalancers: fakeLoadBalancers(hasSampleData),
@@ -133,6 +136,7 @@ export const startFakeReplica = async (options: FakeReplicaOptions): Promise<Fak
     consoles: fakeConsoles(findVmId),
     nodes: fakeNodes(hasSampleData, vms),
     vmBackupPolicies: fakeVmBackupPolicies(hasSampleData),
+    safety: fakeSafety(() => services ?? defaults),
     duties: fakeDuties(status, (duties) => cluster.setFacts({ duties }), listFakeHostedVms(vms)),
     ...records.ports,
     ...users.ports,

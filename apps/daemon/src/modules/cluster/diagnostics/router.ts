@@ -9,19 +9,20 @@ import {
   LOG_LINES_MAX,
   ReadLogInputSchema,
   ReadLogOutputSchema,
-  TrendsInputSchema,
   TrendsOutputSchema,
 } from '@quorate/core/api/diagnostics';
+import { HistoryRangeSchema } from '@quorate/core/api/history';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { redactSecretsInText } from '@quorate/kit/redact';
 import { t } from '../../../platform/rpc/init';
 import { adminProcedure, operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
 import type { ApiServices } from '../../../platform/rpc/services';
+import type { HistoryService } from '../history/service';
 import type { DiagnosticsService } from './service';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly diagnostics: Pick<DiagnosticsService, 'hosts' | 'log' | 'trends'>;
+    readonly diagnostics: Pick<DiagnosticsService, 'hosts' | 'log'> & Pick<HistoryService, 'trends'>;
   }
 }
 
@@ -50,7 +51,7 @@ export const diagnosticsRouter = t.router({
         summary: 'Get historical metrics for all replicas and their hosts',
       },
     })
-    .input(TrendsInputSchema.strict())
+    .input(HistoryRangeSchema.strict())
     .output(TrendsOutputSchema)
     .query(({ ctx, input, signal }) => ctx.services.diagnostics.trends(input, signal ?? ctx.closing)),
 
@@ -59,12 +60,18 @@ export const diagnosticsRouter = t.router({
       rest: {
         ...rest,
         path: '/v1/diagnostics/logs/{replica}',
-        summary: 'Get recent log lines from a replica or its etcd member',
+        summary: 'Get recent log lines from a replica, its etcd member, or the agent of a node',
       },
     })
     .input(ReadLogInputSchema.strict())
     .output(ReadLogOutputSchema)
-    .query(({ ctx, input, signal }) => ctx.services.diagnostics.log(input, signal ?? ctx.closing)),
+    .query(async ({ ctx, input, signal = ctx.closing }) => {
+      const { cluster, diagnostics, nodes } = ctx.services;
+      const { replica: host, ...query } = input;
+      const mayBeNode = query.source === 'daemon' && !cluster.status().members.some(({ name }) => name === host);
+      const nodeLog = mayBeNode ? await nodes.readLog(host, query, signal) : null;
+      return nodeLog ?? diagnostics.log(input, signal);
+    }),
 
   bundle: adminProcedure
     .meta({

@@ -1,9 +1,8 @@
 /**
- * The diagnostics service provides the host statistics, metrics history and logs of every replica through any replica.
+ * The diagnostics service provides the host statistics and logs of every replica through any replica.
  * It needs neither a quorum nor a running etcd on the target host. It only reports data, and leaves the evaluation to
  * the health checks.
  */
-import { join } from 'node:path';
 import {
   type HostStats,
   HostStatsSchema,
@@ -11,39 +10,28 @@ import {
   type LogQuery,
   type ReadLogOutput,
   ReadLogOutputSchema,
-  type TrendsInput,
-  type TrendsOutput,
-  TrendValuesSchema,
 } from '@quorate/core/api/diagnostics';
-import type { MetricsPoint } from '@quorate/core/api/metrics';
 import type { Disk } from '@quorate/core/cluster/disk';
 import type { Member } from '@quorate/core/cluster/member';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import type { EtcdProcess } from '@quorate/etcd/api';
-import { createHostStatsMeter, readHostUsage } from '@quorate/host/host-stats';
+import { createHostStatsMeter } from '@quorate/host/host-stats';
 import { systemClock } from '@quorate/kit/clock';
 import type { LogTail } from '@quorate/kit/log-tail';
 import type { z } from 'zod';
 import type { ServiceContext } from '../../../platform/context';
 import { readLog } from './read-log';
-import { createTrends, planGrid } from './trends';
 
-type DiagnosticsContext = Pick<
-  ServiceContext,
-  'client' | 'clock' | 'closer' | 'logger' | 'observer' | 'paths' | 'self'
-> & {
+type DiagnosticsContext = Pick<ServiceContext, 'client' | 'clock' | 'observer'> & {
   readonly disks: { readonly now: () => readonly Disk[] };
-  readonly recorder: { readonly onPoint: (listener: (point: MetricsPoint) => void) => void };
 };
 type DiagnosticsDeps = { readonly logTail: LogTail | null; readonly etcdProcess: () => EtcdProcess | null };
 
 /** The timeout is generous, because the host of interest is often the slow one. */
 const REQUEST_TIMEOUT_MS = 2_500;
 
-/** Creates the diagnostics service and starts recording the metrics history. */
 export const createDiagnosticsService = (context: DiagnosticsContext, { logTail, etcdProcess }: DiagnosticsDeps) => {
   const { client, clock, disks, observer } = context;
-  const trends = startRecordingTrends(context);
   const members = () => observer.feed.get().members;
   const measure = createHostStatsMeter(systemClock, () => etcdProcess()?.pid ?? null);
 
@@ -92,10 +80,9 @@ export const createDiagnosticsService = (context: DiagnosticsContext, { logTail,
     );
 
   return {
-    /** Returns the statistics of this host. The three `local` functions serve requests from other replicas. */
+    /** Returns the statistics of this host. The two `local` functions serve requests from other replicas. */
     localHostStats,
     localLog,
-    localTrends: trends.read,
     hosts: async (signal: AbortSignal): Promise<HostsOutput> => {
       const call = { path: '/v1/replica/vitals', body: {}, schema: HostStatsSchema, signal };
       const results = await queryAllMembers(
@@ -103,20 +90,6 @@ export const createDiagnosticsService = (context: DiagnosticsContext, { logTail,
         signal,
       );
       return { hosts: results.map(({ replica, response, problem }) => ({ replica, vitals: response, problem })) };
-    },
-    trends: async (input: TrendsInput, signal: AbortSignal): Promise<TrendsOutput> => {
-      const grid = planGrid(input, clock.now());
-      const call = { path: '/v1/replica/trends', body: grid, schema: TrendValuesSchema, signal };
-      const results = await queryAllMembers(
-        (member) => (member.isSelf ? trends.read(grid, signal) : callReplica(member, call)),
-        signal,
-      );
-      return {
-        from: new Date(grid.firstMinute * 60_000).toISOString(),
-        stepSeconds: grid.stepMinutes * 60,
-        count: grid.count,
-        replicas: results.map(({ replica, response, problem }) => ({ replica, metrics: response, problem })),
-      };
     },
     /**
      * Returns log lines of the named replica.
@@ -139,17 +112,3 @@ export const createDiagnosticsService = (context: DiagnosticsContext, { logTail,
   };
 };
 export type DiagnosticsService = ReturnType<typeof createDiagnosticsService>;
-
-const startRecordingTrends = ({ clock, closer, disks, logger, paths, recorder, self }: DiagnosticsContext) => {
-  const trends = createTrends({
-    file: join(paths.dataDir, 'trends'),
-    clock,
-    logger: logger.child({ component: 'diagnostics' }),
-    memberId: () => self().memberId,
-    readHostUsage,
-    diskFreeBytes: () => disks.now().find(({ use }) => use === 'data')?.freeBytes ?? null,
-  });
-  closer.push('trends', trends.close);
-  recorder.onPoint(trends.record);
-  return trends;
-};

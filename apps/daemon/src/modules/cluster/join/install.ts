@@ -54,6 +54,8 @@ const listMemberFiles = (paths: InstallPaths): { dataDir: string; items: string[
       // Information about generations applies only to the old cluster.
       join(paths.dataDir, 'newer-generation.json'),
       join(paths.dataDir, 'recovery'),
+      // The other replicas would copy the metrics of the old cluster.
+      join(paths.dataDir, 'history'),
     ]),
   ],
 });

@@ -3,9 +3,10 @@ import type { BackupCoverage, BackupCoverageInput, VmCoverage } from '@quorate/c
 import { VM_BACKUP_KIND } from '@quorate/core/api/vm-backups';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { compileSelector } from '@quorate/core/resources/label-selector';
+import { findBackupGap } from '@quorate/core/safety/backup-gap';
 import type { ProjectFilter } from '../../../platform/rpc/project-scope';
 import type { ScheduleRecord, SchedulesStore } from '../../jobs/schedules/store';
-import { getVmBackupIndex, readLatestBackups } from '../definitions/vm-backup-index';
+import { getVmBackupIndex, type LatestBackups, readLatestBackups } from '../definitions/vm-backup-index';
 import type { PoliciesDeps } from './deps';
 import { selectVms } from './runs';
 
@@ -13,6 +14,7 @@ export type CoverageRequest = BackupCoverageInput & { readonly projects: Project
 
 const FILTERS = {
   backup: ({ lastBackupAt }: VmCoverage) => lastBackupAt === null,
+  'verified-backup': ({ gap }: VmCoverage) => gap !== null,
   policy: ({ policies, schedules }: VmCoverage) => policies.length + schedules.length === 0,
 };
 
@@ -47,17 +49,20 @@ export const toCoveragePage = (
   };
 };
 
-/** Returns one page of VMs with their coverage. Throws the errors of etcd. */
-export const getCoverage = async (
-  { resources, store, stores, vms }: PoliciesDeps,
-  input: CoverageRequest,
+const findLatestMs = (backups: LatestBackups | undefined) => backups && Math.max(...backups.values());
+
+/** Returns the coverage of the selected VMs, sorted by name. Throws the errors of etcd. */
+export const readCoverage = async (
+  { clock, resources, store, stores, vms }: PoliciesDeps,
+  input: Pick<CoverageRequest, 'projects' | 'selector'>,
   signal: AbortSignal,
-): Promise<BackupCoverage> => {
-  const [vmCache, policyCache, schedules, getLatestBackups] = await Promise.all([
+): Promise<VmCoverage[]> => {
+  const [vmCache, policyCache, schedules, getLatestBackups, getVerifiedBackups] = await Promise.all([
     vms.read(signal),
     store.read(signal),
     readBackupSchedules(stores.schedules, signal),
     readLatestBackups(getVmBackupIndex(resources), signal),
+    readLatestBackups(getVmBackupIndex(resources), signal, { verifiedOnly: true }),
   ]);
   const policies = policyCache
     .all()
@@ -69,11 +74,12 @@ export const getCoverage = async (
     schedulesByVmId.set(vmId, [...(schedulesByVmId.get(vmId) ?? []), schedule]);
   }
   const visible = vmCache.all().filter(({ value }) => input.projects.includes(value.spec.project));
-  const rows = selectVms(visible, input.selector).map(({ name, value: { spec }, metadata }): VmCoverage => {
-    const latest = getLatestBackups(spec);
+  return selectVms(visible, input.selector).map(({ name, value: { spec }, metadata }): VmCoverage => {
+    const latestMs = findLatestMs(getLatestBackups(spec));
     return {
       name,
-      lastBackupAt: latest === undefined ? null : new Date(Math.max(...latest.values())).toISOString(),
+      lastBackupAt: latestMs === undefined ? null : new Date(latestMs).toISOString(),
+      gap: findBackupGap({ latestMs, verifiedMs: findLatestMs(getVerifiedBackups(spec)) }, clock.now()),
       policies: policies
         .filter((policy) => policy.project === metadata.project && policy.matches(metadata.labels))
         .map((policy) => policy.name),
@@ -82,5 +88,4 @@ export const getCoverage = async (
         .map((schedule) => schedule.name),
     };
   });
-  return toCoveragePage(rows, input);
 };

@@ -1,7 +1,8 @@
+import { ALL_PROJECTS } from '../../../platform/rpc/project-scope';
 import { createVmsStore } from '../definitions/vm';
 import { createPoliciesStore } from '../definitions/vm-backup-policy';
 import { defineVmJobKind, failOnFinalError } from '../vm-job';
-import { type CoverageRequest, getCoverage } from './coverage';
+import { type CoverageRequest, readCoverage, toCoveragePage } from './coverage';
 import type { PoliciesContext, PoliciesDeps, PoliciesServiceDeps } from './deps';
 import { createPolicies } from './policies';
 import { POLICY_RUN_KIND, PolicyRunPayloadSchema, runPolicy, startRunTracker } from './runs';
@@ -19,8 +20,11 @@ export const startVmBackupPoliciesService = (context: PoliciesContext, services:
   return {
     api: {
       ...createPolicies(deps),
-      coverage: (input: CoverageRequest, signal: AbortSignal) => getCoverage(deps, input, signal),
+      coverage: async (input: CoverageRequest, signal: AbortSignal) =>
+        toCoveragePage(await readCoverage(deps, input, signal), input),
     },
+    /** Returns the coverage of all VMs. */
+    readCoverage: (signal: AbortSignal) => readCoverage(deps, { projects: ALL_PROJECTS, selector: '' }, signal),
     kind: defineVmJobKind({
       kind: POLICY_RUN_KIND,
       schema: PolicyRunPayloadSchema,

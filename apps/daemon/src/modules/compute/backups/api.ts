@@ -85,6 +85,7 @@ export const createVmBackups = (deps: BackupsDeps) => ({
     mutation.audit.change({ target: request.vm });
     const payload = { ...JSON.parse(JSON.stringify(request)), ...toSeries(vm.spec) };
     const jobId = await enqueueJob(deps, buildVmJob(VM_BACKUP_KIND, payload), mutation);
+    mutation.audit.change({ subject: { id: vm.spec.id, project, jobId } });
     return { id: jobId, jobId };
   },
   /** Enqueues a copy job, and returns the ID of the copy. Throws the errors of `planCopy`. */

@@ -12,7 +12,7 @@ import { createResources } from '../../../platform/resources/resource-store';
 import { ALL_PROJECTS } from '../../../platform/rpc/project-scope';
 import { keys } from '../../../platform/store/keys';
 import type { CommittingRun } from '../../jobs/job-kind';
-import { getCoverage } from '../backup-policies/coverage';
+import { readCoverage } from '../backup-policies/coverage';
 import type { PoliciesDeps } from '../backup-policies/deps';
 import { createVmsStore } from '../definitions/vm';
 import { createVmBackupsStore } from '../definitions/vm-backup';
@@ -102,11 +102,13 @@ const findExpired = async (vm: Identity, day: number) => {
   const backups = await deps.index.readSeries(toSeries(vm), signal);
   return findExpiredBackups(backups, { latest, retention: KEEP_ONE, nowMs: NOW_MS }).map(({ id }) => id);
 };
-const readLastBackupAt = async ({ name }: Identity) => {
+const readVmCoverage = async ({ name }: Identity) => {
   const stores = { schedules: { all: async () => [] } };
   const policiesDeps = { ...deps, stores, store: createPoliciesStore(deps.resources) } as unknown as PoliciesDeps;
-  return (await getCoverage(policiesDeps, { vm: name, limit: 1, projects: ALL_PROJECTS }, signal)).vms[0]?.lastBackupAt;
+  const rows = await readCoverage(policiesDeps, { selector: '', projects: ALL_PROJECTS }, signal);
+  return rows.find((row) => row.name === name);
 };
+const readLastBackupAt = async (vm: Identity) => (await readVmCoverage(vm))?.lastBackupAt;
 const planInPlace = (id: string) => {
   const vmsDeps = { backups: createRestoreOperations(deps), store: deps.vms } as unknown as VmsDeps;
   return createRestoreInPlaceOperations(vmsDeps).planRestoreInPlace(id, signal);
@@ -136,6 +138,24 @@ describe('a backup that is restored', () => {
     );
     expect(await listVms(location)).toEqual(['web']);
     expect(await listVms('s3:backups@example.co')).toEqual([]);
+  });
+});
+
+describe('the coverage of a VM', () => {
+  it('has a gap until a recent backup has passed its boot test', async () => {
+    const vm = await createVm('web');
+    expect(await readVmCoverage(vm)).toMatchObject({ gap: 'missing' });
+    const record = await backUp(vm, 1);
+    for (const [day, outcome, gap] of [
+      [1, 'passed', 'outdated'],
+      [30, 'failed', 'missing'],
+      [30, 'inconclusive', 'unverified'],
+      [30, 'passed', null],
+    ] as const) {
+      const verification = { at: '2026-01-31T00:00:00.000Z', outcome, message: '', consoleText: '' };
+      await write(deps.store.put(record.id, { ...record, takenAtMs: Date.UTC(2026, 0, day), verification }));
+      expect(await readVmCoverage(vm), outcome).toMatchObject({ gap });
+    }
   });
 });
 

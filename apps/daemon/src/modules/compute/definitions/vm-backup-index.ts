@@ -40,6 +40,7 @@ const toEntry = (kv: KeyValue, name: string) => {
     storedBytes: record.content?.storedBytes ?? 0,
     isOffSite: record.place.kind === 'object-store',
     isProtecting: isProtecting(record),
+    isVerified: isProtecting(record) && record.verification?.outcome === 'passed',
     isCorrupt: Boolean(record.damage),
     isInUse: record.work !== null,
   };
@@ -135,10 +136,10 @@ export type VmBackupIndex = ReturnType<typeof getVmBackupIndex>;
 export type LatestBackups = ReadonlyMap<string | null, number>;
 
 /** Returns a function that finds a VM's latest backups in its project that count as coverage (`isProtecting`). */
-export const readLatestBackups = async (index: VmBackupIndex, signal: AbortSignal) => {
+export const readLatestBackups = async (index: VmBackupIndex, signal: AbortSignal, { verifiedOnly = false } = {}) => {
   const bySeries = new Map<string, Map<string | null, number>>();
-  for (const { vmId, project, policy, takenAtMs, isProtecting: isUsable } of await index.list(signal)) {
-    if (!isUsable) continue;
+  for (const { vmId, project, policy, takenAtMs, isProtecting: isUsable, isVerified } of await index.list(signal)) {
+    if (!isUsable || (verifiedOnly && !isVerified)) continue;
     const key = `${project}/${vmId}`;
     const latest = bySeries.get(key) ?? new Map<string | null, number>();
     bySeries.set(key, latest.set(policy, Math.max(takenAtMs, latest.get(policy) ?? 0)));

@@ -2,6 +2,7 @@ import { setImmediate } from 'node:timers/promises';
 import { createClusterLoad, type PlacementVm, toPlacementVm } from '@quorate/core/compute/cluster-load';
 import { createFailoverEstimator } from '@quorate/core/compute/failover-capacity';
 import type { NodeInfo } from '@quorate/core/compute/node';
+import { compareRestartOrder } from '@quorate/core/compute/node-failure';
 import type { PlacementCluster } from '@quorate/core/compute/placement';
 import type { ComputeFacts } from '@quorate/core/health/compute-messages';
 import type { VmResource } from '../definitions/vm';
@@ -26,9 +27,7 @@ export const findCapacityProblems = async ({
   if (!vms.some(({ value }) => value.spec.ha && value.desired === 'running')) return [];
   const load = createClusterLoad();
   const haVmsByNode = new Map(nodes.filter(({ isAlive }) => isAlive).map(({ name }) => [name, [] as PlacementVm[]]));
-  const inRestartOrder = vms.toSorted(
-    ({ value: a }, { value: b }) => a.spec.startOrder - b.spec.startOrder || b.spec.memoryBytes - a.spec.memoryBytes,
-  );
+  const inRestartOrder = vms.toSorted(({ value: a }, { value: b }) => compareRestartOrder(a.spec, b.spec));
   for (const { value, metadata } of inRestartOrder) {
     const isRunning = value.desired === 'running';
     const vm = toPlacementVm(value.spec, { labels: metadata.labels, isRunning });

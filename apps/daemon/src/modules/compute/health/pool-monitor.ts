@@ -19,6 +19,13 @@ type Target = {
   /** The monotonic time of the next check. It is infinite while a check is running. */
   readonly state: { dueAtMs: number; space: PoolSpace | null; problem: string | null };
 };
+/** The space of a pool on one node. `node` is null for a shared pool. */
+export type PoolUsage = {
+  readonly pool: PoolLocation;
+  readonly node: string | null;
+  readonly usedBytes: number;
+  readonly totalBytes: number;
+};
 type MonitorDeps = {
   readonly links: Pick<NodeLinks, 'call' | 'connectedNodes'>;
   readonly clock: Pick<Clock, 'monotonic'>;
@@ -77,6 +84,18 @@ export const createPoolMonitor = ({ links, clock }: MonitorDeps) => {
         .sort((a, b) => a.state.dueAtMs - b.state.dueAtMs)
         .slice(0, MAX_CHECKS_PER_ROUND)
         .map(check);
+    },
+    /** Returns the latest results from the connected nodes. A shared pool is listed once. */
+    listUsage: (): PoolUsage[] => {
+      const connected = new Set(links.connectedNodes());
+      const usages = new Map<string, PoolUsage>();
+      for (const [key, { pool, isShared, node, state }] of targets) {
+        if (state.space === null || !connected.has(node)) continue;
+        const { freeBytes, totalBytes } = state.space;
+        const usedBytes = Math.max(0, totalBytes - freeBytes);
+        usages.set(isShared ? pool.name : key, { pool, node: isShared ? null : node, usedBytes, totalBytes });
+      }
+      return [...usages.values()];
     },
     /** Returns the unsafe mounts. Stricter rules apply to `haPools`, the names of the pools that HA VMs use. */
     getUnsafeMounts: (haPools: ReadonlySet<string>): ComputeFacts['POOL_MOUNT_UNSAFE'] =>

@@ -132,7 +132,7 @@ export const startComputeHealth = (context: HealthContext, deps: HealthDeps) => 
   runLoop({ name: 'pool-health', everyMs: POOL_ROUND_INTERVAL_MS, signal, logger, run: checkPools });
   const checkImages = async () => hasNodes && publish({ IMAGE_UNAVAILABLE: await deps.findUnavailableImages(signal) });
   runLoop({ name: 'image-health', everyMs: IMAGES_INTERVAL_MS, signal, logger, run: checkImages });
-  return { publish };
+  return { publish, listPoolUsage: poolMonitor.listUsage };
 };
 
 /** Returns the repositories with backups that are corrupt or failed their last check, or whose daily check is late. */

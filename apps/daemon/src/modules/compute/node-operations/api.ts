@@ -1,6 +1,8 @@
 /** The API operations on nodes: list, get, drain, cordon, uncordon, trust and delete. */
 
 import type { NodeLinks } from '@quorate/agent/client/links';
+import type { LogQuery, ReadLogOutput } from '@quorate/core/api/diagnostics';
+import { nodeLogCall } from '@quorate/core/api/diagnostics';
 import {
   type DrainNodeInput,
   type DrainNodeOutput,
@@ -16,6 +18,7 @@ import { nodeCalls } from '@quorate/core/compute/node-wire';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { EventType } from '@quorate/core/events/event';
 import { pluralize } from '@quorate/core/text/format';
+import { withTimeout } from '@quorate/kit/abort';
 import type { ServiceContext } from '../../../platform/context';
 import type { Resource } from '../../../platform/resources/resource-store';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
@@ -42,6 +45,7 @@ type Deps = Pick<ServiceContext, 'clock' | 'etcd' | 'resources' | 'events' | 'ge
 
 /** The number of VM records deleted per transaction. It stays well below etcd's limit, `MAX_TXN_OPS`. */
 const DELETE_BATCH_SIZE = 50;
+const LOG_TIMEOUT_MS = 5_000;
 const FREE_SPACE_MAX_AGE_MS = 10_000;
 const ALIVE = { status: 'true', reason: 'HeartbeatReceived', message: '' } as const;
 const SILENT = { status: 'false', reason: 'HeartbeatMissed', message: 'The node does not send heartbeats.' } as const;
@@ -87,6 +91,11 @@ export const createNodesApi = (deps: Deps) => {
     ...service,
     planDrain: (name: string, signal: AbortSignal): Promise<DrainPlan> =>
       service.get(name, signal).then(() => deps.planDrain(name, signal)),
+    /** Returns recent log lines of a node's agent, or null for an unknown node. Throws `NODE_UNREACHABLE`. */
+    readLog: async (node: string, query: LogQuery, signal: AbortSignal): Promise<ReadLogOutput | null> => {
+      if (!(await store.list(signal)).some(({ name }) => name === node)) return null;
+      return deps.links.call({ node, call: nodeLogCall }, query, { signal: withTimeout(signal, LOG_TIMEOUT_MS) });
+    },
     /** Puts a node into maintenance mode and moves its VMs. Throws `DOWNTIME_NOT_ALLOWED` before anything changes. */
     drain: async (input: DrainNodeInput, mutation: AuditedMutationContext): Promise<DrainNodeOutput> => {
       await deps.requireDrainConsent(input, mutation.signal);

@@ -32,13 +32,12 @@ import {
 } from './deps';
 import { findImagesOnlyIn } from './image-copies';
 import { unmarkPool } from './probe';
-import { listPoolVolumes } from './scan';
 import { createSpaceCache } from './space-cache';
+import { readPoolContent } from './usage';
 
 type WriteDeps = PoolsDeps & { readonly writer: ResourceWriter<PoolRecord> };
 
 const MAX_POOLS = 64;
-const LIST_TIMEOUT_MS = 5_000;
 
 export const createPools = (deps: PoolsDeps) => {
   const { store } = deps;
@@ -95,15 +94,9 @@ export const createPools = (deps: PoolsDeps) => {
           ),
         })),
       ),
-    /** Asks the pool's nodes for its volumes. Throws `NOT_FOUND`. */
-    volumes: async (name: string, signal: AbortSignal): Promise<PoolVolumes> => {
-      const pool = await findPool(deps, name, signal);
-      const listings = await listPoolVolumes(deps, { pool, timeoutMs: LIST_TIMEOUT_MS }, signal);
-      return {
-        volumes: listings.flatMap(({ volumes }) => volumes),
-        isComplete: listings.every(({ isComplete }) => isComplete),
-      };
-    },
+    /** Asks the pool's nodes what fills the pool. Throws `NOT_FOUND`. */
+    volumes: async (name: string, signal: AbortSignal): Promise<PoolVolumes> =>
+      readPoolContent({ ...deps, readSpace: readCurrent }, await findPool(deps, name, signal), signal),
     /** Creates a pool. Throws `CONFLICT`, `NOT_FOUND`, `QUOTA_EXCEEDED`, and the errors of its controller. */
     create: (input: CreatePoolInput, mutation: AuditedMutationContext): Promise<Pool> =>
       create(writeDeps, input, mutation).then(() => service.get(input.metadata.name, mutation.signal)),

@@ -40,7 +40,7 @@ export const poolsRouter = t.router({
         ...rest,
         method: 'GET',
         path: '/v1/pools/{name}/volumes',
-        summary: 'List the volumes of a storage pool and their owners',
+        summary: 'List the volumes and backup repositories of a storage pool, and what fills it',
       },
     })
     .input(poolKind.namedSchema)

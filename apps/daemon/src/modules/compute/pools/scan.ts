@@ -43,6 +43,7 @@ type DirectoryListing = {
   readonly error: unknown;
   readonly last: Stored<ScanRecord> | null;
 };
+type ListingRequest = { readonly pool: KnownPool; readonly timeoutMs: number; readonly withSnapshots?: boolean };
 
 const SCAN_TIMEOUT_MS = 60_000;
 /** The maximum number of names of each kind in the job's result. */
@@ -154,7 +155,7 @@ const classifyVolumes = (
 /** Lists each directory of a pool, and compares it with the records and with its previous scan. */
 const listDirectories = async (
   deps: PoolsDeps,
-  { pool, timeoutMs }: { readonly pool: KnownPool; readonly timeoutMs: number },
+  { pool, timeoutMs, withSnapshots }: ListingRequest,
   signal: AbortSignal,
 ): Promise<DirectoryListing[]> => {
   const { place } = pool;
@@ -162,7 +163,7 @@ const listDirectories = async (
   const list = async (directory: Directory) => {
     const last = await deps.store.scans.get(toScanId({ pool: place.name, node: directory.node }), signal);
     const query = (node: string) =>
-      listVolumesOnNode(deps.links, { node, pool: place, pageTimeoutMs: timeoutMs }, signal);
+      listVolumesOnNode(deps.links, { node, pool: place, pageTimeoutMs: timeoutMs, withSnapshots }, signal);
     const response = await queryDirectory(deps, directory, query).then(
       (seen) => ({ seen, error: null }),
       (error: unknown) => ({ seen: { volumes: [], isComplete: false }, error }),

@@ -27,7 +27,6 @@ import {
   VmChangeProgressSchema,
   VmChangeSchema,
   VmConsoleLogSchema,
-  VmMetricsSchema,
   VmSnapshotInputSchema,
   VmTaskSchema,
   vmKind,
@@ -44,6 +43,7 @@ import { findRestrictedNicSetting, findRestrictedSettingOfNewVm, withAntiSpoofin
 import { BY_NAME, CLUSTER_ROLE_BY_NAME, FILTERED } from '../admission/route-rules';
 import { openConsole, openTunnel } from '../consoles/router';
 import { createResourceRoutes } from '../resources/routes';
+import { vmActivity } from './activity/router';
 import { diskRoutes } from './lifecycle/disks-router';
 import { importProcedures } from './lifecycle/import-router';
 import { renameProcedures } from './lifecycle/rename-router';
@@ -101,7 +101,7 @@ export const vmsRouter = t.router({
     .meta(
       readMeta(
         '/v1/vm-summary',
-        'Get the number of VMs by state, their resource usage and their running tasks',
+        'Get the number of VMs by state, their resource usage and their operations that are not jobs',
         FILTERED,
       ),
     )
@@ -124,6 +124,7 @@ export const vmsRouter = t.router({
     }),
   get,
   setMetadata,
+  activity: vmActivity,
   wait: viewerProcedure
     .meta(readMeta(`${VM_PATH}/wait`, "Wait until a VM's node has applied a start, a stop or an edit"))
     .input(WaitForVmInputSchema.strict())
@@ -131,11 +132,6 @@ export const vmsRouter = t.router({
     .query(({ ctx: { closing, services }, input, signal }) =>
       services.vms.wait(input, { signal: signal ?? closing, closing }),
     ),
-  metrics: viewerProcedure
-    .meta(readMeta(`${VM_PATH}/metrics`, "Get a VM's CPU, memory, disk and network metrics"))
-    .input(NamedVmSchema)
-    .output(VmMetricsSchema)
-    .query(({ ctx, input, signal }) => ctx.services.vms.metrics(input.name, signal ?? ctx.closing)),
   // The log contains what was typed on the console, so it requires the operator role.
   consoleLog: operatorProcedure
     .meta(readMeta(`${VM_PATH}/console-log`, "Get the recent output of a VM's serial console"))

@@ -46,6 +46,7 @@ import { getMigrationVerdict } from './migration/migration-verdict';
 import { createMigrationOperations } from './migration/plan-migration';
 import { planRebalanceWithMethods } from './migration/rebalance';
 import { createPlacementQueries } from './placement/placement-queries';
+import { predictFailovers } from './placement/predict-failovers';
 import { createLostVmOperations, createRecoverHandler } from './restore/recover';
 import { startRestoreCopies } from './restore/restore-copies';
 import { createRestoreInPlaceHandler, createRestoreInPlaceOperations } from './restore/restore-in-place';
@@ -54,7 +55,7 @@ import { createAllocations } from './state/allocations';
 import { findFormerNodes, mayRunUnassigned } from './state/claim-evidence';
 import { confirmRecord, isConfirmed } from './state/confirm-restored-records';
 import type { VmsContext, VmsDeps, VmsServiceDeps } from './state/deps';
-import { describeVm } from './state/describe';
+import { describeVm, toAuditSubject } from './state/describe';
 import { createVmLocator } from './state/locator';
 import { renderVmMetrics } from './state/metrics';
 import { startLockDetection } from './state/move-marks';
@@ -133,6 +134,7 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
     countUnmanagedVms: (node: string): number => unmanaged.listOn(node).length,
     isNeededByUnmanagedVm: unmanaged.needsBackup,
     lostVms: createLostVmOperations(deps),
+    predictFailovers: (exactNode: string | undefined, signal: AbortSignal) => predictFailovers(deps, exactNode, signal),
     metricsText: () => renderVmMetrics(deps),
     vms: {
       ...createResourceOperations(deps),
@@ -227,6 +229,7 @@ const createResourceOperations = (deps: VmsDeps) => {
         ...record,
         provisional: record.provisional && { ...record.provisional, hasNewerMetadata: true },
       }));
+      mutation.audit.change(toAuditSubject(value.spec));
       // A restore right after the response must find the new labels. A slow or lost node gets them later.
       const delivery = { node: value.node, ids: [value.spec.id] };
       await deliverRecords(deps, delivery, withTimeout(signal, LABEL_DELIVERY_TIMEOUT_MS)).catch(() => undefined);

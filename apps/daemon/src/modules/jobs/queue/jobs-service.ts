@@ -21,6 +21,7 @@ import { createChangeJobs } from './change-jobs';
 import type { JobsEngine } from './engine';
 import type { ItemResult } from './item-results';
 import { type ListInput, listJobs } from './list-jobs';
+import { createListTasks, type TaskFilter, type TaskJobs } from './list-tasks';
 import type { JobRequest } from './new-job';
 import { createQueueList } from './queue-settings';
 import type { SpaceCheck } from './space-check';
@@ -60,6 +61,8 @@ export type JobsService = {
   readonly watch: (id: string, signal: AbortSignal) => AsyncIterable<Job>;
   readonly wait: WaitForJobs;
   readonly list: (input: ListInput, signal: AbortSignal) => Promise<z.output<typeof ListJobsOutputSchema>>;
+  /** Returns the unfinished and recently failed jobs of the system queues. */
+  readonly tasks: (filter: TaskFilter, signal: AbortSignal) => Promise<TaskJobs>;
   /** Cancels a job, which may still be stopping or being undone in the response. Throws `JOB_COMMITTED`. */
   readonly cancel: (id: string, signal: AbortSignal) => Promise<Job>;
   readonly retry: (id: string, signal: AbortSignal) => Promise<Job>;
@@ -97,6 +100,7 @@ export const createJobsService = ({ etcd, clock, engine, replica, index, admitJo
         input,
         signal,
       ),
+    tasks: createListTasks({ etcd: nearEtcd, clock, counts: readQueueCounts }),
     cancel,
     retry,
     remove,

@@ -290,3 +290,66 @@ describe('the final state of a job', () => {
     expect(await readFailures(server.client, signal)).toEqual([]);
   });
 });
+
+describe('the task list', () => {
+  const listTasks = (replica: Replica, only?: string) =>
+    replica.jobs.tasks(
+      {
+        includesProject: (project) => only === undefined || project === only,
+        isVisible: ({ project }) => only === undefined || project === only,
+      },
+      signal,
+    );
+  const toIds = (jobs: readonly { id: string }[]) => jobs.map(({ id }) => id).sort();
+
+  it("lists running and queued jobs with their progress, but no application's job", async () => {
+    const replica = startReplica('n1', {
+      budgets: { runningJobs: 1 },
+      run: (payload, run) => {
+        run.progress({ percent: 40, message: 'copying' });
+        return hang(payload, run);
+      },
+    });
+    await replica.enqueue({ kind: 'http.request' });
+    await replica.enqueue({ kind: 'http.request', queue: 'vms' });
+    const shop = await enqueueMany(replica, 2, inProject('vm.snapshot', 'shop'));
+    const others = [
+      await replica.enqueue(inProject('vm.backup', 'blog')),
+      await replica.enqueue({ kind: 'vm.backup-prune' }),
+      await replica.enqueue({ ...inProject('vm.start', 'blog'), queue: 'failover' }),
+    ];
+    await expect.poll(async () => toIds((await listTasks(replica)).active), POLL).toEqual([...shop, ...others].sort());
+    await expect
+      .poll(() => listTasks(replica, 'shop'), POLL)
+      .toMatchObject({ active: [{ phase: 'running', progress: { percent: 40 } }, { phase: 'queued' }], failed: [] });
+  });
+
+  it('lists a job that waits for a retry, and failures newest first until they are deleted', async () => {
+    const replica = startReplica('n1', {
+      run: (payload) => {
+        const isFinal = !JSON.stringify(payload).includes('blog');
+        throw new AppError('TIMEOUT', { message: 'the node did not respond', data: { isFinal } });
+      },
+    });
+    const fail = async (job: object): Promise<string> => {
+      const id = await replica.enqueue(job);
+      await replica.waitFor(id, { phase: 'failed' });
+      return id;
+    };
+    const retrying = await replica.enqueue({
+      ...inProject('vm.snapshot', 'blog'),
+      retry: { attempts: 2, first: '1h', cap: '1h' },
+    });
+    await replica.waitFor(retrying, { phase: 'retrying' });
+    await fail({ kind: 'http.request' });
+    const first = await fail(inProject('vm.snapshot', 'shop'));
+    expect(await listTasks(replica)).toMatchObject({ active: [{ id: retrying }], failed: [{ id: first }] });
+    const second = await fail(inProject('vm.snapshot', 'shop'));
+    await replica.jobs.cancel(retrying, signal);
+    await replica.waitFor(retrying, { phase: 'cancelled' });
+    expect(await listTasks(replica)).toMatchObject({ active: [], failed: [{ id: second }, { id: first }] });
+    expect((await listTasks(replica, 'blog')).failed).toEqual([]);
+    await replica.jobs.remove(second, signal);
+    expect(toIds((await listTasks(replica)).failed)).toEqual([first]);
+  });
+});

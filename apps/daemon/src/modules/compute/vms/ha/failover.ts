@@ -6,6 +6,7 @@
 import type { Job } from '@quorate/core/api/jobs';
 import { decideRestart, RESTART_LIMIT, type UnclaimedVm } from '@quorate/core/compute/claims';
 import type { NodeInfo } from '@quorate/core/compute/node';
+import { compareRestartOrder } from '@quorate/core/compute/node-failure';
 import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
 import { isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
@@ -144,12 +145,12 @@ const checkUnclaimedVms = async (
 /** Groups VMs by ascending start order. Each group is sorted by name, so that all replicas plan in the same order. */
 const groupByStartOrder = (vms: readonly VmResource[]): [number, VmResource[]][] => {
   const groups = new Map<number, VmResource[]>();
-  for (const vm of vms.toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
+  for (const vm of vms.toSorted((a, b) => compareRestartOrder(a.value.spec, b.value.spec))) {
     const group = groups.get(vm.value.spec.startOrder) ?? [];
     groups.set(vm.value.spec.startOrder, group);
     group.push(vm);
   }
-  return [...groups].sort(([a], [b]) => a - b);
+  return [...groups];
 };
 
 const createNodeView = (deps: VmsDeps, nodes: readonly NodeInfo[], signal: AbortSignal): NodeView => {

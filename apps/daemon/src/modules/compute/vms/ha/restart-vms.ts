@@ -7,7 +7,13 @@ import { FAILOVER_QUEUE } from '@quorate/core/jobs/built-in-kinds';
 import { commit, grantLease } from '../../../../platform/store/txn';
 import type { StoredVm, VmRecord } from '../../definitions/vm';
 import { buildTaskJob } from '../../vm-job';
-import { getRequirements, type PlacementState, readPlacementState } from '../placement/placement-state';
+import {
+  findRestartBlocker,
+  getRequirements,
+  getRestartRequirements,
+  type PlacementState,
+  readPlacementState,
+} from '../placement/placement-state';
 import { withoutOpenChange } from '../state/change-state';
 import type { VmsDeps } from '../state/deps';
 import { withLastFence } from '../state/record-order';
@@ -128,12 +134,6 @@ export const updateUnclaimedVm = async (
   );
 };
 
-/** Returns what a restart requires. `bytes: 0` enables the checks that keep the VM out of a full or lost pool. */
-export const getRestartRequirements = (spec: VmRecord['spec']) => {
-  const requirements = getRequirements(spec);
-  return { ...requirements, pools: requirements.pools.map((pool) => ({ ...pool, bytes: 0 })) };
-};
-
 /** Chooses a node for each VM. Each choice counts the VMs that were placed before it. */
 const planRestarts = async (cluster: PlacementState, restarts: readonly Restart[]) => {
   const placed: PlacedRestart[] = [];
@@ -142,11 +142,10 @@ const planRestarts = async (cluster: PlacementState, restarts: readonly Restart[
     const { stored, restartsMs } = restart;
     const { spec, node: previousNode } = stored.value;
     const request = getRestartRequirements(spec);
-    const unsafePools = cluster.nodes.find(({ name }) => name === previousNode)?.haUnsafePools;
-    const unsafePool = request.pools.find(({ name }) => unsafePools?.includes(name));
-    if (unsafePool !== undefined) {
-      const message = `node ${previousNode} has an unsafe mount of pool ${unsafePool.name} and may still write to the disks; correct the mount, or power off the node and start the VM manually`;
-      stranded.push({ stored, message });
+    const previous = cluster.nodes.find(({ name }) => name === previousNode);
+    const blocker = findRestartBlocker(spec, previous);
+    if (blocker !== null) {
+      stranded.push({ stored, message: blocker });
       continue;
     }
     // The first restart prefers the current node. After repeated failures, that node is the last choice.

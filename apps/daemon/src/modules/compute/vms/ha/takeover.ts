@@ -3,9 +3,8 @@ import { poolCalls } from '@quorate/core/compute/pool-calls';
 import type { PoolLocation } from '@quorate/core/compute/vm';
 import { withTimeout } from '@quorate/kit/abort';
 import type { Requester } from '../leases/node-lease';
-import { readPlacementState } from '../placement/placement-state';
+import { getRestartRequirements, readPlacementState } from '../placement/placement-state';
 import type { VmsDeps } from '../state/deps';
-import { getRestartRequirements } from './restart-vms';
 import { needsClaim } from './unclaimed-vms';
 
 /**

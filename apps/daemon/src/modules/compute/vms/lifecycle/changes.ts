@@ -13,7 +13,7 @@ import { admitVm } from '../state/admission';
 import { getOpenChange } from '../state/change-state';
 import { confirmRecord, isConfirmed } from '../state/confirm-restored-records';
 import type { VmsDeps } from '../state/deps';
-import { toAuditedVm } from '../state/describe';
+import { toAuditedVm, toAuditSubject } from '../state/describe';
 import {
   createOperationFactory,
   type Named,
@@ -79,6 +79,7 @@ const writeChange = async <Input extends Named>(
   const { signal } = context;
   const found = await findVm(deps, name, signal);
   const { value: current, metadata, modRevision } = found;
+  context.audit?.change(toAuditSubject(current.spec));
   if (current.change?.id === id) {
     if (kind === 'vm.edit') context.audit?.change({ after: toAuditedVm(current) });
     return { name, node: current.node, generation: current.change.generation, jobId: null };

@@ -21,6 +21,7 @@ import { randomHex } from '@quorate/kit/ids';
 import type { VmRecord } from '../../definitions/vm';
 import { getRequirements, readPlacementState } from '../placement/placement-state';
 import type { VmsDeps } from '../state/deps';
+import { toAuditedVm } from '../state/describe';
 import { createOperationFactory, type Plan } from '../state/operation';
 import type { RequestContext } from '../state/tasks';
 import { type ChangeHooks, type ChangePlan, createChangeFactory } from './changes';
@@ -36,9 +37,15 @@ export const requireDisk = (spec: VmSpec, slot: number): SlottedDisk => {
   });
 };
 
+const toAuditedChange = (record: VmRecord, spec: VmSpec) => ({
+  before: toAuditedVm(record),
+  after: toAuditedVm({ ...record, spec }),
+});
+
 const toChange = (record: VmRecord, spec: VmSpec): ChangePlan => ({
   record: { ...record, spec },
   payload: { iso: null },
+  audited: toAuditedChange(record, spec),
 });
 
 /** Returns the spec without the disk in a slot. */
@@ -131,7 +138,8 @@ const requireReplaceable = (spec: VmSpec, { slot, confirm }: AddVmDiskInput): vo
   requireDestroyable(spec, slot, confirm);
 };
 
-const planDelete = ({ spec }: VmRecord, { name, disk: slot, confirm }: DeleteVmDiskInput): Plan => {
+const planDelete = (record: VmRecord, { name, disk: slot, confirm }: DeleteVmDiskInput): Plan => {
+  const { spec } = record;
   requireUnprotected(spec, `delete disk ${slot} of`);
   const disk = requireDisk(spec, slot);
   if (getAttachedSlots(spec).includes(slot))
@@ -140,7 +148,7 @@ const planDelete = ({ spec }: VmRecord, { name, disk: slot, confirm }: DeleteVmD
       hint: `Detach the disk first with "quorate vm disk detach ${name} ${slot}".`,
     });
   requireDestroyable(spec, slot, confirm);
-  return { payload: { disk } };
+  return { payload: { disk }, audited: toAuditedChange(record, withoutDisk(spec, slot)) };
 };
 
 /** Throws `IN_USE` if a snapshot contains the disk, or `CONFIRMATION_REQUIRED`. */

@@ -7,7 +7,7 @@ import type { Warning } from '@quorate/core/api/warnings';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
-import { getLocalName } from '@quorate/core/resources/names';
+import { getLocalName, isFullNameIn } from '@quorate/core/resources/names';
 import type { Txn } from '../../../../platform/store/txn';
 import { createLoadBalancersStore } from '../../definitions/load-balancer';
 import type { SpecChange, VmRecord, VmResource } from '../../definitions/vm';
@@ -143,7 +143,7 @@ const writeNewName = async (
     // For a retry, the old name is free or belongs to another VM by now.
     const applied = (await store.get(newName, signal))?.value;
     if (applied?.change?.id === id) {
-      context.audit?.change({ after: toAuditedIdentity(applied) });
+      context.audit?.change({ after: toAuditedIdentity(applied), subject: toSubject(name, applied) });
       response = { name: newName, node: applied.node, generation: applied.change.generation, jobId: null };
       return null;
     }
@@ -151,7 +151,11 @@ const writeNewName = async (
     requireUnchanged(vmKind, vm, { resourceVersion });
     const { record, guard, events: planned, warnings = [], isApplied } = await plan(vm);
     await bindSpreadRules(deps, vm.value.spec, signal);
-    context.audit?.change({ before: toAuditedIdentity(vm.value), after: toAuditedIdentity(record) });
+    context.audit?.change({
+      before: toAuditedIdentity(vm.value),
+      after: toAuditedIdentity(record),
+      subject: toSubject(name, record),
+    });
     const generation = vm.metadata.generation + 1;
     const power = isApplied ? null : (getOpenChange(vm.value)?.power ?? null);
     response = { name: newName, node: record.node, generation, jobId: null };
@@ -168,6 +172,12 @@ const writeNewName = async (
   if (response === undefined) throw new AppError('INTERNAL', { message: `the rename of VM ${name} was not planned` });
   return response;
 };
+
+/** The entry of a move names both projects, so it belongs to the cluster. */
+const toSubject = (oldName: string, { spec: { id, project } }: VmRecord) => ({
+  id,
+  project: isFullNameIn(oldName, project) ? project : null,
+});
 
 const toAuditedIdentity = (record: VmRecord) => {
   const { metadata, spec } = toAuditedVm(record);

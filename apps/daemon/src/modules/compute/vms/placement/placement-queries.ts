@@ -20,6 +20,7 @@ import { planRebalance } from '@quorate/core/compute/rebalance';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { VmsDeps } from '../state/deps';
 import { findVm } from '../state/tasks';
+import { addFailoverChecks } from './failover-checks';
 import { getRequirements, type PlacementState, readPlacementState } from './placement-state';
 
 const NO_QUORUM_PROBLEM = 'without quorum, HA VMs lose their leases and cannot be restarted';
@@ -63,7 +64,7 @@ export const createPlacementQueries = (deps: VmsDeps) => ({
       ? running
           .filter(({ ha, node }) => ha || failedNodes.includes(node))
           .map(({ name, node, ha }) => ({ name, node, ha, restartsOn: null, problem: ha ? NO_QUORUM_PROBLEM : null }))
-      : simulateNodeFailure((await addNetworkChecks(deps, state, signal)).cluster, { failedNodes, vms: running });
+      : simulateNodeFailure(await addFailoverChecks(deps, state, signal), { failedNodes, vms: running });
     return { nodes, vms, canRestartAllHaVms: vms.every(({ problem }) => problem === null) };
   },
 });

@@ -7,10 +7,8 @@ import type { NicRequest } from '@quorate/core/api/vm-spec';
 import { getRequiredCapabilities } from '@quorate/core/compute/capabilities';
 import { createClusterLoad, type PlacementVm } from '@quorate/core/compute/cluster-load';
 import { ipv4ToNumber } from '@quorate/core/compute/network';
-import { findBridgeProblem } from '@quorate/core/compute/nic-options';
 import type { NodeInfo } from '@quorate/core/compute/node';
 import {
-  checkFreeSpace,
   compareEvaluations,
   evaluateNodes,
   findBestNode,
@@ -19,7 +17,6 @@ import {
   type NodeEvaluation,
   type PlacementCluster,
   type PlacementRequest,
-  type Rejection,
   requireSizeFits,
   toPlacementError,
 } from '@quorate/core/compute/placement';
@@ -29,7 +26,6 @@ import {
   type PlacementRules,
   type PlacementRulesInput,
 } from '@quorate/core/compute/placement-rules';
-import { unsafeForHaError } from '@quorate/core/compute/pool-file-system';
 import { isAllowed } from '@quorate/core/compute/project-limits';
 import type { VmNic, VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -39,6 +35,7 @@ import { createSecurityGroupsStore } from '../../definitions/security-group';
 import type { KnownPool } from '../../pools/deps';
 import type { VmsDeps } from '../state/deps';
 import { toSpreadEntry } from '../state/spread';
+import { probeNode } from './node-probe';
 
 type VmRequirements = Omit<PlacementRequest, 'vm'> &
   Pick<PlacementVm, 'capabilities'> &
@@ -187,6 +184,19 @@ export const getRequirements = ({
   capabilities: getRequiredCapabilities(settings),
 });
 
+/** Returns what a restart requires. `bytes: 0` enables the checks that keep the VM out of a full or lost pool. */
+export const getRestartRequirements = (spec: VmSpec) => {
+  const requirements = getRequirements(spec);
+  return { ...requirements, pools: requirements.pools.map((pool) => ({ ...pool, bytes: 0 })) };
+};
+
+/** Returns why the VM must not restart anywhere after the failure of its node, or null. */
+export const findRestartBlocker = (spec: VmSpec, node: Pick<NodeInfo, 'name' | 'haUnsafePools'> | undefined) => {
+  const unsafePool = getRequirements(spec).pools.find(({ name }) => node?.haUnsafePools?.includes(name));
+  if (node === undefined || unsafePool === undefined) return null;
+  return `node ${node.name} has an unsafe mount of pool ${unsafePool.name} and may still write to the disks; correct the mount, or power off the node and start the VM manually`;
+};
+
 /** Returns a VM's rules after a request. */
 export const planPlacementRules = (
   { store }: Pick<VmsDeps, 'store'>,
@@ -281,51 +291,3 @@ function* groupCandidates(evaluations: readonly NodeEvaluation[]): Generator<rea
   for (let start = 0; start < others.length; start += NODES_PER_PROBE)
     yield others.slice(start, start + NODES_PER_PROBE);
 }
-
-type Probe = {
-  readonly requirements: VmRequirements;
-  readonly pool: (name: string) => KnownPool;
-  readonly nodes: readonly Pick<NodeInfo, 'name' | 'lostPools'>[];
-  readonly maxAgeMs: number;
-  readonly signal: AbortSignal;
-};
-
-/** Returns the evaluation of a suitable node after checking its free space and its networks. */
-const probeNode = async (
-  deps: VmsDeps,
-  evaluation: NodeEvaluation,
-  { requirements, pool, nodes, maxAgeMs, signal }: Probe,
-): Promise<NodeEvaluation> => {
-  const { node } = evaluation;
-  const rejections: Rejection[] = [];
-  for (const { name, bytes } of requirements.pools) {
-    const runsWithHa = requirements.ha && requirements.memoryBytes > 0;
-    const problem = runsWithHa ? await deps.pools.findHaProblem({ ...pool(name), nodes: [node] }) : null;
-    if (problem !== null)
-      rejections.push({ code: 'NODE_UNSCHEDULABLE', message: unsafeForHaError(name, problem).message });
-    if (bytes === null) continue;
-    if (nodes.find((info) => info.name === node)?.lostPools?.includes(name)) {
-      rejections.push({ code: 'POOL_UNUSABLE', message: `storage pool ${name} is not responding on node ${node}` });
-      continue;
-    }
-    const freeBytes = await deps.pools.getFreeBytes(pool(name).place, node, signal);
-    const rejection = checkFreeSpace({ node, pool: name, bytes }, freeBytes);
-    if (rejection !== null) rejections.push(rejection);
-  }
-  const bridged = requirements.nics.filter(({ network }) => network.bridge !== null);
-  if (bridged.length < requirements.nics.length && !requirements.acceptsOfflineNode) {
-    const error = await deps.networks.findServiceError(node);
-    if (error !== null)
-      rejections.push({
-        code: 'NODE_UNSCHEDULABLE',
-        message: `node ${node} has no working network service (${error})`,
-      });
-  }
-  if (bridged.length > 0) {
-    const bridges = await deps.networks.getBridges(node, { maxAgeMs, signal });
-    const unreported = requirements.acceptsOfflineNode ? null : 'did not report its network bridges';
-    const problem = bridges === null ? unreported : bridged.map((nic) => findBridgeProblem(nic, bridges)).find(Boolean);
-    if (problem) rejections.push({ code: 'NODE_UNSCHEDULABLE', message: `node ${node} ${problem}` });
-  }
-  return { ...evaluation, rejections };
-};

@@ -147,11 +147,25 @@ describe('placement rules', () => {
       vms: [{ name: 'db1', restartsOn: 'n4' }],
       canRestartAllHaVms: true,
     });
+    expect((await replica.predictFailovers(undefined, signal)).vms).toContainEqual(
+      expect.objectContaining({ name: 'db1', hasSharedDisks: true, failover: { kind: 'restart', node: 'n4' } }),
+    );
     for (const node of nodes) node.isAlive = node.name !== 'n1';
     const claims = createClaimsStore(server.client);
     const claim = await claims.get((await readRecord('db1'))?.spec.id ?? '', signal);
     await server.client.leaseRevoke(claim?.lease ?? 0n);
     await expect.poll(() => readRecord('db1'), { timeout: 45_000 }).toMatchObject({ node: 'n4' });
+  });
+
+  it('do not hide a full pool from the simulation and the prediction', async () => {
+    const { nodes, replica } = await startCluster();
+    for (const node of nodes) Object.assign(node, { getFreeBytes: () => 0 });
+    const problem = expect.stringContaining('n4 has 0 MiB free in storage pool nas');
+    const input = { nodes: ['n1'], replicas: [], isQuorumLost: false };
+    expect((await replica.vms.simulateFailure(input, signal)).vms).toMatchObject([{ restartsOn: null, problem }]);
+    expect((await replica.predictFailovers(undefined, signal)).vms).toContainEqual(
+      expect.objectContaining({ name: 'db1', failover: { kind: 'no-target', problem } }),
+    );
   });
 
   it('are reported if a later change violates them', async () => {

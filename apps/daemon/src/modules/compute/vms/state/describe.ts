@@ -67,6 +67,11 @@ export const toAuditedVm = (record: VmRecord, isos: IsoNames = {}) => {
   };
 };
 
+/** Returns the `subject` of an audit entry, which adds the entry to the VM's activity. */
+export const toAuditSubject = ({ id, project }: Pick<VmSpec, 'id' | 'project'>, jobId?: string) => ({
+  subject: { id, project, ...(jobId && { jobId }) },
+});
+
 /** Returns the fields of the status about a VM's disks. `report` is the last report of the VM's node. */
 export const toDiskStatus = (spec: VmSpec, report: VmReport | null) => {
   const toInfo = (disk: SlottedDisk): VmDiskInfo => ({
@@ -88,7 +93,8 @@ export const toDiskStatus = (spec: VmSpec, report: VmReport | null) => {
   };
 };
 
-const toRestoreStatus = ({ restore }: VmSpec, report: VmReport | null): Vm['status']['restore'] => {
+/** Returns the progress of an instant restore's background copy, or undefined if the VM has none. */
+export const toRestoreStatus = ({ restore }: VmSpec, report: VmReport | null): Vm['status']['restore'] => {
   if (restore === undefined) return undefined;
   const reported = report?.restore?.id === restore.id ? report.restore : undefined;
   const { state = 'waiting', percent = 0, detail = null } = reported ?? {};

@@ -11,6 +11,17 @@ const MAX_SAMPLE_AGE_MS = 1_000;
 
 const COUNTERS = [
   ['cpuSeconds', 'quorate_vm_cpu_seconds_total', "Total CPU time used by the VM's QEMU process, in seconds."],
+  [
+    'cpuWaitSeconds',
+    'quorate_vm_cpu_wait_seconds_total',
+    'Total time that a vCPU of the VM has waited for a CPU of the host, averaged over its vCPUs, in seconds.',
+  ],
+  ['diskOperations', 'quorate_vm_disk_operations_total', "Total reads, writes and flushes on the VM's disks."],
+  [
+    'diskSeconds',
+    'quorate_vm_disk_operation_seconds_total',
+    "Total duration of the operations on the VM's disks, in seconds.",
+  ],
   ['diskReadBytes', 'quorate_vm_disk_read_bytes_total', 'Total bytes that the VM has read from its disks.'],
   ['diskWrittenBytes', 'quorate_vm_disk_written_bytes_total', 'Total bytes that the VM has written to its disks.'],
   [
@@ -61,6 +72,11 @@ export const renderVmMetrics = async (deps: VmsDeps): Promise<string> => {
     name: 'quorate_vm_memory_bytes',
     help: "Host memory used by the VM's QEMU process, in bytes.",
   });
+  const guestMemory = new Gauge({
+    ...common,
+    name: 'quorate_vm_guest_memory_used_bytes',
+    help: 'Memory in use as reported by the guest, excluding its caches, in bytes. Requires the balloon driver.',
+  });
   const counters = COUNTERS.map(([field, name, help]) => [field, new Counter({ ...common, name, help })] as const);
   for (const vm of deps.store.cache.all()) {
     const labels = { vm: vm.name, node: vm.value.node };
@@ -69,7 +85,11 @@ export const renderVmMetrics = async (deps: VmsDeps): Promise<string> => {
     const sample = deps.usage.get(vm.value);
     if (sample === undefined || getUsage(deps, vm) === null) continue;
     memory.set(labels, sample.memoryBytes);
-    for (const [field, counter] of counters) counter.inc(labels, Math.max(0, sample[field]));
+    if (sample.guestMemoryBytes !== undefined) guestMemory.set(labels, sample.guestMemoryBytes);
+    for (const [field, counter] of counters) {
+      const total = sample[field];
+      if (total !== undefined) counter.inc(labels, Math.max(0, total));
+    }
   }
   addMigrationMetrics(deps, registry);
   return `\n${await registry.metrics()}`;

@@ -20,10 +20,12 @@ import { ALL_PROJECTS, type ProjectFilter } from '../../../../platform/rpc/proje
 import { getQuota, getUsedAmounts, trackUsedAmounts } from '../../admission/vm-quota';
 import { imageResource } from '../../definitions/pool';
 import type { VmRecord, VmReport, VmResource } from '../../definitions/vm';
+import { getVmBackupIndex, readLatestBackups } from '../../definitions/vm-backup-index';
 import { getOpenChange, toConvergedCondition } from './change-state';
 import type { VmsDeps } from './deps';
 import { describeVm, toDiskStatus } from './describe';
 import { describeLock } from './move-marks';
+import { getSortedPage } from './sort-vms';
 import { describeSpread } from './spread';
 import { describeSshAccess } from './ssh-forward';
 import { isMissing, MISSING_CONDITION, toReadyCondition } from './status';
@@ -99,7 +101,7 @@ export const getSilence = (
  * Returns the last report of the VM's current node, or null. After a failover, the report of the previous node no
  * longer describes the VM.
  */
-const getReport = ({ store }: StatusSources, { name, value }: VmResource): VmReport | null => {
+export const getReport = ({ store }: StatusSources, { name, value }: VmResource): VmReport | null => {
   const { report } = store.cache.status(name);
   if (report === null || report.node === value.node) return report;
   const isMigrating = value.task?.kind === 'vm.migrate' && !value.task.isDone;
@@ -118,11 +120,12 @@ export const getUsage = (deps: VmsDeps, vm: VmResource): Vm['status']['usage'] =
   const sample = deps.usage.get(vm.value);
   if (sample === undefined || !hasProcess(getReport(deps, vm)?.state ?? 'stopped')) return null;
   if (getSilence(deps, vm.value.node) !== null) return null;
-  const { busyCpus, memoryBytes } = sample;
-  if (busyCpus === undefined) return { cpuPercent: null, memoryBytes };
+  const { busyCpus, memoryBytes, guestMemoryBytes } = sample;
+  const memory = { memoryBytes, ...(guestMemoryBytes !== undefined && { guestMemoryBytes }) };
+  if (busyCpus === undefined) return { cpuPercent: null, ...memory };
   // QEMU's own threads also use CPU time, so the share can exceed the VM's vCPUs.
   const share = Math.min(1, Math.max(0, busyCpus / vm.value.spec.cpus));
-  return { cpuPercent: Math.round(share * 1_000) / 10, memoryBytes };
+  return { cpuPercent: Math.round(share * 1_000) / 10, ...memory };
 };
 
 /** Returns the conditions of a cached VM. `Ready` is unknown while the VM's node is not responding. */
@@ -162,6 +165,7 @@ const toStatusFields = (deps: VmsDeps, vm: VmResource) => {
     detail: report === null ? unreportedDetail : report.detail,
     pid: report?.pid ?? null,
     isRestartNeeded: report?.isRestartNeeded ?? false,
+    running: report?.running,
     hasGuestAgent: report?.guestAgent !== undefined,
     isStale: silence !== null,
     reportedAt: atMs === null ? null : new Date(atMs).toISOString(),
@@ -279,6 +283,53 @@ const describeVms = async (deps: VmsDeps, vms: readonly VmResource[], signal: Ab
   return Promise.all(vms.map((vm) => toVm(deps, cache.get(vm.name) ?? vm, signal)));
 };
 
+/** Returns the page of `matching` that a request selects. Backups are read only if the request needs them. */
+const readPage = async (
+  deps: VmsDeps,
+  { matching, input }: { readonly matching: readonly VmResource[]; readonly input: ListVmsInput },
+  signal: AbortSignal,
+) => {
+  const { sort, descending, withBackups, limit, cursor = '' } = input;
+  const getBackups =
+    withBackups || sort === 'lastBackup' ? await readLatestBackups(getVmBackupIndex(deps.resources), signal) : null;
+  const getBackupTime = ({ value }: VmResource): number | null => {
+    const latest = getBackups?.(value.spec);
+    return latest === undefined ? null : Math.max(...latest.values());
+  };
+  const addBackups = (result: { readonly page: readonly VmResource[]; readonly nextCursor: string | null }) => {
+    const times = result.page.map((vm) => [vm.name, getBackupTime(vm)] as const);
+    const entries = times.map(([name, atMs]) => [name, atMs === null ? null : new Date(atMs).toISOString()] as const);
+    return { ...result, ...(withBackups && { lastBackups: Object.fromEntries(entries) }) };
+  };
+  if (sort === undefined && !descending) {
+    const position = findPosition(matching, cursor);
+    const start = matching[position]?.name === cursor ? position + 1 : position;
+    const page = matching.slice(start, start + limit);
+    return addBackups({ page, nextCursor: matching.length > start + limit ? (page.at(-1)?.name ?? null) : null });
+  }
+  if (sort === 'cpuUsage')
+    await deps.usage.update(new Set(matching.map(({ value }) => value.node)), { waitMs: USAGE_WAIT_MS });
+  const describe = (vm: VmResource) => {
+    const { name, cpus, memoryBytes, ha, disks } = vm.value.spec;
+    const { node } = vm.value;
+    const state = getVmState(deps, vm);
+    const since = state === 'running' && getSilence(deps, node) === null ? getReport(deps, vm)?.since : undefined;
+    return {
+      name,
+      state,
+      node,
+      cpus,
+      memoryBytes,
+      ha,
+      cpuPercent: getUsage(deps, vm)?.cpuPercent ?? null,
+      diskBytes: disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
+      lastBackupAtMs: getBackupTime(vm),
+      runningSinceMs: Date.parse(since ?? '') || null,
+    };
+  };
+  return addBackups(getSortedPage(matching, input, describe));
+};
+
 export const createVmQueries = (deps: VmsDeps) => {
   const getUsed = trackUsedAmounts(deps.store);
   const locateVm = async (name: string, signal: AbortSignal) => {
@@ -287,19 +338,16 @@ export const createVmQueries = (deps: VmsDeps) => {
   };
   return {
     list: async (input: ListVmsInput, signal: AbortSignal, projects = ALL_PROJECTS): Promise<ListVmsOutput> => {
-      const { limit, cursor = '' } = input;
       await readCaches(deps, signal);
       const matching = filterByProject(findMatching(deps, input), projects);
       const used = projects.isRestricted
         ? getUsedAmounts(filterByProject(deps.store.cache.all(), projects).map(({ value }) => value))
         : getUsed();
-      const position = findPosition(matching, cursor);
-      const start = matching[position]?.name === cursor ? position + 1 : position;
-      const page = matching.slice(start, start + limit);
+      const { page, ...paging } = await readPage(deps, { matching, input }, signal);
       return {
         items: await describeVms(deps, page, signal),
         total: matching.length,
-        nextCursor: matching.length > start + limit ? (page.at(-1)?.name ?? null) : null,
+        ...paging,
         unreadable: deps.store.cache
           .unreadableWithProjects()
           .flatMap(({ name, project }) => (projects.includes(project) ? [name] : [])),
@@ -318,11 +366,6 @@ export const createVmQueries = (deps: VmsDeps) => {
     readProjects: async (signal: AbortSignal) => {
       const cache = await deps.store.read(signal);
       return (name: string): string | undefined => cache.get(name)?.value.spec.project;
-    },
-    /** Returns the VM's metric samples. Throws `NOT_FOUND` or `NODE_UNREACHABLE`. */
-    metrics: async (name: string, signal: AbortSignal) => {
-      const { node, id } = await locateVm(name, signal);
-      return deps.links.call({ node, call: vmCalls.samples }, { id }, { signal });
     },
     /** Returns the end of the VM's serial console log. Throws `NOT_FOUND` or `NODE_UNREACHABLE`. */
     consoleLog: async (name: string, signal: AbortSignal) => {

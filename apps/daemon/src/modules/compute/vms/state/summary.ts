@@ -1,20 +1,19 @@
-/** Summarizes all VMs for the dashboard's overview: their states, their resources and their running tasks. */
+/** Summarizes all VMs for the dashboard's overview: their states, their resources and the tasks without a job. */
 import type { Pool } from '@quorate/core/api/pools';
 import type { VmSummary } from '@quorate/core/api/vm-summary';
 import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { ALL_PROJECTS } from '../../../../platform/rpc/project-scope';
 import type { VmResource } from '../../definitions/vm';
-import { getOpenChange } from './change-state';
+import { getOpenChange, toConvergedCondition } from './change-state';
 import type { VmsDeps } from './deps';
-import { filterByProject, getSilence, getUsage, getVmState, readCaches, USAGE_WAIT_MS } from './queries';
-import { getPendingJob, isJobActive } from './tasks';
+import { toRestoreStatus } from './describe';
+import { filterByProject, getReport, getSilence, getUsage, getVmState, readCaches, USAGE_WAIT_MS } from './queries';
 
 const STORAGE_INTERVAL_MS = 30_000;
 /** How long the first summary waits for the sizes of the pools. */
 const STORAGE_WAIT_MS = 500;
 const MAX_LISTED_TASKS = 100;
-const JOB_READS_PER_BATCH = 50;
 const POWER_KINDS = { running: 'vm.start', stopped: 'vm.stop' } as const;
 
 /** Creates the API method that returns the summary. A caller with only project roles gets no cluster totals. */
@@ -24,11 +23,13 @@ export const createVmSummary = (deps: VmsDeps) => {
     const vms = filterByProject((await readCaches(deps, signal)).all(), projects);
     const nodes = deps.nodeRecords.cache.all().flatMap(({ value }) => (value.isAlive ? [value] : []));
     const nodeNames = nodes.map(({ name }) => name);
-    const [storage, tasks] = await Promise.all([
+    const [storage] = await Promise.all([
       projects.isRestricted ? { used: null, total: null } : getStorage(),
-      findRunningTasks(deps, vms, signal),
       deps.usage.update(nodeNames, { waitMs: USAGE_WAIT_MS }),
     ]);
+    const tasks = vms
+      .flatMap((vm) => [...toChangeTask(deps, vm), ...toRestoreTask(deps, vm)])
+      .sort((a, b) => Number(a.isFailed) - Number(b.isFailed) || (a.name < b.name ? -1 : 1));
     const capacities = projects.isRestricted ? [] : nodes.map(({ facts }) => facts);
     const summary: VmSummary = {
       total: vms.length,
@@ -59,24 +60,27 @@ export const createVmSummary = (deps: VmsDeps) => {
 
 const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
 
-const findRunningTasks = async (deps: VmsDeps, vms: readonly VmResource[], signal: AbortSignal) => {
-  const unfinished = vms.filter(({ value }) => value.task?.isDone === false);
-  const tasks: VmSummary['tasks'] = vms.flatMap(toPendingChange);
-  for (let offset = 0; offset < unfinished.length; offset += JOB_READS_PER_BATCH) {
-    const batch = unfinished.slice(offset, offset + JOB_READS_PER_BATCH).map(async ({ name, value }) => {
-      const job = await getPendingJob(deps, value, signal);
-      return isJobActive(job) ? [{ name, node: value.node, jobId: job.id, kind: job.kind }] : [];
-    });
-    tasks.push(...(await Promise.all(batch)).flat());
-  }
-  return tasks.sort((a, b) => (a.name < b.name ? -1 : 1));
+/** Returns a start, a stop or an edit that the node has not applied yet, or that has failed. */
+const toChangeTask = (deps: VmsDeps, { name, value }: VmResource): VmSummary['tasks'] => {
+  const { change } = value;
+  if (change === undefined || change.state === 'applied') return [];
+  const converged = toConvergedCondition(value, getSilence(deps, value.node) === null);
+  if (converged === null || converged.status === 'true') return [];
+  const isFailed = getOpenChange(value) === null;
+  const kind = change.power ? POWER_KINDS[change.power.state] : 'vm.edit';
+  const detail = change.state === 'retrying' ? `Waiting to retry: ${converged.message}` : converged.message;
+  return [{ id: `${value.spec.id}/${change.id}`, name, kind, isFailed, percent: null, detail }];
 };
 
-/** Returns a start, a stop or an edit that the node has not tried yet. A change that has failed is not running. */
-const toPendingChange = ({ name, value }: VmResource): VmSummary['tasks'] => {
-  const change = getOpenChange(value);
-  if (change?.state !== 'pending' || value.task?.isDone === false) return [];
-  return [{ name, node: value.node, jobId: null, kind: change.power ? POWER_KINDS[change.power.state] : 'vm.edit' }];
+/** Returns the background copy of an instant restore, which continues after the job of the restore has finished. */
+const toRestoreTask = (deps: VmsDeps, vm: VmResource): VmSummary['tasks'] => {
+  const { spec, node } = vm.value;
+  const restore = spec.restore && toRestoreStatus(spec, getReport(deps, vm));
+  if (!restore) return [];
+  const isFailed = restore.state === 'failed';
+  const detail = isFailed || getSilence(deps, node) === null ? restore.detail : `Node ${node} is not responding.`;
+  const id = `${spec.id}/${spec.restore?.id}`;
+  return [{ id, name: vm.name, kind: 'vm.restore-copy', isFailed, percent: restore.percent, detail }];
 };
 
 /** Returns a function that returns the last known size of all pools, and updates that size in the background. */

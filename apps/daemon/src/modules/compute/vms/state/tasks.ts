@@ -32,7 +32,7 @@ import { admitVm } from './admission';
 import { getOpenChange } from './change-state';
 import { confirmRecord, isConfirmed } from './confirm-restored-records';
 import type { VmsDeps } from './deps';
-import { toAuditedVm } from './describe';
+import { toAuditedVm, toAuditSubject } from './describe';
 import { requireNoLaterMove } from './move-marks';
 import { withSignedRecord } from './signed-records';
 
@@ -194,6 +194,7 @@ const writeTask = async (
   if (requestId !== '' && found?.value.task?.requestId === requestId) {
     if (kind === 'vm.create' || kind === 'vm.replace' || kind === 'vm.edit')
       context.audit?.change({ after: toAuditedVm(found.value) });
+    context.audit?.change(toAuditSubject(found.value.spec, found.value.task.jobId));
     if (kind === 'vm.delete') context.audit?.change({ after: null });
     return { name, node: found.value.node, jobId: found.value.task.jobId };
   }
@@ -213,7 +214,7 @@ const writeTask = async (
   const reservedPoolUse = planned.reservedPoolUse ?? (plannedSpec && listPlannedUse(after, plannedSpec));
   const write = { before, after, plannedSpec, reservedPoolUse, allocationGuard };
   const { record, guard } = await admitVm(deps, write, signal);
-  context.audit?.change({ ...planned.audited });
+  context.audit?.change({ ...(planned.audited ?? toAuditedPlan(found?.value, plannedSpec)) });
   const reserved = { reservedDiskBytes: plannedSpec && getVmUsage(plannedSpec).diskBytes, reservedPoolUse };
   const jobPayload = { ...payload, ...(isClusterRequest && { isClusterRequest }) };
   const job = { ...buildTaskJob(kind, planned.subject ?? record.spec, jobPayload), secrets };
@@ -233,8 +234,13 @@ const writeTask = async (
     },
   });
   if (jobId === null) return 'retry';
+  context.audit?.change(toAuditSubject(planned.subject ?? record.spec, jobId));
   return { name, node: records[0].value.node, jobId, ...(warnings?.length ? { warnings } : {}) };
 };
+
+/** Returns the audited values of a job that records a new spec for an existing VM, such as a resize. */
+const toAuditedPlan = (record: VmRecord | undefined, spec: VmSpec | undefined) =>
+  record && spec && { before: toAuditedVm(record), after: toAuditedVm({ ...record, spec }) };
 
 /** Returns the values that an undo must restore, or undefined if the request has changed none of them. */
 const describePrevious = (before: VmRecord, after: VmRecord) => {

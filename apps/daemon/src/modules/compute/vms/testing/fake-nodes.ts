@@ -215,6 +215,7 @@ export const startReplica = (etcd: EtcdClient, options: ReplicaOptions) => {
   };
   return {
     vms: service.vms,
+    predictFailovers: service.predictFailovers,
     lostVms: service.lostVms,
     jobs,
     /** Resolves when the replica has died. */

@@ -1,0 +1,48 @@
+/** Copies the steps that this replica lacks from the other replicas. See DESIGN.md. */
+import { MINUTE_MS, TIERS } from '@quorate/core/history/grid';
+import {
+  type HistoryDigest,
+  type HistoryRows,
+  type HistoryRowsInput,
+  MAX_COPIED_STEPS,
+  RECENT_MINUTES,
+} from '@quorate/core/history/wire';
+import type { Clock } from '@quorate/kit/clock';
+import type { StoreThread } from './store-thread';
+
+export type HistoryPeer = {
+  readonly readDigest: () => Promise<HistoryDigest>;
+  readonly readRows: (input: HistoryRowsInput) => Promise<HistoryRows>;
+};
+type FillDeps = { readonly store: Pick<StoreThread, 'call'>; readonly clock: Pick<Clock, 'now'> };
+
+/** All replicas are still collecting the latest minutes from the hosts. */
+const COLLECTING_MINUTES = 2;
+
+/** Fills the gaps. A peer that fails is skipped. Throws if this replica's store fails. */
+export const fillGaps = async ({ store, clock }: FillDeps, peers: readonly HistoryPeer[], signal: AbortSignal) => {
+  const digests = await Promise.all(peers.map((peer) => peer.readDigest().catch(() => null)));
+  // Minutes are copied first, because each new minute is also added to the longer steps.
+  for (const { stepMinutes } of TIERS) {
+    // A longer step is replaced as a whole, so it is copied only when no host can still deliver one of its minutes.
+    const settledMinute = clock.now() / MINUTE_MS - COLLECTING_MINUTES - (stepMinutes === 1 ? 0 : RECENT_MINUTES);
+    for (const [index, peer] of peers.entries()) {
+      const steps = digests[index]?.steps.filter(
+        ([tier, start]) => tier === stepMinutes && start + tier <= settledMinute,
+      );
+      if (steps === undefined || steps.length === 0) continue;
+      const gaps = await store.call('findGaps', [{ steps }, clock.now()], signal);
+      // Users need the latest steps first.
+      const starts = gaps.map(([, start]) => start).sort((a, b) => b - a);
+      for (let after = 0; starts.length > 0; ) {
+        const page = await peer
+          .readRows({ stepMinutes, starts: starts.slice(0, MAX_COPIED_STEPS), after })
+          .catch(() => null);
+        if (page === null || (page.finishedSteps === 0 && page.after <= after)) break;
+        await store.call('write', [stepMinutes, page.rows, clock.now()], signal);
+        starts.splice(0, page.finishedSteps);
+        after = page.after;
+      }
+    }
+  }
+};

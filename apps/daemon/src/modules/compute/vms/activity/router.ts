@@ -1,0 +1,69 @@
+// The tRPC and REST route for a VM's activity. It is part of the router for VMs.
+
+import { canViewAllProjects, canViewProject } from '@quorate/core/access/project-access';
+import type { Job } from '@quorate/core/api/jobs';
+import { VmActivityInputSchema, VmActivitySchema } from '@quorate/core/api/vm-activity';
+import { canReadKind } from '@quorate/core/jobs/job-access';
+import { viewerProcedure } from '../../../../platform/rpc/procedures';
+import { createOwnerLookup } from '../../../../platform/rpc/project-access';
+import { BY_NAME } from '../../admission/route-rules';
+import { type ActivitySources, getSearchEndMs, listActivity } from './list-activity';
+
+const PAGE_SIZE = 200;
+/** The clocks of replicas differ, so the first entry of a VM can be older than the VM. */
+const CLOCK_SLACK_MS = 3_600_000;
+/** An event's ID starts with its time in this many hexadecimal digits. */
+const EVENT_TIME_DIGITS = 12;
+
+/**
+ * A member sees what happened while the VM was in one of the member's projects. The sources' cursors never reach the
+ * caller, so the sources can use their search indexes.
+ */
+export const vmActivity = viewerProcedure
+  .meta({
+    project: BY_NAME,
+    rest: {
+      method: 'GET',
+      path: '/v1/vms/{name}/activity',
+      status: 200,
+      tag: 'vms',
+      summary: "List who changed a VM, with the old and new values, together with the VM's jobs and events",
+    },
+  })
+  .input(VmActivityInputSchema.strict())
+  .output(VmActivitySchema)
+  .query(async ({ ctx, input, signal = ctx.closing }) => {
+    const { actor, services } = ctx;
+    const { id, createdAt } = (await services.vms.get(input.name, signal)).metadata;
+    const getOwner = await createOwnerLookup(ctx, signal);
+    const isVisible = (project: string | null, at: string): boolean => {
+      const owner = getOwner(project, Date.parse(at));
+      return owner === null ? canViewAllProjects(actor) : canViewProject(actor, owner);
+    };
+    const endMs = getSearchEndMs(input.cursor);
+    const period = {
+      since: new Date((Date.parse(createdAt ?? '') || CLOCK_SLACK_MS) - CLOCK_SLACK_MS).toISOString(),
+      until: endMs === undefined ? undefined : new Date(endMs).toISOString(),
+    };
+    const sources: ActivitySources = {
+      requests: async (cursor) => {
+        const page = await services.audit.list(
+          { class: 'security', text: id, ...period, limit: PAGE_SIZE, cursor },
+          signal,
+        );
+        const items = page.entries.filter(({ subject, at }) => subject?.id === id && isVisible(subject.project, at));
+        return { items, nextCursor: page.nextCursor };
+      },
+      events: async (cursor = endMs?.toString(16).padStart(EVENT_TIME_DIGITS, '0')) => {
+        const page = await services.events.list({ subjectId: id, limit: PAGE_SIZE, cursor }, signal);
+        return { items: page.events.filter(({ project, at }) => isVisible(project, at)), nextCursor: page.nextCursor };
+      },
+      jobs: async (cursor) => {
+        const isOfVm = (job: Job): boolean =>
+          job.payload['vmId'] === id && canReadKind(actor, job.kind) && isVisible(job.project, job.createdAt);
+        const page = await services.jobs.list({ search: id, limit: PAGE_SIZE, cursor }, signal);
+        return { items: page.jobs.filter(isOfVm), nextCursor: page.nextCursor };
+      },
+    };
+    return listActivity(sources, input);
+  });

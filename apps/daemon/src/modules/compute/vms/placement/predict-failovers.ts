@@ -1,0 +1,70 @@
+/** Predicts the failure of each node separately, for the safety report. */
+import { setImmediate } from 'node:timers/promises';
+import { createFailoverEstimator } from '@quorate/core/compute/failover-capacity';
+import { compareRestartOrder, simulateNodeFailure } from '@quorate/core/compute/node-failure';
+import { getAllDisks } from '@quorate/core/compute/vm-disks';
+import type { FailoverFacts, PredictedVm } from '@quorate/core/safety/assess-safety';
+import type { VmRecord } from '../../definitions/vm';
+import type { VmsDeps } from '../state/deps';
+import { addFailoverChecks } from './failover-checks';
+import { readPlacementState } from './placement-state';
+
+/** The number of HA VMs times the number of nodes up to which all nodes are simulated instead of estimated. */
+const MAX_EXACT_EVALUATIONS = 5_000;
+
+/**
+ * Returns all VMs with their outcomes. The nodes' reports can be 10 seconds old. Throws the errors of etcd.
+ *
+ * @param exactNode - A node that is simulated even in a large cluster, so that its VMs have targets and explanations.
+ */
+export const predictFailovers = async (
+  deps: VmsDeps,
+  exactNode: string | undefined,
+  signal: AbortSignal,
+): Promise<FailoverFacts> => {
+  // Nothing is written, so the prediction need not wait for a failover that has reserved the allocation guard.
+  const state = await readPlacementState(deps, signal, { isFailover: true });
+  const records = state.inventory.vms.map(({ value }) => value);
+  const haVms = records
+    .filter(({ spec, desired }) => spec.ha && desired === 'running')
+    .sort((a, b) => compareRestartOrder(a.spec, b.spec));
+  const haVmsByNode = new Map(haVms.map(({ node }) => [node, [] as VmRecord[]]));
+  for (const vm of haVms) haVmsByNode.get(vm.node)?.push(vm);
+
+  const cluster = await addFailoverChecks(deps, state, signal);
+  const findUnplaced = createFailoverEstimator(cluster);
+  const isSmall = haVms.length * state.nodes.length <= MAX_EXACT_EVALUATIONS;
+  const failovers = new Map<string, PredictedVm['failover']>();
+  for (const [node, hosted] of haVmsByNode) {
+    // Yield after each node, so that a large cluster does not delay lease renewals.
+    await setImmediate(undefined, { signal });
+    if (isSmall || node === exactNode) {
+      const vms = hosted.map(({ spec: { name, startOrder } }) => ({ name, node, ha: true, startOrder }));
+      for (const { name, restartsOn, problem } of simulateNodeFailure(cluster, { failedNodes: [node], vms }))
+        failovers.set(
+          name,
+          restartsOn === null ? { kind: 'no-target', problem } : { kind: 'restart', node: restartsOn },
+        );
+      continue;
+    }
+    const vms = hosted.flatMap(({ spec }) => cluster.load.on(node).vms.get(spec.name) ?? []);
+    const unplaced = new Set(findUnplaced(node, vms));
+    for (const { name } of vms)
+      failovers.set(name, unplaced.has(name) ? { kind: 'no-target', problem: null } : { kind: 'restart', node: null });
+  }
+
+  const sharedPools = new Set(state.pools.flatMap(({ place, isShared }) => (isShared ? [place.name] : [])));
+  return {
+    nodes: state.nodes,
+    hasSharedPool: sharedPools.size > 0,
+    vms: records.map(({ spec, node, desired }) => ({
+      name: spec.name,
+      project: spec.project,
+      node,
+      isRunning: desired === 'running',
+      ha: spec.ha,
+      hasSharedDisks: getAllDisks(spec).every(({ volume }) => sharedPools.has(volume.pool.name)),
+      failover: failovers.get(spec.name),
+    })),
+  };
+};
