@@ -2,10 +2,8 @@
 // library, SBOM and checksums. The build is reproducible: the same commit produces identical files.
 import { chmodSync, copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import { gzipSync } from 'node:zlib';
-import { bundleClient } from './lib/client-bundle.mjs';
 import { capture, which } from './lib/exec.mjs';
 import { withSetupLock } from './lib/lock.mjs';
 import { switchToPinnedNode } from './lib/node.mjs';
@@ -92,7 +90,7 @@ async function makePackages(etcd) {
   stageBundledNode(program, process.execPath);
   await makeArchive(program, `quorate_${version}_linux_${architecture}.tar.gz`);
   copyFileSync(join(program, 'quorate.mjs'), join(releaseDir, 'quorate'));
-  await makeClient(join(workDir, 'client/package'), version);
+  copyFileSync(join(program, 'quorate-client.tgz'), join(releaseDir, `quorate-client-${version}.tgz`));
   writeFileSync(join(releaseDir, `quorate-${version}.cdx.json`), await billOfMaterials());
 
   if (outDir === defaultOutDir) removePreviousRelease(outDir);
@@ -145,47 +143,6 @@ async function makeDeb(dir, { name, version, architecture, etcdVersion }) {
     dir,
     join(releaseDir, `${name}_${version}_${architecture}.deb`),
   ]);
-}
-
-/**
- * Builds `quorate-client-VERSION.tgz`, an npm package with the client library and its types. It has no dependencies.
- */
-async function makeClient(dir, version) {
-  // The imports are dynamic because a fresh clone has its dependencies only after setup.
-  const [{ build }, { bundleOptions }] = await Promise.all([
-    import('esbuild'),
-    import('../apps/daemon/bundle-options.mjs'),
-  ]);
-  mkdirSync(dir, { recursive: true });
-  const source = join(root, 'packages/client/src');
-  await bundleClient(join(dir, 'index.js'));
-  const renderer = join(dir, '../client-types.mjs');
-  await build({
-    ...bundleOptions,
-    entryPoints: [join(root, 'apps/daemon/src/api/rest/client-types.ts')],
-    outfile: renderer,
-  });
-  const { renderClientTypes } = await import(pathToFileURL(renderer).href);
-  const published = readFileSync(join(source, 'published.ts'), 'utf8').replace(/^\/\*\*.*?\*\/\n+/s, '');
-  writeFileSync(join(dir, 'index.d.ts'), `${published}\n${renderClientTypes()}`);
-  copyFileSync(join(root, 'deploy/client/README.md'), join(dir, 'README.md'));
-  copyFileSync(join(root, 'LICENSE'), join(dir, 'LICENSE'));
-  // The bundle contains tRPC and eventsource-parser, whose MIT licenses must be distributed with it.
-  copyFileSync(join(root, 'node_modules/@trpc/client/LICENSE'), join(dir, 'LICENSE-trpc'));
-  copyFileSync(join(root, 'node_modules/eventsource-parser/LICENSE'), join(dir, 'LICENSE-eventsource-parser'));
-  const manifest = {
-    name: 'quorate-client',
-    version,
-    description: 'TypeScript client for the Quorate API',
-    license: 'Apache-2.0',
-    type: 'module',
-    types: './index.d.ts',
-    exports: { '.': { types: './index.d.ts', default: './index.js' } },
-    sideEffects: false,
-    engines: { node: '>=20.19' },
-  };
-  writeFileSync(join(dir, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`);
-  await makeArchive(dir, `quorate-client-${version}.tgz`);
 }
 
 /** Returns a CycloneDX SBOM of the production dependencies, without the fields that differ between runs. */

@@ -1,7 +1,8 @@
-// Bundles `quorate` into dist/quorate.mjs, a single file that needs only Node.js.
+// Bundles `quorate` into dist/quorate.mjs, a single file that needs only Node.js, and packs the client library.
 import { chmodSync } from 'node:fs';
 import { bundleOptions } from '@quorate/daemon/bundle-options';
 import { build } from 'esbuild';
+import { packClient } from './pack-client.mjs';
 
 /**
  * Loads a Node.js module when the code that imports it is loaded. An ES module bundle would otherwise import all of
@@ -23,3 +24,4 @@ const plugins = [...bundleOptions.plugins, lazyBuiltinsPlugin];
 const outfile = 'dist/quorate.mjs';
 await build({ ...bundleOptions, plugins, entryPoints: ['src/main.ts'], outfile, sourcemap: 'linked' });
 chmodSync(outfile, 0o755);
+await packClient('dist/quorate-client.tgz');

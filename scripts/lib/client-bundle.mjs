@@ -2,8 +2,8 @@ import { join } from 'node:path';
 import { root } from './paths.mjs';
 
 /**
- * Bundles the code of the npm package `quorate-client` into one ES module. The release package and the job benchmark
- * both use this bundle.
+ * Bundles the code of the npm package `quorate-client` into one ES module. The package and the job benchmark both
+ * use this bundle.
  *
  * @param {string} outfile
  */

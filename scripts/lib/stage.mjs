@@ -27,7 +27,8 @@ export function stageProgram(dir, build) {
   const built = join(root, 'apps/daemon/dist');
   for (const file of readdirSync(built).filter((entry) => !entry.endsWith('.map')))
     copyFileSync(join(built, file), join(dir, file));
-  copyFileSync(join(root, 'apps/cli/dist/quorate.mjs'), join(dir, 'quorate.mjs'));
+  for (const file of ['quorate.mjs', 'quorate-client.tgz'])
+    copyFileSync(join(root, 'apps/cli/dist', file), join(dir, file));
   cpSync(join(root, 'apps/web/out'), join(dir, 'web'), { recursive: true });
   for (const file of [...units, 'launch.sh', 'install.sh']) copyFileSync(join(root, 'deploy', file), join(dir, file));
   copyFileSync(join(root, 'LICENSE'), join(dir, 'LICENSE'));

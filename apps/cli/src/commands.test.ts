@@ -8,6 +8,7 @@ import { previewLeadership } from '@quorate/core/cluster/leadership';
 import { AppError } from '@quorate/core/errors/app-error';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
+import { fakeSafety } from '@quorate/daemon/api/testing/fake-safety';
 import {
   clusterStatus,
   type FakeServices,
@@ -16,6 +17,8 @@ import {
   member,
   quorum,
 } from '@quorate/daemon/api/testing/fake-services';
+import { fakeVmBackupPolicies } from '@quorate/daemon/api/testing/fake-vm-backup-policies';
+import { fakeVms } from '@quorate/daemon/api/testing/fake-vms';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type CommandOptions, runCommand } from './testing/run-command';
@@ -62,6 +65,28 @@ const joining = {
   startedAt: '2026-01-02T03:04:00.000Z',
   updatedAt: '2026-01-02T03:04:05.000Z',
 };
+
+describe('quorate status', () => {
+  it('shows the verdict, the effect of a host failure and the missing backups before the control plane', async () => {
+    const sources = { ...fake, vms: fakeVms(true), vmBackupPolicies: fakeVmBackupPolicies(true) };
+    await serve({ ...sources, safety: fakeSafety(() => sources) });
+    const { status, out } = await quorate(['status']);
+    expect(status).toBe(0);
+    expect(out).toMatch(/^4 VMs are not protected\n/);
+    expect(out).toMatch(/quorate-0 .*1 VM stays down\. 1 VM restarts\n/);
+    expect(out).toMatch(/quorate vm set web1 --ha[\s\S]*db1: no backup[\s\S]*quorum: 3 of 3 voters reachable/);
+  });
+
+  it('reports the protection as unknown without a quorum, and still succeeds', async () => {
+    await serve(withCluster({ status: () => clusterStatus({ quorum: { ...quorum, hasQuorum: false } }) }));
+    const { status, out } = await quorate(['status', '--json']);
+    expect(status).toBe(0);
+    expect(JSON.parse(out)).toMatchObject({
+      verdict: { level: 'critical' },
+      safety: { unavailable: 'the cluster has no quorum' },
+    });
+  });
+});
 
 describe('quorate cluster status', () => {
   it('shows the quorum, leader, members, joins and health checks', async () => {

@@ -161,7 +161,10 @@ describe('JSON and YAML output', () => {
 
   it('has the volumes of a pool and the nodes of a network in commands of their own', async () => {
     const { outputOf, jsonOf } = await connect(runQuorate);
-    expect(await jsonOf('pool volumes local')).toEqual({ volumes: expect.any(Array), isComplete: true });
+    expect(await jsonOf('pool volumes local')).toMatchObject({ volumes: expect.any(Array), isComplete: true });
+    expect(await outputOf('pool show local')).toMatch(
+      /NODE +DISKS +SNAPSHOTS +IMAGES +BACKUPS +OTHER +FREE\nquorate-0 .* 80\.0 GiB +120 GiB\n.*Forecast for quorate-0/s,
+    );
     expect(await outputOf('pool show local')).toContain(`\n\n${await outputOf('pool volumes local')}`);
     expect(await jsonOf('network topology default')).toMatchObject({ nodes: expect.any(Array) });
     expect(await outputOf('network show default')).toBe(await outputOf('network topology default'));

@@ -203,10 +203,13 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
     expect(await errorOutput('vm stop deaf --timeout 100ms')).toContain('error VM_SHUTDOWN_TIMEOUT');
     expect(await outputOf('vm show deaf')).toMatch(/Failed change .*\(ShutdownTimeout\)/);
     expect(await errorOutput('vm wait deaf')).toContain('error VM_SHUTDOWN_TIMEOUT');
+    expect(await host.call('query', 'vms.summary', undefined)).toMatchObject({
+      tasks: [{ name: 'deaf', kind: 'vm.stop', isFailed: true }],
+    });
     await outputOf('vm stop deaf --no-wait');
     expect(await outputOf('vm list --state running')).toMatch(/deaf +running \(shutting down\)/);
     expect(await host.call('query', 'vms.summary', undefined)).toMatchObject({
-      tasks: [{ name: 'deaf', kind: 'vm.stop', jobId: null }],
+      tasks: [{ name: 'deaf', kind: 'vm.stop', isFailed: false }],
     });
     expect(await errorOutput('vm reset deaf')).toContain('error VM_BUSY');
     await outputOf('vm stop deaf --force --no-wait');

@@ -1,5 +1,6 @@
 /** Tests the commands that users of kubectl, virsh, qm and incus try first, against an API with fake VMs. */
 import type { Vm } from '@quorate/core/api/vms';
+import type { AuditEntry } from '@quorate/core/audit/entry';
 import { ADMIN_TOKEN, OPERATOR_TOKEN } from '@quorate/daemon/api/testing/fake-access';
 import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import { fakeVms } from '@quorate/daemon/api/testing/fake-vms';
@@ -76,6 +77,30 @@ describe('the name and the project of a VM', () => {
     expect((await quorate(move)).err).toMatch(/Quota:.*requires confirmation/s);
     expect((await quorate(`${move} --yes`)).out).toBe('Moved VM old to project shop as archive.shop.\n');
     expect((await getVm('archive.shop')).metadata.project).toBe('shop');
+  });
+});
+
+describe('the activity of a VM', () => {
+  it('shows the user and both values of a change', async () => {
+    const vms = fakeVms(true);
+    const { metadata, spec } = await vms.get('web1', AbortSignal.timeout(5_000));
+    const toText = (memory: string) => JSON.stringify({ metadata: {}, spec: { ...spec, memory } });
+    const entry: AuditEntry = {
+      ...{ v: 1, class: 'security', seq: 1, totalBytes: 0, prevHash: '', hash: '', requestId: '', replica: 'r1' },
+      ...{ action: 'vms.update', target: 'web1', input: '{}', result: 'done', code: null, from: '10.4.0.9' },
+      at: new Date().toISOString(),
+      actor: { kind: 'session', name: 'ada', id: null, role: 'admin' },
+      subject: { id: metadata.id, project: 'default' },
+      before: toText('128MiB'),
+      after: toText('160MiB'),
+    };
+    const list = async () => ({ entries: [entry], nextCursor: null, searched: 1 });
+    const fake = fakeServices({ vms, audit: { ...fakeServices().audit, list } });
+    const { url, close } = await servePublic({ fake });
+    onTestFinished(close);
+    const env = { QUORATE_TOKEN: OPERATOR_TOKEN };
+    const { out } = await runCommand(['vm', 'activity', 'web1', '--endpoint', url], { env, columns: 160 });
+    expect(out).toMatch(/ada +Edit the configuration +- +Memory: 128 MiB -> 160 MiB/);
   });
 });
 

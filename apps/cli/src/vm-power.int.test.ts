@@ -114,6 +114,9 @@ describe.skipIf(installedQemu === null)('VM power commands', () => {
     expect(await outputOf('node cordon n1')).toContain('Node n1 is cordoned.');
     expect(await outputOf('node get')).toMatch(/n1 +cordoned/);
     expect(await outputOf('status')).toMatch(/Nodes +1 \(1 cordoned\)\nVMs +1 \(1 running\)/);
+    expect(await outputOf('status')).toMatch(
+      /1 VM is not protected[\s\S]*web on n1: HA is disabled[\s\S]*web: no backup/,
+    );
     expect(await getStatus('web')).toMatchObject({ state: 'running', pid });
     expect((await quorate(`vm create other ${SMALL_VM}`)).err).toContain('n1 is cordoned');
     await outputOf('vm shutdown web');

@@ -97,11 +97,11 @@ type LogOptions = {
 };
 
 const logCommand: CommandFactory = (run) =>
-  defineCommand('logs', 'Print the most recent log lines of a replica. Works without quorum.', [
+  defineCommand('logs', 'Print the most recent log lines of a host. A replica needs no quorum.', [
     'quorate debug logs quorate-1 --level warn',
     'quorate debug logs quorate-1 --etcd --text election --follow',
   ])
-    .argument('[replica]', 'replica name (default: the connected replica)')
+    .argument('[host]', 'name of a replica or node (default: the connected replica)')
     .option('--etcd', "show the replica's etcd log instead of the quorated log")
     .addOption(new Option('--level <level>', 'minimum log level to show').choices(VISIBLE_LOG_LEVELS).default('debug'))
     .option('--text <text>', 'show only lines that contain this text (case-insensitive)')

@@ -12,9 +12,10 @@ import {
   type PlannedResource,
 } from '@quorate/core/api/manifests';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { formatFinishedAction, mergeRound, toInitialState } from '@quorate/core/manifests/plan-review';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
-import { formatFinishedAction, formatResource } from '../view/manifests';
+import { formatResource } from '../view/manifests';
 import { sanitizeLine } from '../view/table';
 import { isRetryableQueryError } from './command';
 import { createDisconnectReporter } from './watch';
@@ -92,32 +93,25 @@ const requestRound = async (session: Session, client: QuorateClient, input: Appl
   }
 };
 
-/** Returns the state of a resource before the first round. */
-export const toInitialState = (resource: PlannedResource): AppliedResource => ({
-  ...resource,
-  state: resource.action === 'none' ? 'done' : 'waiting',
-});
-
 const trackProgress = ({ terminal, isJson }: Session, planned: readonly PlannedResource[]) => {
-  const resources = new Map(planned.map((resource) => [formatResource(resource), toInitialState(resource)]));
+  let resources = planned.map(toInitialState);
   const print = (label: string, text: string) => isJson || terminal.err(`${label}: ${sanitizeLine(text)}\n`);
   /** Prints what has changed since the previous round, and returns true if a resource has a new state. */
   const update = (round: readonly AppliedResource[]): boolean => {
-    const latest = new Map(round.map((resource) => [formatResource(resource), resource]));
+    const before = resources;
+    resources = mergeRound(before, round);
     let hasProgressed = false;
-    for (const [label, resource] of latest) if (!resources.has(label)) resources.set(label, toInitialState(resource));
-    for (const [label, previous] of resources) {
-      // A round omits a pruned resource that no longer exists.
-      const { state = 'done', message, jobId = previous.jobId, warnings = [] } = latest.get(label) ?? {};
-      const next = { ...previous, state, message, jobId, warnings: [...(previous.warnings ?? []), ...warnings] };
-      resources.set(label, next);
-      hasProgressed ||= state !== previous.state;
+    for (const [index, next] of resources.entries()) {
+      const label = formatResource(next);
+      const previous = before[index] ?? toInitialState(next);
+      hasProgressed ||= next.state !== previous.state;
       if (describeState(next) !== describeState(previous)) print(label, describeState(next));
-      for (const warning of warnings) print(`Warning: ${label}`, warning.message);
+      const newWarnings = next.warnings?.slice(before[index]?.warnings?.length) ?? [];
+      for (const warning of newWarnings) print(`Warning: ${label}`, warning.message);
     }
     return hasProgressed;
   };
-  return { update, list: () => [...resources.values()] };
+  return { update, list: () => resources };
 };
 
 const describeState = ({ state, action, message }: AppliedResource): string => {

@@ -3,7 +3,6 @@
 import {
   MANIFEST_BODY_MAX_BYTES,
   MAX_DOCUMENTS,
-  type ManifestDocument,
   ManifestPlanSchema,
   type ManifestProblem,
   type PlanManifestInput,
@@ -11,19 +10,28 @@ import {
   type PlannedResource,
 } from '@quorate/core/api/manifests';
 import { AppError } from '@quorate/core/errors/app-error';
-import { toFullName } from '@quorate/core/resources/names';
+import { getDocumentProject, locateProblem, type ParsedDocument, type Problem } from '@quorate/core/manifests/parse';
+import {
+  countActions,
+  findWhollyPrunedProject,
+  isChanged,
+  isDestructive,
+  prunesWholeSet,
+  removesProtection,
+  toInitialState,
+  toResourceKey,
+} from '@quorate/core/manifests/plan-review';
 import { parseDurationMs } from '@quorate/core/text/duration';
 import type { Command } from 'commander';
-import { z } from 'zod';
 import { createTooLargeError, readManifestFiles, readSecrets } from '../manifests/files';
-import { type ParsedDocument, parseManifests } from '../manifests/parse';
-import { ManifestError, type Problem } from '../manifests/problems';
+import { parseManifests } from '../manifests/parse';
+import { ManifestError } from '../manifests/problems';
 import type { Session } from '../session';
 import { count } from '../view/format';
-import { countActions, formatPlan, formatRestartNotice } from '../view/manifests';
+import { formatPlan, formatRestartNotice } from '../view/manifests';
 import { type CommandFactory, confirm, defineCommand, ExitStatus, printResult, validateInput } from './command';
 import { exportDocuments } from './manifest-export';
-import { type ApplyResult, runRounds, toInitialState } from './manifest-rounds';
+import { type ApplyResult, runRounds } from './manifest-rounds';
 import { YES_OPTION } from './vm-task';
 
 type PlanOptions = Partial<Omit<PlanManifestInput, 'documents'>> & {
@@ -33,7 +41,6 @@ type PlanOptions = Partial<Omit<PlanManifestInput, 'documents'>> & {
 type ApplyOptions = PlanOptions & { readonly wait?: boolean; readonly timeout: string; readonly yes?: boolean };
 
 const MAX_TIMEOUT_MS = 7 * 86_400_000;
-const DocumentProjectSchema = z.object({ metadata: z.object({ project: z.string() }) });
 
 const defineFileCommand = (name: string, description: string, examples: readonly string[]): Command =>
   defineCommand(name, description, examples).requiredOption(
@@ -93,14 +100,6 @@ export const deleteCommand: CommandFactory = (run) =>
     ),
   );
 
-const toKey = ({ kind, name }: Pick<PlannedResource, 'kind' | 'name'>): string => `${kind}/${name}`;
-const isChanged = ({ action }: PlannedResource): boolean => action !== 'none';
-const isDestructive = ({ action, destroysData }: PlannedResource): boolean =>
-  destroysData || action === 'delete' || action === 'replace';
-/** Every export of a VM has this field, so an older export can remove the protection unintentionally. */
-const removesProtection = ({ changes }: PlannedResource): boolean =>
-  changes.some(({ path, from }) => path.join('.') === 'spec.deletionProtection' && from === true);
-
 const readDocuments = async (session: Session, { filename, secretFile = [], mode }: PlanOptions) => {
   const secrets = await readSecrets(session, secretFile);
   // A deletion uses only the kind and the metadata of each document, so it requires no secrets.
@@ -115,11 +114,11 @@ const readDocuments = async (session: Session, { filename, secretFile = [], mode
 
 /** A user who passes `--project staging` does not expect an export of production to change or delete production. */
 const rejectOtherProjects = (documents: readonly ParsedDocument[], selected: string): void => {
-  const problems = documents.flatMap(({ value, locate }): Problem[] => {
-    const project = DocumentProjectSchema.safeParse(value).data?.metadata.project ?? selected;
+  const problems = documents.flatMap((document): Problem[] => {
+    const project = getDocumentProject(document) ?? selected;
     if (project === selected) return [];
     const message = `must match --project ${selected}, but is ${project}`;
-    return [{ code: 'INVALID_INPUT', message, ...locate(['metadata', 'project']) }];
+    return [{ code: 'INVALID_INPUT', message, ...document.locate(['metadata', 'project']) }];
   });
   if (problems.length > 0)
     throw new ManifestError(problems, {
@@ -142,10 +141,7 @@ const planManifests = async (session: Session, options: PlanOptions) => {
   validateInput(PlanManifestInputSchema, input);
   if (Buffer.byteLength(JSON.stringify(input)) > MANIFEST_BODY_MAX_BYTES)
     throw createTooLargeError(MANIFEST_BODY_MAX_BYTES);
-  const locate = ({ document, ...problem }: ManifestProblem): Problem => ({
-    ...problem,
-    ...documents[document ?? -1]?.locate(problem.path),
-  });
+  const locate = (problem: ManifestProblem) => locateProblem(documents, problem);
   const client = await session.connect();
   const plan = await client.request(ManifestPlanSchema, (api, { signal }) =>
     api.manifests.plan.mutate(input, { signal }),
@@ -159,27 +155,17 @@ const planManifests = async (session: Session, options: PlanOptions) => {
   return { client, input, plan, locate };
 };
 
-/** Manifests that have no resource in common with a set almost always mean a wrong file or a wrong `--set`. */
 const rejectPruneOfWholeSet = async (session: Session, set: string, resources: readonly PlannedResource[]) => {
-  const kept = new Set(resources.filter(({ action }) => action !== 'delete').map(toKey));
-  if (kept.size === resources.length) return;
-  const isKept = ({ kind, metadata: { name, project } }: ManifestDocument) =>
-    kept.has(toKey({ kind, name: project === undefined ? name : toFullName(name, project, kind.toLowerCase()) }));
-  if ((await exportDocuments(session, { set })).some(isKept)) return;
+  if (!(await prunesWholeSet(resources, () => exportDocuments(session, { set })))) return;
   throw new AppError('INVALID_INPUT', {
     message: `the manifests contain no resource of the set ${set}, so --prune would delete the whole set`,
     hint: 'Check the files and the name of the set. If both are correct, apply the manifests once without --prune.',
   });
 };
 
-const findProject = ({ kind, name, project }: PlannedResource): string | null => (kind === 'Project' ? name : project);
-
-/** Several projects can have a set with the same name, and the selected project may not be that of the manifests. */
 const rejectPruneOfWholeProject = (set: string, resources: readonly PlannedResource[]): void => {
-  const kept = new Set(resources.filter(({ action }) => action !== 'delete' && action !== 'create').map(findProject));
-  const pruned = resources.filter(({ action }) => action === 'delete').map(findProject);
-  const project = pruned.find((name) => name !== null && !kept.has(name));
-  if (project === undefined) return;
+  const project = findWhollyPrunedProject(resources);
+  if (project === null) return;
   throw new AppError('INVALID_INPUT', {
     message: `the manifests contain no existing resource of project ${project}, so --prune would delete the whole set ${set} in that project`,
     hint: 'Check the files and the selected project. To delete the last resources of a set, use "quorate delete -f".',
@@ -202,7 +188,7 @@ const applyManifests = async (session: Session, options: ApplyOptions): Promise<
       'Found nothing to delete. If the resources are in another project, select it with --project.\n',
     );
   if (!options.yes) await confirmChanges(session, planned, options);
-  const confirmed = planned.filter(isDestructive).map(toKey);
+  const confirmed = planned.filter(isDestructive).map(toResourceKey);
   const result: ApplyResult =
     wait || planned.some(isChanged)
       ? await runRounds(session, client, { input: { ...input, confirmed }, planned, wait, timeoutMs })

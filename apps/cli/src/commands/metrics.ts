@@ -1,9 +1,10 @@
 // Implements `quorate metrics`, which shows the recent metrics of the connected replica or, with `--all`, the
 // longer-term trends of all replicas.
 
-import { TrendsInputSchema, TrendsOutputSchema } from '@quorate/core/api/diagnostics';
+import { TrendsOutputSchema } from '@quorate/core/api/diagnostics';
+import { HistoryRangeSchema } from '@quorate/core/api/history';
+import { HISTORY_DAYS } from '@quorate/core/api/history-metrics';
 import { MetricsOutputSchema } from '@quorate/core/api/metrics';
-import { TREND_DAYS } from '@quorate/core/health/trend-metrics';
 import { Command } from 'commander';
 import type { Session } from '../session';
 import { formatMetrics, formatTrends } from '../view/metrics';
@@ -29,7 +30,7 @@ export const metricsCommand: CommandFactory = (run) =>
     )
     .option(
       '--span <span>',
-      `time range to show: 30m (5-second resolution) or 24h (1-minute resolution); any other range, up to ${TREND_DAYS}d, implies --all`,
+      `time range to show: 30m (5-second resolution) or 24h (1-minute resolution); any other range, up to ${HISTORY_DAYS}d, implies --all`,
       '30m',
     )
     .option('--all', 'show all replicas, including the CPU, memory and free disk space of their hosts')
@@ -61,7 +62,7 @@ Examples:
             client.request(MetricsOutputSchema, (api, callOptions) => api.metrics.history.query({ span }, callOptions));
           return print(session, read, (metrics) => formatMetrics(metrics, points));
         }
-        const input = validateInput(TrendsInputSchema, { span, until, points: Math.max(MIN_TREND_POINTS, points) });
+        const input = validateInput(HistoryRangeSchema, { span, until, points: Math.max(MIN_TREND_POINTS, points) });
         return print(
           session,
           () =>

@@ -14,6 +14,7 @@ import {
   validateInput,
 } from './command';
 import { defineDeleteCommand } from './declared-commands';
+import { nodeHistoryCommand, nodeTopCommand } from './history';
 import { createJoinToken } from './join-token';
 import { nodeDrainCommand } from './node-drain';
 import { searchOption } from './paging';
@@ -231,6 +232,8 @@ export const nodeCommand = defineResourceCommand(nodeKind, {
       'Create join tokens for new nodes. To list or revoke tokens, use "quorate cluster join-token".',
       [tokenCreateCommand],
     ),
+    nodeHistoryCommand,
+    nodeTopCommand,
     label,
     cordonCommand,
     uncordonCommand,

@@ -1,11 +1,12 @@
 // Implements `quorate pool`, which manages storage pools (the directories and Ceph pools that store VM disks).
 
 import { readFile } from 'node:fs/promises';
+import { HistoryOutputSchema } from '@quorate/core/api/history';
 import {
   type Pool,
   PoolScanResultSchema,
   PoolTaskSchema,
-  type PoolVolume,
+  type PoolUsage,
   type PoolVolumes,
   PoolVolumesSchema,
   poolKind,
@@ -13,6 +14,8 @@ import {
 import { formatFileSystem } from '@quorate/core/compute/pool-file-system';
 import { getPoolCapabilities, POOL_TYPES, type PoolType } from '@quorate/core/compute/pool-types';
 import { AppError } from '@quorate/core/errors/app-error';
+import { describeForecast, FORECAST_RANGE, forecastFull } from '@quorate/core/history/forecast';
+import { listPoolItems, type PoolItem, sortFullestFirst, USAGE_PARTS } from '@quorate/core/pools/pool-usage';
 import { withoutTrailingSlashes } from '@quorate/core/text/strings';
 import { type Command, Option } from 'commander';
 import type { Session } from '../session';
@@ -21,6 +24,7 @@ import { getLabelLines, LABELS_COLUMN } from '../view/labels';
 import { formatKeyValues, formatTable, sanitizeLine } from '../view/table';
 import { type CommandFactory, defineCommand, printResult, validateInput } from './command';
 import { defineQueryCommand } from './declared-commands';
+import { poolHistoryCommand } from './history';
 import { defineResourceCommand } from './resource-commands';
 import { createResource, updateResource } from './resource-requests';
 import { followTask } from './vm-task';
@@ -169,31 +173,77 @@ const formatPool = (pool: Pool, session: Session): string =>
     ['Last scan', formatLastScan(pool, session)],
   ]);
 
-const formatVolumes = ({ volumes, isComplete }: PoolVolumes, { terminal }: Session): string => {
-  const rows = formatTable<PoolVolume>(
+const formatVolumes = ({ volumes, repositories, isComplete }: PoolVolumes, { terminal }: Session): string => {
+  const describeOwner = (item: PoolItem): string => {
+    if (item.kind === 'repository') return `backups of project ${item.project}`;
+    return item.owner === null ? '-' : `${OWNER_KINDS[item.owner.kind]} ${item.owner.name}`;
+  };
+  const formatSnapshots = (item: PoolItem): string => {
+    if (item.kind === 'repository' || item.owner?.kind !== 'vm' || item.snapshotBytes === undefined) return '-';
+    return item.snapshotBytes === null ? 'unknown' : formatBytes(item.snapshotBytes);
+  };
+  const items = listPoolItems({ volumes, repositories });
+  const rows = formatTable<PoolItem>(
     [
-      { title: 'VOLUME', cell: ({ name }) => sanitizeLine(name) },
+      { title: 'VOLUME', cell: (item) => (item.kind === 'volume' ? sanitizeLine(item.name) : `repository ${item.id}`) },
       { title: 'NODE', cell: ({ node }) => node ?? 'all' },
-      { title: 'STATE', cell: ({ state }) => state },
-      { title: 'OWNER', cell: ({ owner }) => (owner === null ? '-' : `${OWNER_KINDS[owner.kind]} ${owner.name}`) },
+      { title: 'STATE', cell: (item) => (item.kind === 'volume' ? item.state : '-') },
+      { title: 'OWNER', cell: describeOwner },
       { title: 'USED', cell: ({ sizeBytes }) => formatSize(sizeBytes), align: 'right' },
-      { title: 'VIRTUAL SIZE', cell: ({ virtualBytes }) => formatSize(virtualBytes), align: 'right', extra: 1 },
+      { title: 'IN SNAPSHOTS', cell: formatSnapshots, align: 'right', extra: 1 },
+      {
+        title: 'VIRTUAL SIZE',
+        cell: (item) => formatSize(item.kind === 'volume' ? item.virtualBytes : null),
+        align: 'right',
+        extra: 2,
+      },
     ],
-    volumes,
+    items,
     terminal,
   );
-  return `${volumes.length === 0 ? 'No volumes.\n' : rows}${isComplete ? '' : 'This list is incomplete because a node did not respond or has too many volumes to list.\n'}`;
+  return `${items.length === 0 ? 'No volumes.\n' : rows}${isComplete ? '' : 'This list is incomplete because a node did not respond or has too many volumes to list.\n'}`;
 };
 
-const readVolumesText = async (session: Session, { name }: { readonly name: string }): Promise<string> => {
-  const volumes = await (await session.connect()).request(PoolVolumesSchema, (api, callOptions) =>
+const formatUsage = (usage: readonly PoolUsage[], { terminal }: Session): string =>
+  formatTable<PoolUsage>(
+    [
+      { title: 'NODE', cell: ({ node }) => node ?? 'all' },
+      ...USAGE_PARTS.map(({ key, label }) => ({
+        title: label.toUpperCase(),
+        cell: ({ space }: PoolUsage) => (space === null ? 'unknown' : formatBytes(space[key])),
+        align: 'right' as const,
+      })),
+    ],
+    usage,
+    terminal,
+  );
+
+/** Each forecast requires a request, so only this many of the fullest nodes get one. */
+const MAX_FORECASTS = 10;
+
+/** Returns the split of the pool's space, when it will be full, and its volumes. */
+const readUsageText = async (session: Session, { name }: { readonly name: string }): Promise<string> => {
+  const client = await session.connect();
+  const content = await client.request(PoolVolumesSchema, (api, callOptions) =>
     api.pools.volumes.query({ name }, callOptions),
   );
-  return `\n${formatVolumes(volumes, session)}`;
+  const usage = sortFullestFirst(content.usage);
+  const forecasts: [string, string][] = [];
+  for (const { node, space } of usage) {
+    if (space === null || forecasts.length === MAX_FORECASTS) continue;
+    const history = await client.request(HistoryOutputSchema, (api, callOptions) =>
+      api.history.pool.query({ name, node: node ?? undefined, ...FORECAST_RANGE }, callOptions),
+    );
+    const label = node === null ? 'Forecast' : `Forecast for ${node}`;
+    forecasts.push([label, describeForecast(forecastFull(history, space.freeBytes))]);
+  }
+  const usageText = usage.length === 0 ? '' : `\n${formatUsage(usage, session)}`;
+  const forecastText = forecasts.length === 0 ? '' : `\n${formatKeyValues(forecasts)}`;
+  return `${usageText}${forecastText}\n${formatVolumes(content, session)}`;
 };
 
 const volumesCommand = defineQueryCommand('volumes')({
-  description: 'List the volumes in a storage pool and their owners.',
+  description: 'List the volumes and backup repositories in a storage pool, largest first.',
   examples: ['quorate pool volumes local', "quorate pool volumes local -o json | jq -r '.volumes[].name'"],
   argument: NAME_ARGUMENT,
   nameSchema: poolKind.namedSchema,
@@ -289,9 +339,9 @@ export const poolCommand = defineResourceCommand(poolKind, {
   list: { description: 'List storage pools with their free space and number of volumes on each node.' },
   show: {
     description:
-      'Show a storage pool, its volumes and their owners. For the volumes as JSON or YAML, use "quorate pool volumes".',
+      'Show a storage pool, what fills it, and when it will be full. For its contents as JSON or YAML, use "quorate pool volumes".',
     examples: ['quorate pool show local'],
-    readMoreText: readVolumesText,
+    readMoreText: readUsageText,
   },
   delete: {
     description:
@@ -306,6 +356,7 @@ export const poolCommand = defineResourceCommand(poolKind, {
     derived.list,
     derived.show,
     volumesCommand,
+    poolHistoryCommand,
     createCommand,
     setCommand,
     derived.label,

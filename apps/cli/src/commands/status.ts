@@ -1,20 +1,23 @@
-// Implements `quorate status`, which shows the cluster's health together with a summary of its nodes and VMs.
+// Implements `quorate status`, which shows whether the cluster and its VMs are safe, as the dashboard's overview does.
 
+import { HostLoadOutputSchema } from '@quorate/core/api/history';
 import { nodeKind } from '@quorate/core/api/nodes';
+import { SafetyReportSchema } from '@quorate/core/api/safety';
 import { ListVmsOutputSchema } from '@quorate/core/api/vms';
 import { toAppError } from '@quorate/core/errors/app-error';
+import { toSafetyVerdict } from '@quorate/core/safety/describe-safety';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
-import { formatClusterStatus } from '../view/status';
+import { formatSafety, formatVerdict } from '../view/safety';
+import { formatClusterStatus, formatHealthChecks } from '../view/status';
 import { formatKeyValues } from '../view/table';
 import { type CommandFactory, defineCommand, printResult } from './command';
 import { MAX_PAGE_SIZE } from './paging';
 import { watchByPolling } from './watch';
 
+type Unavailable = { readonly unavailable: string };
 /** The number of resources in each state, or the reason why they cannot be listed. */
-type Summary =
-  | { readonly total: number; readonly states: Readonly<Record<string, number>> }
-  | { readonly unavailable: string };
+type Summary = { readonly total: number; readonly states: Readonly<Record<string, number>> } | Unavailable;
 type Stateful = { readonly state: string };
 
 const listNodes = async (client: QuorateClient): Promise<readonly Stateful[]> => {
@@ -33,28 +36,38 @@ const listVms = async (client: QuorateClient, cursor?: string): Promise<readonly
   return nextCursor === null ? states : [...states, ...(await listVms(client, nextCursor))];
 };
 
-/**
- * Counts resources by state. A failed request is reported in the summary instead of thrown, because the cluster status
- * matters most when something is broken.
- */
-const summarize = async ({ signal }: Session, listing: Promise<readonly Stateful[]>): Promise<Summary> => {
-  try {
-    const resources = await listing;
-    const states: Record<string, number> = {};
-    for (const { state } of resources) states[state] = (states[state] ?? 0) + 1;
-    return { total: resources.length, states };
-  } catch (error) {
-    signal.throwIfAborted();
-    return { unavailable: toAppError(error).message };
-  }
+const summarize = (resources: readonly Stateful[]): Summary => {
+  const states: Record<string, number> = {};
+  for (const { state } of resources) states[state] = (states[state] ?? 0) + 1;
+  return { total: resources.length, states };
 };
 
-const readStatus = async (session: Session, client: QuorateClient) => {
+/** A failed request is reported instead of thrown, because the cluster status matters most when something is broken. */
+const readStatus = async ({ signal }: Session, client: QuorateClient) => {
   const cluster = await client.status();
-  const summarizeIfAvailable = (list: typeof listNodes): Promise<Summary> | Summary =>
-    cluster.quorum.hasQuorum ? summarize(session, list(client)) : { unavailable: 'the cluster has no quorum' };
-  const [nodes, vms] = await Promise.all([summarizeIfAvailable(listNodes), summarizeIfAvailable(listVms)]);
-  return { cluster, nodes, vms };
+  const toUnavailable = (error: unknown): Unavailable => {
+    signal.throwIfAborted();
+    return { unavailable: toAppError(error).message };
+  };
+  const readWithQuorum = async <Result>(read: () => Promise<Result>): Promise<Result | Unavailable> =>
+    cluster.quorum.hasQuorum ? read().catch(toUnavailable) : { unavailable: 'the cluster has no quorum' };
+  const [nodes, vms, safety, load] = await Promise.all([
+    readWithQuorum(() => listNodes(client).then(summarize)),
+    readWithQuorum(() => listVms(client).then(summarize)),
+    readWithQuorum(() =>
+      client.request(SafetyReportSchema, (api, callOptions) => api.safety.get.query({}, callOptions)),
+    ),
+    // Only callers with the member role get `replicas`, and they cannot see hosts.
+    cluster.replicas === undefined
+      ? readWithQuorum(() =>
+          client.request(HostLoadOutputSchema, (api, callOptions) =>
+            api.history.hostLoad.query(undefined, callOptions),
+          ),
+        )
+      : { hosts: [] },
+  ]);
+  const verdict = toSafetyVerdict(cluster, 'unavailable' in safety ? null : safety);
+  return { verdict, cluster, nodes, vms, safety, load };
 };
 
 const formatSummary = (summary: Summary): string => {
@@ -66,21 +79,30 @@ const formatSummary = (summary: Summary): string => {
 export const statusCommand: CommandFactory = (run) =>
   defineCommand(
     'status',
-    'Show the health of the cluster and a summary of its nodes and VMs. This command also works without a quorum.',
-    ['quorate status', 'quorate status --watch', 'quorate status -o json | jq .vms.states'],
+    'Show problems, the effect of a host failure, the load of the hosts and the VMs that lack a backup. This command also works without a quorum.',
+    ['quorate status', 'quorate status --watch', 'quorate status -o json | jq .safety.vms'],
   )
     .option('--watch', 'keep the output up to date until you press Ctrl-C')
     .action(
       run(async (session, { watch }: { readonly watch?: boolean }) => {
         const client = await session.connect();
         const read = () => readStatus(session, client);
-        const view = ({ cluster, nodes, vms }: Awaited<ReturnType<typeof read>>): string => {
+        const view = ({ verdict, cluster, nodes, vms, safety, load }: Awaited<ReturnType<typeof read>>): string => {
           const compute = formatKeyValues([
             // Only callers with the member role get `replicas`, and they cannot list nodes.
             ['Nodes', cluster.replicas === undefined ? formatSummary(nodes) : null],
             ['VMs', formatSummary(vms)],
+            ['Protection', 'unavailable' in safety ? formatSummary(safety) : null],
           ]);
-          return `${formatClusterStatus(cluster, session.terminal)}\n${compute}`;
+          const { terminal } = session;
+          const sections = [
+            formatVerdict(verdict, terminal),
+            formatHealthChecks(cluster.healthChecks, terminal),
+            compute,
+            ...('unavailable' in safety ? [] : formatSafety(safety, 'hosts' in load ? load.hosts : [], terminal)),
+            formatClusterStatus({ ...cluster, healthChecks: [] }, terminal),
+          ];
+          return sections.filter((section) => section !== '').join('\n');
         };
         if (watch) return watchByPolling(session, read, view);
         const status = await read();

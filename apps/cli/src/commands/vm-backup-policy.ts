@@ -215,8 +215,9 @@ export const vmBackupStatusCommand: CommandFactory = (run) =>
   )
     .option(...SELECTOR_OPTION)
     .addOption(
-      new Option('--without <what>', 'show only VMs that have no backup, or no active policy or schedule').choices([
+      new Option('--without <what>', 'show only VMs without a backup, a recent verified one, or a policy').choices([
         'backup',
+        'verified-backup',
         'policy',
       ]),
     )

@@ -96,9 +96,13 @@ const resolveNics = (
   return nics.map((nic, index) => (index === 0 && forwards !== undefined ? { ...nic, forwards } : nic));
 };
 
+/** Parses the value of `--data-disk`: a size and a pool, in this order, and `image=IMAGE` at any position. */
 const parseDataDisk = (text: string) => {
-  const [size = '', pool] = text.split(',');
-  return { size: toSize(parseSize('--data-disk', size)), pool };
+  const parts = text.split(',');
+  const image = parts.find((part) => part.startsWith('image='))?.slice('image='.length);
+  const [size = '', pool] = parts.filter((part) => !part.startsWith('image='));
+  const hasImageSize = image !== undefined && size === '';
+  return { size: hasImageSize ? undefined : toSize(parseSize('--data-disk', size)), pool, image };
 };
 
 type DiskAndPlacementOptions = {
@@ -136,7 +140,11 @@ export const vmCreateCommand: CommandFactory = (run) =>
       .option('--image <image>', 'catalog image such as debian/13, or an imported disk image (default: an empty disk)')
       .option('--iso <image>', 'ISO image to insert into the CD-ROM drive')
       .option('--disk <size>', 'size of the disk, such as 20G (the default depends on the image)')
-      .option('--data-disk <size[,pool]>', 'additional empty disk, such as 100G or 100G,nas; can be repeated', collect)
+      .option(
+        '--data-disk <size[,pool]>',
+        'additional disk, such as 100G or 100G,nas; add ,image=IMAGE to copy an image, whose size is the default; can be repeated',
+        collect,
+      )
       .option('--second-iso <image>', 'ISO image for the second CD drive, such as drivers for Windows'),
   )
     .option(

@@ -10,11 +10,13 @@ import { formatBytes } from '../view/format';
 import { formatSelected } from '../view/labels';
 import { formatVm, formatVms } from '../view/vms';
 import { type CommandFactory, confirm, defineCommand, parseWholeNumber, validateInput } from './command';
+import { vmHistoryCommand } from './history';
 import { SELECTOR_OPTION, type SelectorOptions } from './labels';
 import { type ListOptions, printPages, withPagingAndSearch } from './paging';
 import { vmExplainCommand } from './placement';
 import { defineResourceCommand } from './resource-commands';
 import { getResource } from './resource-requests';
+import { vmActivityCommand } from './vm-activity';
 import { vmBackupCommand } from './vm-backup';
 import { vmWaitCommand } from './vm-change';
 import { vmCloudInitCommand } from './vm-cloud-init';
@@ -171,6 +173,8 @@ export const vmCommand = defineResourceCommand(vmKind, {
     vmWaitCommand,
     consoleCommand,
     logsCommand,
+    vmActivityCommand,
+    vmHistoryCommand,
     resizeCommand,
     vmMigrateCommand,
     vmExplainCommand,

@@ -4,8 +4,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ClusterStatus, ClusterStatusSchema } from '@quorate/core/api/cluster';
 import { type AppError, toAppError } from '@quorate/core/errors/app-error';
-import { formatErrorText } from '../print-error';
 import type { Session } from '../session';
+import { sanitizeLine } from '../view/table';
 import { isRetryableQueryError } from './command';
 
 /** The polling interval for data that has no subscription. */
@@ -42,7 +42,7 @@ export const watchByPolling = async <T>(
       signal.throwIfAborted();
       const error = toAppError(thrown);
       if (!isRetryableQueryError(error)) throw error;
-      if (!isDisconnected && !isJson) terminal.err(`Connection lost. Reconnecting.\n${formatErrorText(error)}`);
+      if (!isDisconnected) createDisconnectReporter(session)(error);
       isDisconnected = true;
     }
     await sleep(POLL_MS, undefined, { signal }).catch(() => undefined);
@@ -78,8 +78,11 @@ export const watchStatus = async (
   }
 };
 
-/** Returns a callback that reports a lost connection on standard error. It prints nothing with JSON or YAML output. */
+/**
+ * Returns a callback that reports a lost connection on standard error. The report is not formatted as an error, because
+ * the command continues. It prints nothing with JSON or YAML output.
+ */
 export const createDisconnectReporter =
   ({ terminal, isJson }: Session) =>
   (error: AppError): void =>
-    terminal.err(isJson ? '' : `Connection lost. Reconnecting.\n${formatErrorText(error)}`);
+    terminal.err(isJson ? '' : `Connection lost. Reconnecting. Cause: ${sanitizeLine(error.message)}\n`);

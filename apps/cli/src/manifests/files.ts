@@ -5,14 +5,10 @@ import { readdir, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { AppError } from '@quorate/core/errors/app-error';
+import { MAX_MANIFEST_TEXT_BYTES, type ManifestFile } from '@quorate/core/manifests/parse';
 import type { Session } from '../session';
 import { formatBytes } from '../view/format';
 
-/** The text of a manifest file. `name` is the path to show in messages. */
-export type ManifestFile = { readonly name: string; readonly text: string };
-
-/** The limit for the text of all manifest files together. */
-export const MAX_INPUT_BYTES = 16 * 2 ** 20;
 const MAX_SECRET_BYTES = 2 ** 20;
 const STANDARD_INPUT = '-';
 const SECRET_VARIABLE_PREFIX = 'QUORATE_SECRET_';
@@ -30,10 +26,10 @@ export const readManifestFiles = async ({ terminal }: Session, paths: readonly s
   for (const name of new Map(names.map((name) => [path.resolve(name), name])).values()) {
     const file =
       name === STANDARD_INPUT
-        ? { name: '<stdin>', text: await terminal.readInput(MAX_INPUT_BYTES) }
-        : { name, text: await readText(name, MAX_INPUT_BYTES).catch(rejectUnreadable(name)) };
+        ? { name: '<stdin>', text: await terminal.readInput(MAX_MANIFEST_TEXT_BYTES) }
+        : { name, text: await readText(name, MAX_MANIFEST_TEXT_BYTES).catch(rejectUnreadable(name)) };
     totalBytes += Buffer.byteLength(file.text);
-    if (totalBytes > MAX_INPUT_BYTES) throw createTooLargeError(MAX_INPUT_BYTES);
+    if (totalBytes > MAX_MANIFEST_TEXT_BYTES) throw createTooLargeError(MAX_MANIFEST_TEXT_BYTES);
     files.push(file);
   }
   return files;

@@ -1,27 +1,12 @@
 // Reports all problems of a set of manifests in one error, each as "file:line:column: field message".
 
-import type { FieldPath } from '@quorate/core/api/manifests';
 import { AppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
+import type { Problem } from '@quorate/core/manifests/parse';
+import { formatFieldPath } from '@quorate/core/manifests/plan-review';
 import { describeIssue } from '@quorate/core/text/validation';
 import { count } from '../view/format';
-import { formatFieldPath } from '../view/manifests';
 import { sanitizeLine } from '../view/table';
-
-/** The position of a field. The line and the column start at 1. */
-export type Location = {
-  readonly file: string;
-  readonly line: number;
-  readonly column: number;
-  readonly path: FieldPath;
-};
-
-/** A problem has no location if it concerns a resource that is pruned. */
-export type Problem = Partial<Location> & {
-  readonly code: string;
-  readonly message: string;
-  readonly hint?: string | undefined;
-};
 
 type Summary = { readonly message: string; readonly hint: string };
 

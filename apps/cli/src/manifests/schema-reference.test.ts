@@ -22,6 +22,7 @@ it('lets an independent validator accept the example and reject mistakes in it',
   const countInvalid = (text: string) => loadAll(text).filter((document) => !validate(document)).length;
   const example = readFileSync(EXAMPLE, 'utf8');
   expect(countInvalid(example)).toBe(0);
+  expect(countInvalid(readFileSync(new URL('demo.yaml', EXAMPLE), 'utf8'))).toBe(0);
   expect(countInvalid(example.replace('memory:', 'memroy:'))).toBe(1);
   expect(countInvalid(example.replace('128MiB', 'plenty'))).toBe(1);
   expect(countInvalid(example.replace('port: 80', 'port: 80000'))).toBe(1);

@@ -176,7 +176,8 @@ describe('a watch', () => {
     await failover;
     expect(status).toBe(130);
     expect(err.match(/Connection lost/g)).toHaveLength(1);
-    expect(err).toContain('STOPPING');
+    expect(err).toMatch(/^Connection lost\. Reconnecting\. Cause: .*(stopping|shutting down)/);
+    expect(err).not.toMatch(/error STOPPING|to fix/);
   });
 
   it('exits immediately after an authentication error', async () => {

@@ -21,8 +21,8 @@ export type Impact = (typeof IMPACTS)[number];
  * impact.
  */
 const VERBS: Readonly<Record<Impact, string>> = {
-  'read-only': `actions active browse bundle changes check completion database deleted diff download events explain export export-password failover-safe find get hosts list logs members metrics
-    inventory plan reboot-safe report schema show simulate ssh-config status topology verify version volumes wait watch whoami`,
+  'read-only': `actions active activity browse bundle changes check completion database deleted diff download events explain export export-password failover-safe find get history hosts list logs members metrics
+    inventory plan reboot-safe report schema show simulate ssh-config status top topology verify version volumes wait watch whoami`,
   changes: `accept add adopt approve attach clone console copy cordon create enable enqueue fetch grant import label login logout mute password port-forward promote
     prune put recovery-codes rename resize resume retry run scan set set-rules ssh start test transfer trust uncordon undelete unlock unmute upload use`,
   interrupts: `abort cancel defrag demote deny detach disable drain migrate move pause rebalance reboot

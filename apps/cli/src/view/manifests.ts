@@ -1,6 +1,7 @@
 /** Formats the plan of `quorate apply`, `quorate diff` and `quorate delete`. */
 
-import type { FieldChange, FieldPath, PlannedResource } from '@quorate/core/api/manifests';
+import type { FieldChange, PlannedResource } from '@quorate/core/api/manifests';
+import { countActions, formatFieldPath, listVmsToRestart } from '@quorate/core/manifests/plan-review';
 import { colorize, type Terminal } from '../terminal';
 import { count } from './format';
 import { sanitizeLine } from './table';
@@ -8,34 +9,18 @@ import { sanitizeLine } from './table';
 type Colors = Pick<Terminal, 'hasColor'>;
 
 const ACTIONS = {
-  create: { symbol: '+', style: 'green', planned: 'to create', done: 'created' },
-  update: { symbol: '~', style: 'yellow', planned: 'to update', done: 'updated' },
-  replace: { symbol: '!', style: 'red', planned: 'to replace', done: 'replaced' },
-  delete: { symbol: '-', style: 'red', planned: 'to delete', done: 'deleted' },
-  none: { symbol: ' ', style: 'bold', planned: 'unchanged', done: 'unchanged' },
+  create: { symbol: '+', style: 'green' },
+  update: { symbol: '~', style: 'yellow' },
+  replace: { symbol: '!', style: 'red' },
+  delete: { symbol: '-', style: 'red' },
+  none: { symbol: ' ', style: 'bold' },
 } as const;
 
 /** Longer values are shown on separate lines, one above the other. */
 const MAX_INLINE_LENGTH = 60;
 
-/** Formats the path of a field, such as `spec.nics[0].network`. */
-export const formatFieldPath = (path: FieldPath): string =>
-  path.map((part, index) => (typeof part === 'number' ? `[${part}]` : `${index === 0 ? '' : '.'}${part}`)).join('');
-
 /** Names a resource, such as "VM web". */
 export const formatResource = ({ kind, name }: PlannedResource): string => `${kind} ${sanitizeLine(name)}`;
-
-/** Returns the past participle of an action, such as "created". */
-export const formatFinishedAction = (action: PlannedResource['action']): string => ACTIONS[action].done;
-
-/** Counts the resources by action, such as "2 to create, 1 unchanged" or "2 created, 1 unchanged". */
-export const countActions = (resources: readonly PlannedResource[], tense: 'planned' | 'done'): string =>
-  Object.entries(ACTIONS)
-    .flatMap(([action, words]) => {
-      const { length } = resources.filter((resource) => resource.action === action);
-      return length === 0 ? [] : [`${length} ${words[tense]}`];
-    })
-    .join(', ');
 
 /** Formats each resource that changes with its changed fields, followed by a summary. */
 export const formatPlan = (resources: readonly PlannedResource[], terminal: Colors): string => {
@@ -58,9 +43,7 @@ export const formatPlan = (resources: readonly PlannedResource[], terminal: Colo
 
 /** Lists the VMs that get some of their changes only after a restart. Returns an empty string if there are none. */
 export const formatRestartNotice = (resources: readonly PlannedResource[]): string => {
-  const names = resources
-    .filter(({ action, changes }) => action === 'update' && changes.some(({ needsRestart }) => needsRestart))
-    .map(({ name }) => sanitizeLine(name));
+  const names = listVmsToRestart(resources).map((name) => sanitizeLine(name));
   if (names.length === 0) return '';
   return `Some changes require a restart. Run "quorate vm reboot" for: ${names.join(', ')}\n`;
 };

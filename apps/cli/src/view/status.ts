@@ -38,13 +38,17 @@ export const formatClusterStatus = (status: ClusterStatus, terminal: DisplayOpti
       'joins in progress',
       status.joins.map((join) => `  ${formatJoinLine(join)}\n`),
     ),
-    formatSection(
-      'health checks',
-      status.healthChecks.map((check) => formatHealthCheck(check, terminal)),
-    ),
+    formatHealthChecks(status.healthChecks, terminal),
   ];
   return parts.filter((part) => part !== '').join('\n');
 };
+
+/** Formats the failing health checks with their fixes. Returns an empty string if there are none. */
+export const formatHealthChecks = (checks: readonly HealthCheck[], terminal: DisplayOptions): string =>
+  formatSection(
+    'health checks',
+    checks.map((check) => formatHealthCheck(check, terminal)),
+  );
 
 const formatSection = (title: string, lines: readonly string[]): string =>
   lines.length === 0 ? '' : `${title}\n${lines.join('')}`;

@@ -1,0 +1,55 @@
+// Implements `quorate vm activity`.
+
+import { type VmActivity, type VmActivityItem, VmActivitySchema } from '@quorate/core/api/vm-activity';
+import { formatTime } from '@quorate/core/text/format';
+import { formatTable } from '../view/table';
+import { type CommandFactory, defineCommand } from './command';
+import { type ListOptions, printPages, withPaging } from './paging';
+
+const formatDetail = ({ changes, detail, error }: VmActivityItem): string =>
+  [...changes.map(({ field, before, after }) => `${field}: ${before ?? 'none'} -> ${after ?? 'none'}`), detail, error]
+    .filter(Boolean)
+    .join('; ');
+
+const formatActivity = ({ items, nextCursor, isIncomplete }: VmActivity): string => {
+  const table = formatTable<VmActivityItem>(
+    [
+      { title: 'TIME', cell: ({ at }) => formatTime(at) },
+      { title: 'USER', cell: ({ user }) => user ?? '-' },
+      { title: 'ACTIVITY', cell: ({ summary }) => summary },
+      { title: 'JOB', cell: ({ job }) => (job === null ? '-' : (job.phase ?? 'expired')) },
+      { title: 'DETAIL', cell: formatDetail },
+    ],
+    items,
+  );
+  return [
+    items.length === 0 ? 'No activity found.\n' : table,
+    isIncomplete ? '\nSome items may be missing, because the logs are still being indexed.\n' : '',
+    nextCursor === null ? '' : `\nTo show older items, add --cursor ${nextCursor}\n`,
+  ].join('');
+};
+
+/** The `quorate vm activity` command. */
+export const vmActivityCommand: CommandFactory = (run) =>
+  withPaging(defineCommand('activity', "List who changed a VM and how, with the VM's jobs and events, newest first."))
+    .argument('<name>', 'name of the VM')
+    .option('--requests', 'show only what users have requested')
+    .addHelpText('after', '\nExamples:\n  quorate vm activity web1\n  quorate vm activity web1 --requests --all')
+    .action(
+      run(async (session, options: ListOptions & { readonly requests?: boolean }, [name = '']) => {
+        const client = await session.connect();
+        const only = options.requests ? 'requests' : undefined;
+        return printPages(session, options, {
+          read: (page) =>
+            client.request(VmActivitySchema, (api, callOptions) =>
+              api.vms.activity.query({ ...page, name, only }, callOptions),
+            ),
+          merge: (previous, next) => ({
+            ...next,
+            items: [...previous.items, ...next.items],
+            isIncomplete: previous.isIncomplete || next.isIncomplete,
+          }),
+          view: formatActivity,
+        });
+      }),
+    );

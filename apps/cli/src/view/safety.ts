@@ -1,0 +1,76 @@
+// Formats the safety report for `quorate status`.
+
+import type { HostLoadOutput } from '@quorate/core/api/history';
+import type { HostFailure, SafetyReport, StrandedVm } from '@quorate/core/api/safety';
+import {
+  BACKUP_GAPS,
+  DOWN_REASONS,
+  listFailureEffects,
+  type SafetyVerdict,
+  toHostUsage,
+} from '@quorate/core/safety/describe-safety';
+import { colorize } from '../terminal';
+import { type Column, type DisplayOptions, formatTable, sanitizeLine } from './table';
+
+const MAX_HOSTS = 20;
+const MAX_VMS = 10;
+const VERDICT_STYLES = { critical: 'red', warning: 'yellow', unknown: 'yellow', empty: 'bold', ok: 'bold' } as const;
+
+/** Formats the headline, and each detail on its own line. */
+export const formatVerdict = ({ level, headline, details }: SafetyVerdict, terminal: DisplayOptions): string =>
+  `${[colorize(terminal, VERDICT_STYLES[level], headline), ...details].join('\n')}\n`;
+
+/** Returns three sections, which may be empty: the hosts, the VMs that would stay down and the VMs without a backup. */
+export const formatSafety = (
+  { vms, hosts, backupGaps, setup }: SafetyReport,
+  loads: HostLoadOutput['hosts'],
+  terminal: DisplayOptions,
+): string[] => {
+  const getUsage = ({ name, isDown }: HostFailure) =>
+    toHostUsage(isDown ? undefined : loads.find((load) => load.name === name)?.metrics);
+  const columns: Column<HostFailure>[] = [
+    { title: 'HOST', cell: ({ name, isDown }) => (isDown ? `${name} (down)` : name) },
+    { title: 'CPU', align: 'right', cell: (host) => formatPercent(getUsage(host).cpuPercent) },
+    { title: 'MEMORY', align: 'right', cell: (host) => formatPercent(getUsage(host).memoryPercent) },
+    {
+      title: 'IF IT FAILS',
+      cell: (host) =>
+        listFailureEffects(host)
+          .map(({ text }) => text)
+          .join('. '),
+    },
+  ];
+  const hostTable = hosts.length === 0 ? '' : formatTable(columns, hosts.slice(0, MAX_HOSTS), terminal);
+  const stranded = hosts.flatMap(({ name: host, staysDown }) =>
+    staysDown.map(
+      (vm) =>
+        `${vm.name} on ${host}: ${sanitizeLine(vm.detail ?? DOWN_REASONS[vm.reason])}\n    to fix: ${getFix(vm, setup?.hasSharedPool === true)}`,
+    ),
+  );
+  const unprotected = backupGaps.map(({ name, gap }) => `${name}: ${gap && BACKUP_GAPS[gap]}`);
+  const backupFix = '  to fix: quorate vm backup create NAME, or quorate vm backup policy create\n';
+  return [
+    hostTable + (hosts.length > MAX_HOSTS ? `and ${hosts.length - MAX_HOSTS} more hosts (see -o json)\n` : ''),
+    formatList('VMs that stay down if their host fails', stranded, vms.withoutFailover),
+    formatList('VMs without a recent verified backup', unprotected, vms.withoutBackup) +
+      (unprotected.length > 0 ? backupFix : ''),
+  ];
+};
+
+const formatPercent = (percent: number | null): string => (percent === null ? 'unknown' : `${Math.round(percent)}%`);
+
+const formatList = (title: string, entries: readonly string[], total: number): string => {
+  if (entries.length === 0) return '';
+  const listed = entries.slice(0, MAX_VMS);
+  const more = total > listed.length ? [`and ${total - listed.length} more`] : [];
+  return `${title}\n${[...listed, ...more].map((entry) => `  ${entry}\n`).join('')}`;
+};
+
+const getFix = ({ name, reason }: StrandedVm, hasSharedPool: boolean): string => {
+  if (reason === 'no-quorum') return 'add a replica, or repair the voters that are down';
+  if (reason === 'no-target') return `add a node, or check quorate vm explain ${name}`;
+  const enableHa = `stop the VM and run quorate vm set ${name} --ha`;
+  if (reason === 'ha-disabled') return enableHa;
+  const migrate = `quorate vm migrate ${name} --pool POOL, then ${enableHa}`;
+  return hasSharedPool ? migrate : `quorate pool create --shared, then ${migrate}`;
+};
