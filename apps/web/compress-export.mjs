@@ -4,7 +4,7 @@
  * itself.
  */
 import { createHash } from 'node:crypto';
-import { readdir, readFile, writeFile } from 'node:fs/promises';
+import { copyFile, readdir, readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { brotliCompress, constants, gzip } from 'node:zlib';
@@ -13,10 +13,10 @@ const TEXT_FILE = /\.(html|js|css|svg|txt|json)$/;
 /** For smaller files, the extra headers outweigh the savings. */
 const MIN_COMPRESSED_BYTES = 512;
 /**
- * The files that the service worker caches: pages, scripts and styles. The Next.js router's data files are excluded,
- * because the dashboard never requests them.
+ * The files that the service worker caches: pages, scripts, styles and fonts. The Next.js router's data files are
+ * excluded, because the dashboard never requests them.
  */
-const CACHED_FILE = /^(?!404|_not-found|docs)[^/]*\.html$|^_next\/static\/.*\.(js|css)$|^[^/]*\.(js|svg)$/;
+const CACHED_FILE = /^(?!404|_not-found|docs)[^/]*\.html$|^_next\/static\/.*\.(js|css|woff2)$|^[^/]*\.(js|svg)$/;
 const out = path.join(import.meta.dirname, 'out');
 
 /** This script must run first, because it determines the base path for the other scripts. */
@@ -24,12 +24,16 @@ const FIRST_SCRIPT = '<script src="/early.js"></script>';
 
 // The documentation is not compressed. It is rarely read, and its two extra copies would be a tenth of the release
 // package.
-const names = (await readdir(out, { recursive: true }))
-  .filter((name) => TEXT_FILE.test(name) && !/^docs[./]/.test(name))
-  .sort();
+const names = (await readdir(out, { recursive: true })).filter((name) => !/^docs[./]/.test(name)).sort();
 await Promise.all(names.filter((name) => /^(?!404|_not-found)[^/]*\.html$/.test(name)).map(makeRelative));
 await writeServiceWorker(names.filter((name) => CACHED_FILE.test(name) && name !== 'sw.js'));
-await Promise.all(names.map(compress));
+await Promise.all(names.filter((name) => TEXT_FILE.test(name)).map(compress));
+// The SIL Open Font License must be distributed with the fonts.
+for (const font of ['inter', 'jetbrains-mono'])
+  await copyFile(
+    new URL(import.meta.resolve(`@fontsource-variable/${font}/LICENSE`)),
+    path.join(out, `LICENSE-${font}.txt`),
+  );
 
 /**
  * Makes the asset URLs of a page relative and moves `early.js` to the top. All pages are in one directory, so they then

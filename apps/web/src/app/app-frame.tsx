@@ -10,41 +10,46 @@ import { type CurrentUser, type PageContext, PageContextProvider } from '../comp
 import { RequestWarningsBanner } from '../components/request-warnings-banner';
 import { SuspendedBanner } from '../components/suspended-banner';
 import { UnconfirmedChangesBanner } from '../components/unconfirmed-changes-banner';
-import { capitalize } from '../lib/format';
 import { getReadBlockedReason, getWriteBlockedReason, isStaleStatus } from '../lib/live/freshness';
 import { useLive } from '../lib/live/live-context';
 import { useProject, useRoles } from '../lib/project-context';
 import { useCurrentUser } from '../lib/session/session-context';
 import { useDocumentTitle } from '../lib/use-document-title';
+import { ViewName } from '../ui/panel';
 import { ClusterFailure } from './shell/cluster-failure';
+import { toDocumentTitle } from './shell/document-title';
+import { PageHeader, useCurrentView } from './shell/page-header';
 import { PageSkeleton } from './shell/page-skeleton';
 import { QuorumBanner, ReadOnlyBanner, RestoreBanner, SlowBanner, StaleBanner } from './shell/status-banner';
 import { useFault } from './shell/use-fault';
 
 type AppFrameProps = {
-  /** The page's heading and the title of the browser tab. */
+  /** The title of the browser tab. It is also the heading, unless the page is one of several tabs. */
   readonly title: string;
-  /** One sentence below the heading that explains the page's purpose. */
+  /** One sentence next to the heading that explains the page's purpose. */
   readonly description?: string;
   /** Renders page-level buttons next to the heading. */
   readonly actions?: (page: PageContext) => ReactNode;
   /** Set this if the page renders its own `h1`. */
   readonly ownHeading?: boolean;
+  /** Set this for a page below a list, such as one pool. It shows `title` and a link to the list, and no tabs. */
+  readonly isDetail?: boolean;
   readonly children: (page: PageContext) => ReactNode;
 };
 
 /**
- * The common frame of a page: the heading, the status banners, and a placeholder until the first cluster status
+ * The common frame of a page: the heading, the status messages, and a placeholder until the first cluster status
  * arrives. It passes the live status and the user's permissions to its children. See apps/web/README.md.
  */
-export const AppFrame = ({ title, description, actions, ownHeading = false, children }: AppFrameProps) => {
+export const AppFrame = ({ title, description, actions, ownHeading, isDetail = false, children }: AppFrameProps) => {
+  const view = useCurrentView()?.view;
   const { status, failure, connection, retry } = useLive();
   const currentUser = useCurrentUser();
   const roles = useRoles();
   const pageProject = useProject();
   const nowMs = useNow();
   const fault = useFault();
-  useDocumentTitle(status ? `${title} · ${capitalize(status.quorum.summary)} · Quorate` : `${title} · Quorate`);
+  useDocumentTitle(toDocumentTitle(title, status?.quorum));
   if (!status) return failure ? <ClusterFailure failure={failure} onRetry={retry} /> : <PageSkeleton title={title} />;
   const isStale = isStaleStatus({ status, connection, nowMs });
   const writeBlockedReason = getWriteBlockedReason(status);
@@ -70,15 +75,11 @@ export const AppFrame = ({ title, description, actions, ownHeading = false, chil
       <UnconfirmedChangesBanner />
       <RequestWarningsBanner />
       {!ownHeading && (
-        <div className="flex flex-wrap items-end gap-x-4 gap-y-2">
-          <div className="flex min-w-0 grow flex-col gap-0.5">
-            <h1 className="text-2xl leading-tight font-semibold tracking-tight text-balance">{title}</h1>
-            {description && <p className="max-w-prose text-soft">{description}</p>}
-          </div>
-          {actions && <div className="flex flex-wrap items-center gap-2">{actions(page)}</div>}
-        </div>
+        <PageHeader title={title} description={description} isDetail={isDetail} actions={actions?.(page)} />
       )}
-      <div className={`flex min-w-0 flex-col gap-4 ${isStale ? 'grayscale' : ''}`}>{children(page)}</div>
+      <div className={`flex min-w-0 flex-col gap-4 ${isStale ? 'grayscale' : ''}`}>
+        <ViewName value={ownHeading || isDetail ? null : (view?.label ?? null)}>{children(page)}</ViewName>
+      </div>
     </PageContextProvider>
   );
 };

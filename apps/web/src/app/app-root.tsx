@@ -63,6 +63,9 @@ const LiveCluster = ({ children }: { readonly children: ReactNode }) => (
   </LiveProvider>
 );
 
+/** The pages that a member can use without belonging to a project. */
+const PERSONAL_PATHS = ['/access', '/account', '/downloads'];
+
 /** Shows the user's version of a page, or explains to a member why the page is not available. */
 const CurrentPage = ({ path }: { readonly path: string }) => {
   const { role, projectRoles = {} } = useRoles();
@@ -77,7 +80,7 @@ const CurrentPage = ({ path }: { readonly path: string }) => {
         )}
       </AppFrame>
     );
-  if (role === 'member' && route.group !== 'Personal' && Object.keys(projectRoles).length === 0)
+  if (role === 'member' && !PERSONAL_PATHS.includes(path) && Object.keys(projectRoles).length === 0)
     return (
       <AppFrame title={route.label}>
         {() => (

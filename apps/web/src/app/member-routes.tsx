@@ -33,11 +33,14 @@ export const MemberTasksRoute = () => (
 );
 
 /** The events of the member's projects. */
-export const MemberEventsRoute = () => (
-  <AppFrame title="Events" description="Recent changes in all of your projects.">
-    {() => <EventLogPanel />}
-  </AppFrame>
-);
+export const MemberEventsRoute = () => {
+  const project = useProject();
+  return (
+    <AppFrame title="Events" description="Recent changes in your projects.">
+      {() => <EventLogPanel key={project} />}
+    </AppFrame>
+  );
+};
 
 /** The member's own API tokens. */
 export const MemberTokensRoute = () => (

@@ -1,20 +1,21 @@
 'use client';
 
-import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { Plus } from 'lucide-react';
 import { type ReactNode, Suspense, useState } from 'react';
 import type { PageContext } from '../components/page-context';
+import { PageLink } from '../components/page-link';
 import { EventsPanel } from '../features/events/events-panel';
 import { addReplicaDialog } from '../features/join-tokens/token-dialogs';
-import { OverviewPanels } from '../features/overview/overview-panels';
+import { HealthChecksPanel } from '../features/overview/health-checks-panel';
+import { SafetyVerdictBanner } from '../features/overview/safety-verdict';
+import { TolerancePanel } from '../features/overview/tolerance-panel';
 import { createLazyComponent, type LazyComponent, useDeferredRender, usePreload } from '../lib/lazy-component';
+import { navigate } from '../lib/navigate';
 import { Button } from '../ui/button';
 import { Skeleton } from '../ui/skeleton';
 import { AppFrame } from './app-frame';
 
-const computeSummary = createLazyComponent(() =>
-  import('../features/vms/compute-summary').then((file) => file.ComputeSummary),
-);
+const safety = createLazyComponent(() => import('./overview-safety').then((file) => file.OverviewSafety));
 const jobsSummary = createLazyComponent(() => import('../features/jobs/jobs-summary').then((file) => file.JobsSummary));
 const backupsSummary = createLazyComponent(() =>
   import('../features/backups/backups-summary').then((file) => file.BackupsSummary),
@@ -23,10 +24,7 @@ const memberSummary = createLazyComponent(() =>
   import('../features/replicas/replica-summary').then((file) => file.ReplicaSummary),
 );
 const sections = createLazyComponent(() => import('./overview-sections').then((file) => file.OverviewSections));
-const firstSteps = createLazyComponent(() =>
-  import('../features/join/first-steps-panel').then((file) => file.FirstStepsPanel),
-);
-const lazyPanels = [computeSummary, jobsSummary, backupsSummary, memberSummary, sections, firstSteps] as const;
+const lazyPanels = [safety, jobsSummary, backupsSummary, memberSummary, sections] as const;
 
 /** The combined loader of the overview's lazily loaded panels. */
 export const deferredOverviewPanels: Pick<LazyComponent<never>, 'preload' | 'isLoaded'> = {
@@ -36,12 +34,26 @@ export const deferredOverviewPanels: Pick<LazyComponent<never>, 'preload' | 'isL
   isLoaded: () => lazyPanels.every(({ isLoaded }) => isLoaded()),
 };
 
-/** The Overview page, which summarizes the state of the entire cluster. */
+/** The Overview page: problems first, then the protection of the VMs, and then the control plane. */
 export const OverviewRoute = () => (
-  <AppFrame title="Overview" ownHeading>
+  <AppFrame
+    title="Overview"
+    actions={({ disabledReasonFor }) => (
+      <Button
+        variant="primary"
+        icon={Plus}
+        disabledReason={disabledReasonFor('developer')}
+        onClick={() => navigate('/vms?new=1')}
+      >
+        Create VM
+      </Button>
+    )}
+  >
     {(page) => <Overview {...page} />}
   </AppFrame>
 );
+
+const SMALL_LINK_CLASSES = 'py-1 text-xs text-soft underline decoration-field underline-offset-4 hover:text-ink';
 
 /** The "Add replica" dialog is mounted here, because it must outlive the panel that opened it. */
 const Overview = ({ status, isStale, disabledReasonFor }: PageContext) => {
@@ -49,38 +61,37 @@ const Overview = ({ status, isStale, disabledReasonFor }: PageContext) => {
   usePreload(addReplicaDialog);
   const isShown = useDeferredRender(deferredOverviewPanels);
   const disabledReason = disabledReasonFor('admission');
-  const isSingle = isSingleReplica(status);
-  const addButton = (
-    <Button variant="primary" icon={Plus} disabledReason={disabledReason} onClick={() => setIsAdding(true)}>
-      Add replica
-    </Button>
+  const replicaActions = (
+    <>
+      <PageLink href="/replicas" className={SMALL_LINK_CLASSES}>
+        Manage
+      </PageLink>
+      <PageLink href="/join" className={SMALL_LINK_CLASSES}>
+        Guided join
+      </PageLink>
+      <Button size="small" icon={Plus} disabledReason={disabledReason} onClick={() => setIsAdding(true)}>
+        Add replica
+      </Button>
+    </>
   );
   return (
     <>
-      <OverviewPanels
-        status={status}
-        isStale={isStale}
-        compute={
-          <Deferred isShown={isShown} size="h-26">
-            <computeSummary.Component />
-          </Deferred>
-        }
-      />
-      {isSingle && (
-        <Deferred isShown size="h-64">
-          <firstSteps.Component action={addButton} />
-        </Deferred>
-      )}
+      <SafetyVerdictBanner />
+      <HealthChecksPanel healthChecks={status.healthChecks} />
+      <Deferred isShown={isShown} size="h-88">
+        <safety.Component />
+      </Deferred>
       <div className="grid grid-cols-1 items-start gap-4 xl:grid-cols-12">
         <div className="flex min-w-0 flex-col gap-4 xl:col-span-8">
+          <TolerancePanel status={status} isStale={isStale} />
           <Deferred isShown={isShown} size="h-40">
-            <memberSummary.Component status={status} actions={isSingle ? null : addButton} />
-          </Deferred>
-          <Deferred isShown={isShown} size="h-19">
-            <jobsSummary.Component />
+            <memberSummary.Component status={status} actions={replicaActions} />
           </Deferred>
           <Deferred isShown={isShown} size="h-19">
             <backupsSummary.Component replicaCount={status.members.length} />
+          </Deferred>
+          <Deferred isShown={isShown} size="h-19">
+            <jobsSummary.Component />
           </Deferred>
         </div>
         <div className="min-w-0 xl:col-span-4">
@@ -93,7 +104,7 @@ const Overview = ({ status, isStale, disabledReasonFor }: PageContext) => {
       {isAdding && (
         <addReplicaDialog.Component
           status={status}
-          defaultUses={isSingle ? 2 : 1}
+          defaultUses={status.members.length === 1 && status.joins.length === 0 ? 2 : 1}
           disabledReason={disabledReason}
           onClose={() => setIsAdding(false)}
         />
@@ -101,8 +112,6 @@ const Overview = ({ status, isStale, disabledReasonFor }: PageContext) => {
     </>
   );
 };
-
-const isSingleReplica = (status: ClusterStatus): boolean => status.members.length === 1 && status.joins.length === 0;
 
 type DeferredProps = {
   readonly isShown: boolean;

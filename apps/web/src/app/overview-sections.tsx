@@ -7,7 +7,6 @@ import { usePageContext } from '../components/page-context';
 import { JoinsPanel } from '../features/join/joins-panel';
 import { TopologyPanel } from '../features/overview/topology-panel';
 import { createLazyComponent } from '../lib/lazy-component';
-import { NARROW_SCREEN, useMediaQuery } from '../lib/use-media-query';
 import { useQueryParams } from '../lib/use-query-params';
 import { Button } from '../ui/button';
 import { Skeleton } from '../ui/skeleton';
@@ -26,7 +25,6 @@ const metricsPanel = createLazyComponent(() =>
 export const OverviewSections = () => {
   const { status, disabledReasonFor } = usePageContext();
   const [query, updateQuery] = useQueryParams();
-  const isNarrow = useMediaQuery(NARROW_SCREEN);
   usePreloadDialogs(tokensPanel, metricsPanel);
   const sections = [
     { name: 'metrics', label: 'Metrics', content: <metricsPanel.Component status={status} /> },
@@ -44,7 +42,7 @@ export const OverviewSections = () => {
             content: <JoinsPanel joins={status.joins} />,
           },
         ]),
-    ...(isNarrow ? [{ name: 'topology', label: 'Topology', content: <TopologyPanel status={status} /> }] : []),
+    { name: 'topology', label: 'Topology', content: <TopologyPanel status={status} /> },
   ];
   const openSection = sections.find(({ name }) => name === query.get('show'));
   const container = useRef<HTMLDivElement>(null);

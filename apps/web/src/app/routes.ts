@@ -2,7 +2,8 @@
 
 import type { Role } from '@quorate/core/access/role';
 /**
- * The table of all pages. The overview's code is part of the main bundle. The other pages are preloaded after the first
+ * The table of all pages. `navigation.ts` arranges them in entries and tabs.
+ * The overview's code is part of the main bundle. The other pages are preloaded after the first
  * render, so that they stay available if the replica fails.
  */
 import {
@@ -14,7 +15,9 @@ import {
   Boxes,
   Braces,
   Disc,
+  Download,
   File,
+  FileDiff,
   FolderKanban,
   Gauge,
   HardDrive,
@@ -34,21 +37,10 @@ import {
 import { createEagerComponent, createLazyComponent, type LazyComponent } from '../lib/lazy-component';
 import { OverviewRoute } from './overview-route';
 
-/** The sections of the navigation, from top to bottom. */
-export const ROUTE_GROUPS = [
-  'Compute',
-  'Cluster',
-  'Jobs and data',
-  'Monitoring',
-  'Administration',
-  'Personal',
-] as const;
 export type Route = {
   readonly path: string;
   readonly label: string;
   readonly icon: LucideIcon;
-  /** The section of the navigation. A page without a section is listed above all sections. */
-  readonly group: (typeof ROUTE_GROUPS)[number] | null;
   /** The second key of the page's keyboard shortcut, which starts with "g". */
   readonly key: string;
   /** The page's documentation, as a path below `/docs/`. */
@@ -61,7 +53,6 @@ export const routes: readonly Route[] = [
     path: '/',
     label: 'Overview',
     icon: Gauge,
-    group: null,
     key: 'o',
     help: 'guides/monitoring',
     page: createEagerComponent(OverviewRoute),
@@ -70,16 +61,22 @@ export const routes: readonly Route[] = [
     path: '/vms',
     label: 'VMs',
     icon: Monitor,
-    group: 'Compute',
     key: 'v',
     help: 'guides/virtual-machines',
     page: createLazyComponent(() => import('./vms/vms-route').then((file) => file.VmsRoute)),
   },
   {
+    path: '/apply',
+    label: 'Apply manifest',
+    icon: FileDiff,
+    key: 'n',
+    help: 'guides/manifests',
+    page: createLazyComponent(() => import('./apply/apply-route').then((file) => file.ApplyRoute)),
+  },
+  {
     path: '/images',
     label: 'Images',
     icon: Disc,
-    group: 'Compute',
     key: 'i',
     help: 'guides/storage-and-images',
     page: createLazyComponent(() => import('./images/images-route').then((file) => file.ImagesRoute)),
@@ -88,25 +85,22 @@ export const routes: readonly Route[] = [
     path: '/projects',
     label: 'Projects',
     icon: FolderKanban,
-    group: 'Compute',
     key: 'q',
     help: 'guides/projects',
     page: createLazyComponent(() => import('./projects/projects-route').then((file) => file.ProjectsRoute)),
   },
   {
-    path: '/nodes',
-    label: 'Nodes',
+    path: '/hosts',
+    label: 'Hosts',
     icon: Server,
-    group: 'Compute',
-    key: 'n',
+    key: 'h',
     help: 'guides/nodes',
-    page: createLazyComponent(() => import('./nodes/nodes-route').then((file) => file.NodesRoute)),
+    page: createLazyComponent(() => import('./hosts/hosts-route').then((file) => file.HostsRoute)),
   },
   {
     path: '/storage',
     label: 'Storage',
     icon: HardDrive,
-    group: 'Compute',
     key: 'p',
     help: 'guides/storage-and-images',
     page: createLazyComponent(() => import('./storage/storage-route').then((file) => file.StorageRoute)),
@@ -115,7 +109,6 @@ export const routes: readonly Route[] = [
     path: '/networks',
     label: 'Networks',
     icon: Network,
-    group: 'Compute',
     key: 'x',
     help: 'guides/vm-networking',
     page: createLazyComponent(() => import('./networks/networks-route').then((file) => file.NetworksRoute)),
@@ -124,7 +117,6 @@ export const routes: readonly Route[] = [
     path: '/vm-backups',
     label: 'VM backups',
     icon: ArchiveRestore,
-    group: 'Compute',
     key: 'u',
     help: 'guides/vm-backups',
     page: createLazyComponent(() => import('./vm-backups/vm-backups-route').then((file) => file.VmBackupsRoute)),
@@ -133,7 +125,6 @@ export const routes: readonly Route[] = [
     path: '/replicas',
     label: 'Replicas',
     icon: Boxes,
-    group: 'Cluster',
     key: 'm',
     help: 'guides/replace-a-replica',
     page: createLazyComponent(() => import('./replicas/replicas-route').then((file) => file.ReplicasRoute)),
@@ -142,7 +133,6 @@ export const routes: readonly Route[] = [
     path: '/join',
     label: 'Add replica',
     icon: PlugZap,
-    group: 'Cluster',
     key: 'j',
     help: 'getting-started/add-replicas',
     page: createLazyComponent(() => import('./join/join-route').then((file) => file.JoinRoute)),
@@ -151,7 +141,6 @@ export const routes: readonly Route[] = [
     path: '/backups',
     label: 'Cluster backups',
     icon: Archive,
-    group: 'Cluster',
     key: 'b',
     help: 'guides/cluster-backups',
     page: createLazyComponent(() => import('./backups/backups-route').then((file) => file.BackupsRoute)),
@@ -160,7 +149,6 @@ export const routes: readonly Route[] = [
     path: '/recovery',
     label: 'Disaster recovery',
     icon: LifeBuoy,
-    group: 'Cluster',
     key: 'r',
     help: 'troubleshooting/lost-quorum',
     page: createLazyComponent(() => import('./recovery/recovery-route').then((file) => file.RecoveryRoute)),
@@ -169,7 +157,6 @@ export const routes: readonly Route[] = [
     path: '/certificates',
     label: 'Certificates',
     icon: BadgeCheck,
-    group: 'Cluster',
     key: 'c',
     help: 'guides/tls-certificates',
     page: createLazyComponent(() => import('./certificates/certificates-route').then((file) => file.CertificatesRoute)),
@@ -178,7 +165,6 @@ export const routes: readonly Route[] = [
     path: '/simulator',
     label: 'Failure simulator',
     icon: SlidersHorizontal,
-    group: 'Cluster',
     key: 's',
     help: 'getting-started/requirements#number-of-replicas',
     page: createLazyComponent(() => import('./simulator/simulator-route').then((file) => file.SimulatorRoute)),
@@ -187,7 +173,6 @@ export const routes: readonly Route[] = [
     path: '/jobs',
     label: 'Jobs',
     icon: ListTodo,
-    group: 'Jobs and data',
     key: 'w',
     help: 'guides/jobs',
     page: createLazyComponent(() => import('./jobs/jobs-route').then((file) => file.JobsRoute)),
@@ -196,7 +181,6 @@ export const routes: readonly Route[] = [
     path: '/keys',
     label: 'Key-value store',
     icon: Braces,
-    group: 'Jobs and data',
     key: 'k',
     help: 'guides/key-value-store',
     page: createLazyComponent(() => import('./keys/keys-route').then((file) => file.KeysRoute)),
@@ -205,7 +189,6 @@ export const routes: readonly Route[] = [
     path: '/files',
     label: 'Files',
     icon: File,
-    group: 'Jobs and data',
     key: 'f',
     help: 'guides/replicated-files',
     page: createLazyComponent(() => import('./files/files-route').then((file) => file.FilesRoute)),
@@ -214,7 +197,6 @@ export const routes: readonly Route[] = [
     path: '/alerts',
     label: 'Alerts',
     icon: Bell,
-    group: 'Monitoring',
     key: 'l',
     help: 'guides/alerts',
     page: createLazyComponent(() => import('./alerts/alerts-route').then((file) => file.AlertsRoute)),
@@ -223,7 +205,6 @@ export const routes: readonly Route[] = [
     path: '/events',
     label: 'Events',
     icon: History,
-    group: 'Monitoring',
     key: 'e',
     help: 'guides/monitoring',
     page: createLazyComponent(() => import('./events/events-route').then((file) => file.EventsRoute)),
@@ -232,7 +213,6 @@ export const routes: readonly Route[] = [
     path: '/diagnostics',
     label: 'Diagnostics',
     icon: Activity,
-    group: 'Monitoring',
     key: 'd',
     help: 'guides/logs-and-diagnostics',
     page: createLazyComponent(() => import('./diagnostics/diagnostics-route').then((file) => file.DiagnosticsRoute)),
@@ -241,7 +221,6 @@ export const routes: readonly Route[] = [
     path: '/access',
     label: 'Access control',
     icon: Users,
-    group: 'Administration',
     key: 'a',
     help: 'guides/authentication',
     page: createLazyComponent(() => import('./access/access-route').then((file) => file.AccessRoute)),
@@ -250,16 +229,22 @@ export const routes: readonly Route[] = [
     path: '/settings',
     label: 'Settings',
     icon: Settings,
-    group: 'Administration',
     key: 't',
     help: 'guides/configuration',
     page: createLazyComponent(() => import('./settings/settings-route').then((file) => file.SettingsRoute)),
   },
   {
+    path: '/downloads',
+    label: 'Downloads',
+    icon: Download,
+    key: 'z',
+    help: 'guides/api-and-automation#use-the-cli-in-scripts',
+    page: createLazyComponent(() => import('./downloads/downloads-route').then((file) => file.DownloadsRoute)),
+  },
+  {
     path: '/account',
     label: 'Account',
     icon: UserCog,
-    group: 'Administration',
     key: 'y',
     help: 'guides/authentication',
     page: createLazyComponent(() => import('./account/account-route').then((file) => file.AccountRoute)),
@@ -275,22 +260,22 @@ const MEMBER_PAGES: Readonly<Record<string, Partial<Route>>> = {
     page: createLazyComponent(async () => (await loadMemberRoutes()).MemberOverviewRoute),
   },
   '/vms': {},
+  '/apply': {},
   '/images': {},
   '/networks': {},
   '/vm-backups': {},
   '/jobs': {
     label: 'Tasks',
-    group: 'Monitoring',
     help: 'guides/virtual-machines',
     page: createLazyComponent(async () => (await loadMemberRoutes()).MemberTasksRoute),
   },
   '/events': { page: createLazyComponent(async () => (await loadMemberRoutes()).MemberEventsRoute) },
   '/access': {
     label: 'API tokens',
-    group: 'Personal',
     page: createLazyComponent(async () => (await loadMemberRoutes()).MemberTokensRoute),
   },
-  '/account': { group: 'Personal' },
+  '/downloads': {},
+  '/account': {},
 };
 const memberRoutes = routes
   .filter(({ path }) => path in MEMBER_PAGES)

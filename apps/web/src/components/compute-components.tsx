@@ -16,7 +16,6 @@ import { useIsMember } from '../lib/project-context';
 import { Button } from '../ui/button';
 import { Notice } from '../ui/notice';
 import { ProgressBar } from '../ui/progress-bar';
-import { ActionsHead, Head } from '../ui/table';
 import { FailureDetails, FailureNotice } from './failure-notice';
 import { getUncancelableReason } from './jobs/uncancelable-reason';
 import { usePageContext } from './page-context';
@@ -30,7 +29,7 @@ export const ENABLE_NODE_COMMAND = 'sudo quorated node enable';
  * job errors that have no hint.
  */
 const DASHBOARD_HINTS: Readonly<Record<string, string>> = {
-  NODE_UNREACHABLE: 'On the Nodes page, check that the node is running and can reach the replicas.',
+  NODE_UNREACHABLE: 'On the Hosts page, check that the node is running and can reach the replicas.',
   NODE_UNSCHEDULABLE: 'Request fewer resources, choose another node or storage pool, or add capacity to a node.',
   QEMU_MISSING: `Run "${ENABLE_NODE_COMMAND}" on the node to install QEMU.`,
   QEMU_FAILED: 'QEMU reported this error. Fix the cause and try again.',
@@ -217,22 +216,6 @@ export const RowButton = ({ verb, name, disabledReason, isDanger, onClick }: Row
   >
     {verb}
   </Button>
-);
-
-/** Renders plain column headings. `actions` adds the heading of the actions column. */
-export const ColumnHeads = ({
-  names,
-  actions = false,
-}: {
-  readonly names: readonly string[];
-  readonly actions?: boolean;
-}) => (
-  <>
-    {names.map((name) => (
-      <Head key={name}>{name}</Head>
-    ))}
-    {actions && <ActionsHead />}
-  </>
 );
 
 /** Appends a period unless the text already ends with a period, an exclamation mark or a question mark. */

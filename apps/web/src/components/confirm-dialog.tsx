@@ -1,92 +1,82 @@
 'use client';
 
-import type { LucideIcon } from 'lucide-react';
-import { type ReactNode, useState } from 'react';
-import type { ApiFailure } from '../lib/api-failure';
-import { Button } from '../ui/button';
-import { Dialog } from '../ui/dialog';
-import { TextField } from '../ui/text-field';
+import { type QueryFilters, useQueryClient } from '@tanstack/react-query';
+import { useRef } from 'react';
+import { type Trpc, useApi, useTRPC } from '../lib/api-context';
+import { useComputeMutation } from '../lib/compute-queries';
+import { type IdempotencyOptions, useApiMutation } from '../lib/use-api-mutation';
+import { ActionDialog, type ActionProps } from './action-dialog';
 import { FailureNotice } from './failure-notice';
 
-type ConfirmDialogProps = {
-  readonly title: string;
-  /** The text that the user must type to confirm, or null if a click is enough. */
-  readonly name: string | null;
-  readonly verb: string;
-  /** The label of the dismiss button. Override it when "Cancel" could be mistaken for the action itself. */
-  readonly cancelLabel?: string;
-  readonly icon: LucideIcon;
+type ConfirmDialogProps<Input, Output> = ActionProps & {
+  /** The text that the user must type to confirm. Without it, a click is enough. */
+  readonly name?: string | null;
   /** Use `primary` for an action that is not destructive. */
   readonly variant?: 'danger' | 'primary';
-  /** Why the action is unavailable, or null if it is available. */
-  readonly disabledReason: string | null;
-  readonly busy: boolean;
-  readonly failure: ApiFailure | null;
+  /** Selects the API call: `(api) => api.pools.delete.mutate`. */
+  readonly request: (api: ReturnType<typeof useApi>) => (input: Input, options: IdempotencyOptions) => Promise<Output>;
+  /** The input of the call. Confirming the same input again after an unknown outcome reuses the idempotency key. */
+  readonly input: NoInfer<Input>;
+  /** The queries to refetch after the call, even if it fails. `compute` sends the call with `useComputeMutation`. */
+  readonly refresh?: 'compute' | ((trpc: Trpc) => readonly QueryFilters[]);
+  /** Keeps the dialog busy until the listed queries are loaded, so that the next action uses current data. */
+  readonly awaitRefresh?: boolean;
   /** The title of the error notice, such as "Failed to remove the user". */
   readonly errorTitle: string;
-  readonly onConfirm: () => void;
-  readonly onClose: () => void;
-  /** Describes the effect of the action. */
-  readonly children: ReactNode;
+  /** Called after success instead of `onClose`, even if the dialog is no longer shown. */
+  readonly onDone?: (output: NoInfer<Output>) => void;
 };
 
-/** Asks the user to confirm an irreversible action, optionally by typing the resource's name. */
-export const ConfirmDialog = ({
-  title,
-  name,
-  verb,
-  cancelLabel = 'Cancel',
-  icon,
-  variant = 'danger',
-  disabledReason,
-  busy,
-  failure,
+/** The mutation stays in the cache only briefly, because its response can contain a secret. */
+const FORGET_RESPONSE_MS = 1_000;
+
+/** Asks the user to confirm an action, sends it as one API call, and closes. The children describe the effect. */
+export const ConfirmDialog = <Input, Output>({
+  request,
+  input,
+  refresh,
+  awaitRefresh = false,
   errorTitle,
-  onConfirm,
+  onDone,
   onClose,
-  children,
-}: ConfirmDialogProps) => {
-  const [typed, setTyped] = useState('');
-  const reason = disabledReason ?? (name === null || typed.trim() === name ? null : `Type ${name} to confirm.`);
+  ...dialog
+}: ConfirmDialogProps<Input, Output>) => {
+  const api = useApi();
+  const trpc = useTRPC();
+  const queryClient = useQueryClient();
+  // After the user has dismissed this dialog, `onClose` could close another dialog.
+  const isDismissed = useRef(false);
+  const close = (): void => {
+    isDismissed.current = true;
+    onClose();
+  };
+  const refetch = async (): Promise<void> => {
+    if (typeof refresh !== 'function') return;
+    const loading = Promise.all(refresh(trpc).map((filter) => queryClient.invalidateQueries(filter)));
+    if (awaitRefresh) await loading;
+  };
+  const options = {
+    run: (sent: Input, idempotency: IdempotencyOptions) => request(api)(sent, idempotency),
+    gcTime: FORGET_RESPONSE_MS,
+    onError: refetch,
+    onSuccess: async (output: Output) => {
+      await refetch();
+      if (onDone) onDone(output);
+      else if (!isDismissed.current) onClose();
+    },
+  };
+  const computeMutation = useComputeMutation(options);
+  const otherMutation = useApiMutation(options);
+  const { mutate, isPending, failure } = refresh === 'compute' ? computeMutation : otherMutation;
   return (
-    <Dialog
-      open
+    <ActionDialog
       alert
-      onClose={onClose}
-      title={title}
-      footer={
-        <>
-          <Button onClick={onClose}>{cancelLabel}</Button>
-          <Button variant={variant} icon={icon} disabledReason={reason} busy={busy} onClick={onConfirm}>
-            {verb}
-          </Button>
-        </>
-      }
-    >
-      {children}
-      {name !== null && (
-        <form
-          onSubmit={(event) => {
-            event.preventDefault();
-            if (reason === null && !busy) onConfirm();
-          }}
-        >
-          <TextField
-            label={
-              <>
-                Type <code className="rounded-sm bg-raised px-1 font-mono text-xs wrap-anywhere">{name}</code> to
-                confirm
-              </>
-            }
-            mono
-            autoComplete="off"
-            spellCheck={false}
-            value={typed}
-            onValue={setTyped}
-          />
-        </form>
-      )}
-      {failure && <FailureNotice failure={failure} errorTitle={errorTitle} />}
-    </Dialog>
+      variant="danger"
+      {...dialog}
+      busy={isPending}
+      action={() => mutate(input)}
+      notice={failure && <FailureNotice failure={failure} errorTitle={errorTitle} />}
+      onClose={close}
+    />
   );
 };

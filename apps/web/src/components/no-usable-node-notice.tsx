@@ -20,7 +20,7 @@ export const NoUsableNodeNotice = ({ nodes }: { readonly nodes: readonly Node[] 
         />
         <p>
           Alternatively,{' '}
-          <PageLink href="/nodes?new=1" className={LINK_CLASSES}>
+          <PageLink href="/hosts?new=1" className={LINK_CLASSES}>
             add another host as a node
           </PageLink>
           .
@@ -43,8 +43,8 @@ export const NoUsableNodeNotice = ({ nodes }: { readonly nodes: readonly Node[] 
     <Notice tone="warning" title="No node is ready to run VMs">
       <p>
         All nodes are unreachable, cordoned or drained. See{' '}
-        <PageLink href="/nodes" className={LINK_CLASSES}>
-          Nodes
+        <PageLink href="/hosts" className={LINK_CLASSES}>
+          Hosts
         </PageLink>
         .
       </p>

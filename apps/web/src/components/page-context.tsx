@@ -42,3 +42,11 @@ export const usePageContext = (): PageContext => {
   if (!context) throw new Error('useFrame must be used inside an AppFrame');
   return context;
 };
+
+/** Returns `disabledReasonFor(rule, project)`. If `rule` is null, returns null and needs no `AppFrame`. */
+export const useRuleDisabledReason = (rule: AccessRule | 'developer' | null, project: string | null): string | null => {
+  const context = useContext(ReactPageContext);
+  if (rule === null) return null;
+  if (!context) throw new Error('An access rule can be checked only inside an AppFrame');
+  return context.disabledReasonFor(rule, project ?? undefined);
+};

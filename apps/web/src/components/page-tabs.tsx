@@ -1,9 +1,15 @@
 'use client';
 
-import { useEffect, useRef } from 'react';
+import { Fragment, useEffect, useRef } from 'react';
 import { PageLink } from './page-link';
 
-export type PageTab = { readonly href: string; readonly label: string; readonly isCurrent: boolean };
+type PageTab = {
+  readonly href: string;
+  readonly label: string;
+  readonly isCurrent: boolean;
+  /** True if a divider precedes the tab. */
+  readonly startsGroup?: boolean;
+};
 
 type PageTabsProps = { readonly label: string; readonly tabs: readonly PageTab[] };
 
@@ -13,21 +19,23 @@ export const PageTabs = ({ label, tabs }: PageTabsProps) => {
   const currentIndex = tabs.findIndex(({ isCurrent }) => isCurrent);
   // In a narrow window, the current tab may be outside the visible part of the bar.
   useEffect(() => {
-    const tab = bar.current?.children[currentIndex];
+    const tab = bar.current?.querySelectorAll('a')[currentIndex];
     if (bar.current && tab instanceof HTMLElement)
       bar.current.scrollLeft = tab.offsetLeft - (bar.current.clientWidth - tab.offsetWidth) / 2;
   }, [currentIndex]);
   return (
     <nav ref={bar} aria-label={label} className="relative flex gap-1 overflow-x-auto border-b border-line">
       {tabs.map((tab) => (
-        <PageLink
-          key={tab.href}
-          href={tab.href}
-          aria-current={tab.isCurrent ? 'page' : undefined}
-          className="-mb-px border-b-2 border-transparent px-3 py-2 font-medium whitespace-nowrap text-soft hover:text-ink focus-visible:-outline-offset-2 aria-[current=page]:border-accent aria-[current=page]:text-ink"
-        >
-          {tab.label}
-        </PageLink>
+        <Fragment key={tab.href}>
+          {tab.startsGroup && <span aria-hidden className="mx-1 my-2.5 shrink-0 border-l border-line" />}
+          <PageLink
+            href={tab.href}
+            aria-current={tab.isCurrent ? 'page' : undefined}
+            className="-mb-px border-b-2 border-transparent px-3 py-2 font-medium whitespace-nowrap text-soft hover:text-ink focus-visible:-outline-offset-2 aria-[current=page]:border-accent aria-[current=page]:text-ink"
+          >
+            {tab.label}
+          </PageLink>
+        </Fragment>
       ))}
     </nav>
   );

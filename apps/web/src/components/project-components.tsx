@@ -11,10 +11,9 @@ import { type ReactNode, useState } from 'react';
 import { formatBytes, formatCount } from '../lib/format';
 import { ProjectScope, useProject, useProjects, useRoles } from '../lib/project-context';
 import { getFullName } from '../lib/resources';
-import { Button } from '../ui/button';
-import { Dialog } from '../ui/dialog';
 import { Fact } from '../ui/fact';
 import { SelectField } from '../ui/select-field';
+import { ActionDialog } from './action-dialog';
 import { Meter } from './compute-components';
 
 /** The quotas of a project, in the order in which they are displayed. */
@@ -77,16 +76,14 @@ export const CreateInProject = ({ onClose, children }: CreateInProjectProps) => 
     setProject(value);
     return null;
   }
-  const footer = (
-    <>
-      <Button onClick={onClose}>Cancel</Button>
-      <Button variant="primary" onClick={() => setProject(value)}>
-        Continue
-      </Button>
-    </>
-  );
   return (
-    <Dialog open title="Choose a project" onClose={onClose} footer={footer}>
+    <ActionDialog
+      title="Choose a project"
+      verb="Continue"
+      variant="primary"
+      action={() => setProject(value)}
+      onClose={onClose}
+    >
       <SelectField
         label="Project"
         size="normal"
@@ -95,6 +92,6 @@ export const CreateInProject = ({ onClose, children }: CreateInProjectProps) => 
         value={value}
         onValue={setChoice}
       />
-    </Dialog>
+    </ActionDialog>
   );
 };

@@ -3,7 +3,7 @@
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { requestWarningsQuery, setRequestWarnings } from '../lib/request-warnings';
 import { Button } from '../ui/button';
-import { Notice } from '../ui/notice';
+import { StatusMessage } from './status-line';
 
 /** Shows the warnings that the API returned for successful changes. */
 export const RequestWarningsBanner = () => {
@@ -16,13 +16,20 @@ export const RequestWarningsBanner = () => {
       </Button>
     );
     return (
-      <Notice key={name} tone="warning" role="status" title={`Check the settings of ${name}`} actions={dismiss}>
+      <StatusMessage
+        topic="change"
+        key={name}
+        tone="warning"
+        role="status"
+        title={`Check the settings of ${name}`}
+        actions={dismiss}
+      >
         {warnings.map(({ message }) => (
           <p key={message} className="wrap-anywhere">
             {message}
           </p>
         ))}
-      </Notice>
+      </StatusMessage>
     );
   });
 };

@@ -4,10 +4,10 @@ import type { ServingState } from '@quorate/client/replica-selector';
 import { ArrowLeftRight, Undo2, X } from 'lucide-react';
 import { Button } from '../ui/button';
 import { IconButton } from '../ui/icon-button';
-import { Notice } from '../ui/notice';
 import { describeSwitchReason, type HomeReplicaChange } from './describe-serving';
 import { EndpointList } from './endpoint-list';
 import { ReplicaLink } from './replica-link';
+import { StatusMessage } from './status-line';
 import { TimeText } from './time-text';
 
 type ServingBannerProps = {
@@ -29,13 +29,13 @@ export const ServingBanner = ({ serving, home, homeChange, onReturn, onDismiss }
   const { left } = serving;
   if (serving.phase === 'unreachable') {
     return (
-      <Notice tone="critical" role="alert" title="No replica is responding">
+      <StatusMessage topic="outage" tone="critical" role="alert" title="No replica is responding">
         <p>
           The dashboard shows the last known state. It reconnects automatically as soon as one of these replicas
           responds.
         </p>
         <EndpointList endpoints={serving.endpoints} />
-      </Notice>
+      </StatusMessage>
     );
   }
   if (left === null) return null;
@@ -45,7 +45,8 @@ export const ServingBanner = ({ serving, home, homeChange, onReturn, onDismiss }
   const previousName = findName(left.url) ?? left.name ?? left.url;
   const homeName = findName(home) ?? home;
   return (
-    <Notice
+    <StatusMessage
+      topic="serving"
       tone="info"
       role="status"
       icon={ArrowLeftRight}
@@ -89,6 +90,6 @@ export const ServingBanner = ({ serving, home, homeChange, onReturn, onDismiss }
           . You stay signed in.
         </p>
       )}
-    </Notice>
+    </StatusMessage>
   );
 };

@@ -5,15 +5,15 @@ import { Power } from 'lucide-react';
 import { useState } from 'react';
 import { capitalizeSentence } from '../lib/format';
 import { Button } from '../ui/button';
-import { Notice } from '../ui/notice';
 import { createLazyDialog } from './lazy-dialog';
 import { usePageContext } from './page-context';
+import { StatusMessage } from './status-line';
 import { TextWithTimes } from './text-with-times';
 
 const takeOverDialog = createLazyDialog(() => import('./take-over-dialog').then((file) => file.TakeOverDialog));
 
 /**
- * The banner on every page while this cluster is suspended because it may be a copy of another cluster. It explains
+ * The status message on every page while this cluster is suspended because it may be a copy of another cluster. It explains
  * what is paused and offers the takeover that resumes it.
  */
 export const SuspendedBanner = ({ healthChecks }: Pick<ClusterStatus, 'healthChecks'>) => {
@@ -24,27 +24,33 @@ export const SuspendedBanner = ({ healthChecks }: Pick<ClusterStatus, 'healthChe
     healthChecks.find(({ code }) => code === 'BACKUP_LOCATION_CONFLICT');
   if (healthCheck === undefined) return null;
   return (
-    <Notice
-      tone={healthCheck.severity === 'critical' ? 'critical' : 'warning'}
-      title={healthCheck.title}
-      actions={
-        <Button
-          size="small"
-          icon={Power}
-          disabledReason={disabledReasonFor('admin')}
-          onClick={() => setIsConfirming(true)}
-        >
-          Take over…
-        </Button>
-      }
-    >
-      <p className="max-w-prose">{healthCheck.impact}</p>
-      <p className="max-w-prose wrap-anywhere">
-        <TextWithTimes text={capitalizeSentence(healthCheck.evidence)} />
-      </p>
+    <>
+      <StatusMessage
+        topic="cluster"
+        tone={healthCheck.severity === 'critical' ? 'critical' : 'warning'}
+        title={healthCheck.title}
+        actions={
+          <Button
+            size="small"
+            icon={Power}
+            disabledReason={disabledReasonFor('admin')}
+            onClick={() => setIsConfirming(true)}
+          >
+            Take over…
+          </Button>
+        }
+        details={
+          <>
+            <p>{healthCheck.impact}</p>
+            <p>
+              <TextWithTimes text={capitalizeSentence(healthCheck.evidence)} />
+            </p>
+          </>
+        }
+      />
       {isConfirming && (
         <takeOverDialog.Component disabledReason={disabledReasonFor('admin')} onClose={() => setIsConfirming(false)} />
       )}
-    </Notice>
+    </>
   );
 };

@@ -1,8 +1,6 @@
 'use client';
 
 import { Power } from 'lucide-react';
-import { useApi } from '../lib/api-context';
-import { useApiMutation } from '../lib/use-api-mutation';
 import { ConfirmDialog } from './confirm-dialog';
 
 /** Confirms that a cluster that was suspended as a possible copy should take over from the original cluster. */
@@ -13,10 +11,6 @@ export const TakeOverDialog = ({
   readonly disabledReason: string | null;
   readonly onClose: () => void;
 }) => {
-  const { cluster } = useApi();
-  const mutation = useApiMutation({
-    run: (input: Record<string, never>, idempotency) => cluster.takeOver.mutate(input, idempotency),
-  });
   return (
     <ConfirmDialog
       title="Take over from the original cluster?"
@@ -24,10 +18,9 @@ export const TakeOverDialog = ({
       verb="Take over"
       icon={Power}
       disabledReason={disabledReason}
-      busy={mutation.isPending}
-      failure={mutation.failure}
+      request={(api) => api.cluster.takeOver.mutate}
+      input={{}}
       errorTitle="Failed to take over. The cluster is still suspended."
-      onConfirm={() => mutation.mutate({}, { onSuccess: onClose })}
       onClose={onClose}
     >
       <ul aria-label="What will happen" className="flex list-disc flex-col gap-1 pl-5">

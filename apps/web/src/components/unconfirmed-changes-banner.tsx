@@ -4,8 +4,8 @@ import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { lostSecretAdvice } from '../lib/lost-secret';
 import { dismissChange, type UnconfirmedChange, unconfirmedChangesQuery } from '../lib/unconfirmed-changes';
 import { Button } from '../ui/button';
-import { Notice } from '../ui/notice';
 import type { Tone } from '../ui/tone';
+import { StatusMessage } from './status-line';
 
 /** Shows the result of each change whose dialog was closed while its outcome was unknown. */
 export const UnconfirmedChangesBanner = () => {
@@ -19,14 +19,22 @@ export const UnconfirmedChangesBanner = () => {
       </Button>
     );
     return (
-      <Notice key={change.idempotencyKey} tone={tone} role="status" title={title} actions={dismiss}>
+      <StatusMessage
+        topic="change"
+        key={change.idempotencyKey}
+        tone={tone}
+        role="status"
+        title={title}
+        actions={dismiss}
+      >
         <p className="wrap-anywhere">{text}</p>
-      </Notice>
+      </StatusMessage>
     );
   });
 };
 
-const describeChange = ({
+/** Returns the status message for a change. */
+export const describeChange = ({
   procedure,
   result,
 }: UnconfirmedChange): { readonly tone: Tone; readonly title: string; readonly text: string } => {

@@ -1,28 +1,33 @@
 'use client';
 
 import type { ManifestKind } from '@quorate/core/api/manifest-kinds';
-import { useQuery } from '@tanstack/react-query';
-import { Download } from 'lucide-react';
-import { stringify } from 'yaml';
-import { useTRPC } from '../lib/api-context';
+import { Download, Pencil } from 'lucide-react';
+import { navigate } from '../lib/navigate';
 import { saveFile } from '../lib/save-file';
+import { useManifestText } from '../lib/use-manifest-text';
 import { Button } from '../ui/button';
 import { CopyButton } from '../ui/copy-button';
 import { Dialog } from '../ui/dialog';
 import { Skeleton } from '../ui/skeleton';
 import { ReadFailure } from './failure-notice';
+import { usePageContext } from './page-context';
 
 type YamlDialogProps = { readonly kind: ManifestKind; readonly name: string; readonly onClose: () => void };
 
-/** Shows the manifest of the resource with this full name, with buttons to copy and to download it. */
+/** Shows the manifest of the resource with this full name, with buttons to copy, edit and download it. */
 export const YamlDialog = ({ kind, name, onClose }: YamlDialogProps) => {
-  const query = useQuery(useTRPC().manifests.export.queryOptions({ kinds: [kind], name }, { gcTime: 0 }));
-  const text = query.data?.documents
-    .map((manifest) => stringify(manifest, { compat: 'yaml-1.1', lineWidth: 0 }))
-    .join('---\n');
+  const { query, text } = useManifestText(kind, name);
+  const editReason = usePageContext().disabledReasonFor('developer', query.data?.documents[0]?.metadata.project);
   const footer = (
     <>
       <Button onClick={onClose}>Close</Button>
+      <Button
+        icon={Pencil}
+        disabledReason={editReason}
+        onClick={() => navigate(`/apply?${new URLSearchParams({ kind, name })}`)}
+      >
+        Edit
+      </Button>
       <Button
         variant="primary"
         icon={Download}

@@ -15,23 +15,37 @@ import { useApiMutation } from './use-api-mutation';
 export const POLL_MS = 3_000;
 /** The polling interval while a job is operating on the displayed resource. */
 export const POLL_BUSY_MS = 500;
-
-/** The polling intervals of the VM summary, which every page requests. */
-const SUMMARY_POLL_MS = { idle: 10_000, busy: 2_000 } as const;
+/** Each safety report examines all VMs and backups, so it is polled less often than lists. */
+const SAFETY_POLL_MS = 10_000;
 
 /**
- * Polls the totals and the running tasks of all VMs. It does not use a stream, because a second stream in every tab
- * would soon exhaust the browser's six connections to a replica. The query is disabled while there is no quorum.
+ * Polls the safety report for the VMs of the current project, for all hosts or for one. The query is disabled while
+ * there is no quorum. `report` is then null, and also after an error, because an old report could be falsely positive.
  */
-export const useVmSummary = () => {
-  const trpc = useTRPC();
-  const { status } = useLive();
-  return useQuery(
-    trpc.vms.summary.queryOptions(undefined, {
-      enabled: status?.quorum.hasQuorum === true,
-      refetchInterval: ({ state }) => (state.data?.taskCount ? SUMMARY_POLL_MS.busy : SUMMARY_POLL_MS.idle),
-    }),
+export const useSafety = (host?: string) => {
+  const quorum = useLive().status?.quorum;
+  const enabled = quorum?.hasQuorum === true;
+  const { trpc, queryKeyHashFn } = useProjectOptions();
+  const query = useQuery(
+    useTRPC().safety.get.queryOptions(
+      { host },
+      {
+        trpc,
+        enabled,
+        refetchInterval: SAFETY_POLL_MS,
+        // A report is valid only for the voters that were reachable when it was computed.
+        queryKeyHashFn: (key) => queryKeyHashFn([...key, quorum?.voters, quorum?.reachable]),
+      },
+    ),
   );
+  return { query, report: enabled && query.error === null ? (query.data ?? null) : null };
+};
+
+/** Polls the current metrics of each host, by host name. A host whose load is unknown is absent. */
+export const useHostLoad = (): ReadonlyMap<string, Readonly<Record<string, number>>> => {
+  const query = useQuery(useTRPC().history.hostLoad.queryOptions(undefined, { refetchInterval: SAFETY_POLL_MS }));
+  const hosts = query.error === null ? (query.data?.hosts ?? []) : [];
+  return new Map(hosts.map(({ name, metrics }) => [name, metrics]));
 };
 
 /** Polls the list of nodes. The query is disabled for members, who may not read nodes. */
@@ -89,6 +103,12 @@ export const useLoadBalancers = () => {
   return useQuery(trpc.loadBalancers.list.queryOptions({}, { ...useProjectOptions(), refetchInterval: POLL_MS }));
 };
 
+/** Polls the list of VM backup policies. */
+export const useVmBackupPolicies = () =>
+  useQuery(
+    useTRPC().vmBackupPolicies.list.queryOptions(undefined, { ...useProjectOptions(), refetchInterval: POLL_MS }),
+  );
+
 /** Returns the SSH keys that the current user has saved. */
 export const useSavedSshKeys = () => useQuery(useTRPC().sshKeys.list.queryOptions());
 
@@ -131,6 +151,7 @@ export const useRefreshCompute = (): (() => void) => {
   return () => {
     const filters = [
       trpc.vms.pathFilter(),
+      trpc.jobs.tasks.queryFilter(),
       trpc.projects.pathFilter(),
       trpc.vmBackups.pathFilter(),
       trpc.vmBackupPolicies.pathFilter(),
@@ -142,11 +163,11 @@ export const useRefreshCompute = (): (() => void) => {
       trpc.networks.pathFilter(),
       trpc.securityGroups.pathFilter(),
       trpc.loadBalancers.pathFilter(),
+      trpc.safety.pathFilter(),
       trpc.site.pathFilter(),
       trpc.sshKeys.pathFilter(),
       trpc.schedules.pathFilter(),
       trpc.backups.status.pathFilter(),
-      trpc.events.list.infiniteQueryFilter({ type: 'vm' }),
     ];
     for (const filter of filters) void queryClient.invalidateQueries(filter);
   };

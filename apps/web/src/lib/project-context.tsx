@@ -92,6 +92,8 @@ export const useProjectOptions = () => {
   return { trpc: { context: { project } }, queryKeyHashFn: (key: QueryKey) => hashKey([...key, project]) };
 };
 
+export type ProjectOptions = ReturnType<typeof useProjectOptions>;
+
 /** Selects the project of a resource that a link has opened, unless all projects are selected. */
 export const useFollowProject = (project: string | null): void => {
   const { selected, select, roles } = useProjectSelection();

@@ -11,6 +11,8 @@ export type MenuAction = {
   /** Why the action is unavailable, or null if it is available. The reason is shown below the label. */
   readonly disabledReason?: string | null;
   readonly isDanger?: boolean;
+  /** The heading of the action's group. Groups appear in the order of their first actions. */
+  readonly group?: string;
   readonly onSelect: () => void;
 };
 
@@ -22,6 +24,14 @@ type ActionMenuProps = {
   readonly size?: 'small' | 'normal';
 };
 
+const MAX_ACTIONS_IN_ONE_COLUMN = 10;
+/** A long menu opens next to its button, where it can use the full height of the window. */
+const GROUPED_POSITION = {
+  side: 'left',
+  align: 'start',
+  collisionAvoidance: { side: 'flip', align: 'shift', fallbackAxisSide: 'end' },
+} as const;
+
 /** A "⋯" button that opens a menu of actions. Arrow keys, Enter and Escape operate the menu. */
 export const ActionMenu = ({ name, actions, size = 'small' }: ActionMenuProps) => {
   const trigger = useRef<HTMLButtonElement>(null);
@@ -32,6 +42,17 @@ export const ActionMenu = ({ name, actions, size = 'small' }: ActionMenuProps) =
     action.onSelect();
   };
   const frame = size === 'small' ? 'size-7' : 'size-8 border border-line bg-surface shadow-panel';
+  const groups = [...new Set(actions.map(({ group }) => group))];
+  const isGrouped = groups.length > 1;
+  const renderItems = (items: readonly MenuAction[]) =>
+    items.map((action, index) => (
+      <ActionItem
+        key={action.label}
+        action={action}
+        isReasonRepeated={isGrouped && action.disabledReason === items[index - 1]?.disabledReason}
+        onSelect={() => select(action)}
+      />
+    ));
   return (
     <Menu.Root modal={false}>
       <Menu.Trigger
@@ -42,11 +63,30 @@ export const ActionMenu = ({ name, actions, size = 'small' }: ActionMenuProps) =
         <Ellipsis aria-hidden className="size-4" />
       </Menu.Trigger>
       <Menu.Portal>
-        <Menu.Positioner align="end" sideOffset={4} collisionPadding={8} className="z-40">
-          <Menu.Popup className="max-h-(--available-height) w-64 overflow-y-auto rounded-lg border border-line bg-surface p-1 shadow-float outline-none">
-            {actions.map((action) => (
-              <ActionItem key={action.label} action={action} onSelect={() => select(action)} />
-            ))}
+        <Menu.Positioner
+          align="end"
+          {...(isGrouped && GROUPED_POSITION)}
+          sideOffset={4}
+          collisionPadding={8}
+          className="z-40"
+        >
+          <Menu.Popup
+            className={`max-h-(--available-height) w-64 overflow-y-auto rounded-lg border border-line bg-surface p-1 shadow-float outline-none ${isGrouped && actions.length > MAX_ACTIONS_IN_ONE_COLUMN ? 'sm:w-lg' : ''}`}
+          >
+            {isGrouped ? (
+              <div className="columns-[14rem] gap-1">
+                {groups.map((group) => (
+                  <Menu.Group key={group ?? ''} className="break-inside-avoid pb-1">
+                    {group && (
+                      <Menu.GroupLabel className="px-2 pt-1.5 pb-0.5 text-xs text-faint">{group}</Menu.GroupLabel>
+                    )}
+                    {renderItems(actions.filter((action) => action.group === group))}
+                  </Menu.Group>
+                ))}
+              </div>
+            ) : (
+              renderItems(actions)
+            )}
           </Menu.Popup>
         </Menu.Positioner>
       </Menu.Portal>
@@ -54,7 +94,14 @@ export const ActionMenu = ({ name, actions, size = 'small' }: ActionMenuProps) =
   );
 };
 
-const ActionItem = ({ action, onSelect }: { readonly action: MenuAction; readonly onSelect: () => void }) => {
+type ActionItemProps = {
+  readonly action: MenuAction;
+  /** The item above shows the same reason, so only screen readers get it again. */
+  readonly isReasonRepeated: boolean;
+  readonly onSelect: () => void;
+};
+
+const ActionItem = ({ action, isReasonRepeated, onSelect }: ActionItemProps) => {
   const { label, icon: Icon, disabledReason = null, isDanger = false } = action;
   const reasonId = useId();
   const isDisabled = disabledReason !== null;
@@ -65,13 +112,13 @@ const ActionItem = ({ action, onSelect }: { readonly action: MenuAction; readonl
       aria-label={label}
       aria-describedby={isDisabled ? reasonId : undefined}
       onClick={onSelect}
-      className={`flex items-start gap-2 rounded-md px-2 py-1.5 -outline-offset-2 select-none data-highlighted:bg-raised ${color}`}
+      className={`relative flex items-start gap-2 rounded-md px-2 py-1.5 -outline-offset-2 select-none data-highlighted:bg-raised ${color}`}
     >
       {Icon && <Icon aria-hidden className="mt-0.5 size-4 shrink-0" />}
       <span className="flex min-w-0 flex-col">
         <span className="font-medium">{label}</span>
         {isDisabled && (
-          <span id={reasonId} className="text-xs">
+          <span id={reasonId} className={isReasonRepeated ? 'sr-only' : 'text-xs'}>
             {disabledReason}
           </span>
         )}

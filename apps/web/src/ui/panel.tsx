@@ -1,4 +1,7 @@
-import { type ReactNode, useId } from 'react';
+import { createContext, type ReactNode, useContext, useId } from 'react';
+
+/** The name of the current page or tab. A panel with the same title shows it only to screen readers. */
+export const ViewName = createContext<string | null>(null);
 
 type PanelProps = {
   /** The element ID, for use as a link or focus target. */
@@ -15,18 +18,26 @@ type PanelProps = {
 /** A titled section of a page. The heading is the section's accessible name. */
 export const Panel = ({ id, title, note, actions, flush = false, children }: PanelProps) => {
   const headingId = useId();
+  const viewName = useContext(ViewName)?.toLowerCase();
+  const isRepeated = title.toLowerCase().replace(/^all /, '') === viewName;
   return (
     <section
       id={id}
       aria-labelledby={headingId}
       className="flex min-w-0 flex-col rounded-xl border border-line bg-surface shadow-panel"
     >
-      <div className="flex min-h-12 flex-wrap items-center gap-x-3 gap-y-1 border-b border-line px-4 py-2">
-        <h2 id={headingId} className="text-sm font-semibold">
+      <div
+        className={
+          isRepeated && !note && !actions
+            ? 'sr-only'
+            : 'flex min-h-12 flex-wrap items-center gap-x-3 gap-y-1 border-b border-line px-4 py-2'
+        }
+      >
+        <h2 id={headingId} className={isRepeated ? 'sr-only' : 'text-sm font-semibold'}>
           {title}
         </h2>
         {note && <div className="text-xs text-faint">{note}</div>}
-        {actions && <div className="ml-auto flex items-center gap-2">{actions}</div>}
+        {actions && <div className="ml-auto flex flex-wrap items-center justify-end gap-2">{actions}</div>}
       </div>
       <div className={`flex min-w-0 grow flex-col ${flush ? '' : 'p-4'}`}>{children}</div>
     </section>

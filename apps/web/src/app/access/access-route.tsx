@@ -2,7 +2,6 @@
 
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
 import type { PageContext } from '../../components/page-context';
-import { type PageTab, PageTabs } from '../../components/page-tabs';
 import { ApiTokensPanel } from '../../features/access/api-tokens-panel';
 import { SessionsPanel } from '../../features/access/sessions-panel';
 import { UsersPanel } from '../../features/access/users-panel';
@@ -14,9 +13,9 @@ const removedUsers = createLazyDialog(() =>
 );
 
 const tabs = [
-  { name: 'users', label: 'Users', Component: UsersPanel },
-  { name: 'tokens', label: 'API tokens', Component: ApiTokensPanel },
-  { name: 'sessions', label: 'Sessions', Component: SessionsPanel },
+  { name: 'users', Component: UsersPanel },
+  { name: 'tokens', Component: ApiTokensPanel },
+  { name: 'sessions', Component: SessionsPanel },
 ] as const;
 
 /** The Access control page, with tabs for users, API tokens and sessions. */
@@ -31,14 +30,8 @@ const Access = ({ page }: { readonly page: PageContext }) => {
   usePreloadDialogs(removedUsers);
   const requestedTab = query.get('tab');
   const current = tabs.find(({ name }) => name === requestedTab) ?? tabs[0];
-  const links: PageTab[] = tabs.map(({ name, label }) => ({
-    href: name === 'users' ? '/access' : `/access?tab=${name}`,
-    label,
-    isCurrent: name === current.name,
-  }));
   return (
     <>
-      <PageTabs label="Access control" tabs={links} />
       <current.Component {...page} />
       {query.has('removed') && (
         <removedUsers.Component

@@ -14,6 +14,7 @@ export const BrowseRoute = () => {
   return (
     <AppFrame
       title="Browse a cluster backup"
+      isDetail
       description="Inspect the records in a backup, compare them with the current state, and find deleted records."
     >
       {() => <BrowseView restoreDialog={restoreDialog.Component} />}

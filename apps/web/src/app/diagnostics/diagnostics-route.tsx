@@ -2,7 +2,6 @@
 
 import { useSearchParams } from 'next/navigation';
 import { Suspense } from 'react';
-import { PageTabs } from '../../components/page-tabs';
 import { ReplicaHostsPanel } from '../../features/diagnostics/hosts-panel';
 import { LogPanel } from '../../features/diagnostics/log-panel';
 import { createLazyComponent, usePreload } from '../../lib/lazy-component';
@@ -27,24 +26,16 @@ const DiagnosticsPage = () => {
   const isDatabase = tab === 'database';
   usePreload(trends);
   usePreload(database);
-  const tabs = [
-    { href: '/diagnostics', label: 'Status and logs', isCurrent: !isTrends && !isDatabase },
-    { href: '/diagnostics?tab=trends', label: 'Metrics history', isCurrent: isTrends },
-    { href: '/diagnostics?tab=database', label: 'Database', isCurrent: isDatabase },
-  ];
+  if (isTrends || isDatabase)
+    return (
+      <Suspense fallback={<Skeleton className="h-64" />}>
+        {isTrends ? <trends.Component /> : <database.Component />}
+      </Suspense>
+    );
   return (
     <>
-      <PageTabs label="Diagnostics" tabs={tabs} />
-      {isTrends || isDatabase ? (
-        <Suspense fallback={<Skeleton className="h-64" />}>
-          {isTrends ? <trends.Component /> : <database.Component />}
-        </Suspense>
-      ) : (
-        <>
-          <ReplicaHostsPanel />
-          <LogPanel />
-        </>
-      )}
+      <ReplicaHostsPanel />
+      <LogPanel />
     </>
   );
 };

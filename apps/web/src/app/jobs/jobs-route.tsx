@@ -3,22 +3,17 @@
 import { Plus } from 'lucide-react';
 import { useSearchParams } from 'next/navigation';
 import { Suspense } from 'react';
-import { PageTabs } from '../../components/page-tabs';
 import { JobsPanel } from '../../features/jobs/jobs-panel';
 import { QueuesPanel } from '../../features/jobs/queues-panel';
 import { lazyJobCharts } from '../../features/metrics/lazy-job-charts';
 import { SchedulesPanel } from '../../features/schedules/schedules-panel';
 import { WorkersPanel } from '../../features/workers/workers-panel';
 import { navigate } from '../../lib/navigate';
+import { useProject } from '../../lib/project-context';
 import { Button } from '../../ui/button';
 import { AppFrame } from '../app-frame';
 
-const tabs = [
-  { tab: null, href: '/jobs', label: 'Jobs' },
-  { tab: 'queues', href: '/jobs?tab=queues', label: 'Queues' },
-  { tab: 'schedules', href: '/jobs?tab=schedules', label: 'Schedules' },
-  { tab: 'workers', href: '/jobs?tab=workers', label: 'Workers' },
-] as const;
+const TABS = ['queues', 'schedules', 'workers'] as const;
 
 /** The Jobs page, with tabs for jobs, queues, schedules and workers. */
 export const JobsRoute = () => (
@@ -41,16 +36,14 @@ export const JobsRoute = () => (
 );
 
 const JobsPage = () => {
+  const project = useProject();
   const requestedTab = useSearchParams().get('tab');
-  const tab = tabs.find((candidate) => candidate.tab === requestedTab)?.tab ?? null;
+  const tab = TABS.find((candidate) => candidate === requestedTab) ?? null;
   return (
     <>
-      <PageTabs
-        label="Jobs"
-        tabs={tabs.map(({ href, label, tab: name }) => ({ href, label, isCurrent: name === tab }))}
-      />
       {tab === null && (
         <JobsPanel
+          key={project}
           charts={
             <Suspense>
               <lazyJobCharts.Component />

@@ -2,7 +2,6 @@
 
 import { parseFullName } from '@quorate/core/resources/names';
 import { useSearchParams } from 'next/navigation';
-import { PageTabs } from '../../components/page-tabs';
 import { ConnectionCheckPanel } from '../../features/networks/connection-check-panel';
 import { LoadBalancersPanel } from '../../features/networks/load-balancers-panel';
 import { NetworksPanel } from '../../features/networks/networks-panel';
@@ -10,12 +9,7 @@ import { SecurityGroupsPanel } from '../../features/networks/security-groups-pan
 import { useFollowProject } from '../../lib/project-context';
 import { AppFrame } from '../app-frame';
 
-const TABS = [
-  { tab: null, href: '/networks', label: 'Networks' },
-  { tab: 'security-groups', href: '/networks?tab=security-groups', label: 'Security groups' },
-  { tab: 'load-balancers', href: '/networks?tab=load-balancers', label: 'Load balancers' },
-  { tab: 'check', href: '/networks?tab=check', label: 'Connection check' },
-] as const;
+const TABS = ['security-groups', 'load-balancers', 'check'] as const;
 
 /** The Networks page, with tabs for networks, security groups, load balancers and the connection check. */
 export const NetworksRoute = () => (
@@ -30,10 +24,9 @@ const NetworksPage = () => {
   const name = params.get('name');
   // A network name without a project can be a bridge network, which every project lists.
   useFollowProject(name && (requestedTab !== null || name.includes('.')) ? parseFullName(name).project : null);
-  const current = TABS.find(({ tab }) => tab === requestedTab)?.tab ?? null;
+  const current = TABS.find((tab) => tab === requestedTab) ?? null;
   return (
     <>
-      <PageTabs label="Networking" tabs={TABS.map(({ tab, ...link }) => ({ ...link, isCurrent: tab === current }))} />
       {current === null && <NetworksPanel />}
       {current === 'security-groups' && <SecurityGroupsPanel />}
       {current === 'load-balancers' && <LoadBalancersPanel />}

@@ -3,6 +3,7 @@
 import type { ReactNode } from 'react';
 import { Announcer } from '../../components/announcer';
 import { ClockProvider } from '../../components/clock';
+import { WithStatusLine } from '../../components/status-line';
 import { useLive } from '../../lib/live/live-context';
 import { NavRail } from './nav-rail';
 import { ReloadNotice } from './reload-notice';
@@ -16,7 +17,7 @@ type AppShellProps = {
   readonly children: ReactNode;
 };
 
-/** The layout around every page: the navigation, the header and the notices about the serving replica. */
+/** The layout around every page: the navigation, the header and the status line. */
 export const AppShell = ({ path, children }: AppShellProps) => {
   const { status, receivedAtMs } = useLive();
   const announcement = useAnnouncement(status);
@@ -30,9 +31,11 @@ export const AppShell = ({ path, children }: AppShellProps) => {
           tabIndex={-1}
           className="mx-auto flex max-w-[140rem] flex-col gap-4 p-4 outline-none sm:px-6 sm:py-5"
         >
-          <ServingNotice />
-          {status && <ReloadNotice status={status} />}
-          {children}
+          <WithStatusLine>
+            <ServingNotice />
+            {status && <ReloadNotice status={status} />}
+            {children}
+          </WithStatusLine>
         </main>
       </div>
       <Announcer text={announcement} />

@@ -2,7 +2,8 @@
 
 import { PageLink } from '../../components/page-link';
 import { useCurrentUser } from '../../lib/session/session-context';
-import { listRoutes, ROUTE_GROUPS, type Route } from '../routes';
+import { findView, listNavGroups, type NavEntry } from '../navigation';
+import { findRoute } from '../routes';
 
 type NavListProps = {
   readonly path: string;
@@ -10,43 +11,42 @@ type NavListProps = {
   readonly onChoose?: () => void;
 };
 
-/** The navigation links, grouped by section, with the current page highlighted. */
+/** The navigation links. The entry that contains the current page is highlighted. */
 export const NavList = ({ path, onChoose }: NavListProps) => {
-  const routes = listRoutes(useCurrentUser().role);
-  const renderGroup = (group: Route['group']) =>
-    routes
-      .filter((route) => route.group === group)
-      .map((route) => <NavItem key={route.path} route={route} isCurrent={route.path === path} onChoose={onChoose} />);
+  const { role } = useCurrentUser();
+  const current = findView(role, path)?.entry;
   return (
-    <nav aria-label="Pages" className="flex flex-col gap-2.5">
-      {renderGroup(null)}
-      {ROUTE_GROUPS.filter((group) => routes.some((route) => route.group === group)).map((group) => (
-        <div key={group} role="group" aria-label={group} className="flex flex-col">
-          <p aria-hidden className="px-2.5 pb-0.5 text-xs font-medium text-faint">
-            {group}
-          </p>
-          {renderGroup(group)}
+    <nav aria-label="Pages" className="flex flex-col divide-y divide-line">
+      {listNavGroups(role).map((entries) => (
+        <div key={entries[0]?.label} className="flex flex-col gap-0.5 py-2 first:pt-0">
+          {entries.map((entry) => (
+            <NavItem key={entry.label} entry={entry} isCurrent={entry === current} onChoose={onChoose} />
+          ))}
         </div>
       ))}
     </nav>
   );
 };
 
-type NavItemProps = { readonly route: Route; readonly isCurrent: boolean; readonly onChoose: (() => void) | undefined };
+type NavItemProps = {
+  readonly entry: NavEntry;
+  readonly isCurrent: boolean;
+  readonly onChoose: (() => void) | undefined;
+};
 
-const NavItem = ({ route, isCurrent, onChoose }: NavItemProps) => {
-  const Icon = route.icon;
+const NavItem = ({ entry: { label, icon: Icon, views }, isCurrent, onChoose }: NavItemProps) => {
+  const preload = findRoute(views[0].href, useCurrentUser().role)?.page.preload;
   return (
     <PageLink
-      href={route.path}
+      href={views[0].href}
       aria-current={isCurrent ? 'page' : undefined}
       onClick={onChoose}
-      onPointerEnter={route.page.preload}
-      onFocus={route.page.preload}
-      className="relative flex min-h-9 lg:min-h-7 items-center gap-2.5 rounded-md px-2.5 font-medium text-soft hover:bg-raised hover:text-ink aria-[current=page]:bg-accent-soft aria-[current=page]:text-accent"
+      onPointerEnter={preload}
+      onFocus={preload}
+      className="relative flex min-h-10 lg:min-h-8 items-center gap-2.5 rounded-md px-2.5 font-medium text-soft hover:bg-raised hover:text-ink aria-[current=page]:bg-accent-soft aria-[current=page]:text-accent"
     >
       <Icon aria-hidden className="size-4 shrink-0" />
-      {route.label}
+      {label}
     </PageLink>
   );
 };

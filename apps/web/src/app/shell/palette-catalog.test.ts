@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
+import { listNavGroups } from '../navigation';
 import { findRoute } from '../routes';
 import { listCatalog, withoutCatalogGuides } from './palette-catalog';
 import { searchItems } from './palette-search';
@@ -31,11 +32,17 @@ describe('the command palette', () => {
     ['cloud-init', 'guides/virtual-machines'],
     ['vnc', 'guides/vm-console'],
     ['defrag', 'troubleshooting/full-or-corrupt-database'],
-    ['cordon', '/nodes'],
+    ['cordon', '/hosts'],
     ['learner', '/replicas'],
     ['members', '/replicas'],
     ['machines', '/vms'],
   ])('resolves the search %j to %s', (term, address) => expect(searchItems(catalog, term)[0]?.address).toBe(address));
+
+  it.each(['admin', 'member'] as const)('finds every tab of the navigation of the role %s', (role) => {
+    const addresses = listCatalog(role).map(({ address }) => address);
+    const tabs = listNavGroups(role).flatMap((entries) => entries.flatMap(({ views }) => views));
+    expect(tabs.filter(({ href }) => !addresses.includes(href))).toEqual([]);
+  });
 
   it('does not list a guide a second time as a document', () => {
     expect(withoutCatalogGuides([{ title: 'Continuous backup' }, { title: 'Exit reasons' }], catalog)).toEqual([

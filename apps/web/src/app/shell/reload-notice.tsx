@@ -3,10 +3,10 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { RotateCw, X } from 'lucide-react';
 import { useState } from 'react';
+import { StatusMessage } from '../../components/status-line';
 import { formatList } from '../../lib/format';
 import { Button } from '../../ui/button';
 import { IconButton } from '../../ui/icon-button';
-import { Notice } from '../../ui/notice';
 import { findNewReplicas } from './new-replicas';
 import { useFault } from './use-fault';
 
@@ -23,7 +23,8 @@ export const ReloadNotice = ({ status }: { readonly status: ClusterStatus }) => 
   const text = formatList(names);
   if (fault !== null || names.length === 0 || text === dismissed) return null;
   return (
-    <Notice
+    <StatusMessage
+      topic="cluster"
       tone="info"
       role="status"
       title={`${text} joined the cluster after you opened the dashboard`}
@@ -40,6 +41,6 @@ export const ReloadNotice = ({ status }: { readonly status: ClusterStatus }) => 
         Reload the page so that the dashboard can fail over to new replicas if {status.servedBy.name} fails. You stay
         signed in.
       </p>
-    </Notice>
+    </StatusMessage>
   );
 };

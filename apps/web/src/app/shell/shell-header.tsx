@@ -15,9 +15,7 @@ import { ConnectionBadge } from './connection-badge';
 import { NavDrawer } from './nav-drawer';
 import { ProjectSwitcher } from './project-switcher';
 
-const runningTasks = createLazyComponent(() =>
-  import('../../features/vms/running-tasks').then((file) => file.RunningTasks),
-);
+const taskList = createLazyComponent(() => import('./tasks/task-list').then((file) => file.TaskList));
 
 type ShellHeaderProps = { readonly path: string; readonly status: ClusterStatus | undefined };
 
@@ -29,10 +27,10 @@ export const ShellHeader = ({ path, status }: ShellHeaderProps) => {
   const { connection, failure } = useLive();
   const { role } = useCurrentUser();
   const serving = useServing();
-  const areTasksShown = useDeferredRender(runningTasks);
+  const areTasksShown = useDeferredRender(taskList);
   return (
     <header className="sticky top-0 z-20 border-b border-line bg-surface">
-      <div className="mx-auto flex min-h-14 max-w-[140rem] items-center gap-x-3 gap-y-2 px-4 py-2 max-md:has-[>div>select]:flex-wrap sm:gap-x-5 sm:px-6">
+      <div className="mx-auto flex min-h-14 max-w-[140rem] flex-wrap items-center gap-x-3 gap-y-2 px-4 py-2 sm:gap-x-5 sm:px-6">
         <NavDrawer path={path} />
         <ProjectSwitcher path={path} />
         <ConnectionBadge
@@ -49,7 +47,7 @@ export const ShellHeader = ({ path, status }: ShellHeaderProps) => {
           </p>
         )}
         <div className="ml-auto flex items-center gap-2">
-          <Suspense>{areTasksShown && <runningTasks.Component />}</Suspense>
+          <Suspense>{areTasksShown && <taskList.Component />}</Suspense>
           <DocumentLink
             to={findRoute(path, role)?.help ?? ''}
             className="flex h-8 items-center gap-2 rounded-md border border-line bg-surface px-2.5 text-soft hover:bg-raised hover:text-ink"

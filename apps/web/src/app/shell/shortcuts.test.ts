@@ -21,7 +21,7 @@ describe('keyboard shortcuts', () => {
     expect(toKeyCommand(press('g'), false)).toEqual({ kind: 'prefix' });
     expect(toKeyCommand(press('m'), true)).toEqual({ kind: 'go', path: '/replicas' });
     expect(toKeyCommand(press('m'), false)).toBeNull();
-    expect(toKeyCommand(press('z'), true)).toBeNull();
+    expect(toKeyCommand(press('0'), true)).toBeNull();
     // A second "g" starts a new shortcut.
     expect(toKeyCommand(press('g'), true)).toEqual({ kind: 'prefix' });
   });

@@ -1,6 +1,6 @@
 'use client';
 
-// The banners that `AppFrame` shows on every page when the cluster has a problem.
+// The messages that `AppFrame` adds to the status line on every page when the cluster has a problem.
 
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { isUp } from '@quorate/core/cluster/member';
@@ -8,14 +8,14 @@ import { FailureDetails } from '../../components/failure-notice';
 import { memberLabel } from '../../components/member-label';
 import { PageLink } from '../../components/page-link';
 import { ReplicaLink } from '../../components/replica-link';
+import { StatusMessage } from '../../components/status-line';
 import { TimeText } from '../../components/time-text';
 import type { ApiFailure } from '../../lib/api-failure';
 import { formatList, formatPlural } from '../../lib/format';
-import { Notice } from '../../ui/notice';
 
 /** Explains what to expect while a cluster restore restarts all replicas. */
 export const RestoreBanner = () => (
-  <Notice tone="info" role="status" title="A cluster restore is in progress">
+  <StatusMessage topic="outage" tone="info" role="status" title="A cluster restore is in progress">
     <p>
       The replicas are restarting with the restored data. The cluster is read-only for a few seconds, and you may need
       to sign in again. The dashboard reconnects automatically.{' '}
@@ -23,14 +23,14 @@ export const RestoreBanner = () => (
         View progress
       </PageLink>
     </p>
-  </Notice>
+  </StatusMessage>
 );
 
 /** Reports the loss of quorum to a member, who cannot repair the cluster. */
 export const ReadOnlyBanner = () => (
-  <Notice tone="critical" role="alert" title="The cluster is temporarily read-only">
+  <StatusMessage topic="outage" tone="critical" role="alert" title="The cluster is temporarily read-only">
     <p>The dashboard reconnects automatically. If the problem persists, contact an administrator.</p>
-  </Notice>
+  </StatusMessage>
 );
 
 /** Explains why the cluster is read-only. Renders nothing while the cluster has quorum. */
@@ -42,14 +42,14 @@ export const QuorumBanner = ({ status }: { readonly status: ClusterStatus }) => 
   // Neither starting a replica nor disaster recovery helps when all the replicas that are needed are running.
   if (healthCheck && (reachable >= needed || (voters === 1 && status.servedBy.role === 'voter')))
     return (
-      <Notice tone="critical" role="alert" title={healthCheck.title}>
+      <StatusMessage topic="outage" tone="critical" role="alert" title={healthCheck.title}>
         <p>
           {healthCheck.impact} {healthCheck.remedy}
         </p>
-      </Notice>
+      </StatusMessage>
     );
   return (
-    <Notice tone="critical" role="alert" title="Quorum lost: the cluster is read-only">
+    <StatusMessage topic="outage" tone="critical" role="alert" title="Quorum lost: the cluster is read-only">
       <p>
         {reachable} of {formatPlural(voters, 'voter')} {reachable === 1 ? 'is' : 'are'} reachable, and quorum requires{' '}
         {needed}. Data shown by {status.servedBy.name} may be out of date.{' '}
@@ -61,7 +61,7 @@ export const QuorumBanner = ({ status }: { readonly status: ClusterStatus }) => 
         </PageLink>
         .
       </p>
-    </Notice>
+    </StatusMessage>
   );
 };
 
@@ -70,9 +70,9 @@ export const SlowBanner = ({ status }: { readonly status: ClusterStatus }) => {
   const healthCheck = status.healthChecks.find(({ code }) => code === 'REPLICAS_SLOW');
   if (healthCheck === undefined) return null;
   return (
-    <Notice tone="warning" role="status" title={healthCheck.title}>
+    <StatusMessage topic="cluster" tone="warning" role="status" title={healthCheck.title}>
       <p>{healthCheck.impact}</p>
-    </Notice>
+    </StatusMessage>
   );
 };
 
@@ -84,7 +84,8 @@ export const StaleBanner = ({ status, failure }: StaleBannerProps) => {
     member.isSelf || member.publicUrl === null ? [] : [{ ...member, publicUrl: member.publicUrl }],
   );
   return (
-    <Notice
+    <StatusMessage
+      topic="outage"
       tone="warning"
       role="alert"
       title={
@@ -105,6 +106,6 @@ export const StaleBanner = ({ status, failure }: StaleBannerProps) => {
         ))}
       </p>
       {failure && <FailureDetails failure={failure} />}
-    </Notice>
+    </StatusMessage>
   );
 };

@@ -12,18 +12,21 @@ import {
   Braces,
   CalendarClock,
   File,
+  HardDrive,
   KeyRound,
   ListTodo,
   type LucideIcon,
   Monitor,
   Network,
   PlugZap,
+  Server,
   Shield,
   Split,
   UserRound,
 } from 'lucide-react';
 import { useEffect, useState } from 'react';
 import { vmPagePath } from '../../components/compute-components';
+import { hostPagePath } from '../../components/host-link';
 import { describePayload } from '../../components/jobs/describe-payload';
 import { loadBalancerPath, networkPath, securityGroupPath } from '../../components/network-display';
 import { type ApiClient, type Trpc, useApi, useTRPC } from '../../lib/api-context';
@@ -155,11 +158,14 @@ const RESOURCE_TYPES: readonly ResourceType[] = [
         resources: page.tokens.map(({ name, id }) => [name ?? id, `/?show=tokens&search=${id}`]),
       })),
   },
+  searchKind('pools', { icon: HardDrive, list: '/storage?', toPath: (name) => `/storage?name=${encode(name)}` }),
+  { ...searchKind('nodes', { icon: Server, list: '/hosts?', toPath: hostPagePath }), group: 'Hosts' },
   searchKind('securityGroups', { icon: Shield, list: '/networks?tab=security-groups&', toPath: securityGroupPath }),
   searchKind('loadBalancers', { icon: Split, list: '/networks?tab=load-balancers&', toPath: loadBalancerPath }),
   searchKind('networks', { icon: Network, list: '/networks?', toPath: networkPath }),
   {
     group: 'Jobs',
+    isInProject: true,
     icon: ListTodo,
     list: '/jobs?',
     procedure: (trpc) => trpc.jobs.list,

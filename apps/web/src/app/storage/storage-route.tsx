@@ -1,10 +1,29 @@
 'use client';
 
+import { useSearchParams } from 'next/navigation';
+import { LoadingBoundary } from '../../components/lazy-dialog';
+import { lazyPoolCharts } from '../../features/metrics/lazy-pool-charts';
+import { PoolView } from '../../features/nodes/pool-view';
 import { PoolsPanel } from '../../features/nodes/pools-panel';
 import { AppFrame } from '../app-frame';
 
-export const StorageRoute = () => (
-  <AppFrame title="Storage" description="A storage pool is a local or shared directory that holds VM disks.">
-    {() => <PoolsPanel />}
-  </AppFrame>
-);
+/** The list of storage pools, or one pool if the URL has `?name=`. */
+export const StorageRoute = () => {
+  const name = useSearchParams().get('name');
+  if (!name)
+    return (
+      <AppFrame title="Storage" description="A storage pool is a directory or a Ceph pool that holds VM disks.">
+        {() => <PoolsPanel />}
+      </AppFrame>
+    );
+  const charts = (node: string | undefined) => (
+    <LoadingBoundary>
+      <lazyPoolCharts.Component name={name} node={node} />
+    </LoadingBoundary>
+  );
+  return (
+    <AppFrame title={name} isDetail>
+      {() => <PoolView key={name} name={name} charts={charts} />}
+    </AppFrame>
+  );
+};

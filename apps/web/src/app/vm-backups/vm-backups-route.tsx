@@ -1,7 +1,7 @@
 'use client';
 
 import { useSearchParams } from 'next/navigation';
-import { PageTabs } from '../../components/page-tabs';
+import { BackupAreaSummary } from '../../features/backups/backup-area-summary';
 import { BackupCoveragePanel, MissingBackupsNotice } from '../../features/vms/backup-coverage-panel';
 import { BackupFilesPanel } from '../../features/vms/backup-files-panel';
 import { BackupPoliciesPanel } from '../../features/vms/backup-policies-panel';
@@ -11,13 +11,7 @@ import { VmBackupsPanel } from '../../features/vms/vm-backups-panel';
 import { useIsMember } from '../../lib/project-context';
 import { AppFrame } from '../app-frame';
 
-const TABS = [
-  { tab: null, href: '/vm-backups', label: 'Backups' },
-  { tab: 'policies', href: '/vm-backups?tab=policies', label: 'Policies' },
-  { tab: 'coverage', href: '/vm-backups?tab=coverage', label: 'Coverage' },
-  { tab: 'repositories', href: '/vm-backups?tab=repositories', label: 'Repositories' },
-  { tab: 'site', href: '/vm-backups?tab=site', label: 'Site recovery' },
-] as const;
+const TABS = ['policies', 'coverage', 'repositories', 'site'] as const;
 
 /** The VM backups page, with tabs for backups, policies, coverage, repositories and site recovery. */
 export const VmBackupsRoute = () => (
@@ -33,12 +27,13 @@ const VmBackupsPage = () => {
   const params = useSearchParams();
   const requestedTab = params.get('tab');
   const browsedId = params.get('files');
-  const tabs = useIsMember() ? TABS.filter(({ tab }) => tab !== 'repositories' && tab !== 'site') : TABS;
-  const current = tabs.find(({ tab }) => tab === requestedTab)?.tab ?? null;
+  const isMember = useIsMember();
+  const tabs = isMember ? TABS.filter((tab) => tab !== 'repositories' && tab !== 'site') : TABS;
+  const current = tabs.find((tab) => tab === requestedTab) ?? null;
   return (
     <>
-      <PageTabs label="VM backups" tabs={tabs.map(({ tab, ...link }) => ({ ...link, isCurrent: tab === current }))} />
       {current === null && browsedId === null && <MissingBackupsNotice />}
+      {current === null && browsedId === null && !isMember && <BackupAreaSummary />}
       {current === null && browsedId === null && <VmBackupsPanel vm={null} />}
       {current === null && browsedId !== null && <BackupFilesPanel id={browsedId} path={params.get('path') ?? '/'} />}
       {current === 'policies' && <BackupPoliciesPanel />}

@@ -8,7 +8,7 @@ import { useState } from 'react';
 import { vmPagePath } from '../../components/compute-components';
 import { LoadingBoundary } from '../../components/lazy-dialog';
 import { lazyVmCharts } from '../../features/metrics/lazy-vm-charts';
-import type { CreatedVm } from '../../features/vms/create-vm-dialog';
+import { type CreatedVm, CreateVmPage } from '../../features/vms/create-vm-page';
 import { VmView } from '../../features/vms/vm-view';
 import { VmsPanel } from '../../features/vms/vms-panel';
 import { navigate, replaceQuery } from '../../lib/navigate';
@@ -22,7 +22,7 @@ const charts: Parameters<typeof VmView>[0]['charts'] = (vm) => (
   </LoadingBoundary>
 );
 
-/** The list of VMs, or one VM if the URL has `?name=`. */
+/** The list of VMs, one VM if the URL has `?name=`, or the form for a new VM if it has `?new=1`. */
 export const VmsRoute = () => {
   const query = useSearchParams();
   const [createdVm, setCreatedVm] = useState<CreatedVm | null>(null);
@@ -42,6 +42,12 @@ export const VmsRoute = () => {
     return (
       <AppFrame title={name}>{() => <Empty icon={Lock} title={`You have no access to project ${project}`} />}</AppFrame>
     );
+  if (!name && query.has('new'))
+    return (
+      <AppFrame title="Create VM" isDetail>
+        {() => <CreateVmPage onCreated={showCreatedVm} />}
+      </AppFrame>
+    );
   return name ? (
     <ProjectScope value={project}>
       <AppFrame title={name} ownHeading>
@@ -52,7 +58,7 @@ export const VmsRoute = () => {
     </ProjectScope>
   ) : (
     <AppFrame title="VMs" description="Virtual machines that run on the nodes of this cluster.">
-      {() => <VmsPanel key={selected} onCreated={showCreatedVm} />}
+      {() => <VmsPanel key={selected} />}
     </AppFrame>
   );
 };

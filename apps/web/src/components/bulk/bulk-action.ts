@@ -16,6 +16,8 @@ export type BulkAction<Item> = {
   /** The text that the user must type to confirm, or null if a click is enough. */
   readonly word: string | null;
   readonly isHarmless?: boolean;
+  /** The maximum number of concurrent calls of `run`. The default is 4. */
+  readonly concurrency?: number;
   /** Returns whether the action applies to an item. By default it applies to all items. */
   readonly appliesTo?: (item: Item) => boolean;
   readonly run: (item: Item, idempotency: IdempotencyOptions) => Promise<unknown>;

@@ -1,14 +1,14 @@
 'use client';
 
 import { createIdempotencyKey } from '@quorate/client/idempotency-key';
-import { useEffect, useRef, useState } from 'react';
+import { type ReactNode, useEffect, useRef, useState } from 'react';
 import { type ApiFailure, isOutcomeUnknown, toApiFailure } from '../../lib/api-failure';
 import { formatCount, formatPlural } from '../../lib/format';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
 import { Notice } from '../../ui/notice';
 import { ProgressBar } from '../../ui/progress-bar';
-import { ConfirmDialog } from '../confirm-dialog';
+import { ActionDialog } from '../action-dialog';
 import type { BulkAction } from './bulk-action';
 import { runBulk } from './run-bulk';
 
@@ -19,34 +19,38 @@ type BulkDialogProps<Item> = {
   readonly getKey: (item: Item) => string;
   readonly getName: (item: Item) => string;
   readonly disabledReason: string | null;
+  /** Replaces the title and the list of items in the confirmation. */
+  readonly preview?: { readonly title: string; readonly content: ReactNode };
+  /** Called when the action starts. `items` must not change afterward. */
+  readonly onStart?: () => void;
   readonly onSettled: () => void;
   readonly onClose: () => void;
 };
 
 /** Confirms a bulk action, shows its progress, and finally lists the items that failed with their errors. */
 export const BulkDialog = <Item,>(props: BulkDialogProps<Item>) => {
-  const { action, items, noun, getKey, getName, disabledReason, onClose } = props;
+  const { action, items, noun, getKey, getName, disabledReason, preview, onClose } = props;
   const { phase, outcomes, start, stop } = useBulkRun(props);
   const actionLabel = `${action.verb} ${formatPlural(items.length, noun)}`;
   if (phase === 'confirming')
     return (
-      <ConfirmDialog
-        title={`${actionLabel}?`}
+      <ActionDialog
+        alert
+        title={preview?.title ?? `${actionLabel}?`}
         name={action.word}
         verb={actionLabel}
         cancelLabel="Go back"
         icon={action.icon}
         variant={action.isHarmless ? 'primary' : 'danger'}
         disabledReason={disabledReason}
-        busy={false}
-        failure={null}
-        errorTitle=""
-        onConfirm={start}
+        action={start}
         onClose={onClose}
       >
         <p>{action.consequence}</p>
-        <ItemList label="Selected items" rows={items.map((item) => ({ key: getKey(item), name: getName(item) }))} />
-      </ConfirmDialog>
+        {preview?.content ?? (
+          <ItemList label="Selected items" rows={items.map((item) => ({ key: getKey(item), name: getName(item) }))} />
+        )}
+      </ActionDialog>
     );
   const problems = items.flatMap((item) => {
     const failure = outcomes.get(item);
@@ -114,7 +118,7 @@ const CHECK_OUTCOME_MS = 60_000;
  * Runs the action. `outcomes` maps each processed item to its error, or to null on success. Calling `start` again skips
  * the items that succeeded.
  */
-const useBulkRun = <Item,>({ action, items, onSettled }: BulkDialogProps<Item>) => {
+const useBulkRun = <Item,>({ action, items, onStart: notifyStart, onSettled }: BulkDialogProps<Item>) => {
   const [phase, setPhase] = useState<'confirming' | 'running' | 'finished'>('confirming');
   const [outcomes, setOutcomes] = useState<ReadonlyMap<Item, ApiFailure | null>>(new Map());
   /**
@@ -136,11 +140,12 @@ const useBulkRun = <Item,>({ action, items, onSettled }: BulkDialogProps<Item>) 
   };
   const start = async (): Promise<void> => {
     abortController.current = new AbortController();
+    notifyStart?.();
     setPhase('running');
     setOutcomes(new Map([...outcomes].filter(([, failure]) => failure === null)));
     await runBulk(
       items.filter((item) => outcomes.get(item) !== null),
-      { run, onEach, signal: abortController.current.signal },
+      { run, onEach, signal: abortController.current.signal, concurrency: action.concurrency },
     );
     setPhase('finished');
     onSettled();

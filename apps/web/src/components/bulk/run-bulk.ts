@@ -1,6 +1,6 @@
 import { type ApiFailure, toApiFailure } from '../../lib/api-failure';
 
-/** The maximum number of concurrent calls. */
+/** The default maximum number of concurrent calls. */
 const CONCURRENCY = 4;
 
 /**
@@ -13,10 +13,12 @@ export const runBulk = async <Item>(
     run,
     onEach,
     signal,
+    concurrency = CONCURRENCY,
   }: {
     readonly run: (item: Item) => Promise<unknown>;
     readonly onEach: (item: Item, failure: ApiFailure | null) => void;
     readonly signal: AbortSignal;
+    readonly concurrency?: number | undefined;
   },
 ): Promise<void> => {
   const waiting = items.values();
@@ -26,5 +28,5 @@ export const runBulk = async <Item>(
       onEach(item, await run(item).then(() => null, toApiFailure));
     }
   };
-  await Promise.all(Array.from({ length: CONCURRENCY }, runWorker));
+  await Promise.all(Array.from({ length: concurrency }, runWorker));
 };

@@ -1,87 +1,69 @@
 'use client';
 
-import type { AccessRule } from '@quorate/core/access/role';
-import type { LucideIcon } from 'lucide-react';
 import { type ReactNode, useId } from 'react';
 import type { FieldValues, UseFormReturn } from 'react-hook-form';
 import type { ApiFailure } from '../../lib/api-failure';
 import { useProject } from '../../lib/project-context';
-import { Button } from '../../ui/button';
-import { Dialog } from '../../ui/dialog';
+import { ActionDialog, type ActionProps } from '../action-dialog';
 import { ComputeFailure } from '../compute-components';
-import { usePageContext } from '../page-context';
+import { useRuleDisabledReason } from '../page-context';
 import { type FieldProps, FormText } from './fields';
 import { Form } from './form';
 
-type FormDialogProps<Values extends FieldValues, Input> = {
+type FormDialogProps<Values extends FieldValues, Input> = ActionProps & {
   readonly form: UseFormReturn<Values, unknown, Input>;
-  readonly title: string;
-  readonly description?: string;
-  readonly verb: string;
-  readonly icon: LucideIcon;
   readonly isDanger?: boolean;
-  /** The role that is required to submit the form. The default is developer in the current project. */
-  readonly rule?: AccessRule | 'developer';
-  /** Why the form cannot be submitted yet, or null if it can. */
-  readonly incompleteReason?: string | null;
   readonly mutation: { readonly isPending: boolean; readonly failure: ApiFailure | null };
   /** The title of the error message: "Failed to create the VM". */
   readonly errorTitle: string;
   readonly onSubmit: (input: Input) => void;
-  readonly onClose: () => void;
-  readonly children: ReactNode;
+  /** Content below the form. A nested dialog belongs here, because its submit event would also submit this form. */
+  readonly afterForm?: ReactNode;
 };
 
-/** A dialog that contains one form, submits it as one change, and shows the server's error below the fields. */
+/**
+ * A dialog that contains one form, submits it as one change, and shows the server's error below the fields. The default
+ * `rule` is `developer`.
+ */
 export const FormDialog = <Values extends FieldValues, Input>({
   form,
-  title,
-  description,
-  verb,
-  icon,
   isDanger,
   rule = 'developer',
-  incompleteReason = null,
-  mutation,
+  disabledReason = null,
+  mutation: { isPending, failure },
   errorTitle,
   onSubmit,
-  onClose,
+  afterForm,
   children,
+  ...dialog
 }: FormDialogProps<Values, Input>) => {
   const formId = useId();
-  const disabledReason = usePageContext().disabledReasonFor(rule, useProject() ?? undefined) ?? incompleteReason;
-  const footer = (
-    <>
-      <Button onClick={onClose}>Cancel</Button>
-      <Button
-        variant={isDanger ? 'danger' : 'primary'}
-        type="submit"
-        form={formId}
-        icon={icon}
-        disabledReason={disabledReason}
-        busy={mutation.isPending}
-      >
-        {verb}
-      </Button>
-    </>
-  );
+  const reason = useRuleDisabledReason(rule, useProject()) ?? disabledReason;
   return (
-    <Dialog open sticky onClose={onClose} title={title} description={description} footer={footer}>
+    <ActionDialog
+      sticky
+      {...dialog}
+      variant={isDanger ? 'danger' : 'primary'}
+      disabledReason={reason}
+      busy={isPending}
+      action={{ formId }}
+    >
       <Form
         form={form}
         id={formId}
         className="flex flex-col gap-3"
-        isBlocked={disabledReason !== null || mutation.isPending}
+        isBlocked={reason !== null || isPending}
         onSubmit={onSubmit}
       >
         {children}
       </Form>
-      {mutation.failure && (
+      {afterForm}
+      {failure && (
         <div ref={scrollIntoView}>
-          <ComputeFailure failure={mutation.failure} errorTitle={errorTitle} />
+          <ComputeFailure failure={failure} errorTitle={errorTitle} />
         </div>
       )}
-    </Dialog>
+    </ActionDialog>
   );
 };
 

@@ -3,18 +3,15 @@
 import { CreateRecoveryKitInputSchema } from '@quorate/core/api/recovery-kit';
 import { useQueryClient } from '@tanstack/react-query';
 import { Download } from 'lucide-react';
-import { useId } from 'react';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { saveFile } from '../../lib/save-file';
 import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { CopyBlock } from '../../ui/copy-block';
 import { Dialog } from '../../ui/dialog';
-import { FailureNotice } from '../failure-notice';
 import { FormText } from '../form/fields';
-import { Form } from '../form/form';
+import { FormDialog } from '../form/form-dialog';
 import { useApiForm } from '../form/use-api-form';
-import { usePageContext } from '../page-context';
 import { validatePassphrase } from './describe-kit';
 
 type RecoveryKitDialogProps = {
@@ -28,10 +25,8 @@ type RecoveryKitDialogProps = {
  */
 export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogProps) => {
   const api = useApi();
-  const { disabledReasonFor } = usePageContext();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
-  const formId = useId();
   const { form, control, values } = useApiForm({
     schema: CreateRecoveryKitInputSchema,
     defaultValues: { passphrase: '', again: '', password: '' },
@@ -75,77 +70,56 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
       </Dialog>
     );
   return (
-    <Dialog
-      open
-      sticky
-      onClose={onClose}
+    <FormDialog
+      form={form}
       title="Create recovery kit"
       description="The kit contains the cluster CA key and the cluster key, encrypted with a passphrase that you choose. Write down the passphrase, because it cannot be recovered."
-      footer={
-        <>
-          <Button onClick={onClose}>Cancel</Button>
-          <Button
-            type="submit"
-            form={formId}
-            variant="primary"
-            icon={Download}
-            busy={mutation.isPending}
-            disabledReason={
-              disabledReasonFor('admin') ??
-              (isReady ? null : 'Enter and confirm a passphrase of at least 12 characters.')
-            }
-          >
-            Create and download
-          </Button>
-        </>
-      }
+      verb="Create and download"
+      icon={Download}
+      rule="admin"
+      disabledReason={isReady ? null : 'Enter and confirm a passphrase of at least 12 characters.'}
+      mutation={mutation}
+      errorTitle="Failed to create the recovery kit"
+      onSubmit={(input) => mutation.mutate(input)}
+      onClose={onClose}
     >
-      {mutation.failure && <FailureNotice failure={mutation.failure} errorTitle="Failed to create the recovery kit" />}
-      <Form
-        form={form}
-        id={formId}
-        className="flex flex-col gap-4"
-        isBlocked={!isReady || mutation.isPending}
-        onSubmit={(input) => mutation.mutate(input)}
-      >
+      <FormText
+        control={control}
+        name="passphrase"
+        label="Kit passphrase"
+        type="password"
+        inputName="kit-passphrase"
+        autoComplete="off"
+        required
+        hint="Choose a passphrase that you do not use anywhere else."
+        externalError={errors.passphraseError}
+      />
+      <FormText
+        control={control}
+        name="again"
+        label="Confirm passphrase"
+        type="password"
+        inputName="kit-passphrase-again"
+        autoComplete="off"
+        required
+        externalError={errors.confirmationError}
+      />
+      {hasPassword ? (
         <FormText
           control={control}
-          name="passphrase"
-          label="Kit passphrase"
+          name="password"
+          label="Current password"
           type="password"
-          inputName="kit-passphrase"
-          autoComplete="off"
+          inputName="password"
+          autoComplete="current-password"
           required
-          hint="Choose a passphrase that you do not use anywhere else."
-          externalError={errors.passphraseError}
+          hint="Enter your account password to confirm your identity."
         />
-        <FormText
-          control={control}
-          name="again"
-          label="Confirm passphrase"
-          type="password"
-          inputName="kit-passphrase-again"
-          autoComplete="off"
-          required
-          externalError={errors.confirmationError}
-        />
-        {hasPassword ? (
-          <FormText
-            control={control}
-            name="password"
-            label="Current password"
-            type="password"
-            inputName="password"
-            autoComplete="current-password"
-            required
-            hint="Enter your account password to confirm your identity."
-          />
-        ) : (
-          <p className="text-xs text-faint">
-            Your account has no password, so you must have signed in within the last ten minutes.
-          </p>
-        )}
-      </Form>
-    </Dialog>
+      ) : (
+        <p className="text-xs text-faint">
+          Your account has no password, so you must have signed in within the last ten minutes.
+        </p>
+      )}
+    </FormDialog>
   );
 };

@@ -2,7 +2,7 @@
 
 // TanStack Query options for the users, API tokens and sessions on the Access control page.
 
-import { useQueryClient } from '@tanstack/react-query';
+import { type QueryFilters, useQueryClient } from '@tanstack/react-query';
 import { searchInput } from '../../components/list-search';
 import { type Trpc, useTRPC } from '../../lib/api-context';
 import { ABORT_ON_UNMOUNT, PAGINATED } from '../../lib/query-options';
@@ -34,9 +34,9 @@ export const useInvalidateAccess = (): (() => Promise<void>) => {
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   return async () => {
-    await Promise.all([
-      queryClient.invalidateQueries(trpc.access.pathFilter()),
-      queryClient.invalidateQueries(trpc.events.list.queryFilter()),
-    ]);
+    await Promise.all(accessFilters(trpc).map((filter) => queryClient.invalidateQueries(filter)));
   };
 };
+
+/** Selects the queries that a change to a user, a session or an API token affects. */
+export const accessFilters = (trpc: Trpc): QueryFilters[] => [trpc.access.pathFilter(), trpc.events.list.queryFilter()];

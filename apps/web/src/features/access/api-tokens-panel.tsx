@@ -12,12 +12,11 @@ import { ListState } from '../../components/list-state';
 import type { PageContext } from '../../components/page-context';
 import { RelativeTime } from '../../components/time-text';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { useApiMutation } from '../../lib/use-api-mutation';
 import { useQueryFlag } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
-import { apiTokensQuery, useInvalidateAccess } from './access-queries';
+import { accessFilters, apiTokensQuery, useInvalidateAccess } from './access-queries';
 import { ApiTokenRow } from './api-token-row';
 import { CreateTokenDialog } from './create-token-dialog';
 
@@ -127,11 +126,6 @@ type RevokeApiTokenDialogProps = {
 };
 
 const RevokeApiTokenDialog = ({ token, disabledReason, onClose }: RevokeApiTokenDialogProps) => {
-  const { access } = useApi();
-  const revocation = useApiMutation({
-    run: (input: { id: string }, idempotency) => access.tokens.revoke.mutate(input, idempotency),
-    onSettled: useInvalidateAccess(),
-  });
   return (
     <ConfirmDialog
       title={`Revoke “${token.name}”?`}
@@ -139,10 +133,11 @@ const RevokeApiTokenDialog = ({ token, disabledReason, onClose }: RevokeApiToken
       verb="Revoke token"
       icon={Ban}
       disabledReason={disabledReason}
-      busy={revocation.isPending}
-      failure={revocation.failure}
+      request={(api) => api.access.tokens.revoke.mutate}
+      input={{ id: token.id }}
+      refresh={accessFilters}
+      awaitRefresh
       errorTitle="Failed to revoke the token"
-      onConfirm={() => revocation.mutate({ id: token.id }, { onSuccess: onClose })}
       onClose={onClose}
     >
       <p>

@@ -3,11 +3,9 @@
 import type { ProjectRoles, Role, Scope } from '@quorate/core/access/role';
 import { CreateApiTokenInputSchema } from '@quorate/core/api/access';
 import { KeyRound } from 'lucide-react';
-import { useId } from 'react';
 import { Controller } from 'react-hook-form';
-import { FailureNotice } from '../../components/failure-notice';
 import { FormCheckboxList, FormSegmented, FormText } from '../../components/form/fields';
-import { Form } from '../../components/form/form';
+import { FormDialog } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
 import { useApi } from '../../lib/api-context';
 import { useSessionState } from '../../lib/session/session-context';
@@ -38,7 +36,6 @@ const scopeOptions = Object.entries(scopeLabels).map(([value, label]) => ({ valu
 /** A dialog that creates an API token and then shows its secret once. */
 export const CreateTokenDialog = ({ disabledReason, limit, onClose }: CreateTokenDialogProps) => {
   const { access } = useApi();
-  const formId = useId();
   const session = useSessionState();
   const hasPassword = session.phase === 'signed-in' && session.user?.hasPassword === true;
   const { form, control, values } = useApiForm({
@@ -71,94 +68,78 @@ export const CreateTokenDialog = ({ disabledReason, limit, onClose }: CreateToke
     return <CreatedTokenDialog plaintext={creation.data.plaintext} name={creation.data.token.name} onClose={onClose} />;
 
   return (
-    <Dialog
-      open
-      onClose={onClose}
+    <FormDialog
+      form={form}
       title="Create API token"
       description="The token is valid on every replica until it expires or is revoked. It stops working if the user who created it is disabled or deleted."
-      footer={
-        <>
-          <Button onClick={onClose}>Cancel</Button>
-          <Button
-            type="submit"
-            form={formId}
-            variant="primary"
-            icon={KeyRound}
-            disabledReason={disabledReason}
-            busy={creation.isPending}
-          >
-            Create
-          </Button>
-        </>
-      }
+      sticky={false}
+      verb="Create"
+      icon={KeyRound}
+      rule={null}
+      disabledReason={disabledReason}
+      mutation={creation}
+      errorTitle="Failed to create the API token"
+      onSubmit={(input) => creation.mutate(input)}
+      onClose={onClose}
     >
-      <Form
-        form={form}
-        id={formId}
-        className="flex flex-col gap-4"
-        isBlocked={disabledReason !== null || creation.isPending}
-        onSubmit={(input) => creation.mutate(input)}
-      >
+      <FormText
+        control={control}
+        name="name"
+        label="Name"
+        hint="Describe what the token is used for."
+        autoComplete="off"
+        required
+        maxLength={80}
+        placeholder="monitoring"
+      />
+      <Controller
+        control={control}
+        name="role"
+        render={({ field }) => <RoleField value={field.value} onValue={field.onChange} limit={limit} />}
+      />
+      <ProjectRolesField />
+      <div className="flex flex-col items-start gap-2">
+        <span aria-hidden className="text-sm font-medium">
+          Access
+        </span>
+        <FormSegmented control={control} name="range" label="Access" segments={scopeModes} />
+        {range === 'some' && (
+          <fieldset className="grid w-full grid-cols-1 gap-1.5 sm:grid-cols-2">
+            <legend className="sr-only">Scopes</legend>
+            <FormCheckboxList control={control} name="scopes" options={scopeOptions} />
+          </fieldset>
+        )}
+        {range === 'some' && getEscalationWarnings(role, scopes).length > 0 && (
+          <p className="text-xs text-warning">
+            These scopes are equivalent to full administrator access. {getEscalationWarnings(role, scopes).join(' ')}
+          </p>
+        )}
+      </div>
+      <div className="flex flex-col items-start gap-2">
+        <span aria-hidden className="text-sm font-medium">
+          Expires after
+        </span>
+        <FormSegmented control={control} name="lifetime" label="Expires after" segments={lifetimes} />
+        {lifetime === 'never' && (
+          <p className="text-xs text-warning">
+            The token stays valid until it is revoked. It is safer to set an expiration date and rotate the token
+            regularly.
+          </p>
+        )}
+      </div>
+      {lifetime === 'never' && hasPassword && (
         <FormText
           control={control}
-          name="name"
-          label="Name"
-          hint="Describe what the token is used for."
-          autoComplete="off"
+          name="password"
+          label="Current password"
+          type="password"
+          inputName="password"
+          autoComplete="current-password"
           required
-          maxLength={80}
-          placeholder="monitoring"
+          hint="Confirm your password to create a token that never expires."
         />
-        <Controller
-          control={control}
-          name="role"
-          render={({ field }) => <RoleField value={field.value} onValue={field.onChange} limit={limit} />}
-        />
-        <ProjectRolesField />
-        <div className="flex flex-col items-start gap-2">
-          <span aria-hidden className="text-sm font-medium">
-            Access
-          </span>
-          <FormSegmented control={control} name="range" label="Access" segments={scopeModes} />
-          {range === 'some' && (
-            <fieldset className="grid w-full grid-cols-1 gap-1.5 sm:grid-cols-2">
-              <legend className="sr-only">Scopes</legend>
-              <FormCheckboxList control={control} name="scopes" options={scopeOptions} />
-            </fieldset>
-          )}
-          {range === 'some' && getEscalationWarnings(role, scopes).length > 0 && (
-            <p className="text-xs text-warning">
-              These scopes are equivalent to full administrator access. {getEscalationWarnings(role, scopes).join(' ')}
-            </p>
-          )}
-        </div>
-        <div className="flex flex-col items-start gap-2">
-          <span aria-hidden className="text-sm font-medium">
-            Expires after
-          </span>
-          <FormSegmented control={control} name="lifetime" label="Expires after" segments={lifetimes} />
-          {lifetime === 'never' && (
-            <p className="text-xs text-warning">
-              The token stays valid until it is revoked. It is safer to set an expiration date and rotate the token
-              regularly.
-            </p>
-          )}
-        </div>
-        {lifetime === 'never' && hasPassword && (
-          <FormText
-            control={control}
-            name="password"
-            label="Current password"
-            type="password"
-            inputName="password"
-            autoComplete="current-password"
-            required
-            hint="Confirm your password to create a token that never expires."
-          />
-        )}
-      </Form>
-      {creation.failure && <FailureNotice failure={creation.failure} errorTitle="Failed to create the API token" />}
-    </Dialog>
+      )}
+    </FormDialog>
   );
 };
 

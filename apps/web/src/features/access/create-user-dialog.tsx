@@ -3,17 +3,13 @@
 import type { ProjectRoles, Role } from '@quorate/core/access/role';
 import { CreateUserInputSchema } from '@quorate/core/api/access';
 import { UserPlus } from 'lucide-react';
-import { useId } from 'react';
 import { Controller } from 'react-hook-form';
-import { FailureNotice } from '../../components/failure-notice';
 import { FormText } from '../../components/form/fields';
-import { Form } from '../../components/form/form';
+import { FormDialog } from '../../components/form/form-dialog';
 import { toOptional } from '../../components/form/form-rules';
 import { useApiForm } from '../../components/form/use-api-form';
 import { useApi } from '../../lib/api-context';
 import { useApiMutation } from '../../lib/use-api-mutation';
-import { Button } from '../../ui/button';
-import { Dialog } from '../../ui/dialog';
 import { useInvalidateAccess } from './access-queries';
 import { ProjectRolesField } from './project-roles-field';
 import { RoleField } from './role-field';
@@ -24,7 +20,6 @@ type CreateUserDialogProps = { readonly disabledReason: string | null; readonly 
 /** A dialog that creates a user and then shows the generated temporary password once. */
 export const CreateUserDialog = ({ disabledReason, onClose }: CreateUserDialogProps) => {
   const { access } = useApi();
-  const formId = useId();
   const creation = useApiMutation({
     run: (input: { userName: string; displayName?: string; role: Role; projectRoles?: ProjectRoles }, idempotency) =>
       access.users.create.mutate(input, idempotency),
@@ -56,64 +51,46 @@ export const CreateUserDialog = ({ disabledReason, onClose }: CreateUserDialogPr
 
   const isNameTaken = creation.failure?.code === 'USER_NAME_TAKEN';
   return (
-    <Dialog
-      open
-      onClose={onClose}
+    <FormDialog
+      form={form}
       title="Create user"
       description="Quorate generates a temporary password and shows it once. The user must change it at the first sign-in."
-      footer={
-        <>
-          <Button onClick={onClose}>Cancel</Button>
-          <Button
-            type="submit"
-            form={formId}
-            variant="primary"
-            icon={UserPlus}
-            disabledReason={disabledReason}
-            busy={creation.isPending}
-          >
-            Create
-          </Button>
-        </>
-      }
+      sticky={false}
+      verb="Create"
+      icon={UserPlus}
+      rule={null}
+      disabledReason={disabledReason}
+      mutation={isNameTaken ? { isPending: false, failure: null } : creation}
+      errorTitle="Failed to create the user"
+      onSubmit={(input) => creation.mutate(input)}
+      onClose={onClose}
     >
-      <Form
-        form={form}
-        id={formId}
-        className="flex flex-col gap-4"
-        isBlocked={disabledReason !== null || creation.isPending}
-        onSubmit={(input) => creation.mutate(input)}
-      >
-        <FormText
-          control={control}
-          name="userName"
-          label="Username"
-          hint="The name used to sign in. It cannot be changed later."
-          autoComplete="off"
-          autoCapitalize="none"
-          spellCheck={false}
-          required
-          maxLength={64}
-          externalError={isNameTaken ? creation.failure?.message : null}
-        />
-        <FormText
-          control={control}
-          name="displayName"
-          label="Display name"
-          hint="Optional. Defaults to the username."
-          autoComplete="off"
-          maxLength={80}
-        />
-        <Controller
-          control={control}
-          name="role"
-          render={({ field }) => <RoleField value={field.value} onValue={field.onChange} />}
-        />
-        <ProjectRolesField />
-      </Form>
-      {creation.failure && !isNameTaken && (
-        <FailureNotice failure={creation.failure} errorTitle="Failed to create the user" />
-      )}
-    </Dialog>
+      <FormText
+        control={control}
+        name="userName"
+        label="Username"
+        hint="The name used to sign in. It cannot be changed later."
+        autoComplete="off"
+        autoCapitalize="none"
+        spellCheck={false}
+        required
+        maxLength={64}
+        externalError={isNameTaken ? creation.failure?.message : null}
+      />
+      <FormText
+        control={control}
+        name="displayName"
+        label="Display name"
+        hint="Optional. Defaults to the username."
+        autoComplete="off"
+        maxLength={80}
+      />
+      <Controller
+        control={control}
+        name="role"
+        render={({ field }) => <RoleField value={field.value} onValue={field.onChange} />}
+      />
+      <ProjectRolesField />
+    </FormDialog>
   );
 };

@@ -6,9 +6,9 @@ import { FailureNotice } from '../../components/failure-notice';
 import { useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { Button } from '../../ui/button';
+import { DataTable } from '../../ui/data-table';
 import { Notice } from '../../ui/notice';
 import { Skeleton } from '../../ui/skeleton';
-import { Cell, Head, RowHead, Table } from '../../ui/table';
 import { userQuery } from './access-queries';
 import { compareUserVersions, type UserEdit } from './user-edit';
 
@@ -41,38 +41,32 @@ export const EditConflictNotice = ({ original, edited, onDiscard, onOverwrite }:
     <Notice tone="warning" role="alert" title="This user was modified while you were editing">
       <p>Your changes were not saved. Compare them with the current values below.</p>
       <div className="my-2 rounded-lg border border-line bg-surface">
-        <Table
+        <DataTable
           label="Changes"
-          head={
-            <>
-              <Head>
-                <span className="sr-only">Field</span>
-              </Head>
-              <Head>Original</Head>
-              <Head>Current</Head>
-              <Head>Your changes</Head>
-            </>
-          }
-        >
-          {compareUserVersions(original, current, edited).map((row) => (
-            <tr key={row.label} aria-label={row.label}>
-              <RowHead>{row.label}</RowHead>
-              <Cell>
-                <span className="wrap-break-word">{row.original}</span>
-              </Cell>
-              <Cell>
+          rows={compareUserVersions(original, current, edited)}
+          getRowId={(row) => row.label}
+          columns={[
+            { header: 'Field', cell: (row) => row.label },
+            { header: 'Original', cell: (row) => <span className="wrap-break-word">{row.original}</span> },
+            {
+              header: 'Current',
+              cell: (row) => (
                 <span className={`wrap-break-word ${row.current === row.original ? '' : 'font-semibold'}`}>
                   {row.current}
                 </span>
-              </Cell>
-              <Cell>
+              ),
+            },
+            {
+              header: 'Your changes',
+              cell: (row) => (
                 <span className={`wrap-break-word ${row.edited === row.original ? '' : 'font-semibold'}`}>
                   {row.edited}
                 </span>
-              </Cell>
-            </tr>
-          ))}
-        </Table>
+              ),
+            },
+          ]}
+          rowProps={(row) => ({ 'aria-label': row.label })}
+        />
       </div>
       <div className="flex flex-wrap gap-2">
         <Button size="small" onClick={() => onDiscard(current)}>

@@ -13,6 +13,7 @@ import type { PageContext } from '../../components/page-context';
 import { RelativeTime } from '../../components/time-text';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { useSessionState } from '../../lib/session/session-context';
+import { useQueryFlag } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
@@ -40,7 +41,8 @@ type SessionsPanelProps = Pick<PageContext, 'disabledReason' | 'currentUser'>;
 /** Lists active sessions by user and lets the user revoke them. Only administrators see other users' sessions. */
 export const SessionsPanel = ({ disabledReason, currentUser }: SessionsPanelProps) => {
   const isAdmin = currentUser.role === 'admin';
-  const [userFilter, setUserFilter] = useState<'all' | 'own'>('all');
+  const [isOwnOnly, setIsOwnOnly] = useQueryFlag('own');
+  const userFilter = isOwnOnly ? 'own' : 'all';
   const search = useSearch();
   const query = useInfiniteQuery(sessionsQuery(useTRPC(), isAdmin && userFilter === 'all', search));
   const session = useSessionState();
@@ -57,7 +59,12 @@ export const SessionsPanel = ({ disabledReason, currentUser }: SessionsPanelProp
       note={formatListCount(query.data, { read: sessions.length, search })}
       actions={
         isAdmin ? (
-          <Segmented label="Sessions to show" segments={userFilters} value={userFilter} onChange={setUserFilter} />
+          <Segmented
+            label="Sessions to show"
+            segments={userFilters}
+            value={userFilter}
+            onChange={(value) => setIsOwnOnly(value === 'own')}
+          />
         ) : undefined
       }
       flush

@@ -6,13 +6,11 @@ import type { User } from '@quorate/core/api/access';
 import { Ban, KeyRound, LogOut, Trash2 } from 'lucide-react';
 import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
-import { useApi } from '../../lib/api-context';
-import { useApiMutation } from '../../lib/use-api-mutation';
 import { Checkbox } from '../../ui/checkbox';
 import { Notice } from '../../ui/notice';
-import { useInvalidateAccess } from './access-queries';
+import { accessFilters } from './access-queries';
 import { TemporaryPasswordDialog } from './temporary-password-dialog';
-import { useRevokeSessions } from './use-revoke-sessions';
+import { revokeSessions } from './use-revoke-sessions';
 
 export type UserDialogProps = {
   readonly user: User;
@@ -31,34 +29,29 @@ const SelfWarning = ({ isSelf, text }: { readonly isSelf: boolean; readonly text
 
 /** Asks for confirmation, resets a user's password, and then shows the temporary password once. */
 export const ResetPasswordDialog = ({ user, disabledReason, isSelf, onClose }: UserDialogProps) => {
-  const { access } = useApi();
   const [disableTwoFactor, setDisableTwoFactor] = useState(false);
-  const reset = useApiMutation({
-    run: (input: { id: string; disableTwoFactor: boolean }, idempotency) =>
-      access.users.resetPassword.mutate(input, idempotency),
-    onSettled: useInvalidateAccess(),
-    gcTime: 0,
-  });
-  if (reset.data)
+  const [reset, setReset] = useState<{ readonly password: string | null } | null>(null);
+  if (reset)
     return (
       <TemporaryPasswordDialog
         title={`New password for ${user.userName}`}
         userName={user.userName}
-        password={reset.data.password}
+        password={reset.password}
         onClose={onClose}
       />
     );
   return (
     <ConfirmDialog
       title={`Reset the password for ${user.userName}?`}
-      name={null}
       verb="Reset password"
       icon={KeyRound}
       disabledReason={disabledReason}
-      busy={reset.isPending}
-      failure={reset.failure}
+      request={(api) => api.access.users.resetPassword.mutate}
+      input={{ id: user.id, disableTwoFactor }}
+      refresh={accessFilters}
+      awaitRefresh
       errorTitle="Failed to reset the password"
-      onConfirm={() => reset.mutate({ id: user.id, disableTwoFactor })}
+      onDone={({ password }) => setReset({ password })}
       onClose={onClose}
     >
       <p>
@@ -88,12 +81,6 @@ export const ResetPasswordDialog = ({ user, disabledReason, isSelf, onClose }: U
 };
 
 export const DisableUserDialog = ({ user, disabledReason, isSelf, onClose }: UserDialogProps) => {
-  const { access } = useApi();
-  const disable = useApiMutation({
-    run: (input: { id: string; isDisabled: boolean; ifMatch: string }, idempotency) =>
-      access.users.update.mutate(input, idempotency),
-    onSettled: useInvalidateAccess(),
-  });
   return (
     <ConfirmDialog
       title={`Disable ${user.userName}?`}
@@ -101,10 +88,11 @@ export const DisableUserDialog = ({ user, disabledReason, isSelf, onClose }: Use
       verb="Disable user"
       icon={Ban}
       disabledReason={disabledReason}
-      busy={disable.isPending}
-      failure={disable.failure}
+      request={(api) => api.access.users.update.mutate}
+      input={{ id: user.id, isDisabled: true, ifMatch: user.etag }}
+      refresh={accessFilters}
+      awaitRefresh
       errorTitle="Failed to disable the user"
-      onConfirm={() => disable.mutate({ id: user.id, isDisabled: true, ifMatch: user.etag }, { onSuccess: onClose })}
       onClose={onClose}
     >
       <p>
@@ -128,11 +116,6 @@ export const RemoveUserDialog = ({
   onClose,
   onRemoved,
 }: UserDialogProps & { readonly onRemoved: () => void }) => {
-  const { access } = useApi();
-  const removal = useApiMutation({
-    run: (input: { id: string; ifMatch: string }, idempotency) => access.users.remove.mutate(input, idempotency),
-    onSettled: useInvalidateAccess(),
-  });
   return (
     <ConfirmDialog
       title={`Delete user ${user.userName}?`}
@@ -140,10 +123,12 @@ export const RemoveUserDialog = ({
       verb="Delete user"
       icon={Trash2}
       disabledReason={disabledReason}
-      busy={removal.isPending}
-      failure={removal.failure}
+      request={(api) => api.access.users.remove.mutate}
+      input={{ id: user.id, ifMatch: user.etag }}
+      refresh={accessFilters}
+      awaitRefresh
       errorTitle="Failed to delete the user"
-      onConfirm={() => removal.mutate({ id: user.id, ifMatch: user.etag }, { onSuccess: onRemoved })}
+      onDone={onRemoved}
       onClose={onClose}
     >
       <p>
@@ -168,7 +153,6 @@ export const RevokeSessionsDialog = ({
   isSelf,
   onClose,
 }: RevokeSessionsDialogProps) => {
-  const revocation = useRevokeSessions();
   return (
     <ConfirmDialog
       title={`Revoke all sessions of ${userName}?`}
@@ -176,10 +160,11 @@ export const RevokeSessionsDialog = ({
       verb="Revoke all sessions"
       icon={LogOut}
       disabledReason={disabledReason}
-      busy={revocation.isPending}
-      failure={revocation.failure}
+      request={(api) => (ids: readonly string[]) => revokeSessions(api, ids)}
+      input={sessionIds}
+      refresh={accessFilters}
+      awaitRefresh
       errorTitle="Failed to revoke some sessions"
-      onConfirm={() => revocation.mutate(sessionIds, { onSuccess: onClose })}
       onClose={onClose}
     >
       <p>

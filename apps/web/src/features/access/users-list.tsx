@@ -4,58 +4,52 @@ import { formatProjectRoles } from '@quorate/core/access/project-access';
 import type { User } from '@quorate/core/api/access';
 import { capitalize } from '../../lib/format';
 import { Button } from '../../ui/button';
+import { DataTable } from '../../ui/data-table';
 import { Fact } from '../../ui/fact';
-import { Cell, Head, RowHead, Table } from '../../ui/table';
 import { LastSignIn, SignInMethod, UserIdentity, UserStateMark } from './user-facts';
 
 export type UsersListProps = {
   readonly users: readonly User[];
   readonly selfId: string | null;
   readonly onOpen: (user: User) => void;
+  /** Whether the list has more pages. */
+  readonly isPartial: boolean;
 };
 
-export const UserTable = ({ users, selfId, onOpen }: UsersListProps) => (
-  <Table
+export const UserTable = ({ users, selfId, onOpen, isPartial }: UsersListProps) => (
+  <DataTable
     label="Users"
-    head={
-      <>
-        <Head>User</Head>
-        <Head>Role</Head>
-        <Head>Status</Head>
-        <Head>Authentication</Head>
-        <Head>Last sign-in</Head>
-        <Head>
-          <span className="sr-only">Actions</span>
-        </Head>
-      </>
-    }
-  >
-    {users.map((user) => (
-      <tr key={user.id} aria-label={user.userName} className="hover:bg-raised/50">
-        <RowHead>
-          <UserIdentity user={user} isSelf={user.id === selfId} />
-        </RowHead>
-        <Cell>
-          {capitalize(user.role)}
-          <span className="block text-xs text-soft">{formatProjectRoles(user.projectRoles)}</span>
-        </Cell>
-        <Cell>
-          <UserStateMark user={user} />
-        </Cell>
-        <Cell>
-          <SignInMethod user={user} />
-        </Cell>
-        <Cell>
-          <LastSignIn user={user} />
-        </Cell>
-        <Cell align="right">
-          <div className="-my-1">
-            <ManageButton user={user} onOpen={onOpen} />
-          </div>
-        </Cell>
-      </tr>
-    ))}
-  </Table>
+    rows={users}
+    getRowId={(user) => user.id}
+    columns={[
+      {
+        header: 'User',
+        cell: (user) => <UserIdentity user={user} isSelf={user.id === selfId} />,
+        sortValue: (user) => user.userName,
+      },
+      {
+        header: 'Role',
+        cell: (user) => (
+          <>
+            {capitalize(user.role)}
+            <span className="block text-xs text-soft">{formatProjectRoles(user.projectRoles)}</span>
+          </>
+        ),
+        sortValue: (user) => user.role,
+      },
+      { header: 'Status', cell: (user) => <UserStateMark user={user} />, sortValue: (user) => user.state },
+      { header: 'Authentication', cell: (user) => <SignInMethod user={user} /> },
+      {
+        header: 'Last sign-in',
+        cell: (user) => <LastSignIn user={user} />,
+        sortValue: (user) => user.lastSignInAt,
+        isDescendingFirst: true,
+      },
+    ]}
+    actions={(user) => <ManageButton user={user} onOpen={onOpen} />}
+    rowProps={(user) => ({ 'aria-label': user.userName, className: 'hover:bg-raised/50' })}
+    isPartial={isPartial}
+  />
 );
 
 /** Shows the users as cards, for screens that are too narrow for the table. */

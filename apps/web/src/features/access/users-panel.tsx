@@ -90,7 +90,7 @@ const AllUsers = ({ disabledReasonFor }: UsersPanelProps) => {
         empty={<NothingFound search={search} />}
         loadMoreLabel="Show more users"
       >
-        <List users={users} selfId={selfId} onOpen={({ id }) => setQuery({ user: id })} />
+        <List users={users} isPartial={query.hasNextPage} selfId={selfId} onOpen={({ id }) => setQuery({ user: id })} />
         {users.length === 1 && search === '' && (
           <p className="border-t border-line px-4 py-3 text-soft">
             This is the only user. Create a separate user for each person, so that the audit log shows who made each

@@ -7,16 +7,13 @@ import type { Alert } from '@quorate/core/api/alerts';
 import { MuteInputSchema, PutChannelInputSchema } from '@quorate/core/api/alerts';
 import type { HealthCheckCode } from '@quorate/core/health/codes';
 import { BellOff, Trash2 } from 'lucide-react';
-import { useId } from 'react';
 import { useFormContext } from 'react-hook-form';
 import type { z } from 'zod';
 import { ConfirmDialog } from '../../components/confirm-dialog';
-import { FailureNotice } from '../../components/failure-notice';
 import { FormCheckbox, FormSelect, FormText } from '../../components/form/fields';
-import { Form } from '../../components/form/form';
+import { FormDialog } from '../../components/form/form-dialog';
 import { toList, toOptional } from '../../components/form/form-rules';
 import { useApiForm } from '../../components/form/use-api-form';
-import { usePageContext } from '../../components/page-context';
 import { useApi } from '../../lib/api-context';
 import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
@@ -82,7 +79,6 @@ export const ChannelDialog = ({
   onClose,
 }: DialogProps & { readonly existing: Channel | null; readonly existingNames: readonly string[] }) => {
   const api = useApi();
-  const formId = useId();
   const getSavedOrigin = (kind: ChannelKind): string | null => (existing?.kind === kind ? existing.origin : null);
   const {
     form,
@@ -104,8 +100,6 @@ export const ChannelDialog = ({
     onSettled: useInvalidateAlerts(),
   });
   const isTaken = existing === null && put.isIdle && existingNames.includes(draft.name.trim());
-  const disabledReason =
-    usePageContext().disabledReasonFor('admin') ?? (isTaken ? 'A channel with this name already exists.' : null);
   if (put.data?.secret)
     return (
       <Dialog
@@ -119,42 +113,32 @@ export const ChannelDialog = ({
       </Dialog>
     );
   return (
-    <Dialog
-      open
-      onClose={onClose}
+    <FormDialog
+      form={form}
       title={existing === null ? 'Create alert channel' : `Edit ${existing.name}`}
       description="The URL and the secret are stored encrypted and cannot be displayed again."
-      footer={
-        <>
-          <Button onClick={onClose}>Cancel</Button>
-          <Button variant="primary" type="submit" form={formId} disabledReason={disabledReason} busy={put.isPending}>
-            Save
-          </Button>
-        </>
-      }
+      sticky={false}
+      verb="Save"
+      rule="admin"
+      disabledReason={isTaken ? 'A channel with this name already exists.' : null}
+      mutation={put}
+      errorTitle="Failed to save the channel"
+      onSubmit={(input) => put.mutate(input)}
+      onClose={onClose}
     >
-      <Form
-        form={form}
-        id={formId}
-        className="flex flex-col gap-3"
-        isBlocked={disabledReason !== null || put.isPending}
-        onSubmit={(input) => put.mutate(input)}
-      >
-        {existing === null && (
-          <FormText
-            control={control}
-            name="name"
-            label="Name"
-            required
-            hint="Use lowercase, for example on-call."
-            externalError={isTaken ? 'A channel with this name already exists.' : null}
-          />
-        )}
-        <TargetFields savedOrigin={getSavedOrigin(draft.kind)} />
-        <FilterFields />
-      </Form>
-      {put.failure && <FailureNotice failure={put.failure} errorTitle="Failed to save the channel" />}
-    </Dialog>
+      {existing === null && (
+        <FormText
+          control={control}
+          name="name"
+          label="Name"
+          required
+          hint="Use lowercase, for example on-call."
+          externalError={isTaken ? 'A channel with this name already exists.' : null}
+        />
+      )}
+      <TargetFields savedOrigin={getSavedOrigin(draft.kind)} />
+      <FilterFields />
+    </FormDialog>
   );
 };
 
@@ -233,23 +217,17 @@ const FilterFields = () => {
 };
 
 export const DeleteChannelDialog = ({ name, onClose }: DialogProps & { readonly name: string }) => {
-  const api = useApi();
-  const mutation = useApiMutation({
-    run: (_input: undefined, idempotency) => api.alerts.deleteChannel.mutate({ name }, idempotency),
-    onSuccess: onClose,
-    onSettled: useInvalidateAlerts(),
-  });
   return (
     <ConfirmDialog
       title={`Delete ${name}?`}
       name={name}
       verb="Delete channel"
       icon={Trash2}
-      disabledReason={usePageContext().disabledReasonFor('admin')}
-      busy={mutation.isPending}
-      failure={mutation.failure}
+      rule="admin"
+      request={(api) => api.alerts.deleteChannel.mutate}
+      input={{ name }}
+      refresh={(trpc) => [trpc.alerts.pathFilter()]}
       errorTitle="Failed to delete the channel"
-      onConfirm={() => mutation.mutate(undefined)}
       onClose={onClose}
     >
       <p>
@@ -281,17 +259,16 @@ export const MuteDialog = ({ alert: { code, subject, title }, onClose }: DialogP
     onSettled: useInvalidateAlerts(),
   });
   return (
-    <ConfirmDialog
+    <FormDialog
+      form={form}
       title="Mute this alert?"
-      name={null}
+      alert
       verb="Mute"
       icon={BellOff}
-      variant="primary"
-      disabledReason={usePageContext().disabledReasonFor('operator')}
-      busy={mutation.isPending}
-      failure={mutation.failure}
+      rule="operator"
+      mutation={mutation}
       errorTitle="Failed to mute the alert"
-      onConfirm={form.handleSubmit((input) => mutation.mutate(input))}
+      onSubmit={(input) => mutation.mutate(input)}
       onClose={onClose}
     >
       <p>
@@ -300,6 +277,6 @@ export const MuteDialog = ({ alert: { code, subject, title }, onClose }: DialogP
       </p>
       <FormSelect control={control} name="span" label="Duration" options={toOptions(MUTE_DURATIONS)} />
       <FormText control={control} name="reason" label="Reason" maxLength={80} />
-    </ConfirmDialog>
+    </FormDialog>
   );
 };

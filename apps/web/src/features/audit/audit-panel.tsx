@@ -6,6 +6,7 @@ import { useEffect, useMemo, useRef, useState } from 'react';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { type ApiFailure, toApiFailure } from '../../lib/api-failure';
 import { formatCount } from '../../lib/format';
+import { useProjectOptions } from '../../lib/project-context';
 import { saveFile } from '../../lib/save-file';
 import { useApiMutation } from '../../lib/use-api-mutation';
 import { useQueryParams } from '../../lib/use-query-params';
@@ -24,7 +25,8 @@ export const AuditPanel = () => {
   const trpc = useTRPC();
   const [params, updateQuery] = useQueryParams();
   const search = withoutEntry(params);
-  const filter = useMemo(() => readAuditFilter(new URLSearchParams(search)), [search]);
+  const { project } = useProjectOptions().trpc.context;
+  const filter = useMemo(() => ({ ...readAuditFilter(new URLSearchParams(search)), project }), [search, project]);
   const query = useInfiniteQuery(auditQuery(trpc, filter));
   const [exportFailure, setExportFailure] = useState<ApiFailure | null>(null);
   const verify = useApiMutation({
@@ -64,7 +66,7 @@ export const AuditPanel = () => {
     >
       <AuditReports verify={verify} exportFailure={exportFailure} />
       <AuditFilters filter={filter} onChange={updateQuery} />
-      <AuditList key={search} query={query} isUnfiltered={isUnfiltered} onChange={updateQuery} />
+      <AuditList key={`${search} ${project}`} query={query} isUnfiltered={isUnfiltered} onChange={updateQuery} />
       {openEntry && <AuditDrawer entry={openEntry} onClose={() => updateQuery({ entry: null })} />}
     </Panel>
   );

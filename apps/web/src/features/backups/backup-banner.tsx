@@ -1,6 +1,6 @@
 'use client';
 
-// The warning banners at the top of the Backups page, with buttons that fix the reported problems.
+// The status messages of the Cluster backups page, with buttons that fix the reported problems.
 
 import type { BackupStatus } from '@quorate/core/backup/reports';
 import type { HealthCheck } from '@quorate/core/health/health-check';
@@ -8,11 +8,11 @@ import { HardDriveUpload, LifeBuoy, Power } from 'lucide-react';
 import type { ReactNode } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
 import { usePageContext } from '../../components/page-context';
+import { StatusMessage } from '../../components/status-line';
 import { capitalizeSentence, formatList } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
 import { useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
-import { Notice } from '../../ui/notice';
 import type { BackupVerdict } from './backup-verdict';
 import type { Rules } from './policy-draft';
 import { TakeSnapshotButton } from './take-snapshot-button';
@@ -22,25 +22,17 @@ import { useSetPolicy } from './use-set-policy';
 export const BackupBanner = ({ verdict }: { readonly verdict: BackupVerdict }) => {
   if (verdict.kind === 'healthy') return null;
   return (
-    <Notice tone={verdict.tone} title={verdict.title}>
+    <StatusMessage
+      tone={verdict.tone}
+      title={verdict.title}
+      actions={verdict.kind === 'off' && <EnableBackupsButton />}
+    >
       {verdict.sentences.map((sentence) => (
-        <p key={sentence} className="max-w-prose wrap-anywhere">
-          {sentence}
-        </p>
+        <p key={sentence}>{sentence}</p>
       ))}
-      {verdict.kind === 'off' && (
-        <FixActions>
-          <EnableBackupsButton />
-        </FixActions>
-      )}
-    </Notice>
+    </StatusMessage>
   );
 };
-
-/** Places the buttons below the text, so that the text keeps its width on a narrow screen. */
-const FixActions = ({ children }: { readonly children: ReactNode }) => (
-  <div className="flex flex-wrap items-start gap-2 pt-1.5">{children}</div>
-);
 
 /**
  * Enables scheduled backups for the whole cluster. The button is disabled if every replica's configuration overrides
@@ -90,6 +82,7 @@ const SetRulesButton = ({ ruleChanges, icon, disabledReason = null, children }: 
   return (
     <div className="flex flex-col items-start gap-1">
       <Button
+        size="small"
         variant="primary"
         {...(icon === undefined ? {} : { icon })}
         disabledReason={reason}
@@ -123,10 +116,13 @@ export const BackupHealthNotices = ({ replicas }: Pick<BackupStatus, 'replicas'>
   return status.healthChecks.flatMap((healthCheck) =>
     isBackupCheckCode(healthCheck.code)
       ? [
-          <Notice key={healthCheck.code} tone={healthCheck.severity} title={healthCheck.title}>
-            <HealthCheckText healthCheck={healthCheck} />
-            <FixActions>{renderFixAction(healthCheck.code, replicas)}</FixActions>
-          </Notice>,
+          <StatusMessage
+            key={healthCheck.code}
+            tone={healthCheck.severity}
+            title={healthCheck.title}
+            actions={renderFixAction(healthCheck.code, replicas)}
+            details={<HealthCheckText healthCheck={healthCheck} />}
+          />,
         ]
       : [],
   );
@@ -134,8 +130,8 @@ export const BackupHealthNotices = ({ replicas }: Pick<BackupStatus, 'replicas'>
 
 const HealthCheckText = ({ healthCheck }: { readonly healthCheck: HealthCheck }) => (
   <>
-    <p className="max-w-prose">{healthCheck.impact}</p>
-    <p className="max-w-prose text-soft wrap-anywhere">{capitalizeSentence(healthCheck.evidence)}</p>
+    <p>{healthCheck.impact}</p>
+    <p className="text-soft">{capitalizeSentence(healthCheck.evidence)}</p>
   </>
 );
 
@@ -152,11 +148,11 @@ const renderFixAction = (code: BackupCheckCode, replicas: BackupStatus['replicas
         <EditPolicyButton>Change backup location</EditPolicyButton>
       );
     case 'BACKUP_ON_REMOVED_REPLICAS':
-      return <TakeSnapshotButton replica={null} variant="primary" />;
+      return <TakeSnapshotButton replica={null} variant="primary" size="small" />;
     case 'RECOVERY_KIT_MISSING':
     case 'RECOVERY_KIT_OUTDATED':
       return (
-        <Button icon={LifeBuoy} variant="primary" onClick={() => navigate('/certificates?kit=new')}>
+        <Button size="small" icon={LifeBuoy} variant="primary" onClick={() => navigate('/certificates?kit=new')}>
           Create recovery kit
         </Button>
       );
@@ -191,7 +187,7 @@ const RetentionActions = ({
 const EditPolicyButton = ({ children }: { readonly children: ReactNode }) => {
   const [, changeAddress] = useQueryParams();
   return (
-    <Button icon={HardDriveUpload} onClick={() => changeAddress({ policy: 'edit' })}>
+    <Button size="small" icon={HardDriveUpload} onClick={() => changeAddress({ policy: 'edit' })}>
       {children}
     </Button>
   );

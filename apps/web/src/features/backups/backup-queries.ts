@@ -79,7 +79,9 @@ export const operationQuery = (trpc: Trpc, id: string) =>
 
 /** Refetches the backup status, list and details. Call it after a backup is created, verified or deleted. */
 export const invalidateBackups = (queryClient: QueryClient, trpc: Trpc): void => {
-  for (const procedure of [trpc.backups.status, trpc.backups.list, trpc.backups.listDeleted, trpc.backups.get]) {
-    void queryClient.invalidateQueries(procedure.pathFilter());
-  }
+  for (const filter of backupFilters(trpc)) void queryClient.invalidateQueries(filter);
 };
+
+/** Selects the queries that show cluster backups. */
+export const backupFilters = ({ backups }: Trpc) =>
+  [backups.status, backups.list, backups.listDeleted, backups.get].map((procedure) => procedure.pathFilter());

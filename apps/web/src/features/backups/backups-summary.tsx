@@ -15,17 +15,17 @@ import { backupStatusQuery } from './backup-queries';
 import { MetricValue } from './backup-tiles';
 import { BrowseLatestLink } from './browse-latest-link';
 
-/** A compact summary of the four backup metrics for the overview page. */
+/** A compact summary of the four metrics of cluster backups for the overview page. */
 export const BackupsSummary = ({ replicaCount }: { readonly replicaCount: number }) => {
   const nowMs = useNow();
   const status = useQuery(backupStatusQuery(useTRPC())).data?.status ?? null;
   return (
     <section
-      aria-label="Backup summary"
+      aria-label="Cluster backup summary"
       className="flex flex-col rounded-xl border border-line bg-surface shadow-panel sm:flex-row sm:items-stretch"
     >
-      <div className="flex items-center justify-between gap-4 px-4 py-2 sm:w-28 sm:shrink-0 sm:flex-col sm:items-start sm:justify-center sm:gap-0">
-        <h2 className="text-sm font-semibold">Backups</h2>
+      <div className="flex items-center justify-between gap-4 px-4 py-2 sm:w-40 sm:shrink-0 sm:flex-col sm:items-start sm:justify-center sm:gap-0">
+        <h2 className="text-sm font-semibold">Cluster backups</h2>
         <PageLink
           href="/backups"
           className="py-1 text-xs text-soft underline decoration-field underline-offset-4 hover:text-ink"

@@ -1,15 +1,13 @@
 'use client';
 
 import type { Snapshot } from '@quorate/core/backup/reports';
-import { useQueryClient } from '@tanstack/react-query';
 import { Trash2 } from 'lucide-react';
 import { useState } from 'react';
 import { useNow } from '../../components/clock';
 import { ConfirmDialog } from '../../components/confirm-dialog';
-import { useApi, useTRPC } from '../../lib/api-context';
+import { Consequences } from '../../components/consequences';
 import { formatList } from '../../lib/format';
-import { useApiMutation } from '../../lib/use-api-mutation';
-import { invalidateBackups } from './backup-queries';
+import { backupFilters } from './backup-queries';
 import { describeDeletion } from './describe-deletion';
 
 type DeleteSnapshotDialogProps = {
@@ -28,18 +26,10 @@ export const DeleteSnapshotDialog = ({
   onClose,
   onDone,
 }: DeleteSnapshotDialogProps) => {
-  const { backups } = useApi();
-  const queryClient = useQueryClient();
-  const trpc = useTRPC();
   const nowMs = useNow();
   // The plan is computed only when the dialog opens, so that the confirmation text cannot change while the user types
   // it.
   const [plan] = useState(() => describeDeletion(snapshot, allSnapshots, nowMs));
-  const mutation = useApiMutation({
-    run: (input: { readonly name: string; readonly force: boolean }, idempotency) =>
-      backups.remove.mutate(input, idempotency),
-    onSuccess: () => invalidateBackups(queryClient, trpc),
-  });
   const formatSuccessMessage = (offlineReplicas: readonly string[]): string =>
     offlineReplicas.length === 0
       ? `${snapshot.name} was deleted.`
@@ -51,23 +41,15 @@ export const DeleteSnapshotDialog = ({
       verb="Delete"
       icon={Trash2}
       disabledReason={disabledReason}
-      busy={mutation.isPending}
-      failure={mutation.failure}
+      request={(api) => api.backups.remove.mutate}
+      input={{ name: snapshot.name, force: plan.force }}
+      refresh={backupFilters}
       errorTitle="Failed to delete the backup"
-      onConfirm={() =>
-        mutation.mutate(
-          { name: snapshot.name, force: plan.force },
-          { onSuccess: ({ waiting: offlineReplicas }) => onDone(formatSuccessMessage(offlineReplicas)) },
-        )
-      }
+      onDone={({ waiting }) => onDone(formatSuccessMessage(waiting))}
       onClose={onClose}
     >
       <p className="font-mono text-xs wrap-anywhere">{snapshot.name}</p>
-      <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-5">
-        {plan.consequences.map((consequence) => (
-          <li key={consequence}>{consequence}</li>
-        ))}
-      </ul>
+      <Consequences lines={plan.consequences} />
     </ConfirmDialog>
   );
 };

@@ -1,17 +1,17 @@
 'use client';
 
 import { useQuery, useQueryClient } from '@tanstack/react-query';
-import { useState } from 'react';
-import { ColumnHeads, RowButton } from '../../components/compute-components';
+import { RowButton } from '../../components/compute-components';
 import { FailureNotice, ReadFailure } from '../../components/failure-notice';
 import { usePageContext } from '../../components/page-context';
 import { TimeText } from '../../components/time-text';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { formatBytes, formatList } from '../../lib/format';
 import { useApiMutation } from '../../lib/use-api-mutation';
+import { useQueryFlag } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
+import { DataTable } from '../../ui/data-table';
 import { Panel } from '../../ui/panel';
-import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
 import { deletedSnapshotsQuery, invalidateBackups } from './backup-queries';
 
 const REASONS = { request: 'Deleted by a user', retention: 'Expired', move: 'Backup directory changed' } as const;
@@ -23,7 +23,7 @@ export const DeletedSnapshotsPanel = ({ onMessage }: { readonly onMessage: (mess
   const queryClient = useQueryClient();
   const disabledReason = usePageContext().disabledReasonFor('admin');
   const query = useQuery(deletedSnapshotsQuery(trpc));
-  const [isOpen, setIsOpen] = useState(false);
+  const [isOpen, setIsOpen] = useQueryFlag('deleted');
   const undelete = useApiMutation({
     run: (name: string, idempotency) => api.backups.undelete.mutate({ name }, idempotency),
     onSuccess: () => invalidateBackups(queryClient, trpc),
@@ -48,32 +48,38 @@ export const DeletedSnapshotsPanel = ({ onMessage }: { readonly onMessage: (mess
       {isOpen && <ReadFailure error={query.error} subject="The deleted backups" hasStaleData />}
       <Panel title="Recently deleted" note={`${snapshots.length} can be undeleted`} actions={toggle} flush>
         {isOpen && (
-          <Table
+          <DataTable
             label="Recently deleted"
-            head={<ColumnHeads names={['Name', 'Size', 'Locations', 'Recoverable until']} actions />}
-          >
-            {snapshots.map(({ name, sizeBytes, reason, locations, recoverableUntil }) => (
-              <tr key={name}>
-                <RowHead>
-                  <span className="font-mono text-xs">{name}</span>
-                  <span className="block text-xs text-soft">{REASONS[reason]}</span>
-                </RowHead>
-                <Cell>{formatBytes(sizeBytes)}</Cell>
-                <Cell>{formatList(locations)}</Cell>
-                <Cell>
-                  <TimeText at={recoverableUntil} />
-                </Cell>
-                <ActionsCell>
-                  <RowButton
-                    verb="Undelete"
-                    name={name}
-                    disabledReason={disabledReason}
-                    onClick={() => onUndelete(name)}
-                  />
-                </ActionsCell>
-              </tr>
-            ))}
-          </Table>
+            rows={snapshots}
+            getRowId={({ name }) => name}
+            columns={[
+              {
+                header: 'Name',
+                cell: ({ name, reason }) => (
+                  <>
+                    <span className="font-mono text-xs">{name}</span>
+                    <span className="block text-xs text-soft">{REASONS[reason]}</span>
+                  </>
+                ),
+                sortValue: ({ name }) => name,
+              },
+              {
+                header: 'Size',
+                cell: ({ sizeBytes }) => formatBytes(sizeBytes),
+                sortValue: ({ sizeBytes }) => sizeBytes,
+                isDescendingFirst: true,
+              },
+              { header: 'Locations', cell: ({ locations }) => formatList(locations) },
+              {
+                header: 'Recoverable until',
+                cell: ({ recoverableUntil }) => <TimeText at={recoverableUntil} />,
+                sortValue: ({ recoverableUntil }) => recoverableUntil,
+              },
+            ]}
+            actions={({ name }) => (
+              <RowButton verb="Undelete" name={name} disabledReason={disabledReason} onClick={() => onUndelete(name)} />
+            )}
+          />
         )}
       </Panel>
     </>

@@ -3,14 +3,12 @@
 import { useQueryClient } from '@tanstack/react-query';
 import { Upload } from 'lucide-react';
 import { useState } from 'react';
-import { FailureNotice } from '../../components/failure-notice';
-import { usePageContext } from '../../components/page-context';
+import { useForm } from 'react-hook-form';
+import { FormDialog } from '../../components/form/form-dialog';
 import { useApi, useServing, useTRPC } from '../../lib/api-context';
 import { formatBytes } from '../../lib/format';
 import { sendFile } from '../../lib/send-file';
 import { useApiMutation } from '../../lib/use-api-mutation';
-import { Button } from '../../ui/button';
-import { Dialog } from '../../ui/dialog';
 import { FileField } from '../../ui/file-field';
 import { ProgressBar } from '../../ui/progress-bar';
 import { invalidateBackups } from './backup-queries';
@@ -28,10 +26,10 @@ type ImportSnapshotDialogProps = {
  */
 export const ImportSnapshotDialog = ({ onClose, onDone }: ImportSnapshotDialogProps) => {
   const { backups } = useApi();
-  const { disabledReasonFor } = usePageContext();
   const serving = useServing();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
+  const form = useForm();
   const [file, setFile] = useState<File | null>(null);
   const [percent, setPercent] = useState<number | null>(null);
   const [abortController] = useState(() => new AbortController());
@@ -56,26 +54,18 @@ export const ImportSnapshotDialog = ({ onClose, onDone }: ImportSnapshotDialogPr
     onClose();
   };
   return (
-    <Dialog
-      open
-      sticky
-      onClose={close}
+    <FormDialog
+      form={form}
       title="Import backup"
       description="Upload an etcd snapshot created by Quorate or by “etcdctl snapshot save”. Quorate checks the file and then verifies it with a test restore."
-      footer={
-        <>
-          <Button onClick={close}>Cancel</Button>
-          <Button
-            variant="primary"
-            icon={Upload}
-            disabledReason={disabledReasonFor('admin') ?? (name === null ? 'Select a file first.' : null)}
-            busy={mutation.isPending}
-            onClick={() => name !== null && mutation.mutate({ name }, { onSuccess: () => onDone(name) })}
-          >
-            Import
-          </Button>
-        </>
-      }
+      verb="Import"
+      icon={Upload}
+      rule="admin"
+      disabledReason={name === null ? 'Select a file first.' : null}
+      mutation={mutation}
+      errorTitle="Failed to import the backup"
+      onSubmit={() => name !== null && mutation.mutate({ name }, { onSuccess: () => onDone(name) })}
+      onClose={close}
     >
       <FileField
         label="File"
@@ -93,7 +83,6 @@ export const ImportSnapshotDialog = ({ onClose, onDone }: ImportSnapshotDialogPr
         </p>
       )}
       {mutation.isPending && <ProgressBar label="Import progress" percent={percent} />}
-      {mutation.failure && <FailureNotice failure={mutation.failure} errorTitle="Failed to import the backup" />}
-    </Dialog>
+    </FormDialog>
   );
 };

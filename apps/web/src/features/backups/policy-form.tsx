@@ -7,17 +7,16 @@ import { SetBackupPolicyInputSchema } from '@quorate/core/api/backup-policy';
 import { isNewBucket } from '@quorate/core/backup/off-site-location';
 import { useQuery } from '@tanstack/react-query';
 import { Save } from 'lucide-react';
-import { useEffect, useEffectEvent, useId, useState } from 'react';
+import { useEffect, useEffectEvent, useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
-import { Form } from '../../components/form/form';
+import { FormDialog } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
 import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { Button } from '../../ui/button';
-import { Dialog } from '../../ui/dialog';
+import { DataTable } from '../../ui/data-table';
 import { Notice } from '../../ui/notice';
-import { Cell, Head, RowHead, Table } from '../../ui/table';
 import {
   diffRules,
   getDestinationChange,
@@ -59,7 +58,6 @@ export const PolicyForm = ({ current, onClose, onDone }: PolicyFormProps) => {
   const api = useApi();
   const trpc = useTRPC();
   const { disabledReasonFor, currentUser } = usePageContext();
-  const formId = useId();
   const [base, setBase] = useState(current);
   const [typed, setTyped] = useState('');
   const { form, values } = useApiForm({
@@ -114,51 +112,8 @@ export const PolicyForm = ({ current, onClose, onDone }: PolicyFormProps) => {
       isConfirmed: !isDeleting || typed.trim() === 'delete',
     }) ??
     (kitStep.isPending ? 'Save a recovery kit first.' : null);
-  return (
-    <Dialog
-      open
-      sticky
-      onClose={onClose}
-      title="Backup policy"
-      description="The policy applies to all replicas immediately. No restart is required."
-      footer={
-        <>
-          <Button onClick={onClose}>{isReadOnly ? 'Close' : 'Cancel'}</Button>
-          <Button
-            type="submit"
-            form={formId}
-            variant="primary"
-            icon={Save}
-            disabledReason={reason}
-            busy={saveMutation.isPending}
-          >
-            Save
-          </Button>
-        </>
-      }
-    >
-      {isReadOnly && (
-        <Notice tone="info" title="Read-only">
-          {disabledReasonFor('admin')}
-        </Notice>
-      )}
-      <Form
-        form={form}
-        id={formId}
-        isBlocked={reason !== null || saveMutation.isPending}
-        onSubmit={(input) =>
-          saveMutation.mutate(input, {
-            onSuccess: () => onDone('The backup policy was saved and applies to all replicas.'),
-          })
-        }
-      >
-        <fieldset disabled={isReadOnly} className="flex min-w-0 flex-col gap-4">
-          <PolicyFields problems={problems} />
-          <DestinationFields current={base.place} />
-          <ConfigOverrides replicas={current.replicas} />
-          {previewData && <PolicyPreview preview={previewData} typed={typed} onTyped={setTyped} />}
-        </fieldset>
-      </Form>
+  const notices = (
+    <>
       {kitStep.content}
       {isStale && (
         <PolicyConflictNotice
@@ -171,10 +126,40 @@ export const PolicyForm = ({ current, onClose, onDone }: PolicyFormProps) => {
       {preview.error && Object.keys(serverProblems).length === 0 && (
         <FailureNotice failure={toApiFailure(preview.error)} errorTitle="Failed to preview the changes" />
       )}
-      {saveMutation.failure && saveMutation.failure.code !== 'STALE_EDIT' && (
-        <FailureNotice failure={saveMutation.failure} errorTitle="Failed to save the backup policy" />
+    </>
+  );
+  return (
+    <FormDialog
+      form={form}
+      title="Backup policy"
+      description="The policy applies to all replicas immediately. No restart is required."
+      verb="Save"
+      cancelLabel={isReadOnly ? 'Close' : 'Cancel'}
+      icon={Save}
+      rule={null}
+      disabledReason={reason}
+      mutation={saveMutation.failure?.code === 'STALE_EDIT' ? { isPending: false, failure: null } : saveMutation}
+      errorTitle="Failed to save the backup policy"
+      afterForm={notices}
+      onSubmit={(input) =>
+        saveMutation.mutate(input, {
+          onSuccess: () => onDone('The backup policy was saved and applies to all replicas.'),
+        })
+      }
+      onClose={onClose}
+    >
+      {isReadOnly && (
+        <Notice tone="info" title="Read-only">
+          {disabledReasonFor('admin')}
+        </Notice>
       )}
-    </Dialog>
+      <fieldset disabled={isReadOnly} className="flex min-w-0 flex-col gap-4">
+        <PolicyFields problems={problems} />
+        <DestinationFields current={base.place} />
+        <ConfigOverrides replicas={current.replicas} />
+        {previewData && <PolicyPreview preview={previewData} typed={typed} onTyped={setTyped} />}
+      </fieldset>
+    </FormDialog>
   );
 };
 
@@ -225,24 +210,17 @@ const PolicyConflictNotice = ({ current, edited, onDiscard, onKeep }: PolicyConf
   >
     <p>Your changes were not saved.</p>
     <div className="my-2 rounded-lg border border-line bg-surface">
-      <Table
+      <DataTable
         label="Differences"
-        head={
-          <>
-            <Head>Setting</Head>
-            <Head>Current</Head>
-            <Head>Your changes</Head>
-          </>
-        }
-      >
-        {diffRules(current.rules, edited).map((row) => (
-          <tr key={row.rule} aria-label={row.name}>
-            <RowHead>{row.name}</RowHead>
-            <Cell>{row.current}</Cell>
-            <Cell>{row.edited}</Cell>
-          </tr>
-        ))}
-      </Table>
+        rows={diffRules(current.rules, edited)}
+        getRowId={(row) => row.rule}
+        columns={[
+          { header: 'Setting', cell: (row) => row.name },
+          { header: 'Current', cell: (row) => row.current },
+          { header: 'Your changes', cell: (row) => row.edited },
+        ]}
+        rowProps={(row) => ({ 'aria-label': row.name })}
+      />
     </div>
     <div className="flex flex-wrap gap-2">
       <Button size="small" onClick={onDiscard}>

@@ -1,14 +1,14 @@
 'use client';
 
-import { useQuery, useQueryClient } from '@tanstack/react-query';
+import { useQuery } from '@tanstack/react-query';
 import { FileText } from 'lucide-react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
-import { usePageContext } from '../../components/page-context';
+import { FailureNotice } from '../../components/failure-notice';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
-import { useApiMutation } from '../../lib/use-api-mutation';
+import { backupFilters } from './backup-queries';
 import { PolicyPreview } from './policy-preview';
-import { backupPolicyQuery, invalidatePolicy, policyPreviewQuery } from './policy-queries';
+import { backupPolicyQuery, policyPreviewQuery } from './policy-queries';
 
 type PolicyResetDialogProps = { readonly onClose: () => void; readonly onDone: (message: string) => void };
 
@@ -18,16 +18,10 @@ type PolicyResetDialogProps = { readonly onClose: () => void; readonly onDone: (
  */
 export const PolicyResetDialog = ({ onClose, onDone }: PolicyResetDialogProps) => {
   const api = useApi();
-  const { disabledReasonFor } = usePageContext();
-  const queryClient = useQueryClient();
   const trpc = useTRPC();
   const preview = useQuery(policyPreviewQuery(trpc, api, null));
   // The ETag is optional, so that a policy that cannot be read can still be deleted.
   const etag = useQuery(backupPolicyQuery(trpc)).data?.policy.etag;
-  const mutation = useApiMutation({
-    run: (input: { readonly ifMatch?: string }, idempotency) => api.backups.policy.reset.mutate(input, idempotency),
-    onSettled: () => invalidatePolicy(queryClient, trpc),
-  });
   return (
     <ConfirmDialog
       title="Reset the backup policy?"
@@ -35,15 +29,13 @@ export const PolicyResetDialog = ({ onClose, onDone }: PolicyResetDialogProps) =
       verb="Reset policy"
       icon={FileText}
       variant={(preview.data?.removed.length ?? 0) > 0 ? 'danger' : 'primary'}
-      disabledReason={disabledReasonFor('admin') ?? (preview.data ? null : 'The preview is still loading.')}
-      busy={mutation.isPending}
-      failure={mutation.failure ?? (preview.error && toApiFailure(preview.error))}
-      errorTitle={mutation.failure ? 'Failed to reset the backup policy' : 'Failed to preview the changes'}
-      onConfirm={() =>
-        mutation.mutate(etag === undefined ? {} : { ifMatch: etag }, {
-          onSuccess: () => onDone('The backup policy was reset. Each replica now uses its own configuration file.'),
-        })
-      }
+      rule="admin"
+      disabledReason={preview.data ? null : 'The preview is still loading.'}
+      request={(api) => api.backups.policy.reset.mutate}
+      input={etag === undefined ? {} : { ifMatch: etag }}
+      refresh={(trpc) => [trpc.backups.policy.pathFilter(), ...backupFilters(trpc)]}
+      errorTitle="Failed to reset the backup policy"
+      onDone={() => onDone('The backup policy was reset. Each replica now uses its own configuration file.')}
       onClose={onClose}
     >
       <p>
@@ -51,6 +43,9 @@ export const PolicyResetDialog = ({ onClose, onDone }: PolicyResetDialogProps) =
         configuration file.
       </p>
       {preview.data && <PolicyPreview preview={preview.data} />}
+      {preview.error && (
+        <FailureNotice failure={toApiFailure(preview.error)} errorTitle="Failed to preview the changes" />
+      )}
     </ConfirmDialog>
   );
 };

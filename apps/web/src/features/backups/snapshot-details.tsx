@@ -1,9 +1,10 @@
 'use client';
 
 import { roleAllows } from '@quorate/core/access/role-allows';
+import { isOffSite } from '@quorate/core/backup/off-site-location';
 import type { Snapshot } from '@quorate/core/backup/reports';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
-import { Download, FolderSearch, GitCompare, ShieldCheck, TimerReset, Trash2 } from 'lucide-react';
+import { CloudDownload, Download, FolderSearch, GitCompare, ShieldCheck, TimerReset, Trash2 } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
 import { usePageContext } from '../../components/page-context';
@@ -40,7 +41,8 @@ export const SnapshotDetails = ({ snapshot, allSnapshots, onJobStarted, onDelete
         <p className="wrap-anywhere">{describeVerification(snapshot)}</p>
         <div role="group" aria-label="Actions" className="flex flex-wrap gap-2">
           <BrowseButtons name={snapshot.name} />
-          <VerifyButton snapshot={snapshot} onJobStarted={onJobStarted} />
+          {needsFetch(snapshot) && <JobButton action="fetch" name={snapshot.name} onJobStarted={onJobStarted} />}
+          <JobButton action="verify" name={snapshot.name} onJobStarted={onJobStarted} />
           <RestoreClusterButton name={snapshot.name} isBroken={snapshot.state === 'failed'} />
           <DownloadButton snapshot={snapshot} disabledReason={disabledReasonFor('admin')} />
           <Button icon={Trash2} disabledReason={disabledReasonFor('admin')} onClick={() => setIsDeleting(true)}>
@@ -151,16 +153,36 @@ const BrowseButtons = ({ name }: { readonly name: string }) => {
   );
 };
 
-type VerifyButtonProps = { readonly snapshot: Snapshot; readonly onJobStarted: (jobId: string) => void };
+/** Returns whether the object store has the backup and no reachable replica has an intact copy. */
+const needsFetch = ({ copies }: Snapshot): boolean =>
+  copies.some(({ replica }) => isOffSite(replica)) &&
+  !copies.some(
+    ({ replica, isReachable, verification }) => !isOffSite(replica) && isReachable && verification?.state !== 'failed',
+  );
 
-/** Starts a job that verifies the backup by restoring it into a temporary etcd instance. */
-const VerifyButton = ({ snapshot, onJobStarted }: VerifyButtonProps) => {
+const JOB_BUTTONS = {
+  verify: { label: 'Verify', icon: ShieldCheck, errorTitle: 'Failed to start the verification' },
+  fetch: { label: 'Fetch to a replica', icon: CloudDownload, errorTitle: 'Failed to fetch the backup' },
+};
+
+type JobButtonProps = {
+  readonly action: keyof typeof JOB_BUTTONS;
+  readonly name: string;
+  readonly onJobStarted: (jobId: string) => void;
+};
+
+/** Starts a job that verifies the backup in a temporary etcd instance, or downloads it from the object store. */
+const JobButton = ({ action, name, onJobStarted }: JobButtonProps) => {
+  const { label, icon, errorTitle } = JOB_BUTTONS[action];
   const { backups } = useApi();
   const { disabledReasonFor } = usePageContext();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const mutation = useApiMutation({
-    run: (input: { readonly name: string }, idempotency) => backups.verify.mutate(input, idempotency),
+    run: (input: { readonly name: string }, idempotency) =>
+      action === 'verify'
+        ? backups.verify.mutate(input, idempotency)
+        : backups.fetch.mutate({ ...input, replica: null }, idempotency),
     onSuccess: ({ jobId }) => {
       void queryClient.invalidateQueries({ queryKey: operationsKey(trpc) });
       onJobStarted(jobId);
@@ -169,16 +191,16 @@ const VerifyButton = ({ snapshot, onJobStarted }: VerifyButtonProps) => {
   return (
     <>
       <Button
-        icon={ShieldCheck}
+        icon={icon}
         disabledReason={disabledReasonFor('operator')}
         busy={mutation.isPending}
-        onClick={() => mutation.mutate({ name: snapshot.name })}
+        onClick={() => mutation.mutate({ name })}
       >
-        Verify
+        {label}
       </Button>
       {mutation.failure && (
         <div className="order-last basis-full">
-          <FailureNotice failure={mutation.failure} errorTitle="Failed to start the verification" />
+          <FailureNotice failure={mutation.failure} errorTitle={errorTitle} />
         </div>
       )}
     </>

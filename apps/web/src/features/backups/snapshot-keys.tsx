@@ -1,5 +1,5 @@
 import { formatCount } from '../../lib/format';
-import { Cell, Head, RowHead, Table } from '../../ui/table';
+import { DataTable } from '../../ui/data-table';
 
 /** A table of a backup's record counts by type, largest first. `keys` is null until the backup is verified. */
 export const SnapshotKeys = ({ keys }: { readonly keys: Readonly<Record<string, number>> | null }) => {
@@ -10,22 +10,21 @@ export const SnapshotKeys = ({ keys }: { readonly keys: Readonly<Record<string, 
   if (rows.length === 0) return <p className="text-soft">The backup contains no records.</p>;
   return (
     <div className="rounded-xl border border-line">
-      <Table
+      <DataTable
         label="Records by type"
-        head={
-          <>
-            <Head>Type</Head>
-            <Head align="right">Records</Head>
-          </>
-        }
-      >
-        {rows.map(([kind, count]) => (
-          <tr key={kind}>
-            <RowHead>{kind}</RowHead>
-            <Cell align="right">{formatCount(count)}</Cell>
-          </tr>
-        ))}
-      </Table>
+        rows={rows}
+        getRowId={([kind]) => kind}
+        columns={[
+          { header: 'Type', cell: ([kind]) => kind, sortValue: ([kind]) => kind },
+          {
+            header: 'Records',
+            align: 'right',
+            cell: ([, count]) => formatCount(count),
+            sortValue: ([, count]) => count,
+            isDescendingFirst: true,
+          },
+        ]}
+      />
     </div>
   );
 };

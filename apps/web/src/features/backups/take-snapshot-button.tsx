@@ -46,7 +46,7 @@ export const TakeSnapshotButton = ({ replica, variant = 'secondary', size = 'nor
 };
 
 /** Returns a mutation that starts a backup job and stores its ID in the URL. */
-export const useTakeSnapshot = () => {
+const useTakeSnapshot = () => {
   const { backups } = useApi();
   const queryClient = useQueryClient();
   const trpc = useTRPC();

@@ -2,26 +2,24 @@
 
 import { Camera } from 'lucide-react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
-import { usePageContext } from '../../components/page-context';
 import { useQueryParams } from '../../lib/use-query-params';
-import { useTakeSnapshot } from './take-snapshot-button';
+import { operationsKey } from './backup-queries';
 
 /** Asks for confirmation when the user follows a `?take=1` link, because opening a URL must never change anything. */
 export const TakeSnapshotDialog = () => {
   const [, updateSearchParams] = useQueryParams();
-  const mutation = useTakeSnapshot();
   return (
     <ConfirmDialog
       title="Create a cluster backup?"
-      name={null}
       verb="Create backup"
       icon={Camera}
       variant="primary"
-      disabledReason={usePageContext().disabledReasonFor('operator')}
-      busy={mutation.isPending}
-      failure={mutation.failure}
+      rule="operator"
+      request={(api) => api.backups.create.mutate}
+      input={{ replica: null }}
+      refresh={(trpc) => [{ queryKey: operationsKey(trpc) }]}
       errorTitle="Failed to start the backup"
-      onConfirm={() => mutation.mutate({ replica: null })}
+      onDone={({ jobId }) => updateSearchParams({ job: jobId, take: null })}
       onClose={() => updateSearchParams({ take: null })}
     >
       <p>

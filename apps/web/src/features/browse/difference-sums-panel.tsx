@@ -3,8 +3,8 @@
 import { PageLink } from '../../components/page-link';
 import { formatCount, formatPlural } from '../../lib/format';
 import { Button } from '../../ui/button';
+import { type Column, DataTable } from '../../ui/data-table';
 import { Panel } from '../../ui/panel';
-import { Cell, Head, RowHead, Table } from '../../ui/table';
 import { type BrowseParams, browseHref, CHANGES } from './browse-params';
 import { changeStyles } from './change-styles';
 import { type Differences, MAX_DIFFERENCES } from './use-differences';
@@ -25,37 +25,35 @@ export const DifferenceSumsPanel = ({
     {list.sums.length === 0 ? (
       <p className="p-4 text-soft">{list.isComplete ? 'No differences.' : 'No differences so far.'}</p>
     ) : (
-      <Table
+      <DataTable
         label="Differences by type"
-        head={
-          <>
-            <Head>Type</Head>
-            {CHANGES.map((change) => (
-              <Head key={change} align="right">
-                {changeStyles[change].label}
-              </Head>
-            ))}
-          </>
-        }
-      >
-        {list.sums.map((sums) => (
-          <tr key={sums.kind}>
-            <RowHead>
+        rows={list.sums}
+        getRowId={(sums) => sums.kind}
+        columns={[
+          {
+            header: 'Type',
+            cell: (sums) => (
               <PageLink
                 href={browseHref({ ...params, prefix: sums.prefix, record: null })}
                 className="wrap-anywhere underline decoration-field underline-offset-4 hover:decoration-current"
               >
                 {sums.kind}
               </PageLink>
-            </RowHead>
-            {CHANGES.map((change) => (
-              <Cell key={change} align="right">
-                {sums[change] === 0 ? <span className="text-faint">0</span> : formatCount(sums[change])}
-              </Cell>
-            ))}
-          </tr>
-        ))}
-      </Table>
+            ),
+            sortValue: (sums) => sums.kind,
+          },
+          ...CHANGES.map(
+            (change): Column<Differences['sums'][number]> => ({
+              header: changeStyles[change].label,
+              align: 'right',
+              cell: (sums) => (sums[change] === 0 ? <span className="text-faint">0</span> : formatCount(sums[change])),
+              sortValue: (sums) => sums[change],
+              isDescendingFirst: true,
+            }),
+          ),
+        ]}
+        isPartial={!list.isComplete}
+      />
     )}
     {!list.isComplete && list.error === null && <CompareAllControl list={list} />}
   </Panel>

@@ -1,8 +1,8 @@
 'use client';
 
 import { NARROW_SCREEN, useMediaQuery } from '../../lib/use-media-query';
+import { DataTable } from '../../ui/data-table';
 import { Fact } from '../../ui/fact';
-import { Cell, Head, RowHead, Table } from '../../ui/table';
 import { Countdown, FingerprintText, Hosts } from './certificate-facts';
 import { CERTIFICATE_USAGES, describeRenewalMode, getExpiryAdvice, type ReplicaCertificate } from './describe-expiry';
 
@@ -15,59 +15,55 @@ export const CertificateList = (props: CertificateListProps) =>
 const getKey = ({ replica, use, fingerprint }: ReplicaCertificate): string => `${replica} ${use} ${fingerprint}`;
 const getRemainingMs = ({ notAfter }: ReplicaCertificate, nowMs: number): number => Date.parse(notAfter) - nowMs;
 
+const getName = ({ use, replica }: ReplicaCertificate): string => `${CERTIFICATE_USAGES[use].name} of ${replica}`;
+
 const CertificateTable = ({ certificates, nowMs }: CertificateListProps) => (
-  <Table
+  <DataTable
     label="Certificates"
-    head={
-      <>
-        <Head>Certificate</Head>
-        <Head>Expires in</Head>
-        <Head>Renewal</Head>
-        <Head>Hostnames and IPs</Head>
-        <Head>Fingerprint</Head>
-      </>
-    }
-  >
-    {certificates.map((certificate) => {
-      const usage = CERTIFICATE_USAGES[certificate.use];
-      return (
-        <tr
-          key={getKey(certificate)}
-          aria-label={`${usage.name} of ${certificate.replica}`}
-          className="hover:bg-raised/50"
-        >
-          <RowHead>
-            <span className="font-medium">{certificate.replica}</span> {usage.name}
-            <span className="block min-w-40 text-xs text-soft">{usage.purpose}</span>
-          </RowHead>
-          <Cell>
-            <Countdown certificate={certificate} nowMs={nowMs} />
-          </Cell>
-          <Cell>
-            <span className="block min-w-40">
-              {describeRenewalMode(certificate)}
-              <span className="block text-xs text-soft">
-                {getExpiryAdvice(certificate, getRemainingMs(certificate, nowMs))}
-              </span>
+    rows={certificates}
+    getRowId={getKey}
+    columns={[
+      {
+        header: 'Certificate',
+        cell: ({ replica, use }) => (
+          <>
+            <span className="font-medium">{replica}</span> {CERTIFICATE_USAGES[use].name}
+            <span className="block min-w-40 text-xs text-soft">{CERTIFICATE_USAGES[use].purpose}</span>
+          </>
+        ),
+        sortValue: ({ replica }) => replica,
+      },
+      {
+        header: 'Expires in',
+        cell: (certificate) => <Countdown certificate={certificate} nowMs={nowMs} />,
+        sortValue: (certificate) => certificate.notAfter,
+      },
+      {
+        header: 'Renewal',
+        cell: (certificate) => (
+          <span className="block min-w-40">
+            {describeRenewalMode(certificate)}
+            <span className="block text-xs text-soft">
+              {getExpiryAdvice(certificate, getRemainingMs(certificate, nowMs))}
             </span>
-          </Cell>
-          <Cell>
-            <Hosts hosts={certificate.hosts} />
-          </Cell>
-          <Cell>
-            <FingerprintText certificate={certificate} certificateName={`${usage.name} of ${certificate.replica}`} />
-          </Cell>
-        </tr>
-      );
-    })}
-  </Table>
+          </span>
+        ),
+      },
+      { header: 'Hostnames and IPs', cell: (certificate) => <Hosts hosts={certificate.hosts} /> },
+      {
+        header: 'Fingerprint',
+        cell: (certificate) => <FingerprintText certificate={certificate} certificateName={getName(certificate)} />,
+      },
+    ]}
+    rowProps={(certificate) => ({ 'aria-label': getName(certificate), className: 'hover:bg-raised/50' })}
+  />
 );
 
 const CertificateCards = ({ certificates, nowMs }: CertificateListProps) => (
   <ul aria-label="Certificates" className="flex flex-col divide-y divide-line">
     {certificates.map((certificate) => {
       const usage = CERTIFICATE_USAGES[certificate.use];
-      const name = `${usage.name} of ${certificate.replica}`;
+      const name = getName(certificate);
       return (
         <li key={getKey(certificate)} aria-label={name} className="flex flex-col gap-3 p-4">
           <div className="flex items-start justify-between gap-3">

@@ -1,12 +1,8 @@
 'use client';
 
-import { useQueryClient } from '@tanstack/react-query';
 import { RefreshCw } from 'lucide-react';
 import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
-import { usePageContext } from '../../components/page-context';
-import { useApi, useTRPC } from '../../lib/api-context';
-import { useApiMutation } from '../../lib/use-api-mutation';
 import { Checkbox } from '../../ui/checkbox';
 
 type RotationDialogProps = {
@@ -20,22 +16,8 @@ type RotationDialogProps = {
 
 /** Explains the effects of rotating the cluster CA or the cluster key, and starts the rotation after confirmation. */
 export const RotationDialog = ({ target, fingerprint, replicas, onClose }: RotationDialogProps) => {
-  const api = useApi();
-  const { disabledReasonFor } = usePageContext();
-  const queryClient = useQueryClient();
-  const trpc = useTRPC();
   const isCa = target === 'ca';
   const [shouldPause, setShouldPause] = useState(false);
-  const mutation = useApiMutation({
-    run: async (_: undefined, idempotency) => {
-      if (isCa) await api.ca.start.mutate({ confirm: fingerprint, hold: shouldPause }, idempotency);
-      else await api.clusterKey.start.mutate(undefined, idempotency);
-    },
-    onSuccess: async () => {
-      await queryClient.invalidateQueries((isCa ? trpc.ca : trpc.clusterKey).rotation.pathFilter());
-      onClose();
-    },
-  });
   return (
     <ConfirmDialog
       title={isCa ? 'Rotate cluster CA' : 'Rotate cluster key'}
@@ -43,11 +25,15 @@ export const RotationDialog = ({ target, fingerprint, replicas, onClose }: Rotat
       verb={isCa ? 'Rotate CA' : 'Rotate cluster key'}
       icon={RefreshCw}
       variant="primary"
-      disabledReason={disabledReasonFor('admin')}
-      busy={mutation.isPending}
-      failure={mutation.failure}
+      rule="admin"
+      request={(api) => async (input: { confirm: string; hold: boolean }, idempotency) => {
+        if (isCa) await api.ca.start.mutate(input, idempotency);
+        else await api.clusterKey.start.mutate(undefined, idempotency);
+      }}
+      input={{ confirm: fingerprint, hold: shouldPause }}
+      refresh={(trpc) => [(isCa ? trpc.ca : trpc.clusterKey).rotation.pathFilter()]}
+      awaitRefresh
       errorTitle={isCa ? 'Failed to start the CA rotation' : 'Failed to start the cluster key rotation'}
-      onConfirm={() => mutation.mutate(undefined)}
       onClose={onClose}
     >
       {isCa ? <CaRotationEffects replicas={replicas} /> : <KeyRotationEffects />}

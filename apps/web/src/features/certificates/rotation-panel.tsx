@@ -13,10 +13,10 @@ import { toApiFailure } from '../../lib/api-failure';
 import { capitalize } from '../../lib/format';
 import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
+import { DataTable } from '../../ui/data-table';
 import { Panel } from '../../ui/panel';
 import { Skeleton } from '../../ui/skeleton';
 import { StatusLabel } from '../../ui/status-label';
-import { Cell, Head, RowHead, Table } from '../../ui/table';
 import {
   getCaRotationBadge,
   getKeyRotationBadge,
@@ -160,30 +160,33 @@ const RotationSection = ({ name, badge, rotation, steps, action, children }: Rot
 );
 
 const ReplicaProgressTable = ({ replicas }: Pick<CaRotationStatus, 'replicas'>) => (
-  <Table
+  <DataTable
     label="CA rotation status by replica"
-    head={
-      <>
-        <Head>Replica</Head>
-        <Head>Trusted CAs</Head>
-        <Head>Issuer</Head>
-        <Head>Current step</Head>
-      </>
-    }
-  >
-    {replicas.map(({ memberId, name, isReachable, trusts, issuer, isStepComplete }) => (
-      <tr key={memberId}>
-        <RowHead>{name || memberId}</RowHead>
-        <Cell>{trusts === null ? 'Unknown' : trusts === 'both' ? 'Old and new CA' : `${capitalize(trusts)} CA`}</Cell>
-        <Cell>{issuer === null ? 'Unknown' : `${capitalize(issuer)} CA`}</Cell>
-        <Cell>
+    rows={replicas}
+    getRowId={({ memberId }) => memberId}
+    columns={[
+      {
+        header: 'Replica',
+        cell: ({ memberId, name }) => name || memberId,
+        sortValue: ({ memberId, name }) => name || memberId,
+      },
+      {
+        header: 'Trusted CAs',
+        cell: ({ trusts }) =>
+          trusts === null ? 'Unknown' : trusts === 'both' ? 'Old and new CA' : `${capitalize(trusts)} CA`,
+      },
+      { header: 'Issuer', cell: ({ issuer }) => (issuer === null ? 'Unknown' : `${capitalize(issuer)} CA`) },
+      {
+        header: 'Current step',
+        cell: ({ isReachable, isStepComplete }) => (
           <StatusLabel tone={isStepComplete ? 'ok' : isReachable ? 'neutral' : 'warning'}>
             {isStepComplete ? 'Completed' : isReachable ? 'Pending' : 'Unreachable'}
           </StatusLabel>
-        </Cell>
-      </tr>
-    ))}
-  </Table>
+        ),
+        sortValue: ({ isStepComplete }) => isStepComplete,
+      },
+    ]}
+  />
 );
 
 type CaRotationActionsProps = {

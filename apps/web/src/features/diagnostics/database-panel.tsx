@@ -7,13 +7,41 @@ import { RelativeTime } from '../../components/time-text';
 import { useTRPC } from '../../lib/api-context';
 import { formatBytes, formatCount } from '../../lib/format';
 import { ABORT_ON_UNMOUNT } from '../../lib/query-options';
+import { type Column, DataTable } from '../../ui/data-table';
 import { Fact } from '../../ui/fact';
 import { Panel } from '../../ui/panel';
 import { ProgressBar } from '../../ui/progress-bar';
-import { Cell, Head, RowHead, Table } from '../../ui/table';
+import { DefragmentPanel } from './defragment-panel';
 
 /** The replica reads all records to count them, so the panel refreshes slowly. */
 const POLL_MS = 30_000;
+
+const BUDGET_COLUMNS: readonly Column<BudgetUsage>[] = [
+  { header: 'Data', cell: ({ name }) => BUDGET_TITLES[name], sortValue: ({ name }) => BUDGET_TITLES[name] },
+  {
+    header: 'Budget used',
+    cell: ({ name, usedBytes, limitBytes }) => (
+      <div className="flex flex-col gap-1 whitespace-nowrap tabular-nums">
+        {formatBytes(usedBytes)} of {formatBytes(limitBytes)}
+        <ProgressBar label={`${BUDGET_TITLES[name]} budget`} percent={Math.min(100, (100 * usedBytes) / limitBytes)} />
+      </div>
+    ),
+    sortValue: ({ usedBytes, limitBytes }) => usedBytes / limitBytes,
+    isDescendingFirst: true,
+  },
+  {
+    header: 'Records',
+    align: 'right',
+    cell: ({ count }) => formatCount(count),
+    sortValue: ({ count }) => count,
+    isDescendingFirst: true,
+  },
+  {
+    header: 'Oldest record',
+    cell: ({ oldestAt }) => oldestAt !== null && <RelativeTime at={oldestAt} />,
+    sortValue: ({ oldestAt }) => oldestAt,
+  },
+];
 
 /** Shows what uses the etcd database, and how much history it holds. */
 export const DatabasePanel = () => {
@@ -30,27 +58,19 @@ export const DatabasePanel = () => {
       <Panel title="Database" note="The oldest history is deleted when its budget is full." flush>
         <ListState query={query} subject="The database usage" isEmpty={usage === undefined}>
           {usage && <SpaceFacts usage={usage} />}
-          <Table
+          <DataTable
             label="Budgets"
-            head={
-              <>
-                <Head>Data</Head>
-                <Head>Budget used</Head>
-                <Head align="right">Records</Head>
-                <Head>Oldest record</Head>
-              </>
-            }
-          >
-            {usage?.budgets.map((budget) => (
-              <BudgetRow key={budget.name} budget={budget} />
-            ))}
-          </Table>
+            rows={usage?.budgets ?? []}
+            getRowId={({ name }) => name}
+            columns={BUDGET_COLUMNS}
+          />
           <p className="border-t border-line p-4 text-sm text-soft">
             The budgets and the reserve add up to more than the quota, because the job history shrinks when other data
             needs the space.
           </p>
         </ListState>
       </Panel>
+      <DefragmentPanel />
       {usage && <RecordTypes usage={usage} />}
     </>
   );
@@ -75,39 +95,30 @@ const SpaceFacts = ({ usage }: { readonly usage: DatabaseUsage }) => {
   );
 };
 
-const BudgetRow = ({ budget: { name, usedBytes, limitBytes, count, oldestAt } }: { readonly budget: BudgetUsage }) => (
-  <tr>
-    <RowHead>{BUDGET_TITLES[name]}</RowHead>
-    <Cell>
-      <div className="flex flex-col gap-1 whitespace-nowrap tabular-nums">
-        {formatBytes(usedBytes)} of {formatBytes(limitBytes)}
-        <ProgressBar label={`${BUDGET_TITLES[name]} budget`} percent={Math.min(100, (100 * usedBytes) / limitBytes)} />
-      </div>
-    </Cell>
-    <Cell align="right">{formatCount(count)}</Cell>
-    <Cell>{oldestAt !== null && <RelativeTime at={oldestAt} />}</Cell>
-  </tr>
-);
-
 const RecordTypes = ({ usage: { families, isComplete } }: { readonly usage: DatabaseUsage }) => (
   <Panel title="Record types" note={isComplete ? 'Largest first' : 'Counting is still in progress.'} flush>
-    <Table
+    <DataTable
       label="Record types"
-      head={
-        <>
-          <Head>Type</Head>
-          <Head align="right">Keys</Head>
-          <Head align="right">Size</Head>
-        </>
-      }
-    >
-      {families.map(({ name, keys, bytes }) => (
-        <tr key={name}>
-          <RowHead>{name}</RowHead>
-          <Cell align="right">{formatCount(keys)}</Cell>
-          <Cell align="right">{formatBytes(bytes)}</Cell>
-        </tr>
-      ))}
-    </Table>
+      rows={families}
+      getRowId={({ name }) => name}
+      columns={[
+        { header: 'Type', cell: ({ name }) => name, sortValue: ({ name }) => name },
+        {
+          header: 'Keys',
+          align: 'right',
+          cell: ({ keys }) => formatCount(keys),
+          sortValue: ({ keys }) => keys,
+          isDescendingFirst: true,
+        },
+        {
+          header: 'Size',
+          align: 'right',
+          cell: ({ bytes }) => formatBytes(bytes),
+          sortValue: ({ bytes }) => bytes,
+          isDescendingFirst: true,
+        },
+      ]}
+      isPartial={!isComplete}
+    />
   </Panel>
 );

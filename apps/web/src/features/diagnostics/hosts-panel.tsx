@@ -4,7 +4,9 @@ import type { HostStats, HostsOutput } from '@quorate/core/api/diagnostics';
 import { bundleFileName } from '@quorate/core/health/bundle-name';
 import { useMutation, useQuery } from '@tanstack/react-query';
 import { Download } from 'lucide-react';
+import type { ReactNode } from 'react';
 import { ReadFailure } from '../../components/failure-notice';
+import { HostLink } from '../../components/host-link';
 import { ListState } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
@@ -12,14 +14,13 @@ import { formatBytes, formatPlural, formatRoundTrip, formatSpan } from '../../li
 import { ABORT_ON_UNMOUNT } from '../../lib/query-options';
 import { saveFile } from '../../lib/save-file';
 import { Button } from '../../ui/button';
+import { type Column, DataTable } from '../../ui/data-table';
 import { Panel } from '../../ui/panel';
-import { Cell, Head, RowHead, Table } from '../../ui/table';
 
 const POLL_MS = 3_000;
-const COLUMNS = ['CPU', 'Free memory', 'Free disk space', 'quorated', 'etcd', 'Clock offset', 'Latency'];
 
-/** Shows the host stats of every replica, with a button that downloads a debug bundle. */
-export const ReplicaHostsPanel = () => {
+/** Shows the host stats of one replica or of all replicas, with a button that downloads a debug bundle. */
+export const ReplicaHostsPanel = ({ replica }: { readonly replica?: string }) => {
   const { diagnostics } = useApi();
   const trpc = useTRPC();
   const query = useQuery(
@@ -37,10 +38,10 @@ export const ReplicaHostsPanel = () => {
   });
   // The download changes nothing, so it stays available while the cluster is read-only.
   const disabledReason = usePageContext().currentUser.role === 'admin' ? null : 'This action requires the admin role.';
-  const hosts = query.data?.hosts ?? [];
+  const hosts = query.data?.hosts.filter((host) => replica === undefined || host.replica === replica) ?? [];
   return (
     <Panel
-      title="Replica hosts"
+      title={replica === undefined ? 'Replica hosts' : 'Processes and clock'}
       actions={
         <Button
           size="small"
@@ -60,11 +61,7 @@ export const ReplicaHostsPanel = () => {
         </div>
       )}
       <ListState query={query} subject="The host metrics" isEmpty={hosts.length === 0}>
-        <Table label="Replica hosts" head={['Replica', ...COLUMNS].map((title) => <Head key={title}>{title}</Head>)}>
-          {hosts.map((host) => (
-            <HostRow key={host.replica} host={host} />
-          ))}
-        </Table>
+        <DataTable label="Replica hosts" rows={hosts} getRowId={(host) => host.replica} columns={COLUMNS} />
       </ListState>
     </Panel>
   );
@@ -77,70 +74,64 @@ const TwoLines = ({ first, second }: { readonly first: string; readonly second: 
   </span>
 );
 
-const HostRow = ({ host: { replica, vitals: stats, problem } }: { readonly host: HostsOutput['hosts'][number] }) => (
-  <tr>
-    <RowHead>
-      <span className="font-semibold" title={stats?.system}>
-        <TwoLines
-          first={replica}
-          second={stats === null ? '' : `${stats.hostName}, up ${formatSpan(stats.uptimeSeconds * 1_000)}`}
-        />
+type Host = HostsOutput['hosts'][number];
+
+const ProcessUsage = ({ usage }: { readonly usage: HostStats['etcd'] }) =>
+  usage === null ? (
+    <span className="text-faint">No data</span>
+  ) : (
+    <TwoLines first={`${usage.cpuPercent}% CPU`} second={formatBytes(usage.residentBytes)} />
+  );
+
+/** Creates a column that is empty for a replica that does not respond. */
+const statsColumn = (header: string, cell: (stats: HostStats) => ReactNode): Column<Host> => ({
+  header,
+  cell: ({ vitals }) => vitals && cell(vitals),
+});
+
+const COLUMNS: readonly Column<Host>[] = [
+  {
+    header: 'Replica',
+    cell: ({ replica, vitals, problem }) => (
+      <span className="flex flex-col items-start" title={vitals?.system}>
+        <HostLink name={replica} />
+        {vitals === null ? (
+          <span className="max-w-72 min-w-48 text-xs text-warning">{problem}</span>
+        ) : (
+          <span className="text-xs whitespace-nowrap text-faint">
+            {vitals.hostName}, up {formatSpan(vitals.uptimeSeconds * 1_000)}
+          </span>
+        )}
       </span>
-    </RowHead>
-    {stats === null ? (
-      <td colSpan={COLUMNS.length} className="px-3 py-2 text-warning 2xl:px-4">
-        {problem}
-      </td>
-    ) : (
-      <HostStatCells vitals={stats} />
-    )}
-  </tr>
-);
-
-const ProcessCell = ({ used: usage }: { readonly used: HostStats['etcd'] }) => (
-  <Cell>
-    {usage === null ? (
-      <span className="text-faint">No data</span>
-    ) : (
-      <TwoLines first={`${usage.cpuPercent}% CPU`} second={formatBytes(usage.residentBytes)} />
-    )}
-  </Cell>
-);
-
-const HostStatCells = ({
-  vitals: { cpu, memory, disks, daemon, etcd, clockOffsetMs, roundTrips },
-}: {
-  readonly vitals: HostStats;
-}) => (
-  <>
-    <Cell>
-      <TwoLines
-        first={`${cpu.busyPercent}% of ${formatPlural(cpu.count, 'CPU')}`}
-        second={`load ${cpu.load.toFixed(2)}`}
-      />
-    </Cell>
-    <Cell>
-      <TwoLines first={formatBytes(memory.availableBytes)} second={`of ${formatBytes(memory.totalBytes)}`} />
-    </Cell>
-    <Cell>
-      {disks.map(({ path, use, freeBytes, totalBytes }) => (
-        <TwoLines key={path} first={formatBytes(freeBytes)} second={`of ${formatBytes(totalBytes)} (${use})`} />
-      ))}
-    </Cell>
-    <ProcessCell used={daemon} />
-    <ProcessCell used={etcd} />
-    <Cell>
-      <TwoLines
-        first={clockOffsetMs === 0 ? 'In sync' : formatRoundTrip(Math.abs(clockOffsetMs))}
-        second={clockOffsetMs === 0 ? '' : clockOffsetMs > 0 ? 'ahead' : 'behind'}
-      />
-    </Cell>
-    <Cell>
-      {roundTrips.map(({ to, ms }) => (
-        <span key={to} className={`block text-xs leading-5 whitespace-nowrap ${ms === null ? 'text-warning' : ''}`}>
-          {to}: {ms === null ? 'no response' : formatRoundTrip(ms)}
-        </span>
-      ))}
-    </Cell>
-  </>
-);
+    ),
+  },
+  statsColumn('CPU', ({ cpu }) => (
+    <TwoLines
+      first={`${cpu.busyPercent}% of ${formatPlural(cpu.count, 'CPU')}`}
+      second={`load ${cpu.load.toFixed(2)}`}
+    />
+  )),
+  statsColumn('Free memory', ({ memory }) => (
+    <TwoLines first={formatBytes(memory.availableBytes)} second={`of ${formatBytes(memory.totalBytes)}`} />
+  )),
+  statsColumn('Free disk space', ({ disks }) =>
+    disks.map(({ path, use, freeBytes, totalBytes }) => (
+      <TwoLines key={path} first={formatBytes(freeBytes)} second={`of ${formatBytes(totalBytes)} (${use})`} />
+    )),
+  ),
+  statsColumn('quorated', ({ daemon }) => <ProcessUsage usage={daemon} />),
+  statsColumn('etcd', ({ etcd }) => <ProcessUsage usage={etcd} />),
+  statsColumn('Clock offset', ({ clockOffsetMs }) => (
+    <TwoLines
+      first={clockOffsetMs === 0 ? 'In sync' : formatRoundTrip(Math.abs(clockOffsetMs))}
+      second={clockOffsetMs === 0 ? '' : clockOffsetMs > 0 ? 'ahead' : 'behind'}
+    />
+  )),
+  statsColumn('Latency', ({ roundTrips }) =>
+    roundTrips.map(({ to, ms }) => (
+      <span key={to} className={`block text-xs leading-5 whitespace-nowrap ${ms === null ? 'text-warning' : ''}`}>
+        {to}: {ms === null ? 'no response' : formatRoundTrip(ms)}
+      </span>
+    )),
+  ),
+];

@@ -56,7 +56,7 @@ const useLog = (
         id: `gap-${next.cursor}`,
         at: '',
         level: 'warn',
-        message: 'Some lines may be missing here, because the replica restarted or its log buffer overflowed.',
+        message: 'Some lines may be missing here, because Quorate restarted or its log buffer overflowed.',
         facts: '',
       };
       return {
@@ -72,17 +72,19 @@ const useLog = (
   });
 };
 
-/** Follows the daemon or etcd log of a selected replica, newest first. */
-export const LogPanel = () => {
+/** Follows a log, newest first. Without `host`, the user selects a replica. A node has only the log of its agent. */
+export const LogPanel = ({ host }: { readonly host?: string }) => {
   const { status, currentUser } = usePageContext();
   const [params, updateQuery] = useQueryParams();
   const [isPaused, setPaused] = useState(false);
   const replicas = status.members.flatMap(({ name }) => (name === '' ? [] : [{ value: name, label: name }]));
   // Default to the replica that served the dashboard at first, so that a failover does not switch to another log.
   const [initialReplica] = useState(status.servedBy.name);
-  const replica =
+  const selectedReplica =
     replicas.find(({ value }) => value === (params.get('replica') ?? initialReplica))?.value ?? status.servedBy.name;
-  const source = SOURCES.find(({ value }) => value === params.get('source'))?.value ?? 'daemon';
+  const replica = host ?? selectedReplica;
+  const isReplica = replicas.some(({ value }) => value === replica);
+  const source = isReplica && params.get('source') === 'etcd' ? 'etcd' : 'daemon';
   const level = LEVELS.find(({ value }) => value === params.get('level'))?.value ?? 'debug';
   const text = params.get('text') ?? '';
   const isAllowed = currentUser.role !== 'viewer';
@@ -106,18 +108,22 @@ export const LogPanel = () => {
       flush
     >
       <div className="flex flex-wrap items-end gap-3 border-b border-line px-4 py-3">
-        <SelectField
-          label="Replica"
-          options={replicas}
-          value={replica}
-          onValue={(value) => updateQuery({ replica: value })}
-        />
-        <SelectField
-          label="Source"
-          options={SOURCES}
-          value={source}
-          onValue={(value) => updateQuery({ source: value })}
-        />
+        {host === undefined && (
+          <SelectField
+            label="Replica"
+            options={replicas}
+            value={replica}
+            onValue={(value) => updateQuery({ replica: value })}
+          />
+        )}
+        {isReplica && (
+          <SelectField
+            label="Source"
+            options={SOURCES}
+            value={source}
+            onValue={(value) => updateQuery({ source: value })}
+          />
+        )}
         <SelectField label="Level" options={LEVELS} value={level} onValue={(value) => updateQuery({ level: value })} />
         <FilterField label="Contains" maxLength={128} value={text} onValue={(value) => updateQuery({ text: value })} />
       </div>
@@ -125,14 +131,7 @@ export const LogPanel = () => {
         query={query}
         subject="The log"
         isEmpty={lines.length === 0}
-        empty={
-          <Empty icon={ScrollText} title="No matching log lines">
-            <p className="max-w-prose">
-              Each replica keeps only its most recent log lines since it started. To read the full log, run this command
-              on the host: <code className="font-mono text-xs">journalctl -u quorated</code>.
-            </p>
-          </Empty>
-        }
+        empty={<NoLines unit={isReplica ? 'quorated' : 'quorate-agent'} />}
       >
         <ol aria-label={`Log of ${replica}`} className="divide-y divide-line text-xs">
           {lines.map((line) => (
@@ -143,6 +142,15 @@ export const LogPanel = () => {
     </Panel>
   );
 };
+
+const NoLines = ({ unit }: { readonly unit: string }) => (
+  <Empty icon={ScrollText} title="No matching log lines">
+    <p className="max-w-prose">
+      Each host keeps only its most recent log lines since Quorate started. To read the full log, run this command on
+      the host: <code className="font-mono text-xs">journalctl -u {unit}</code>.
+    </p>
+  </Empty>
+);
 
 const Line = ({ line: { at, level, message, facts } }: { readonly line: LogLine }) => (
   <li className="flex flex-wrap gap-x-3 px-4 py-1.5 leading-5">

@@ -10,6 +10,7 @@ import {
 } from '@tanstack/react-query';
 import { useCallback, useMemo, useRef, useState } from 'react';
 import { type QueryError, useTRPC } from '../../lib/api-context';
+import { useProjectOptions } from '../../lib/project-context';
 import { type QueryChanges, useQueryParams } from '../../lib/use-query-params';
 import { holdBack, mergeEvents } from './event-feed';
 import { readEventFilter } from './event-filters';
@@ -35,16 +36,20 @@ export type EventLog = {
 
 /**
  * Combines the paginated event log with the live stream and applies the filter from the URL. New events are held back
- * while the list is paused or scrolled down.
+ * while the list is paused or scrolled down. Remount the component when the selected project changes.
  */
 export const useEventLog = (): EventLog => {
   const [params, changeFilter] = useQueryParams();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
-  const stream = useEventStream(() => void queryClient.resetQueries(trpc.events.list.infiniteQueryFilter()));
+  const projectOptions = useProjectOptions();
+  const stream = useEventStream(
+    () => void queryClient.resetQueries(trpc.events.list.infiniteQueryFilter()),
+    projectOptions.trpc.context.project,
+  );
   const search = params.toString();
   const filter = useMemo(() => readEventFilter(new URLSearchParams(search)), [search]);
-  const query = useInfiniteQuery(eventLogQuery(trpc, filter));
+  const query = useInfiniteQuery(eventLogQuery(trpc, filter, projectOptions));
   const merged = useMemo(() => {
     const listed = query.data?.pages.flatMap(({ events }) => events) ?? [];
     return mergeEvents(stream.events.filter(eventMatcher(filter)), listed);

@@ -17,10 +17,11 @@ export type EventStream = {
 };
 
 /**
- * Subscribes to new events. After a failover, the stream resumes after the last received event. If the server cannot
+ * Subscribes to the new events of one project, or of all projects.
+ * After a failover, the stream resumes after the last received event. If the server cannot
  * resume there, `onGap` is called, because the pages loaded earlier may be missing events.
  */
-export const useEventStream = (onGap: () => void): EventStream => {
+export const useEventStream = (onGap: () => void, project?: string): EventStream => {
   const api = useApi();
   const [events, setEvents] = useState<readonly QuorateEvent[]>([]);
   const [isLive, setIsLive] = useState(false);
@@ -39,6 +40,7 @@ export const useEventStream = (onGap: () => void): EventStream => {
     const subscription = api.events.watch.subscribe(
       lastId.current === null ? undefined : { lastEventId: lastId.current },
       {
+        context: { project },
         onData: ({ id, data }) => {
           if (data.kind === 'reset' && lastId.current !== null) onGapRef.current();
           lastId.current = id;
@@ -61,6 +63,6 @@ export const useEventStream = (onGap: () => void): EventStream => {
       clearTimeout(timer);
       subscription.unsubscribe();
     };
-  }, [api, attempt]);
+  }, [api, attempt, project]);
   return { events, isLive, error };
 };

@@ -17,11 +17,11 @@ import { useOpenDialog, useQueryParams } from '../../lib/use-query-params';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { CopyButton } from '../../ui/copy-button';
+import { type Column, DataTable } from '../../ui/data-table';
 import { Empty } from '../../ui/empty';
 import { FilterField } from '../../ui/filter-field';
 import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
-import { ActionsCell, ActionsHead, Cell, Head, RowHead, Table } from '../../ui/table';
 import type { Tone } from '../../ui/tone';
 import { UploadDialog } from './upload-dialog';
 
@@ -33,6 +33,57 @@ const TONES = {
   'being copied': 'info',
   'upload not finished': 'neutral',
 } satisfies Record<FileState, Tone>;
+
+const COLUMNS: readonly Column<StoredFile>[] = [
+  {
+    header: 'Name',
+    cell: ({ name }) => (
+      <span className="block min-w-32 font-mono text-xs leading-5 font-semibold wrap-anywhere">{name}</span>
+    ),
+    sortValue: ({ name }) => name,
+  },
+  {
+    header: 'Size',
+    align: 'right',
+    cell: ({ sizeBytes }) => formatBytes(sizeBytes),
+    sortValue: ({ sizeBytes }) => sizeBytes,
+    isDescendingFirst: true,
+  },
+  {
+    header: 'Copies',
+    cell: (file) => {
+      const { copies } = file;
+      const { state, detail } = describeCopies(file);
+      return (
+        <>
+          <StatusLabel tone={TONES[state]}>
+            {copies} of {file.replicas.length}, {state}
+          </StatusLabel>
+          <span className="block text-xs text-soft">{detail}</span>
+        </>
+      );
+    },
+    sortValue: ({ copies }) => copies,
+  },
+  {
+    header: 'SHA-256',
+    cell: ({ name, sha256 }) => (
+      <span className="-my-1 inline-flex items-center gap-1 font-mono text-xs">
+        {sha256.slice(0, 12)}… <CopyButton text={sha256} description={`the SHA-256 of ${name}`} />
+      </span>
+    ),
+  },
+  {
+    header: 'Uploaded',
+    cell: (file) => (
+      <span className="whitespace-nowrap">
+        <RelativeTime at={file.createdAt} /> <span className="text-soft">({file.createdBy})</span>
+      </span>
+    ),
+    sortValue: ({ createdAt }) => createdAt,
+    isDescendingFirst: true,
+  },
+];
 
 /** Lists the replicated files with their number of copies, and offers upload, download and deletion. */
 export const FilesPanel = () => {
@@ -94,29 +145,21 @@ export const FilesPanel = () => {
           </Empty>
         }
       >
-        <Table
+        <DataTable
           label="Files"
-          head={
-            <>
-              <Head>Name</Head>
-              <Head align="right">Size</Head>
-              <Head>Copies</Head>
-              <Head>SHA-256</Head>
-              <Head>Uploaded</Head>
-              <ActionsHead />
-            </>
-          }
-        >
-          {files.map((file) => (
-            <FileRow
-              key={file.name}
+          rows={files}
+          getRowId={({ name }) => name}
+          columns={COLUMNS}
+          actions={(file) => (
+            <FileActions
               file={file}
               disabledReason={disabledReason}
               onDownload={() => download.mutate(file.name)}
               onDelete={() => setOpenDialog(file)}
             />
-          ))}
-        </Table>
+          )}
+          columnChoiceId="files"
+        />
       </ListState>
       {openDialog === 'upload' ? (
         <UploadDialog {...dialogProps} />
@@ -127,76 +170,42 @@ export const FilesPanel = () => {
   );
 };
 
-type RowProps = {
+type FileActionsProps = {
   readonly file: StoredFile;
   readonly disabledReason: string | null;
   readonly onDownload: () => void;
   readonly onDelete: () => void;
 };
 
-const FileRow = ({ file, disabledReason, onDownload, onDelete }: RowProps) => {
-  const { name, sha256, copies } = file;
-  const { state, detail } = describeCopies(file);
-  return (
-    <tr>
-      <RowHead>
-        <span className="block min-w-32 font-mono text-xs leading-5 font-semibold wrap-anywhere">{name}</span>
-      </RowHead>
-      <Cell align="right">
-        <span className="whitespace-nowrap">{formatBytes(file.sizeBytes)}</span>
-      </Cell>
-      <Cell>
-        <StatusLabel tone={TONES[state]}>
-          {copies} of {file.replicas.length}, {state}
-        </StatusLabel>
-        <span className="block text-xs text-soft">{detail}</span>
-      </Cell>
-      <Cell>
-        <span className="-my-1 inline-flex items-center gap-1 font-mono text-xs">
-          {sha256.slice(0, 12)}… <CopyButton text={sha256} description={`the SHA-256 of ${name}`} />
-        </span>
-      </Cell>
-      <Cell>
-        <span className="whitespace-nowrap">
-          <RelativeTime at={file.createdAt} /> <span className="text-soft">({file.createdBy})</span>
-        </span>
-      </Cell>
-      <ActionsCell>
-        <Button
-          size="small"
-          variant="quiet"
-          aria-label={`Download ${name}`}
-          disabledReason={copies === 0 ? 'No reachable replica has a complete copy of this file.' : null}
-          onClick={onDownload}
-        >
-          Download
-        </Button>
-        <ActionMenu name={name} actions={[{ label: 'Delete…', disabledReason, isDanger: true, onSelect: onDelete }]} />
-      </ActionsCell>
-    </tr>
-  );
-};
+const FileActions = ({ file: { name, copies }, disabledReason, onDownload, onDelete }: FileActionsProps) => (
+  <>
+    <Button
+      size="small"
+      variant="quiet"
+      aria-label={`Download ${name}`}
+      disabledReason={copies === 0 ? 'No reachable replica has a complete copy of this file.' : null}
+      onClick={onDownload}
+    >
+      Download
+    </Button>
+    <ActionMenu name={name} actions={[{ label: 'Delete…', disabledReason, isDanger: true, onSelect: onDelete }]} />
+  </>
+);
 
-type DeleteProps = { readonly file: StoredFile; readonly onClose: () => void; readonly onChange: () => unknown };
+type DeleteProps = { readonly file: StoredFile; readonly onClose: () => void };
 
-const DeleteFileDialog = ({ file: { name, sha256 }, onClose, onChange }: DeleteProps) => {
-  const api = useApi();
-  const remove = useApiMutation({
-    run: (_input: undefined, idempotency) => api.files.delete.mutate({ name, sha256 }, idempotency),
-    onSuccess: onClose,
-    onSettled: onChange,
-  });
+const DeleteFileDialog = ({ file: { name, sha256 }, onClose }: DeleteProps) => {
   return (
     <ConfirmDialog
       title={`Delete ${name}?`}
       name={name}
       verb="Delete file"
       icon={Trash2}
-      disabledReason={usePageContext().disabledReasonFor('operator')}
-      busy={remove.isPending}
-      failure={remove.failure}
+      rule="operator"
+      request={(api) => api.files.delete.mutate}
+      input={{ name, sha256 }}
+      refresh={(trpc) => [trpc.files.pathFilter()]}
       errorTitle="Failed to delete the file"
-      onConfirm={() => remove.mutate(undefined)}
       onClose={onClose}
     >
       <p>

@@ -4,8 +4,8 @@ import type { Job } from '@quorate/core/api/jobs';
 import { useQueryClient } from '@tanstack/react-query';
 import { Ban, RotateCw, Trash2 } from 'lucide-react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
-import { useApi, useTRPC } from '../../lib/api-context';
-import { useApiMutation } from '../../lib/use-api-mutation';
+import { Consequences } from '../../components/consequences';
+import { useTRPC } from '../../lib/api-context';
 import { type JobAction, planAction } from './job-actions';
 import { patchJob } from './job-queries';
 
@@ -25,24 +25,9 @@ type JobActionDialogProps = {
 
 /** Explains the consequences of retrying, canceling or deleting a job, and performs the action after confirmation. */
 export const JobActionDialog = ({ job, action, disabledReason, onClose, onDone }: JobActionDialogProps) => {
-  const { jobs } = useApi();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const plan = planAction(job, action);
-  const procedures = { retry: jobs.retry, cancel: jobs.cancel, delete: jobs.remove } as const satisfies Record<
-    JobAction,
-    unknown
-  >;
-  const mutation = useApiMutation({
-    run: (input: { readonly id: string }, idempotency) => procedures[action].mutate(input, idempotency),
-    // This callback is set on the mutation instead of on the `mutate` call. A poll may find the job deleted and unmount
-    // the dialog before the response arrives.
-    onSuccess: (updatedJob) => {
-      patchJob(queryClient, trpc, { id: job.id, job: action === 'delete' ? null : updatedJob });
-      onDone(plan.successMessage, action);
-    },
-    onSettled: () => void queryClient.invalidateQueries(trpc.jobs.queues.pathFilter()),
-  });
   return (
     <ConfirmDialog
       title={plan.title}
@@ -52,21 +37,21 @@ export const JobActionDialog = ({ job, action, disabledReason, onClose, onDone }
       icon={actionIcons[action]}
       variant={plan.isDanger ? 'danger' : 'primary'}
       disabledReason={disabledReason}
-      busy={mutation.isPending}
-      failure={mutation.failure}
+      request={(api) => api.jobs[action === 'delete' ? 'remove' : action].mutate}
+      input={{ id: job.id }}
+      refresh={(trpc) => [trpc.jobs.queues.pathFilter()]}
       errorTitle={plan.failureTitle}
-      onConfirm={() => mutation.mutate({ id: job.id })}
+      onDone={(updatedJob) => {
+        patchJob(queryClient, trpc, { id: job.id, job: action === 'delete' ? null : updatedJob });
+        onDone(plan.successMessage, action);
+      }}
       onClose={onClose}
     >
       <p>
         <span className="font-medium">{job.kind}</span>{' '}
         <span className="font-mono text-xs wrap-anywhere text-soft">{job.id}</span>
       </p>
-      <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-5 text-soft">
-        {plan.consequences.map((text) => (
-          <li key={text}>{text}</li>
-        ))}
-      </ul>
+      <Consequences lines={plan.consequences} />
     </ConfirmDialog>
   );
 };

@@ -30,6 +30,7 @@ type JobListPanelProps = {
  */
 export const JobListPanel = ({ list, queues, onOpen }: JobListPanelProps) => {
   const selection = useSelection(list.jobs, ({ id }) => id);
+  const counts = list.project === undefined ? list.counts : null;
   return (
     <Panel
       title="Jobs"
@@ -38,7 +39,7 @@ export const JobListPanel = ({ list, queues, onOpen }: JobListPanelProps) => {
         <span className="flex flex-wrap items-center gap-x-3">
           {list.query.isPending
             ? null
-            : describeCount({ ...list, loadedCount: list.jobs.length, hasMore: list.query.hasNextPage })}
+            : describeCount({ ...list, counts, loadedCount: list.jobs.length, hasMore: list.query.hasNextPage })}
           <LiveStatus list={list} />
         </span>
       }

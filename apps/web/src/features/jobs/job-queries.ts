@@ -5,6 +5,7 @@ import type { JobPhase } from '@quorate/core/jobs/phase';
 import { isJobFinished } from '@quorate/core/jobs/phase';
 import type { InfiniteData, QueryClient } from '@tanstack/react-query';
 import type { Trpc } from '../../lib/api-context';
+import type { ProjectOptions } from '../../lib/project-context';
 import { ABORT_ON_UNMOUNT, PAGINATED } from '../../lib/query-options';
 import type { JobFilter } from './job-filter';
 
@@ -31,9 +32,10 @@ export const queuesQuery = (trpc: Trpc, search = '') =>
  * Lists jobs page by page. The query does not poll, because `useJobList` refetches the first page when something
  * changes.
  */
-export const jobListQuery = (trpc: Trpc, filter: JobFilter) =>
+export const jobListQuery = (trpc: Trpc, filter: JobFilter, projectOptions: ProjectOptions) =>
   trpc.jobs.list.infiniteQueryOptions(jobListInput(filter), {
     ...PAGINATED,
+    ...projectOptions,
     staleTime: Number.POSITIVE_INFINITY,
     gcTime: 0,
   });
@@ -87,8 +89,9 @@ export const patchJob = (
  * scroll.
  */
 export const keepFirstPage = (queryClient: QueryClient, trpc: Trpc, filter: JobFilter): void => {
-  queryClient.setQueryData(
-    trpc.jobs.list.infiniteQueryKey(jobListInput(filter)),
+  // A filter also finds the list of a project, whose key has its own hash function.
+  queryClient.setQueriesData<Pages>(
+    trpc.jobs.list.infiniteQueryFilter(jobListInput(filter)),
     (data) => data && { pages: data.pages.slice(0, 1), pageParams: data.pageParams.slice(0, 1) },
   );
 };

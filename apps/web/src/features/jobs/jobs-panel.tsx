@@ -46,6 +46,11 @@ export const JobsPanel = ({ charts }: { /** The job throughput charts. */ readon
           }
         />
       )}
+      {list.project !== undefined && (
+        <p className="text-xs text-soft">
+          The list shows the jobs of project {list.project}. The counts and charts cover the whole cluster.
+        </p>
+      )}
       <PhaseTiles
         counts={list.counts}
         phase={list.filter.phase}

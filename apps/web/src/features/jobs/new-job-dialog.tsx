@@ -2,9 +2,7 @@
 
 import { useQueryClient } from '@tanstack/react-query';
 import { Send } from 'lucide-react';
-import { useId } from 'react';
-import { FailureNotice } from '../../components/failure-notice';
-import { Form } from '../../components/form/form';
+import { FormDialog } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
 import { JOB_FORM, type JobRequest, newJobDraft } from '../../components/jobs/job-draft';
 import { JobDraftFields } from '../../components/jobs/job-draft-fields';
@@ -12,8 +10,6 @@ import { memberLabel, sortMembers } from '../../components/member-label';
 import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { useApiMutation } from '../../lib/use-api-mutation';
-import { Button } from '../../ui/button';
-import { Dialog } from '../../ui/dialog';
 
 type NewJobDialogProps = {
   readonly disabledReason: string | null;
@@ -26,7 +22,6 @@ type NewJobDialogProps = {
 export const NewJobDialog = ({ disabledReason, onClose, onCreated }: NewJobDialogProps) => {
   const { jobs } = useApi();
   const { status } = usePageContext();
-  const formId = useId();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const creation = useApiMutation({
@@ -40,43 +35,25 @@ export const NewJobDialog = ({ disabledReason, onClose, onCreated }: NewJobDialo
     onChange: () => creation.isError && creation.reset(),
   });
   return (
-    <Dialog
-      open
-      sticky
-      onClose={onClose}
+    <FormDialog
+      form={form}
       title="Create job"
       description="The job is replicated to a majority of the voters and then runs on any available worker."
-      footer={
-        <>
-          <Button onClick={onClose}>Cancel</Button>
-          <Button
-            type="submit"
-            form={formId}
-            variant="primary"
-            icon={Send}
-            disabledReason={disabledReason}
-            busy={creation.isPending}
-          >
-            Create
-          </Button>
-        </>
-      }
+      verb="Create"
+      icon={Send}
+      rule={null}
+      disabledReason={disabledReason}
+      mutation={creation}
+      errorTitle="Failed to create the job"
+      onSubmit={(input) => creation.mutate(input, { onSuccess: ({ job }) => onCreated(job.id) })}
+      onClose={onClose}
     >
-      <Form
-        form={form}
-        id={formId}
-        className="flex flex-col gap-4"
-        isBlocked={disabledReason !== null || creation.isPending}
-        onSubmit={(input) => creation.mutate(input, { onSuccess: ({ job }) => onCreated(job.id) })}
-      >
-        <JobDraftFields
-          replicas={sortMembers(status.members)
-            .filter(({ name }) => name !== '')
-            .map(memberLabel)}
-          withDelay
-        />
-      </Form>
-      {creation.failure && <FailureNotice failure={creation.failure} errorTitle="Failed to create the job" />}
-    </Dialog>
+      <JobDraftFields
+        replicas={sortMembers(status.members)
+          .filter(({ name }) => name !== '')
+          .map(memberLabel)}
+        withDelay
+      />
+    </FormDialog>
   );
 };

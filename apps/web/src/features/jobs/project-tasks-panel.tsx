@@ -3,7 +3,7 @@
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { ListTodo } from 'lucide-react';
 import { z } from 'zod';
-import { ColumnHeads, LINK_CLASSES } from '../../components/compute-components';
+import { LINK_CLASSES } from '../../components/compute-components';
 import { JobPhaseLabel } from '../../components/jobs/job-phase';
 import { ListSearch, searchInput, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
@@ -14,9 +14,9 @@ import { POLL_MS } from '../../lib/compute-queries';
 import { useProjectOptions } from '../../lib/project-context';
 import { PAGINATED } from '../../lib/query-options';
 import { useQueryParams } from '../../lib/use-query-params';
+import { DataTable } from '../../ui/data-table';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
-import { Cell, RowHead, Table } from '../../ui/table';
 import { JobDrawer } from './job-drawer';
 
 const NamedPayloadSchema = z.object({ name: z.string().nullish(), vm: z.string().nullish() });
@@ -49,24 +49,33 @@ export const ProjectTasksPanel = () => {
         empty={<Empty icon={ListTodo} title="No tasks found" />}
         loadMoreLabel="Show older tasks"
       >
-        <Table label="Tasks" head={<ColumnHeads names={['Task', 'State', 'Created']} />}>
-          {jobs.map(({ id, kind, payload, phase, createdAt }) => (
-            <tr key={id}>
-              <RowHead>
-                <button type="button" className={LINK_CLASSES} onClick={() => updateQuery({ id })}>
-                  {kind}
-                </button>
-                <span className="block max-w-md truncate text-xs text-soft">{getResourceName(payload)}</span>
-              </RowHead>
-              <Cell>
-                <JobPhaseLabel phase={phase} />
-              </Cell>
-              <Cell>
-                <RelativeTime at={createdAt} />
-              </Cell>
-            </tr>
-          ))}
-        </Table>
+        <DataTable
+          label="Tasks"
+          rows={jobs}
+          getRowId={({ id }) => id}
+          columns={[
+            {
+              header: 'Task',
+              cell: ({ id, kind, payload }) => (
+                <>
+                  <button type="button" className={LINK_CLASSES} onClick={() => updateQuery({ id })}>
+                    {kind}
+                  </button>
+                  <span className="block max-w-md truncate text-xs text-soft">{getResourceName(payload)}</span>
+                </>
+              ),
+              sortValue: ({ kind }) => kind,
+            },
+            { header: 'State', cell: ({ phase }) => <JobPhaseLabel phase={phase} />, sortValue: ({ phase }) => phase },
+            {
+              header: 'Created',
+              cell: ({ createdAt }) => <RelativeTime at={createdAt} />,
+              sortValue: ({ createdAt }) => createdAt,
+              isDescendingFirst: true,
+            },
+          ]}
+          isPartial={query.hasNextPage}
+        />
       </ListState>
       {openId !== null && (
         <JobDrawer

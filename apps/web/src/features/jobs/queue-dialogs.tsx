@@ -5,18 +5,15 @@ import { ChangeQueueInputSchema } from '@quorate/core/api/queues';
 import { formatDuration } from '@quorate/core/text/duration';
 import { useQueryClient } from '@tanstack/react-query';
 import { Pause, Play, Save, Waves } from 'lucide-react';
-import { useId } from 'react';
 import type { z } from 'zod';
 import { ConfirmDialog } from '../../components/confirm-dialog';
-import { FailureNotice } from '../../components/failure-notice';
+import { Consequences } from '../../components/consequences';
 import { FormText } from '../../components/form/fields';
-import { Form } from '../../components/form/form';
+import { FormDialog } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { formatCount, formatPlural } from '../../lib/format';
 import { useApiMutation } from '../../lib/use-api-mutation';
-import { Button } from '../../ui/button';
-import { Dialog } from '../../ui/dialog';
 import type { QueueAction } from './queue-item';
 
 type QueueDialogProps = {
@@ -54,49 +51,33 @@ const QueueStateDialog = ({
   onClose,
   onDone,
 }: QueueDialogProps & { readonly action: keyof typeof actionLabels }) => {
-  const { queues } = useApi();
-  const queryClient = useQueryClient();
-  const trpc = useTRPC();
-  const mutation = useApiMutation({
-    run: async (input: { readonly name: string }, idempotency) => {
-      if (action !== 'drain') return { ...(await queues[action].mutate(input, idempotency)), running: 0 };
-      const { queue: drainedQueue, running } = await queues.drain.mutate({ ...input, wait: DRAIN_WAIT }, idempotency);
-      return { ...drainedQueue, running };
-    },
-    onSettled: () => void queryClient.invalidateQueries(trpc.jobs.queues.pathFilter()),
-  });
   const { icon, verb, done } = actionLabels[action];
   return (
     <ConfirmDialog
       title={`${verb} queue ${queue.name}?`}
-      name={null}
       verb={`${verb} queue`}
       icon={icon}
       variant="primary"
       disabledReason={disabledReason}
-      busy={mutation.isPending}
-      failure={mutation.failure}
+      request={(api) => async (input: { readonly name: string }, idempotency) => {
+        if (action === 'drain')
+          return (await api.queues.drain.mutate({ ...input, wait: DRAIN_WAIT }, idempotency)).running;
+        await api.queues[action].mutate(input, idempotency);
+        return 0;
+      }}
+      input={{ name: queue.name }}
+      refresh={(trpc) => [trpc.jobs.queues.pathFilter()]}
       errorTitle={`Failed to ${action} queue ${queue.name}`}
-      onConfirm={() =>
-        mutation.mutate(
-          { name: queue.name },
-          {
-            onSuccess: ({ running }) =>
-              onDone(
-                running === 0
-                  ? `Queue ${queue.name} ${done}.`
-                  : `Queue ${queue.name} was paused. ${formatPlural(running, 'job')} ${running === 1 ? 'is' : 'are'} still running.`,
-              ),
-          },
+      onDone={(running) =>
+        onDone(
+          running === 0
+            ? `Queue ${queue.name} ${done}.`
+            : `Queue ${queue.name} was paused. ${formatPlural(running, 'job')} ${running === 1 ? 'is' : 'are'} still running.`,
         )
       }
       onClose={onClose}
     >
-      <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-5 text-soft">
-        {getConsequences(action, queue).map((text) => (
-          <li key={text}>{text}</li>
-        ))}
-      </ul>
+      <Consequences lines={getConsequences(action, queue)} />
     </ConfirmDialog>
   );
 };
@@ -137,7 +118,6 @@ const LimitsDialog = ({ queue, disabledReason, onClose, onDone }: QueueDialogPro
   const { queues } = useApi();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
-  const formId = useId();
   const { form, control } = useApiForm({
     schema: ChangeQueueInputSchema,
     defaultValues: {
@@ -157,38 +137,25 @@ const LimitsDialog = ({ queue, disabledReason, onClose, onDone }: QueueDialogPro
   });
   const field = { mono: true, inputMode: 'numeric', autoComplete: 'off', placeholder: 'Unlimited' } as const;
   return (
-    <Dialog
-      open
-      onClose={onClose}
+    <FormDialog
+      form={form}
       title={`Concurrency limits for queue ${queue.name}`}
       description="Set how many jobs from this queue can run concurrently. Jobs that are already running are allowed to finish."
-      footer={
-        <>
-          <Button onClick={onClose}>Cancel</Button>
-          <Button
-            type="submit"
-            form={formId}
-            variant="primary"
-            icon={Save}
-            disabledReason={disabledReason}
-            busy={mutation.isPending}
-          >
-            Save
-          </Button>
-        </>
+      sticky={false}
+      verb="Save"
+      icon={Save}
+      rule={null}
+      disabledReason={disabledReason}
+      mutation={mutation}
+      errorTitle="Failed to update the concurrency limits"
+      onSubmit={(input) =>
+        mutation.mutate(input, {
+          onSuccess: () => onDone(`The concurrency limits of queue ${queue.name} were updated.`),
+        })
       }
+      onClose={onClose}
     >
-      <Form
-        form={form}
-        id={formId}
-        className="grid grid-cols-1 items-start gap-4 sm:grid-cols-2"
-        isBlocked={disabledReason !== null || mutation.isPending}
-        onSubmit={(input) =>
-          mutation.mutate(input, {
-            onSuccess: () => onDone(`The concurrency limits of queue ${queue.name} were updated.`),
-          })
-        }
-      >
+      <div className="grid grid-cols-1 items-start gap-4 sm:grid-cols-2">
         <FormText
           control={control}
           name="cluster"
@@ -203,11 +170,8 @@ const LimitsDialog = ({ queue, disabledReason, onClose, onDone }: QueueDialogPro
           label="Per-replica limit"
           hint="Leave empty for no limit."
         />
-      </Form>
-      {mutation.failure && (
-        <FailureNotice failure={mutation.failure} errorTitle="Failed to update the concurrency limits" />
-      )}
-    </Dialog>
+      </div>
+    </FormDialog>
   );
 };
 
@@ -218,7 +182,6 @@ const RetentionDialog = ({ queue, disabledReason, onClose, onDone }: QueueDialog
   const { queues } = useApi();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
-  const formId = useId();
   const toDraft = ({ ageMs, count }: Queue['retention']['failed']) => ({
     age: formatDuration(ageMs),
     count: count?.toString() ?? '',
@@ -248,36 +211,23 @@ const RetentionDialog = ({ queue, disabledReason, onClose, onDone }: QueueDialog
   const age = { mono: true, autoComplete: 'off' } as const;
   const count = { ...age, inputMode: 'numeric', placeholder: 'Unlimited' } as const;
   return (
-    <Dialog
-      open
-      onClose={onClose}
+    <FormDialog
+      form={form}
       title={`Retention for queue ${queue.name}`}
       description="Finished jobs beyond these limits are deleted permanently, with their results and logs. The limits for failed jobs include canceled jobs."
-      footer={
-        <>
-          <Button onClick={onClose}>Cancel</Button>
-          <Button
-            type="submit"
-            form={formId}
-            variant="primary"
-            icon={Save}
-            disabledReason={disabledReason}
-            busy={mutation.isPending}
-          >
-            Save
-          </Button>
-        </>
+      sticky={false}
+      verb="Save"
+      icon={Save}
+      rule={null}
+      disabledReason={disabledReason}
+      mutation={mutation}
+      errorTitle="Failed to update the retention"
+      onSubmit={(input) =>
+        mutation.mutate(input, { onSuccess: () => onDone(`The retention of queue ${queue.name} was updated.`) })
       }
+      onClose={onClose}
     >
-      <Form
-        form={form}
-        id={formId}
-        className="grid grid-cols-1 items-start gap-4 sm:grid-cols-2"
-        isBlocked={disabledReason !== null || mutation.isPending}
-        onSubmit={(input) =>
-          mutation.mutate(input, { onSuccess: () => onDone(`The retention of queue ${queue.name} was updated.`) })
-        }
-      >
+      <div className="grid grid-cols-1 items-start gap-4 sm:grid-cols-2">
         <FormText control={control} name="retention.succeeded.age" {...age} label="Keep successful jobs for" />
         <FormText
           control={control}
@@ -287,8 +237,7 @@ const RetentionDialog = ({ queue, disabledReason, onClose, onDone }: QueueDialog
         />
         <FormText control={control} name="retention.failed.age" {...age} label="Keep failed jobs for" />
         <FormText control={control} name="retention.failed.count" {...count} label="Maximum number of failed jobs" />
-      </Form>
-      {mutation.failure && <FailureNotice failure={mutation.failure} errorTitle="Failed to update the retention" />}
-    </Dialog>
+      </div>
+    </FormDialog>
   );
 };

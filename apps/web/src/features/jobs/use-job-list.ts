@@ -6,6 +6,7 @@ import { useCallback, useEffect, useMemo, useRef, useState } from 'react';
 import { type InfiniteScroll, useInfiniteScroll } from '../../components/infinite-scroll';
 import { type QueryError, useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
+import { useProjectOptions } from '../../lib/project-context';
 import { type QueryChanges, useQueryParams } from '../../lib/use-query-params';
 import { type JobFilter, NO_JOB_FILTER, readJobFilter } from './job-filter';
 import { jobListQuery, keepFirstPage, queuesQuery } from './job-queries';
@@ -23,6 +24,8 @@ export type JobList = {
   readonly jobs: readonly Job[];
   /** The job counts of the selected queue or of all queues, or null until the first response arrives. */
   readonly counts: PhaseCounts | null;
+  /** The project that the list is limited to. The counts always cover all projects. */
+  readonly project: string | undefined;
   /** True if the list is not updating, because the user has paused it, scrolled down or entered a search. */
   readonly isFrozen: boolean;
   readonly isPaused: boolean;
@@ -55,7 +58,8 @@ export const useJobList = (): JobList => {
     .join(' ');
   // biome-ignore lint/correctness/useExhaustiveDependencies: the URL also has parameters that are not filters
   const filter = useMemo(() => readJobFilter(searchParams), [filterKey]);
-  const query = useInfiniteQuery(jobListQuery(trpc, filter));
+  const projectOptions = useProjectOptions();
+  const query = useInfiniteQuery(jobListQuery(trpc, filter, projectOptions));
   const queues = useQuery(queuesQuery(trpc));
   const counts = useMemo(
     () => (queues.data ? sumCounts(queues.data.queues, filter.queue) : null),
@@ -95,6 +99,7 @@ export const useJobList = (): JobList => {
     query,
     jobs,
     counts,
+    project: projectOptions.trpc.context.project,
     isFrozen,
     isPaused,
     hasUpdates: isFrozen && signature !== loadedSignature.current,

@@ -3,8 +3,7 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { CreateJoinTokenOutput } from '@quorate/core/api/join-tokens';
 import { KeyRound, LoaderCircle } from 'lucide-react';
-import { useId } from 'react';
-import { FailureNotice } from '../../components/failure-notice';
+import { FormDialog } from '../../components/form/form-dialog';
 import { PageLink } from '../../components/page-link';
 import { RelativeTime } from '../../components/time-text';
 import { formatList, formatPlural } from '../../lib/format';
@@ -13,7 +12,7 @@ import { CopyBlock } from '../../ui/copy-block';
 import { Dialog } from '../../ui/dialog';
 import { Notice } from '../../ui/notice';
 import { JoinAttemptView } from './join-attempt-view';
-import { TokenForm } from './token-form';
+import { TokenFields, useTokenForm } from './token-form';
 import { useCreateJoinToken } from './token-queries';
 import { useJoinAttempts } from './use-join-attempts';
 
@@ -30,8 +29,8 @@ type AddReplicaDialogProps = {
  * that the secret is discarded when it closes.
  */
 export const AddReplicaDialog = ({ status, defaultUses, disabledReason, onClose }: AddReplicaDialogProps) => {
-  const formId = useId();
   const creation = useCreateJoinToken();
+  const { form, control } = useTokenForm(defaultUses);
   const issued = creation.data;
   if (issued) {
     return (
@@ -51,33 +50,21 @@ export const AddReplicaDialog = ({ status, defaultUses, disabledReason, onClose 
     );
   }
   return (
-    <Dialog
-      open
-      onClose={onClose}
+    <FormDialog
+      form={form}
       title="Add replica"
       description="A join token allows a new host to join this cluster. The token is shown once, together with the command to run on the host."
-      footer={
-        <>
-          <Button onClick={onClose}>Cancel</Button>
-          <Button
-            type="submit"
-            form={formId}
-            variant="primary"
-            icon={KeyRound}
-            disabledReason={disabledReason}
-            busy={creation.isPending}
-          >
-            Create token
-          </Button>
-        </>
-      }
+      sticky={false}
+      verb="Create token"
+      icon={KeyRound}
+      rule={null}
+      disabledReason={disabledReason}
+      mutation={creation}
+      errorTitle="Failed to create the join token"
+      onSubmit={(input) => creation.mutate(input)}
+      onClose={onClose}
     >
-      <TokenForm
-        id={formId}
-        defaultUses={defaultUses}
-        onSubmit={(input) => disabledReason === null && !creation.isPending && creation.mutate(input)}
-      />
-      {creation.failure && <FailureNotice failure={creation.failure} errorTitle="Failed to create the join token" />}
+      <TokenFields control={control} />
       <p className="text-xs text-soft">
         To use cloud-init or a QR code, or to adopt a host that already runs Quorate,{' '}
         <PageLink href="/join" onClick={onClose} className="font-medium text-accent underline-offset-4 hover:underline">
@@ -85,7 +72,7 @@ export const AddReplicaDialog = ({ status, defaultUses, disabledReason, onClose 
         </PageLink>
         .
       </p>
-    </Dialog>
+    </FormDialog>
   );
 };
 

@@ -1,4 +1,5 @@
 import type { CreateJoinTokenOutput } from '@quorate/core/api/join-tokens';
+import { shellQuote } from '../../lib/shell-quote';
 
 const TOKEN_FILE = '/etc/quorate/cluster-join-token';
 /** The number of checksum characters at the end of an invitation. See `@quorate/core/join/checksum`. */
@@ -49,7 +50,3 @@ const readClusterToken = (invitation: string): string | null => {
     return null;
   }
 };
-
-/** Quotes text as a single shell argument. */
-const shellQuote = (text: string): string =>
-  /^[\w.,:/=@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;

@@ -3,6 +3,7 @@
 import { KeyRound } from 'lucide-react';
 import { useId } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
+import { Form } from '../../components/form/form';
 import type { PageContext } from '../../components/page-context';
 import { WizardStep } from '../../components/wizard-step';
 import { formatPlural } from '../../lib/format';
@@ -10,7 +11,7 @@ import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
 import { InvitationFormats } from './invitation-formats';
 import { InvitationProgress } from './invitation-progress';
-import { TokenForm } from './token-form';
+import { TokenFields, useTokenForm } from './token-form';
 import { useCreateJoinToken } from './token-queries';
 
 type InviteWizardProps = {
@@ -28,8 +29,10 @@ export const InviteWizard = ({ status, disabledReason, tokenId, onToken }: Invit
   const creation = useCreateJoinToken();
   const issued = creation.data?.token.id === tokenId ? creation.data : undefined;
   const isSingleReplica = status.members.length === 1;
+  const { form, control } = useTokenForm(isSingleReplica ? 2 : 1);
   const restart = (): void => {
     creation.reset();
+    form.reset();
     onToken(null);
   };
   return (
@@ -41,14 +44,15 @@ export const InviteWizard = ({ status, disabledReason, tokenId, onToken }: Invit
               An invitation is a single string that contains a join token, the replica addresses and the cluster CA
               fingerprint. You choose when it expires and how many hosts can use it.
             </p>
-            <TokenForm
+            <Form
+              form={form}
               id={formId}
-              defaultUses={isSingleReplica ? 2 : 1}
-              onSubmit={(input) => {
-                if (disabledReason === null && !creation.isPending)
-                  creation.mutate(input, { onSuccess: ({ token }) => onToken(token.id) });
-              }}
-            />
+              className="flex flex-col gap-4"
+              isBlocked={disabledReason !== null || creation.isPending}
+              onSubmit={(input) => creation.mutate(input, { onSuccess: ({ token }) => onToken(token.id) })}
+            >
+              <TokenFields control={control} />
+            </Form>
             {creation.failure && (
               <FailureNotice failure={creation.failure} errorTitle="Failed to create the invitation" />
             )}

@@ -2,11 +2,9 @@
 
 import { JOIN_TOKEN_MAX_USES, ReplicaTokenSettingsSchema } from '@quorate/core/api/join-tokens';
 import { FormCheckbox, FormSegmented, FormText } from '../../components/form/fields';
-import { Form } from '../../components/form/form';
 import { toNumber, toOptional } from '../../components/form/form-rules';
 import { useApiForm } from '../../components/form/use-api-form';
 import type { Segment } from '../../ui/segmented';
-import type { NewJoinToken } from './token-queries';
 
 const TTL_OPTIONS = [
   { value: '15m', label: '15 minutes' },
@@ -15,16 +13,9 @@ const TTL_OPTIONS = [
   { value: '24h', label: '24 hours' },
 ] as const satisfies readonly Segment<string>[];
 
-type TokenFormProps = {
-  /** The ID of the form element, which the submit button outside the form refers to. */
-  readonly id: string;
-  readonly defaultUses: number;
-  readonly onSubmit: (input: NewJoinToken) => void;
-};
-
-/** The form for a new join token: its description, lifetime and maximum uses, and whether hosts join as standbys. */
-export const TokenForm = ({ id, defaultUses, onSubmit }: TokenFormProps) => {
-  const { form, control } = useApiForm({
+/** Creates the form for a new join token. */
+export const useTokenForm = (defaultUses: number) =>
+  useApiForm({
     schema: ReplicaTokenSettingsSchema,
     defaultValues: { name: '', ttl: '1h', maxUses: String(defaultUses), standby: false },
     toInput: ({ name, ttl, maxUses, standby }) => ({
@@ -36,40 +27,41 @@ export const TokenForm = ({ id, defaultUses, onSubmit }: TokenFormProps) => {
     messages: { maxUses: `Enter a whole number from 1 to ${JOIN_TOKEN_MAX_USES}.` },
     mode: 'onChange',
   });
-  return (
-    <Form form={form} id={id} className="flex flex-col gap-4" onSubmit={onSubmit}>
+
+/** The fields of a join token: its description, lifetime and maximum uses, and whether hosts join as standbys. */
+export const TokenFields = ({ control }: Pick<ReturnType<typeof useTokenForm>, 'control'>) => (
+  <>
+    <FormText
+      control={control}
+      name="name"
+      label="Description"
+      hint="Optional. Describe what the token is used for."
+      maxLength={63}
+      autoComplete="off"
+      placeholder="hosts in rack 4"
+    />
+    <div className="flex flex-col items-start gap-1">
+      <span aria-hidden className="text-sm font-medium">
+        Expires after
+      </span>
+      <FormSegmented control={control} name="ttl" label="Expires after" segments={TTL_OPTIONS} />
+    </div>
+    <div className="max-w-44">
       <FormText
         control={control}
-        name="name"
-        label="Description"
-        hint="Optional. Describe what the token is used for."
-        maxLength={63}
-        autoComplete="off"
-        placeholder="hosts in rack 4"
+        name="maxUses"
+        label="Maximum uses"
+        hint="Each replica that joins counts as one use of the token."
+        type="number"
+        inputMode="numeric"
+        min={1}
+        max={JOIN_TOKEN_MAX_USES}
+        required
       />
-      <div className="flex flex-col items-start gap-1">
-        <span aria-hidden className="text-sm font-medium">
-          Expires after
-        </span>
-        <FormSegmented control={control} name="ttl" label="Expires after" segments={TTL_OPTIONS} />
-      </div>
-      <div className="max-w-44">
-        <FormText
-          control={control}
-          name="maxUses"
-          label="Maximum uses"
-          hint="Each replica that joins counts as one use of the token."
-          type="number"
-          inputMode="numeric"
-          min={1}
-          max={JOIN_TOKEN_MAX_USES}
-          required
-        />
-      </div>
-      <FormCheckbox control={control} name="standby">
-        <span className="font-medium">Join as a standby.</span>{' '}
-        <span className="text-soft">A standby replicates all data but does not vote. Requires etcd 3.6 or later.</span>
-      </FormCheckbox>
-    </Form>
-  );
-};
+    </div>
+    <FormCheckbox control={control} name="standby">
+      <span className="font-medium">Join as a standby.</span>{' '}
+      <span className="text-soft">A standby replicates all data but does not vote. Requires etcd 3.6 or later.</span>
+    </FormCheckbox>
+  </>
+);

@@ -2,8 +2,8 @@
 
 // The queries and mutations for join tokens.
 
-import type { CreateJoinTokenOutput, JoinToken } from '@quorate/core/api/join-tokens';
-import { useQueryClient } from '@tanstack/react-query';
+import type { CreateJoinTokenOutput } from '@quorate/core/api/join-tokens';
+import { type QueryFilters, useQueryClient } from '@tanstack/react-query';
 import { searchInput } from '../../components/list-search';
 import { type Trpc, useApi, useTRPC } from '../../lib/api-context';
 import { PAGINATED } from '../../lib/query-options';
@@ -37,7 +37,7 @@ export const lastJoinQuery = (trpc: Trpc, tokenId: string) =>
   );
 
 /** The options for a new join token. `ttl` is a duration such as "1h". */
-export type NewJoinToken = {
+type NewJoinToken = {
   readonly name?: string;
   readonly ttl: string;
   readonly maxUses: number;
@@ -58,24 +58,18 @@ export const useCreateJoinToken = (): ApiMutation<NewJoinToken, CreateJoinTokenO
   });
 };
 
-export const useRevokeJoinToken = (): ApiMutation<string, { token: JoinToken }> => {
-  const api = useApi();
-  const onSettled = useInvalidateTokens();
-  return useApiMutation({
-    run: (id: string, idempotency) => api.joinTokens.revoke.mutate({ id }, idempotency),
-    onSettled,
-  });
-};
+/** Selects the queries that a change to a join token affects. */
+export const tokenFilters = (trpc: Trpc): QueryFilters[] => [
+  trpc.joinTokens.pathFilter(),
+  trpc.cluster.addReplicaStatus.pathFilter(),
+  trpc.events.list.queryFilter(),
+];
 
 /** Returns a function that invalidates the queries that a change to a join token affects. */
 export const useInvalidateTokens = (): (() => Promise<void>) => {
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   return async () => {
-    await Promise.all([
-      queryClient.invalidateQueries(trpc.joinTokens.pathFilter()),
-      queryClient.invalidateQueries(trpc.cluster.addReplicaStatus.pathFilter()),
-      queryClient.invalidateQueries(trpc.events.list.queryFilter()),
-    ]);
+    await Promise.all(tokenFilters(trpc).map((filter) => queryClient.invalidateQueries(filter)));
   };
 };

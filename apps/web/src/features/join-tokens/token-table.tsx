@@ -1,6 +1,6 @@
 import type { JoinToken } from '@quorate/core/api/join-tokens';
 import { type Selection, SelectionCheckbox } from '../../components/bulk/selection';
-import { Cell, Head, RowHead, Table } from '../../ui/table';
+import { DataTable } from '../../ui/data-table';
 import { TokenAction, TokenCreation, TokenExpiry, TokenIdentity, TokenStateMark, TokenUses } from './token-facts';
 
 export type TokenListProps = {
@@ -8,49 +8,40 @@ export type TokenListProps = {
   readonly selection: Selection<JoinToken>;
   readonly disabledReason: string | null;
   readonly onRevoke: (token: JoinToken) => void;
+  /** Whether the list has more pages. */
+  readonly isPartial: boolean;
 };
 
-export const TokenTable = ({ tokens, selection, disabledReason, onRevoke }: TokenListProps) => (
-  <Table
+export const TokenTable = ({ tokens, selection, disabledReason, onRevoke, isPartial }: TokenListProps) => (
+  <DataTable
     label="Join tokens"
-    head={
-      <>
-        <Head>Token</Head>
-        <Head>Status</Head>
-        <Head>Created</Head>
-        <Head>Expires</Head>
-        <Head>Uses</Head>
-        <Head>
-          <span className="sr-only">Actions</span>
-        </Head>
-      </>
-    }
-  >
-    {tokens.map((token) => (
-      <tr key={token.id} aria-label={token.name ?? token.id} className="hover:bg-raised/50">
-        <RowHead>
-          <SelectableTokenIdentity token={token} selection={selection} />
-        </RowHead>
-        <Cell>
-          <TokenStateMark token={token} />
-        </Cell>
-        <Cell>
-          <TokenCreation token={token} />
-        </Cell>
-        <Cell>
-          <TokenExpiry token={token} />
-        </Cell>
-        <Cell>
-          <TokenUses token={token} />
-        </Cell>
-        <Cell align="right">
-          <div className="-my-1">
-            <TokenAction token={token} disabledReason={disabledReason} onRevoke={onRevoke} />
-          </div>
-        </Cell>
-      </tr>
-    ))}
-  </Table>
+    rows={tokens}
+    getRowId={(token) => token.id}
+    columns={[
+      {
+        header: 'Token',
+        cell: (token) => <SelectableTokenIdentity token={token} selection={selection} />,
+        sortValue: (token) => token.name ?? token.id,
+      },
+      { header: 'Status', cell: (token) => <TokenStateMark token={token} /> },
+      {
+        header: 'Created',
+        cell: (token) => <TokenCreation token={token} />,
+        sortValue: (token) => token.createdAt,
+        isDescendingFirst: true,
+      },
+      { header: 'Expires', cell: (token) => <TokenExpiry token={token} />, sortValue: (token) => token.expiresAt },
+      {
+        header: 'Uses',
+        cell: (token) => <TokenUses token={token} />,
+        sortValue: (token) => token.uses.length,
+        isDescendingFirst: true,
+      },
+    ]}
+    actions={(token) => <TokenAction token={token} disabledReason={disabledReason} onRevoke={onRevoke} />}
+    rowProps={(token) => ({ 'aria-label': token.name ?? token.id, className: 'hover:bg-raised/50' })}
+    isPartial={isPartial}
+  />
 );
 
 /** Shows the token's description and ID, with a selection checkbox if the token can be revoked. */

@@ -12,6 +12,7 @@ import { ListState } from '../../components/list-state';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { usePreload } from '../../lib/lazy-component';
 import { NARROW_SCREEN, useMediaQuery } from '../../lib/use-media-query';
+import { useQueryFlag } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
@@ -34,7 +35,7 @@ export const TokensPanel = ({ disabledReason }: TokensPanelProps) => {
   const trpc = useTRPC();
   const search = useSearch();
   const query = useInfiniteQuery(joinTokenPagesQuery(trpc, search));
-  const [showInactive, setShowInactive] = useState(false);
+  const [showInactive, setShowInactive] = useQueryFlag('inactive');
   const [tokenToRevoke, setTokenToRevoke] = useState<JoinToken | null>(null);
   usePreload(revokeTokenDialog);
   const tokens = sortTokens(query.data?.pages.flatMap((page) => page.tokens) ?? [], now);
@@ -88,6 +89,7 @@ export const TokensPanel = ({ disabledReason }: TokensPanelProps) => {
         {visibleTokens.length > 0 && (
           <List
             tokens={visibleTokens}
+            isPartial={query.hasNextPage}
             selection={selection}
             disabledReason={disabledReason}
             onRevoke={setTokenToRevoke}

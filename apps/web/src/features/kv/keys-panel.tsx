@@ -12,17 +12,52 @@ import { formatBytes, formatPlural, formatSpan } from '../../lib/format';
 import { useOpenDialog, useQueryParams } from '../../lib/use-query-params';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
+import { type Column, DataTable } from '../../ui/data-table';
 import { Empty } from '../../ui/empty';
 import { FilterField } from '../../ui/filter-field';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
-import { ActionsCell, ActionsHead, Cell, Head, RowHead, Table } from '../../ui/table';
 import { DeleteKeyDialog, KeyDialog } from './key-dialogs';
 import { keyPagesQuery } from './kv-queries';
 
 type OpenDialog =
   | { readonly action: 'set'; readonly entry: KvEntry | null }
   | { readonly action: 'delete'; readonly entry: KvEntry };
+
+const COLUMNS: readonly Column<KvEntry>[] = [
+  {
+    header: 'Key',
+    cell: ({ key }) => (
+      <span className="block min-w-32 font-mono text-xs leading-5 font-semibold wrap-anywhere">{key}</span>
+    ),
+    sortValue: ({ key }) => key,
+  },
+  {
+    header: 'Value',
+    cell: ({ value }) => (
+      <span className="line-clamp-2 max-w-xl min-w-32 font-mono text-xs leading-5 wrap-anywhere">
+        {value === '' ? <i className="text-faint">empty</i> : value}
+      </span>
+    ),
+  },
+  {
+    header: 'Version',
+    align: 'right',
+    cell: ({ version }) => version,
+    sortValue: ({ version }) => version,
+    isDescendingFirst: true,
+  },
+  {
+    header: 'Modified',
+    cell: ({ updatedAt, updatedBy }) => (
+      <span className="whitespace-nowrap">
+        <RelativeTime at={updatedAt} /> <span className="text-soft">by {updatedBy}</span>
+      </span>
+    ),
+    sortValue: ({ updatedAt }) => updatedAt,
+    isDescendingFirst: true,
+  },
+];
 
 /**
  * Lists the keys of the key-value store, filtered by prefix or search text. Without quorum, it shows the serving
@@ -95,27 +130,21 @@ export const KeysPanel = () => {
           )
         }
       >
-        <Table
+        <DataTable
           label="Keys"
-          head={
-            <>
-              <Head>Key</Head>
-              <Head>Value</Head>
-              <Head align="right">Version</Head>
-              <Head>Modified</Head>
-              <ActionsHead />
-            </>
-          }
-        >
-          {entries.map((entry) => (
-            <KeyRow
-              key={entry.key}
-              entry={entry}
+          rows={entries}
+          getRowId={({ key }) => key}
+          columns={COLUMNS}
+          actions={(entry) => (
+            <KeyActions
+              name={entry.key}
               disabledReason={disabledReason}
               onAction={(action) => setDialog({ action, entry })}
             />
-          ))}
-        </Table>
+          )}
+          isPartial={query.hasNextPage}
+          columnChoiceId="keys"
+        />
       </ListState>
       {dialog?.action === 'set' && <KeyDialog existing={dialog.entry} onClose={close} />}
       {dialog?.action === 'delete' && <DeleteKeyDialog entry={dialog.entry} onClose={close} />}
@@ -123,36 +152,20 @@ export const KeysPanel = () => {
   );
 };
 
-type RowProps = {
-  readonly entry: KvEntry;
+type KeyActionsProps = {
+  readonly name: string;
   readonly disabledReason: string | null;
   readonly onAction: (action: OpenDialog['action']) => void;
 };
 
-const KeyRow = ({ entry: { key, value, version, updatedAt, updatedBy }, disabledReason, onAction }: RowProps) => (
-  <tr>
-    <RowHead>
-      <span className="block min-w-32 font-mono text-xs leading-5 font-semibold wrap-anywhere">{key}</span>
-    </RowHead>
-    <Cell>
-      <span className="line-clamp-2 max-w-xl min-w-32 font-mono text-xs leading-5 wrap-anywhere">
-        {value === '' ? <i className="text-faint">empty</i> : value}
-      </span>
-    </Cell>
-    <Cell align="right">{version}</Cell>
-    <Cell>
-      <span className="whitespace-nowrap">
-        <RelativeTime at={updatedAt} /> <span className="text-soft">by {updatedBy}</span>
-      </span>
-    </Cell>
-    <ActionsCell>
-      <Button size="small" variant="quiet" aria-label={`Edit ${key}…`} onClick={() => onAction('set')}>
-        Edit…
-      </Button>
-      <ActionMenu
-        name={key}
-        actions={[{ label: 'Delete…', disabledReason, isDanger: true, onSelect: () => onAction('delete') }]}
-      />
-    </ActionsCell>
-  </tr>
+const KeyActions = ({ name, disabledReason, onAction }: KeyActionsProps) => (
+  <>
+    <Button size="small" variant="quiet" aria-label={`Edit ${name}…`} onClick={() => onAction('set')}>
+      Edit…
+    </Button>
+    <ActionMenu
+      name={name}
+      actions={[{ label: 'Delete…', disabledReason, isDanger: true, onSelect: () => onAction('delete') }]}
+    />
+  </>
 );

@@ -4,10 +4,11 @@ import { type ReactNode, useId, useState } from 'react';
 import { formatClock, formatDate } from '../../lib/format';
 import { usePreference } from '../../lib/preference';
 import { timeZonePreference } from '../../lib/time-zone';
-import { Cell, Head, RowHead, Table } from '../../ui/table';
-import { type Chart, getLatestMeasurement, summarizeChart, tabulate } from './chart-series';
+import { DataTable } from '../../ui/data-table';
+import { type Chart, summarizeChart, type TableRow, tabulate } from './chart-series';
 import { LineChart } from './line-chart';
 import { getLineStyle } from './line-styles';
+import type { Mark } from './marks';
 
 const TABLE_ROWS = 30;
 
@@ -20,12 +21,13 @@ type ChartFigureProps = {
    * include the date.
    */
   readonly onZoom?: (range: readonly [number, number]) => void;
+  readonly marks?: readonly Mark[] | undefined;
   /** Additional content about the current value, shown below the chart. */
   readonly children?: ReactNode;
 };
 
 /** Shows a line chart with a legend of the values under the crosshair, a text summary, and the same data as a table. */
-export const ChartFigure = ({ chart, range, onZoom, children }: ChartFigureProps) => {
+export const ChartFigure = ({ chart, range, onZoom, marks, children }: ChartFigureProps) => {
   const zone = usePreference(timeZonePreference);
   const [index, setIndex] = useState<number | null>(null);
   const headingId = useId();
@@ -41,23 +43,35 @@ export const ChartFigure = ({ chart, range, onZoom, children }: ChartFigureProps
           {chart.title}
         </h3>
         <span aria-hidden className="text-xs text-faint tabular-nums">
-          {hoveredTime === undefined ? 'latest values' : `${formatTime(hoveredTime)}${zone === 'utc' ? ' UTC' : ''}`}
+          {hoveredTime === undefined
+            ? chart.isPast
+              ? 'last values'
+              : 'latest values'
+            : `${formatTime(hoveredTime)}${zone === 'utc' ? ' UTC' : ''}`}
         </span>
       </div>
-      <ul className="flex flex-wrap gap-x-5 gap-y-1">
+      <ul className="flex flex-wrap gap-x-4 gap-y-1">
         {chart.lines.map((line, lineIndex) => {
-          const value =
-            hoveredTime === undefined || index === null ? getLatestMeasurement(line) : (line.values[index] ?? null);
+          const shownIndex =
+            hoveredTime === undefined || index === null ? line.values.findLastIndex((value) => value !== null) : index;
+          const value = line.values[shownIndex] ?? null;
+          const peak = line.peaks?.[shownIndex];
           return (
-            <li key={line.key} className="flex items-center gap-1.5 text-xs">
+            <li key={line.key} className="grid grid-cols-[auto_auto_auto] content-start items-center gap-x-1.5 text-xs">
               <LineSample place={lineIndex} />
               <span className="text-soft">{line.label}</span>
               <span className="font-semibold tabular-nums">{value === null ? 'no data' : chart.format(value)}</span>
+              {/* The line keeps its height in a gap, so that the chart does not move under the pointer. */}
+              {line.peaks && (
+                <span className="col-span-2 col-start-2 h-4 text-faint tabular-nums">
+                  {peak != null && `max ${chart.format(peak)}`}
+                </span>
+              )}
             </li>
           );
         })}
       </ul>
-      <LineChart chart={chart} range={range} zone={zone} onPoint={setIndex} onZoom={onZoom} />
+      <LineChart chart={chart} range={range} zone={zone} marks={marks} onPoint={setIndex} onZoom={onZoom} />
       {children}
       <figcaption className="text-xs text-soft">
         <span className="block">{summarizeChart(chart, formatTime)}</span>
@@ -101,34 +115,19 @@ const ChartTable = ({ chart, formatTime, zoneName }: ChartTableProps) => {
       </summary>
       {isOpen && (
         <div className="mt-2 max-h-64 overflow-y-auto rounded-lg border border-line">
-          <Table
+          <DataTable
             label={chart.title}
-            head={
-              <>
-                <Head>Time ({zoneName})</Head>
-                {chart.lines.map((line) => (
-                  <Head key={line.key} align="right">
-                    {line.label}
-                  </Head>
-                ))}
-              </>
-            }
-          >
-            {tabulate(chart, TABLE_ROWS).map((row) => (
-              <tr key={row.fromSeconds}>
-                <RowHead>{formatTime(row.fromSeconds)}</RowHead>
-                {chart.lines.map((line, lineIndex) => (
-                  <Cell key={line.key} align="right">
-                    {row.values[lineIndex] == null ? (
-                      <span className="text-faint">No data</span>
-                    ) : (
-                      chart.format(row.values[lineIndex])
-                    )}
-                  </Cell>
-                ))}
-              </tr>
-            ))}
-          </Table>
+            rows={tabulate(chart, TABLE_ROWS)}
+            getRowId={({ fromSeconds }) => String(fromSeconds)}
+            columns={[
+              { header: `Time (${zoneName})`, cell: ({ fromSeconds }) => formatTime(fromSeconds) },
+              ...chart.lines.map(({ key, label }, lineIndex) => ({
+                ...{ id: key, header: label, align: 'right' as const },
+                cell: ({ values: { [lineIndex]: value } }: TableRow) =>
+                  value == null ? <span className="text-faint">No data</span> : chart.format(value),
+              })),
+            ]}
+          />
           <p className="px-4 py-2 text-xs text-faint">
             Rows are sorted newest first. A row that covers several intervals shows the{' '}
             {chart.isLowWorse ? 'lowest' : 'highest'} value.

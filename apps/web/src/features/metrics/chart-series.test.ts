@@ -64,7 +64,7 @@ describe('summarizeChart', () => {
     );
   });
   it('reports when there is no data or no recent data', () => {
-    expect(summarizeChart(buildCharts(history([]), []).write, formatTime)).toBe('No data yet.');
+    expect(summarizeChart(buildCharts(history([]), []).write, formatTime)).toBe('No data.');
     const { read } = buildCharts(history([point(0), point(5, { confirmedReadMs: null })]), []);
     expect(summarizeChart(read, formatTime)).toContain('no recent data, maximum 1.0 ms at 0 s');
   });

@@ -2,6 +2,8 @@
  * Defines the data model of the dashboard's charts, builds the charts of a replica's metrics, and converts a chart to a
  * text summary or a table. A missing measurement is always a gap (null), never a zero.
  */
+
+import type { HistoryUnit } from '@quorate/core/api/history-metrics';
 import type { MetricsOutput, MetricsPoint } from '@quorate/core/api/metrics';
 import { formatBytes, formatCount, formatPlural, formatRoundTrip } from '../../lib/format';
 
@@ -10,7 +12,15 @@ export const CHART_IDS = ['write', 'read', 'lag', 'database'] as const;
 export type ChartId = (typeof CHART_IDS)[number];
 
 /** One line of a chart. `values` has one entry per element of the chart's `times`, with null for a gap. */
-export type ChartLine = { readonly key: string; readonly label: string; readonly values: readonly (number | null)[] };
+export type ChartLine = {
+  readonly key: string;
+  readonly label: string;
+  readonly values: readonly (number | null)[];
+  /** The highest sample of each point, if `values` are averages. */
+  readonly peaks?: readonly (number | null)[] | undefined;
+  /** Whether the line is a capacity rather than a measured load. The summary omits such a line. */
+  readonly isLimit?: boolean;
+};
 /** A time series chart, independent of how it is drawn. */
 export type Chart = {
   readonly id: string;
@@ -61,24 +71,30 @@ export const buildCharts = (
 };
 
 /** Tick intervals for whole numbers: 1, 2, 5, 10, 20, 50 and so on. */
-export const INTEGER_STEPS = Array.from({ length: 10 }, (_, power) =>
-  [1, 2, 5].map((digit) => digit * 10 ** power),
-).flat();
+const INTEGER_STEPS = Array.from({ length: 10 }, (_, power) => [1, 2, 5].map((digit) => digit * 10 ** power)).flat();
 /** Tick intervals for byte counts: the powers of two. */
-export const BINARY_STEPS = Array.from({ length: 45 }, (_, power) => 2 ** power);
+const BINARY_STEPS = Array.from({ length: 56 }, (_, power) => 2 ** power);
+
+const formatRoundedBytes = (value: number): string => formatBytes(Math.round(value));
+/** The format and the value axis of each unit. */
+export const UNITS = {
+  percent: { format: (value) => `${Number(value.toFixed(value < 10 ? 1 : 0))}%`, minAxisMax: 10, steps: INTEGER_STEPS },
+  bytes: { format: formatRoundedBytes, minAxisMax: 4096, steps: BINARY_STEPS },
+  bytesPerSecond: { format: (value) => `${formatRoundedBytes(value)}/s`, minAxisMax: 1024, steps: BINARY_STEPS },
+  count: { format: (value) => String(Number(value.toFixed(value < 1 ? 2 : 1))), minAxisMax: 4, steps: INTEGER_STEPS },
+  ms: { format: formatRoundTrip, minAxisMax: 1 },
+} as const satisfies Record<HistoryUnit, Pick<Chart, 'format' | 'minAxisMax' | 'steps'>>;
 
 const CHART_DEFINITIONS = {
   write: {
     title: 'Write latency',
     meaning: 'Time for a write on this replica to be committed. p50 is the median, and p99 is the 99th percentile.',
-    format: formatRoundTrip,
-    minAxisMax: 1,
+    ...UNITS.ms,
   },
   read: {
     title: 'Read latency',
     meaning: 'Time for a linearizable read on this replica, which a majority of the voters must confirm.',
-    format: formatRoundTrip,
-    minAxisMax: 1,
+    ...UNITS.ms,
   },
   lag: {
     title: 'Commit lag',
@@ -90,29 +106,24 @@ const CHART_DEFINITIONS = {
   database: {
     title: 'Database size',
     meaning: "Size of this replica's etcd database, which must stay below the quota.",
-    format: (value: number) => formatBytes(Math.round(value)),
-    minAxisMax: 4096,
-    steps: BINARY_STEPS,
+    ...UNITS.bytes,
   },
 } as const satisfies Record<ChartId, Pick<Chart, 'title' | 'meaning' | 'format' | 'minAxisMax' | 'steps'>>;
 
 /** Returns the value of the last interval, or null if nothing was measured in that interval. */
-export const getLastValue = (line: ChartLine): number | null => line.values.at(-1) ?? null;
+const getLastValue = (line: ChartLine): number | null => line.values.at(-1) ?? null;
 
-/** Returns the most recent measured value, or null if the line has none. */
-export const getLatestMeasurement = (line: ChartLine): number | null =>
-  line.values.findLast((value) => value !== null) ?? null;
-
-/** Summarizes a chart as text: the current and worst value of each line, and the number of gaps. */
+/** Summarizes a chart as text: the current or average value and the worst value of each line, and the number of gaps. */
 export const summarizeChart = (chart: Chart, formatTime: (seconds: number) => string): string => {
-  const measured = chart.lines.filter((line) => line.values.some((value) => value !== null));
-  if (measured.length === 0) return 'No data yet.';
+  const measured = chart.lines.filter((line) => !line.isLimit && line.values.some((value) => value !== null));
+  if (measured.length === 0) return 'No data.';
   const parts = measured.map((line) => {
     const peak = findPeak(line, chart.isLowWorse ? -1 : 1);
     const lastValue = getLastValue(line);
     const peakLabel = chart.isLowWorse ? 'minimum' : 'maximum';
     const peakText =
       peak === null ? '' : `, ${peakLabel} ${chart.format(peak.value)} at ${formatTime(chart.times[peak.index] ?? 0)}`;
+    if (line.peaks) return `${line.label}: average ${chart.format(getAverage(line))}${peakText}`;
     const lastLabel = chart.isPast ? 'last' : 'current';
     const lastText = lastValue === null ? 'no recent data' : `${lastLabel} ${chart.format(lastValue)}`;
     return `${line.label}: ${lastText}${peakText}`;
@@ -136,7 +147,7 @@ export const tabulate = (chart: Chart, maxRows: number): TableRow[] => {
   for (let end = chart.times.length; end > 0; end -= size) {
     const start = Math.max(0, end - size);
     const values = chart.lines.map((line) => {
-      const rowValues = line.values.slice(start, end).filter((value) => value !== null);
+      const rowValues = (line.peaks ?? line.values).slice(start, end).filter((value) => value !== null);
       return rowValues.length === 0 ? null : (chart.isLowWorse ? Math.min : Math.max)(...rowValues);
     });
     result.push({ fromSeconds: chart.times[start] ?? 0, values });
@@ -152,8 +163,13 @@ export const findIsolatedIndexes = (values: readonly (number | null | undefined)
     value != null && values[index - 1] == null && values[index + 1] == null ? [index] : [],
   );
 
+const getAverage = (line: ChartLine): number => {
+  const measured = line.values.filter((value) => value !== null);
+  return measured.reduce((sum, value) => sum + value, 0) / measured.length;
+};
+
 const findPeak = (line: ChartLine, sign: 1 | -1): { readonly value: number; readonly index: number } | null =>
-  line.values.reduce<{ value: number; index: number } | null>(
+  (line.peaks ?? line.values).reduce<{ value: number; index: number } | null>(
     (peak, value, index) =>
       value !== null && (peak === null || sign * value > sign * peak.value) ? { value, index } : peak,
     null,

@@ -1,7 +1,7 @@
 'use client';
 
 import { useQuery } from '@tanstack/react-query';
-import { useMemo, useState } from 'react';
+import { useMemo } from 'react';
 import { useNow } from '../../components/clock';
 import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
@@ -9,7 +9,7 @@ import { Panel } from '../../ui/panel';
 import { Segmented } from '../../ui/segmented';
 import { ChartFigure } from './chart-figure';
 import { buildJobCharts } from './job-series';
-import { metricsHistoryQuery, SPAN_MS, type Span } from './metrics-query';
+import { metricsHistoryQuery, SPAN_MS, useSpan } from './metrics-query';
 
 /** The minimum length of the time axis. */
 const MIN_RANGE_SECONDS = 300;
@@ -24,7 +24,7 @@ const SPANS = [
  */
 export const JobCharts = () => {
   const { status } = usePageContext();
-  const [span, setSpan] = useState<Span>('30m');
+  const [span, setSpan] = useSpan();
   const history = useQuery(metricsHistoryQuery(useTRPC(), useApi(), { span, servedBy: status.servedBy.memberId })).data;
   const charts = useMemo(() => history && buildJobCharts(history), [history]);
   const nowSeconds = useNow() / 1000;

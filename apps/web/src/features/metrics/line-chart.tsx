@@ -10,6 +10,7 @@ import { useElementSize } from '../../lib/use-element-size';
 import { useMediaQuery } from '../../lib/use-media-query';
 import { type Chart, findIsolatedIndexes } from './chart-series';
 import { getLineStyle } from './line-styles';
+import { MARK_KINDS, type Mark } from './marks';
 
 const HEIGHT = 168;
 /** Charts with the same key show their crosshairs at the same time. */
@@ -20,6 +21,7 @@ type LineChartProps = {
   /** The range of the time axis, in Unix seconds. */
   readonly range: readonly [number, number];
   readonly zone: TimeZone;
+  readonly marks: readonly Mark[] | undefined;
   /** Called with the index of the point under the crosshair, or null if there is none. */
   readonly onPoint: (index: number | null) => void;
   /** Called with the time range that the user has dragged across. Without this callback, dragging is disabled. */
@@ -30,16 +32,16 @@ type LineChartProps = {
  * Draws a chart with uPlot. The canvas is hidden from screen readers, because `ChartFigure` provides the same data as
  * text and as a table.
  */
-export const LineChart = ({ chart, range, zone, onPoint, onZoom }: LineChartProps) => {
+export const LineChart = ({ chart, range, zone, marks, onPoint, onZoom }: LineChartProps) => {
   const [ref, size] = useElementSize();
   const container = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot | null>(null);
   // The plot's callbacks outlive a render, so they read the current props from this ref.
-  const latest = useRef({ range, onPoint, onZoom });
-  latest.current = { range, onPoint, onZoom };
+  const latest = useRef({ range, marks, onPoint, onZoom });
+  latest.current = { range, marks, onPoint, onZoom };
   const theme = useTheme();
   const isDark = useMediaQuery('(prefers-color-scheme: dark)');
-  const plotKey = `${chart.lines.map((line) => line.key).join(' ')} ${zone} ${theme} ${isDark}`;
+  const plotKey = `${chart.lines.map((line) => `${line.key} ${Boolean(line.peaks)}`).join(' ')} ${zone} ${theme} ${isDark}`;
   const width = size?.width ?? 0;
 
   // biome-ignore lint/correctness/useExhaustiveDependencies: other effects update the data and width
@@ -56,7 +58,8 @@ export const LineChart = ({ chart, range, zone, onPoint, onZoom }: LineChartProp
       newPlot.destroy();
     };
   }, [plotKey, width === 0]);
-  useEffect(() => plot.current?.setData(toPlotData(chart)), [chart]);
+  // biome-ignore lint/correctness/useExhaustiveDependencies: new marks require a redraw
+  useEffect(() => plot.current?.setData(toPlotData(chart)), [chart.lines, marks]);
   useEffect(() => {
     if (width > 0) plot.current?.setSize({ width, height: HEIGHT });
   }, [width]);
@@ -71,6 +74,7 @@ export const LineChart = ({ chart, range, zone, onPoint, onZoom }: LineChartProp
 const toPlotData = (chart: Chart): uPlot.AlignedData => [
   [...chart.times],
   ...chart.lines.map((line) => [...line.values]),
+  ...chart.lines.flatMap((line) => (line.peaks ? [[...line.peaks]] : [])),
 ];
 
 type OptionsInput = {
@@ -78,20 +82,20 @@ type OptionsInput = {
   readonly zone: TimeZone;
   readonly width: number;
   readonly container: HTMLElement;
-  readonly latest: { readonly current: Pick<LineChartProps, 'range' | 'onPoint' | 'onZoom'> };
+  readonly latest: { readonly current: Pick<LineChartProps, 'range' | 'marks' | 'onPoint' | 'onZoom'> };
 };
 
 const buildPlotOptions = ({ chart, zone, width, container, latest }: OptionsInput): uPlot.Options => {
   const axis = {
     stroke: resolveColor(container, 'text-faint'),
-    font: '11px system-ui, sans-serif',
+    font: `11px ${getComputedStyle(container).fontFamily}`,
     ticks: { show: false },
   } as const;
   const grid = { stroke: resolveColor(container, 'text-line'), width: 1 };
   return {
     width,
     height: HEIGHT,
-    padding: [8, 10, 0, 0],
+    padding: [14, 10, 0, 0],
     legend: { show: false },
     cursor: {
       y: false,
@@ -116,37 +120,71 @@ const buildPlotOptions = ({ chart, zone, width, container, latest }: OptionsInpu
       {
         ...axis,
         grid,
-        size: 62,
-        space: 34,
+        size: 70,
+        space: 28,
         ...(chart.steps ? { incrs: [...chart.steps] } : {}),
         values: (_, values) => values.map((value) => chart.format(value)),
       },
     ],
-    series: [
-      {},
-      ...chart.lines.map((line, index): uPlot.Series => {
-        const style = getLineStyle(index);
-        const stroke = resolveColor(container, style.className);
-        return {
-          label: line.label,
-          stroke,
-          width: 1.75,
-          dash: [...style.dash],
-          spanGaps: false,
-          points: {
-            show: true,
-            size: 4,
-            fill: stroke,
-            filter: (plot, seriesIndex) => findIsolatedIndexes([...(plot.data[seriesIndex] ?? [])]),
-          },
-        };
-      }),
-    ],
+    series: buildSeries(chart, container),
     hooks: {
+      draw: [(plot) => drawMarks(plot, latest.current.marks ?? [])],
       setCursor: [(plot) => latest.current.onPoint(plot.cursor.idx ?? null)],
       setSelect: [(plot) => handleZoom(plot, latest.current.onZoom)],
     },
   };
+};
+
+/** Returns the series in the order of `toPlotData`: a line for each value, and then a shaded area for each maximum. */
+const buildSeries = ({ lines }: Chart, container: HTMLElement): uPlot.Series[] => {
+  const values = lines.map((line, index): uPlot.Series => {
+    const style = getLineStyle(index);
+    const stroke = resolveColor(container, style.className);
+    const filter: uPlot.Series.Points.Filter = (plot, seriesIndex) =>
+      findIsolatedIndexes([...(plot.data[seriesIndex] ?? [])]);
+    const points = { show: true, size: 4, fill: stroke, filter };
+    return { label: line.label, stroke, width: 1.75, dash: [...style.dash], spanGaps: false, points };
+  });
+  const peaks = lines.flatMap((line, index): uPlot.Series[] => {
+    if (!line.peaks) return [];
+    const color = resolveColor(container, getLineStyle(index).className);
+    return [{ fill: color, width: 0, alpha: 0.18, spanGaps: false, points: { show: false } }];
+  });
+  return [{}, ...values, ...peaks];
+};
+
+/** The distance in CSS pixels below which a mark gets no letter, because it would overlap the previous one. */
+const MARK_SPACING = 10;
+
+/** Draws a dotted vertical line for each mark, with the first letter of its kind above the plot. */
+const drawMarks = (plot: uPlot, marks: readonly Mark[]): void => {
+  const { ctx, bbox } = plot;
+  const scale = uPlot.pxRatio;
+  const colors = new Map<string, string>();
+  let lastLetterX = Number.POSITIVE_INFINITY;
+  ctx.save();
+  ctx.font = `bold ${10 * scale}px system-ui, sans-serif`;
+  ctx.textAlign = 'center';
+  ctx.textBaseline = 'bottom';
+  ctx.lineWidth = scale;
+  ctx.setLineDash([2 * scale, 3 * scale]);
+  for (const { atMs, kind } of marks) {
+    const x = Math.round(plot.valToPos(atMs / 1000, 'x', true));
+    if (x < bbox.left || x > bbox.left + bbox.width) continue;
+    const { label, className } = MARK_KINDS[kind];
+    const color = colors.get(kind) ?? resolveColor(plot.root, className);
+    colors.set(kind, color);
+    ctx.strokeStyle = color;
+    ctx.fillStyle = color;
+    ctx.beginPath();
+    ctx.moveTo(x, bbox.top);
+    ctx.lineTo(x, bbox.top + bbox.height);
+    ctx.stroke();
+    if (Math.abs(lastLetterX - x) < MARK_SPACING * scale) continue;
+    ctx.fillText(label.slice(0, 1), x, bbox.top - scale);
+    lastLetterX = x;
+  }
+  ctx.restore();
 };
 
 /** A drag of fewer pixels counts as a click. */

@@ -3,7 +3,7 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { useQuery } from '@tanstack/react-query';
 import { ChartNoAxesCombined } from 'lucide-react';
-import { useMemo, useState } from 'react';
+import { useMemo } from 'react';
 import { useNow } from '../../components/clock';
 import { FailureNotice } from '../../components/failure-notice';
 import { memberLabel, sortMembers } from '../../components/member-label';
@@ -17,7 +17,7 @@ import { Segmented } from '../../ui/segmented';
 import { Skeleton } from '../../ui/skeleton';
 import { ChartFigure } from './chart-figure';
 import { buildCharts, CHART_IDS } from './chart-series';
-import { metricsHistoryQuery, SPAN_MS, type Span } from './metrics-query';
+import { metricsHistoryQuery, SPAN_MS, useSpan } from './metrics-query';
 
 /**
  * The share of the database quota at which the bar shows a warning. The daemon's health check uses the same threshold.
@@ -32,7 +32,7 @@ const SPANS = [
 
 /** Charts the recent latency, commit lag and database size, as measured by the replica that serves the dashboard. */
 export const MetricsPanel = ({ status }: { readonly status: ClusterStatus }) => {
-  const [span, setSpan] = useState<Span>('30m');
+  const [span, setSpan] = useSpan();
   const servedBy = status.servedBy.memberId;
   const query = useQuery(metricsHistoryQuery(useTRPC(), useApi(), { span, servedBy }));
   const history = query.data;

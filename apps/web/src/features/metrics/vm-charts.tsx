@@ -2,55 +2,43 @@
 
 import type { Vm } from '@quorate/core/api/vms';
 import { useQuery } from '@tanstack/react-query';
-import { Activity } from 'lucide-react';
 import { useMemo } from 'react';
-import { ListState } from '../../components/list-state';
-import { useApi, useTRPC } from '../../lib/api-context';
-import { derivedQueryKey } from '../../lib/query-options';
-import { Empty } from '../../ui/empty';
-import { Panel } from '../../ui/panel';
-import { ChartFigure } from './chart-figure';
-import { buildVmCharts } from './vm-series';
+import { LINK_CLASSES } from '../../components/compute-components';
+import { hostPagePath } from '../../components/host-link';
+import { PageLink } from '../../components/page-link';
+import { useTRPC } from '../../lib/api-context';
+import { useIsMember } from '../../lib/project-context';
+import { HistoryPanel } from './history-panel';
+import { buildHistoryCharts, VM_CHARTS } from './history-series';
+import { toPeriodInput, withPeriod } from './period';
+import { useMarks } from './use-marks';
+import { PERIOD_QUERY, usePeriod } from './use-period';
 
-const POLL_MS = 5_000;
-/** The minimum length of the time axis. */
-const MIN_RANGE_SECONDS = 300;
-
-/** The Metrics tab of a VM. Charts the CPU, memory, disk and network usage that the VM's node measures. */
+/** Charts the history of a VM, and links to the charts of its hosts for the same period. */
 export const VmCharts = ({ vm }: { readonly vm: Vm }) => {
   const { id, fullName: name } = vm.metadata;
-  const { cpus } = vm.spec;
-  const { node, pid } = vm.status;
-  const api = useApi();
-  const trpc = useTRPC();
-  const query = useQuery({
-    // The ID is part of the key, because a new VM can reuse the name of a deleted VM.
-    queryKey: derivedQueryKey(trpc.vms.metrics.pathKey(), { id }),
-    queryFn: ({ signal }) => api.vms.metrics.query({ name }, { signal }),
-    refetchInterval: POLL_MS,
-  });
-  const charts = useMemo(() => buildVmCharts(query.data?.samples ?? [], cpus), [query.data, cpus]);
-  const times = charts[0]?.times ?? [];
-  const end = times.at(-1) ?? 0;
-  const range = [Math.min(times[0] ?? end, end - MIN_RANGE_SECONDS), end] as const;
-  const empty = (
-    <Empty icon={Activity} title="No data yet">
-      <p>
-        {pid === null
-          ? 'Metrics are collected only while the VM is running.'
-          : 'The first metrics appear within 30 seconds.'}
-      </p>
-    </Empty>
-  );
+  const { period, setPeriod } = usePeriod();
+  const query = useQuery(useTRPC().history.vm.queryOptions({ name, ...toPeriodInput(period) }, PERIOD_QUERY));
+  const charts = useMemo(() => buildHistoryCharts(VM_CHARTS, query.data), [query.data]);
+  const marks = useMarks({ kind: 'vm', id, name }, period);
+  const isMember = useIsMember();
+  const hosts = query.data?.hosts ?? [];
   return (
-    <Panel title="Metrics" note={`measured on node ${node}`} flush>
-      <ListState query={query} subject="The metrics" isEmpty={times.length === 0} empty={empty}>
-        <div className="grid grid-cols-1 gap-px overflow-hidden rounded-b-xl bg-line lg:grid-cols-2">
-          {charts.map((chart) => (
-            <ChartFigure key={chart.id} chart={pid === null ? { ...chart, isPast: true } : chart} range={range} />
+    <HistoryPanel
+      title="Metrics"
+      emptyText="Metrics are recorded while the VM is running. The first values appear within two minutes."
+      {...{ query, charts, marks, period, setPeriod }}
+    >
+      {!isMember && hosts.length > 0 && (
+        <p className="flex flex-wrap gap-x-2 border-b border-line px-4 py-2 text-xs text-soft">
+          Host load and busiest VMs in this time range:
+          {hosts.map((host) => (
+            <PageLink key={host} href={withPeriod(hostPagePath(host), period)} className={LINK_CLASSES}>
+              {host}
+            </PageLink>
           ))}
-        </div>
-      </ListState>
-    </Panel>
+        </p>
+      )}
+    </HistoryPanel>
   );
 };

@@ -6,7 +6,8 @@ import { countBackends, type LoadBalancer } from '@quorate/core/api/load-balance
 import { PROXY_SOURCE } from '@quorate/core/compute/connection-explanation';
 import { getNetworkDomain } from '@quorate/core/compute/overlay';
 import { Monitor, Split } from 'lucide-react';
-import { ColumnHeads, LINK_CLASSES, VmLink } from '../../components/compute-components';
+import { LINK_CLASSES, VmLink } from '../../components/compute-components';
+import { HostLink } from '../../components/host-link';
 import { ListSearch, NothingFound, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
 import { connectionCheckPath, networkPath } from '../../components/network-display';
@@ -18,12 +19,12 @@ import { ProjectScope } from '../../lib/project-context';
 import { findResource } from '../../lib/resources';
 import { useOpenDialog, useQueryParams } from '../../lib/use-query-params';
 import { CopyButton } from '../../ui/copy-button';
+import { type Column, DataTable } from '../../ui/data-table';
 import { Drawer } from '../../ui/drawer';
 import { Empty } from '../../ui/empty';
 import { Fact } from '../../ui/fact';
 import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
-import { Cell, RowHead, Table } from '../../ui/table';
 import { EnforcementWarning } from './enforcement-warning';
 import { LoadBalancerDialog } from './load-balancer-dialog';
 import {
@@ -45,6 +46,52 @@ const VISIBLE_ENDPOINTS = 4;
 export const BalancerState = ({ state }: Pick<LoadBalancer['status'], 'state'>) => (
   <StatusLabel tone={STATE_TONES[state]}>{state}</StatusLabel>
 );
+
+const COLUMNS: readonly Column<LoadBalancer>[] = [
+  {
+    header: 'Name',
+    cell: (balancer) => <BalancerName balancer={balancer} />,
+    sortValue: ({ metadata }) => metadata.fullName,
+  },
+  {
+    header: 'State',
+    cell: ({ status: { state, message } }) => (
+      <>
+        <BalancerState state={state} />
+        <span className="block max-w-64 text-xs text-soft">{capitalizeSentence(message)}</span>
+      </>
+    ),
+    sortValue: ({ status }) => status.state,
+  },
+  {
+    header: 'Backends',
+    cell: ({ status: { backends } }) => (
+      <>
+        {countBackends(backends).up} of {countBackends(backends).total} up
+      </>
+    ),
+    sortValue: ({ status }) => countBackends(status.backends).up,
+  },
+  {
+    header: 'Network',
+    cell: ({ spec }) => (
+      <PageLink href={networkPath(spec.network)} className={LINK_CLASSES}>
+        {spec.network}
+      </PageLink>
+    ),
+    sortValue: ({ spec }) => spec.network,
+  },
+  {
+    header: 'Address',
+    cell: ({ spec, status }) => `${status.address}:${spec.port}`,
+    sortValue: ({ status }) => status.address,
+  },
+  {
+    header: 'Published port',
+    cell: ({ spec }) => spec.published?.port ?? <span className="text-faint">none</span>,
+    sortValue: ({ spec }) => spec.published?.port,
+  },
+];
 
 /** Lists the load balancers. `?name=` opens the details of one. */
 export const LoadBalancersPanel = () => {
@@ -76,28 +123,13 @@ export const LoadBalancersPanel = () => {
         isEmpty={balancers.length === 0}
         empty={search === '' ? empty : <NothingFound search={search} />}
       >
-        <Table
+        <DataTable
           label="Load balancers"
-          head={<ColumnHeads names={['Name', 'State', 'Backends', 'Network', 'Address', 'Published port']} actions />}
-        >
-          {balancers.map((balancer) => (
-            <tr key={balancer.metadata.fullName}>
-              <RowHead>
-                <button
-                  type="button"
-                  className={`text-left ${LINK_CLASSES}`}
-                  onClick={() => updateQuery({ name: balancer.metadata.fullName })}
-                >
-                  {balancer.metadata.fullName}
-                </button>
-                <DescriptionAndLabels metadata={balancer.metadata} />
-                <EnforcementWarning status={balancer.status} />
-              </RowHead>
-              <BalancerCells {...balancer} />
-              <EditMenu item={balancer} onOpen={setDialog} />
-            </tr>
-          ))}
-        </Table>
+          rows={balancers}
+          getRowId={({ metadata }) => metadata.fullName}
+          columns={COLUMNS}
+          actions={(balancer) => <EditMenu item={balancer} onOpen={setDialog} />}
+        />
       </ListState>
       {selected && (
         <Drawer
@@ -132,26 +164,22 @@ export const LoadBalancersPanel = () => {
   );
 };
 
-const BalancerCells = ({ spec, status: { state, message, backends, address } }: LoadBalancer) => (
-  <>
-    <Cell>
-      <BalancerState state={state} />
-      <span className="block max-w-64 text-xs text-soft">{capitalizeSentence(message)}</span>
-    </Cell>
-    <Cell>
-      {countBackends(backends).up} of {countBackends(backends).total} up
-    </Cell>
-    <Cell>
-      <PageLink href={networkPath(spec.network)} className={LINK_CLASSES}>
-        {spec.network}
-      </PageLink>
-    </Cell>
-    <Cell>
-      {address}:{spec.port}
-    </Cell>
-    <Cell>{spec.published?.port ?? <span className="text-faint">none</span>}</Cell>
-  </>
-);
+const BalancerName = ({ balancer: { metadata, status } }: { readonly balancer: LoadBalancer }) => {
+  const [, updateQuery] = useQueryParams();
+  return (
+    <>
+      <button
+        type="button"
+        className={`text-left ${LINK_CLASSES}`}
+        onClick={() => updateQuery({ name: metadata.fullName })}
+      >
+        {metadata.fullName}
+      </button>
+      <DescriptionAndLabels metadata={metadata} />
+      <EnforcementWarning status={status} />
+    </>
+  );
+};
 
 const BalancerFacts = ({ balancer: { metadata, spec, status } }: { readonly balancer: LoadBalancer }) => {
   const { address, node, endpoints } = status;
@@ -197,31 +225,35 @@ const BackendsPanel = ({ backends }: Pick<LoadBalancer['status'], 'backends'>) =
   if (backends.length === 0) return <Empty icon={Monitor} title="No VM in the network matches the selector" />;
   return (
     <Panel title="Backends" flush>
-      <Table label="Backends" head={<ColumnHeads names={['VM', 'Health', 'Address']} />}>
-        {visible.map(({ vm, node, address, port, health, detail }) => (
-          <tr key={vm}>
-            <RowHead>
-              <VmLink name={vm} />
-              <span className="block text-xs text-soft">on {node}</span>
-            </RowHead>
-            <Cell>
-              <StatusLabel tone={HEALTH_TONES[health]}>{health}</StatusLabel>
-              <span className="block text-xs text-soft">{detail}</span>
-              {health === 'down' && (
-                <PageLink
-                  href={connectionCheckPath({ from: PROXY_SOURCE, to: vm, port: String(port) })}
-                  className={`text-xs ${LINK_CLASSES}`}
-                >
-                  Check the firewall rules
-                </PageLink>
-              )}
-            </Cell>
-            <Cell>
-              {address}:{port}
-            </Cell>
-          </tr>
-        ))}
-      </Table>
+      <DataTable
+        label="Backends"
+        rows={failedFirst}
+        getRowId={({ vm }) => vm}
+        columns={[
+          { header: 'VM', cell: ({ vm }) => <VmLink name={vm} />, sortValue: ({ vm }) => vm },
+          {
+            header: 'Health',
+            cell: ({ vm, port, health, detail }) => (
+              <>
+                <StatusLabel tone={HEALTH_TONES[health]}>{health}</StatusLabel>
+                <span className="block text-xs text-soft">{detail}</span>
+                {health === 'down' && (
+                  <PageLink
+                    href={connectionCheckPath({ from: PROXY_SOURCE, to: vm, port: String(port) })}
+                    className={`text-xs ${LINK_CLASSES}`}
+                  >
+                    Check the firewall rules
+                  </PageLink>
+                )}
+              </>
+            ),
+            sortValue: ({ health }) => health,
+          },
+          { header: 'Node', cell: ({ node }) => <HostLink name={node} />, sortValue: ({ node }) => node },
+          { header: 'Address', cell: ({ address, port }) => `${address}:${port}`, sortValue: ({ address }) => address },
+        ]}
+        limit={visible.length}
+      />
       {moreButton}
     </Panel>
   );

@@ -19,14 +19,12 @@ import { toLabelText } from '../../components/form/label-draft';
 import { usePageContext } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
 import { useYamlView } from '../../components/yaml-view';
-import { useApi, useTRPC } from '../../lib/api-context';
-import { useComputeMutation } from '../../lib/compute-queries';
+import { useTRPC } from '../../lib/api-context';
 import { formatList } from '../../lib/format';
 import { useProject, useProjectOptions, useRoles } from '../../lib/project-context';
 import { getFullName } from '../../lib/resources';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
-import { ActionsCell } from '../../ui/table';
 import { containsText } from './plan-drawing';
 
 const PREVIEW_LIMIT = 5;
@@ -124,7 +122,7 @@ export const EditMenu = <Item extends SecurityGroup | LoadBalancer>({ item, onOp
   const disabledReason = usePageContext().disabledReasonFor('developer', item.metadata.project);
   const yaml = useYamlView(item.kind);
   return (
-    <ActionsCell>
+    <>
       <ActionMenu
         name={item.metadata.fullName}
         actions={[
@@ -134,7 +132,7 @@ export const EditMenu = <Item extends SecurityGroup | LoadBalancer>({ item, onOp
         ]}
       />
       {yaml.dialog}
-    </ActionsCell>
+    </>
   );
 };
 
@@ -148,23 +146,21 @@ type DeleteDialogProps = {
 
 /** Deletes a resource after the user has typed its name. */
 export const DeleteDialog = ({ kind, name, onClose, children }: DeleteDialogProps) => {
-  const api = useApi();
   const { noun } = RESOURCE_KINDS[kind];
-  const remove = useComputeMutation({
-    run: (_input: undefined, idempotency): Promise<unknown> => api[kind].delete.mutate({ name }, idempotency),
-    onSuccess: onClose,
-  });
   return (
     <ConfirmDialog
       title={`Delete ${noun} ${name}?`}
       name={name}
       verb={`Delete ${noun}`}
       icon={Trash2}
-      disabledReason={usePageContext().disabledReasonFor('developer')}
-      busy={remove.isPending}
-      failure={remove.failure}
+      rule="developer"
+      request={(api) =>
+        (input: { name: string }, idempotency): Promise<unknown> =>
+          api[kind].delete.mutate(input, idempotency)
+        }
+      input={{ name }}
+      refresh="compute"
       errorTitle={`Failed to delete the ${noun}`}
-      onConfirm={() => remove.mutate(undefined)}
       onClose={onClose}
     >
       <p>{children}</p>

@@ -3,16 +3,17 @@
 import type { Network, NetworkTopology } from '@quorate/core/api/networks';
 import { NO_RULES } from '@quorate/core/compute/network-rules';
 import { useQuery } from '@tanstack/react-query';
-import { ColumnHeads, formatForward, VmLink } from '../../components/compute-components';
+import { formatForward, VmLink } from '../../components/compute-components';
 import { ReadFailure } from '../../components/failure-notice';
+import { HostLink } from '../../components/host-link';
 import { useTRPC } from '../../lib/api-context';
 import { POLL_MS } from '../../lib/compute-queries';
 import { useQueryParams } from '../../lib/use-query-params';
+import { type Column, DataTable } from '../../ui/data-table';
 import { Fact } from '../../ui/fact';
 import { FilterField } from '../../ui/filter-field';
 import { Panel } from '../../ui/panel';
 import { Skeleton } from '../../ui/skeleton';
-import { Cell, RowHead, Table } from '../../ui/table';
 import { EnforcementWarning } from './enforcement-warning';
 import { useShowMore } from './network-components';
 import { NETWORK_TYPE_DESCRIPTIONS } from './network-dialogs';
@@ -101,30 +102,33 @@ const describeRules = ({ spec: { type, rules = NO_RULES } }: Network): string =>
   ].join(' ');
 };
 
+const renderAddress = (text: string | null | undefined) => <span className="font-mono text-xs">{text || '–'}</span>;
+
+const ADDRESS_COLUMNS: readonly Column<Network['status']['vms'][number]>[] = [
+  { header: 'VM', cell: ({ name }) => <VmLink name={name} />, sortValue: ({ name }) => name },
+  { header: 'Node', cell: ({ node }) => <HostLink name={node} />, sortValue: ({ node }) => node },
+  { header: 'IPv4 address', cell: ({ address }) => renderAddress(address), sortValue: ({ address }) => address },
+  {
+    header: 'IPv6 address',
+    cell: ({ ipv6Address }) => renderAddress(ipv6Address),
+    sortValue: ({ ipv6Address }) => ipv6Address,
+  },
+  { header: 'MAC', cell: ({ mac }) => renderAddress(mac), sortValue: ({ mac }) => mac },
+  { header: 'Port forwarding', cell: ({ forwards }) => renderAddress(forwards.map(formatForward).join(', ')) },
+];
+
 const AddressPanel = ({ name, vms }: { readonly name: string; readonly vms: Network['status']['vms'] }) => {
   const { visible, moreButton } = useShowMore(vms, VISIBLE_ROWS, 'addresses');
   return (
     <Panel title="Addresses" note="A VM keeps its addresses when it is migrated." flush>
-      <Table
+      <DataTable
         label={`VMs on network ${name}`}
-        head={<ColumnHeads names={['VM', 'Node', 'IPv4 address', 'IPv6 address', 'MAC', 'Port forwarding']} />}
-      >
-        {visible.map(({ name: vmName, node, address, ipv6Address, mac, forwards }) => (
-          <tr key={mac} className="whitespace-nowrap">
-            <RowHead>
-              <VmLink name={vmName} />
-            </RowHead>
-            <Cell>{node}</Cell>
-            {Object.entries({ address, ipv6Address, mac, forwards: forwards.map(formatForward).join(', ') }).map(
-              ([key, text]) => (
-                <Cell key={key}>
-                  <span className="font-mono text-xs">{text || '–'}</span>
-                </Cell>
-              ),
-            )}
-          </tr>
-        ))}
-      </Table>
+        rows={vms}
+        getRowId={({ mac }) => mac}
+        columns={ADDRESS_COLUMNS}
+        limit={visible.length}
+        rowProps={() => ({ className: 'whitespace-nowrap' })}
+      />
       {moreButton}
     </Panel>
   );

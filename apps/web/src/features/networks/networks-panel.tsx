@@ -2,7 +2,8 @@
 
 import { canViewProject } from '@quorate/core/access/project-access';
 import type { Network } from '@quorate/core/api/networks';
-import { ColumnHeads, LINK_CLASSES } from '../../components/compute-components';
+import { LINK_CLASSES } from '../../components/compute-components';
+import { useLabelsEditor } from '../../components/labels-editor';
 import { ListSearch, NothingFound, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
 import { networkPath } from '../../components/network-display';
@@ -15,8 +16,8 @@ import { useRoles } from '../../lib/project-context';
 import { findResource } from '../../lib/resources';
 import { useOpenDialog, useQueryParams } from '../../lib/use-query-params';
 import { ActionMenu } from '../../ui/action-menu';
+import { DataTable } from '../../ui/data-table';
 import { Panel } from '../../ui/panel';
-import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
 import { WarningText } from '../../ui/warning-text';
 import {
   CreateButton,
@@ -56,16 +57,42 @@ export const NetworksPanel = () => {
           isEmpty={networks.length === 0}
           empty={<NothingFound search={search} />}
         >
-          <Table label="Networks" head={<ColumnHeads names={['Name', 'Type', 'Subnet', 'VMs']} actions />}>
-            {networks.map((network) => (
-              <NetworkRow
-                key={network.metadata.fullName}
-                network={network}
-                isSelected={network === selected}
-                onOpen={setDialog}
-              />
-            ))}
-          </Table>
+          <DataTable
+            label="Networks"
+            rows={networks}
+            getRowId={({ metadata }) => metadata.fullName}
+            columns={[
+              {
+                header: 'Name',
+                cell: (network) => (
+                  <>
+                    <PageLink
+                      href={networkPath(network.metadata.fullName)}
+                      aria-current={network === selected}
+                      className={LINK_CLASSES}
+                    >
+                      {network.metadata.fullName}
+                    </PageLink>
+                    <DescriptionAndLabels metadata={network.metadata} />
+                  </>
+                ),
+                sortValue: ({ metadata }) => metadata.fullName,
+              },
+              {
+                header: 'Type',
+                cell: (network) => <NetworkType network={network} />,
+                sortValue: ({ spec }) => spec.type,
+              },
+              {
+                header: 'Subnet',
+                cell: ({ spec }) => spec.cidr ?? 'External DHCP',
+                sortValue: ({ spec }) => spec.cidr,
+              },
+              { header: 'VMs', cell: countVms, sortValue: countVms, isDescendingFirst: true },
+            ]}
+            actions={(network) => <NetworkMenu network={network} onOpen={setDialog} />}
+            rowProps={(network) => ({ className: network === selected ? 'bg-accent-soft' : undefined })}
+          />
         </ListState>
       </Panel>
       {selected && <NetworkDetails key={selected.metadata.fullName} name={selected.metadata.fullName} />}
@@ -85,63 +112,59 @@ export const NetworksPanel = () => {
   );
 };
 
-type NetworkRowProps = {
-  readonly network: Network;
-  readonly isSelected: boolean;
-  readonly onOpen: (dialog: OpenDialog<Network>) => void;
+const countVms = ({ status }: Network): number => new Set(status.vms.map((vm) => vm.name)).size;
+
+const NetworkType = ({ network }: { readonly network: Network }) => {
+  const { type, bridge } = network.spec;
+  const { nodes } = network.status;
+  const nodesWithoutBridge = nodes?.filter(({ hasBridge }) => !hasBridge).map(({ node }) => node) ?? [];
+  return (
+    <>
+      {type === 'overlay' ? 'Overlay' : `Bridge ${bridge}`}
+      {nodesWithoutBridge.length > 0 && (
+        <WarningText>
+          The bridge does not exist on {formatFirstNames(nodesWithoutBridge)}. VMs on this network cannot run there.
+        </WarningText>
+      )}
+    </>
+  );
 };
 
-const NetworkRow = ({ network, isSelected, onOpen }: NetworkRowProps) => {
+type NetworkMenuProps = { readonly network: Network; readonly onOpen: (dialog: OpenDialog<Network>) => void };
+
+const NetworkMenu = ({ network, onOpen }: NetworkMenuProps) => {
   const { disabledReasonFor } = usePageContext();
   const { fullName: name, project } = network.metadata;
   const networkRule = useNetworkRule(project);
   const hasManifest = canViewProject(useRoles(), project);
   const yaml = useYamlView('Network');
-  const { type, bridge, cidr } = network.spec;
-  const { vms, nodes } = network.status;
-  const nodesWithoutBridge = nodes?.filter(({ hasBridge }) => !hasBridge).map(({ node }) => node) ?? [];
+  const labels = useLabelsEditor('networks', () => disabledReasonFor('admin'));
+  const { type } = network.spec;
   return (
-    <tr className={isSelected ? 'bg-accent-soft' : undefined}>
-      <RowHead>
-        <PageLink href={networkPath(name)} aria-current={isSelected} className={LINK_CLASSES}>
-          {name}
-        </PageLink>
-        <DescriptionAndLabels metadata={network.metadata} />
-      </RowHead>
-      <Cell>
-        {type === 'overlay' ? 'Overlay' : `Bridge ${bridge}`}
-        {nodesWithoutBridge.length > 0 && (
-          <WarningText>
-            The bridge does not exist on {formatFirstNames(nodesWithoutBridge)}. VMs on this network cannot run there.
-          </WarningText>
-        )}
-      </Cell>
-      <Cell>{cidr ?? 'External DHCP'}</Cell>
-      <Cell>{new Set(vms.map((vm) => vm.name)).size}</Cell>
-      <ActionsCell>
-        <ActionMenu
-          name={name}
-          actions={[
-            {
-              label: 'Edit rules…',
-              disabledReason:
-                disabledReasonFor('admin') ?? (type === 'bridge' ? 'Bridge networks have no traffic rules.' : null),
-              onSelect: () => onOpen({ action: 'edit', item: network }),
-            },
-            ...(hasManifest ? [yaml.getAction(name)] : []),
-            {
-              label: 'Delete…',
-              disabledReason:
-                disabledReasonFor(type === 'bridge' ? 'admin' : networkRule, project) ??
-                getDeleteBlockedReason(network),
-              isDanger: true,
-              onSelect: () => onOpen({ action: 'delete', item: network }),
-            },
-          ]}
-        />
-        {yaml.dialog}
-      </ActionsCell>
-    </tr>
+    <>
+      <ActionMenu
+        name={name}
+        actions={[
+          {
+            label: 'Edit rules…',
+            disabledReason:
+              disabledReasonFor('admin') ?? (type === 'bridge' ? 'Bridge networks have no traffic rules.' : null),
+            onSelect: () => onOpen({ action: 'edit', item: network }),
+          },
+          labels.getAction(network.metadata),
+          ...(hasManifest ? [yaml.getAction(name)] : []),
+          {
+            label: 'Delete…',
+            disabledReason:
+              disabledReasonFor(type === 'bridge' ? 'admin' : networkRule, project) ?? getDeleteBlockedReason(network),
+            isDanger: true,
+            onSelect: () => onOpen({ action: 'delete', item: network }),
+          },
+        ]}
+      />
+      {yaml.dialog}
+      {labels.dialog}
+    </>
   );
 };
 

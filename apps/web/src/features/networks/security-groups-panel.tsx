@@ -1,14 +1,9 @@
 'use client';
 
 import type { SecurityGroup } from '@quorate/core/api/security-groups';
-import {
-  DIRECTIONS,
-  type Direction,
-  formatSecurityRule,
-  type SecurityRule,
-} from '@quorate/core/compute/security-rules';
+import { type Direction, formatSecurityRule, type SecurityRule } from '@quorate/core/compute/security-rules';
 import { Shield } from 'lucide-react';
-import { ColumnHeads, VmLinks } from '../../components/compute-components';
+import { VmLinks } from '../../components/compute-components';
 import { ListSearch, NothingFound, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
 import { CreateInProject } from '../../components/project-components';
@@ -16,9 +11,9 @@ import { useSecurityGroups } from '../../lib/compute-queries';
 import { formatPlural } from '../../lib/format';
 import { ProjectScope } from '../../lib/project-context';
 import { useOpenDialog } from '../../lib/use-query-params';
+import { type Column, DataTable } from '../../ui/data-table';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
-import { Cell, RowHead, Table } from '../../ui/table';
 import { WarningText } from '../../ui/warning-text';
 import { EnforcementWarning } from './enforcement-warning';
 import {
@@ -34,6 +29,37 @@ import {
 import { SecurityGroupDialog } from './security-group-dialog';
 
 const VISIBLE_WARNINGS = 3;
+
+const COLUMNS: readonly Column<SecurityGroup>[] = [
+  {
+    header: 'Name',
+    cell: (group) => (
+      <>
+        <span className="font-semibold">{group.metadata.fullName}</span>
+        <DescriptionAndLabels metadata={group.metadata} />
+      </>
+    ),
+    sortValue: (group) => group.metadata.fullName,
+  },
+  {
+    header: 'Applies to',
+    cell: (group) => <SelectorLink selector={group.spec.selector} />,
+    sortValue: (group) => group.spec.selector,
+  },
+  { header: 'Inbound', cell: (group) => <RuleList rules={group.spec.inbound} direction="inbound" /> },
+  { header: 'Outbound', cell: (group) => <RuleList rules={group.spec.outbound} direction="outbound" /> },
+  {
+    header: 'VMs',
+    cell: (group) => (
+      <>
+        <MatchedVms vms={group.status.vms} />
+        <EnforcementWarning status={group.status} />
+      </>
+    ),
+    sortValue: (group) => group.status.vms.length,
+    isDescendingFirst: true,
+  },
+];
 
 /** Lists the security groups with their rules and the VMs that they apply to. */
 export const SecurityGroupsPanel = () => {
@@ -66,32 +92,13 @@ export const SecurityGroupsPanel = () => {
         isEmpty={groups.length === 0}
         empty={search === '' ? empty : <NothingFound search={search} />}
       >
-        <Table
+        <DataTable
           label="Security groups"
-          head={<ColumnHeads names={['Name', 'Applies to', 'Inbound', 'Outbound', 'VMs']} actions />}
-        >
-          {groups.map((group) => (
-            <tr key={group.metadata.fullName}>
-              <RowHead>
-                <span className="font-semibold">{group.metadata.fullName}</span>
-                <DescriptionAndLabels metadata={group.metadata} />
-              </RowHead>
-              <Cell>
-                <SelectorLink selector={group.spec.selector} />
-              </Cell>
-              {DIRECTIONS.map((direction) => (
-                <Cell key={direction}>
-                  <RuleList rules={group.spec[direction]} direction={direction} />
-                </Cell>
-              ))}
-              <Cell>
-                <MatchedVms vms={group.status.vms} />
-                <EnforcementWarning status={group.status} />
-              </Cell>
-              <EditMenu item={group} onOpen={setDialog} />
-            </tr>
-          ))}
-        </Table>
+          rows={groups}
+          getRowId={(group) => group.metadata.fullName}
+          columns={COLUMNS}
+          actions={(group) => <EditMenu item={group} onOpen={setDialog} />}
+        />
       </ListState>
       {dialog?.action === 'create' && (
         <CreateInProject onClose={onClose}>

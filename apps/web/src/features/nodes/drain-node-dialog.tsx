@@ -1,6 +1,6 @@
 'use client';
 
-import type { DrainedVm, DrainNodeInput, Node } from '@quorate/core/api/nodes';
+import type { DrainedVm, Node } from '@quorate/core/api/nodes';
 import { type DowntimeConsent, listDowntime, listUnconfirmed } from '@quorate/core/compute/downtime';
 import { useQuery } from '@tanstack/react-query';
 import { Wrench } from 'lucide-react';
@@ -8,10 +8,8 @@ import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FailureNotice } from '../../components/failure-notice';
 import { MigrationPlan } from '../../components/migration-plan';
-import { usePageContext } from '../../components/page-context';
-import { useApi, useTRPC } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
-import { useComputeMutation } from '../../lib/compute-queries';
 import { formatList, formatPlural } from '../../lib/format';
 import { Button } from '../../ui/button';
 import { Checkbox } from '../../ui/checkbox';
@@ -28,31 +26,28 @@ const listRemaining = (vms: readonly DrainedVm[]): DrainedVm[] =>
 /** Shows the plan of a drain and starts the drain. A VM whose downtime the user has not accepted stays on the node. */
 export const DrainNodeDialog = ({ node, onClose }: { readonly node: Node; readonly onClose: () => void }) => {
   const { name } = node.metadata;
-  const api = useApi();
-  const disabledReason = usePageContext().disabledReasonFor('operator');
   const plan = useQuery(useTRPC().nodes.planDrain.queryOptions({ name }, { refetchInterval: PLAN_POLL_MS, gcTime: 0 }));
   // The consent covers the plan that the user saw. More downtime in a later plan clears the checkbox.
   const [consent, setConsent] = useState<DowntimeConsent[]>([]);
-  const drain = useComputeMutation({
-    run: (input: DrainNodeInput, idempotency) => api.nodes.drain.mutate(input, idempotency),
-    onSuccess: ({ vms }) => (listRemaining(vms).length === 0 ? onClose() : undefined),
-  });
-  if (drain.data) return <RemainingVmsDialog name={name} vms={listRemaining(drain.data.vms)} onClose={onClose} />;
+  const [remaining, setRemaining] = useState<RemainingProps['vms'] | null>(null);
+  if (remaining) return <RemainingVmsDialog name={name} vms={remaining} onClose={onClose} />;
   const vms = plan.data?.vms ?? [];
   const downtime = listDowntime(vms);
   const isAccepted = listUnconfirmed(vms, consent).length === 0;
   return (
     <ConfirmDialog
       title={`Drain ${name}?`}
-      name={null}
       verb="Drain node"
       icon={Wrench}
       variant="primary"
-      disabledReason={disabledReason}
-      busy={drain.isPending}
-      failure={drain.failure}
+      rule="operator"
+      request={(api) => api.nodes.drain.mutate}
+      input={{ name, liveOnly: true, confirmed: isAccepted ? downtime : [] }}
+      refresh="compute"
       errorTitle="Failed to drain the node"
-      onConfirm={() => drain.mutate({ name, liveOnly: true, confirmed: isAccepted ? downtime : [] })}
+      onDone={(result) =>
+        listRemaining(result.vms).length === 0 ? onClose() : setRemaining(listRemaining(result.vms))
+      }
       onClose={onClose}
     >
       <p>No new VMs are placed on the node until you uncordon it.</p>

@@ -1,6 +1,6 @@
 'use client';
 
-// The dialogs of the Nodes page, which add and delete a node.
+// The dialogs of the Hosts page, which add and delete a node.
 
 import type { CreateJoinTokenOutput } from '@quorate/core/api/join-tokens';
 import type { Node } from '@quorate/core/api/nodes';
@@ -11,7 +11,6 @@ import { useForm } from 'react-hook-form';
 import { Code, ENABLE_NODE_COMMAND } from '../../components/compute-components';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FormDialog } from '../../components/form/form-dialog';
-import { usePageContext } from '../../components/page-context';
 import { RelativeTime } from '../../components/time-text';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation, useDeletedVmBackups, useNodes, usePools, useVmBackups } from '../../lib/compute-queries';
@@ -100,7 +99,6 @@ type Props = { readonly node: Node; readonly onClose: () => void };
 export const DeleteNodeDialog = ({ node, onClose }: Props) => {
   const { name } = node.metadata;
   const { used, isReplica } = node.status;
-  const api = useApi();
   const pools = usePools();
   const backupsQuery = useVmBackups();
   const deletedQuery = useDeletedVmBackups();
@@ -109,21 +107,17 @@ export const DeleteNodeDialog = ({ node, onClose }: Props) => {
     data ? findBackupsOnlyOnNode(name, data, sharedPools) : [],
   );
   const force = used.vms > 0 || backups.length > 0;
-  const remove = useComputeMutation({
-    run: (_input: undefined, idempotency) => api.nodes.delete.mutate({ name, force, confirm: name }, idempotency),
-    onSuccess: onClose,
-  });
   return (
     <ConfirmDialog
       title={`Delete node ${name}?`}
       name={name}
       verb={used.vms > 0 ? `Delete node and unregister ${formatPlural(used.vms, 'VM')}` : 'Delete node'}
       icon={Trash2}
-      disabledReason={usePageContext().disabledReasonFor('admin')}
-      busy={remove.isPending}
-      failure={remove.failure}
+      rule="admin"
+      request={(api) => api.nodes.delete.mutate}
+      input={{ name, force, confirm: name }}
+      refresh="compute"
       errorTitle="Failed to delete the node"
-      onConfirm={() => remove.mutate(undefined)}
       onClose={onClose}
     >
       <p>
@@ -156,23 +150,17 @@ export const DeleteNodeDialog = ({ node, onClose }: Props) => {
 export const TrustNodeDialog = ({ node, onClose }: Props) => {
   const { name } = node.metadata;
   const trusted = !node.status.isTrusted;
-  const api = useApi();
-  const setTrust = useComputeMutation({
-    run: (_input: undefined, idempotency) => api.nodes.setTrust.mutate({ name, trusted }, idempotency),
-    onSuccess: onClose,
-  });
   return (
     <ConfirmDialog
       title={trusted ? `Trust node ${name} with backups?` : `Revoke trust in node ${name}?`}
-      name={null}
       verb={trusted ? 'Trust node' : 'Revoke trust'}
       icon={trusted ? ShieldCheck : ShieldOff}
       variant={trusted ? 'danger' : 'primary'}
-      disabledReason={usePageContext().disabledReasonFor('admin')}
-      busy={setTrust.isPending}
-      failure={setTrust.failure}
+      rule="admin"
+      request={(api) => api.nodes.setTrust.mutate}
+      input={{ name, trusted }}
+      refresh="compute"
       errorTitle="Failed to update the node"
-      onConfirm={() => setTrust.mutate(undefined)}
       onClose={onClose}
     >
       <p>

@@ -10,7 +10,6 @@ import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FormCheckbox, FormCheckboxList, FormSelect, FormText } from '../../components/form/fields';
 import { FormDialog, NameField } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
-import { usePageContext } from '../../components/page-context';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation, useNodes } from '../../lib/compute-queries';
 import { getFullName, toUpdateInput } from '../../lib/resources';
@@ -140,7 +139,7 @@ export const PoolDialog = ({ pool, onClose }: { readonly pool: Pool | null; read
       verb={pool ? 'Check and save' : 'Check and create'}
       icon={HardDrive}
       rule="admin"
-      incompleteReason={nodes.length === 0 ? 'Select at least one node.' : null}
+      disabledReason={nodes.length === 0 ? 'Select at least one node.' : null}
       mutation={save}
       errorTitle={pool ? 'Failed to update the storage pool' : 'Failed to create the storage pool'}
       onSubmit={(input) => save.mutate(input)}
@@ -164,22 +163,17 @@ export const PoolDialog = ({ pool, onClose }: { readonly pool: Pool | null; read
 
 /** Confirms deleting a storage pool. The pool's files stay on the nodes. */
 export const DeletePoolDialog = ({ name, onClose }: { readonly name: string; readonly onClose: () => void }) => {
-  const api = useApi();
-  const remove = useComputeMutation({
-    run: (_input: undefined, idempotency) => api.pools.delete.mutate({ name, confirm: name }, idempotency),
-    onSuccess: onClose,
-  });
   return (
     <ConfirmDialog
       title={`Delete storage pool ${name}?`}
       name={name}
       verb="Delete pool"
       icon={Trash2}
-      disabledReason={usePageContext().disabledReasonFor('admin')}
-      busy={remove.isPending}
-      failure={remove.failure}
+      rule="admin"
+      request={(api) => api.pools.delete.mutate}
+      input={{ name, confirm: name }}
+      refresh="compute"
       errorTitle="Failed to delete the storage pool"
-      onConfirm={() => remove.mutate(undefined)}
       onClose={onClose}
     >
       <p>The storage pool will be deleted from the cluster. The data in its directory or Ceph pool is kept.</p>

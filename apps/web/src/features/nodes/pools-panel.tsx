@@ -1,65 +1,51 @@
 'use client';
 
-import type { Pool, PoolScanResult, PoolTask, PoolVolume } from '@quorate/core/api/pools';
+import type { Pool, PoolScanResult, PoolTask } from '@quorate/core/api/pools';
 import { formatFileSystem } from '@quorate/core/compute/pool-file-system';
 import { POOL_TYPES } from '@quorate/core/compute/pool-types';
-import { useQuery } from '@tanstack/react-query';
-import { HardDrive, Plus } from 'lucide-react';
+import { Plus } from 'lucide-react';
 import { useState } from 'react';
-import {
-  ColumnHeads,
-  ComputeFailure,
-  JobNotice,
-  LINK_CLASSES,
-  Meter,
-  VmLink,
-  VmLinks,
-} from '../../components/compute-components';
+import { ClusterLink, ComputeFailure, JobNotice, Meter, VmLinks } from '../../components/compute-components';
+import { useLabelsEditor } from '../../components/labels-editor';
 import { ListState } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
 import { RelativeTime } from '../../components/time-text';
 import { useYamlView } from '../../components/yaml-view';
-import { useApi, useTRPC } from '../../lib/api-context';
+import { useApi } from '../../lib/api-context';
 import { useComputeMutation, usePools } from '../../lib/compute-queries';
-import { formatBytes, formatCount, formatList, formatPlural } from '../../lib/format';
-import { useOpenDialog, useQueryParams } from '../../lib/use-query-params';
+import { formatBytes, formatList, formatPlural } from '../../lib/format';
+import { useOpenDialog } from '../../lib/use-query-params';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
-import { Drawer } from '../../ui/drawer';
-import { Empty } from '../../ui/empty';
+import { type Column, DataTable } from '../../ui/data-table';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
-import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
 import { DeletePoolDialog, PoolDialog } from './pool-dialogs';
 
-type PoolAction = 'show' | 'scan' | 'edit' | 'delete';
+type PoolAction = 'scan' | 'edit' | 'delete';
 type OpenDialog =
   | { readonly action: 'edit'; readonly pool: Pool | null }
   | { readonly action: 'delete'; readonly pool: Pool };
-const VOLUMES_PER_PAGE = 200;
 
 /**
- * The content of the Storage page. Lists each storage pool with its free space and whether nodes share it. The `pool`
- * URL parameter opens a drawer with the pool's volumes.
+ * Lists each storage pool with its free space, its state and its actions. With `name`, it shows only that pool, for the
+ * pool's page.
  */
-export const PoolsPanel = () => {
+export const PoolsPanel = ({ name: selected }: { readonly name?: string }) => {
   const api = useApi();
   const disabledReason = usePageContext().disabledReasonFor('admin');
   const query = usePools();
-  const [searchParams, updateSearchParams] = useQueryParams();
   const [openDialog, setOpenDialog] = useOpenDialog<OpenDialog>({ action: 'edit', pool: null });
   const [scanTask, setScanTask] = useState<PoolTask | null>(null);
   const scan = useComputeMutation({
     run: (name: string, idempotency) => api.pools.scan.mutate({ name }, idempotency),
     onSuccess: (task) => setScanTask(task),
   });
-  const pools = query.data?.items ?? [];
-  const selectedPool = searchParams.get('pool');
+  const pools = query.data?.items.filter(({ metadata }) => (selected ?? metadata.name) === metadata.name) ?? [];
   const onClose = (): void => setOpenDialog(null);
   const handleAction = (pool: Pool, action: PoolAction): void => {
-    if (action === 'show') updateSearchParams({ pool: pool.metadata.name });
-    else if (action === 'scan') scan.mutate(pool.metadata.name);
+    if (action === 'scan') scan.mutate(pool.metadata.name);
     else setOpenDialog({ action, pool });
   };
   const createButton = (
@@ -84,19 +70,17 @@ export const PoolsPanel = () => {
         />
       )}
       <ComputeFailure failure={scan.failure} errorTitle={`Failed to scan storage pool ${scan.variables}`} />
-      <Panel title="Storage pools" actions={createButton} flush>
+      <Panel title={selected ? 'Settings and state' : 'Storage pools'} actions={!selected && createButton} flush>
         <ListState query={query} subject="The storage pools" isEmpty={pools.length === 0}>
-          <Table
+          <DataTable
             label="Storage pools"
-            head={<ColumnHeads names={['Name', 'Shared', 'Capacity', 'VMs', 'Last scan']} actions />}
-          >
-            {pools.map((pool) => (
-              <PoolRow key={pool.metadata.name} pool={pool} onAction={(action) => handleAction(pool, action)} />
-            ))}
-          </Table>
+            rows={pools}
+            getRowId={({ metadata }) => metadata.name}
+            columns={COLUMNS}
+            actions={(pool) => <PoolMenu pool={pool} onAction={(action) => handleAction(pool, action)} />}
+          />
         </ListState>
       </Panel>
-      {selectedPool && <VolumesDrawer name={selectedPool} onClose={() => updateSearchParams({ pool: null })} />}
       {openDialog?.action === 'edit' && <PoolDialog pool={openDialog.pool} onClose={onClose} />}
       {openDialog?.action === 'delete' && <DeletePoolDialog name={openDialog.pool.metadata.name} onClose={onClose} />}
     </>
@@ -113,61 +97,67 @@ const ScanResultNotice = ({ pool, volumes, discovered, missing, skippedNodes }: 
   </Notice>
 );
 
-const PoolRow = ({ pool, onAction }: { readonly pool: Pool; readonly onAction: (action: PoolAction) => void }) => {
-  const { disabledReasonFor } = usePageContext();
-  const { name, isBuiltIn } = pool.metadata;
-  const { path } = pool.spec;
-  const { vms, lastScan } = pool.status;
-  const editDisabledReason =
-    disabledReasonFor('admin') ?? (isBuiltIn ? 'The built-in pool exists on every node and cannot be changed.' : null);
-  const inUseReason = vms.length > 0 ? 'The pool contains VM disks.' : null;
-  const yaml = useYamlView('StoragePool');
-  return (
-    <tr>
-      <RowHead>
-        <button type="button" onClick={() => onAction('show')} className={`whitespace-nowrap ${LINK_CLASSES}`}>
-          {name}
-        </button>
+const COLUMNS: readonly Column<Pool>[] = [
+  {
+    header: 'Name',
+    cell: ({ metadata: { name }, spec: { path } }) => (
+      <>
+        <ClusterLink href={`/storage?name=${name}`}>{name}</ClusterLink>
         <span className={`block min-w-32 text-xs wrap-anywhere text-soft ${path ? 'font-mono' : ''}`}>
           {path ?? "in each node's data directory"}
         </span>
-      </RowHead>
-      <Cell>
-        <SharingStatus {...pool} />
-      </Cell>
-      <Cell>
-        <PoolCapacity {...pool} />
-      </Cell>
-      <Cell>
-        <VmLinks names={vms} />
-      </Cell>
-      <Cell>
-        {lastScan ? <RelativeTime at={lastScan.at} /> : <span className="text-faint">never</span>}
-        {lastScan && (
+      </>
+    ),
+    sortValue: ({ metadata }) => metadata.name,
+  },
+  { header: 'Shared', cell: (pool) => <SharingStatus {...pool} />, sortValue: ({ spec }) => spec.shared },
+  { header: 'Capacity', cell: (pool) => <PoolCapacity {...pool} /> },
+  { header: 'VMs', cell: ({ status }) => <VmLinks names={status.vms} />, sortValue: ({ status }) => status.vms.length },
+  {
+    header: 'Last scan',
+    cell: ({ status: { lastScan } }) =>
+      lastScan === null ? (
+        <span className="text-faint">never</span>
+      ) : (
+        <>
+          <RelativeTime at={lastScan.at} />
           <span className={`block text-xs ${lastScan.missing > 0 ? 'text-critical' : 'text-soft'}`}>
             {lastScan.discovered} new, {lastScan.missing} missing
           </span>
-        )}
-      </Cell>
-      <ActionsCell>
-        <ActionMenu
-          name={name}
-          actions={[
-            { label: 'Show volumes', onSelect: () => onAction('show') },
-            { label: 'Scan', disabledReason: disabledReasonFor('operator'), onSelect: () => onAction('scan') },
-            { label: 'Edit…', disabledReason: editDisabledReason, onSelect: () => onAction('edit') },
-            yaml.getAction(name),
-            {
-              label: 'Delete…',
-              disabledReason: editDisabledReason ?? inUseReason,
-              isDanger: true,
-              onSelect: () => onAction('delete'),
-            },
-          ]}
-        />
-        {yaml.dialog}
-      </ActionsCell>
-    </tr>
+        </>
+      ),
+    sortValue: ({ status }) => status.lastScan?.at,
+  },
+];
+
+const PoolMenu = ({ pool, onAction }: { readonly pool: Pool; readonly onAction: (action: PoolAction) => void }) => {
+  const { disabledReasonFor } = usePageContext();
+  const { name, isBuiltIn } = pool.metadata;
+  const editDisabledReason =
+    disabledReasonFor('admin') ?? (isBuiltIn ? 'The built-in pool exists on every node and cannot be changed.' : null);
+  const inUseReason = pool.status.vms.length > 0 ? 'The pool contains VM disks.' : null;
+  const yaml = useYamlView('StoragePool');
+  const labels = useLabelsEditor('pools', () => editDisabledReason);
+  return (
+    <>
+      <ActionMenu
+        name={name}
+        actions={[
+          { label: 'Scan', disabledReason: disabledReasonFor('operator'), onSelect: () => onAction('scan') },
+          { label: 'Edit…', disabledReason: editDisabledReason, onSelect: () => onAction('edit') },
+          labels.getAction(pool.metadata),
+          yaml.getAction(name),
+          {
+            label: 'Delete…',
+            disabledReason: editDisabledReason ?? inUseReason,
+            isDanger: true,
+            onSelect: () => onAction('delete'),
+          },
+        ]}
+      />
+      {yaml.dialog}
+      {labels.dialog}
+    </>
   );
 };
 
@@ -239,78 +229,3 @@ const PoolCapacity = ({ metadata: { name, isBuiltIn }, spec: { shared }, status:
     </div>
   );
 };
-
-const VOLUME_SORT_ORDER = { missing: 0, new: 1, present: 2 } as const satisfies Record<PoolVolume['state'], number>;
-
-const VolumesDrawer = ({ name, onClose }: { readonly name: string; readonly onClose: () => void }) => {
-  const trpc = useTRPC();
-  const query = useQuery(trpc.pools.volumes.queryOptions({ name }));
-  const [visibleCount, setVisibleCount] = useState(VOLUMES_PER_PAGE);
-  const volumes = query.data?.volumes.toSorted((a, b) => VOLUME_SORT_ORDER[a.state] - VOLUME_SORT_ORDER[b.state]) ?? [];
-  const pages = {
-    ...query,
-    hasNextPage: volumes.length > visibleCount,
-    fetchNextPage: () => setVisibleCount(visibleCount + VOLUMES_PER_PAGE),
-  };
-  return (
-    <Drawer
-      open
-      wide
-      title={`Volumes in ${name}`}
-      description={query.data && `${formatCount(volumes.length)} total. Missing and new volumes are listed first.`}
-      onClose={onClose}
-    >
-      {query.data?.isComplete === false && (
-        <Notice
-          tone="warning"
-          title="This list may be incomplete, because a node did not respond or has too many volumes to list."
-        />
-      )}
-      <div>
-        <ListState
-          query={pages}
-          subject="The volumes"
-          isEmpty={volumes.length === 0}
-          loadMoreLabel="Show more volumes"
-          empty={<Empty icon={HardDrive} title="The pool has no volumes" />}
-        >
-          <Table label="Volumes" head={<ColumnHeads names={['Name', 'State', 'Owner', 'Node', 'Space used']} />}>
-            {volumes.slice(0, visibleCount).map((volume) => (
-              <VolumeRow key={`${volume.node} ${volume.name}`} {...volume} />
-            ))}
-          </Table>
-        </ListState>
-      </div>
-    </Drawer>
-  );
-};
-
-const VolumeRow = ({ name, node, state, owner, sizeBytes, virtualBytes, base }: PoolVolume) => (
-  <tr>
-    <RowHead>
-      <span className="block min-w-48 font-mono text-xs leading-5 wrap-anywhere">{name}</span>
-      {base && <span className="block text-xs wrap-anywhere text-soft">backing file: {base}</span>}
-    </RowHead>
-    <Cell>
-      <StatusLabel tone={state === 'missing' ? 'critical' : state === 'new' ? 'info' : 'ok'}>{state}</StatusLabel>
-    </Cell>
-    <Cell>
-      {owner === null ? (
-        <span className="text-faint">unknown</span>
-      ) : owner.kind === 'vm' ? (
-        <VmLink name={owner.name} />
-      ) : (
-        `${owner.kind} ${owner.name}`
-      )}
-    </Cell>
-    <Cell>
-      <span className="whitespace-nowrap">{node ?? 'shared'}</span>
-    </Cell>
-    <Cell>
-      <span className="whitespace-nowrap">
-        {sizeBytes !== null && formatBytes(sizeBytes)}{' '}
-        {virtualBytes !== null && <span className="text-xs text-soft">of {formatBytes(virtualBytes)}</span>}
-      </span>
-    </Cell>
-  </tr>
-);

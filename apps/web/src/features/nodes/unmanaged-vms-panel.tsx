@@ -1,6 +1,6 @@
 'use client';
 
-// The list of unmanaged VMs on the Nodes page, with the dialogs that adopt and discard such a VM.
+// The list of unmanaged VMs on the Hosts page, with the dialogs that adopt and discard such a VM.
 
 import {
   type AdoptVmInput,
@@ -13,12 +13,12 @@ import { useQuery } from '@tanstack/react-query';
 import { FolderInput, Trash2 } from 'lucide-react';
 import { useState } from 'react';
 import type { Control } from 'react-hook-form';
-import { ColumnHeads } from '../../components/compute-components';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FormSelect, FormTextArea } from '../../components/form/fields';
 import { FormDialog, NameField } from '../../components/form/form-dialog';
 import { toLabels, validateLabelText } from '../../components/form/label-draft';
 import { useApiForm } from '../../components/form/use-api-form';
+import { HostLink } from '../../components/host-link';
 import { ListState } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
@@ -26,9 +26,9 @@ import { POLL_MS, useComputeMutation, useNetworks } from '../../lib/compute-quer
 import { formatList } from '../../lib/format';
 import { ProjectScope, useProjects } from '../../lib/project-context';
 import { ActionMenu } from '../../ui/action-menu';
+import { DataTable } from '../../ui/data-table';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
-import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
 
 type DialogProps = { readonly vm: UnmanagedVm; readonly onClose: () => void };
 /** `networks` has one entry for each NIC, which is empty for the default choice. */
@@ -49,33 +49,44 @@ export const UnmanagedVmsPanel = () => {
         isEmpty={vms.length === 0}
         empty={<Empty icon={FolderInput} title="No unmanaged VMs" />}
       >
-        <Table label="Unmanaged VMs" head={<ColumnHeads names={['Name', 'Node', 'State', 'Reason']} actions />}>
-          {vms.map((vm) => (
-            <tr key={`${vm.node}/${vm.id}`}>
-              <RowHead>
-                <span className="font-semibold">{vm.name}</span>
-                <span className="block text-xs text-soft">{vm.id}</span>
-              </RowHead>
-              <Cell>{vm.node}</Cell>
-              <Cell>{vm.state}</Cell>
-              <Cell>{UNMANAGED_REASON_TEXTS[vm.reason]}</Cell>
-              <ActionsCell>
-                <ActionMenu
-                  name={vm.name}
-                  actions={[
-                    { label: 'Adopt…', disabledReason, onSelect: () => setDialog({ action: 'adopt', vm }) },
-                    {
-                      label: 'Discard…',
-                      disabledReason,
-                      isDanger: true,
-                      onSelect: () => setDialog({ action: 'discard', vm }),
-                    },
-                  ]}
-                />
-              </ActionsCell>
-            </tr>
-          ))}
-        </Table>
+        <DataTable
+          label="Unmanaged VMs"
+          rows={vms}
+          getRowId={(vm) => `${vm.node}/${vm.id}`}
+          columns={[
+            {
+              header: 'Name',
+              cell: (vm) => (
+                <>
+                  <span className="font-semibold">{vm.name}</span>
+                  <span className="block text-xs text-soft">{vm.id}</span>
+                </>
+              ),
+              sortValue: (vm) => vm.name,
+            },
+            { header: 'Node', cell: (vm) => <HostLink name={vm.node} />, sortValue: (vm) => vm.node },
+            { header: 'State', cell: (vm) => vm.state, sortValue: (vm) => vm.state },
+            {
+              header: 'Reason',
+              cell: (vm) => UNMANAGED_REASON_TEXTS[vm.reason],
+              sortValue: (vm) => UNMANAGED_REASON_TEXTS[vm.reason],
+            },
+          ]}
+          actions={(vm) => (
+            <ActionMenu
+              name={vm.name}
+              actions={[
+                { label: 'Adopt…', disabledReason, onSelect: () => setDialog({ action: 'adopt', vm }) },
+                {
+                  label: 'Discard…',
+                  disabledReason,
+                  isDanger: true,
+                  onSelect: () => setDialog({ action: 'discard', vm }),
+                },
+              ]}
+            />
+          )}
+        />
       </ListState>
       {dialog?.action === 'adopt' && <AdoptDialog vm={dialog.vm} onClose={onClose} />}
       {dialog?.action === 'discard' && <DiscardDialog vm={dialog.vm} onClose={onClose} />}
@@ -158,22 +169,17 @@ const NetworkFields = ({ vm, control }: NetworkFieldsProps) => {
 };
 
 const DiscardDialog = ({ vm: { node, id, name, volumes }, onClose }: DialogProps) => {
-  const api = useApi();
-  const discard = useComputeMutation({
-    run: (_input: undefined, idempotency) => api.vms.discardUnmanaged.mutate({ node, id, confirm: id }, idempotency),
-    onSuccess: onClose,
-  });
   return (
     <ConfirmDialog
       title={`Discard ${name}?`}
       name={name}
       verb="Discard VM"
       icon={Trash2}
-      disabledReason={usePageContext().disabledReasonFor('admin')}
-      busy={discard.isPending}
-      failure={discard.failure}
+      rule="admin"
+      request={(api) => api.vms.discardUnmanaged.mutate}
+      input={{ node, id, confirm: id }}
+      refresh="compute"
       errorTitle="Failed to discard the VM"
-      onConfirm={() => discard.mutate(undefined)}
       onClose={onClose}
     >
       <p>The VM is powered off and removed from node {node}. Its unsaved data is lost.</p>

@@ -19,21 +19,21 @@ const FIX_LINKS: Partial<Record<HealthCheckCode, { readonly label: string; reado
   LEARNER_STALLED: { label: 'View replicas', href: '/replicas' },
   LEARNER_DANGLING: { label: 'View replicas', href: '/replicas' },
   REJOIN_WAITING: { label: 'Review request', href: '/replicas' },
-  NODE_NOT_READY: { label: 'View nodes', href: '/nodes' },
+  NODE_NOT_READY: { label: 'View nodes', href: '/hosts' },
   VM_FAILED: { label: 'View VMs', href: '/vms' },
   VM_RESTORE_STALLED: { label: 'View VMs', href: '/vms' },
   VM_CHANGE_FAILING: { label: 'View VMs', href: '/vms' },
   VM_HA_RESTART_FAILED: { label: 'View VMs', href: '/vms' },
-  VM_HA_CAPACITY_LOW: { label: 'View nodes', href: '/nodes' },
-  NODE_KVM_UNAVAILABLE: { label: 'View nodes', href: '/nodes' },
-  VM_UNMANAGED: { label: 'View nodes', href: '/nodes' },
-  NODE_WATCHDOG_FAILED: { label: 'View nodes', href: '/nodes' },
+  VM_HA_CAPACITY_LOW: { label: 'View nodes', href: '/hosts' },
+  NODE_KVM_UNAVAILABLE: { label: 'View nodes', href: '/hosts' },
+  VM_UNMANAGED: { label: 'View nodes', href: '/hosts' },
+  NODE_WATCHDOG_FAILED: { label: 'View nodes', href: '/hosts' },
   NETWORK_PEER_UNREACHABLE: { label: 'View networks', href: '/networks' },
   NETWORK_PATH_MTU_LOW: { label: 'View networks', href: '/networks' },
-  NETWORK_OUTBOUND_BLOCKED: { label: 'View nodes', href: '/nodes' },
+  NETWORK_OUTBOUND_BLOCKED: { label: 'View nodes', href: '/hosts' },
   NETWORK_APPLY_FAILED: { label: 'View networks', href: '/networks' },
-  NETWORK_SERVICE_FAILED: { label: 'View nodes', href: '/nodes' },
-  NETWORK_FALLBACK: { label: 'View nodes', href: '/nodes' },
+  NETWORK_SERVICE_FAILED: { label: 'View nodes', href: '/hosts' },
+  NETWORK_FALLBACK: { label: 'View nodes', href: '/hosts' },
   NETWORK_RANGE_CONFLICT: { label: 'View networks', href: '/networks' },
   VM_NETWORK_RESTART_NEEDED: { label: 'View networks', href: '/networks' },
   POOL_MOUNT_UNSAFE: { label: 'View storage', href: '/storage' },
@@ -60,12 +60,12 @@ const FIX_LINKS: Partial<Record<HealthCheckCode, { readonly label: string; reado
 };
 
 /**
- * Lists the failing health checks with their suggested fixes, most severe first. Shows a single line if all checks
- * pass.
+ * Lists the failing health checks with their suggested fixes, most severe first. Shows nothing if all checks pass,
+ * because that says nothing about the protection of the VMs.
  */
 export const HealthChecksPanel = ({ healthChecks }: { readonly healthChecks: readonly HealthCheck[] }) => {
   const dismissed = useDismissed(healthChecks);
-  if (healthChecks.length === 0) return <AllChecksPassed />;
+  if (healthChecks.length === 0) return null;
   const sorted = healthChecks
     .filter((check) => !dismissed.has(check))
     .sort((a, b) => severityOrder[a.severity] - severityOrder[b.severity]);
@@ -93,17 +93,6 @@ export const HealthChecksPanel = ({ healthChecks }: { readonly healthChecks: rea
     </Panel>
   );
 };
-
-const AllChecksPassed = () => (
-  <section
-    aria-label="Health checks"
-    className="flex flex-wrap items-center gap-x-4 gap-y-1 rounded-xl border border-line bg-surface px-4 py-3 shadow-panel"
-  >
-    <h2 className="text-sm font-semibold">Health checks</h2>
-    <StatusLabel tone="ok">All checks passed</StatusLabel>
-    <p className="text-soft">No problems were found with replicas, joins, disks, certificates or versions.</p>
-  </section>
-);
 
 const HealthCheckItem = ({ check, onDismiss }: { readonly check: HealthCheck; readonly onDismiss: () => void }) => {
   const verdict = severityVerdicts[check.severity];

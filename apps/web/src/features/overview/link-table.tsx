@@ -1,8 +1,8 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { memberLabel } from '../../components/member-label';
 import { formatRoundTrip } from '../../lib/format';
+import { DataTable } from '../../ui/data-table';
 import { StatusLabel } from '../../ui/status-label';
-import { Cell, Head, RowHead, Table } from '../../ui/table';
 import { LINK_STATE_STYLES } from './draw-status';
 
 /** Lists the Raft links of the topology diagram as a table. */
@@ -12,29 +12,36 @@ export const LinkTable = ({ status }: { readonly status: ClusterStatus }) => {
     return member ? memberLabel(member) : id;
   };
   return (
-    <Table
+    <DataTable
       label="Raft links"
-      head={
-        <>
-          <Head>Between</Head>
-          <Head>State</Head>
-          <Head align="right">Round-trip time</Head>
-        </>
-      }
-    >
-      {status.links.map((link) => (
-        <tr key={`${link.fromId}-${link.toId}`}>
-          <RowHead>
-            {getName(link.fromId)} and {getName(link.toId)}
-          </RowHead>
-          <Cell>
+      rows={status.links}
+      getRowId={(link) => `${link.fromId}-${link.toId}`}
+      columns={[
+        {
+          header: 'Between',
+          cell: (link) => (
+            <>
+              {getName(link.fromId)} and {getName(link.toId)}
+            </>
+          ),
+          sortValue: (link) => getName(link.fromId),
+        },
+        {
+          header: 'State',
+          cell: (link) => (
             <StatusLabel tone={LINK_STATE_STYLES[link.state].tone}>{LINK_STATE_STYLES[link.state].label}</StatusLabel>
-          </Cell>
-          <Cell align="right">
-            {link.rttMs === null ? <span className="text-faint">not measured</span> : formatRoundTrip(link.rttMs)}
-          </Cell>
-        </tr>
-      ))}
-    </Table>
+          ),
+          sortValue: (link) => link.state,
+        },
+        {
+          header: 'Round-trip time',
+          align: 'right',
+          cell: (link) =>
+            link.rttMs === null ? <span className="text-faint">not measured</span> : formatRoundTrip(link.rttMs),
+          sortValue: (link) => link.rttMs,
+          isDescendingFirst: true,
+        },
+      ]}
+    />
   );
 };

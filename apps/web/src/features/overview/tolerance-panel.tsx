@@ -6,13 +6,12 @@ import { Unlink } from 'lucide-react';
 import { useEffect, useState } from 'react';
 import { PageLink } from '../../components/page-link';
 import { TimeText } from '../../components/time-text';
-import { capitalize, formatPlural, formatShortId } from '../../lib/format';
-import { CopyButton } from '../../ui/copy-button';
+import { capitalize, formatPlural } from '../../lib/format';
 import { StatusLabel } from '../../ui/status-label';
 import { describePartitionedTolerance, evaluateTolerance } from './severity';
 import { VoteBar } from './vote-bar';
 
-/** The overview's main panel, which shows how many failures the cluster can tolerate, with the voter counts. */
+/** Shows how many failures of replicas the control plane can tolerate, with the voter counts. */
 export const TolerancePanel = ({ status, isStale }: { readonly status: ClusterStatus; readonly isStale: boolean }) => {
   const { quorum } = status;
   const partitionSummary = useStableMessage(describePartitionedTolerance(status));
@@ -23,21 +22,21 @@ export const TolerancePanel = ({ status, isStale }: { readonly status: ClusterSt
   return (
     <section
       aria-label="Failure tolerance"
-      className="flex flex-col gap-5 rounded-xl border border-line bg-surface p-5 shadow-panel"
+      className="grid items-center gap-x-8 gap-y-3 rounded-xl border border-line bg-surface px-4 py-3 shadow-panel md:grid-cols-[minmax(0,1fr)_auto]"
     >
-      <div className="flex flex-col items-start gap-2.5">
-        <StatusLabel tone={isStale ? 'neutral' : verdict.tone} pill>
-          {verdict.label}
-          {isStale && (
-            <span>
-              as of <TimeText at={status.observedAt} />
-            </span>
-          )}
-        </StatusLabel>
-        <h1 className="text-2xl leading-tight font-semibold tracking-tight text-balance sm:text-[1.75rem]">
-          {capitalize(quorum.summary)}
-        </h1>
-        <p className="max-w-prose text-soft">{explainTolerance(quorum)}</p>
+      <div className="flex flex-col items-start gap-1">
+        <div className="flex flex-wrap items-center gap-x-3 gap-y-1">
+          <h2 className="text-sm font-semibold">Control plane: {capitalize(quorum.summary)}</h2>
+          <StatusLabel tone={isStale ? 'neutral' : verdict.tone} pill>
+            {verdict.label}
+            {isStale && (
+              <span>
+                as of <TimeText at={status.observedAt} />
+              </span>
+            )}
+          </StatusLabel>
+        </div>
+        <p className="max-w-prose text-xs text-soft">{explainTolerance(quorum)}</p>
         {partitionSummary !== null && (
           <p className="flex max-w-prose items-start gap-1.5 font-medium text-critical">
             <Unlink aria-hidden className="mt-0.5 size-4 shrink-0" />
@@ -51,7 +50,6 @@ export const TolerancePanel = ({ status, isStale }: { readonly status: ClusterSt
         )}
       </div>
       <VoteBar quorum={quorum} learners={status.members.filter(({ role }) => role === 'learner').length} />
-      <ClusterFacts status={status} />
     </section>
   );
 };
@@ -88,24 +86,3 @@ const explainTolerance = (quorum: QuorumReport): string => {
   if (toleranceNow === 0) return 'Every voter is required for quorum. Add a third replica to tolerate one failure.';
   return 'The cluster accepts writes as long as a majority of voters can reach each other.';
 };
-
-const ClusterFacts = ({ status }: { readonly status: ClusterStatus }) => (
-  <dl className="mt-auto flex flex-wrap gap-x-6 gap-y-2 border-t border-line pt-4 text-xs">
-    <Fact name="Raft term">{status.raftTerm}</Fact>
-    <Fact name="Generation">{status.generation}</Fact>
-    <div className="flex flex-col gap-0.5">
-      <dt className="text-faint">CA fingerprint</dt>
-      <dd className="-my-1 flex items-center gap-0.5 font-mono">
-        <span title={status.caFingerprint}>{formatShortId(status.caFingerprint.replace(/^sha256:/, ''))}</span>
-        <CopyButton text={status.caFingerprint} description="CA fingerprint" />
-      </dd>
-    </div>
-  </dl>
-);
-
-const Fact = ({ name, children }: { readonly name: string; readonly children: string | number }) => (
-  <div className="flex flex-col gap-0.5">
-    <dt className="text-faint">{name}</dt>
-    <dd className="font-medium tabular-nums">{children}</dd>
-  </div>
-);

@@ -3,8 +3,10 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { Suspense } from 'react';
 import { TopologyDrawing } from '../../components/topology/topology-drawing';
+import { formatShortId } from '../../lib/format';
 import { createLazyComponent, useDeferredRender } from '../../lib/lazy-component';
 import { navigate } from '../../lib/navigate';
+import { CopyButton } from '../../ui/copy-button';
 import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
 import { describeDrawing, describeLinks, drawStatus } from './draw-status';
@@ -42,6 +44,7 @@ export const TopologyPanel = ({ status }: { readonly status: ClusterStatus }) =>
         />
       )}
       {status.links.length > 0 && <LinkDetails status={status} />}
+      <ClusterFacts status={status} />
     </Panel>
   );
 };
@@ -59,3 +62,24 @@ const LinkDetails = ({ status }: { readonly status: ClusterStatus }) => {
     </details>
   );
 };
+
+const ClusterFacts = ({ status }: { readonly status: ClusterStatus }) => (
+  <dl className="mt-4 flex flex-wrap gap-x-6 gap-y-2 border-t border-line pt-4 text-xs">
+    <Fact name="Raft term">{status.raftTerm}</Fact>
+    <Fact name="Generation">{status.generation}</Fact>
+    <div className="flex flex-col gap-0.5">
+      <dt className="text-faint">CA fingerprint</dt>
+      <dd className="-my-1 flex items-center gap-0.5 font-mono">
+        <span title={status.caFingerprint}>{formatShortId(status.caFingerprint.replace(/^sha256:/, ''))}</span>
+        <CopyButton text={status.caFingerprint} description="CA fingerprint" />
+      </dd>
+    </div>
+  </dl>
+);
+
+const Fact = ({ name, children }: { readonly name: string; readonly children: string | number }) => (
+  <div className="flex flex-col gap-0.5">
+    <dt className="text-faint">{name}</dt>
+    <dd className="font-medium tabular-nums">{children}</dd>
+  </div>
+);

@@ -6,7 +6,7 @@ import { Fragment } from 'react';
  * requires. The same numbers are listed below the bar.
  */
 export const VoteBar = ({ quorum, learners }: { readonly quorum: QuorumReport; readonly learners: number }) => (
-  <div className="flex flex-col gap-2.5">
+  <div className="flex flex-col gap-1">
     <div aria-hidden="true" className="flex items-center gap-1">
       {Array.from({ length: quorum.voters }, (_, index) => (
         // biome-ignore lint/suspicious/noArrayIndexKey: the segments represent a count, not specific voters
@@ -16,7 +16,7 @@ export const VoteBar = ({ quorum, learners }: { readonly quorum: QuorumReport; r
         </Fragment>
       ))}
     </div>
-    <dl className="flex flex-wrap gap-x-6 gap-y-1 text-sm">
+    <dl className="flex flex-wrap gap-x-4 gap-y-1 text-xs">
       <Stat name={quorum.voters === 1 ? 'voter' : 'voters'} value={quorum.voters} />
       <Stat name="required for quorum" value={quorum.needed} />
       <Stat name="reachable" value={quorum.reachable} />
@@ -33,6 +33,6 @@ const getSegmentClasses = (quorum: QuorumReport, index: number): string => {
 const Stat = ({ name, value }: { readonly name: string; readonly value: number }) => (
   <div className="flex flex-row-reverse items-baseline gap-1.5">
     <dt className="text-soft">{name}</dt>
-    <dd className="text-base font-semibold tabular-nums">{value}</dd>
+    <dd className="text-sm font-semibold tabular-nums">{value}</dd>
   </div>
 );

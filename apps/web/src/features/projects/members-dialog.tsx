@@ -5,7 +5,6 @@ import { GrantProjectRoleInputSchema, type ProjectMember } from '@quorate/core/a
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { UserPlus, Users } from 'lucide-react';
 import { useId } from 'react';
-import { ColumnHeads } from '../../components/compute-components';
 import { FailureNotice } from '../../components/failure-notice';
 import { FormSelect, FormText } from '../../components/form/fields';
 import { Form } from '../../components/form/form';
@@ -17,9 +16,9 @@ import { capitalize } from '../../lib/format';
 import { useApiMutation } from '../../lib/use-api-mutation';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
+import { type Column, DataTable } from '../../ui/data-table';
 import { Dialog } from '../../ui/dialog';
 import { Empty } from '../../ui/empty';
-import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
 
 /** A role of null removes the member. */
 type RoleChange = Pick<ProjectMember, 'kind' | 'name'> & { readonly role: ProjectRole | null };
@@ -31,6 +30,21 @@ const KINDS = {
 } as const;
 const KIND_OPTIONS = Object.entries(KINDS).map(([value, { label }]) => ({ value, label }));
 const ROLE_OPTIONS = PROJECT_ROLES.map((value) => ({ value, label: capitalize(value) }));
+
+const COLUMNS: readonly Column<ProjectMember>[] = [
+  {
+    header: 'Name',
+    cell: ({ name, displayName }) => (
+      <>
+        <span className="font-medium wrap-anywhere">{displayName}</span>
+        {name !== displayName && <span className="block text-xs text-soft wrap-anywhere">{name}</span>}
+      </>
+    ),
+    sortValue: ({ displayName }) => displayName,
+  },
+  { header: 'Type', cell: ({ kind }) => KINDS[kind].label, sortValue: ({ kind }) => KINDS[kind].label },
+  { header: 'Role', cell: ({ role }) => capitalize(role), sortValue: ({ role }) => role },
+];
 
 /** Lists the users, OIDC groups and API tokens that have a role in a project, and grants and revokes roles. */
 export const MembersDialog = ({ project, onClose }: { readonly project: string; readonly onClose: () => void }) => {
@@ -68,11 +82,13 @@ export const MembersDialog = ({ project, onClose }: { readonly project: string; 
           isEmpty={members.length === 0}
           empty={<Empty icon={Users} title="This project has no members yet" />}
         >
-          <Table label="Members" head={<ColumnHeads names={['Name', 'Type', 'Role']} actions />}>
-            {members.map((member) => (
-              <MemberRow key={`${member.kind} ${member.name}`} member={member} onChange={change.mutate} />
-            ))}
-          </Table>
+          <DataTable
+            label="Members"
+            rows={members}
+            getRowId={({ kind, name }) => `${kind} ${name}`}
+            columns={COLUMNS}
+            actions={(member) => <MemberMenu member={member} onChange={change.mutate} />}
+          />
         </ListState>
       </div>
       <Form
@@ -105,38 +121,28 @@ export const MembersDialog = ({ project, onClose }: { readonly project: string; 
   );
 };
 
-type MemberRowProps = { readonly member: ProjectMember; readonly onChange: (change: RoleChange) => void };
+type MemberMenuProps = { readonly member: ProjectMember; readonly onChange: (change: RoleChange) => void };
 
-const MemberRow = ({ member: { kind, name, displayName, role }, onChange }: MemberRowProps) => {
+const MemberMenu = ({ member: { kind, name, displayName, role }, onChange }: MemberMenuProps) => {
   const disabledReason = usePageContext().disabledReasonFor('admin');
   const otherRole = role === 'viewer' ? 'developer' : 'viewer';
   return (
-    <tr>
-      <RowHead>
-        <span className="font-medium wrap-anywhere">{displayName}</span>
-        {name !== displayName && <span className="block text-xs text-soft wrap-anywhere">{name}</span>}
-      </RowHead>
-      <Cell>{KINDS[kind].label}</Cell>
-      <Cell>{capitalize(role)}</Cell>
-      <ActionsCell>
-        <ActionMenu
-          name={displayName}
-          actions={[
-            {
-              label: `Change role to ${otherRole}`,
-              disabledReason,
-              onSelect: () => onChange({ kind, name, role: otherRole }),
-            },
-            {
-              label: 'Remove from project',
-              isDanger: true,
-              disabledReason,
-              onSelect: () => onChange({ kind, name, role: null }),
-            },
-          ]}
-        />
-      </ActionsCell>
-    </tr>
+    <ActionMenu
+      name={displayName}
+      actions={[
+        {
+          label: `Change role to ${otherRole}`,
+          disabledReason,
+          onSelect: () => onChange({ kind, name, role: otherRole }),
+        },
+        {
+          label: 'Remove from project',
+          isDanger: true,
+          disabledReason,
+          onSelect: () => onChange({ kind, name, role: null }),
+        },
+      ]}
+    />
   );
 };
 

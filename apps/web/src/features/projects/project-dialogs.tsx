@@ -13,7 +13,6 @@ import { FormCheckboxList, FormText } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
 import { toList, toNumber } from '../../components/form/form-rules';
 import { useApiForm } from '../../components/form/use-api-form';
-import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { useComputeMutation, usePools } from '../../lib/compute-queries';
 import { getFullName, toUpdateInput } from '../../lib/resources';
@@ -183,22 +182,17 @@ const AllowedField = ({ name, noun, choices }: AllowedFieldProps) => {
 
 /** Deletes an empty project after the user has typed its name. */
 export const DeleteProjectDialog = ({ name, onClose }: { readonly name: string; readonly onClose: () => void }) => {
-  const api = useApi();
-  const remove = useComputeMutation({
-    run: (_input: undefined, idempotency) => api.projects.delete.mutate({ name }, idempotency),
-    onSuccess: onClose,
-  });
   return (
     <ConfirmDialog
       title={`Delete project ${name}?`}
       name={name}
       verb="Delete project"
       icon={Trash2}
-      disabledReason={usePageContext().disabledReasonFor('admin')}
-      busy={remove.isPending}
-      failure={remove.failure}
+      rule="admin"
+      request={(api) => api.projects.delete.mutate}
+      input={{ name }}
+      refresh="compute"
       errorTitle="Failed to delete the project"
-      onConfirm={() => remove.mutate(undefined)}
       onClose={onClose}
     >
       <p>Only an empty project can be deleted. Its members lose their roles in the project, and keep their accounts.</p>

@@ -2,7 +2,8 @@
 
 import type { Project } from '@quorate/core/api/projects';
 import { Plus } from 'lucide-react';
-import { ColumnHeads, LINK_CLASSES } from '../../components/compute-components';
+import { LINK_CLASSES } from '../../components/compute-components';
+import { useLabelsEditor } from '../../components/labels-editor';
 import { ListState } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
@@ -12,8 +13,8 @@ import { useProjectSelection, useProjects } from '../../lib/project-context';
 import { useOpenDialog } from '../../lib/use-query-params';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
+import { type Column, DataTable } from '../../ui/data-table';
 import { Panel } from '../../ui/panel';
-import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
 import { BudgetsDialog } from './budgets-dialog';
 import { MembersDialog } from './members-dialog';
 import { DeleteProjectDialog, ProjectDialog } from './project-dialogs';
@@ -23,7 +24,26 @@ type OpenDialog =
   | { readonly action: 'create' }
   | { readonly action: 'edit' | 'budgets' | 'members' | 'delete'; readonly project: Project };
 
-const COLUMNS = ['Name', ...QUOTAS.map(({ label }) => label), 'May use'];
+const COLUMNS: readonly Column<Project>[] = [
+  { header: 'Name', cell: (project) => <ProjectName project={project} />, sortValue: ({ metadata }) => metadata.name },
+  ...QUOTAS.map(
+    (quota): Column<Project> => ({
+      header: quota.label,
+      cell: (project) => <QuotaMeter project={project} quota={quota} />,
+      sortValue: ({ status }) => status.used[quota.key],
+      isDescendingFirst: true,
+    }),
+  ),
+  {
+    header: 'May use',
+    cell: (project) =>
+      listAllowances(project.spec).map(([label, value]) => (
+        <span key={label} className="block min-w-32 text-xs">
+          <span className="text-soft">{label}:</span> {value}
+        </span>
+      )),
+  },
+];
 
 /** Lists the projects with their quota use. Administrators can manage the projects and their members. */
 export const ProjectsPanel = () => {
@@ -49,11 +69,13 @@ export const ProjectsPanel = () => {
         <p className="p-4 text-soft">{readBlockedReason}</p>
       ) : (
         <ListState query={query} subject="The projects" isEmpty={projects.length === 0}>
-          <Table label="Projects" head={<ColumnHeads names={COLUMNS} actions />}>
-            {projects.map((project) => (
-              <ProjectRow key={project.metadata.name} project={project} onOpen={setDialog} />
-            ))}
-          </Table>
+          <DataTable
+            label="Projects"
+            rows={projects}
+            getRowId={({ metadata }) => metadata.name}
+            columns={COLUMNS}
+            actions={(project) => <ProjectMenu project={project} onOpen={setDialog} />}
+          />
         </ListState>
       )}
       {dialog?.action === 'create' && <ProjectDialog project={null} onClose={onClose} />}
@@ -70,7 +92,20 @@ const getDeleteBlockedReason = ({ metadata, status }: Project): string | null =>
   return status.used.vms > 0 ? "Delete the project's VMs first." : null;
 };
 
-const ProjectRow = ({
+const ProjectName = ({ project }: { readonly project: Project }) => {
+  const { select } = useProjectSelection();
+  const { name, description } = project.metadata;
+  return (
+    <>
+      <PageLink href="/vms" className={LINK_CLASSES} onClick={() => select(name)}>
+        {name}
+      </PageLink>
+      <span className="block max-w-64 text-xs text-soft">{description}</span>
+    </>
+  );
+};
+
+const ProjectMenu = ({
   project,
   onOpen,
 }: {
@@ -78,47 +113,29 @@ const ProjectRow = ({
   readonly onOpen: (dialog: OpenDialog) => void;
 }) => {
   const disabledReason = usePageContext().disabledReasonFor('admin');
-  const { select } = useProjectSelection();
   const yaml = useYamlView('Project');
-  const { name, description } = project.metadata;
+  const labels = useLabelsEditor('projects', () => disabledReason);
+  const { name } = project.metadata;
   return (
-    <tr>
-      <RowHead>
-        <PageLink href="/vms" className={LINK_CLASSES} onClick={() => select(name)}>
-          {name}
-        </PageLink>
-        <span className="block max-w-64 text-xs text-soft">{description}</span>
-      </RowHead>
-      {QUOTAS.map((quota) => (
-        <Cell key={quota.key}>
-          <QuotaMeter project={project} quota={quota} />
-        </Cell>
-      ))}
-      <Cell>
-        {listAllowances(project.spec).map(([label, value]) => (
-          <span key={label} className="block min-w-32 text-xs">
-            <span className="text-soft">{label}:</span> {value}
-          </span>
-        ))}
-      </Cell>
-      <ActionsCell>
-        <ActionMenu
-          name={name}
-          actions={[
-            { label: 'Edit…', disabledReason, onSelect: () => onOpen({ action: 'edit', project }) },
-            { label: 'Budgets…', disabledReason: null, onSelect: () => onOpen({ action: 'budgets', project }) },
-            { label: 'Manage members…', disabledReason, onSelect: () => onOpen({ action: 'members', project }) },
-            yaml.getAction(name),
-            {
-              label: 'Delete…',
-              isDanger: true,
-              disabledReason: disabledReason ?? getDeleteBlockedReason(project),
-              onSelect: () => onOpen({ action: 'delete', project }),
-            },
-          ]}
-        />
-        {yaml.dialog}
-      </ActionsCell>
-    </tr>
+    <>
+      <ActionMenu
+        name={name}
+        actions={[
+          { label: 'Edit…', disabledReason, onSelect: () => onOpen({ action: 'edit', project }) },
+          { label: 'Budgets…', disabledReason: null, onSelect: () => onOpen({ action: 'budgets', project }) },
+          { label: 'Manage members…', disabledReason, onSelect: () => onOpen({ action: 'members', project }) },
+          labels.getAction(project.metadata),
+          yaml.getAction(name),
+          {
+            label: 'Delete…',
+            isDanger: true,
+            disabledReason: disabledReason ?? getDeleteBlockedReason(project),
+            onSelect: () => onOpen({ action: 'delete', project }),
+          },
+        ]}
+      />
+      {yaml.dialog}
+      {labels.dialog}
+    </>
   );
 };

@@ -1,17 +1,15 @@
 'use client';
 
 import type { Snapshot } from '@quorate/core/backup/reports';
-import { matchQuery, useQuery, useQueryClient } from '@tanstack/react-query';
+import { matchQuery, useQuery } from '@tanstack/react-query';
 import { ArchiveRestore, UserRoundCheck } from 'lucide-react';
 import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FailureNotice } from '../../components/failure-notice';
-import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { formatTimestamp } from '../../lib/format';
 import { derivedQueryKey } from '../../lib/query-options';
-import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';
 import { Empty } from '../../ui/empty';
@@ -128,36 +126,27 @@ type RestoreUserDialogProps = RemovedUsersDialogProps & {
 /** Previews the restore of one deleted user, and performs it after confirmation. */
 const RestoreUserDialog = ({ snapshot, time, userName, onClose, onDone }: RestoreUserDialogProps) => {
   const api = useApi();
-  const queryClient = useQueryClient();
   const trpc = useTRPC();
   const plan = useQuery({
     ...FETCH_ONCE,
     queryKey: derivedQueryKey(trpc.recordRestore.plan.mutationKey(), { snapshot, userName }),
     queryFn: ({ signal }) => planUserRestore(api, { snapshot, userName }, signal),
   });
-  const mutation = useApiMutation({
-    run: (input: NonNullable<typeof plan.data>['input'], idempotency) =>
-      api.recordRestore.start.mutate(input, idempotency),
-    onSuccess: () => {
-      void queryClient.invalidateQueries({ predicate: (query) => !matchQuery(trpc.recordRestore.pathFilter(), query) });
-      onDone(userName);
-    },
-  });
   return (
     <ConfirmDialog
       title={`Restore user ${userName}?`}
-      name={null}
       verb="Restore"
       icon={ArchiveRestore}
       variant="primary"
-      disabledReason={
-        usePageContext().disabledReasonFor('admin') ??
-        (plan.data ? plan.data.disabledReason : 'The restore preview is still loading.')
+      rule="admin"
+      disabledReason={plan.data ? plan.data.disabledReason : 'The restore preview is still loading.'}
+      request={(api) => async (input: NonNullable<typeof plan.data>['input'] | undefined, idempotency) =>
+        input && api.recordRestore.start.mutate(input, idempotency)
       }
-      busy={mutation.isPending}
-      failure={plan.isError ? toApiFailure(plan.error) : mutation.failure}
+      input={plan.data?.input}
+      refresh={(trpc) => [{ predicate: (query) => !matchQuery(trpc.recordRestore.pathFilter(), query) }]}
       errorTitle={`Failed to restore user ${userName}`}
-      onConfirm={() => plan.data && mutation.mutate(plan.data.input)}
+      onDone={() => onDone(userName)}
       onClose={onClose}
     >
       {plan.isPending && <Skeleton className="h-16" />}
@@ -166,6 +155,9 @@ const RestoreUserDialog = ({ snapshot, time, userName, onClose, onDone }: Restor
           {plan.data.disabledReason ??
             `The user will be restored as of ${time}, with the ${plan.data.role} role.${plan.data.isDisabled ? ' The account will remain disabled.' : ''} The old password, passkeys, recovery codes and API tokens stay invalid, so reset the password afterward.`}
         </p>
+      )}
+      {plan.isError && (
+        <FailureNotice failure={toApiFailure(plan.error)} errorTitle={`Failed to restore user ${userName}`} />
       )}
     </ConfirmDialog>
   );

@@ -59,14 +59,3 @@ export const useApplyRecovery = () => {
     onSettled: () => queryClient.invalidateQueries(trpc.recovery.status.queryFilter()),
   });
 };
-
-/** Returns a mutation that undoes the last quorum recovery. */
-export const useUndoRecovery = () => {
-  const { recovery } = useApi();
-  const queryClient = useQueryClient();
-  const trpc = useTRPC();
-  return useApiMutation({
-    run: (input: { readonly confirm: string }, idempotency) => recovery.undo.mutate(input, idempotency),
-    onSettled: () => queryClient.invalidateQueries(trpc.recovery.status.queryFilter()),
-  });
-};

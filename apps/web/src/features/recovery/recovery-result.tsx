@@ -11,7 +11,6 @@ import { formatCount } from '../../lib/format';
 import { Button } from '../../ui/button';
 import { Fact } from '../../ui/fact';
 import { Notice } from '../../ui/notice';
-import { useUndoRecovery } from './recovery-queries';
 
 type RecoveryResultProps = { readonly status: RecoveryStatus; readonly currentUser: CurrentUser };
 
@@ -60,7 +59,6 @@ export const RecoveryResult = ({ status, currentUser }: RecoveryResultProps) => 
 
 const UndoRecoveryButton = ({ status, currentUser }: RecoveryResultProps) => {
   const [isConfirming, setIsConfirming] = useState(false);
-  const mutation = useUndoRecovery();
   const { name, undoConfirmation, undoRejection } = status;
   const disabledReason =
     currentUser.role === 'admin'
@@ -78,12 +76,11 @@ const UndoRecoveryButton = ({ status, currentUser }: RecoveryResultProps) => {
           verb="Undo recovery"
           icon={Undo2}
           disabledReason={disabledReason}
-          busy={mutation.isPending}
-          failure={mutation.failure}
+          request={(api) => api.recovery.undo.mutate}
+          input={{ confirm: undoConfirmation ?? '' }}
+          refresh={(trpc) => [trpc.recovery.status.queryFilter()]}
+          awaitRefresh
           errorTitle="Failed to undo the recovery"
-          onConfirm={() =>
-            mutation.mutate({ confirm: undoConfirmation ?? '' }, { onSuccess: () => setIsConfirming(false) })
-          }
           onClose={() => setIsConfirming(false)}
         >
           <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-5">

@@ -5,11 +5,14 @@ import type { Member } from '@quorate/core/cluster/member';
 import type { QuorateEvent } from '@quorate/core/events/event';
 import { useQuery } from '@tanstack/react-query';
 import type { ReactNode } from 'react';
+import { LINK_CLASSES } from '../../components/compute-components';
 import { EVENT_STYLES } from '../../components/event-styles';
 import { ReadFailure } from '../../components/failure-notice';
+import { hostPagePath } from '../../components/host-link';
 import { JoinProgressView } from '../../components/join-progress';
 import { memberLabel } from '../../components/member-label';
 import { MemberPhaseLabel } from '../../components/member-phase-label';
+import { PageLink } from '../../components/page-link';
 import { TextWithTimes } from '../../components/text-with-times';
 import { TimeText } from '../../components/time-text';
 import { useTRPC } from '../../lib/api-context';
@@ -35,7 +38,7 @@ type MemberDrawerProps = {
 };
 
 /** A drawer with the details of one replica: its status, Raft links, lag history, actions and events. */
-export const MemberDrawer = ({ status, member, disabledReason, lagChart, onAction, onClose }: MemberDrawerProps) => {
+export const MemberDrawer = ({ member, onClose, ...details }: MemberDrawerProps) => {
   if (!member) return null;
   const label = memberLabel(member);
   return (
@@ -54,28 +57,42 @@ export const MemberDrawer = ({ status, member, disabledReason, lagChart, onActio
         </span>
       }
     >
-      {member.join && <JoinProgressView join={member.join} />}
-      <StuckLearnerWarning member={member} />
-      <MemberFactList member={member} />
-      <Section title="Raft links">
-        <RaftLinks status={status} member={member} />
-      </Section>
-      {!member.isLeader && <Section title="Replication lag (last 30 minutes)">{lagChart}</Section>}
-      <Section title="Actions">
-        <MemberActionList
-          options={listMemberActions(status.members, member, disabledReason)}
-          label={label}
-          onAction={(action) => onAction(action, member)}
-        />
-      </Section>
+      <MemberDetails {...details} member={member} />
       {member.name !== '' && (
-        <Section title="Events">
-          <MemberEvents name={member.name} />
-        </Section>
+        <PageLink href={hostPagePath(member.name)} className={`w-fit ${LINK_CLASSES}`}>
+          Open the host's page
+        </PageLink>
       )}
     </Drawer>
   );
 };
+
+type MemberDetailsProps = Omit<MemberDrawerProps, 'member' | 'onClose'> & { readonly member: Member };
+
+/** The sections that describe one replica, in the drawer and on the page of its host. */
+export const MemberDetails = ({ status, member, disabledReason, lagChart, onAction }: MemberDetailsProps) => (
+  <>
+    {member.join && <JoinProgressView join={member.join} />}
+    <StuckLearnerWarning member={member} />
+    <MemberFactList member={member} />
+    <Section title="Raft links">
+      <RaftLinks status={status} member={member} />
+    </Section>
+    {!member.isLeader && <Section title="Replication lag (last 30 minutes)">{lagChart}</Section>}
+    <Section title="Actions">
+      <MemberActionList
+        options={listMemberActions(status.members, member, disabledReason)}
+        label={memberLabel(member)}
+        onAction={(action) => onAction(action, member)}
+      />
+    </Section>
+    {member.name !== '' && (
+      <Section title="Events">
+        <MemberEvents name={member.name} />
+      </Section>
+    )}
+  </>
+);
 
 const Section = ({ title, children }: { readonly title: string; readonly children: ReactNode }) => (
   <section aria-label={title} className="flex flex-col gap-2">

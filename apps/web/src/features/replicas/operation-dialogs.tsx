@@ -1,6 +1,7 @@
 'use client';
 
-/** The dialogs that change a replica's role, start or end its maintenance mode, and restart it. */
+// The dialogs that change a replica's role, start or end its maintenance mode, and restart it.
+
 import { StartMaintenanceInputSchema } from '@quorate/core/api/member-operations';
 import { describeMaintenance, findWitnessBlocker } from '@quorate/core/cluster/duties';
 import { LEADERSHIPS, type Leadership } from '@quorate/core/cluster/member';
@@ -9,8 +10,10 @@ import { useQuery } from '@tanstack/react-query';
 import { RotateCw, Wrench } from 'lucide-react';
 import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
+import { Consequences } from '../../components/consequences';
 import { FailureNotice } from '../../components/failure-notice';
 import { FormSelect, FormText } from '../../components/form/fields';
+import { FormDialog } from '../../components/form/form-dialog';
 import { toOptional } from '../../components/form/form-rules';
 import { useApiForm } from '../../components/form/use-api-form';
 import { usePageContext } from '../../components/page-context';
@@ -20,13 +23,12 @@ import { toApiFailure } from '../../lib/api-failure';
 import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Checkbox } from '../../ui/checkbox';
-import { Dialog } from '../../ui/dialog';
 import { Notice } from '../../ui/notice';
 import { SelectField } from '../../ui/select-field';
 import { Skeleton } from '../../ui/skeleton';
 import type { MemberDialogProps } from './member-dialog-props';
 import { rebootSafetyQuery, restartSafetyQuery } from './member-queries';
-import { Consequences, QuorumChange } from './quorum-change';
+import { QuorumChange } from './quorum-change';
 import { ReplacementPolicyDialog } from './standby-dialogs';
 
 /** The label of each leadership setting, and a phrase that completes the sentence "The replica …". */
@@ -49,42 +51,30 @@ const LeadershipDialog = ({
   onClose,
   onDone,
 }: MemberDialogProps) => {
-  const api = useApi();
   const { members } = usePageContext().status;
   const [leadership, setLeadership] = useState(currentLeadership);
-  const mutation = useApiMutation({
-    run: (input: { readonly id: string; readonly leadership: Leadership }, idempotency) =>
-      api.cluster.setMember.mutate(input, idempotency),
-    onSuccess: ({ member }) => onDone(`${name} ${LEADERSHIP_ROLES[member.leadership].description}.`),
-  });
   const currentPreferred =
     leadership === 'preferred'
       ? members.find((candidate) => candidate.leadership === 'preferred' && candidate.id !== id)
       : undefined;
   const witnessBlocker = leadership === 'never' ? findWitnessBlocker(members, name) : null;
   return (
-    <Dialog
-      open
-      onClose={onClose}
+    <ConfirmDialog
       title={`Change the role of ${name}`}
       description="The number of voters and the failure tolerance do not change."
-      footer={
-        <>
-          <Button onClick={onClose}>Cancel</Button>
-          <Button
-            variant="primary"
-            disabledReason={
-              disabledReason ??
-              witnessBlocker ??
-              (leadership === currentLeadership ? 'The replica already has this role.' : null)
-            }
-            busy={mutation.isPending}
-            onClick={() => mutation.mutate({ id, leadership })}
-          >
-            Change role
-          </Button>
-        </>
+      alert={false}
+      verb="Change role"
+      variant="primary"
+      disabledReason={
+        disabledReason ??
+        witnessBlocker ??
+        (leadership === currentLeadership ? 'The replica already has this role.' : null)
       }
+      request={(api) => api.cluster.setMember.mutate}
+      input={{ id, leadership }}
+      errorTitle="Failed to change the role"
+      onDone={({ member }) => onDone(`${name} ${LEADERSHIP_ROLES[member.leadership].description}.`)}
+      onClose={onClose}
     >
       <SelectField
         label="Role"
@@ -103,8 +93,7 @@ const LeadershipDialog = ({
             : [witnessBlocker]
         }
       />
-      {mutation.failure && <FailureNotice failure={mutation.failure} errorTitle="Failed to change the role" />}
-    </Dialog>
+    </ConfirmDialog>
   );
 };
 
@@ -138,34 +127,30 @@ export const DrainDialog = ({ member, disabledReason, onClose, onDone }: MemberD
   });
   const failure = startMaintenance.failure ?? endMaintenance.failure;
   return (
-    <Dialog
-      open
-      onClose={onClose}
+    <FormDialog
+      form={form}
       title={maintenance ? `${name} is in maintenance mode` : `Drain ${name}?`}
       description="Use maintenance mode while you work on the replica's host. Maintenance mode ends automatically after the selected duration."
-      footer={
-        <>
-          <Button onClick={onClose}>Cancel</Button>
-          {maintenance && (
-            <Button
-              disabledReason={disabledReason}
-              busy={endMaintenance.isPending}
-              onClick={() => endMaintenance.mutate({ id })}
-            >
-              Uncordon
-            </Button>
-          )}
+      sticky={false}
+      verb={maintenance ? 'Update maintenance' : `Drain ${name}`}
+      icon={Wrench}
+      extraButtons={
+        maintenance && (
           <Button
-            variant="primary"
-            icon={Wrench}
             disabledReason={disabledReason}
-            busy={startMaintenance.isPending}
-            onClick={form.handleSubmit((input) => startMaintenance.mutate(input))}
+            busy={endMaintenance.isPending}
+            onClick={() => endMaintenance.mutate({ id })}
           >
-            {maintenance ? 'Update maintenance' : `Drain ${name}`}
+            Uncordon
           </Button>
-        </>
+        )
       }
+      rule={null}
+      disabledReason={disabledReason}
+      mutation={{ isPending: startMaintenance.isPending, failure }}
+      errorTitle="Failed to change maintenance mode"
+      onSubmit={(input) => startMaintenance.mutate(input)}
+      onClose={onClose}
     >
       {maintenance && (
         <p>
@@ -184,12 +169,11 @@ export const DrainDialog = ({ member, disabledReason, onClose, onDone }: MemberD
       {hostedVms.length > 0 && (
         <Notice tone="warning" title="This does not migrate the VMs on the host">
           <p className="wrap-anywhere">
-            {describeHostedVms(name, hostedVms)} You can also drain the node on the Nodes page.
+            {describeHostedVms(name, hostedVms)} You can also drain the node on the Hosts page.
           </p>
         </Notice>
       )}
-      {failure && <FailureNotice failure={failure} errorTitle="Failed to change maintenance mode" />}
-    </Dialog>
+    </FormDialog>
   );
 };
 
@@ -203,15 +187,9 @@ export const RestartDialog = ({
   onClose,
   onDone,
 }: MemberDialogProps) => {
-  const api = useApi();
   const trpc = useTRPC();
   const { data: safety, error } = useQuery(restartSafetyQuery(trpc, id));
   const [isForced, setIsForced] = useState(false);
-  const restart = useApiMutation({
-    run: (input: { readonly id: string; readonly force: boolean }, idempotency) =>
-      api.cluster.restartMember.mutate(input, idempotency),
-    onSuccess: () => onDone(`${name} is restarting.`),
-  });
   const unsafeReason = safety?.isSafe || isForced ? null : 'Restarting this replica is currently unsafe.';
   const blockedReason = safety === undefined ? 'The safety check has not finished yet.' : unsafeReason;
   return (
@@ -222,10 +200,10 @@ export const RestartDialog = ({
       icon={RotateCw}
       variant={safety?.isSafe === false ? 'danger' : 'primary'}
       disabledReason={disabledReason ?? blockedReason}
-      busy={restart.isPending}
-      failure={restart.failure}
+      request={(api) => api.cluster.restartMember.mutate}
+      input={{ id, force: safety?.isSafe === false && isForced }}
       errorTitle={`Failed to restart ${name}`}
-      onConfirm={() => restart.mutate({ id, force: safety?.isSafe === false && isForced })}
+      onDone={() => onDone(`${name} is restarting.`)}
       onClose={onClose}
     >
       {error && (

@@ -2,16 +2,11 @@
 
 import { previewPromotion } from '@quorate/core/cluster/preview-change';
 import { toQuorumMember } from '@quorate/core/cluster/quorum';
-import { useQueryClient } from '@tanstack/react-query';
 import { ArrowUpFromLine } from 'lucide-react';
-import { FailureNotice } from '../../components/failure-notice';
+import { ConfirmDialog } from '../../components/confirm-dialog';
 import { JoinProgressView } from '../../components/join-progress';
 import { memberLabel } from '../../components/member-label';
 import { usePageContext } from '../../components/page-context';
-import { useApi, useTRPC } from '../../lib/api-context';
-import { useApiMutation } from '../../lib/use-api-mutation';
-import { Button } from '../../ui/button';
-import { Dialog } from '../../ui/dialog';
 import type { MemberDialogProps } from './member-dialog-props';
 import { QuorumChange } from './quorum-change';
 
@@ -20,53 +15,34 @@ import { QuorumChange } from './quorum-change';
  * the replica has caught up with the leader.
  */
 export const PromoteDialog = ({ member, disabledReason, onClose, onDone }: MemberDialogProps) => {
-  const api = useApi();
-  const queryClient = useQueryClient();
-  const trpc = useTRPC();
   const { status } = usePageContext();
   const label = memberLabel(member);
   const currentMember = status.members.find((candidate) => candidate.id === member.id);
   const members = (currentMember ? status.members : [...status.members, member]).map(toQuorumMember);
   const { before, after } = previewPromotion(members, member.id);
-  const promotion = useApiMutation({
-    run: (input: { readonly id: string }, idempotency) => api.cluster.promoteMember.mutate(input, idempotency),
-    onSettled: () => queryClient.invalidateQueries(trpc.cluster.status.queryFilter()),
-  });
   const roleReason = currentMember?.role === 'voter' ? 'The replica is already a voter.' : null;
   const reason =
     disabledReason ?? (currentMember === undefined ? 'The replica is no longer a member of the cluster.' : roleReason);
   return (
-    <Dialog
-      open
-      onClose={onClose}
+    <ConfirmDialog
       title={`Promote ${label}?`}
       description={
         member.role === 'standby'
           ? 'The standby replica will become a voter.'
           : 'Learners are promoted automatically when they have caught up with the leader. This action requests the promotion now.'
       }
-      footer={
-        <>
-          <Button onClick={onClose}>Cancel</Button>
-          <Button
-            variant="primary"
-            icon={ArrowUpFromLine}
-            disabledReason={reason}
-            busy={promotion.isPending}
-            onClick={() =>
-              promotion.mutate(
-                { id: member.id },
-                {
-                  onSuccess: ({ wasVoter }) =>
-                    onDone(wasVoter ? `${label} was already a voter.` : `${label} is now a voter.`),
-                },
-              )
-            }
-          >
-            Promote {label}
-          </Button>
-        </>
-      }
+      alert={false}
+      verb={`Promote ${label}`}
+      icon={ArrowUpFromLine}
+      variant="primary"
+      disabledReason={reason}
+      request={(api) => api.cluster.promoteMember.mutate}
+      input={{ id: member.id }}
+      refresh={(trpc) => [trpc.cluster.status.queryFilter()]}
+      awaitRefresh
+      errorTitle={`Failed to promote ${label}`}
+      onDone={({ wasVoter }) => onDone(wasVoter ? `${label} was already a voter.` : `${label} is now a voter.`)}
+      onClose={onClose}
     >
       <QuorumChange before={before} after={after} />
       {currentMember?.join && <JoinProgressView join={currentMember.join} />}
@@ -85,7 +61,6 @@ export const PromoteDialog = ({ member, disabledReason, onClose, onDone }: Membe
           </li>
         )}
       </ul>
-      {promotion.failure && <FailureNotice failure={promotion.failure} errorTitle={`Failed to promote ${label}`} />}
-    </Dialog>
+    </ConfirmDialog>
   );
 };

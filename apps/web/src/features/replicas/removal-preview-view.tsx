@@ -1,4 +1,5 @@
 import type { RemovalPreview } from '@quorate/core/cluster/reports';
+import { Consequences } from '../../components/consequences';
 import { StatusLabel } from '../../ui/status-label';
 import type { Tone } from '../../ui/tone';
 import { QuorumChange } from './quorum-change';
@@ -23,11 +24,7 @@ export const RemovalPreviewView = ({ preview }: { readonly preview: RemovalPrevi
             {verdict.label}
           </StatusLabel>
         </div>
-        <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-4 marker:text-faint">
-          {preview.consequences.map((line) => (
-            <li key={line}>{line}</li>
-          ))}
-        </ul>
+        <Consequences lines={preview.consequences} />
       </div>
     </div>
   );

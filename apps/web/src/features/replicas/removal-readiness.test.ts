@@ -4,8 +4,7 @@ import { removalDisabledReason } from './removal-readiness';
 const getReason = (overrides: Partial<Parameters<typeof removalDisabledReason>[0]>) =>
   removalDisabledReason({
     preview: { verdict: 'safe', consequences: [] },
-    label: 'r3',
-    typed: 'r3',
+
     isForced: false,
     ...overrides,
   });
@@ -13,16 +12,13 @@ const getReason = (overrides: Partial<Parameters<typeof removalDisabledReason>[0
 describe('removalDisabledReason', () => {
   it('disables the removal until the preview has loaded', () =>
     expect(getReason({ preview: undefined })).toMatch(/has not finished yet/));
-  it('allows a safe removal once the name is typed', () => {
-    expect(getReason({ typed: 'r' })).toBe('Type r3 to confirm.');
-    expect(getReason({ typed: ' r3 ' })).toBeNull();
-  });
+  it('allows a safe removal', () => expect(getReason({})).toBeNull());
   it('requires an unsafe removal to be forced', () => {
     const preview = { verdict: 'unsafe', consequences: ['x'] } as const;
     expect(getReason({ preview: { ...preview, consequences: ['x'] } })).toMatch(/unsafe/);
     expect(getReason({ preview: { ...preview, consequences: ['x'] }, isForced: true })).toBeNull();
   });
-  it("returns the daemon's reason for a rejected removal, even if it is confirmed and forced", () => {
+  it("returns the daemon's reason for a rejected removal, even if it is forced", () => {
     expect(
       getReason({ preview: { verdict: 'refused', consequences: ['It is the last voter.'] }, isForced: true }),
     ).toBe('It is the last voter.');

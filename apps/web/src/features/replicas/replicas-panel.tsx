@@ -2,11 +2,9 @@
 
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { Member } from '@quorate/core/cluster/member';
-import type { MemberAction } from '@quorate/core/cluster/member-actions';
 import { useSearchParams } from 'next/navigation';
-import { type ReactNode, useState } from 'react';
+import type { ReactNode } from 'react';
 import { sortMembers } from '../../components/member-label';
-import { usePreload } from '../../lib/lazy-component';
 import { replaceQuery } from '../../lib/navigate';
 import { useMediaQuery } from '../../lib/use-media-query';
 import { Button } from '../../ui/button';
@@ -14,11 +12,11 @@ import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
 import { formatMemberCounts } from './describe-members';
 import { MemberCards } from './member-cards';
-import { allMemberDialogs, memberDialogs } from './member-dialogs';
 import { MemberDrawer } from './member-drawer';
 import { MemberTable } from './member-table';
 import { REPLICAS_PANEL_ID } from './replicas-panel-id';
 import { useActionFromUrl } from './use-action-from-url';
+import { useMemberActions } from './use-member-actions';
 
 /** Matches screens on which the table would need horizontal scrolling. */
 const CARDS_MEDIA_QUERY = '(width < 90rem)';
@@ -35,33 +33,15 @@ type ReplicasPanelProps = {
  * details of one replica.
  */
 export const ReplicasPanel = ({ status, disabledReason, renderLagChart }: ReplicasPanelProps) => {
-  const [openDialog, setOpenDialog] = useState<{ readonly action: MemberAction; readonly member: Member } | null>(null);
-  const [successMessage, setSuccessMessage] = useState<string | null>(null);
-  usePreload(allMemberDialogs);
+  const { onAction, notice, dialog } = useMemberActions(disabledReason, () => replaceQuery(''));
   const selectedId = useSearchParams().get('id');
   const selectedMember = status.members.find((member) => member.id === selectedId) ?? null;
   const members = sortMembers(status.members);
   const List = useMediaQuery(CARDS_MEDIA_QUERY) ? MemberCards : MemberTable;
-  const handleAction = (action: MemberAction, member: Member): void => {
-    setSuccessMessage(null);
-    setOpenDialog({ action, member });
-  };
-  useActionFromUrl(status.members, handleAction);
-  const Dialog = openDialog && memberDialogs[openDialog.action].Component;
+  useActionFromUrl(status.members, onAction);
   return (
     <>
-      {successMessage !== null && (
-        <Notice
-          tone="ok"
-          role="status"
-          title={successMessage}
-          actions={
-            <Button size="small" variant="quiet" onClick={() => setSuccessMessage(null)}>
-              Dismiss
-            </Button>
-          }
-        />
-      )}
+      {notice}
       {selectedId !== null && selectedMember === null && (
         <Notice
           tone="neutral"
@@ -82,7 +62,7 @@ export const ReplicasPanel = ({ status, disabledReason, renderLagChart }: Replic
           allMembers={status.members}
           disabledReason={disabledReason}
           onOpen={(id) => replaceQuery(`id=${id}`)}
-          onAction={handleAction}
+          onAction={onAction}
         />
       </Panel>
       <MemberDrawer
@@ -90,22 +70,10 @@ export const ReplicasPanel = ({ status, disabledReason, renderLagChart }: Replic
         member={selectedMember}
         disabledReason={disabledReason}
         lagChart={selectedMember && renderLagChart(selectedMember)}
-        onAction={handleAction}
+        onAction={onAction}
         onClose={() => replaceQuery('')}
       />
-      {openDialog && Dialog && (
-        <Dialog
-          key={`${openDialog.action} ${openDialog.member.id}`}
-          member={openDialog.member}
-          disabledReason={disabledReason}
-          onClose={() => setOpenDialog(null)}
-          onDone={(text) => {
-            setOpenDialog(null);
-            setSuccessMessage(text);
-            if (openDialog.action === 'remove' || openDialog.action === 'evict') replaceQuery('');
-          }}
-        />
-      )}
+      {dialog}
     </>
   );
 };

@@ -1,10 +1,13 @@
 import { PageLink } from '../../components/page-link';
-import { Notice } from '../../ui/notice';
+import { StatusMessage } from '../../components/status-line';
 
 /** Warns that the cluster has only one replica, and links to the pages that add or simulate more replicas. */
 export const SingleReplicaNotice = () => (
-  <Notice tone="info" title="The cluster has only one replica, so a disk failure would destroy the cluster state">
-    <p className="max-w-prose text-soft">
+  <StatusMessage
+    tone="info"
+    title="The cluster has only one replica, so a disk failure would destroy the cluster state"
+  >
+    <p>
       With three replicas, the cluster tolerates the failure of any one replica. Each new replica joins with one
       command, receives the data as a learner, and is promoted to voter automatically.{' '}
       <PageLink href="/join" className="font-medium text-accent underline underline-offset-4">
@@ -16,5 +19,5 @@ export const SingleReplicaNotice = () => (
       </PageLink>
       .
     </p>
-  </Notice>
+  </StatusMessage>
 );

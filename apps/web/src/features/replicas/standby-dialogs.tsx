@@ -1,33 +1,24 @@
 'use client';
 
-/** The dialogs that demote a voter to a standby, and that set whether a standby replaces a failed voter. */
+// The dialogs that demote a voter to a standby, and that set whether a standby replaces a failed voter.
+
 import { describeReplacementPolicy, previewDemotion } from '@quorate/core/cluster/standby';
 import { formatDuration } from '@quorate/core/text/duration';
 import { ArrowDownFromLine } from 'lucide-react';
 import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
-import { FailureNotice } from '../../components/failure-notice';
+import { Consequences } from '../../components/consequences';
 import { usePageContext } from '../../components/page-context';
-import { useApi } from '../../lib/api-context';
-import { useApiMutation } from '../../lib/use-api-mutation';
-import { Button } from '../../ui/button';
 import { Checkbox } from '../../ui/checkbox';
-import { Dialog } from '../../ui/dialog';
 import { SelectField } from '../../ui/select-field';
 import type { MemberDialogProps } from './member-dialog-props';
-import { Consequences, QuorumChange } from './quorum-change';
+import { QuorumChange } from './quorum-change';
 
 /** Confirms demoting a voter to a standby, and shows how the failure tolerance changes. */
 export const DemoteDialog = ({ member, disabledReason, onClose, onDone }: MemberDialogProps) => {
-  const api = useApi();
   const { members } = usePageContext().status;
   const { id, name } = member;
   const [isForced, setIsForced] = useState(false);
-  const demotion = useApiMutation({
-    run: (input: { readonly id: string; readonly force: boolean }, idempotency) =>
-      api.cluster.demoteMember.mutate(input, idempotency),
-    onSuccess: () => onDone(`${name} was demoted and will rejoin as a standby.`),
-  });
   const currentMember = members.find((candidate) => candidate.id === id);
   const { before, after, verdict, reasons, consequences } = previewDemotion(
     currentMember ? members : [...members, member],
@@ -40,14 +31,13 @@ export const DemoteDialog = ({ member, disabledReason, onClose, onDone }: Member
       name={name}
       verb={`Demote ${name}`}
       icon={ArrowDownFromLine}
-      variant="danger"
       disabledReason={
         disabledReason ?? (currentMember ? blockedReason : 'The replica is no longer a member of the cluster.')
       }
-      busy={demotion.isPending}
-      failure={demotion.failure}
+      request={(api) => api.cluster.demoteMember.mutate}
+      input={{ id, force: verdict === 'unsafe' && isForced }}
       errorTitle={`Failed to demote ${name}`}
-      onConfirm={() => demotion.mutate({ id, force: verdict === 'unsafe' && isForced })}
+      onDone={() => onDone(`${name} was demoted and will rejoin as a standby.`)}
       onClose={onClose}
     >
       <QuorumChange before={before} after={after} />
@@ -70,38 +60,24 @@ export const ReplacementPolicyDialog = ({
   onClose,
   onDone,
 }: MemberDialogProps) => {
-  const api = useApi();
   const [afterMs, setAfterMs] = useState(currentDelayMs);
   const policyText = describeReplacementPolicy(afterMs || null);
-  const mutation = useApiMutation({
-    run: (input: { readonly id: string; readonly replacesAfter: string | null }, idempotency) =>
-      api.cluster.setMember.mutate(input, idempotency),
-    onSuccess: () => onDone(`${name} ${policyText}.`),
-  });
   const options = [...new Set([0, currentDelayMs, ...REPLACEMENT_DELAYS_MS])]
     .sort((a, b) => a - b)
     .map((ms) => ({ value: String(ms), label: ms === 0 ? 'Never' : `After ${formatDuration(ms)}` }));
   return (
-    <Dialog
-      open
-      onClose={onClose}
+    <ConfirmDialog
       title={`Change the role of ${name}`}
       description="A standby keeps a full copy of the data but does not vote."
-      footer={
-        <>
-          <Button onClick={onClose}>Cancel</Button>
-          <Button
-            variant="primary"
-            disabledReason={
-              disabledReason ?? (afterMs === currentDelayMs ? 'The standby already has this setting.' : null)
-            }
-            busy={mutation.isPending}
-            onClick={() => mutation.mutate({ id, replacesAfter: afterMs === 0 ? null : formatDuration(afterMs) })}
-          >
-            Change role
-          </Button>
-        </>
-      }
+      alert={false}
+      verb="Change role"
+      variant="primary"
+      disabledReason={disabledReason ?? (afterMs === currentDelayMs ? 'The standby already has this setting.' : null)}
+      request={(api) => api.cluster.setMember.mutate}
+      input={{ id, replacesAfter: afterMs === 0 ? null : formatDuration(afterMs) }}
+      errorTitle="Failed to change the role"
+      onDone={() => onDone(`${name} ${policyText}.`)}
+      onClose={onClose}
     >
       <SelectField
         label="Replace a failed voter"
@@ -120,7 +96,6 @@ export const ReplacementPolicyDialog = ({
               ]),
         ]}
       />
-      {mutation.failure && <FailureNotice failure={mutation.failure} errorTitle="Failed to change the role" />}
-    </Dialog>
+    </ConfirmDialog>
   );
 };

@@ -9,11 +9,10 @@ import { FailureNotice } from '../../components/failure-notice';
 import { usePageContext } from '../../components/page-context';
 import { RelativeTime, TimeText } from '../../components/time-text';
 import { WizardStep } from '../../components/wizard-step';
-import { useApi, useTRPC } from '../../lib/api-context';
+import { useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { capitalize } from '../../lib/format';
 import { restoreMarkerStorage } from '../../lib/restore-marker';
-import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
@@ -27,7 +26,7 @@ import {
   getRestoreTitle,
   type RestoreStage,
 } from './describe-restore';
-import { invalidateRestoreStatus, undoPlanQuery } from './restore-queries';
+import { undoPlanQuery } from './restore-queries';
 import { RestoreReport } from './restore-report';
 
 type RestorePanelProps = {
@@ -189,27 +188,23 @@ const History = ({ restore }: Pick<RestoreStageProps, 'restore'>) => (
 
 /** Asks for confirmation and then aborts a restore that has not been committed yet. */
 const AbortDialog = ({ restore, onClose }: { readonly restore: RestoreStatus; readonly onClose: () => void }) => {
-  const api = useApi();
-  const { disabledReasonFor } = usePageContext();
   const queryClient = useQueryClient();
   const trpc = useTRPC();
-  const mutation = useApiMutation({
-    run: (input: { readonly id: string }, idempotency) => api.restore.abort.mutate(input, idempotency),
-    onSuccess: (response) => queryClient.setQueryData(trpc.restore.status.queryKey(), response),
-  });
   return (
     <ConfirmDialog
       title="Abort the restore?"
-      name={null}
       verb="Abort restore"
       cancelLabel="Continue restore"
       icon={Ban}
       variant="primary"
-      disabledReason={disabledReasonFor('admin')}
-      busy={mutation.isPending}
-      failure={mutation.failure}
+      rule="admin"
+      request={(api) => api.restore.abort.mutate}
+      input={{ id: restore.id }}
       errorTitle="Failed to abort the restore"
-      onConfirm={() => mutation.mutate({ id: restore.id }, { onSuccess: onClose })}
+      onDone={(response) => {
+        queryClient.setQueryData(trpc.restore.status.queryKey(), response);
+        onClose();
+      }}
       onClose={onClose}
     >
       <p>
@@ -221,33 +216,24 @@ const AbortDialog = ({ restore, onClose }: { readonly restore: RestoreStatus; re
 
 /** Asks for confirmation and then returns all replicas to the data that the restore replaced. */
 const UndoDialog = ({ restore, onClose }: { readonly restore: RestoreStatus; readonly onClose: () => void }) => {
-  const api = useApi();
-  const { disabledReasonFor } = usePageContext();
-  const queryClient = useQueryClient();
   const trpc = useTRPC();
   const [accept, setAccept] = useState(false);
   const { data: plan, error } = useQuery(undoPlanQuery(trpc, restore.id));
-  const mutation = useApiMutation({
-    run: (input: { readonly id: string; readonly confirm: string; readonly accept?: boolean }, idempotency) =>
-      api.restore.undo.mutate(input, idempotency),
-    onSuccess: ({ id }) => {
-      restoreMarkerStorage.write({ id, name: null });
-      invalidateRestoreStatus(queryClient, trpc);
-    },
-  });
   return (
     <ConfirmDialog
       title={restore.kind === 'undo' ? 'Revert the undo?' : 'Undo the restore?'}
       name={restore.id}
       verb="Undo"
       icon={Undo2}
-      disabledReason={disabledReasonFor('admin')}
-      busy={mutation.isPending}
-      failure={mutation.failure}
+      rule="admin"
+      request={(api) => api.restore.undo.mutate}
+      input={{ id: restore.id, confirm: restore.id, ...(accept && { accept }) }}
+      refresh={(trpc) => [trpc.restore.status.queryFilter()]}
       errorTitle="Failed to undo the restore"
-      onConfirm={() =>
-        mutation.mutate({ id: restore.id, confirm: restore.id, ...(accept && { accept }) }, { onSuccess: onClose })
-      }
+      onDone={({ id }) => {
+        restoreMarkerStorage.write({ id, name: null });
+        onClose();
+      }}
       onClose={onClose}
     >
       <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-5">

@@ -1,9 +1,10 @@
 import type { RestorePlan } from '@quorate/core/api/restore';
+import { Consequences } from '../../components/consequences';
 import { TextWithTimes } from '../../components/text-with-times';
 import { TimeText } from '../../components/time-text';
 import { capitalize, formatBytes, formatCount, formatList, formatPlural } from '../../lib/format';
+import { DataTable } from '../../ui/data-table';
 import { Notice } from '../../ui/notice';
-import { Cell, Head, RowHead, Table } from '../../ui/table';
 import { TONE_STYLES, type Tone } from '../../ui/tone';
 import { ChangeList } from './change-list';
 import { getChangedKinds, getCheckLabel, sortRestoreChecks } from './describe-restore';
@@ -26,11 +27,7 @@ export const RestorePlanView = ({ plan }: { readonly plan: RestorePlan }) => (
       <ChangeList summary={plan.preview} source={{ name: plan.name }} firstPage={plan.preview} />
     )}
     <RestoreChanges plan={plan} />
-    <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-5">
-      {plan.consequences.map((consequence) => (
-        <li key={consequence}>{consequence}</li>
-      ))}
-    </ul>
+    <Consequences lines={plan.consequences} />
   </>
 );
 
@@ -89,28 +86,42 @@ const RestoreChanges = ({ plan }: { readonly plan: RestorePlan }) => {
   return (
     <div className="flex flex-col gap-1">
       <div className="rounded-xl border border-line">
-        <Table
+        <DataTable
           label="Changes by record type"
-          head={
-            <>
-              <Head>Type</Head>
-              <Head align="right">Lost</Head>
-              <Head align="right">Recovered</Head>
-              <Head align="right">Current</Head>
-              <Head align="right">After restore</Head>
-            </>
-          }
-        >
-          {changedKinds.map(({ kind, lost, returning, now, inSnapshot }) => (
-            <tr key={kind}>
-              <RowHead>{kind}</RowHead>
-              <Cell align="right">{formatOptionalCount(lost)}</Cell>
-              <Cell align="right">{formatOptionalCount(returning)}</Cell>
-              <Cell align="right">{formatCount(now)}</Cell>
-              <Cell align="right">{formatCount(inSnapshot)}</Cell>
-            </tr>
-          ))}
-        </Table>
+          rows={changedKinds}
+          getRowId={({ kind }) => kind}
+          columns={[
+            { header: 'Type', cell: ({ kind }) => kind, sortValue: ({ kind }) => kind },
+            {
+              header: 'Lost',
+              align: 'right',
+              cell: ({ lost }) => formatOptionalCount(lost),
+              sortValue: ({ lost }) => lost,
+              isDescendingFirst: true,
+            },
+            {
+              header: 'Recovered',
+              align: 'right',
+              cell: ({ returning }) => formatOptionalCount(returning),
+              sortValue: ({ returning }) => returning,
+              isDescendingFirst: true,
+            },
+            {
+              header: 'Current',
+              align: 'right',
+              cell: ({ now }) => formatCount(now),
+              sortValue: ({ now }) => now,
+              isDescendingFirst: true,
+            },
+            {
+              header: 'After restore',
+              align: 'right',
+              cell: ({ inSnapshot }) => formatCount(inSnapshot),
+              sortValue: ({ inSnapshot }) => inSnapshot,
+              isDescendingFirst: true,
+            },
+          ]}
+        />
       </div>
       <p className="text-xs text-faint">
         Records that were created or modified after the backup count as lost. Records that were deleted after the backup

@@ -1,7 +1,7 @@
 import type { RestoreStatus } from '@quorate/core/api/restore';
 import { capitalize, formatCount } from '../../lib/format';
+import { DataTable } from '../../ui/data-table';
 import { Notice } from '../../ui/notice';
-import { Cell, Head, RowHead, Table } from '../../ui/table';
 import { describeRestoredCounts, type RestoreStage } from './describe-restore';
 
 /**
@@ -43,24 +43,28 @@ export const RestoreReport = ({
       </ul>
       {differences.length > 0 && (
         <div className="rounded-xl border border-line">
-          <Table
+          <DataTable
             label="Record counts that differ from the backup"
-            head={
-              <>
-                <Head>Type</Head>
-                <Head align="right">In backup</Head>
-                <Head align="right">Restored</Head>
-              </>
-            }
-          >
-            {differences.map(({ kind, inSnapshot, restored }) => (
-              <tr key={kind}>
-                <RowHead>{kind}</RowHead>
-                <Cell align="right">{formatCount(inSnapshot)}</Cell>
-                <Cell align="right">{formatCount(restored)}</Cell>
-              </tr>
-            ))}
-          </Table>
+            rows={differences}
+            getRowId={({ kind }) => kind}
+            columns={[
+              { header: 'Type', cell: ({ kind }) => kind, sortValue: ({ kind }) => kind },
+              {
+                header: 'In backup',
+                align: 'right',
+                cell: ({ inSnapshot }) => formatCount(inSnapshot),
+                sortValue: ({ inSnapshot }) => inSnapshot,
+                isDescendingFirst: true,
+              },
+              {
+                header: 'Restored',
+                align: 'right',
+                cell: ({ restored }) => formatCount(restored),
+                sortValue: ({ restored }) => restored,
+                isDescendingFirst: true,
+              },
+            ]}
+          />
         </div>
       )}
     </div>

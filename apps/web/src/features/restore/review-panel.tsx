@@ -2,19 +2,15 @@
 
 import type { RestoreReview } from '@quorate/core/restore/review';
 import { describeChangeCounts, describeReviewState } from '@quorate/core/restore/review-text';
-import { useQueryClient } from '@tanstack/react-query';
 import { Check } from 'lucide-react';
 import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { usePageContext } from '../../components/page-context';
 import { RelativeTime } from '../../components/time-text';
-import { useApi, useTRPC } from '../../lib/api-context';
-import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
 import { ChangeList } from './change-list';
-import { invalidateRestoreStatus } from './restore-queries';
 
 type ReviewProps = { readonly review: RestoreReview };
 
@@ -65,26 +61,17 @@ export const ReviewPanel = ({ review }: ReviewProps) => {
 };
 
 const AcceptDialog = ({ review, onClose }: ReviewProps & { readonly onClose: () => void }) => {
-  const api = useApi();
-  const { disabledReasonFor } = usePageContext();
-  const queryClient = useQueryClient();
-  const trpc = useTRPC();
-  const mutation = useApiMutation({
-    run: (input: { readonly id: string }, idempotency) => api.restore.accept.mutate(input, idempotency),
-    onSuccess: () => invalidateRestoreStatus(queryClient, trpc),
-  });
   return (
     <ConfirmDialog
       title="Accept the changes?"
-      name={null}
       verb="Accept changes"
       icon={Check}
       variant="primary"
-      disabledReason={disabledReasonFor('admin')}
-      busy={mutation.isPending}
-      failure={mutation.failure}
+      rule="admin"
+      request={(api) => api.restore.accept.mutate}
+      input={{ id: review.id }}
+      refresh={(trpc) => [trpc.restore.status.queryFilter()]}
       errorTitle="Failed to accept the changes"
-      onConfirm={() => mutation.mutate({ id: review.id }, { onSuccess: onClose })}
       onClose={onClose}
     >
       <p>{describeChangeCounts(review)}</p>

@@ -1,11 +1,9 @@
 'use client';
 
 import type { Schedule } from '@quorate/core/api/schedules';
-import { useQueryClient } from '@tanstack/react-query';
 import { Pause, Play, Send, Trash2 } from 'lucide-react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
-import { useApi, useTRPC } from '../../lib/api-context';
-import { useApiMutation } from '../../lib/use-api-mutation';
+import { Consequences } from '../../components/consequences';
 import type { ScheduleAction } from './schedule-item';
 
 type ScheduleActionDialogProps = {
@@ -57,39 +55,31 @@ export const ScheduleActionDialog = ({
   onClose,
   onDone,
 }: ScheduleActionDialogProps) => {
-  const { schedules } = useApi();
-  const queryClient = useQueryClient();
-  const trpc = useTRPC();
   const { name } = schedule;
-  const mutation = useApiMutation({
-    run: (input: { readonly name: string }, idempotency): Promise<unknown> =>
-      schedules[action].mutate(input, idempotency),
-    onSettled: () => void queryClient.invalidateQueries(trpc.schedules.pathFilter()),
-  });
   const details = actionDetails[action];
   return (
     <ConfirmDialog
       title={action === 'run' ? `Run schedule ${name} now?` : `${details.verb} schedule ${name}?`}
       name={action === 'remove' ? name : null}
-      verb={`${details.verb}`}
+      verb={details.verb}
       icon={details.icon}
       variant={action === 'remove' ? 'danger' : 'primary'}
       disabledReason={disabledReason}
-      busy={mutation.isPending}
-      failure={mutation.failure}
+      request={(api) =>
+        (input: { name: string }, idempotency): Promise<unknown> =>
+          api.schedules[action].mutate(input, idempotency)
+        }
+      input={{ name }}
+      refresh={(trpc) => [trpc.schedules.pathFilter()]}
       errorTitle={
         action === 'run'
           ? 'Failed to run the schedule'
           : `Failed to ${action === 'remove' ? 'delete' : action} the schedule`
       }
-      onConfirm={() => mutation.mutate({ name }, { onSuccess: () => onDone(`Schedule ${name} ${details.done}`) })}
+      onDone={() => onDone(`Schedule ${name} ${details.done}`)}
       onClose={onClose}
     >
-      <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-5 text-soft">
-        {details.consequences.map((text) => (
-          <li key={text}>{text}</li>
-        ))}
-      </ul>
+      <Consequences lines={details.consequences} />
     </ConfirmDialog>
   );
 };

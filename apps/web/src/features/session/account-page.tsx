@@ -26,7 +26,7 @@ export const AccountPage = ({ disabledReason }: { readonly disabledReason: strin
       <Notice tone="info" title="Signed in with an API token">
         <p>
           API tokens have no password or two-factor authentication settings. The token's creator can revoke it on the
-          Access control page.
+          Access page.
         </p>
       </Notice>
     );

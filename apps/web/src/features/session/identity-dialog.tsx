@@ -1,16 +1,12 @@
 'use client';
 
 import { IdentityLinkInputSchema } from '@quorate/core/api/access';
-import { useId } from 'react';
-import { FailureNotice } from '../../components/failure-notice';
 import { FormText } from '../../components/form/fields';
-import { Form } from '../../components/form/form';
+import { FormDialog } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
 import type { SessionUser } from '../../lib/session/session';
 import { useSession } from '../../lib/session/session-context';
 import { useApiMutation } from '../../lib/use-api-mutation';
-import { Button } from '../../ui/button';
-import { Dialog } from '../../ui/dialog';
 import { saveTicket } from './oidc-callback';
 
 export type IdentityAction = 'link' | 'unlink';
@@ -28,7 +24,6 @@ type IdentityDialogProps = {
 export const IdentityDialog = ({ action, user, provider, onClose }: IdentityDialogProps) => {
   const session = useSession();
   const { account } = session.api;
-  const formId = useId();
   const { form, control } = useApiForm({
     schema: IdentityLinkInputSchema,
     defaultValues: { password: '' },
@@ -53,57 +48,42 @@ export const IdentityDialog = ({ action, user, provider, onClose }: IdentityDial
   // The dialog stays busy after the link has started, because the browser is navigating to the provider.
   const isBusy = mutation.isPending || startLink.isSuccess;
   return (
-    <Dialog
-      open
-      alert={action === 'unlink'}
-      onClose={onClose}
+    <FormDialog
+      form={form}
       title={action === 'link' ? `Link your account to ${provider}` : `Unlink ${provider}?`}
       description={
         action === 'link'
           ? `You will be redirected to ${provider} to sign in, and then back to this page.`
           : 'You will no longer be able to use single sign-on for this account.'
       }
-      footer={
-        <>
-          <Button onClick={onClose}>Cancel</Button>
-          <Button type="submit" form={formId} variant={action === 'link' ? 'primary' : 'danger'} busy={isBusy}>
-            {action === 'link' ? 'Continue' : 'Unlink'}
-          </Button>
-        </>
-      }
+      alert={action === 'unlink'}
+      sticky={false}
+      verb={action === 'link' ? 'Continue' : 'Unlink'}
+      isDanger={action === 'unlink'}
+      rule={null}
+      mutation={{ isPending: isBusy, failure: mutation.failure }}
+      errorTitle={action === 'link' ? 'Failed to link the account' : 'Failed to unlink the account'}
+      onSubmit={(input) => mutation.mutate(input)}
+      onClose={onClose}
     >
-      {mutation.failure && (
-        <FailureNotice
-          failure={mutation.failure}
-          errorTitle={action === 'link' ? 'Failed to link the account' : 'Failed to unlink the account'}
-        />
+      <input type="text" name="username" autoComplete="username" value={user.userName} readOnly hidden />
+      <FormText
+        control={control}
+        name="password"
+        label="Password"
+        type="password"
+        inputName="password"
+        autoComplete="current-password"
+        required
+        autoFocus
+      />
+      {action === 'link' && user.hasTwoFactor && (
+        <p className="text-soft">
+          Quorate's two-factor authentication applies only to password sign-in. Signing in through {provider} does not
+          require the code.
+        </p>
       )}
-      <Form
-        form={form}
-        id={formId}
-        className="flex flex-col gap-4"
-        isBlocked={isBusy}
-        onSubmit={(input) => mutation.mutate(input)}
-      >
-        <input type="text" name="username" autoComplete="username" value={user.userName} readOnly hidden />
-        <FormText
-          control={control}
-          name="password"
-          label="Password"
-          type="password"
-          inputName="password"
-          autoComplete="current-password"
-          required
-          autoFocus
-        />
-        {action === 'link' && user.hasTwoFactor && (
-          <p className="text-soft">
-            Quorate's two-factor authentication applies only to password sign-in. Signing in through {provider} does not
-            require the code.
-          </p>
-        )}
-        <p className="text-xs text-faint">All of your other sessions will be revoked.</p>
-      </Form>
-    </Dialog>
+      <p className="text-xs text-faint">All of your other sessions will be revoked.</p>
+    </FormDialog>
   );
 };

@@ -5,12 +5,10 @@ import type { Passkey } from '@quorate/core/api/passkeys';
 import { AddPasskeyInputSchema, RemovePasskeyInputSchema } from '@quorate/core/api/passkeys';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { Trash2 } from 'lucide-react';
-import { useId, useRef, useState } from 'react';
-import { ConfirmDialog } from '../../components/confirm-dialog';
+import { useRef, useState } from 'react';
 import { DocumentLink } from '../../components/document-link';
-import { FailureNotice } from '../../components/failure-notice';
 import { FormText } from '../../components/form/fields';
-import { Form } from '../../components/form/form';
+import { FormDialog } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
 import { ListState } from '../../components/list-state';
 import { TimeText } from '../../components/time-text';
@@ -18,7 +16,6 @@ import { useApi, useTRPC } from '../../lib/api-context';
 import type { SessionUser } from '../../lib/session/session';
 import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
-import { Dialog } from '../../ui/dialog';
 import { Panel } from '../../ui/panel';
 import { createPasskey, getPasskeyUnavailableReason } from './authenticator';
 
@@ -142,7 +139,6 @@ const NameDialog = ({
   readonly onClose: () => void;
 }) => {
   const { passkeys } = useApi().account;
-  const formId = useId();
   const { form, control, values } = useApiForm({
     schema: AddPasskeyInputSchema.pick({ name: true }),
     defaultValues: { name: passkey?.name ?? '', password: '' },
@@ -171,58 +167,42 @@ const NameDialog = ({
     onClose();
   };
   return (
-    <Dialog
-      open
-      onClose={cancel}
+    <FormDialog
+      form={form}
       title={passkey === null ? 'Add passkey' : `Rename ${passkey.name}`}
-      footer={
-        <>
-          <Button onClick={cancel}>Cancel</Button>
-          <Button type="submit" form={formId} variant="primary" busy={mutation.isPending}>
-            {passkey === null ? 'Continue' : 'Rename'}
-          </Button>
-        </>
-      }
+      sticky={false}
+      verb={passkey === null ? 'Continue' : 'Rename'}
+      rule={null}
+      mutation={mutation}
+      errorTitle={passkey === null ? 'Failed to add the passkey' : 'Failed to rename the passkey'}
+      onSubmit={(input) => mutation.mutate(input)}
+      onClose={cancel}
     >
-      {mutation.failure && (
-        <FailureNotice
-          failure={mutation.failure}
-          errorTitle={passkey === null ? 'Failed to add the passkey' : 'Failed to rename the passkey'}
-        />
+      <FormText
+        control={control}
+        name="name"
+        label="Name"
+        hint="A name that identifies the device, such as “laptop” or “security key”."
+        autoComplete="off"
+        required
+        autoFocus
+      />
+      {passkey === null && (
+        <>
+          <input type="text" name="username" autoComplete="username" value={user.userName} readOnly hidden />
+          <FormText
+            control={control}
+            name="password"
+            label="Password"
+            type="password"
+            inputName="password"
+            autoComplete="current-password"
+            required
+          />
+          <p className="text-xs text-faint">Next, your browser will ask where to save the passkey.</p>
+        </>
       )}
-      <Form
-        form={form}
-        id={formId}
-        className="flex flex-col gap-4"
-        isBlocked={mutation.isPending}
-        onSubmit={(input) => mutation.mutate(input)}
-      >
-        <FormText
-          control={control}
-          name="name"
-          label="Name"
-          hint="A name that identifies the device, such as “laptop” or “security key”."
-          autoComplete="off"
-          required
-          autoFocus
-        />
-        {passkey === null && (
-          <>
-            <input type="text" name="username" autoComplete="username" value={user.userName} readOnly hidden />
-            <FormText
-              control={control}
-              name="password"
-              label="Password"
-              type="password"
-              inputName="password"
-              autoComplete="current-password"
-              required
-            />
-            <p className="text-xs text-faint">Next, your browser will ask where to save the passkey.</p>
-          </>
-        )}
-      </Form>
-    </Dialog>
+    </FormDialog>
   );
 };
 
@@ -249,33 +229,33 @@ const RemoveDialog = ({
   });
   const reason = disabledReason ?? (values.password === '' ? 'Enter your password.' : null);
   return (
-    <ConfirmDialog
+    <FormDialog
+      form={form}
       title={`Delete the passkey ${passkey.name}?`}
-      name={null}
+      alert
       verb="Delete passkey"
       icon={Trash2}
+      isDanger
+      rule={null}
       disabledReason={reason}
-      busy={remove.isPending}
-      failure={remove.failure}
+      mutation={remove}
       errorTitle="Failed to delete the passkey"
-      onConfirm={form.handleSubmit((input) => remove.mutate(input))}
+      onSubmit={(input) => remove.mutate(input)}
       onClose={onClose}
     >
       <p>
         You will no longer be able to sign in with this passkey. Existing sessions stay active. If the device was lost,
         also revoke its sessions on this page.
       </p>
-      <Form form={form} isBlocked={reason !== null || remove.isPending} onSubmit={(input) => remove.mutate(input)}>
-        <FormText
-          control={control}
-          name="password"
-          label="Password"
-          type="password"
-          inputName="password"
-          autoComplete="current-password"
-          required
-        />
-      </Form>
-    </ConfirmDialog>
+      <FormText
+        control={control}
+        name="password"
+        label="Password"
+        type="password"
+        inputName="password"
+        autoComplete="current-password"
+        required
+      />
+    </FormDialog>
   );
 };

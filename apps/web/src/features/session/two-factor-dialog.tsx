@@ -1,10 +1,8 @@
 'use client';
 
 import { ConfirmTwoFactorInputSchema, StartTwoFactorInputSchema } from '@quorate/core/api/access';
-import { useId } from 'react';
-import { FailureNotice } from '../../components/failure-notice';
 import { FormText } from '../../components/form/fields';
-import { Form } from '../../components/form/form';
+import { FormDialog } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
 import { QrCode } from '../../components/qr-code';
 import { useSession } from '../../lib/session/session-context';
@@ -50,7 +48,6 @@ type TwoFactorDialogProps = {
 export const TwoFactorDialog = ({ action, userName, onClose }: TwoFactorDialogProps) => {
   const { account, session: sessionApi } = useSession().api;
   const session = useSession();
-  const formId = useId();
   /** Refreshes the session, whose copy of the user is otherwise updated only at the next renewal. */
   const refresh = async (): Promise<void> => session.accept(await sessionApi.refresh.mutate());
   const enable = useApiMutation({
@@ -107,55 +104,47 @@ export const TwoFactorDialog = ({ action, userName, onClose }: TwoFactorDialogPr
     );
   }
   return (
-    <Dialog
-      open
-      alert={action === 'remove'}
-      onClose={onClose}
+    <FormDialog
+      form={form}
       title={labels[action].title}
       description={action === 'remove' ? 'You will be able to sign in with your password alone.' : undefined}
-      footer={
-        <>
-          <Button onClick={onClose}>Cancel</Button>
-          <Button type="submit" form={formId} variant={action === 'remove' ? 'danger' : 'primary'} busy={isBusy}>
-            {enable.data ? 'Confirm' : labels[action].button}
-          </Button>
-        </>
-      }
+      alert={action === 'remove'}
+      sticky={false}
+      verb={enable.data ? 'Confirm' : labels[action].button}
+      isDanger={action === 'remove'}
+      rule={null}
+      mutation={{ isPending: isBusy, failure }}
+      errorTitle={labels[action].errorTitle}
+      onSubmit={submit}
+      onClose={onClose}
     >
-      {failure && <FailureNotice failure={failure} errorTitle={labels[action].errorTitle} />}
-      <Form form={form} id={formId} className="flex flex-col gap-4" isBlocked={isBusy} onSubmit={submit}>
-        {enable.data ? (
-          <>
-            <p>Scan the QR code with an authenticator app, then enter the six-digit code that the app shows.</p>
-            <QrCode text={enable.data.uri} label={`TOTP secret for ${userName}`} />
-            <CopyBlock
-              label="Secret"
-              text={enable.data.secret}
-              hint="enter it manually if you cannot scan the QR code"
-            />
-            <FormText
-              control={control}
-              name="code"
-              label="Code"
-              inputName="code"
-              inputMode="numeric"
-              autoComplete="one-time-code"
-              required
-              mono
-            />
-          </>
-        ) : (
+      {enable.data ? (
+        <>
+          <p>Scan the QR code with an authenticator app, then enter the six-digit code that the app shows.</p>
+          <QrCode text={enable.data.uri} label={`TOTP secret for ${userName}`} />
+          <CopyBlock label="Secret" text={enable.data.secret} hint="enter it manually if you cannot scan the QR code" />
           <FormText
             control={control}
-            name="password"
-            label="Password"
-            type="password"
-            inputName="password"
-            autoComplete="current-password"
+            name="code"
+            label="Code"
+            inputName="code"
+            inputMode="numeric"
+            autoComplete="one-time-code"
             required
+            mono
           />
-        )}
-      </Form>
-    </Dialog>
+        </>
+      ) : (
+        <FormText
+          control={control}
+          name="password"
+          label="Password"
+          type="password"
+          inputName="password"
+          autoComplete="current-password"
+          required
+        />
+      )}
+    </FormDialog>
   );
 };

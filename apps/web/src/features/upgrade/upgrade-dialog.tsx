@@ -32,13 +32,6 @@ export const UpgradeDialog = ({ disabledReason, onClose }: UpgradeDialogProps) =
   // Each plan request queries every host, so defer the paths instead of sending a request for every keystroke.
   const options = { etcd: parsePaths(useDeferredValue(paths)), downgrade, snapshot };
   const plan = useQuery(upgradePlanQuery(trpc, options));
-  const mutation = useApiMutation({
-    run: (confirm: string, idempotency) => api.upgrade.start.mutate({ ...options, confirm }, idempotency),
-    onSuccess: async () => {
-      await queryClient.invalidateQueries(trpc.upgrade.pathFilter());
-      onClose();
-    },
-  });
   /** Uploads a package. `fileKey` makes the inputs for different files distinguishable. */
   const upload = useApiMutation({
     run: async ({ file }: { readonly file: File; readonly fileKey: string }, idempotency) =>
@@ -58,12 +51,15 @@ export const UpgradeDialog = ({ disabledReason, onClose }: UpgradeDialogProps) =
       icon={ArrowUpCircle}
       variant="primary"
       disabledReason={
-        disabledReason ?? (plan.isPending ? 'Checking the installed versions on each host.' : planProblem)
+        disabledReason ??
+        (upload.isPending ? 'The package is still being uploaded.' : null) ??
+        (plan.isPending ? 'Checking the installed versions on each host.' : planProblem)
       }
-      busy={mutation.isPending || upload.isPending}
-      failure={mutation.failure}
+      request={(api) => api.upgrade.start.mutate}
+      input={{ ...options, confirm: confirm ?? '' }}
+      refresh={(trpc) => [trpc.upgrade.pathFilter()]}
+      awaitRefresh
       errorTitle="Failed to start the upgrade"
-      onConfirm={() => confirm !== null && mutation.mutate(confirm)}
       onClose={onClose}
     >
       {plan.error && (

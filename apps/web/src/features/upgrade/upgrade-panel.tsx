@@ -11,9 +11,9 @@ import { toApiFailure } from '../../lib/api-failure';
 import { createLazyComponent } from '../../lib/lazy-component';
 import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
+import { DataTable } from '../../ui/data-table';
 import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
-import { Cell, Head, RowHead, Table } from '../../ui/table';
 import { formatRound, getUpgradeBadge } from './describe-upgrade';
 import { upgradeQuery } from './upgrade-queries';
 
@@ -101,30 +101,29 @@ const UpgradeProgress = ({
         </li>
       ))}
     </ol>
-    <Table
+    <DataTable
       label="Upgrade status by replica"
-      head={
-        <>
-          <Head>Replica</Head>
-          <Head>Quorate</Head>
-          <Head>etcd</Head>
-          <Head>Current step</Head>
-        </>
-      }
-    >
-      {replicas.map(({ memberId, name, isReachable, quorate, etcd, isStepComplete: isUpgraded }) => (
-        <tr key={memberId}>
-          <RowHead>{name || memberId}</RowHead>
-          <Cell>{quorate ?? 'Unknown'}</Cell>
-          <Cell>{etcd ?? 'Unknown'}</Cell>
-          <Cell>
+      rows={replicas}
+      getRowId={({ memberId }) => memberId}
+      columns={[
+        {
+          header: 'Replica',
+          cell: ({ memberId, name }) => name || memberId,
+          sortValue: ({ memberId, name }) => name || memberId,
+        },
+        { header: 'Quorate', cell: ({ quorate }) => quorate ?? 'Unknown', sortValue: ({ quorate }) => quorate },
+        { header: 'etcd', cell: ({ etcd }) => etcd ?? 'Unknown', sortValue: ({ etcd }) => etcd },
+        {
+          header: 'Current step',
+          cell: ({ isReachable, isStepComplete: isUpgraded }) => (
             <StatusLabel tone={isUpgraded ? 'ok' : isReachable ? 'neutral' : 'warning'}>
               {isUpgraded ? 'Completed' : isReachable ? 'Pending' : 'Unreachable'}
             </StatusLabel>
-          </Cell>
-        </tr>
-      ))}
-    </Table>
+          ),
+          sortValue: ({ isStepComplete: isUpgraded }) => isUpgraded,
+        },
+      ]}
+    />
   </>
 );
 
@@ -140,8 +139,7 @@ const PauseResumeButton = ({
   const trpc = useTRPC();
   const isRunning = upgrade.state === 'running';
   const mutation = useApiMutation({
-    run: (_: undefined, idempotency) =>
-      (isRunning ? api.upgrade.pause : api.upgrade.resume).mutate(undefined, idempotency),
+    run: (_: undefined, idempotency) => api.upgrade[isRunning ? 'pause' : 'resume'].mutate(undefined, idempotency),
     onSettled: () => queryClient.invalidateQueries(trpc.upgrade.pathFilter()),
   });
   return (

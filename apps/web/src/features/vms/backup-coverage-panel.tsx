@@ -5,27 +5,28 @@
 import type { VmCoverage } from '@quorate/core/api/vm-backup-policies';
 import { useInfiniteQuery, useQuery } from '@tanstack/react-query';
 import { Archive, X } from 'lucide-react';
-import { ClusterLink, ColumnHeads, LINK_CLASSES, vmPagePath } from '../../components/compute-components';
+import { ClusterLink, LINK_CLASSES, vmPagePath } from '../../components/compute-components';
 import { ListState } from '../../components/list-state';
 import { PageLink } from '../../components/page-link';
+import { StatusMessage } from '../../components/status-line';
 import { RelativeTime } from '../../components/time-text';
 import { useTRPC } from '../../lib/api-context';
 import { useProjectOptions } from '../../lib/project-context';
 import { PAGINATED } from '../../lib/query-options';
 import { useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
+import { DataTable } from '../../ui/data-table';
 import { Empty } from '../../ui/empty';
-import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
 import { Segmented } from '../../ui/segmented';
 import { StatusLabel } from '../../ui/status-label';
-import { Cell, RowHead, Table } from '../../ui/table';
 
 /** Each request examines all VMs and backups, so the coverage is polled less often than other lists. */
 const POLLED = { refetchInterval: 10_000 };
 const FILTERS = [
   { value: '', label: 'All VMs', emptyTitle: 'No VMs found' },
   { value: 'backup', label: 'No backup', emptyTitle: 'Every VM has a backup' },
+  { value: 'verified-backup', label: 'No recent verified backup', emptyTitle: 'Every VM has a recent verified backup' },
   { value: 'policy', label: 'No policy', emptyTitle: 'Every VM has a policy or a schedule' },
 ] as const;
 
@@ -75,27 +76,39 @@ export const BackupCoveragePanel = () => {
         empty={<Empty icon={Archive} title={filter.emptyTitle} />}
         loadMoreLabel="Show more VMs"
       >
-        <Table label="VMs" head={<ColumnHeads names={['VM', 'Last backup', 'Policies']} />}>
-          {vms.map((vm) => (
-            <tr key={vm.name}>
-              <RowHead>
+        <DataTable
+          label="VMs"
+          rows={vms}
+          getRowId={(vm) => vm.name}
+          columns={[
+            {
+              header: 'VM',
+              cell: (vm) => (
                 <PageLink href={vmPagePath(vm.name, 'backups')} className={LINK_CLASSES}>
                   {vm.name}
                 </PageLink>
-              </RowHead>
-              <Cell>
-                {vm.lastBackupAt === null ? (
+              ),
+              sortValue: (vm) => vm.name,
+            },
+            {
+              header: 'Last backup',
+              cell: (vm) =>
+                vm.lastBackupAt === null ? (
                   <StatusLabel tone="warning">no backup</StatusLabel>
                 ) : (
                   <RelativeTime at={vm.lastBackupAt} />
-                )}
-              </Cell>
-              <Cell>
-                {isScheduled(vm) ? <PolicyLinks vm={vm} /> : <StatusLabel tone="warning">no policy</StatusLabel>}
-              </Cell>
-            </tr>
-          ))}
-        </Table>
+                ),
+              sortValue: (vm) => vm.lastBackupAt ?? '',
+            },
+            {
+              header: 'Policies',
+              cell: (vm) =>
+                isScheduled(vm) ? <PolicyLinks vm={vm} /> : <StatusLabel tone="warning">no policy</StatusLabel>,
+              sortValue: (vm) => isScheduled(vm),
+            },
+          ]}
+          isPartial={query.hasNextPage}
+        />
       </ListState>
     </Panel>
   );
@@ -112,7 +125,7 @@ export const MissingBackupsNotice = () => {
   if (!data?.vms.length) return null;
   const count = data.counts.withoutBackup;
   return (
-    <Notice tone="warning" title={count === 1 ? '1 VM has no backup' : `${count} VMs have no backup`}>
+    <StatusMessage tone="warning" title={count === 1 ? '1 VM has no backup' : `${count} VMs have no backup`}>
       <p>
         {data.vms.map(({ name }) => name).join(', ')}
         {count > data.vms.length && ` and ${count - data.vms.length} more`}.{' '}
@@ -120,7 +133,7 @@ export const MissingBackupsNotice = () => {
           Show VMs without a backup
         </PageLink>
       </p>
-    </Notice>
+    </StatusMessage>
   );
 };
 

@@ -20,13 +20,14 @@ import { FormCheckbox, FormSelect, FormText } from '../../components/form/fields
 import { FormDialog, NameField } from '../../components/form/form-dialog';
 import { toOptional } from '../../components/form/form-rules';
 import { useApiForm } from '../../components/form/use-api-form';
-import { usePageContext } from '../../components/page-context';
 import { TimeText } from '../../components/time-text';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation } from '../../lib/compute-queries';
 import { navigate } from '../../lib/navigate';
 import { CopyFields } from './copy-fields';
+import { getRestoredNics, RestoreIdentityFields, RestoreNetworkFields, toRestoredNicRequests } from './restore-fields';
 import { DestinationField, useBackupDestination } from './use-backup-destination';
+import { NEW_NIC, validateNics } from './vm-draft';
 import { PlacementFields } from './vm-fields';
 
 const DAYS = [
@@ -67,7 +68,7 @@ export const CreateBackupDialog = ({
       description="A running VM keeps running during the backup. Quorate stores only the data that the destination does not have yet."
       verb="Create backup"
       icon={Archive}
-      incompleteReason={destination.blockedReason}
+      disabledReason={destination.blockedReason}
       mutation={create}
       errorTitle="Failed to start the backup"
       onSubmit={(input) => create.mutate(input, { onSuccess: onClose })}
@@ -117,7 +118,7 @@ export const ScheduleBackupsDialog = ({ vm, onClose }: VmProps) => {
       description={`This creates or replaces the schedule ${schedule}. You can edit, pause or delete the schedule on the Schedules tab of the Jobs page. To back up several VMs or to set a retention, create a policy on the VM backups page instead.`}
       verb="Save schedule"
       icon={CalendarClock}
-      incompleteReason={destination.blockedReason}
+      disabledReason={destination.blockedReason}
       mutation={put}
       errorTitle="Failed to save the schedule"
       onSubmit={(input) => put.mutate(input)}
@@ -137,6 +138,7 @@ type Props = { readonly backup: VmBackup; readonly onClose: () => void };
 /** A dialog that restores a backup, and then opens the page of that VM. */
 export const RestoreBackupDialog = ({ backup, onClose }: Props) => {
   const { id, vm, project } = backup;
+  const isOriginalName = (name: string): boolean => toFullName(name, project) === vm;
   const api = useApi();
   const { form, control, values } = useApiForm({
     schema: RestoreVmBackupInputSchema,
@@ -148,8 +150,13 @@ export const RestoreBackupDialog = ({ backup, onClose }: Props) => {
       copyFirst: false,
       isolated: true,
       hasNoNetwork: false,
+      hasOtherNics: false,
+      nics: backup.networks.map((network) => ({ ...NEW_NIC, network })),
+      newIdentity: false,
+      hasNoHa: false,
     },
-    toInput: ({ as, node, pool, start, copyFirst, isolated, hasNoNetwork }) => ({
+    check: (draft) => ({ nics: validateNics(getRestoredNics(draft) ?? []) }),
+    toInput: ({ as, node, pool, start, copyFirst, isolated, newIdentity, hasNoHa, ...draft }) => ({
       id,
       as,
       start,
@@ -158,7 +165,9 @@ export const RestoreBackupDialog = ({ backup, onClose }: Props) => {
       pool: toOptional(pool),
       // By default, only a copy is isolated.
       isolated: isolated ? undefined : false,
-      nics: hasNoNetwork ? [] : undefined,
+      nics: toRestoredNicRequests(draft),
+      newIdentity: (isOriginalName(as) && newIdentity) || undefined,
+      ha: hasNoHa ? false : undefined,
     }),
   });
   const restore = useComputeMutation({
@@ -180,16 +189,15 @@ export const RestoreBackupDialog = ({ backup, onClose }: Props) => {
     >
       <NameField control={control} name="as" label="Name of the new VM" />
       <PlacementFields defaultPoolLabel="Default (each disk's original pool)" />
-      <FormCheckbox control={control} name="hasNoNetwork">
-        Restore without NICs, so that the guest cannot reach any service
-      </FormCheckbox>
-      {toFullName(values.as, project) !== vm && (
+      <RestoreNetworkFields />
+      {isOriginalName(values.as) && <RestoreIdentityFields />}
+      {(!isOriginalName(values.as) || values.newIdentity) && (
         <CopyFields
           name={toFullName(values.as, project)}
           project={project}
           originalName={vm}
           labels={backup.labels}
-          networks={values.hasNoNetwork ? [] : backup.networks}
+          networks={getRestoredNics(values)?.map(({ network }) => network) ?? backup.networks}
         />
       )}
       <FormCheckbox control={control} name="start">
@@ -226,7 +234,7 @@ export const CopyBackupDialog = ({
       description="The copy is an independent backup at another destination."
       verb="Copy backup"
       icon={Copy}
-      incompleteReason={destination.blockedReason}
+      disabledReason={destination.blockedReason}
       mutation={copy}
       errorTitle="Failed to copy the backup"
       onSubmit={(input) => copy.mutate(input, { onSuccess: onClose })}
@@ -243,22 +251,21 @@ export const DeleteBackupDialog = ({
   onStarted,
   onClose,
 }: Props & { readonly onStarted: (task: VmBackupTask) => void }) => {
-  const api = useApi();
-  const remove = useComputeMutation({
-    run: (_input: undefined, idempotency) => api.vmBackups.delete.mutate({ id, confirm: vm }, idempotency),
-    onSuccess: onStarted,
-  });
   return (
     <ConfirmDialog
       title={`Delete a backup of ${vm}?`}
       name={vm}
       verb="Delete backup"
       icon={Trash2}
-      disabledReason={usePageContext().disabledReasonFor('developer')}
-      busy={remove.isPending}
-      failure={remove.failure}
+      rule="developer"
+      request={(api) => api.vmBackups.delete.mutate}
+      input={{ id, confirm: vm }}
+      refresh="compute"
       errorTitle="Failed to delete the backup"
-      onConfirm={() => remove.mutate(undefined, { onSuccess: onClose })}
+      onDone={(task) => {
+        onStarted(task);
+        onClose();
+      }}
       onClose={onClose}
     >
       <p>

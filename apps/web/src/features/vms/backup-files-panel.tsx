@@ -7,7 +7,7 @@ import type { GuestFile, GuestFileSystem, GuestListing } from '@quorate/core/com
 import { useInfiniteQuery, useQuery } from '@tanstack/react-query';
 import { Folder } from 'lucide-react';
 import type { ReactNode } from 'react';
-import { ColumnHeads, ComputeFailure, RowButton } from '../../components/compute-components';
+import { ComputeFailure, RowButton } from '../../components/compute-components';
 import { ListState } from '../../components/list-state';
 import { PageLink } from '../../components/page-link';
 import { TimeText } from '../../components/time-text';
@@ -16,14 +16,19 @@ import { capitalizeSentence, formatBytes } from '../../lib/format';
 import { downloadUrl } from '../../lib/save-file';
 import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
+import { DataTable } from '../../ui/data-table';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
-import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
-import { toBackupFilesHref } from './backup-row';
+import { toBackupFilesHref } from './backup-table';
 
 type Location = { readonly id: string; readonly path: string };
 type Download = { readonly path: string; readonly isArchive: boolean };
-type RowProps = Location & { readonly onDownload: (download: Download) => void };
+type TableProps = {
+  /** The ID of the backup. */
+  readonly id: string;
+  readonly getPath: (name: string) => string;
+  readonly onDownload: (download: Download) => void;
+};
 
 const NAME_CLASSES = 'block min-w-32 font-mono text-xs leading-5 wrap-anywhere';
 const TYPE_LABELS = {
@@ -65,7 +70,7 @@ export const BackupFilesPanel = ({ id, path: requestedPath }: Location) => {
   const pages = query.data?.pages ?? [];
   const [first] = pages;
   const toChild = (name: string): string => (first?.kind === 'file' ? path : `/${[...names, name].join('/')}`);
-  const rowProps = (name: string): RowProps => ({ id, path: toChild(name), onDownload: download.mutate });
+  const tableProps = { id, getPath: toChild, onDownload: download.mutate };
   const actions = (
     <>
       {query.isError && (
@@ -103,19 +108,11 @@ export const BackupFilesPanel = ({ id, path: requestedPath }: Location) => {
           empty={<Empty icon={Folder} title={isRoot ? 'This backup has no file systems' : 'This folder is empty'} />}
           loadMoreLabel="Show more files"
         >
-          <Table
-            label={isRoot ? 'File systems' : 'Files'}
-            head={<ColumnHeads names={['Name', 'Type', 'Size', isRoot ? 'Label' : 'Modified']} actions />}
-          >
-            {first?.fileSystems.map((entry) => (
-              <FileSystemRow key={entry.name} fileSystem={entry} {...rowProps(entry.name)} />
-            ))}
-            {pages
-              .flatMap(({ files }) => files)
-              .map((file) => (
-                <FileRow key={file.name} file={file} {...rowProps(file.name)} />
-              ))}
-          </Table>
+          {isRoot ? (
+            <FileSystemTable fileSystems={first?.fileSystems ?? []} {...tableProps} />
+          ) : (
+            <FileTable files={pages.flatMap(({ files }) => files)} isPartial={query.hasNextPage} {...tableProps} />
+          )}
         </ListState>
       </Panel>
     </>
@@ -147,70 +144,110 @@ const Breadcrumbs = ({ id, names }: { readonly id: string; readonly names: reado
   </nav>
 );
 
-const FileSystemRow = ({ fileSystem, id, path, onDownload }: RowProps & { readonly fileSystem: GuestFileSystem }) => {
-  const { name, type, label, sizeBytes, problem } = fileSystem;
-  const reason = problem && capitalizeSentence(problem);
-  return (
-    <tr>
-      <RowHead>
-        <span className={NAME_CLASSES}>
-          {problem === null ? (
-            <FolderLink id={id} path={path}>
-              {name}
-            </FolderLink>
-          ) : (
-            name
-          )}
-        </span>
-      </RowHead>
-      <Cell>
-        {type || 'Unknown'}
-        {reason && <span className="block min-w-40 text-xs text-soft wrap-anywhere">{reason}</span>}
-      </Cell>
-      <Cell>
-        <span className="whitespace-nowrap">{formatBytes(sizeBytes)}</span>
-      </Cell>
-      <Cell>{label}</Cell>
-      <ActionsCell>
-        <RowButton
-          verb="Download"
-          name={name}
-          disabledReason={reason}
-          onClick={() => onDownload({ path, isArchive: true })}
-        />
-      </ActionsCell>
-    </tr>
-  );
-};
+const FileSystemTable = ({
+  fileSystems,
+  id,
+  getPath,
+  onDownload,
+}: TableProps & { readonly fileSystems: readonly GuestFileSystem[] }) => (
+  <DataTable
+    label="File systems"
+    rows={fileSystems}
+    getRowId={({ name }) => name}
+    columns={[
+      {
+        header: 'Name',
+        cell: ({ name, problem }) => (
+          <span className={NAME_CLASSES}>
+            {problem === null ? (
+              <FolderLink id={id} path={getPath(name)}>
+                {name}
+              </FolderLink>
+            ) : (
+              name
+            )}
+          </span>
+        ),
+        sortValue: ({ name }) => name,
+      },
+      {
+        header: 'Type',
+        cell: ({ type, problem }) => (
+          <>
+            {type || 'Unknown'}
+            {problem && (
+              <span className="block min-w-40 text-xs text-soft wrap-anywhere">{capitalizeSentence(problem)}</span>
+            )}
+          </>
+        ),
+        sortValue: ({ type }) => type,
+      },
+      {
+        header: 'Size',
+        cell: ({ sizeBytes }) => <span className="whitespace-nowrap">{formatBytes(sizeBytes)}</span>,
+        sortValue: ({ sizeBytes }) => sizeBytes,
+        isDescendingFirst: true,
+      },
+      { header: 'Label', cell: ({ label }) => label, sortValue: ({ label }) => label || null },
+    ]}
+    actions={({ name, problem }) => (
+      <RowButton
+        verb="Download"
+        name={name}
+        disabledReason={problem && capitalizeSentence(problem)}
+        onClick={() => onDownload({ path: getPath(name), isArchive: true })}
+      />
+    )}
+  />
+);
 
-const FileRow = ({ file, id, path, onDownload }: RowProps & { readonly file: GuestFile }) => {
-  const { name, type, sizeBytes, modifiedAt, linkTarget } = file;
-  const isArchive = type === 'directory';
-  return (
-    <tr>
-      <RowHead>
-        <span className={NAME_CLASSES}>
-          {isArchive || type === 'symlink' ? (
-            <FolderLink id={id} path={path}>
-              {name}
-            </FolderLink>
-          ) : (
-            name
-          )}
-          {linkTarget !== null && <span className="text-soft"> → {linkTarget}</span>}
-        </span>
-      </RowHead>
-      <Cell>{TYPE_LABELS[type]}</Cell>
-      <Cell>{type === 'file' && <span className="whitespace-nowrap">{formatBytes(sizeBytes)}</span>}</Cell>
-      <Cell>{modifiedAt && <TimeText at={modifiedAt} />}</Cell>
-      <ActionsCell>
-        <RowButton
-          verb="Download"
-          name={name}
-          disabledReason={isArchive || type === 'file' ? null : 'Only files and folders can be downloaded.'}
-          onClick={() => onDownload({ path, isArchive })}
-        />
-      </ActionsCell>
-    </tr>
-  );
-};
+type FileTableProps = TableProps & { readonly files: readonly GuestFile[]; readonly isPartial: boolean };
+
+const FileTable = ({ files, isPartial, id, getPath, onDownload }: FileTableProps) => (
+  <DataTable
+    label="Files"
+    rows={files}
+    getRowId={({ name }) => name}
+    isPartial={isPartial}
+    columns={[
+      {
+        header: 'Name',
+        cell: ({ name, type, linkTarget }) => (
+          <span className={NAME_CLASSES}>
+            {type === 'directory' || type === 'symlink' ? (
+              <FolderLink id={id} path={getPath(name)}>
+                {name}
+              </FolderLink>
+            ) : (
+              name
+            )}
+            {linkTarget !== null && <span className="text-soft"> → {linkTarget}</span>}
+          </span>
+        ),
+        sortValue: ({ name }) => name,
+      },
+      { header: 'Type', cell: ({ type }) => TYPE_LABELS[type], sortValue: ({ type }) => TYPE_LABELS[type] },
+      {
+        header: 'Size',
+        cell: ({ type, sizeBytes }) =>
+          type === 'file' && <span className="whitespace-nowrap">{formatBytes(sizeBytes)}</span>,
+        sortValue: ({ type, sizeBytes }) => (type === 'file' ? sizeBytes : null),
+        isDescendingFirst: true,
+      },
+      {
+        header: 'Modified',
+        cell: ({ modifiedAt }) => modifiedAt && <TimeText at={modifiedAt} />,
+        sortValue: ({ modifiedAt }) => modifiedAt,
+        isDescendingFirst: true,
+      },
+    ]}
+    actions={({ name, type }) => (
+      <RowButton
+        verb="Download"
+        name={name}
+        disabledReason={type === 'directory' || type === 'file' ? null : 'Only files and folders can be downloaded.'}
+        onClick={() => onDownload({ path: getPath(name), isArchive: type === 'directory' })}
+      />
+    )}
+  />
+);

@@ -8,14 +8,8 @@ import {
 } from '@quorate/core/descriptions/vm-backup-policy';
 import { useQuery } from '@tanstack/react-query';
 import { CalendarClock, Plus } from 'lucide-react';
-import {
-  Code,
-  ColumnHeads,
-  ComputeFailure,
-  JobNotice,
-  LINK_CLASSES,
-  RowButton,
-} from '../../components/compute-components';
+import { Code, ComputeFailure, JobNotice, LINK_CLASSES, RowButton } from '../../components/compute-components';
+import { useLabelsEditor } from '../../components/labels-editor';
 import { ListState } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
@@ -31,10 +25,10 @@ import { toUpdateInput } from '../../lib/resources';
 import { useOpenDialog } from '../../lib/use-query-params';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
+import { type Column, DataTable } from '../../ui/data-table';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
-import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
 import type { Tone } from '../../ui/tone';
 import { BackupPolicyDialog, DeleteBackupPolicyDialog } from './backup-policy-dialogs';
 
@@ -43,13 +37,76 @@ type OpenDialog =
   | { readonly action: 'delete'; readonly policy: VmBackupPolicy };
 
 const CREATE_DIALOG: OpenDialog = { action: 'edit', policy: null };
-const COLUMNS = ['Name', 'VMs', 'Schedule', 'Destination and retention', 'Last run'];
+
+const COLUMNS: readonly Column<VmBackupPolicy>[] = [
+  {
+    header: 'Name',
+    cell: ({ metadata }) => (
+      <>
+        <span className="font-medium">{metadata.fullName}</span>
+        {metadata.description && <span className="block text-xs text-soft">{metadata.description}</span>}
+      </>
+    ),
+    sortValue: ({ metadata }) => metadata.fullName,
+  },
+  {
+    header: 'VMs',
+    cell: ({ spec, status }) => (
+      <>
+        <PageLink
+          href={`/vm-backups?tab=coverage&selector=${encodeURIComponent(spec.selector)}`}
+          className={LINK_CLASSES}
+        >
+          {status.vmCount === 1 ? '1 VM' : `${status.vmCount} VMs`}
+        </PageLink>
+        <span className="block text-xs text-soft">
+          {spec.selector === '' ? 'All VMs' : <Code>{spec.selector}</Code>}
+        </span>
+      </>
+    ),
+    sortValue: ({ status }) => status.vmCount,
+    isDescendingFirst: true,
+  },
+  {
+    header: 'Schedule',
+    cell: ({ spec, status }) => (
+      <>
+        <span className="block">{describeTiming(spec.schedule)}</span>
+        {status.nextRunAt === null ? (
+          <StatusLabel tone="warning">paused</StatusLabel>
+        ) : (
+          <span className="block text-xs text-soft">
+            Next run <RelativeTime at={status.nextRunAt} />
+          </span>
+        )}
+      </>
+    ),
+    sortValue: ({ status }) => status.nextRunAt,
+  },
+  {
+    header: 'Destination and retention',
+    cell: ({ spec }) => (
+      <>
+        {capitalizeSentence(describeDestination(spec.destination))}
+        <span className="block text-xs text-soft">Keeps the {describePolicyRetention(spec.retention)}</span>
+      </>
+    ),
+  },
+  {
+    header: 'Last run',
+    cell: ({ status }) =>
+      status.lastRun === null ? <span className="text-soft">None yet</span> : <LastRun run={status.lastRun} />,
+    sortValue: ({ status }) => status.lastRun?.startedAt,
+    isDescendingFirst: true,
+  },
+];
 
 /** Lists the VM backup policies, with actions to create, edit, pause, run and delete them. */
 export const BackupPoliciesPanel = () => {
   const api = useApi();
   const { disabledReasonFor } = usePageContext();
   const yaml = useYamlView('BackupPolicy');
+  const labels = useLabelsEditor('vmBackupPolicies', ({ project }) => disabledReasonFor('developer', project));
   const query = useQuery(
     useTRPC().vmBackupPolicies.list.queryOptions(undefined, { ...useProjectOptions(), refetchInterval: POLL_MS }),
   );
@@ -82,7 +139,7 @@ export const BackupPoliciesPanel = () => {
       </p>
     </Empty>
   );
-  const renderRow = (policy: VmBackupPolicy) => {
+  const renderActions = (policy: VmBackupPolicy) => {
     const { fullName: name, project } = policy.metadata;
     const disabledReason = disabledReasonFor('developer', project);
     const actions = [
@@ -91,21 +148,22 @@ export const BackupPoliciesPanel = () => {
       { label: 'Delete…', isDanger: true, onSelect: () => setDialog({ action: 'delete', policy }) },
     ];
     return (
-      <tr key={name}>
-        <PolicyCells policy={policy} />
-        <ActionsCell>
-          <RowButton
-            verb="Edit…"
-            name={name}
-            disabledReason={disabledReason}
-            onClick={() => setDialog({ action: 'edit', policy })}
-          />
-          <ActionMenu
-            name={name}
-            actions={[yaml.getAction(name), ...actions.map((action) => ({ ...action, disabledReason }))]}
-          />
-        </ActionsCell>
-      </tr>
+      <>
+        <RowButton
+          verb="Edit…"
+          name={name}
+          disabledReason={disabledReason}
+          onClick={() => setDialog({ action: 'edit', policy })}
+        />
+        <ActionMenu
+          name={name}
+          actions={[
+            labels.getAction(policy.metadata),
+            yaml.getAction(name),
+            ...actions.map((action) => ({ ...action, disabledReason })),
+          ]}
+        />
+      </>
     );
   };
   return (
@@ -115,12 +173,17 @@ export const BackupPoliciesPanel = () => {
       <ComputeFailure failure={togglePause.failure} errorTitle="Failed to change the policy" />
       <Panel title="VM backup policies" actions={createButton} flush>
         <ListState query={query} subject="The VM backup policies" isEmpty={policies.length === 0} empty={empty}>
-          <Table label="Policies" head={<ColumnHeads names={COLUMNS} actions />}>
-            {policies.map(renderRow)}
-          </Table>
+          <DataTable
+            label="Policies"
+            rows={policies}
+            getRowId={({ metadata }) => metadata.fullName}
+            columns={COLUMNS}
+            actions={renderActions}
+          />
         </ListState>
       </Panel>
       {yaml.dialog}
+      {labels.dialog}
       {dialog?.action === 'edit' && dialog.policy === null && (
         <CreateInProject onClose={() => setDialog(null)}>
           <BackupPolicyDialog policy={null} onClose={() => setDialog(null)} />
@@ -137,41 +200,6 @@ export const BackupPoliciesPanel = () => {
     </>
   );
 };
-
-const PolicyCells = ({ policy: { metadata, spec, status } }: { readonly policy: VmBackupPolicy }) => (
-  <>
-    <RowHead>
-      <span className="font-medium">{metadata.fullName}</span>
-      {metadata.description && <span className="block text-xs text-soft">{metadata.description}</span>}
-    </RowHead>
-    <Cell>
-      <PageLink
-        href={`/vm-backups?tab=coverage&selector=${encodeURIComponent(spec.selector)}`}
-        className={LINK_CLASSES}
-      >
-        {status.vmCount === 1 ? '1 VM' : `${status.vmCount} VMs`}
-      </PageLink>
-      <span className="block text-xs text-soft">{spec.selector === '' ? 'All VMs' : <Code>{spec.selector}</Code>}</span>
-    </Cell>
-    <Cell>
-      <span className="block">{describeTiming(spec.schedule)}</span>
-      {status.nextRunAt === null ? (
-        <StatusLabel tone="warning">paused</StatusLabel>
-      ) : (
-        <span className="block text-xs text-soft">
-          Next run <RelativeTime at={status.nextRunAt} />
-        </span>
-      )}
-    </Cell>
-    <Cell>
-      {capitalizeSentence(describeDestination(spec.destination))}
-      <span className="block text-xs text-soft">Keeps the {describePolicyRetention(spec.retention)}</span>
-    </Cell>
-    <Cell>
-      {status.lastRun === null ? <span className="text-soft">None yet</span> : <LastRun run={status.lastRun} />}
-    </Cell>
-  </>
-);
 
 const getRunTone = ({ succeeded, failed, pending }: PolicyRun): Tone => {
   if (failed > 0) return 'critical';

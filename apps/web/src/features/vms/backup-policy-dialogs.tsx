@@ -10,7 +10,6 @@ import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FormCheckbox, FormSelect, FormText } from '../../components/form/fields';
 import { FormDialog, NameField } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
-import { usePageContext } from '../../components/page-context';
 import { useToFullName } from '../../components/project-components';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { useAllowedPools, useComputeMutation } from '../../lib/compute-queries';
@@ -118,23 +117,18 @@ const MatchingVms = ({ selector }: { readonly selector: string }) => {
 };
 
 export const DeleteBackupPolicyDialog = ({ policy, onClose }: Props<VmBackupPolicy>) => {
-  const api = useApi();
   const name = policy.metadata.fullName;
-  const remove = useComputeMutation({
-    run: (_input: undefined, idempotency) => api.vmBackupPolicies.delete.mutate({ name }, idempotency),
-    onSuccess: onClose,
-  });
   return (
     <ConfirmDialog
       title={`Delete VM backup policy ${name}?`}
       name={name}
       verb="Delete policy"
       icon={Trash2}
-      disabledReason={usePageContext().disabledReasonFor('developer')}
-      busy={remove.isPending}
-      failure={remove.failure}
+      rule="developer"
+      request={(api) => api.vmBackupPolicies.delete.mutate}
+      input={{ name }}
+      refresh="compute"
       errorTitle="Failed to delete the policy"
-      onConfirm={() => remove.mutate(undefined)}
       onClose={onClose}
     >
       <p>The policy will no longer back up its VMs. Existing backups are kept until you delete them.</p>

@@ -4,7 +4,7 @@ import type { BackupRepository } from '@quorate/core/api/vm-backups';
 import { useQuery } from '@tanstack/react-query';
 import { Database, KeyRound } from 'lucide-react';
 import { useState } from 'react';
-import { ColumnHeads, ComputeFailure, JobNotice, RowButton } from '../../components/compute-components';
+import { ComputeFailure, JobNotice, RowButton } from '../../components/compute-components';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { ListState } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
@@ -12,18 +12,57 @@ import { RelativeTime } from '../../components/time-text';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { POLL_MS, useComputeMutation } from '../../lib/compute-queries';
 import { formatBytes } from '../../lib/format';
-import { useApiMutation } from '../../lib/use-api-mutation';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { CopyBlock } from '../../ui/copy-block';
+import { type Column, DataTable } from '../../ui/data-table';
 import { Dialog } from '../../ui/dialog';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
-import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
 import { describeLocation } from './backup-destinations';
 
-const COLUMNS = ['Repository', 'Backups', 'Size', 'Last prune', 'Last check'];
+const COLUMNS: readonly Column<BackupRepository>[] = [
+  {
+    header: 'Repository',
+    cell: ({ id, place, isReadOnly }) => (
+      <>
+        {describeLocation(place)}
+        <span className="block text-xs text-soft">
+          <span className="font-mono">{id}</span>
+          {isReadOnly && ', read-only'}
+        </span>
+      </>
+    ),
+    sortValue: ({ place }) => describeLocation(place),
+  },
+  {
+    header: 'Backups',
+    cell: ({ backupCount }) => backupCount,
+    sortValue: ({ backupCount }) => backupCount,
+    isDescendingFirst: true,
+  },
+  {
+    header: 'Size',
+    cell: ({ sizeBytes }) => <span className="whitespace-nowrap">{formatBytes(sizeBytes)}</span>,
+    sortValue: ({ sizeBytes }) => sizeBytes,
+    isDescendingFirst: true,
+  },
+  {
+    header: 'Last prune',
+    cell: ({ prunedAt }) =>
+      prunedAt === null ? <span className="text-soft">Never</span> : <RelativeTime at={prunedAt} />,
+    sortValue: ({ prunedAt }) => prunedAt,
+    isDescendingFirst: true,
+  },
+  {
+    header: 'Last check',
+    cell: ({ lastCheck }) =>
+      lastCheck === null ? <StatusLabel tone="neutral">not checked</StatusLabel> : <CheckResult {...lastCheck} />,
+    sortValue: ({ lastCheck }) => lastCheck?.at,
+    isDescendingFirst: true,
+  },
+];
 
 /** Lists the restic repositories, with actions to check and prune a repository and to export its password. */
 export const BackupRepositoriesPanel = () => {
@@ -41,7 +80,7 @@ export const BackupRepositoriesPanel = () => {
   const prune = useComputeMutation({
     run: (id: string, idempotency) => api.vmBackupRepositories.prune.mutate({ id }, idempotency),
   });
-  const renderRow = (repository: BackupRepository) => {
+  const renderActions = (repository: BackupRepository) => {
     const { id, isReadOnly } = repository;
     const actions = [
       { label: 'Check all data', disabledReason, onSelect: () => check.mutate({ id, readData: true }) },
@@ -58,18 +97,15 @@ export const BackupRepositoriesPanel = () => {
       },
     ];
     return (
-      <tr key={id}>
-        <RepositoryCells repository={repository} />
-        <ActionsCell>
-          <RowButton
-            verb="Check"
-            name={`repository ${id}`}
-            disabledReason={disabledReason}
-            onClick={() => check.mutate({ id, readData: false })}
-          />
-          <ActionMenu name={`repository ${id}`} actions={actions} />
-        </ActionsCell>
-      </tr>
+      <>
+        <RowButton
+          verb="Check"
+          name={`repository ${id}`}
+          disabledReason={disabledReason}
+          onClick={() => check.mutate({ id, readData: false })}
+        />
+        <ActionMenu name={`repository ${id}`} actions={actions} />
+      </>
     );
   };
   const empty = (
@@ -90,35 +126,16 @@ export const BackupRepositoriesPanel = () => {
       <ComputeFailure failure={prune.failure} errorTitle="Failed to prune the repository" />
       <Panel title="Backup repositories" note="Each destination has an encrypted restic repository." flush>
         <ListState query={query} subject="The repositories" isEmpty={repositories.length === 0} empty={empty}>
-          <Table label="Repositories" head={<ColumnHeads names={COLUMNS} actions />}>
-            {repositories.map(renderRow)}
-          </Table>
+          <DataTable
+            label="Repositories"
+            rows={repositories}
+            getRowId={({ id }) => id}
+            columns={COLUMNS}
+            actions={renderActions}
+          />
         </ListState>
       </Panel>
       {exportId !== null && <ExportPasswordDialog id={exportId} onClose={() => setExportId(null)} />}
-    </>
-  );
-};
-
-const RepositoryCells = ({ repository }: { readonly repository: BackupRepository }) => {
-  const { id, place, isReadOnly, backupCount, sizeBytes, prunedAt, lastCheck } = repository;
-  return (
-    <>
-      <RowHead>
-        {describeLocation(place)}
-        <span className="block text-xs text-soft">
-          <span className="font-mono">{id}</span>
-          {isReadOnly && ', read-only'}
-        </span>
-      </RowHead>
-      <Cell>{backupCount}</Cell>
-      <Cell>
-        <span className="whitespace-nowrap">{formatBytes(sizeBytes)}</span>
-      </Cell>
-      <Cell>{prunedAt === null ? <span className="text-soft">Never</span> : <RelativeTime at={prunedAt} />}</Cell>
-      <Cell>
-        {lastCheck === null ? <StatusLabel tone="neutral">not checked</StatusLabel> : <CheckResult {...lastCheck} />}
-      </Cell>
     </>
   );
 };
@@ -146,54 +163,59 @@ const CheckResult = (check: LastCheck) => (
 );
 
 const ExportPasswordDialog = ({ id, onClose }: { readonly id: string; readonly onClose: () => void }) => {
-  const api = useApi();
-  const { data, failure, isPending, mutate } = useApiMutation({
-    run: (_input: undefined, idempotency) => api.vmBackupRepositories.exportPassword.mutate({ id }, idempotency),
-  });
-  const footer = (
-    <>
-      <Button onClick={onClose}>{data ? 'Done' : 'Cancel'}</Button>
-      {!data && (
-        <Button variant="primary" icon={KeyRound} busy={isPending} onClick={() => mutate(undefined)}>
-          Show password
-        </Button>
-      )}
-    </>
+  const [secret, setSecret] = useState<{ readonly url: string; readonly password: string } | null>(null);
+  const title = 'Export the repository password';
+  const warning = (
+    <p>
+      With this password and access to the destination, anyone can read all backups in the repository with restic. The
+      export is recorded in the audit log.
+    </p>
   );
+  if (secret)
+    return (
+      <Dialog open onClose={onClose} title={title} footer={<Button onClick={onClose}>Done</Button>}>
+        {warning}
+        <CopyBlock label="Repository" text={secret.url} />
+        <CopyBlock label="Password" text={secret.password} />
+      </Dialog>
+    );
   return (
-    <Dialog open onClose={onClose} title="Export the repository password" footer={footer}>
-      <p>
-        With this password and access to the destination, anyone can read all backups in the repository with restic. The
-        export is recorded in the audit log.
-      </p>
-      {data && <CopyBlock label="Repository" text={data.url} />}
-      {data && <CopyBlock label="Password" text={data.password} />}
-      <ComputeFailure failure={failure} errorTitle="Failed to export the password" />
-    </Dialog>
+    <ConfirmDialog
+      title={title}
+      alert={false}
+      verb="Show password"
+      icon={KeyRound}
+      variant="primary"
+      request={(api) => api.vmBackupRepositories.exportPassword.mutate}
+      input={{ id }}
+      errorTitle="Failed to export the password"
+      onDone={(exported) => setSecret(exported)}
+      onClose={onClose}
+    >
+      {warning}
+    </ConfirmDialog>
   );
 };
 
 /** Shows the confirmation dialog while `id` is set, and afterward the progress of the job. */
 const ChangePassword = ({ id, onClose }: { readonly id: string | null; readonly onClose: () => void }) => {
-  const api = useApi();
-  const disabledReason = usePageContext().disabledReasonFor('admin');
-  const { data, failure, isPending, mutate } = useComputeMutation({
-    run: (input: { id: string }, idempotency) => api.vmBackupRepositories.changePassword.mutate(input, idempotency),
-    onSuccess: onClose,
-  });
-  if (id === null) return data ? <JobNotice key={data.jobId} jobId={data.jobId} title="Changing the password" /> : null;
+  const [jobId, setJobId] = useState<string | null>(null);
+  if (id === null) return jobId && <JobNotice key={jobId} jobId={jobId} title="Changing the password" />;
   return (
     <ConfirmDialog
       title={`Change the password of repository ${id}?`}
-      name={null}
       verb="Change password"
       icon={KeyRound}
       variant="primary"
-      disabledReason={disabledReason}
-      busy={isPending}
-      failure={failure}
+      rule="admin"
+      request={(api) => api.vmBackupRepositories.changePassword.mutate}
+      input={{ id }}
+      refresh="compute"
       errorTitle="Failed to change the password"
-      onConfirm={() => mutate({ id })}
+      onDone={(job) => {
+        setJobId(job.jobId);
+        onClose();
+      }}
       onClose={onClose}
     >
       <p>

@@ -12,7 +12,7 @@ import {
 import type { ImageTask } from '@quorate/core/api/images';
 import { Library, Plus, Trash2 } from 'lucide-react';
 import { useState } from 'react';
-import { ColumnHeads, ComputeFailure, JobNotice, RowButton } from '../../components/compute-components';
+import { ComputeFailure, JobNotice, RowButton } from '../../components/compute-components';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { DocumentLink } from '../../components/document-link';
 import { FormText, FormTextArea } from '../../components/form/fields';
@@ -26,9 +26,9 @@ import { useApi } from '../../lib/api-context';
 import { useComputeMutation, useImageCatalogs } from '../../lib/compute-queries';
 import { useIsMember } from '../../lib/project-context';
 import { Button } from '../../ui/button';
+import { DataTable } from '../../ui/data-table';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
-import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
 
 type OpenDialog = { readonly kind: 'add' } | { readonly kind: 'edit' | 'delete'; readonly catalog: Catalog };
 
@@ -50,29 +50,35 @@ export const CatalogImagesPanel = () => {
       {task && <DownloadNotice key={task.jobId} {...task} />}
       <Panel title="Catalog images" flush>
         <ListState query={query} subject="The catalog images" isEmpty={images.length === 0}>
-          <Table label="Catalog images" head={<ColumnHeads names={['Name', 'Description', 'Downloaded']} actions />}>
-            {images.map((image) => (
-              <tr key={image.name}>
-                <RowHead>
-                  <span className="font-medium whitespace-nowrap">{image.name}</span>
-                </RowHead>
-                <Cell>{image.title}</Cell>
-                <Cell>
-                  <Builds builds={image.builds} />
-                </Cell>
-                <ActionsCell>
-                  {!isMember && (
-                    <RowButton
-                      verb={image.builds.length === 0 ? 'Download' : 'Update'}
-                      name={image.name}
-                      disabledReason={disabledReason}
-                      onClick={() => download.mutate(image.name)}
-                    />
-                  )}
-                </ActionsCell>
-              </tr>
-            ))}
-          </Table>
+          <DataTable
+            label="Catalog images"
+            rows={images}
+            getRowId={(image) => image.name}
+            columns={[
+              {
+                header: 'Name',
+                cell: (image) => <span className="font-medium whitespace-nowrap">{image.name}</span>,
+                sortValue: (image) => image.name,
+              },
+              { header: 'Description', cell: (image) => image.title, sortValue: (image) => image.title },
+              {
+                header: 'Downloaded',
+                cell: (image) => <Builds builds={image.builds} />,
+                sortValue: (image) => image.builds.length,
+                isDescendingFirst: true,
+              },
+            ]}
+            actions={(image) =>
+              !isMember && (
+                <RowButton
+                  verb={image.builds.length === 0 ? 'Download' : 'Update'}
+                  name={image.name}
+                  disabledReason={disabledReason}
+                  onClick={() => download.mutate(image.name)}
+                />
+              )
+            }
+          />
         </ListState>
       </Panel>
     </>
@@ -115,48 +121,59 @@ export const CatalogSourcesPanel = () => {
   return (
     <Panel title="Catalogs and mirrors" actions={addButton} flush>
       <ListState query={query} subject="The catalogs" isEmpty={catalogs.length === 0}>
-        <Table label="Catalogs" head={<ColumnHeads names={['Name', 'Source', 'URL']} actions />}>
-          {catalogs.map((catalog) => {
+        <DataTable
+          label="Catalogs"
+          rows={catalogs}
+          getRowId={({ name }) => name}
+          columns={[
+            {
+              header: 'Name',
+              cell: ({ name }) => <span className="font-medium">{name}</span>,
+              sortValue: ({ name }) => name,
+            },
+            { header: 'Source', cell: describeSource, sortValue: describeSource },
+            {
+              header: 'URL',
+              cell: ({ url }) => <span className="block max-w-96 truncate text-soft">{url}</span>,
+              sortValue: ({ url }) => url,
+            },
+          ]}
+          actions={(catalog) => {
             const { name, url, builtInUrl, images } = catalog;
             const isUnchanged = url === builtInUrl && images.every(({ isBuiltIn }) => isBuiltIn);
-            const builtInSource = url === builtInUrl ? 'Publisher' : 'Mirror';
             return (
-              <tr key={name}>
-                <RowHead>
-                  <span className="font-medium">{name}</span>
-                </RowHead>
-                <Cell>{builtInUrl === null ? 'Custom' : builtInSource}</Cell>
-                <Cell>
-                  <span className="block max-w-96 truncate text-soft">{url}</span>
-                </Cell>
-                <ActionsCell>
-                  <YamlButton kind="ImageCatalog" name={name} />
+              <>
+                <YamlButton kind="ImageCatalog" name={name} />
+                <RowButton
+                  verb="Edit…"
+                  name={name}
+                  disabledReason={disabledReason}
+                  onClick={() => setDialog({ kind: 'edit', catalog })}
+                />
+                {!isUnchanged && (
                   <RowButton
-                    verb="Edit…"
+                    verb={builtInUrl === null ? 'Delete…' : 'Reset…'}
                     name={name}
                     disabledReason={disabledReason}
-                    onClick={() => setDialog({ kind: 'edit', catalog })}
+                    isDanger
+                    onClick={() => setDialog({ kind: 'delete', catalog })}
                   />
-                  {!isUnchanged && (
-                    <RowButton
-                      verb={builtInUrl === null ? 'Delete…' : 'Reset…'}
-                      name={name}
-                      disabledReason={disabledReason}
-                      isDanger
-                      onClick={() => setDialog({ kind: 'delete', catalog })}
-                    />
-                  )}
-                </ActionsCell>
-              </tr>
+                )}
+              </>
             );
-          })}
-        </Table>
+          }}
+        />
       </ListState>
       {dialog?.kind === 'add' && <CatalogDialog names={catalogs.map(({ name }) => name)} onClose={onClose} />}
       {dialog?.kind === 'edit' && <CatalogDialog catalog={dialog.catalog} onClose={onClose} />}
       {dialog?.kind === 'delete' && <DeleteCatalogDialog catalog={dialog.catalog} onClose={onClose} />}
     </Panel>
   );
+};
+
+const describeSource = ({ url, builtInUrl }: Catalog): string => {
+  if (builtInUrl === null) return 'Custom';
+  return url === builtInUrl ? 'Publisher' : 'Mirror';
 };
 
 const formatCustomImages = (catalog: Catalog | undefined): string => {
@@ -202,7 +219,7 @@ const CatalogDialog = ({ catalog, names = [], onClose }: CatalogDialogProps) => 
       verb="Save"
       icon={Library}
       rule="admin"
-      incompleteReason={parseImages(values.images) === null ? 'The custom images must be valid JSON.' : nameProblem}
+      disabledReason={parseImages(values.images) === null ? 'The custom images must be valid JSON.' : nameProblem}
       mutation={save}
       errorTitle="Failed to save the catalog"
       onSubmit={(input) => save.mutate(input)}
@@ -229,12 +246,7 @@ const CatalogDialog = ({ catalog, names = [], onClose }: CatalogDialogProps) => 
 };
 
 const DeleteCatalogDialog = ({ catalog, onClose }: { readonly catalog: Catalog; readonly onClose: () => void }) => {
-  const api = useApi();
   const { name, builtInUrl } = catalog;
-  const remove = useComputeMutation({
-    run: (_input: undefined, idempotency) => api.imageCatalogs.delete.mutate({ name }, idempotency),
-    onSuccess: onClose,
-  });
   const verb = builtInUrl === null ? 'Delete catalog' : 'Reset catalog';
   return (
     <ConfirmDialog
@@ -242,11 +254,11 @@ const DeleteCatalogDialog = ({ catalog, onClose }: { readonly catalog: Catalog; 
       name={name}
       verb={verb}
       icon={Trash2}
-      disabledReason={usePageContext().disabledReasonFor('admin')}
-      busy={remove.isPending}
-      failure={remove.failure}
+      rule="admin"
+      request={(api) => api.imageCatalogs.delete.mutate}
+      input={{ name }}
+      refresh="compute"
       errorTitle={`Failed to ${verb.toLowerCase()} ${name}`}
-      onConfirm={() => remove.mutate(undefined)}
       onClose={onClose}
     >
       <p>The URL and the custom images of this catalog will be deleted. Downloaded images and VMs are kept.</p>

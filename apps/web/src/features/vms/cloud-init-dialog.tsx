@@ -1,6 +1,6 @@
 'use client';
 
-/** The dialog that changes a VM's cloud-init settings, and the fields that it shares with the Create VM dialog. */
+/** The dialog that changes a VM's cloud-init settings, and the fields that it shares with the Create VM page. */
 import { SetCloudInitInputSchema } from '@quorate/core/api/cloud-init';
 import type { Vm } from '@quorate/core/api/vms';
 import { KeyRound } from 'lucide-react';
@@ -55,7 +55,7 @@ export const CloudInitDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onC
       description="Empty fields keep their values. The guest applies the change when you next start or reboot the VM in Quorate. Its SSH host keys are kept, and one-time scripts do not run again."
       verb="Save"
       icon={KeyRound}
-      incompleteReason={Object.keys(toChanges(values)).length === 0 ? 'Enter a change.' : null}
+      disabledReason={Object.keys(toChanges(values)).length === 0 ? 'Enter a change.' : null}
       mutation={save}
       errorTitle="Failed to update the cloud-init settings"
       onSubmit={(input) => save.mutate(input)}

@@ -1,4 +1,4 @@
-/** The form values for user data and network configuration, which the Create VM and Cloud-init dialogs share. */
+/** The form values for user data and network configuration, which the Create VM page and a dialog share. */
 
 export type CloudInitFilesDraft = {
   readonly userData: string;

@@ -2,56 +2,93 @@
 
 import type { VmSummary } from '@quorate/core/api/vm-summary';
 import type { VmState } from '@quorate/core/compute/vm';
+import { toHostUsage } from '@quorate/core/safety/describe-safety';
 import { useQuery } from '@tanstack/react-query';
 import { Cpu, HardDrive, type LucideIcon, MemoryStick, Monitor, Server } from 'lucide-react';
 import type { ReactNode } from 'react';
 import { PageLink } from '../../components/page-link';
 import { useTRPC } from '../../lib/api-context';
-import { useVmSummary } from '../../lib/compute-queries';
+import { useHostLoad } from '../../lib/compute-queries';
 import { formatBytes, formatCount } from '../../lib/format';
+import { useLive } from '../../lib/live/live-context';
+import { useProjectOptions } from '../../lib/project-context';
 import { ProgressBar } from '../../ui/progress-bar';
 import { StatusLabel } from '../../ui/status-label';
 import { VM_STATE_DISPLAY } from './describe-vm';
 
 /** All states, starting with `running`. */
 const STATES = Object.keys(VM_STATE_DISPLAY) as VmState[];
-const NODES_REFRESH_MS = 15_000;
+const REFRESH_MS = 10_000;
 /** The share of a resource above which its bar has the warning color. */
 const WARNING_PERCENT = 90;
 
 /**
  * The overview's summary of VMs by state, of nodes, and of the use of CPU, memory and storage. Each tile links to the
- * page with the details. A cluster without nodes and VMs has no summary.
+ * page with the details. The usage is that of whole hosts, and the VMs and their allocations are those of the current
+ * project. A cluster without nodes and VMs has no summary.
  */
 export const ComputeSummary = () => {
   const trpc = useTRPC();
-  const summary = useVmSummary().data;
-  const nodes = useQuery(trpc.nodes.list.queryOptions({}, { refetchInterval: NODES_REFRESH_MS })).data?.items;
-  if (nodes?.length === 0 && !summary?.total) return null;
+  const enabled = useLive().status?.quorum.hasQuorum === true;
+  const options = { ...useProjectOptions(), enabled, refetchInterval: REFRESH_MS };
+  const summary = useQuery(trpc.vms.summary.queryOptions(undefined, options)).data;
+  const load = useHostLoad();
+  const nodes = useQuery(trpc.nodes.list.queryOptions({}, { refetchInterval: REFRESH_MS })).data?.items;
+  if (!enabled || (nodes?.length === 0 && !summary?.total)) return null;
+  const reports = (nodes ?? []).flatMap(({ metadata, status }) => {
+    const metrics = status.isAlive ? load.get(metadata.name) : undefined;
+    return metrics === undefined ? [] : [{ ...toHostUsage(metrics), status }];
+  });
+  const cpuPercent = averageBySize(reports.map(({ cpuPercent, status }) => [cpuPercent, status.cpus]));
+  const memoryPercent = averageBySize(reports.map(({ memoryPercent, status }) => [memoryPercent, status.memoryBytes]));
+  const storage = summary?.storageBytes;
+  const storagePercent = storage?.total && storage.used !== null ? (100 * storage.used) / storage.total : null;
   const ready = nodes?.filter(({ status }) => status.state === 'ready').length;
   const notReady = nodes?.filter(({ status }) => status.state === 'not-ready').length ?? 0;
   return (
     <section aria-label="VMs and nodes">
       <ul className="grid grid-cols-2 gap-px overflow-hidden rounded-xl border border-line bg-line shadow-panel md:grid-cols-4 xl:grid-cols-6">
         <VmsTile summary={summary} />
-        <Tile icon={Server} name="Nodes" href="/nodes" value={nodes && `${ready} ready`}>
+        <Tile icon={Server} name="Nodes" href="/hosts" value={nodes && `${ready} ready`}>
           <span className="flex flex-wrap gap-x-2">
             {nodes && `${nodes.length} total`}{' '}
             {notReady > 0 && <span className="font-medium text-critical">{notReady} not ready</span>}
           </span>
         </Tile>
-        <UsageTile icon={Cpu} name="CPUs" href="/nodes" amounts={summary?.cpus} format={formatCount} />
-        <UsageTile icon={MemoryStick} name="Memory" href="/nodes" amounts={summary?.memoryBytes} format={formatBytes} />
+        <UsageTile
+          icon={Cpu}
+          name="CPUs"
+          href="/hosts"
+          percent={cpuPercent}
+          amounts={summary?.cpus}
+          format={formatCount}
+        />
+        <UsageTile
+          icon={MemoryStick}
+          name="Memory"
+          href="/hosts"
+          percent={memoryPercent}
+          amounts={summary?.memoryBytes}
+          format={formatBytes}
+        />
         <UsageTile
           icon={HardDrive}
           name="Storage"
           href="/storage"
-          amounts={summary?.storageBytes}
+          percent={storagePercent}
+          amounts={storage}
           format={formatBytes}
         />
       </ul>
     </section>
   );
+};
+
+/** Averages percentages, weighted by the size of each host. Returns null if no host has reported a value. */
+const averageBySize = (hosts: readonly (readonly [percent: number | null, size: number])[]): number | null => {
+  const measured = hosts.filter(([percent]) => percent !== null);
+  const totalSize = measured.reduce((sum, [, size]) => sum + size, 0);
+  return totalSize === 0 ? null : measured.reduce((sum, [percent, size]) => sum + (percent ?? 0) * size, 0) / totalSize;
 };
 
 const VmsTile = ({ summary }: { readonly summary: VmSummary | undefined }) => (
@@ -112,13 +149,13 @@ const Tile = ({ href, children, ...heading }: TileProps) => (
 );
 
 type UsageTileProps = Omit<TileProps, 'value' | 'children'> & {
-  readonly amounts: VmSummary['storageBytes'] | undefined;
+  readonly percent: number | null;
+  readonly amounts: Pick<VmSummary['storageBytes'], 'allocated' | 'total'> | undefined;
   readonly format: (amount: number) => string;
 };
 
-const UsageTile = ({ amounts, format, ...tile }: UsageTileProps) => {
-  const { allocated = null, used = null, total = null } = amounts ?? {};
-  const percent = used === null || !total ? null : Math.min(100, (100 * used) / total);
+const UsageTile = ({ percent, amounts, format, ...tile }: UsageTileProps) => {
+  const { allocated = null, total = null } = amounts ?? {};
   return (
     <Tile {...tile} value={percent === null ? undefined : `${Math.round(percent)}% used`}>
       {percent !== null && (

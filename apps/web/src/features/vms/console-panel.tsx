@@ -19,7 +19,7 @@ import { Empty } from '../../ui/empty';
 import { IconButton } from '../../ui/icon-button';
 import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
-import type { CreatedVm } from './create-vm-dialog';
+import type { CreatedVm } from './create-vm-page';
 import { describeRunningJob, isOff, isUnreported } from './describe-vm';
 import type { SerialConsole } from './serial-console';
 import type { ConsoleConnection } from './use-console';

@@ -1,14 +1,14 @@
 'use client';
 
-import { useState } from 'react';
-import { ColumnHeads, ComputeFailure, RowButton } from '../../components/compute-components';
+import { ComputeFailure, RowButton } from '../../components/compute-components';
 import { usePageContext } from '../../components/page-context';
 import { TimeText } from '../../components/time-text';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation, useDeletedVmBackups } from '../../lib/compute-queries';
+import { useQueryFlag } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
+import { DataTable } from '../../ui/data-table';
 import { Panel } from '../../ui/panel';
-import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
 import { describeLocation } from './backup-destinations';
 
 /** Lists the backups of one VM, or of all VMs, that are in their recovery period. Shows nothing if there are none. */
@@ -16,7 +16,7 @@ export const DeletedBackupsPanel = ({ vm: vmName }: { readonly vm: string | unde
   const api = useApi();
   const { disabledReasonFor } = usePageContext();
   const backups = useDeletedVmBackups(vmName).data?.backups ?? [];
-  const [isOpen, setIsOpen] = useState(false);
+  const [isOpen, setIsOpen] = useQueryFlag('deleted');
   const undelete = useComputeMutation({
     run: (id: string, idempotency) => api.vmBackups.undelete.mutate({ id }, idempotency),
   });
@@ -31,29 +31,41 @@ export const DeletedBackupsPanel = ({ vm: vmName }: { readonly vm: string | unde
       <ComputeFailure failure={undelete.failure} errorTitle="Failed to undelete the backup" />
       <Panel title="Recently deleted" note={`${backups.length} can be undeleted`} actions={toggle} flush>
         {isOpen && (
-          <Table
+          <DataTable
             label="Recently deleted"
-            head={<ColumnHeads names={['Created', 'VM', 'Location', 'Recoverable until']} actions />}
-          >
-            {backups.map(({ id, vm, project, takenAt, place, recoverableUntil }) => (
-              <tr key={id}>
-                <RowHead>
-                  <TimeText at={takenAt} />
-                </RowHead>
-                <Cell>{vm}</Cell>
-                <Cell>{describeLocation(place)}</Cell>
-                <Cell>{recoverableUntil && <TimeText at={recoverableUntil} />}</Cell>
-                <ActionsCell>
-                  <RowButton
-                    verb="Undelete"
-                    name={`backup of ${vm} from ${takenAt.slice(0, 16).replace('T', ' ')} UTC`}
-                    disabledReason={disabledReasonFor('developer', project)}
-                    onClick={() => undelete.mutate(id)}
-                  />
-                </ActionsCell>
-              </tr>
-            ))}
-          </Table>
+            rows={backups}
+            getRowId={({ id }) => id}
+            columns={[
+              {
+                header: 'Created',
+                cell: ({ takenAt }) => <TimeText at={takenAt} />,
+                sortValue: ({ takenAt }) => takenAt,
+                isDescendingFirst: true,
+              },
+              { header: 'VM', cell: ({ vm }) => vm, sortValue: ({ vm }) => vm },
+              {
+                header: 'Location',
+                cell: ({ place }) => describeLocation(place),
+                sortValue: ({ place }) => describeLocation(place),
+              },
+              {
+                header: 'Recoverable until',
+                cell: ({ recoverableUntil }) => recoverableUntil && <TimeText at={recoverableUntil} />,
+                sortValue: ({ recoverableUntil }) => recoverableUntil,
+              },
+            ]}
+            actions={(backup) => {
+              const { id, vm, project, takenAt } = backup;
+              return (
+                <RowButton
+                  verb="Undelete"
+                  name={`backup of ${vm} from ${takenAt.slice(0, 16).replace('T', ' ')} UTC`}
+                  disabledReason={disabledReasonFor('developer', project)}
+                  onClick={() => undelete.mutate(id)}
+                />
+              );
+            }}
+          />
         )}
       </Panel>
     </>

@@ -9,11 +9,12 @@ import { isPublicImage } from '@quorate/core/catalog/public-images';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { Disc, Plus, Trash2 } from 'lucide-react';
 import { useEffect, useRef, useState } from 'react';
-import { ColumnHeads, ComputeFailure, JobNotice, RowButton, VmLinks } from '../../components/compute-components';
+import { ComputeFailure, JobNotice, RowButton, VmLinks } from '../../components/compute-components';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FormSegmented, FormText } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
+import { useLabelsEditor } from '../../components/labels-editor';
 import { ListState } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
 import { CreateInProject, useToFullName } from '../../components/project-components';
@@ -28,11 +29,13 @@ import { findResource } from '../../lib/resources';
 import { useOpenDialog } from '../../lib/use-query-params';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
+import { type Column, DataTable } from '../../ui/data-table';
 import { FileField } from '../../ui/file-field';
+import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
-import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
 import type { Tone } from '../../ui/tone';
+import { CopyImageDialog } from './copy-image-dialog';
 
 const PHASES = {
   ready: ['ready', 'ok'],
@@ -45,17 +48,70 @@ const SOURCES = [
   { value: 'url', label: 'Download from a URL' },
 ] as const;
 
+const COLUMNS: readonly Column<Image>[] = [
+  { header: 'Name', cell: (image) => <ImageName image={image} />, sortValue: ({ metadata }) => metadata.fullName },
+  {
+    header: 'State',
+    cell: ({ status }) => {
+      const [phaseLabel, tone] = PHASES[status.phase];
+      return <StatusLabel tone={tone}>{phaseLabel}</StatusLabel>;
+    },
+    sortValue: ({ status }) => status.phase,
+  },
+  {
+    header: 'Format',
+    cell: ({ status: { format } }) => (
+      <span className="whitespace-nowrap">{format === 'iso' ? 'ISO' : format && `Disk (${format})`}</span>
+    ),
+    sortValue: ({ status }) => status.format,
+  },
+  {
+    header: 'Size',
+    cell: ({ status: { sizeBytes, virtualBytes } }) => (
+      <>
+        <span className="whitespace-nowrap">{sizeBytes !== null && formatBytes(sizeBytes)}</span>
+        {virtualBytes !== null && (
+          <span className="block text-xs whitespace-nowrap text-soft">{formatBytes(virtualBytes)} virtual size</span>
+        )}
+      </>
+    ),
+    sortValue: ({ status }) => status.sizeBytes,
+    isDescendingFirst: true,
+  },
+  {
+    header: 'Used by',
+    cell: ({ status }) => <VmLinks names={status.vms} />,
+    sortValue: ({ status }) => status.vms.length,
+    isDescendingFirst: true,
+  },
+  {
+    header: 'Added',
+    cell: ({ metadata: { createdAt } }) => (
+      <span className="whitespace-nowrap">{createdAt === null ? 'built-in' : <RelativeTime at={createdAt} />}</span>
+    ),
+    sortValue: ({ metadata }) => metadata.createdAt,
+    isDescendingFirst: true,
+  },
+];
+
 /** Lists the images from which VMs are created, with the progress of running imports and deletions. */
 export const ImagesPanel = () => {
+  const api = useApi();
   const disabledReason = usePageContext().disabledReasonFor('developer');
   const query = useImages();
   const [openDialog, setOpenDialog] = useOpenDialog<Image | 'add'>('add');
   // A rejected image disappears from the list, so keep its import job, which is the only source of the error.
   const [importTask, setImportTask] = useState<ImageTask | null>(null);
+  const [copiedName, setCopiedName] = useState<string | null>(null);
+  const [copyTask, setCopyTask] = useState<ImageTask | null>(null);
   const images = query.data?.items ?? [];
   const runningJobs = images.flatMap(({ metadata: { fullName: name }, status: { jobId, phase } }) =>
     jobId !== null && phase !== 'ready' && jobId !== importTask?.jobId ? [{ name, jobId, phase }] : [],
   );
+  const togglePublic = useComputeMutation({
+    run: ({ metadata, status }: Image, idempotency) =>
+      api.images.update.mutate({ name: metadata.fullName, spec: { isPublic: !status.isPublic } }, idempotency),
+  });
   const onClose = (): void => setOpenDialog(null);
   const addButton = (
     <Button
@@ -76,18 +132,28 @@ export const ImagesPanel = () => {
       {runningJobs.map(({ name, jobId, phase }) => (
         <JobNotice key={jobId} jobId={jobId} title={`${phase === 'deleting' ? 'Deleting' : 'Importing'} ${name}`} />
       ))}
+      {copyTask && <CopyNotice key={copyTask.jobId} {...copyTask} />}
+      <ComputeFailure failure={togglePublic.failure} errorTitle="Failed to change the image" />
       <Panel title="All images" actions={addButton} flush>
         <ListState query={query} subject="The images" isEmpty={images.length === 0}>
-          <Table
+          <DataTable
             label="Images"
-            head={<ColumnHeads names={['Name', 'State', 'Format', 'Size', 'Used by', 'Added']} actions />}
-          >
-            {images.map((image) => (
-              <ImageRow key={image.metadata.fullName} image={image} onDelete={() => setOpenDialog(image)} />
-            ))}
-          </Table>
+            rows={images}
+            getRowId={({ metadata }) => metadata.fullName}
+            columns={COLUMNS}
+            actions={(image) => (
+              <ImageActions
+                image={image}
+                onTogglePublic={() => togglePublic.mutate(image)}
+                onCopy={() => setCopiedName(image.metadata.fullName)}
+                onDelete={() => setOpenDialog(image)}
+              />
+            )}
+            columnChoiceId="images"
+          />
         </ListState>
       </Panel>
+      {copiedName && <CopyImageDialog name={copiedName} onStarted={setCopyTask} onClose={() => setCopiedName(null)} />}
       {openDialog === 'add' ? (
         <CreateInProject onClose={onClose}>
           <AddImageDialog onStarted={setImportTask} onClose={onClose} />
@@ -99,76 +165,86 @@ export const ImagesPanel = () => {
   );
 };
 
-const ImageRow = ({ image, onDelete }: { readonly image: Image; readonly onDelete: () => void }) => {
-  const api = useApi();
+const CopyNotice = ({ name, jobId }: ImageTask) => (
+  <JobNotice
+    jobId={jobId}
+    title={`Copying ${name}`}
+    renderSuccess={() => <Notice tone="ok" role="status" title={`Copied ${name}`} />}
+  />
+);
+
+const useHasProjects = (): boolean =>
+  useProjects().data?.items.some(({ metadata }) => metadata.name !== DEFAULT_PROJECT) === true;
+
+const ImageName = ({ image }: { readonly image: Image }) => {
+  const hasProjects = useHasProjects();
+  const name = image.metadata.fullName;
+  const { isPublic } = image.status;
+  return (
+    <>
+      <span className="font-medium whitespace-nowrap">{name}</span>
+      {hasProjects && isPublic && <span className="block text-xs text-soft">Public (all projects)</span>}
+      {image.spec.url && <span className="block max-w-80 truncate text-xs text-soft">{image.spec.url}</span>}
+      {image.spec.vm && <span className="block text-xs text-soft">Saved from VM {image.spec.vm}</span>}
+    </>
+  );
+};
+
+type ImageActionsProps = {
+  readonly image: Image;
+  readonly onTogglePublic: () => void;
+  readonly onCopy: () => void;
+  readonly onDelete: () => void;
+};
+
+const ImageActions = ({ image, onTogglePublic, onCopy, onDelete }: ImageActionsProps) => {
   const { disabledReasonFor } = usePageContext();
-  const { fullName: name, project, createdAt, isBuiltIn } = image.metadata;
-  const { isPublic, format, sizeBytes, virtualBytes, vms } = image.status;
-  const hasProjects = useProjects().data?.items.some(({ metadata }) => metadata.name !== DEFAULT_PROJECT) === true;
+  const { fullName: name, project, isBuiltIn } = image.metadata;
+  const { isPublic, vms } = image.status;
+  const hasProjects = useHasProjects();
   const isMember = useIsMember();
   const yaml = useYamlView('Image');
-  const togglePublic = useComputeMutation({
-    run: (_input: undefined, idempotency) =>
-      api.images.update.mutate({ name, spec: { isPublic: !isPublic } }, idempotency),
-  });
+  const disabledReason = disabledReasonFor(isPublic ? 'operator' : 'developer', project);
+  const labels = useLabelsEditor('images', () => disabledReason);
   // Built-in images and catalog images are always public, and have no manifest.
   const isCustom = !isPublicImage({ name, isPublic: false });
   const shareAction = {
     label: isPublic ? 'Make private' : 'Make public',
     disabledReason: disabledReasonFor('operator'),
-    onSelect: () => togglePublic.mutate(undefined),
+    onSelect: onTogglePublic,
   };
   const canShare = hasProjects && !isMember && project === DEFAULT_PROJECT;
-  const hasMenu = canViewProject(useRoles(), project) && isCustom;
-  const [phaseLabel, tone] = PHASES[image.status.phase];
+  const isVisible = canViewProject(useRoles(), project);
+  const copyAction = {
+    label: 'Copy to a node…',
+    disabledReason:
+      disabledReasonFor('operator') ?? (image.status.phase === 'ready' ? null : 'The image is not ready.'),
+    onSelect: onCopy,
+  };
+  const actions = [
+    ...(isVisible && !isBuiltIn ? [labels.getAction(image.metadata)] : []),
+    // Members cannot list the nodes.
+    ...(isMember || isBuiltIn ? [] : [copyAction]),
+    ...(isVisible && isCustom ? [yaml.getAction(name), ...(canShare ? [shareAction] : [])] : []),
+  ];
   const blockedReason = isBuiltIn
     ? 'Built-in images cannot be deleted.'
     : vms.length > 0
       ? `The image is used by ${formatPlural(vms.length, 'VM')}.`
       : null;
   return (
-    <tr>
-      <RowHead>
-        <span className="font-medium whitespace-nowrap">{name}</span>
-        {hasProjects && isPublic && <span className="block text-xs text-soft">Public (all projects)</span>}
-        {image.spec.url && <span className="block max-w-80 truncate text-xs text-soft">{image.spec.url}</span>}
-        {image.spec.vm && <span className="block text-xs text-soft">Saved from VM {image.spec.vm}</span>}
-        <ComputeFailure failure={togglePublic.failure} errorTitle="Failed to change the image" />
-      </RowHead>
-      <Cell>
-        <StatusLabel tone={tone}>{phaseLabel}</StatusLabel>
-      </Cell>
-      <Cell>
-        <span className="whitespace-nowrap">{format === 'iso' ? 'ISO' : format && `Disk (${format})`}</span>
-      </Cell>
-      <Cell>
-        <span className="whitespace-nowrap">{sizeBytes !== null && formatBytes(sizeBytes)}</span>
-        {virtualBytes !== null && (
-          <span className="block text-xs whitespace-nowrap text-soft">{formatBytes(virtualBytes)} virtual size</span>
-        )}
-      </Cell>
-      <Cell>
-        <VmLinks names={vms} />
-      </Cell>
-      <Cell>
-        <span className="whitespace-nowrap">{createdAt === null ? 'built-in' : <RelativeTime at={createdAt} />}</span>
-      </Cell>
-      <ActionsCell>
-        <RowButton
-          verb="Delete…"
-          name={name}
-          disabledReason={disabledReasonFor(isPublic ? 'operator' : 'developer', project) ?? blockedReason}
-          isDanger
-          onClick={onDelete}
-        />
-        {hasMenu ? (
-          <ActionMenu name={name} actions={[yaml.getAction(name), ...(canShare ? [shareAction] : [])]} />
-        ) : (
-          <span className="w-7" />
-        )}
-        {yaml.dialog}
-      </ActionsCell>
-    </tr>
+    <>
+      <RowButton
+        verb="Delete…"
+        name={name}
+        disabledReason={disabledReason ?? blockedReason}
+        isDanger
+        onClick={onDelete}
+      />
+      {actions.length > 0 ? <ActionMenu name={name} actions={actions} /> : <span className="w-7" />}
+      {yaml.dialog}
+      {labels.dialog}
+    </>
   );
 };
 
@@ -242,7 +318,7 @@ const AddImageDialog = ({
       description="Use a disk image (qcow2, raw, VMDK, VHD, VHDX or VDI) to create VMs that are ready to run. Use an ISO to install an operating system through the VNC console. The file may be compressed with gzip, xz or zstd."
       verb="Add"
       icon={Disc}
-      incompleteReason={submitBlockedReason}
+      disabledReason={submitBlockedReason}
       mutation={add}
       errorTitle="Failed to add the image"
       onSubmit={(input) => add.mutate(input, { onSuccess: onClose })}
@@ -300,22 +376,17 @@ const AddImageDialog = ({
 };
 
 const DeleteImageDialog = ({ name, onClose }: { readonly name: string; readonly onClose: () => void }) => {
-  const api = useApi();
-  const remove = useComputeMutation({
-    run: (_input: undefined, idempotency) => api.images.delete.mutate({ name, confirm: name }, idempotency),
-    onSuccess: onClose,
-  });
   return (
     <ConfirmDialog
       title={`Delete image ${name}?`}
       name={name}
       verb="Delete image"
       icon={Trash2}
-      disabledReason={usePageContext().disabledReasonFor('developer')}
-      busy={remove.isPending}
-      failure={remove.failure}
+      rule="developer"
+      request={(api) => api.images.delete.mutate}
+      input={{ name, confirm: name }}
+      refresh="compute"
       errorTitle="Failed to delete the image"
-      onConfirm={() => remove.mutate(undefined)}
       onClose={onClose}
     >
       <p>The image and its copies in all storage pools will be permanently deleted.</p>

@@ -90,7 +90,7 @@ export const ImportVmDialog = ({ onClose }: { readonly onClose: () => void }) =>
       verb="Import"
       rule="operator"
       icon={Import}
-      incompleteReason={chosen === null ? 'Choose an OVA file first.' : null}
+      disabledReason={chosen === null ? 'Choose an OVA file first.' : null}
       mutation={start}
       errorTitle="Failed to import the VM"
       onSubmit={(input) => start.mutate({ ...input, name: qualify(input.name) })}

@@ -62,7 +62,7 @@ export const MigrateDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onClo
       title={`Migrate ${vm.metadata.fullName} from ${vm.status.node}`}
       verb="Migrate"
       icon={ArrowRightLeft}
-      incompleteReason={isAccepted ? null : 'Accept the downtime, or choose another target.'}
+      disabledReason={isAccepted ? null : 'Accept the downtime, or choose another target.'}
       mutation={migrate}
       errorTitle="Failed to migrate the VM"
       onSubmit={(input) => migrate.mutate({ ...input, ...consent })}

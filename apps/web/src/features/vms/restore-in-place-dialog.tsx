@@ -9,10 +9,9 @@ import { useState } from 'react';
 import { vmPagePath } from '../../components/compute-components';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { ReadFailure } from '../../components/failure-notice';
-import { usePageContext } from '../../components/page-context';
 import { TimeText } from '../../components/time-text';
-import { useApi, useTRPC } from '../../lib/api-context';
-import { POLL_MS, useComputeMutation } from '../../lib/compute-queries';
+import { useTRPC } from '../../lib/api-context';
+import { POLL_MS } from '../../lib/compute-queries';
 import { navigate } from '../../lib/navigate';
 import { Checkbox } from '../../ui/checkbox';
 import { Notice } from '../../ui/notice';
@@ -22,7 +21,6 @@ type Props = { readonly backup: VmBackup; readonly onClose: () => void };
 
 /** A dialog that previews an in-place restore, asks for confirmation, and then opens the page of the VM. */
 export const RestoreInPlaceDialog = ({ backup: { id, vm, takenAt, damage, verification }, onClose }: Props) => {
-  const api = useApi();
   const query = useQuery(useTRPC().vmBackups.planRestoreInPlace.queryOptions({ id }, { refetchInterval: POLL_MS }));
   const plan = query.data;
   const name = plan?.vm ?? vm;
@@ -31,30 +29,22 @@ export const RestoreInPlaceDialog = ({ backup: { id, vm, takenAt, damage, verifi
     checked: options[option],
     onChange: (checked: boolean) => setOptions({ ...options, [option]: checked }),
   });
-  const restore = useComputeMutation({
-    run: (input: typeof options, idempotency) =>
-      api.vmBackups.restoreInPlace.mutate(
-        { ...input, copyFirst: input.copyFirst || undefined, id, confirm: name },
-        idempotency,
-      ),
-    onSuccess: () => {
-      onClose();
-      navigate(vmPagePath(name));
-    },
-  });
   return (
     <ConfirmDialog
       title={`Restore ${name} in place?`}
       name={name}
       verb="Restore in place"
       icon={ArchiveRestore}
-      disabledReason={
-        usePageContext().disabledReasonFor('developer') ?? getBlockedReason(plan, options.deleteSnapshots)
-      }
-      busy={restore.isPending}
-      failure={restore.failure}
+      rule="developer"
+      disabledReason={getBlockedReason(plan, options.deleteSnapshots)}
+      request={(api) => api.vmBackups.restoreInPlace.mutate}
+      input={{ ...options, copyFirst: options.copyFirst || undefined, id, confirm: name }}
+      refresh="compute"
       errorTitle="Failed to restore the backup"
-      onConfirm={() => restore.mutate(options)}
+      onDone={() => {
+        onClose();
+        navigate(vmPagePath(name));
+      }}
       onClose={onClose}
     >
       <p>

@@ -6,9 +6,6 @@ import { describeRestore } from '@quorate/core/compute/instant-restore';
 import { Undo2 } from 'lucide-react';
 import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
-import { usePageContext } from '../../components/page-context';
-import { useApi } from '../../lib/api-context';
-import { useComputeMutation } from '../../lib/compute-queries';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
 import { ProgressBar } from '../../ui/progress-bar';
@@ -40,12 +37,7 @@ export const RestoreNotice = ({ vm, restore }: Props) => {
 };
 
 const UndoRestoreDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onClose: () => void }) => {
-  const api = useApi();
   const name = vm.metadata.fullName;
-  const undo = useComputeMutation({
-    run: (_input: undefined, idempotency) => api.vms.undoRestore.mutate({ name, confirm: name }, idempotency),
-    onSuccess: onClose,
-  });
   const runningReason = vm.status.pid === null ? null : 'Stop the VM first.';
   return (
     <ConfirmDialog
@@ -53,11 +45,12 @@ const UndoRestoreDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onClose:
       name={name}
       verb="Undo the restore"
       icon={Undo2}
-      disabledReason={usePageContext().disabledReasonFor('developer') ?? runningReason}
-      busy={undo.isPending}
-      failure={undo.failure}
+      rule="developer"
+      disabledReason={runningReason}
+      request={(api) => api.vms.undoRestore.mutate}
+      input={{ name, confirm: name }}
+      refresh="compute"
       errorTitle="Failed to undo the restore"
-      onConfirm={() => undo.mutate(undefined)}
       onClose={onClose}
     >
       <p>The VM returns to its disks and snapshots from before the restore. All data written since then is lost.</p>

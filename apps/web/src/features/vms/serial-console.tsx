@@ -30,10 +30,10 @@ export const SerialConsole = ({ isScreenReaderMode, onOutput, ...props }: Serial
   useEffect(() => {
     if (!container.current) return;
     const { documentProxy, withPatchedDocument, removeStyles } = createCspWorkaround();
-    const fontFamily = getComputedStyle(container.current).fontFamily;
     const xterm = new Terminal({
       documentOverride: documentProxy,
-      fontFamily,
+      // xterm.js measures the characters once, so it must not use a web font that is still loading.
+      fontFamily: 'ui-monospace, Menlo, Consolas, monospace',
       ...FONT_OPTIONS,
       scrollback: 5_000,
       reflowCursorLine: true,
@@ -60,7 +60,7 @@ export const SerialConsole = ({ isScreenReaderMode, onOutput, ...props }: Serial
   useConsole(props, 'serial', (socket) =>
     terminal.current ? connect(terminal.current, socket, onOutput) : () => undefined,
   );
-  return <div ref={container} className="size-full font-mono" />;
+  return <div ref={container} className="size-full" />;
 };
 
 /** Pipes data between the terminal and the socket. Returns a function that disconnects them. */

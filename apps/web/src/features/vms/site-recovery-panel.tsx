@@ -10,7 +10,7 @@ import { pluralize } from '@quorate/core/text/format';
 import { useQuery } from '@tanstack/react-query';
 import { ArchiveRestore, CloudUpload } from 'lucide-react';
 import { useState } from 'react';
-import { ColumnHeads, ComputeFailure, JobNotice, LINK_CLASSES } from '../../components/compute-components';
+import { ComputeFailure, JobNotice, LINK_CLASSES } from '../../components/compute-components';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { ListState } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
@@ -23,16 +23,44 @@ import { capitalizeSentence } from '../../lib/format';
 import { toNameOption } from '../../lib/resources';
 import { Button } from '../../ui/button';
 import { Checkbox } from '../../ui/checkbox';
+import { type Column, DataTable } from '../../ui/data-table';
 import { Empty } from '../../ui/empty';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
 import { SelectField } from '../../ui/select-field';
 import { StatusLabel } from '../../ui/status-label';
-import { Cell, RowHead, Table } from '../../ui/table';
 
 const KIND_LABELS = { file: 'File', image: 'Image', vm: 'VM' } as const;
 const STATE_TONES = { available: 'ok', missing: 'critical', deleted: 'neutral' } as const;
 const ROWS_PER_PAGE = 100;
+
+const COLUMNS: readonly Column<SiteItem>[] = [
+  {
+    header: 'Name',
+    cell: ({ kind, name }) => (
+      <>
+        {name}
+        <span className="block text-xs text-soft">{KIND_LABELS[kind]}</span>
+      </>
+    ),
+    sortValue: ({ name }) => name,
+  },
+  {
+    header: 'State',
+    cell: ({ state }) => <StatusLabel tone={STATE_TONES[state]}>{state}</StatusLabel>,
+    sortValue: ({ state }) => state,
+  },
+  {
+    header: 'Off-site backup',
+    cell: ({ backedUpAt, warning }) => (
+      <>
+        {backedUpAt === null ? <StatusLabel tone="warning">none</StatusLabel> : <RelativeTime at={backedUpAt} />}
+        {warning && <span className="block whitespace-normal text-xs text-soft">{warning}</span>}
+      </>
+    ),
+    sortValue: ({ backedUpAt }) => backedUpAt ?? '',
+  },
+];
 
 /** Shows which files, images and VMs would survive the loss of all hosts, with actions to upload and restore them. */
 export const SiteRecoveryPanel = () => {
@@ -111,11 +139,13 @@ export const SiteRecoveryPanel = () => {
           empty={empty}
           loadMoreLabel="Show more"
         >
-          <Table label="Files, images and VMs" head={<ColumnHeads names={['Name', 'State', 'Off-site backup']} />}>
-            {items.slice(0, rowCount).map((item) => (
-              <ItemRow key={Object.values(item).join()} {...item} />
-            ))}
-          </Table>
+          <DataTable
+            label="Files, images and VMs"
+            rows={items}
+            getRowId={(item) => Object.values(item).join()}
+            columns={COLUMNS}
+            limit={rowCount}
+          />
         </ListState>
       </Panel>
       {dialogStatus && (
@@ -130,22 +160,6 @@ export const SiteRecoveryPanel = () => {
 };
 
 const hasProblem = ({ state, backedUpAt }: SiteItem): boolean => state === 'missing' || backedUpAt === null;
-
-const ItemRow = ({ kind, name, state, backedUpAt, warning }: SiteItem) => (
-  <tr>
-    <RowHead>
-      {name}
-      <span className="block text-xs text-soft">{KIND_LABELS[kind]}</span>
-    </RowHead>
-    <Cell>
-      <StatusLabel tone={STATE_TONES[state]}>{state}</StatusLabel>
-    </Cell>
-    <Cell>
-      {backedUpAt === null ? <StatusLabel tone="warning">none</StatusLabel> : <RelativeTime at={backedUpAt} />}
-      {warning && <span className="block whitespace-normal text-xs text-soft">{warning}</span>}
-    </Cell>
-  </tr>
-);
 
 const RestoreResult = ({ result }: { readonly result: unknown }) => {
   const { data } = SiteRestoreResultSchema.safeParse(result);
@@ -167,29 +181,29 @@ type DialogProps = {
 };
 
 const RestoreSiteDialog = ({ status: { unreachableNodes: lostNodes }, onStarted, onClose }: DialogProps) => {
-  const api = useApi();
   const pools = (usePools().data?.items ?? []).map(toNameOption);
   const [options, setOptions] = useState({ start: true, includeDeleted: false, fallbackPool: '' });
   const change = (changes: Partial<typeof options>) => setOptions({ ...options, ...changes });
-  const restore = useComputeMutation({
-    run: (input: typeof options, idempotency) =>
-      api.site.restore.mutate(
-        { ...input, fallbackPool: input.fallbackPool || undefined, lostNodes, confirm: SITE_RESTORE_CONFIRMATION },
-        idempotency,
-      ),
-    onSuccess: ({ jobId }) => onStarted(jobId),
-  });
   return (
     <ConfirmDialog
       title="Restore the site?"
       name={SITE_RESTORE_CONFIRMATION}
       verb="Restore site"
       icon={ArchiveRestore}
-      disabledReason={usePageContext().disabledReasonFor('admin')}
-      busy={restore.isPending}
-      failure={restore.failure}
+      rule="admin"
+      request={(api) => api.site.restore.mutate}
+      input={{
+        ...options,
+        fallbackPool: options.fallbackPool || undefined,
+        lostNodes,
+        confirm: SITE_RESTORE_CONFIRMATION,
+      }}
+      refresh="compute"
       errorTitle="Failed to start the restore"
-      onConfirm={() => restore.mutate(options, { onSuccess: onClose })}
+      onDone={({ jobId }) => {
+        onStarted(jobId);
+        onClose();
+      }}
       onClose={onClose}
     >
       <p>All missing files, images and VMs will be restored from the object store. Each VM keeps its identity.</p>

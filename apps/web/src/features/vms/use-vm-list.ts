@@ -11,7 +11,7 @@ import { POLL_MS } from '../../lib/compute-queries';
 import { useProject } from '../../lib/project-context';
 import { derivedQueryKey } from '../../lib/query-options';
 import { useDeadline, useVmStream } from './use-vm-stream';
-import { hasInvalidSelector, type VmFilter } from './vm-filters';
+import { hasInvalidSelector, useVmSort, type VmFilter } from './vm-filters';
 import { applyVmsMessage } from './vm-list-page';
 
 export const VMS_PER_PAGE = 100;
@@ -21,7 +21,7 @@ const REFETCH_DELAYS_MS = { rows: 500, totals: 10_000 } as const;
 const USAGE_POLL_MS = 10_000;
 
 /**
- * Returns the query for the current page of VMs, and functions to change the page. A new filter starts on the first
+ * Returns the query for the current page of VMs, and functions to change the page. A new filter or order starts on the first
  * page. The query polls for the usage of the page's VMs, and polls faster while the stream is down.
  */
 export const useVmList = (filter: VmFilter) => {
@@ -29,9 +29,17 @@ export const useVmList = (filter: VmFilter) => {
   const trpc = useTRPC();
   const queryClient = useQueryClient();
   const project = useProject() ?? undefined;
-  const [cursors, setCursors] = useCursors(JSON.stringify(filter));
+  const sort = useVmSort().value;
+  const order = sort && { sort: sort.id, descending: sort.desc };
+  const [cursors, setCursors] = useCursors(JSON.stringify([filter, order]));
   const cursor = cursors.at(-1);
-  const input = { ...filter, limit: VMS_PER_PAGE, ...(cursor === undefined ? {} : { cursor }) };
+  const input = {
+    ...filter,
+    ...order,
+    withBackups: true,
+    limit: VMS_PER_PAGE,
+    ...(cursor === undefined ? {} : { cursor }),
+  };
   const queryKey = derivedQueryKey(trpc.vms.list.pathKey(), { ...input, project });
   const isFetching = (): boolean => queryClient.isFetching({ queryKey }) > 0;
   const scheduleRefetch = useDeadline(() => {

@@ -4,7 +4,9 @@
 import type { Vm } from '@quorate/core/api/vms';
 import { findLockReason } from '@quorate/core/compute/unmet-spec';
 import {
+  Archive,
   ArrowRightLeft,
+  Camera,
   Copy,
   Disc,
   FileCode,
@@ -18,6 +20,7 @@ import {
   Pencil,
   Play,
   Plug,
+  Plus,
   Power,
   PowerOff,
   RotateCcw,
@@ -25,21 +28,23 @@ import {
   TextCursorInput,
   Trash2,
 } from 'lucide-react';
-import { useState } from 'react';
-import { ComputeFailure } from '../../components/compute-components';
+import { type ComponentProps, type ComponentType, useState } from 'react';
+import { ComputeFailure, JobNotice } from '../../components/compute-components';
 import { usePageContext } from '../../components/page-context';
 import { useYamlView } from '../../components/yaml-view';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation } from '../../lib/compute-queries';
 import { ProjectScope, useIsMember, useProjects } from '../../lib/project-context';
 import type { MenuAction } from '../../ui/action-menu';
+import { CreateBackupDialog } from './backup-dialogs';
 import { CloudInitDialog } from './cloud-init-dialog';
-import { getBlockedReason, isOff } from './describe-vm';
+import { getBlockedReason, isOff, type VmOperation } from './describe-vm';
 import { MigrateDialog } from './migrate-dialog';
 import { SaveImageDialog } from './save-image-dialog';
-import { CloneDialog, DeleteDialog, EditDialog, ResizeDiskDialog } from './vm-dialogs';
+import { CloneDialog, DeleteDialog, EditDialog, ResizeDiskDialog, SnapshotDialog } from './vm-dialogs';
 import { MoveDialog, RenameDialog } from './vm-move-dialogs';
 import { PowerOffDialog, RebootDialog, ResetDialog, ShutdownDialog } from './vm-power-dialogs';
+import { AddNicDialog, HaDialog, SettingsDialog, SizeDialog } from './vm-value-dialogs';
 
 const DIALOGS = {
   shutdown: ShutdownDialog,
@@ -47,7 +52,13 @@ const DIALOGS = {
   stop: PowerOffDialog,
   reset: ResetDialog,
   edit: EditDialog,
+  size: SizeDialog,
+  ha: HaDialog,
+  settings: SettingsDialog,
+  addNic: AddNicDialog,
   resize: ResizeDiskDialog,
+  snapshot: SnapshotDialog,
+  backUp: CreateBackupDialog,
   clone: CloneDialog,
   rename: RenameDialog,
   move: MoveDialog,
@@ -67,6 +78,12 @@ const ACTION_DISPLAY: Readonly<Record<VmAction, { readonly label: string; readon
   reboot: { label: 'Reboot…', icon: RotateCw },
   migrate: { label: 'Migrate…', icon: ArrowRightLeft },
   edit: { label: 'Edit…', icon: Pencil },
+  size: { label: 'Change size…', icon: Pencil },
+  ha: { label: 'Change high availability…', icon: Pencil },
+  settings: { label: 'Change settings…', icon: Pencil },
+  addNic: { label: 'Add NIC…', icon: Plus },
+  snapshot: { label: 'Snapshot…', icon: Camera },
+  backUp: { label: 'Back up…', icon: Archive },
   resize: { label: 'Resize disk…', icon: HardDrive },
   clone: { label: 'Clone…', icon: Copy },
   rename: { label: 'Rename…', icon: TextCursorInput },
@@ -93,40 +110,40 @@ const SETTING_CHANGES = {
 const changesSetting = (action: VmAction): action is keyof typeof SETTING_CHANGES => action in SETTING_CHANGES;
 const needsDialog = (action: VmAction): action is ConfirmedAction => action in DIALOGS;
 
-/** The actions to offer, most common first. The first action is the one that changes the VM's current power state. */
-const listOfferedActions = (vm: Vm): readonly VmAction[] => {
+const EDITS = ['size', 'ha', 'settings', 'addNic'] as const;
+const isEdit = (action: VmAction): action is (typeof EDITS)[number] => EDITS.some((edit) => edit === action);
+
+/** Returns the operation whose preconditions an action has. */
+const toOperation = (action: VmAction): VmOperation => {
+  if (changesSetting(action) || isEdit(action)) return 'edit';
+  return action === 'backUp' ? 'snapshot' : action;
+};
+
+/** The actions to offer by menu group. The first action is the one that changes the VM's current power state. */
+const listOfferedActions = (vm: Vm): Readonly<Record<string, readonly VmAction[]>> => {
   const isPaused = getBlockedReason({ ...vm, status: { ...vm.status, task: null, conditions: [] } }, 'resume') === null;
   const power = isOff(vm) ? 'start' : isPaused ? 'resume' : 'shutdown';
-  return [
-    power,
-    'reboot',
-    'migrate',
-    'edit',
-    'resize',
-    'clone',
-    'rename',
-    'move',
-    'saveImage',
-    'cloudInit',
-    ...(isPaused ? [] : (['pause'] as const)),
-    'reset',
-    'stop',
-    vm.spec.deletionProtection ? 'unprotect' : 'protect',
-  ];
+  return {
+    Power: [power, 'reboot', ...(isPaused ? [] : (['pause'] as const)), 'reset', 'stop'],
+    Copies: ['snapshot', 'backUp', 'clone', 'saveImage'],
+    Configuration: ['edit', 'resize', 'cloudInit'],
+    Manage: ['migrate', 'rename', 'move', vm.spec.deletionProtection ? 'unprotect' : 'protect', 'delete'],
+  };
 };
 
 /**
  * Provides the actions on VMs, together with their dialogs and error messages.
  * @param vms - The VMs on the page. An open dialog follows the current state of its VM in this list.
- * @returns `getAction` and `getActions` describe buttons or menu items. The caller must render `dialog` and `failure`.
+ * @returns `getAction` and `getActions` describe buttons or menu items. The caller must render `dialog` and `notices`.
  */
 export const useVmActions = (vms: readonly Vm[]) => {
   const api = useApi();
   const { disabledReasonFor } = usePageContext();
   const isMember = useIsMember();
-  const hasOtherProjects = (useProjects().data?.items.length ?? 0) > 1;
+  const projectCount = useProjects().data?.items.length;
   const yaml = useYamlView('VM');
   const [open, setOpen] = useState<{ readonly action: ConfirmedAction; readonly vm: Vm } | null>(null);
+  const [backup, setBackup] = useState<{ readonly name: string; readonly jobId: string } | null>(null);
   const mutation = useComputeMutation({
     run: ({ action, name }: { action: ImmediateAction; name: string }, idempotency): Promise<unknown> =>
       changesSetting(action)
@@ -137,39 +154,56 @@ export const useVmActions = (vms: readonly Vm[]) => {
     ...ACTION_DISPLAY[action],
     disabledReason:
       disabledReasonFor(action === 'move' ? 'admin' : 'developer', vm.metadata.project) ??
-      getBlockedReason(vm, changesSetting(action) ? 'edit' : action),
+      (action === 'move' && projectCount === 1 && findLockReason(vm.status) === null
+        ? 'Create a second project first.'
+        : null) ??
+      getBlockedReason(vm, toOperation(action)),
     isDanger: action === 'delete',
     isBusy:
       mutation.isPending && mutation.variables?.action === action && mutation.variables.name === vm.metadata.fullName,
     onSelect: () =>
       needsDialog(action) ? setOpen({ action, vm }) : mutation.mutate({ action, name: vm.metadata.fullName }),
   });
-  const Dialog = open && DIALOGS[open.action];
+  const Dialog: ComponentType<ComponentProps<typeof CreateBackupDialog>> | null = open && DIALOGS[open.action];
   return {
     getAction,
     getActions: (vm: Vm) => [
-      ...listOfferedActions(vm)
-        .filter((action) => !isMember || (action !== 'migrate' && action !== 'move'))
-        .filter((action) => action !== 'move' || hasOtherProjects || findLockReason(vm.status) !== null)
-        .map((action) => getAction(vm, action)),
-      { ...yaml.getAction(vm.metadata.fullName), icon: FileCode, isBusy: false },
-      getAction(vm, 'delete'),
+      ...Object.entries(listOfferedActions(vm)).flatMap(([group, actions]) =>
+        actions
+          .filter((action) => !isMember || (action !== 'migrate' && action !== 'move'))
+          .map((action) => ({ ...getAction(vm, action), action, group })),
+      ),
+      {
+        ...yaml.getAction(vm.metadata.fullName),
+        icon: FileCode,
+        isBusy: false,
+        action: 'yaml',
+        group: 'Configuration',
+      },
     ],
-    dialog: Dialog ? (
-      <ProjectScope value={open.vm.metadata.project}>
-        <Dialog
-          vm={vms.find(({ metadata }) => metadata.id === open.vm.metadata.id) ?? open.vm}
-          onClose={() => setOpen(null)}
+    dialog:
+      open && Dialog ? (
+        <ProjectScope value={open.vm.metadata.project}>
+          <Dialog
+            vm={vms.find(({ metadata }) => metadata.id === open.vm.metadata.id) ?? open.vm}
+            onStarted={({ jobId }) => {
+              setBackup({ name: open.vm.metadata.fullName, jobId });
+              setOpen(null);
+            }}
+            onClose={() => setOpen(null)}
+          />
+        </ProjectScope>
+      ) : (
+        yaml.dialog
+      ),
+    notices: (
+      <>
+        {backup && <JobNotice key={backup.jobId} jobId={backup.jobId} title={`Backing up ${backup.name}`} />}
+        <ComputeFailure
+          failure={mutation.failure}
+          errorTitle={`Failed to ${mutation.variables?.action.replace('endIsolation', 'end the isolation of')} VM ${mutation.variables?.name}`}
         />
-      </ProjectScope>
-    ) : (
-      yaml.dialog
-    ),
-    failure: (
-      <ComputeFailure
-        failure={mutation.failure}
-        errorTitle={`Failed to ${mutation.variables?.action.replace('endIsolation', 'end the isolation of')} VM ${mutation.variables?.name}`}
-      />
+      </>
     ),
   };
 };

@@ -6,7 +6,7 @@ import type { VmBackup } from '@quorate/core/api/vm-backups';
 import type { Vm } from '@quorate/core/api/vms';
 import { Archive, CalendarClock } from 'lucide-react';
 import { useState } from 'react';
-import { ColumnHeads, ComputeFailure, JobNotice } from '../../components/compute-components';
+import { ComputeFailure, JobNotice } from '../../components/compute-components';
 import { ListState } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
 import { useApi } from '../../lib/api-context';
@@ -16,7 +16,6 @@ import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
-import { Table } from '../../ui/table';
 import { VmPolicyNote } from './backup-coverage-panel';
 import {
   CopyBackupDialog,
@@ -25,7 +24,7 @@ import {
   RestoreBackupDialog,
   ScheduleBackupsDialog,
 } from './backup-dialogs';
-import { type BackupAction, BackupRow } from './backup-row';
+import { type BackupAction, BackupTable } from './backup-table';
 import { DeletedBackupsPanel } from './deleted-backups-panel';
 import { getBlockedReason } from './describe-vm';
 import { RestoreInPlaceDialog } from './restore-in-place-dialog';
@@ -97,24 +96,13 @@ export const VmBackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
       </>
     );
   const table = (
-    <Table
-      label="Backups"
-      head={
-        <ColumnHeads
-          names={['Created', ...(vm ? [] : ['VM']), 'Added data', 'Location', 'Verification (boot test)']}
-          actions
-        />
+    <BackupTable
+      backups={backups}
+      showVmName={vm === null}
+      onAction={(action, backup) =>
+        action === 'verify' ? verify.mutate(backup.id) : setOpenDialog({ action, backup })
       }
-    >
-      {backups.map((backup) => (
-        <BackupRow
-          key={backup.id}
-          backup={backup}
-          showVmName={vm === null}
-          onAction={(action) => (action === 'verify' ? verify.mutate(backup.id) : setOpenDialog({ action, backup }))}
-        />
-      ))}
-    </Table>
+    />
   );
   const empty = (
     <Empty icon={Archive} title={failure ? 'This VM has no usable backup' : 'No VM backups yet'}>

@@ -1,7 +1,7 @@
 import type { RoleHolder } from '@quorate/core/access/project-access';
 import { canManageProject } from '@quorate/core/access/project-access';
 import type { Vm } from '@quorate/core/api/vms';
-import { Play, Power, PowerOff, RotateCw, Trash2 } from 'lucide-react';
+import { ArrowRightLeft, Play, Power, PowerOff, RotateCw, Trash2 } from 'lucide-react';
 import type { BulkAction } from '../../components/bulk/bulk-action';
 import type { ApiClient } from '../../lib/api-context';
 import { getBlockedReason, type VmOperation } from './describe-vm';
@@ -49,6 +49,16 @@ export const listVmBulkActions = (
       word: null,
       appliesTo: allows('reboot'),
       run: ({ metadata: { fullName: name } }, idempotency) => api.vms.reboot.mutate({ name }, idempotency),
+    },
+    {
+      verb: 'Migrate',
+      done: 'migrating',
+      icon: ArrowRightLeft,
+      consequence:
+        'Each selected VM is migrated to the best other host that its placement rules allow. A running VM that would need downtime is not migrated, and is listed with the reason.',
+      word: null,
+      appliesTo: (vm) => roles.role !== 'member' && allows('migrate')(vm),
+      run: ({ metadata: { fullName: name } }, idempotency) => api.vms.migrate.mutate({ name }, idempotency),
     },
     {
       verb: 'Power off',

@@ -18,7 +18,6 @@ import { FormCheckbox, FormSelect, FormText } from '../../components/form/fields
 import { FormDialog, NameField } from '../../components/form/form-dialog';
 import { pickDirty, toNumber } from '../../components/form/form-rules';
 import { useApiForm } from '../../components/form/use-api-form';
-import { usePageContext } from '../../components/page-context';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation, useIsoImages, usePools } from '../../lib/compute-queries';
 import { formatBytes, formatPlural } from '../../lib/format';
@@ -99,7 +98,7 @@ export const EditDialog = ({ vm, onClose }: Props) => {
       description="If the VM is running, most changes to NICs and the CD take effect immediately, and most other changes at the next reboot."
       verb="Save"
       icon={Save}
-      incompleteReason={Object.keys(changes).length === 0 ? 'There are no changes to save.' : submitBlockedReason}
+      disabledReason={Object.keys(changes).length === 0 ? 'There are no changes to save.' : submitBlockedReason}
       mutation={edit}
       errorTitle="Failed to update the VM"
       onSubmit={() => edit.mutate(changes)}
@@ -165,28 +164,24 @@ export const CloneDialog = ({ vm, onClose }: Props) => {
 
 /** Confirms the deletion of a VM. If the VM's own page is open, the dialog then returns to the list of VMs. */
 export const DeleteDialog = ({ vm, onClose }: Props) => {
-  const api = useApi();
   const name = vm.metadata.fullName;
   const { disks, snapshots } = vm.status;
   const [expectedId] = useState(vm.metadata.id);
-  const remove = useComputeMutation({
-    run: (_input: undefined, idempotency) => api.vms.delete.mutate({ name, confirm: name, expectedId }, idempotency),
-    onSuccess: () => {
-      onClose();
-      if (new URLSearchParams(location.search).has('name')) navigate('/vms');
-    },
-  });
   return (
     <ConfirmDialog
       title={`Delete VM ${name}?`}
       name={name}
       verb="Delete VM"
       icon={Trash2}
-      disabledReason={usePageContext().disabledReasonFor('developer')}
-      busy={remove.isPending}
-      failure={remove.failure}
+      rule="developer"
+      request={(api) => api.vms.delete.mutate}
+      input={{ name, confirm: name, expectedId }}
+      refresh="compute"
       errorTitle="Failed to delete the VM"
-      onConfirm={() => remove.mutate(undefined)}
+      onDone={() => {
+        onClose();
+        if (new URLSearchParams(location.search).has('name')) navigate('/vms');
+      }}
       onClose={onClose}
     >
       <p>
@@ -221,7 +216,7 @@ export const ResizeDiskDialog = ({ vm, disk = 0, onClose }: Props & { readonly d
       description="Disks can be enlarged but not shrunk. The guest must extend its partition and file system. Cloud images do this automatically at boot."
       verb="Resize"
       icon={HardDrive}
-      incompleteReason={
+      disabledReason={
         gibToBytes(values.gib) > currentBytes ? null : `The new size must be larger than ${formatBytes(currentBytes)}.`
       }
       mutation={resize}

@@ -14,7 +14,7 @@ import { FormDialog } from '../../components/form/form-dialog';
 import { toOptional } from '../../components/form/form-rules';
 import { useApiForm } from '../../components/form/use-api-form';
 import { useApi } from '../../lib/api-context';
-import { useAllowedPools, useComputeMutation, useIsoImages } from '../../lib/compute-queries';
+import { useAllowedPools, useComputeMutation, useImages, useIsoImages } from '../../lib/compute-queries';
 import { formatBytes } from '../../lib/format';
 import { toNameOption } from '../../lib/resources';
 import { DISK_MESSAGE, gibToBytes, MIB } from './vm-draft';
@@ -29,14 +29,28 @@ const BUS_OPTIONS = [
 
 const ISO_HINT = 'You can add ISO images on the Images page.';
 
-/** Creates an empty disk and attaches it. */
+/** Creates a disk, empty or from an image, and attaches it. */
 export const AddDiskDialog = ({ vm, onClose }: Props) => {
   const api = useApi();
   const pools = useAllowedPools();
-  const { form, control } = useApiForm({
+  const images = (useImages().data?.items ?? []).filter(
+    ({ status }) => status.format !== 'iso' && status.phase === 'ready',
+  );
+  const { form, control, values } = useApiForm({
     schema: AddVmDiskInputSchema,
-    defaultValues: { gib: '10', pool: vm.status.disks[0]?.pool ?? 'local', bus: vm.status.disks[0]?.bus ?? 'virtio' },
-    toInput: ({ gib, pool, bus }) => ({ name: vm.metadata.fullName, sizeBytes: gibToBytes(gib), pool, bus }),
+    defaultValues: {
+      image: '',
+      gib: '10',
+      pool: vm.status.disks[0]?.pool ?? 'local',
+      bus: vm.status.disks[0]?.bus ?? 'virtio',
+    },
+    toInput: ({ image, gib, pool, bus }) => ({
+      name: vm.metadata.fullName,
+      image: toOptional(image),
+      sizeBytes: image !== '' && gib.trim() === '' ? undefined : gibToBytes(gib),
+      pool,
+      bus,
+    }),
     fields: { sizeBytes: 'gib' },
     messages: { gib: DISK_MESSAGE },
   });
@@ -56,7 +70,20 @@ export const AddDiskDialog = ({ vm, onClose }: Props) => {
       onSubmit={(input) => add.mutate(input)}
       onClose={onClose}
     >
-      <FormText control={control} name="gib" label="Size (GiB)" inputMode="decimal" />
+      <FormSelect
+        control={control}
+        name="image"
+        label="Content"
+        options={[{ value: '', label: 'Empty disk' }, ...images.map(toNameOption)]}
+        onValue={(image) => form.setValue('gib', image === '' ? '10' : '')}
+      />
+      <FormText
+        control={control}
+        name="gib"
+        label="Size (GiB)"
+        inputMode="decimal"
+        placeholder={values.image === '' ? undefined : 'Size of the image'}
+      />
       <FormSelect control={control} name="pool" label="Storage pool" options={pools.map(toNameOption)} />
       <FormSelect control={control} name="bus" label="Bus" options={BUS_OPTIONS} />
     </FormDialog>
@@ -115,25 +142,17 @@ export const EditDiskDialog = ({ vm, disk: { slot, bus, limits }, onClose }: Dis
 /** Detaches an attached disk, or attaches an unused disk. */
 export const DiskAttachmentDialog = ({ vm, disk: { slot, isAttached, bus }, onClose }: DiskProps) => {
   const name = vm.metadata.fullName;
-  const api = useApi();
   const verb = isAttached ? 'Detach' : 'Attach';
-  const change = useComputeMutation({
-    run: (_input: undefined, idempotency) =>
-      api.vms[isAttached ? 'detachDisk' : 'attachDisk'].mutate({ name, disk: slot }, idempotency),
-    onSuccess: onClose,
-  });
   return (
     <ConfirmDialog
       title={`${verb} disk ${slot} of ${name}?`}
       verb={verb}
       icon={isAttached ? Unplug : Plus}
-      name={null}
       variant={isAttached ? 'danger' : 'primary'}
-      disabledReason={null}
-      busy={change.isPending}
-      failure={change.failure}
+      request={(api) => api.vms[isAttached ? 'detachDisk' : 'attachDisk'].mutate}
+      input={{ name, disk: slot }}
+      refresh="compute"
       errorTitle={`Failed to ${verb.toLowerCase()} the disk`}
-      onConfirm={() => change.mutate(undefined)}
       onClose={onClose}
     >
       <p>
@@ -148,24 +167,17 @@ export const DiskAttachmentDialog = ({ vm, disk: { slot, isAttached, bus }, onCl
 
 export const DeleteDiskDialog = ({ vm, disk: { slot, sizeBytes }, onClose }: DiskProps) => {
   const name = vm.metadata.fullName;
-  const api = useApi();
   const [expectedId] = useState(vm.metadata.id);
-  const remove = useComputeMutation({
-    run: (_input: undefined, idempotency) =>
-      api.vms.deleteDisk.mutate({ name, disk: slot, confirm: name, expectedId }, idempotency),
-    onSuccess: onClose,
-  });
   return (
     <ConfirmDialog
       title={`Delete disk ${slot} of ${name}?`}
+      name={name}
       verb="Delete disk"
       icon={Trash2}
-      name={name}
-      disabledReason={null}
-      busy={remove.isPending}
-      failure={remove.failure}
+      request={(api) => api.vms.deleteDisk.mutate}
+      input={{ name, disk: slot, confirm: name, expectedId }}
+      refresh="compute"
       errorTitle="Failed to delete the disk"
-      onConfirm={() => remove.mutate(undefined)}
       onClose={onClose}
     >
       <p>This permanently deletes all data on this {formatBytes(sizeBytes)} disk.</p>

@@ -11,13 +11,13 @@ import {
 } from '@quorate/core/descriptions/vm-disks';
 import { Disc3, Plus } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
-import { ClusterLink, ColumnHeads, RowButton } from '../../components/compute-components';
+import { ClusterLink, RowButton } from '../../components/compute-components';
 import { usePageContext } from '../../components/page-context';
 import { formatBytes } from '../../lib/format';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
+import { type Column, DataTable } from '../../ui/data-table';
 import { Panel } from '../../ui/panel';
-import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
 import { getBlockedReason, type VmOperation } from './describe-vm';
 import { ResizeDiskDialog } from './vm-dialogs';
 import {
@@ -36,6 +36,33 @@ const CD_DRIVES = ['iso', 'secondIso'] as const;
 /** Returns why the user cannot request an operation, or null. */
 const useBlockedReason = (vm: Vm, operation: VmOperation): string | null =>
   usePageContext().disabledReasonFor('developer') ?? getBlockedReason(vm, operation);
+
+const NONE = <span className="text-faint">none</span>;
+const DISK_COLUMNS: readonly Column<ListedDisk>[] = [
+  { header: 'Disk', cell: ({ slot }) => <span className="whitespace-nowrap">Disk {slot}</span> },
+  { header: 'Size', cell: ({ sizeBytes }) => <span className="whitespace-nowrap">{formatBytes(sizeBytes)}</span> },
+  { header: 'State', cell: describeDiskState },
+  {
+    header: 'Device',
+    cell: ({ bus, serial }) => (
+      <>
+        {bus === 'sata' ? 'SATA' : 'VirtIO'}
+        <span className="block font-mono text-xs whitespace-nowrap text-soft">{serial}</span>
+      </>
+    ),
+  },
+  { header: 'Limits', cell: (disk) => describeDiskLimits(disk) ?? NONE },
+  {
+    header: 'Pool',
+    cell: ({ pool, volume }) => (
+      <>
+        <ClusterLink href={`/storage?name=${pool}`}>{pool}</ClusterLink>
+        <span className="block font-mono text-xs whitespace-nowrap text-soft">{volume}</span>
+      </>
+    ),
+  },
+  { header: 'Image', cell: ({ image }) => image ?? NONE },
+];
 
 /** Lists the attached and the unused disks. */
 export const DisksPanel = ({ vm }: Props) => {
@@ -74,35 +101,15 @@ export const DisksPanel = ({ vm }: Props) => {
       Add disk
     </Button>
   );
-  const columns = ['Disk', 'Size', 'State', 'Device', 'Limits', 'Pool', 'Image'];
   return (
     <Panel title="Disks" actions={addButton} flush>
-      <Table label="Disks" head={<ColumnHeads names={columns} actions />}>
-        {listVmDisks(vm).map((disk) => (
-          <tr key={disk.slot}>
-            <RowHead>
-              <span className="whitespace-nowrap">Disk {disk.slot}</span>
-            </RowHead>
-            <Cell>
-              <span className="whitespace-nowrap">{formatBytes(disk.sizeBytes)}</span>
-            </Cell>
-            <Cell>{describeDiskState(disk)}</Cell>
-            <Cell>
-              {disk.bus === 'sata' ? 'SATA' : 'VirtIO'}
-              <span className="block font-mono text-xs whitespace-nowrap text-soft">{disk.serial}</span>
-            </Cell>
-            <Cell>{describeDiskLimits(disk) ?? <span className="text-faint">none</span>}</Cell>
-            <Cell>
-              <ClusterLink href={`/storage?pool=${disk.pool}`}>{disk.pool}</ClusterLink>
-              <span className="block font-mono text-xs whitespace-nowrap text-soft">{disk.volume}</span>
-            </Cell>
-            <Cell>{disk.image ?? <span className="text-faint">none</span>}</Cell>
-            <ActionsCell>
-              <ActionMenu name={`disk ${disk.slot}`} actions={listActions(disk)} />
-            </ActionsCell>
-          </tr>
-        ))}
-      </Table>
+      <DataTable
+        label="Disks"
+        rows={listVmDisks(vm)}
+        getRowId={({ slot }) => String(slot)}
+        columns={DISK_COLUMNS}
+        actions={(disk) => <ActionMenu name={`disk ${disk.slot}`} actions={listActions(disk)} />}
+      />
       {dialog}
     </Panel>
   );
@@ -127,22 +134,23 @@ export const CdDrivesPanel = ({ vm }: Props) => {
     vm.status.bootIso && `The VM has booted from ${vm.status.bootIso}, which stays in drive 1 until the VM is stopped.`;
   return (
     <Panel title="CD drives" note={note} actions={bootButton} flush>
-      <Table label="CD drives" head={<ColumnHeads names={['Drive', 'ISO image']} actions />}>
-        {CD_DRIVES.map((drive, index) => (
-          <tr key={drive}>
-            <RowHead>Drive {index + 1}</RowHead>
-            <Cell>{vm.spec[drive] ?? <span className="text-faint">empty</span>}</Cell>
-            <ActionsCell>
-              <RowButton
-                verb="Change…"
-                name={`CD drive ${index + 1}`}
-                disabledReason={editReason}
-                onClick={() => setDialog(<ChangeCdDialog {...props} drive={drive} />)}
-              />
-            </ActionsCell>
-          </tr>
-        ))}
-      </Table>
+      <DataTable
+        label="CD drives"
+        rows={CD_DRIVES.map((drive, index) => ({ drive, number: index + 1 }))}
+        getRowId={({ drive }) => drive}
+        columns={[
+          { header: 'Drive', cell: ({ number }) => `Drive ${number}` },
+          { header: 'ISO image', cell: ({ drive }) => vm.spec[drive] ?? <span className="text-faint">empty</span> },
+        ]}
+        actions={({ drive, number }) => (
+          <RowButton
+            verb="Change…"
+            name={`CD drive ${number}`}
+            disabledReason={editReason}
+            onClick={() => setDialog(<ChangeCdDialog {...props} drive={drive} />)}
+          />
+        )}
+      />
       {dialog}
     </Panel>
   );

@@ -21,9 +21,9 @@ describe('the Create VM form', () => {
       toCreateVmInput(createInitialDraft([debian, tiny, linux], ['vm-1']), linux),
     );
     expect(input.metadata).toEqual({ name: 'vm-2' });
+    expect(input.spec.powerState).not.toBe('stopped');
     expect(input.spec).toMatchObject({
       image: 'tiny-linux',
-      powerState: 'running',
       cloudInit: { user: 'quorate', password: expect.stringMatching(/^[a-z]{15}$/) },
     });
   });

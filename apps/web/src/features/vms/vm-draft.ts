@@ -5,6 +5,7 @@
 
 import type { NicRequest } from '@quorate/core/api/vm-spec';
 import type { CreateVmInput, Vm } from '@quorate/core/api/vms';
+import type { PlacementRulesInput } from '@quorate/core/compute/placement-rules';
 import type { Forward } from '@quorate/core/compute/vm';
 import { FALLBACK_USER, getDefaultSize } from '@quorate/core/compute/vm-defaults';
 import {
@@ -19,7 +20,8 @@ import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { toFullName } from '@quorate/core/resources/names';
 import { toSize } from '@quorate/core/resources/size';
 import { formatForward } from '../../components/compute-components';
-import { toNumber } from '../../components/form/form-rules';
+import { toList, toNumber, toOptional } from '../../components/form/form-rules';
+import { toLabels } from '../../components/form/label-draft';
 import { formatBytes, formatPlural } from '../../lib/format';
 import { type CloudInitFilesDraft, EMPTY_CLOUD_INIT_FILES, toCloudInitFiles, toSshKeys } from './cloud-init-draft';
 import type { ImageChoice } from './image-choices';
@@ -34,6 +36,9 @@ const TINY = 'tiny';
 export type NicDraft = {
   readonly network: string;
   readonly forwards: string;
+  /** The fixed addresses of a new NIC. An empty string lets the cluster choose. */
+  readonly address: string;
+  readonly mac: string;
   /** An empty string selects the default model. */
   readonly model: NonNullable<NicRequest['model']> | '';
   readonly vlan: string;
@@ -47,6 +52,8 @@ export type NicDraft = {
 export const NEW_NIC: NicDraft = {
   network: 'default',
   forwards: '',
+  address: '',
+  mac: '',
   model: '',
   vlan: '',
   rateLimitMbps: '',
@@ -55,12 +62,15 @@ export const NEW_NIC: NicDraft = {
 };
 /** The form values of the table of VM settings. An empty string leaves the setting at its default. */
 export type SettingDrafts = { readonly [Name in VmSettingName]: string };
+/** An additional disk. An empty string means no image, the size of the image, and the pool of the system disk. */
+type DiskDraft = { readonly image: string; readonly sizeGib: string; readonly pool: string };
 /** The values of the Create VM form. Numbers are held as the text that the user typed. */
 export type VmDraft = SettingDrafts &
   CloudInitFilesDraft & {
     readonly name: string;
     /** The image name, or an empty string for an empty disk. */
     readonly image: string;
+    readonly secondIso: string;
     readonly cpus: string;
     readonly memoryMib: string;
     /** The disk size, or an empty string to use the size of the image. */
@@ -72,6 +82,13 @@ export type VmDraft = SettingDrafts &
     readonly node: string;
     readonly pool: string;
     readonly nics: NicDraft[];
+    readonly disks: DiskDraft[];
+    /** One `key=value` pair per line. */
+    readonly labels: string;
+    readonly description: string;
+    /** One selector per line. */
+    readonly placement: Readonly<Record<keyof PlacementRulesInput, string>>;
+    readonly spread: string;
     readonly ha: boolean;
     readonly start: boolean;
   };
@@ -124,6 +141,17 @@ export const createInitialDraft = (
   node: '',
   pool: '',
   nics: [{ ...NEW_NIC, network: toFullName(NEW_NIC.network, project) }],
+  secondIso: '',
+  disks: [],
+  labels: '',
+  description: '',
+  placement: {
+    requiredNodeSelectors: '',
+    preferredNodeSelectors: '',
+    requiredAntiAffinity: '',
+    preferredAntiAffinity: '',
+  },
+  spread: '',
   ha: false,
   start: true,
 });
@@ -166,6 +194,8 @@ export const toNicDrafts = ({ status: { nics } }: Vm): NicDraft[] =>
   nics.map(({ network, forwards, mac, model, vlan, rateLimitMbps, securityGroups = false, antiSpoofing = false }) => ({
     network,
     forwards: forwards.map(formatForward).join(', '),
+    address: '',
+    mac: '',
     model,
     vlan: String(vlan ?? ''),
     rateLimitMbps: String(rateLimitMbps ?? ''),
@@ -175,20 +205,23 @@ export const toNicDrafts = ({ status: { nics } }: Vm): NicDraft[] =>
   }));
 
 export const toNicRequests = (nics: readonly NicDraft[]): NicRequest[] =>
-  nics.map(({ network, forwards, model, vlan, rateLimitMbps, securityGroups, antiSpoofing, existing }) => {
-    // An omitted option would keep the current value of an existing NIC.
-    const none = existing === undefined ? undefined : null;
-    return {
-      network,
-      forwards: parseForwards(forwards) ?? [],
-      mac: existing?.mac,
-      model: model === '' || model === existing?.model ? undefined : model,
-      vlan: vlan.trim() === '' ? none : toNumber(vlan),
-      rateLimitMbps: rateLimitMbps.trim() === '' ? none : toNumber(rateLimitMbps),
-      securityGroups: securityGroups === Boolean(existing?.securityGroups) ? undefined : securityGroups,
-      antiSpoofing: antiSpoofing === Boolean(existing?.antiSpoofing) ? undefined : antiSpoofing,
-    };
-  });
+  nics.map(
+    ({ network, forwards, address, mac, model, vlan, rateLimitMbps, securityGroups, antiSpoofing, existing }) => {
+      // An omitted option would keep the current value of an existing NIC.
+      const none = existing === undefined ? undefined : null;
+      return {
+        network,
+        forwards: parseForwards(forwards) ?? [],
+        address: toOptional(address),
+        mac: existing?.mac ?? toOptional(mac.toLowerCase()),
+        model: model === '' || model === existing?.model ? undefined : model,
+        vlan: vlan.trim() === '' ? none : toNumber(vlan),
+        rateLimitMbps: rateLimitMbps.trim() === '' ? none : toNumber(rateLimitMbps),
+        securityGroups: securityGroups === Boolean(existing?.securityGroups) ? undefined : securityGroups,
+        antiSpoofing: antiSpoofing === Boolean(existing?.antiSpoofing) ? undefined : antiSpoofing,
+      };
+    },
+  );
 
 /** Converts a VM's settings to form values. For null, which means a new VM, all values are empty. */
 export const toSettingDrafts = (vm: SomeVmSettings | null): SettingDrafts =>
@@ -214,15 +247,23 @@ export const toCreateVmInput = (draft: VmDraft, image: ImageChoice | undefined):
   const { name, user, password, node, pool, ha, start } = draft;
   const sshKeys = supportsCloudInit(image) ? toSshKeys(draft.sshKeys) : [];
   const files = supportsUserData(image) ? toCloudInitFiles(draft) : {};
+  const nics = toNicRequests(draft.nics);
+  const spread = toList(draft.spread);
   const spec: CreateVmInput['spec'] = {
+    ...(image === undefined ? {} : image.format === 'iso' ? { iso: image.name } : { image: image.name }),
+    ...(image?.format === 'iso' && draft.secondIso !== '' && { secondIso: draft.secondIso }),
     cpus: toNumber(draft.cpus),
     memory: toSize(toNumber(draft.memoryMib) * MIB),
-    nics: toNicRequests(draft.nics),
-    ha,
-    powerState: start ? 'running' : 'stopped',
-    ...toSettingRequests(draft),
-    ...(image === undefined ? {} : image.format === 'iso' ? { iso: image.name } : { image: image.name }),
     ...(draft.diskGib === '' ? {} : { diskSize: toSize(gibToBytes(draft.diskGib)) }),
+    ...(draft.disks.length > 0 && { disks: [{}, ...draft.disks.map(toDiskRequest)] }),
+    nics,
+    // As with `--forward` in the CLI, the user's rules replace the automatic forward to the SSH port.
+    ...(nics.some(({ forwards }) => forwards.length > 0) && { forwardSsh: false }),
+    ...toPlacementRequest(draft.placement),
+    ...(spread.length > 0 && { spread }),
+    ...(ha && { ha }),
+    ...(!start && { powerState: 'stopped' }),
+    ...toSettingRequests(draft),
     ...(supportsCloudInit(image)
       ? {
           cloudInit: {
@@ -236,7 +277,22 @@ export const toCreateVmInput = (draft: VmDraft, image: ImageChoice | undefined):
     ...(node === '' ? {} : { node }),
     ...(pool === '' ? {} : { pool }),
   };
-  return { metadata: { name }, spec };
+  const labels = draft.labels.trim() === '' ? undefined : toLabels(draft.labels);
+  return { metadata: { name, labels, description: toOptional(draft.description) }, spec };
+};
+
+/** An empty disk without a size gets the invalid size 0, so that the form asks for a size. */
+const toDiskRequest = ({ image, sizeGib, pool }: DiskDraft) => ({
+  size: image !== '' && sizeGib === '' ? undefined : toSize(gibToBytes(sizeGib)),
+  image: toOptional(image),
+  pool: toOptional(pool),
+});
+
+const toPlacementRequest = (draft: VmDraft['placement']): { placement?: PlacementRulesInput } => {
+  const rules = Object.entries(draft)
+    .map(([name, text]) => [name, text.split('\n').flatMap((line) => toOptional(line) ?? [])] as const)
+    .filter(([, selectors]) => selectors.length > 0);
+  return rules.length === 0 ? {} : { placement: Object.fromEntries(rules) };
 };
 
 type Capacity = {

@@ -1,9 +1,10 @@
 'use client';
 
-// Form fields that are shared by the dialogs that create, edit, migrate and restore a VM. Each component reads and
+// Form fields that are shared by the forms that create, edit, migrate and restore a VM. Each component reads and
 // writes the enclosing form through React context.
 
 import { roleAllows } from '@quorate/core/access/role-allows';
+import type { Network } from '@quorate/core/api/networks';
 import type { Node } from '@quorate/core/api/nodes';
 import type { Pool } from '@quorate/core/api/pools';
 import { MAX_NICS, NicModelSchema } from '@quorate/core/compute/vm';
@@ -127,6 +128,7 @@ export const NicFields = () => {
               onValue={(network) => {
                 for (const field of ['vlan', isOverlay(network) ? 'rateLimitMbps' : 'forwards'] as const)
                   setValue(`nics.${index}.${field}`, '', { shouldDirty: true });
+                setValue(`nics.${index}.address`, '');
                 if (!isOverlay(network)) return;
                 // An overlay network always applies both filters, so the request must not change them.
                 for (const field of ['securityGroups', 'antiSpoofing'] as const)
@@ -139,6 +141,7 @@ export const NicFields = () => {
               label="Model"
               options={nic.existing?.model ? NIC_MODELS : [{ value: '', label: 'Default' }, ...NIC_MODELS]}
             />
+            {!nic.existing && <AddressFields index={index} network={findResource(networks, nic.network)} />}
             {isOverlay(nic.network) ? <ForwardsField index={index} /> : <BridgeFields index={index} />}
           </div>
           <span className="pt-6.5">
@@ -156,6 +159,27 @@ export const NicFields = () => {
           Add NIC
         </Button>
       </div>
+    </>
+  );
+};
+
+const AddressFields = ({ index, network }: { readonly index: number; readonly network: Network | undefined }) => {
+  const { control } = useVmForm<'nics'>();
+  const field = { control, mono: true, autoComplete: 'off', autoCapitalize: 'none', spellCheck: false } as const;
+  const cidr = network?.spec.cidr;
+  // On a bridge without a subnet, an external DHCP server assigns the addresses.
+  const assignsAddresses = network?.spec.type !== 'bridge' || cidr !== undefined;
+  return (
+    <>
+      {assignsAddresses && (
+        <FormText
+          {...field}
+          name={`nics.${index}.address`}
+          label="IP address"
+          placeholder={cidr ? `Automatic, in ${cidr}` : 'Automatic'}
+        />
+      )}
+      <FormText {...field} name={`nics.${index}.mac`} label="MAC address" placeholder="Random" />
     </>
   );
 };

@@ -5,7 +5,7 @@ import { compileSelector } from '@quorate/core/resources/label-selector';
 import { getFullName } from '../../lib/resources';
 
 /** The parameters of `vms.list` that determine which VMs are on a page. */
-export type PageInput = Pick<ListVmsInput, 'cursor' | 'node' | 'selector' | 'state'>;
+export type PageInput = Pick<ListVmsInput, 'cursor' | 'node' | 'selector' | 'sort' | 'state'>;
 
 export type PageUpdate = {
   /** The updated page. It is the same object as before if the message concerns none of its VMs. */
@@ -30,6 +30,9 @@ export const applyVmsMessage = (page: ListVmsOutput, message: ResourceChanges<Vm
   const hasLostRows = items.length < page.items.length;
   const updated = hasLostRows || items.some((vm, index) => vm !== page.items[index]) ? { ...page, items } : page;
 
+  // The replica decides the order, in which any change can move a VM.
+  if (input.sort !== undefined)
+    return { page: updated, outdated: message.isReset || changed.size + deleted.size > 0 ? 'rows' : null };
   const listed = new Set(page.items.map(getFullName));
   const belongsOnPage = createPageMatcher(page, input);
   if (message.isReset || hasLostRows || message.changed.some((vm) => belongsOnPage(vm) !== listed.has(getFullName(vm))))

@@ -61,7 +61,7 @@ export const RenameDialog = ({ vm: { metadata }, onClose }: Props) => {
       description="The VM is not restarted, and keeps its addresses and backups. Its DNS name changes, but the host name in the guest does not."
       verb="Rename"
       icon={TextCursorInput}
-      incompleteReason={values.newName === metadata.name ? 'Enter a new name.' : null}
+      disabledReason={values.newName === metadata.name ? 'Enter a new name.' : null}
       mutation={rename}
       errorTitle="Failed to rename the VM"
       onSubmit={(input) => rename.mutate(input)}
@@ -124,7 +124,7 @@ export const MoveDialog = ({ vm, onClose }: Props) => {
       verb="Move"
       icon={FolderInput}
       rule="admin"
-      incompleteReason={isCurrent ? blockedReason : 'Choose a project and a name, and review the preview.'}
+      disabledReason={isCurrent ? blockedReason : 'Choose a project and a name, and review the preview.'}
       mutation={move}
       errorTitle="Failed to move the VM"
       onSubmit={(input) => move.mutate({ ...input, resourceVersion: plan?.resourceVersion })}

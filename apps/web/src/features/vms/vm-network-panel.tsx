@@ -6,26 +6,22 @@ import { useState } from 'react';
 import { formatForward, LINK_CLASSES } from '../../components/compute-components';
 import { FormDialog } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
-import { connectionCheckPath, loadBalancerPath, SecurityGroupLink } from '../../components/network-display';
+import { connectionCheckPath, loadBalancerPath } from '../../components/network-display';
 import { usePageContext } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
 import { useApi } from '../../lib/api-context';
-import { useComputeMutation, useLoadBalancers, useSecurityGroups } from '../../lib/compute-queries';
-import { capitalizeSentence } from '../../lib/format';
+import { useComputeMutation, useLoadBalancers } from '../../lib/compute-queries';
 import { toUpdateInput } from '../../lib/resources';
 import { Button } from '../../ui/button';
+import { CopyBlock } from '../../ui/copy-block';
 import { Fact } from '../../ui/fact';
 import { Panel } from '../../ui/panel';
-import { WarningText } from '../../ui/warning-text';
 import { getBlockedReason } from './describe-vm';
 import { toNicDrafts, toNicRequests, validateNics } from './vm-draft';
 import { NicFields } from './vm-fields';
 
-/** Shows a VM's DNS names, security groups, load balancers and port forwards on its Summary tab. */
+/** Shows a VM's DNS names, load balancers, port forwards and SSH commands on its Summary tab. */
 export const VmNetworkPanel = ({ vm }: { readonly vm: Vm }) => {
-  const disabledReason = usePageContext().disabledReasonFor('developer') ?? getBlockedReason(vm, 'edit');
-  // The dialog edits the VM as it was when the dialog opened.
-  const [editedVm, setEditedVm] = useState<Vm | null>(null);
   const dnsNames = [...new Set(vm.status.nics.flatMap(({ dnsName }) => dnsName ?? []))];
   const forwards = vm.status.nics.flatMap((nic) => nic.forwards.map(formatForward));
   const actions = (
@@ -33,45 +29,49 @@ export const VmNetworkPanel = ({ vm }: { readonly vm: Vm }) => {
       <PageLink href={connectionCheckPath({ to: vm.metadata.fullName })} className={`text-xs ${LINK_CLASSES}`}>
         Check a connection
       </PageLink>
-      <Button size="small" icon={Pencil} disabledReason={disabledReason} onClick={() => setEditedVm(vm)}>
-        Edit NICs…
-      </Button>
+      <EditNicsButton vm={vm} />
     </>
   );
   return (
     <Panel title="Networking" actions={actions}>
-      <dl className="grid gap-4 wrap-anywhere sm:grid-cols-2 xl:grid-cols-4">
+      <dl className="grid gap-4 wrap-anywhere sm:grid-cols-2 2xl:grid-cols-3">
         <Fact name="DNS names">{dnsNames.join(', ') || 'None'}</Fact>
-        <Fact name="Security groups">
-          <SecurityGroups vmName={vm.metadata.fullName} />
-        </Fact>
         <Fact name="Load balancers">
           <LoadBalancers vmName={vm.metadata.fullName} />
         </Fact>
         <Fact name="Forwarded ports (node:VM)">{forwards.join(', ') || 'None'}</Fact>
       </dl>
-      {editedVm && <NicsDialog vm={editedVm} onClose={() => setEditedVm(null)} />}
+      {vm.status.nics.length > 0 && (
+        <div className="grid gap-4 pt-4">
+          <SshCommands vm={vm} />
+        </div>
+      )}
     </Panel>
   );
 };
 
-const SecurityGroups = ({ vmName }: { readonly vmName: string }) => {
-  const query = useSecurityGroups();
-  if (query.data === undefined) return query.isError ? 'Unavailable' : 'Loading…';
-  const matches = query.data.items.flatMap(({ metadata, status }) =>
-    status.vms.filter(({ name }) => name === vmName).map(({ warning }) => ({ name: metadata.fullName, warning })),
-  );
-  if (matches.length === 0) return 'None. The VM accepts all traffic from its networks.';
-  const warnings = new Set(matches.flatMap(({ warning }) => warning ?? []));
+export const SshCommands = ({ vm: { metadata, status } }: { readonly vm: Vm }) => (
+  <>
+    <CopyBlock
+      label="SSH through the API"
+      text={`quorate ssh ${metadata.fullName}`}
+      hint="Works when the guest has booted"
+    />
+    {status.ssh && <CopyBlock label="Direct SSH command" text={status.ssh.command} />}
+  </>
+);
+
+export const EditNicsButton = ({ vm }: { readonly vm: Vm }) => {
+  const disabledReason = usePageContext().disabledReasonFor('developer') ?? getBlockedReason(vm, 'edit');
+  // The dialog edits the VM as it was when the dialog opened.
+  const [editedVm, setEditedVm] = useState<Vm | null>(null);
   return (
-    <span className="flex flex-wrap gap-x-2 gap-y-1">
-      {matches.map(({ name }) => (
-        <SecurityGroupLink key={name} name={name} />
-      ))}
-      {[...warnings].map((warning) => (
-        <WarningText key={warning}>{capitalizeSentence(warning)}</WarningText>
-      ))}
-    </span>
+    <>
+      <Button size="small" icon={Pencil} disabledReason={disabledReason} onClick={() => setEditedVm(vm)}>
+        Edit NICs…
+      </Button>
+      {editedVm && <NicsDialog vm={editedVm} onClose={() => setEditedVm(null)} />}
+    </>
   );
 };
 
@@ -110,7 +110,7 @@ const NicsDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onClose: () => 
       description="Port forwards and filters can be changed while the VM runs. If a change requires a reboot, the VM's page shows it as pending."
       verb="Save"
       icon={Save}
-      incompleteReason={form.formState.isDirty ? validateNics(values.nics) : 'There are no changes to save.'}
+      disabledReason={form.formState.isDirty ? validateNics(values.nics) : 'There are no changes to save.'}
       mutation={edit}
       errorTitle="Failed to update the VM"
       onSubmit={(input) => edit.mutate(input)}

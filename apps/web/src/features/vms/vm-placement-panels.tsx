@@ -1,17 +1,29 @@
 'use client';
 
 import type { NodeVerdict } from '@quorate/core/api/placement';
-import type { Vm } from '@quorate/core/api/vms';
+import { type UpdateVmInput, UpdateVmInputSchema, type Vm } from '@quorate/core/api/vms';
 import { listPlacementRules, mergePlacementRules } from '@quorate/core/compute/placement-rules';
 import { useQuery } from '@tanstack/react-query';
-import { ColumnHeads } from '../../components/compute-components';
+import { Pencil, Save } from 'lucide-react';
+import { useState } from 'react';
 import { DocumentLink } from '../../components/document-link';
+import { FormText, FormTextArea } from '../../components/form/fields';
+import { FormDialog } from '../../components/form/form-dialog';
+import { toList, toOptional } from '../../components/form/form-rules';
+import { useApiForm } from '../../components/form/use-api-form';
+import { HostLink } from '../../components/host-link';
 import { ListState } from '../../components/list-state';
-import { useTRPC } from '../../lib/api-context';
+import { usePageContext } from '../../components/page-context';
+import { useApi, useTRPC } from '../../lib/api-context';
+import { useComputeMutation } from '../../lib/compute-queries';
+import { toUpdateInput } from '../../lib/resources';
+import { Button } from '../../ui/button';
+import { type Column, DataTable } from '../../ui/data-table';
 import { Fact } from '../../ui/fact';
 import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
-import { Cell, RowHead, Table } from '../../ui/table';
+import { PLACEMENT_RULES } from './create-vm-sections';
+import { getBlockedReason } from './describe-vm';
 
 /** Each request evaluates every node, so this tab polls less often than the other tabs. */
 const REFRESH_MS = 10_000;
@@ -26,14 +38,21 @@ export const VmPlacementPanels = ({ vm }: { readonly vm: Vm }) => {
   const nodes = query.data?.nodes ?? [];
   const placement = mergePlacementRules(undefined, { ...vm.spec.placement, spread: vm.spec.spread });
   const rules = placement ? listPlacementRules(placement) : [];
-  const guideLink = (
-    <DocumentLink to="guides/vm-placement" className="text-xs text-soft underline underline-offset-4">
-      How to set rules
-    </DocumentLink>
+  const disabledReason = usePageContext().disabledReasonFor('developer') ?? getBlockedReason(vm, 'edit');
+  const [editedVm, setEditedVm] = useState<Vm | null>(null);
+  const actions = (
+    <>
+      <DocumentLink to="guides/vm-placement" className="text-xs text-soft underline underline-offset-4">
+        How to set rules
+      </DocumentLink>
+      <Button size="small" icon={Pencil} disabledReason={disabledReason} onClick={() => setEditedVm(vm)}>
+        Edit rules…
+      </Button>
+    </>
   );
   return (
     <>
-      <Panel title="Placement rules" actions={guideLink}>
+      <Panel title="Placement rules" actions={actions}>
         {rules.length === 0 ? (
           <p className="text-soft">This VM has no node selectors or anti-affinity rules.</p>
         ) : (
@@ -46,38 +65,104 @@ export const VmPlacementPanels = ({ vm }: { readonly vm: Vm }) => {
           </dl>
         )}
       </Panel>
+      {editedVm && <RulesDialog vm={editedVm} onClose={() => setEditedVm(null)} />}
       <Panel title="Nodes" note="The scheduler evaluates the cluster as it is now. Rank 1 is the best node." flush>
         <ListState query={query} subject="The placement" isEmpty={nodes.length === 0}>
-          <Table label="Placement by node" head={<ColumnHeads names={['Node', 'Result', 'Reasons']} />}>
-            {nodes.map((verdict) => (
-              <VerdictRow key={verdict.node} {...verdict} />
-            ))}
-          </Table>
+          <DataTable label="Placement by node" rows={nodes} getRowId={({ node }) => node} columns={VERDICT_COLUMNS} />
         </ListState>
       </Panel>
     </>
   );
 };
 
-const VerdictRow = ({ node, verdict, rank, reasons }: NodeVerdict) => {
+const VerdictCell = ({ verdict, rank }: NodeVerdict) => {
   const isNoLongerSuitable = verdict === 'chosen' && rank === null;
   return (
-    <tr>
-      <RowHead>
-        <span className="whitespace-nowrap">{node}</span>
-      </RowHead>
-      <Cell>
-        <StatusLabel tone={isNoLongerSuitable ? 'warning' : VERDICT_TONES[verdict]}>{verdict}</StatusLabel>
-        {rank !== null && <span className="block text-xs text-soft">rank {rank}</span>}
-        {isNoLongerSuitable && <span className="block text-xs text-soft">The VM could not start here now.</span>}
-      </Cell>
-      <Cell>
-        {reasons.map((reason) => (
-          <span key={reason} className="block wrap-anywhere">
-            {reason}
-          </span>
+    <>
+      <StatusLabel tone={isNoLongerSuitable ? 'warning' : VERDICT_TONES[verdict]}>{verdict}</StatusLabel>
+      {rank !== null && <span className="block text-xs text-soft">rank {rank}</span>}
+      {isNoLongerSuitable && <span className="block text-xs text-soft">The VM could not start here now.</span>}
+    </>
+  );
+};
+
+const VERDICT_COLUMNS: readonly Column<NodeVerdict>[] = [
+  {
+    header: 'Node',
+    cell: ({ node }) => (
+      <span className="whitespace-nowrap">
+        <HostLink name={node} />
+      </span>
+    ),
+  },
+  { header: 'Result', cell: (verdict) => <VerdictCell {...verdict} /> },
+  {
+    header: 'Reasons',
+    cell: ({ reasons }) =>
+      reasons.map((reason) => (
+        <span key={reason} className="block wrap-anywhere">
+          {reason}
+        </span>
+      )),
+  },
+];
+
+type RuleName = (typeof PLACEMENT_RULES)[number][0];
+const mapRules = <T,>(getValue: (name: RuleName) => T) =>
+  Object.fromEntries(PLACEMENT_RULES.map(([name]) => [name, getValue(name)])) as Record<RuleName, T>;
+
+/** Replaces all rules. `vm` is the VM as it was when the dialog opened. */
+const RulesDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onClose: () => void }) => {
+  const api = useApi();
+  const { form, control } = useApiForm({
+    schema: UpdateVmInputSchema,
+    defaultValues: {
+      ...mapRules((name) => vm.spec.placement?.[name]?.join('\n') ?? ''),
+      spread: vm.spec.spread?.join(', ') ?? '',
+    },
+    fields: Object.fromEntries(PLACEMENT_RULES.map(([name]) => [`placement.${name}`, name])),
+    toInput: (values) => {
+      const placement = mapRules((name) => values[name].split('\n').flatMap((line) => toOptional(line) ?? []));
+      return toUpdateInput(vm, { spec: { placement, spread: toList(values.spread) } });
+    },
+  });
+  const edit = useComputeMutation({
+    run: (input: UpdateVmInput, idempotency) => api.vms.update.mutate(input, idempotency),
+    onSuccess: onClose,
+  });
+  return (
+    <FormDialog
+      form={form}
+      title={`Edit the placement rules of ${vm.metadata.fullName}`}
+      description="Enter one label selector per line. The VM is not migrated. The rules apply to its next migration or failover."
+      verb="Save"
+      icon={Save}
+      disabledReason={form.formState.isDirty ? null : 'There are no changes to save.'}
+      mutation={edit}
+      errorTitle="Failed to update the VM"
+      onSubmit={(input) => edit.mutate(input)}
+      onClose={onClose}
+    >
+      <div className="grid items-start gap-3 sm:grid-cols-2">
+        {PLACEMENT_RULES.map(([name, label, placeholder, hint]) => (
+          <FormTextArea
+            key={name}
+            control={control}
+            name={name}
+            label={label}
+            rows={2}
+            placeholder={placeholder}
+            hint={hint}
+          />
         ))}
-      </Cell>
-    </tr>
+      </div>
+      <FormText
+        control={control}
+        name="spread"
+        label="Keep apart from these VMs"
+        autoComplete="off"
+        hint="Separate names with commas."
+      />
+    </FormDialog>
   );
 };

@@ -9,7 +9,6 @@ import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FormCheckbox, FormSelect } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
-import { usePageContext } from '../../components/page-context';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation } from '../../lib/compute-queries';
 
@@ -92,22 +91,16 @@ export const RebootDialog = ({ vm, onClose }: Props) => {
 /** Stops the VM immediately, without involving the guest. */
 export const PowerOffDialog = ({ vm, onClose }: Props) => {
   const name = vm.metadata.fullName;
-  const api = useApi();
-  const stop = useComputeMutation({
-    run: (_input: undefined, idempotency) => api.vms.stop.mutate({ name, force: true }, idempotency),
-    onSuccess: onClose,
-  });
   return (
     <ConfirmDialog
       title={`Power off ${name}?`}
-      name={null}
       verb="Power off"
       icon={PowerOff}
-      disabledReason={usePageContext().disabledReasonFor('developer')}
-      busy={stop.isPending}
-      failure={stop.failure}
+      rule="developer"
+      request={(api) => api.vms.stop.mutate}
+      input={{ name, force: true }}
+      refresh="compute"
       errorTitle="Failed to power off the VM"
-      onConfirm={() => stop.mutate(undefined)}
       onClose={onClose}
     >
       <p>
@@ -120,22 +113,16 @@ export const PowerOffDialog = ({ vm, onClose }: Props) => {
 /** Confirms a hard reset, which restarts the VM without shutting down the guest. */
 export const ResetDialog = ({ vm, onClose }: Props) => {
   const name = vm.metadata.fullName;
-  const api = useApi();
-  const reset = useComputeMutation({
-    run: (_input: undefined, idempotency) => api.vms.reset.mutate({ name }, idempotency),
-    onSuccess: onClose,
-  });
   return (
     <ConfirmDialog
       title={`Reset ${name}?`}
-      name={null}
       verb="Reset VM"
       icon={RotateCcw}
-      disabledReason={usePageContext().disabledReasonFor('developer')}
-      busy={reset.isPending}
-      failure={reset.failure}
+      rule="developer"
+      request={(api) => api.vms.reset.mutate}
+      input={{ name }}
+      refresh="compute"
       errorTitle="Failed to reset the VM"
-      onConfirm={() => reset.mutate(undefined)}
       onClose={onClose}
     >
       <p>

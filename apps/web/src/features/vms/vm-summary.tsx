@@ -4,180 +4,163 @@ import type { Vm } from '@quorate/core/api/vms';
 import { listNicAddresses } from '@quorate/core/compute/guest-addresses';
 import { describeMigration, describeRelay } from '@quorate/core/compute/migration-report';
 import { formatVmSetting, getVmSettings, VM_SETTING_ENTRIES } from '@quorate/core/compute/vm-settings';
-import { toBytes } from '@quorate/core/resources/size';
-import { useNow } from '../../components/clock';
-import { ClusterLink, Code, LINK_CLASSES, vmPagePath } from '../../components/compute-components';
+import { Pencil } from 'lucide-react';
+import type { ReactNode } from 'react';
+import { Code, LINK_CLASSES, vmPagePath } from '../../components/compute-components';
+import { HostLink } from '../../components/host-link';
 import { PageLink } from '../../components/page-link';
 import { RelativeTime } from '../../components/time-text';
-import { usePools, useVmBackups } from '../../lib/compute-queries';
-import { formatBytes, formatSpan } from '../../lib/format';
-import { findResource } from '../../lib/resources';
+import { formatBytes } from '../../lib/format';
+import { useIsMember } from '../../lib/project-context';
+import { Button } from '../../ui/button';
 import { Fact } from '../../ui/fact';
 import { Panel } from '../../ui/panel';
-import { StatusLabel } from '../../ui/status-label';
-import { VerificationMark } from './backup-row';
 import { GuestCredentials } from './console-panel';
-import type { CreatedVm } from './create-vm-dialog';
-import { describeFencing } from './describe-vm';
+import type { CreatedVm } from './create-vm-page';
 import { VmMetadataPanel } from './vm-metadata-panel';
 import { VmNetworkPanel } from './vm-network-panel';
-import { VmStateMark } from './vm-state-mark';
+import { VmProtectionPanel } from './vm-protection-panel';
+import { EditableFact, PendingValue, SizeFacts, Uptime, type VmPanelProps } from './vm-values';
 
-const FACT_GRID_CLASSES = 'grid grid-cols-2 gap-4 p-4';
-
-/** The Summary tab of a VM. `signIn` holds the credentials of a VM that was just created. */
-export const VmSummary = ({ vm, signIn }: { readonly vm: Vm; readonly signIn: CreatedVm['signIn'] }) => (
-  <div className="grid grid-cols-1 gap-4 lg:grid-cols-2">
-    <Panel title="Status" flush>
-      {signIn && <GuestCredentials {...signIn} />}
-      <StatusFacts vm={vm} />
-    </Panel>
-    <Panel title="Configuration" flush>
-      <ConfigurationFacts vm={vm} />
-    </Panel>
-    <div className="flex flex-col gap-4 lg:col-span-2">
-      <VmNetworkPanel vm={vm} />
-      <Panel title="Settings" flush>
-        <SettingFacts vm={vm} />
-      </Panel>
-    </div>
-    <Panel title="Conditions" flush>
-      <Conditions conditions={vm.status.conditions} />
-    </Panel>
-    <VmMetadataPanel vm={vm} />
-  </div>
-);
-
-const Conditions = ({ conditions }: Pick<Vm['status'], 'conditions'>) => {
-  if (conditions.length === 0) return <p className="p-4 text-soft">No conditions have been reported.</p>;
-  return (
-    <ul className="divide-y divide-line">
-      {conditions.map(({ type, status, reason, message, since }) => (
-        <li key={type} className="flex flex-col gap-0.5 px-4 py-3">
-          <span className="flex flex-wrap items-baseline gap-x-3">
-            <span className="font-medium">
-              {type}: {status}
-            </span>
-            <Code>{reason}</Code>
-            <span className="ml-auto text-xs text-soft">
-              changed <RelativeTime at={since} />
-            </span>
-          </span>
-          <span className="text-soft wrap-anywhere">{message}</span>
-        </li>
-      ))}
-    </ul>
-  );
+type VmSummaryProps = VmPanelProps & {
+  /** The credentials of a VM that was just created. */
+  readonly signIn: CreatedVm['signIn'];
+  readonly charts: ReactNode;
 };
 
-const StatusFacts = ({ vm }: { readonly vm: Vm }) => {
-  const nowMs = useNow();
+/** The Summary tab of a VM. Details that only troubleshooting needs are collapsed at the end. */
+export const VmSummary = ({ signIn, charts, ...props }: VmSummaryProps) => (
+  <>
+    <div className="grid grid-cols-1 gap-4 lg:grid-cols-2 xl:grid-cols-[3fr_2fr]">
+      <Panel title="Overview" flush>
+        {signIn && <GuestCredentials {...signIn} />}
+        <OverviewFacts {...props} />
+      </Panel>
+      <VmProtectionPanel {...props} />
+    </div>
+    {charts}
+    <div className="grid grid-cols-1 gap-4 lg:grid-cols-2">
+      <VmNetworkPanel vm={props.vm} />
+      <VmMetadataPanel vm={props.vm} />
+    </div>
+    <SettingsPanel {...props} />
+    <Details vm={props.vm} />
+  </>
+);
+
+const OverviewFacts = ({ vm, actions }: VmPanelProps) => {
+  const { metadata, spec, status } = vm;
+  const isMember = useIsMember();
   return (
-    <dl className={FACT_GRID_CLASSES}>
-      <Fact name="State">
-        <VmStateMark vm={vm} />
-      </Fact>
-      <Fact name="Node">
-        <ClusterLink href="/nodes">{vm.status.node}</ClusterLink>
-      </Fact>
+    <dl className="grid grid-cols-2 gap-4 p-4 sm:grid-cols-3">
       <Fact name="IP addresses" wide>
-        {vm.status.nics.length === 0 && 'None (no NICs)'}
-        {vm.status.nics.map(({ mac, network, ...nic }) => (
+        {status.nics.length === 0 && 'None (no NICs)'}
+        {status.nics.map(({ mac, network, ...nic }) => (
           <span key={mac} className="block wrap-anywhere">
             {listNicAddresses(nic).join(', ') || 'External DHCP'} <span className="text-soft">({network})</span>
           </span>
         ))}
       </Fact>
-      <Fact name="Guest agent">{vm.status.hasGuestAgent ? 'Connected' : 'Not connected'}</Fact>
+      <Fact name="Host">
+        <HostLink name={status.node} />
+      </Fact>
+      <SizeFacts vm={vm} actions={actions} />
+      <Fact name="Disks">
+        {status.disks.map((disk) => (
+          <span key={disk.volume} className="block pb-1">
+            <PageLink href={vmPagePath(metadata.fullName, 'hardware')} className={LINK_CLASSES}>
+              {formatBytes(disk.sizeBytes)}
+            </PageLink>{' '}
+            <span className="text-soft">on {disk.pool}</span>
+          </span>
+        ))}
+      </Fact>
+      <EditableFact name="Name" label="Rename the VM" action={actions.getAction(vm, 'rename')}>
+        {metadata.name}
+      </EditableFact>
+      {isMember ? (
+        <Fact name="Project">{metadata.project}</Fact>
+      ) : (
+        <EditableFact name="Project" label="Move the VM to another project" action={actions.getAction(vm, 'move')}>
+          {metadata.project}
+        </EditableFact>
+      )}
+      <Fact name="Image">
+        <span className="wrap-anywhere">{status.disks[0]?.image ?? status.bootIso ?? spec.iso ?? 'None'}</span>
+      </Fact>
       <Fact name="Uptime">
-        {vm.status.state === 'running' && !vm.status.isStale && vm.status.since !== null
-          ? formatSpan(nowMs - Date.parse(vm.status.since))
-          : '–'}
-        <span className="block text-xs text-soft">since the last start, resume or migration</span>
-      </Fact>
-      <Fact name="Pending changes">
-        {vm.status.isRestartNeeded ? <StatusLabel tone="info">Reboot required</StatusLabel> : 'None'}
-      </Fact>
-      <Fact name="Last backup">
-        <LastBackup name={vm.metadata.fullName} />
+        <Uptime vm={vm} />
+        <span className="block text-xs text-soft">since start, resume or migration</span>
       </Fact>
       <Fact name="Created">
-        {vm.metadata.createdAt && <RelativeTime at={vm.metadata.createdAt} />}{' '}
-        <span className="text-soft">by {vm.metadata.createdBy}</span>
+        {metadata.createdAt && <RelativeTime at={metadata.createdAt} />}{' '}
+        <span className="text-soft">by {metadata.createdBy}</span>
       </Fact>
-      <Fact name="QEMU process ID">{vm.status.pid ?? '–'}</Fact>
-      {vm.status.lastMigration && (
+      <Fact name="Guest agent">{status.hasGuestAgent ? 'Connected' : 'Not connected'}</Fact>
+      {status.lastMigration && (
         <Fact name="Last migration" wide>
-          <RelativeTime at={vm.status.lastMigration.finishedAt} />: {describeMigration(vm.status.lastMigration)}
-          {vm.status.lastMigration.relayReason && (
+          <RelativeTime at={status.lastMigration.finishedAt} />: {describeMigration(status.lastMigration)}
+          {status.lastMigration.relayReason && (
             <span className="block text-xs text-soft wrap-anywhere">
-              {describeRelay(vm.status.lastMigration.relayReason)}
+              {describeRelay(status.lastMigration.relayReason)}
             </span>
           )}
         </Fact>
       )}
-      <Fact name="VM ID" wide>
-        <span className="font-mono text-xs wrap-anywhere">{vm.metadata.id}</span>
-      </Fact>
     </dl>
   );
 };
 
-const LastBackup = ({ name }: { readonly name: string }) => {
-  const query = useVmBackups(name);
-  if (query.data === undefined) return query.isError ? 'Unavailable' : 'Loading…';
-  const [latest] = query.data.backups;
-  if (latest === undefined)
-    return (
-      <PageLink href={vmPagePath(name, 'backups')} className={LINK_CLASSES}>
-        No backups yet
-      </PageLink>
-    );
+const formatSetting = (value: unknown): string => formatVmSetting(value).replaceAll(',', ', ');
+
+const SettingsPanel = ({ vm, actions }: VmPanelProps) => {
+  const settings = getVmSettings(vm.spec);
+  const running = vm.status.running && getVmSettings(vm.status.running);
+  const { label, disabledReason = null, onSelect } = actions.getAction(vm, 'settings');
+  const editButton = (
+    <Button size="small" icon={Pencil} disabledReason={disabledReason} onClick={onSelect}>
+      {label}
+    </Button>
+  );
   return (
-    <span className="flex flex-wrap items-center gap-x-3">
-      <RelativeTime at={latest.takenAt} /> <VerificationMark backup={latest} />
-    </span>
+    <Panel title="Settings" actions={editButton}>
+      <dl className="grid grid-cols-2 gap-4 sm:grid-cols-4 xl:grid-cols-7">
+        {VM_SETTING_ENTRIES.map(([name, setting]) => (
+          <Fact key={name} name={setting.label}>
+            <PendingValue
+              running={running && setting.needsRestart ? formatSetting(running[name]) : undefined}
+              value={formatSetting(settings[name])}
+            />
+          </Fact>
+        ))}
+      </dl>
+    </Panel>
   );
 };
 
-const ConfigurationFacts = ({ vm }: { readonly vm: Vm }) => {
-  const pool = findResource(usePools().data?.items, vm.status.disks[0]?.pool);
-  return (
-    <dl className={FACT_GRID_CLASSES}>
-      <Fact name="vCPUs">{vm.spec.cpus}</Fact>
-      <Fact name="Memory">{formatBytes(toBytes(vm.spec.memory))}</Fact>
-      <Fact name="Disks">
-        {vm.status.disks.map((disk) => (
-          <span key={disk.volume} className="block">
-            {formatBytes(disk.sizeBytes)} <span className="text-soft">(pool {disk.pool})</span>
+const Details = ({ vm: { metadata, status } }: { readonly vm: Vm }) => (
+  <details className="rounded-xl border border-line bg-surface shadow-panel">
+    <summary className="cursor-pointer rounded-xl px-4 py-3 text-sm font-semibold">Technical details</summary>
+    <dl className="grid grid-cols-2 gap-4 border-t border-line p-4">
+      <Fact name="VM ID">
+        <span className="font-mono text-xs wrap-anywhere">{metadata.id}</span>
+      </Fact>
+      <Fact name="QEMU process ID">{status.pid ?? '–'}</Fact>
+      <Fact name="Conditions" wide>
+        {status.conditions.length === 0 && 'None'}
+        {status.conditions.map(({ type, status: value, reason, message, since }) => (
+          <span key={type} className="flex flex-wrap items-baseline gap-x-3 py-1">
+            <span className="font-medium">
+              {type}: {value}
+            </span>
+            <Code>{reason}</Code>
+            <span className="text-soft wrap-anywhere">{message}</span>
+            <span className="ml-auto text-xs text-soft">
+              changed <RelativeTime at={since} />
+            </span>
           </span>
         ))}
       </Fact>
-      <Fact name="Image">{vm.status.disks[0]?.image ?? 'None'}</Fact>
-      <Fact name="CD drives">
-        {[vm.status.bootIso ?? vm.spec.iso, vm.spec.secondIso].filter(Boolean).join(', ') || 'Empty'}
-      </Fact>
-      <Fact name="High availability (HA)" wide>
-        {vm.spec.ha ? 'Enabled' : 'Disabled'}
-        <span className="block text-xs text-soft">
-          {vm.spec.ha
-            ? `If its node fails, the VM is restarted on another node. ${pool ? describeFencing(pool) : ''}`
-            : 'If its node fails, the VM stays down until the node is back. The VM then starts automatically if it was running.'}
-        </span>
-      </Fact>
     </dl>
-  );
-};
-
-const SettingFacts = ({ vm }: { readonly vm: Vm }) => {
-  const settings = getVmSettings(vm.spec);
-  return (
-    <dl className={`${FACT_GRID_CLASSES} sm:grid-cols-4 xl:grid-cols-6`}>
-      {VM_SETTING_ENTRIES.map(([name, { label }]) => (
-        <Fact key={name} name={label}>
-          {formatVmSetting(settings[name]).replaceAll(',', ', ')}
-        </Fact>
-      ))}
-    </dl>
-  );
-};
+  </details>
+);

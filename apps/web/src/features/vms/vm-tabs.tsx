@@ -1,91 +1,134 @@
 'use client';
 
+// The Hardware and Snapshots tabs on the page of a VM.
+
 import type { Vm } from '@quorate/core/api/vms';
-/** The Hardware, Snapshots and Events tabs on the page of a VM. */
 import { listNicAddresses } from '@quorate/core/compute/guest-addresses';
-import type { VmSnapshot } from '@quorate/core/compute/vm';
-import { useInfiniteQuery } from '@tanstack/react-query';
-import { Camera, History, Network, Trash2, Undo2 } from 'lucide-react';
+import { MAX_NICS, type VmSnapshot } from '@quorate/core/compute/vm';
+import { Camera, Network, Plus, Trash2, Undo2 } from 'lucide-react';
 import { useState } from 'react';
-import { ColumnHeads, LINK_CLASSES } from '../../components/compute-components';
+import { LINK_CLASSES } from '../../components/compute-components';
 import { ConfirmDialog } from '../../components/confirm-dialog';
-import { EVENT_STYLES } from '../../components/event-styles';
-import { ListState } from '../../components/list-state';
 import { networkPath } from '../../components/network-display';
 import { usePageContext } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
-import { TextWithTimes } from '../../components/text-with-times';
-import { RelativeTime, TimeText } from '../../components/time-text';
-import { useApi, useTRPC } from '../../lib/api-context';
-import { POLL_MS, useComputeMutation } from '../../lib/compute-queries';
-import { PAGINATED } from '../../lib/query-options';
+import { RelativeTime } from '../../components/time-text';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
+import { type Column, DataTable } from '../../ui/data-table';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
-import { ActionsCell, Cell, RowHead, Table } from '../../ui/table';
 import { getBlockedReason } from './describe-vm';
 import { SnapshotDialog } from './vm-dialogs';
 import { CdDrivesPanel, DisksPanel } from './vm-disks-panel';
+import { EditNicsButton } from './vm-network-panel';
+import { SizeFacts, type VmPanelProps } from './vm-values';
 
-/** The Hardware tab, which lists the VM's disks, CD drives and NICs. */
-export const HardwarePanels = ({ vm }: { readonly vm: Vm }) => (
+type Nic = Vm['status']['nics'][number];
+
+/** The Hardware tab, which shows the VM's size and lists its disks, NICs and CD drives. */
+export const HardwarePanels = ({ vm, actions }: VmPanelProps) => (
   <>
+    <Panel title="CPU and memory">
+      <dl className="grid grid-cols-2 gap-4 sm:grid-cols-4">
+        <SizeFacts vm={vm} actions={actions} />
+      </dl>
+    </Panel>
     <DisksPanel vm={vm} />
+    <NicsPanel vm={vm} actions={actions} />
     <CdDrivesPanel vm={vm} />
-    <NicsPanel nics={vm.status.nics} node={vm.status.node} />
   </>
 );
 
-const NicsPanel = ({ nics, node }: Pick<Vm['status'], 'nics' | 'node'>) => (
-  <Panel title="Network interfaces" note="Edit the VM to change its NICs or port forwarding." flush={nics.length > 0}>
-    {nics.length === 0 ? (
-      <Empty icon={Network} title="The VM has no NICs" />
-    ) : (
-      <Table label="NICs" head={<ColumnHeads names={['Network', 'IP address', 'MAC', 'Model', 'Port forwarding']} />}>
-        {nics.map(({ network, mac, forwards, ...nic }) => (
-          <tr key={mac}>
-            <RowHead>
-              <PageLink href={networkPath(network)} className={LINK_CLASSES}>
-                {network}
-              </PageLink>
-              {nic.vlan !== undefined && (
-                <span className="block text-xs whitespace-nowrap text-soft">VLAN {nic.vlan}</span>
-              )}
-              {nic.securityGroups && <span className="block text-xs text-soft">security groups enabled</span>}
-              {nic.antiSpoofing && <span className="block text-xs text-soft">anti-spoofing enabled</span>}
-            </RowHead>
-            <Cell>
-              {listNicAddresses(nic).length === 0 && <span className="text-soft">assigned by external DHCP</span>}
-              {listNicAddresses(nic).map((address) => (
-                <span key={address} className="block font-mono text-xs leading-5">
-                  {address}
-                </span>
-              ))}
-            </Cell>
-            <Cell>
-              <span className="font-mono text-xs">{mac}</span>
-            </Cell>
-            <Cell>
-              {nic.model}
-              {nic.rateLimitMbps !== undefined && (
-                <span className="block text-xs text-soft">limited to {nic.rateLimitMbps} Mbit/s</span>
-              )}
-            </Cell>
-            <Cell>
-              {forwards.length === 0 && <span className="text-faint">none</span>}
-              {forwards.map(({ protocol, hostPort, guestPort }) => (
-                <span key={protocol + hostPort} className="block whitespace-nowrap">
-                  {node}:{hostPort} → port {guestPort} ({protocol.toUpperCase()})
-                </span>
-              ))}
-            </Cell>
-          </tr>
-        ))}
-      </Table>
-    )}
-  </Panel>
+const NetworkCell = ({ network, vlan, securityGroups, antiSpoofing }: Nic) => (
+  <>
+    <PageLink href={networkPath(network)} className={LINK_CLASSES}>
+      {network}
+    </PageLink>
+    {vlan !== undefined && <span className="block text-xs whitespace-nowrap text-soft">VLAN {vlan}</span>}
+    {securityGroups && <span className="block text-xs text-soft">security groups enabled</span>}
+    {antiSpoofing && <span className="block text-xs text-soft">anti-spoofing enabled</span>}
+  </>
 );
+
+const listNicColumns = (node: string): readonly Column<Nic>[] => [
+  { header: 'Network', cell: (nic) => <NetworkCell {...nic} /> },
+  {
+    header: 'IP address',
+    cell: (nic) => (
+      <>
+        {listNicAddresses(nic).length === 0 && <span className="text-soft">assigned by external DHCP</span>}
+        {listNicAddresses(nic).map((address) => (
+          <span key={address} className="block font-mono text-xs leading-5">
+            {address}
+          </span>
+        ))}
+      </>
+    ),
+  },
+  { header: 'MAC', cell: ({ mac }) => <span className="font-mono text-xs">{mac}</span> },
+  {
+    header: 'Model',
+    cell: ({ model, rateLimitMbps }) => (
+      <>
+        {model}
+        {rateLimitMbps !== undefined && (
+          <span className="block text-xs text-soft">limited to {rateLimitMbps} Mbit/s</span>
+        )}
+      </>
+    ),
+  },
+  {
+    header: 'Port forwarding',
+    cell: ({ forwards }) => (
+      <>
+        {forwards.length === 0 && <span className="text-faint">none</span>}
+        {forwards.map(({ protocol, hostPort, guestPort }) => (
+          <span key={protocol + hostPort} className="block whitespace-nowrap">
+            {node}:{hostPort} → port {guestPort} ({protocol.toUpperCase()})
+          </span>
+        ))}
+      </>
+    ),
+  },
+];
+
+const NicsPanel = ({ vm, actions }: VmPanelProps) => {
+  const { nics, node } = vm.status;
+  const { label, disabledReason, onSelect } = actions.getAction(vm, 'addNic');
+  const limitReason = nics.length < MAX_NICS ? null : `A VM can have at most ${MAX_NICS} NICs.`;
+  const buttons = (
+    <>
+      <EditNicsButton vm={vm} />
+      <Button size="small" icon={Plus} disabledReason={disabledReason ?? limitReason} onClick={onSelect}>
+        {label}
+      </Button>
+    </>
+  );
+  return (
+    <Panel title="Network interfaces" actions={buttons} flush={nics.length > 0}>
+      {nics.length === 0 ? (
+        <Empty icon={Network} title="The VM has no NICs" />
+      ) : (
+        <DataTable label="NICs" rows={nics} getRowId={({ mac }) => mac} columns={listNicColumns(node)} />
+      )}
+    </Panel>
+  );
+};
+
+const SNAPSHOT_COLUMNS: readonly Column<VmSnapshot>[] = [
+  { header: 'Name', cell: ({ name }) => <span className="font-medium">{name}</span>, sortValue: ({ name }) => name },
+  {
+    header: 'Created',
+    cell: ({ createdAt }) => <RelativeTime at={createdAt} />,
+    sortValue: ({ createdAt }) => createdAt,
+  },
+  {
+    header: 'Contents',
+    cell: ({ hasMemory, wasFrozen }) =>
+      `${hasMemory ? 'disks and memory' : 'disks'}${wasFrozen === false ? ' (crash-consistent)' : ''}`,
+  },
+];
 
 type SnapshotAction = { readonly action: 'revert' | 'deleteSnapshot'; readonly snapshot: VmSnapshot };
 
@@ -117,40 +160,26 @@ export const SnapshotsPanel = ({ vm }: { readonly vm: Vm }) => {
           <p>Create a snapshot before making a change that you may want to roll back.</p>
         </Empty>
       ) : (
-        <Table label="Snapshots" head={<ColumnHeads names={['Name', 'Created', 'Contents']} actions />}>
-          {vm.status.snapshots.toReversed().map((snapshot) => (
-            <tr key={snapshot.name}>
-              <RowHead>
-                <span className="font-medium">{snapshot.name}</span>
-              </RowHead>
-              <Cell>
-                <RelativeTime at={snapshot.createdAt} />
-              </Cell>
-              <Cell>
-                {snapshot.hasMemory ? 'disks and memory' : 'disks'}
-                {snapshot.wasFrozen === false && ' (crash-consistent)'}
-              </Cell>
-              <ActionsCell>
-                <ActionMenu
-                  name={snapshot.name}
-                  actions={[
-                    {
-                      label: 'Revert…',
-                      disabledReason,
-                      onSelect: () => setOpenDialog({ action: 'revert', snapshot }),
-                    },
-                    {
-                      label: 'Delete…',
-                      disabledReason,
-                      isDanger: true,
-                      onSelect: () => setOpenDialog({ action: 'deleteSnapshot', snapshot }),
-                    },
-                  ]}
-                />
-              </ActionsCell>
-            </tr>
-          ))}
-        </Table>
+        <DataTable
+          label="Snapshots"
+          rows={vm.status.snapshots.toReversed()}
+          getRowId={({ name }) => name}
+          columns={SNAPSHOT_COLUMNS}
+          actions={(snapshot) => (
+            <ActionMenu
+              name={snapshot.name}
+              actions={[
+                { label: 'Revert…', disabledReason, onSelect: () => setOpenDialog({ action: 'revert', snapshot }) },
+                {
+                  label: 'Delete…',
+                  disabledReason,
+                  isDanger: true,
+                  onSelect: () => setOpenDialog({ action: 'deleteSnapshot', snapshot }),
+                },
+              ]}
+            />
+          )}
+        />
       )}
       {openDialog === 'create' ? (
         <SnapshotDialog vm={vm} onClose={onClose} />
@@ -167,14 +196,8 @@ const SnapshotActionDialog = ({
   snapshot,
   onClose,
 }: SnapshotAction & { readonly vm: Vm; readonly onClose: () => void }) => {
-  const api = useApi();
   const name = vm.metadata.fullName;
   const [expectedId] = useState(vm.metadata.id);
-  const mutation = useComputeMutation({
-    run: (_input: undefined, idempotency) =>
-      api.vms[action].mutate({ name, snapshot: snapshot.name, expectedId }, idempotency),
-    onSuccess: onClose,
-  });
   const isRevert = action === 'revert';
   return (
     <ConfirmDialog
@@ -182,11 +205,11 @@ const SnapshotActionDialog = ({
       name={isRevert ? name : snapshot.name}
       verb={isRevert ? 'Revert' : 'Delete snapshot'}
       icon={isRevert ? Undo2 : Trash2}
-      disabledReason={usePageContext().disabledReasonFor('developer')}
-      busy={mutation.isPending}
-      failure={mutation.failure}
+      rule="developer"
+      request={(api) => api.vms[action].mutate}
+      input={{ name, snapshot: snapshot.name, expectedId }}
+      refresh="compute"
       errorTitle={isRevert ? 'Failed to revert the VM' : 'Failed to delete the snapshot'}
-      onConfirm={() => mutation.mutate(undefined)}
       onClose={onClose}
     >
       <p>
@@ -195,49 +218,5 @@ const SnapshotActionDialog = ({
           : "The VM's current state does not change, but you can no longer revert to this snapshot."}
       </p>
     </ConfirmDialog>
-  );
-};
-
-/** The Events tab, which lists the VM's events under all of its names, newest first. */
-export const VmEventsPanel = ({ vmId }: { readonly vmId: string }) => {
-  const trpc = useTRPC();
-  const query = useInfiniteQuery(
-    trpc.events.list.infiniteQueryOptions(
-      { subjectId: vmId, type: 'vm' },
-      { ...PAGINATED, refetchInterval: 2 * POLL_MS },
-    ),
-  );
-  const events = query.data?.pages.flatMap((page) => page.events) ?? [];
-  const jobsLink = (
-    <PageLink href={`/jobs?queue=vms&search=${vmId}`} className={`text-xs ${LINK_CLASSES}`}>
-      View jobs for this VM
-    </PageLink>
-  );
-  return (
-    <Panel title="Events" note="newest first" actions={jobsLink} flush>
-      <ListState
-        query={query}
-        subject="The events"
-        isEmpty={events.length === 0}
-        loadMoreLabel="Show older events"
-        empty={<Empty icon={History} title="No recent events for this VM" />}
-      >
-        <ul className="divide-y divide-line">
-          {events.map(({ id, at, type, subject, detail }) => (
-            <li key={id} className="flex flex-wrap items-baseline gap-x-3 px-4 py-2">
-              <span className="text-faint">
-                <TimeText at={at} />
-              </span>
-              <span>
-                {EVENT_STYLES[type].before} {subject} {EVENT_STYLES[type].after}
-              </span>
-              <span className="text-xs wrap-anywhere text-soft">
-                <TextWithTimes text={detail} />
-              </span>
-            </li>
-          ))}
-        </ul>
-      </ListState>
-    </Panel>
   );
 };

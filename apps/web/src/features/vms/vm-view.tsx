@@ -7,6 +7,8 @@ import { ArrowLeft, LoaderCircle, Lock, Monitor, Play } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import { JobFailure, JobNotice, vmPagePath } from '../../components/compute-components';
 import { ReadFailure } from '../../components/failure-notice';
+import { HostLink } from '../../components/host-link';
+import { OsLogo } from '../../components/os-logo';
 import { PageLink } from '../../components/page-link';
 import { PageTabs } from '../../components/page-tabs';
 import { capitalizeSentence } from '../../lib/format';
@@ -14,42 +16,42 @@ import { useIsMember } from '../../lib/project-context';
 import { useQueryParams } from '../../lib/use-query-params';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
-import { CopyBlock } from '../../ui/copy-block';
 import { Empty } from '../../ui/empty';
 import { Notice } from '../../ui/notice';
 import { Skeleton } from '../../ui/skeleton';
 import { StatusLabel } from '../../ui/status-label';
 import { ConsolePanel } from './console-panel';
-import type { CreatedVm } from './create-vm-dialog';
+import type { CreatedVm } from './create-vm-page';
 import { describeFailedJob, describeRunningJob, VM_STATE_DISPLAY } from './describe-vm';
 import { RestoreNotice } from './restore-notice';
 import { useVm } from './use-vm';
 import { useVmActions, type VmActions } from './vm-actions';
+import { VmActivityPanel } from './vm-activity-panel';
 import { VmBackupsPanel } from './vm-backups-panel';
+import { SshCommands } from './vm-network-panel';
 import { VmPlacementPanels } from './vm-placement-panels';
 import { VmStateMark } from './vm-state-mark';
 import { VmSummary } from './vm-summary';
-import { HardwarePanels, SnapshotsPanel, VmEventsPanel } from './vm-tabs';
+import { HardwarePanels, SnapshotsPanel } from './vm-tabs';
 
 const TABS = [
   ['summary', 'Summary'],
   ['console', 'Serial console'],
   ['screen', 'VNC console'],
-  ['metrics', 'Metrics'],
   ['hardware', 'Hardware'],
   ['placement', 'Placement'],
   ['snapshots', 'Snapshots'],
   ['backups', 'Backups'],
-  ['events', 'Events'],
+  ['activity', 'Activity'],
 ] as const;
-/** How many actions are buttons. The remaining actions are in the menu. */
-const VISIBLE_ACTIONS = 4;
+/** The actions that are buttons. The remaining actions are in the menu. */
+const BUTTON_ACTIONS = ['start', 'resume', 'shutdown', 'reboot', 'migrate', 'edit'];
 
 type VmViewProps = {
   readonly name: string;
   /** The details of the creation if the user has just created this VM, otherwise null. */
   readonly createdVm: CreatedVm | null;
-  /** Renders the content of the Metrics tab. */
+  /** Renders the graphs of the Summary tab. */
   readonly charts: (vm: Vm) => ReactNode;
 };
 
@@ -63,6 +65,10 @@ export const VmView = ({ name, createdVm, charts }: VmViewProps) => {
   const isMember = useIsMember();
   const tabs = TABS.filter(([tabId]) => !isMember || tabId !== 'placement');
   const tab = tabs.find(([tabId]) => tabId === searchParams.get('tab'))?.[0] ?? 'summary';
+  // The period of the graphs is kept across tabs.
+  const period = ['range', 'from', 'to']
+    .map((key) => (searchParams.has(key) ? `&${key}=${encodeURIComponent(searchParams.get(key) ?? '')}` : ''))
+    .join('');
   // A VM whose creation failed leaves no record, so remember the last job, which is the only source of the error.
   const [lastTask, setLastTask] = useState(createdVm && { jobId: createdVm.jobId, kind: 'vm.create' });
   if (vm?.status.task && vm.status.task.jobId !== lastTask?.jobId) setLastTask(vm.status.task);
@@ -83,16 +89,24 @@ export const VmView = ({ name, createdVm, charts }: VmViewProps) => {
         <JobNotice jobId={lastTask.jobId} title={`${describeRunningJob(lastTask.kind)} VM ${name}`} />
       )}
       {query.isPending && <Skeleton className="h-96" />}
-      {actions.failure}
+      {actions.notices}
       {vm && (
         <>
           <Notices vm={vm} actions={actions} />
-          {vm.status.nics.length > 0 && (tab === 'summary' || createdVm !== null) && <SshCommands {...vm} />}
+          {vm.status.nics.length > 0 && tab !== 'summary' && createdVm !== null && (
+            <div className="grid gap-4 lg:auto-cols-fr lg:grid-flow-col">
+              <SshCommands vm={vm} />
+            </div>
+          )}
           <PageTabs
             label="VM sections"
-            tabs={tabs.map(([tabId, label]) => ({ href: vmPagePath(name, tabId), label, isCurrent: tabId === tab }))}
+            tabs={tabs.map(([tabId, label]) => ({
+              href: vmPagePath(name, tabId) + period,
+              label,
+              isCurrent: tabId === tab,
+            }))}
           />
-          {tab === 'summary' && <VmSummary vm={vm} signIn={createdVm?.signIn} />}
+          {tab === 'summary' && <VmSummary vm={vm} actions={actions} signIn={createdVm?.signIn} charts={charts(vm)} />}
           {(tab === 'console' || tab === 'screen') && (
             <ConsoleGuard vm={vm} acceptedId={consoleVmId} onAccept={setConsoleVmId}>
               <ConsolePanel
@@ -103,12 +117,11 @@ export const VmView = ({ name, createdVm, charts }: VmViewProps) => {
               />
             </ConsoleGuard>
           )}
-          {tab === 'metrics' && charts(vm)}
-          {tab === 'hardware' && <HardwarePanels vm={vm} />}
+          {tab === 'hardware' && <HardwarePanels vm={vm} actions={actions} />}
           {tab === 'placement' && <VmPlacementPanels vm={vm} />}
           {tab === 'snapshots' && <SnapshotsPanel vm={vm} />}
           {tab === 'backups' && <VmBackupsPanel vm={vm} />}
-          {tab === 'events' && <VmEventsPanel vmId={vm.metadata.id} />}
+          {tab === 'activity' && <VmActivityPanel name={name} />}
           {actions.dialog}
         </>
       )}
@@ -142,11 +155,16 @@ const Heading = ({ name, vm }: { readonly name: string; readonly vm: Vm | undefi
       <ArrowLeft aria-hidden className="size-3.5" /> All VMs
     </PageLink>
     <div className="flex flex-wrap items-center gap-x-3">
+      {vm && <OsLogo image={vm.spec.disks[0]?.image ?? vm.spec.iso} className="size-6" />}
       <h1 className="text-2xl leading-tight font-semibold tracking-tight wrap-anywhere">{name}</h1>
       <span role="status" aria-label="State" className="flex">
         {vm && <VmStateMark vm={vm} pill />}
       </span>
-      {vm && <span className="text-soft">on {vm.status.node}</span>}
+      {vm && (
+        <span className="text-soft">
+          on <HostLink name={vm.status.node} />
+        </span>
+      )}
       {vm?.spec.deletionProtection && (
         <StatusLabel tone="info" icon={Lock} pill>
           protected from deletion
@@ -156,28 +174,22 @@ const Heading = ({ name, vm }: { readonly name: string; readonly vm: Vm | undefi
   </div>
 );
 
-const SshCommands = ({ metadata, status: { ssh } }: Vm) => (
-  <div className="grid gap-4 lg:auto-cols-fr lg:grid-flow-col">
-    <CopyBlock
-      label="SSH through the API"
-      text={`quorate ssh ${metadata.fullName}`}
-      hint="Works when the guest has booted"
-    />
-    {ssh && <CopyBlock label="Direct SSH command" text={ssh.command} />}
-  </div>
-);
-
 type ActionProps = { readonly vm: Vm; readonly actions: VmActions };
 
 const ActionBar = ({ vm, actions }: ActionProps) => {
   const vmActions = actions.getActions(vm);
+  const buttons = BUTTON_ACTIONS.flatMap((name) => vmActions.filter(({ action }) => action === name));
   return (
     <div role="group" aria-label="VM actions" className="flex flex-wrap items-center gap-2">
-      {vmActions.slice(0, VISIBLE_ACTIONS).map((action, position) => (
+      {buttons.map((action, position) => (
         // biome-ignore lint/suspicious/noArrayIndexKey: the button keeps the focus when Start becomes Shut down
         <ActionButton key={position} action={action} />
       ))}
-      <ActionMenu name={vm.metadata.fullName} size="normal" actions={vmActions.slice(VISIBLE_ACTIONS)} />
+      <ActionMenu
+        name={vm.metadata.fullName}
+        size="normal"
+        actions={vmActions.filter((action) => !buttons.includes(action))}
+      />
     </div>
   );
 };

@@ -1,28 +1,25 @@
 'use client';
 
-import type { ListVmsOutput, Vm } from '@quorate/core/api/vms';
-import { useQuery, useQueryClient } from '@tanstack/react-query';
-import { ChevronLeft, ChevronRight, Import, Monitor, Plus, SearchX } from 'lucide-react';
+import type { ListVmsOutput } from '@quorate/core/api/vms';
+import { useQuery } from '@tanstack/react-query';
+import { ChevronLeft, ChevronRight, FileDiff, Import, Monitor, Plus, SearchX } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import { BulkBar } from '../../components/bulk/bulk-bar';
 import { useSelection } from '../../components/bulk/selection';
-import { ReadFailure } from '../../components/failure-notice';
 import { createLazyDialog } from '../../components/lazy-dialog';
 import { ListState } from '../../components/list-state';
 import { NoUsableNodeNotice } from '../../components/no-usable-node-notice';
 import { usePageContext } from '../../components/page-context';
 import { CreateInProject } from '../../components/project-components';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { POLL_MS, useImageCatalogs, useImages, useRefreshCompute, vmKey } from '../../lib/compute-queries';
+import { POLL_MS, useRefreshCompute } from '../../lib/compute-queries';
 import { formatBytes, formatCount, formatPlural } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
 import { useIsMember, useRoles } from '../../lib/project-context';
 import { getFullName } from '../../lib/resources';
-import { useQueryFlag } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
-import { type CreatedVm, CreateVmDialog } from './create-vm-dialog';
 import { useVmList, VMS_PER_PAGE, type VmList } from './use-vm-list';
 import { useVmActions } from './vm-actions';
 import { listVmBulkActions } from './vm-bulk-actions';
@@ -35,13 +32,8 @@ const READY_NODES_POLL_MS = 30_000;
 
 const lazyImportDialog = createLazyDialog(async () => (await import('./import-vm-dialog')).ImportVmDialog);
 
-type CreatedHandler = (createdVm: CreatedVm) => void;
-
-/**
- * The list of the current project's VMs, with filters, pages, bulk actions and the Create VM dialog. Without
- * `onCreated`, the dialog opens on the VMs page.
- */
-export const VmsPanel = ({ onCreated }: { readonly onCreated?: CreatedHandler }) => {
+/** The list of the current project's VMs, with filters, pages and bulk actions. */
+export const VmsPanel = () => {
   const roles = useRoles();
   const api = useApi();
   const disabledReason = usePageContext().disabledReasonFor('developer');
@@ -54,7 +46,6 @@ export const VmsPanel = ({ onCreated }: { readonly onCreated?: CreatedHandler })
   const vms = page?.items ?? [];
   const nodes = useSlowlyPolledNodes();
   const selection = useSelection(vms, ({ metadata }) => metadata.id);
-  const [isCreateOpen, setIsCreateOpen] = useQueryFlag('new');
   const actions = useVmActions(vms);
   const refresh = useRefreshCompute();
   const createDisabledReason =
@@ -65,7 +56,7 @@ export const VmsPanel = ({ onCreated }: { readonly onCreated?: CreatedHandler })
       variant="primary"
       icon={Plus}
       disabledReason={createDisabledReason}
-      onClick={() => (onCreated ? setIsCreateOpen(true) : navigate('/vms?new=1'))}
+      onClick={() => navigate('/vms?new=1')}
     >
       {label}
     </Button>
@@ -82,9 +73,20 @@ export const VmsPanel = ({ onCreated }: { readonly onCreated?: CreatedHandler })
       {nodes && <NoUsableNodeNotice nodes={nodes} />}
       <Panel
         title="Virtual machines"
-        note={page && hasVms && `${formatCount(page.total)} ${isFiltered ? 'found' : 'total'}. ${formatUsage(page)}`}
+        note={
+          page &&
+          hasVms && (
+            <>
+              {formatCount(page.total)} {isFiltered ? 'found' : 'total'}
+              <span className="max-sm:hidden">. {formatUsage(page)}</span>
+            </>
+          )
+        }
         actions={
           <>
+            <Button size="small" icon={FileDiff} disabledReason={disabledReason} onClick={() => navigate('/apply')}>
+              Apply manifest
+            </Button>
             <ImportVmButton disabledReason={createDisabledReason} />
             {renderCreateButton('Create VM', 'small')}
           </>
@@ -103,19 +105,14 @@ export const VmsPanel = ({ onCreated }: { readonly onCreated?: CreatedHandler })
           disabledReason={disabledReason}
           onSettled={refresh}
         />
-        <div className="p-4 empty:hidden">{actions.failure}</div>
+        <div className="flex flex-col gap-3 p-4 empty:hidden">{actions.notices}</div>
         {!isInvalid && (
           <ListState query={query} subject="The VMs" isEmpty={vms.length === 0} empty={empty}>
-            <VmTable selection={selection} actions={actions} />
+            <VmTable selection={selection} actions={actions} lastBackups={page?.lastBackups} />
           </ListState>
         )}
         {!isInvalid && <Pager list={list} />}
       </Panel>
-      {isCreateOpen && onCreated && (isInvalid || query.isFetchedAfterMount) && (
-        <CreateInProject onClose={() => setIsCreateOpen(false)}>
-          <CreateVm existingVms={vms} onCreated={onCreated} onClose={() => setIsCreateOpen(false)} />
-        </CreateInProject>
-      )}
       {actions.dialog}
     </>
   );
@@ -148,36 +145,6 @@ const ImportVmButton = ({ disabledReason }: { readonly disabledReason: string | 
         </CreateInProject>
       )}
     </>
-  );
-};
-
-type CreateVmProps = {
-  readonly existingVms: readonly Vm[];
-  readonly onCreated: CreatedHandler;
-  readonly onClose: () => void;
-};
-
-/** Loads the images, and then opens the Create VM dialog, whose default values depend on them. */
-const CreateVm = ({ onCreated, ...dialog }: CreateVmProps) => {
-  const queryClient = useQueryClient();
-  const trpc = useTRPC();
-  const images = useImages();
-  const catalogs = useImageCatalogs();
-  const handleCreated: CreatedHandler = (createdVm) => {
-    // Discard cached data about an earlier VM that had the same name.
-    queryClient.removeQueries({ queryKey: vmKey(trpc, createdVm.name) });
-    onCreated(createdVm);
-  };
-  if (!images.data || !images.isFetchedAfterMount) return <ReadFailure error={images.error} subject="The images" />;
-  // The dialog also opens if the catalogs cannot be read.
-  if (!catalogs.isFetched) return null;
-  return (
-    <CreateVmDialog
-      {...dialog}
-      images={images.data.items}
-      catalogs={catalogs.data?.catalogs ?? []}
-      onCreated={handleCreated}
-    />
   );
 };
 

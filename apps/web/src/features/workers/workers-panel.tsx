@@ -13,10 +13,10 @@ import { formatCount } from '../../lib/format';
 import { getHomeUrl } from '../../lib/navigate';
 import { PAGINATED } from '../../lib/query-options';
 import { CopyBlock } from '../../ui/copy-block';
+import { DataTable } from '../../ui/data-table';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
-import { Cell, Head, RowHead, Table } from '../../ui/table';
 
 const POLL_MS = 2_000;
 const PAGE_SIZE = 200;
@@ -72,41 +72,53 @@ export const WorkersPanel = () => {
 };
 
 const WorkerTable = ({ workers }: { readonly workers: readonly Worker[] }) => (
-  <Table
+  <DataTable
     label="Workers"
-    head={
-      <>
-        <Head>Name</Head>
-        <Head>Type</Head>
-        <Head>Job kinds</Head>
-        <Head align="right">Running jobs</Head>
-        <Head>Registered</Head>
-        <Head align="right">Lease</Head>
-      </>
-    }
-  >
-    {workers.map((worker) => (
-      <tr key={worker.id}>
-        <RowHead>
-          <span className="block font-medium wrap-anywhere">{worker.name}</span>
-          <span className="font-mono text-xs wrap-anywhere text-faint">{worker.id}</span>
-        </RowHead>
-        <Cell>
+    rows={workers}
+    getRowId={(worker) => worker.id}
+    columns={[
+      {
+        header: 'Name',
+        cell: (worker) => (
+          <>
+            <span className="block font-medium wrap-anywhere">{worker.name}</span>
+            <span className="font-mono text-xs wrap-anywhere text-faint">{worker.id}</span>
+          </>
+        ),
+        sortValue: (worker) => worker.name,
+      },
+      {
+        header: 'Type',
+        cell: (worker) => (
           <StatusLabel tone="neutral" icon={worker.type === 'replica' ? Server : Plug}>
             {worker.type === 'replica' ? 'Built-in' : 'External'}
           </StatusLabel>
-        </Cell>
-        <Cell>{renderJobKinds(worker)}</Cell>
-        <Cell align="right">{formatCount(worker.running)}</Cell>
-        <Cell>
-          <TimeText at={worker.startedAt} />
-        </Cell>
-        <Cell align="right">
-          {worker.leaseSeconds === null ? <span className="text-faint">Default</span> : `${worker.leaseSeconds} s`}
-        </Cell>
-      </tr>
-    ))}
-  </Table>
+        ),
+        sortValue: (worker) => worker.type,
+      },
+      { header: 'Job kinds', cell: (worker) => renderJobKinds(worker) },
+      {
+        header: 'Running jobs',
+        align: 'right',
+        cell: (worker) => formatCount(worker.running),
+        sortValue: (worker) => worker.running,
+        isDescendingFirst: true,
+      },
+      {
+        header: 'Registered',
+        cell: (worker) => <TimeText at={worker.startedAt} />,
+        sortValue: (worker) => worker.startedAt,
+        isDescendingFirst: true,
+      },
+      {
+        header: 'Lease',
+        align: 'right',
+        cell: (worker) =>
+          worker.leaseSeconds === null ? <span className="text-faint">Default</span> : `${worker.leaseSeconds} s`,
+        sortValue: (worker) => worker.leaseSeconds,
+      },
+    ]}
+  />
 );
 
 /** Renders the job kinds that a worker accepts. */

@@ -1,0 +1,11 @@
+'use client';
+
+import { ApplyPage } from '../../features/manifests/apply-page';
+import { AppFrame } from '../app-frame';
+
+/** Applies a manifest. `?kind=KIND&name=FULL-NAME` starts with the manifest of that resource. */
+export const ApplyRoute = () => (
+  <AppFrame title="Apply manifest" description="Create and update resources from YAML." isDetail>
+    {() => <ApplyPage />}
+  </AppFrame>
+);

@@ -1,0 +1,50 @@
+'use client';
+
+import { HostFailurePanel } from '../../components/host-failure';
+import { LoadingBoundary } from '../../components/lazy-dialog';
+import { ReplicaHostsPanel } from '../../features/diagnostics/hosts-panel';
+import { LogPanel } from '../../features/diagnostics/log-panel';
+import { LagSparkline } from '../../features/metrics/lag-sparkline';
+import { lazyHostCharts } from '../../features/metrics/lazy-host-charts';
+import { HostView } from '../../features/nodes/host-view';
+import { ReplicaPanel, useReplicaMenu } from '../../features/replicas/host-replica';
+import { RebootPanel } from '../../features/replicas/reboot-panel';
+import { HostVmsPanel } from '../../features/vms/host-vms-panel';
+import { usePreload } from '../../lib/lazy-component';
+
+/** Joins what the features know about one host: its node, replica, VMs, graphs and logs. */
+export const HostPage = ({ name }: { readonly name: string }) => {
+  const replica = useReplicaMenu();
+  usePreload(lazyHostCharts);
+  return (
+    <>
+      <HostView
+        name={name}
+        getReplicaActions={replica.getActions}
+        notice={replica.notice}
+        summary={
+          <>
+            <HostFailurePanel name={name} />
+            <RebootPanel name={name} />
+            <LoadingBoundary>
+              <lazyHostCharts.Component name={name} />
+            </LoadingBoundary>
+          </>
+        }
+        vms={<HostVmsPanel node={name} />}
+        logs={<LogPanel host={name} />}
+        renderReplica={(member) => (
+          <>
+            <ReplicaPanel
+              member={member}
+              lagChart={<LagSparkline memberId={member.id} />}
+              onAction={replica.onAction}
+            />
+            <ReplicaHostsPanel replica={name} />
+          </>
+        )}
+      />
+      {replica.dialog}
+    </>
+  );
+};

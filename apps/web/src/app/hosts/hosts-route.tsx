@@ -1,0 +1,32 @@
+'use client';
+
+import { useSearchParams } from 'next/navigation';
+import { HostsPanel } from '../../features/nodes/hosts-panel';
+import { useReplicaMenu } from '../../features/replicas/host-replica';
+import { AppFrame } from '../app-frame';
+import { HostPage } from './host-page';
+
+/** The list of hosts, or one host if the URL has `?name=`. */
+export const HostsRoute = () => {
+  const name = useSearchParams().get('name');
+  return name ? (
+    <AppFrame title={name} ownHeading>
+      {() => <HostPage key={name} name={name} />}
+    </AppFrame>
+  ) : (
+    <AppFrame title="Hosts" description="A host runs a replica of the control plane, a node for VMs, or both.">
+      {() => <HostList />}
+    </AppFrame>
+  );
+};
+
+const HostList = () => {
+  const replica = useReplicaMenu();
+  return (
+    <>
+      {replica.notice}
+      <HostsPanel getReplicaActions={replica.getActions} onEvict={(learner) => replica.onAction('evict', learner)} />
+      {replica.dialog}
+    </>
+  );
+};

@@ -1,0 +1,23 @@
+import { describe, expect, it } from 'vitest';
+import { findView, listNavGroups } from './navigation';
+import { listRoutes } from './routes';
+
+describe('the navigation', () => {
+  it('has twelve entries', () => {
+    expect(listNavGroups('admin').flat()).toHaveLength(12);
+  });
+
+  it.each(['admin', 'member'] as const)('has a tab for each page of the role %s, and for no other page', (role) => {
+    const views = listNavGroups(role).flatMap((entries) => entries.flatMap((entry) => entry.views));
+    const paths = listRoutes(role).map(({ path }) => path);
+    expect(new Set(views.map(({ href }) => href.split('?')[0]))).toEqual(
+      new Set(paths.filter((path) => path !== '/account' && path !== '/apply')),
+    );
+  });
+
+  it('selects the tab of the URL, and the first tab of the path for a tab that the user does not have', () => {
+    expect(findView('admin', '/vm-backups', 'site')?.view.label).toBe('Site recovery');
+    expect(findView('member', '/vm-backups', 'site')?.view.label).toBe('VM backups');
+    expect(findView('admin', '/recovery')?.entry.label).toBe('Backups');
+  });
+});

@@ -1,0 +1,178 @@
+/** The entries of the navigation and their tabs. `routes.ts` maps the paths to the code of the pages. */
+import type { Role } from '@quorate/core/access/role';
+import {
+  Archive,
+  Braces,
+  Disc,
+  Download,
+  FolderKanban,
+  Gauge,
+  HardDrive,
+  History,
+  KeyRound,
+  ListTodo,
+  type LucideIcon,
+  Monitor,
+  Network,
+  Server,
+  Settings,
+  Users,
+} from 'lucide-react';
+
+/** One tab of an entry. */
+export type View = {
+  /** A path, optionally with `?tab=`. */
+  readonly href: string;
+  readonly label: string;
+  /** True if the view shows only the selected project. Other views are marked as cluster-wide. */
+  readonly followsProject?: true;
+  /** True if a divider precedes the tab. */
+  readonly startsGroup?: true;
+};
+
+export type NavEntry = {
+  readonly label: string;
+  readonly icon: LucideIcon;
+  /** The entry links to its first view. Tabs are shown if there are several views. */
+  readonly views: readonly [View, ...View[]];
+};
+
+const projectView = (href: string, label: string): View => ({ href, label, followsProject: true });
+
+const VMS: NavEntry = { label: 'VMs', icon: Monitor, views: [projectView('/vms', 'VMs')] };
+const IMAGES = projectView('/images', 'Images');
+const NETWORKS: NavEntry = {
+  label: 'Networks',
+  icon: Network,
+  views: [
+    projectView('/networks', 'Networks'),
+    projectView('/networks?tab=security-groups', 'Security groups'),
+    projectView('/networks?tab=load-balancers', 'Load balancers'),
+    projectView('/networks?tab=check', 'Connection check'),
+  ],
+};
+const VM_BACKUPS: NavEntry['views'] = [
+  projectView('/vm-backups', 'VM backups'),
+  projectView('/vm-backups?tab=policies', 'Policies'),
+  projectView('/vm-backups?tab=coverage', 'Coverage'),
+];
+
+/** The groups of entries, from top to bottom. */
+const GROUPS: readonly (readonly NavEntry[])[] = [
+  [
+    { label: 'Overview', icon: Gauge, views: [projectView('/', 'Overview')] },
+    VMS,
+    { label: 'Storage', icon: HardDrive, views: [{ href: '/storage', label: 'Pools' }, IMAGES] },
+    NETWORKS,
+    {
+      label: 'Backups',
+      icon: Archive,
+      views: [
+        ...VM_BACKUPS,
+        { href: '/vm-backups?tab=repositories', label: 'Repositories' },
+        { href: '/backups', label: 'Cluster backups', startsGroup: true },
+        { href: '/recovery', label: 'Disaster recovery', startsGroup: true },
+        { href: '/vm-backups?tab=site', label: 'Site recovery' },
+      ],
+    },
+    {
+      label: 'Hosts',
+      icon: Server,
+      views: [
+        { href: '/hosts', label: 'Hosts' },
+        { href: '/replicas', label: 'Replicas', startsGroup: true },
+        { href: '/join', label: 'Add replica' },
+        { href: '/simulator', label: 'Failure simulator' },
+        { href: '/diagnostics', label: 'Diagnostics', startsGroup: true },
+        { href: '/diagnostics?tab=trends', label: 'Metrics history' },
+        { href: '/diagnostics?tab=database', label: 'Database' },
+      ],
+    },
+  ],
+  [
+    { label: 'Projects', icon: FolderKanban, views: [{ href: '/projects', label: 'Projects' }] },
+    {
+      label: 'Jobs',
+      icon: ListTodo,
+      views: [
+        projectView('/jobs', 'Jobs'),
+        { href: '/jobs?tab=queues', label: 'Queues' },
+        { href: '/jobs?tab=schedules', label: 'Schedules' },
+        { href: '/jobs?tab=workers', label: 'Workers' },
+      ],
+    },
+    {
+      label: 'Data',
+      icon: Braces,
+      views: [
+        { href: '/keys', label: 'Key-value store' },
+        { href: '/files', label: 'Files' },
+      ],
+    },
+  ],
+  [
+    {
+      label: 'Activity',
+      icon: History,
+      views: [
+        projectView('/events', 'Events'),
+        { href: '/events?tab=timeline', label: 'Timeline' },
+        projectView('/events?tab=audit', 'Audit log'),
+        { href: '/alerts', label: 'Alerts' },
+      ],
+    },
+    {
+      label: 'Access',
+      icon: Users,
+      views: [
+        { href: '/access', label: 'Users' },
+        { href: '/access?tab=tokens', label: 'API tokens' },
+        { href: '/access?tab=sessions', label: 'Sessions' },
+      ],
+    },
+    {
+      label: 'Settings',
+      icon: Settings,
+      views: [
+        { href: '/settings', label: 'General' },
+        { href: '/certificates', label: 'Certificates' },
+        { href: '/downloads', label: 'Downloads' },
+      ],
+    },
+  ],
+];
+
+/** The navigation of a user with the member role. */
+const MEMBER_GROUPS: typeof GROUPS = [
+  [
+    { label: 'Overview', icon: Gauge, views: [projectView('/', 'Overview')] },
+    VMS,
+    { label: 'Images', icon: Disc, views: [IMAGES] },
+    NETWORKS,
+    { label: 'Backups', icon: Archive, views: VM_BACKUPS },
+  ],
+  [
+    { label: 'Tasks', icon: ListTodo, views: [projectView('/jobs', 'Tasks')] },
+    { label: 'Activity', icon: History, views: [projectView('/events', 'Events')] },
+    { label: 'API tokens', icon: KeyRound, views: [{ href: '/access', label: 'API tokens' }] },
+    { label: 'Downloads', icon: Download, views: [{ href: '/downloads', label: 'Downloads' }] },
+  ],
+];
+
+/** Lists the entries for a cluster role, in the groups that the navigation separates. */
+export const listNavGroups = (role: Role): typeof GROUPS => (role === 'member' ? MEMBER_GROUPS : GROUPS);
+
+/**
+ * Returns the entry and the view of a URL, or null for a page outside the navigation, such as Account.
+ *
+ * @param tab - The URL's `tab` parameter. An unknown tab selects the first view of the path.
+ */
+export const findView = (role: Role, path: string, tab: string | null = null) => {
+  const all = listNavGroups(role)
+    .flat()
+    .flatMap((entry) => entry.views.map((view) => ({ entry, view })));
+  const findHref = (href: string) => all.find(({ view }) => view.href === href);
+  // The page that applies a manifest has no tab, and belongs to the VMs.
+  if (path === '/apply') return findHref('/vms') ?? null;
+  return findHref(`${path}?tab=${tab}`) ?? findHref(path) ?? null;
+};

@@ -1,0 +1,108 @@
+'use client';
+
+// Shows what happens if one host fails. The overview lists the effects for each host, and a host's page lists its VMs.
+
+import type { HostFailure, StrandedVm } from '@quorate/core/api/safety';
+import { DOWN_REASONS, listFailureEffects } from '@quorate/core/safety/describe-safety';
+import { useSafety } from '../lib/compute-queries';
+import { capitalize, formatCount } from '../lib/format';
+import { useProject } from '../lib/project-context';
+import { Panel } from '../ui/panel';
+import { Skeleton } from '../ui/skeleton';
+import { StatusLabel } from '../ui/status-label';
+import { LINK_CLASSES, VmLink, vmPagePath } from './compute-components';
+import { ReadFailure } from './failure-notice';
+import { usePageContext } from './page-context';
+import { PageLink } from './page-link';
+
+type Fix = { readonly label: string; readonly href: string };
+
+const ADD_REPLICA: Fix = { label: 'Add a replica', href: '/join' };
+
+/** Returns the link to the page on which the user can make the VM survive the failure of its host. */
+export const getFailoverFix = ({ name, reason }: StrandedVm, hasSharedPool: boolean): Fix => {
+  if (reason === 'no-quorum') return ADD_REPLICA;
+  if (reason === 'no-target') return { label: 'Review placement', href: vmPagePath(name, 'placement') };
+  if (reason === 'ha-disabled') return { label: 'Enable HA', href: vmPagePath(name) };
+  return hasSharedPool
+    ? { label: 'Migrate to a shared pool', href: vmPagePath(name) }
+    : { label: 'Create a shared pool', href: '/storage?new=1' };
+};
+
+/** The effects on the quorum and on the VMs as status labels, with a link to the fix if quorum would be lost. */
+export const FailureEffects = ({ host }: { readonly host: HostFailure }) => {
+  const { quorum } = usePageContext().status;
+  const fix = quorum.reachable < quorum.voters ? { label: 'View replicas', href: '/replicas' } : ADD_REPLICA;
+  return (
+    <div className="flex flex-wrap items-center gap-x-4 gap-y-1">
+      {listFailureEffects(host).map(({ level, text }) => (
+        <StatusLabel key={text} tone={level}>
+          {text}
+        </StatusLabel>
+      ))}
+      {host.quorum === 'lost' && (
+        <PageLink href={fix.href} className={LINK_CLASSES}>
+          {fix.label}
+        </PageLink>
+      )}
+    </div>
+  );
+};
+
+/** Shows what happens to the quorum and to each running VM of the current project if the named host fails. */
+export const HostFailurePanel = ({ name }: { readonly name: string }) => {
+  const { hasQuorum } = usePageContext().status.quorum;
+  const project = useProject();
+  const { query, report } = useSafety(name);
+  const host = report?.hosts[0];
+  return (
+    <Panel
+      title={host?.isDown ? 'While this host is down' : 'If this host fails'}
+      note={project && `VMs of project ${project}`}
+      flush
+    >
+      <div className="px-4 py-3">
+        {!hasQuorum && <p className="text-soft">The effect is unknown, because the cluster has no quorum.</p>}
+        {hasQuorum && query.isPending && <Skeleton className="h-5" />}
+        {hasQuorum && <ReadFailure error={query.error} subject="The effect of a failure" />}
+        {report !== null && host === undefined && <p className="text-soft">This host is not a replica or a node.</p>}
+        {host && <FailureEffects host={host} />}
+      </div>
+      {host && host.downCount + host.restartCount > 0 && (
+        <AffectedVms host={host} hasSharedPool={report?.setup?.hasSharedPool === true} />
+      )}
+    </Panel>
+  );
+};
+
+const ROW_CLASSES = 'flex flex-wrap items-center gap-x-3 gap-y-0.5 px-4 py-2';
+
+const AffectedVms = ({ host, hasSharedPool }: { readonly host: HostFailure; readonly hasSharedPool: boolean }) => {
+  const unlisted = host.downCount + host.restartCount - host.staysDown.length - host.restarts.length;
+  return (
+    <ul aria-label="Affected VMs" className="max-h-80 divide-y divide-line overflow-y-auto border-t border-line">
+      {host.staysDown.map((vm) => {
+        const fix = getFailoverFix(vm, hasSharedPool);
+        return (
+          <li key={vm.name} aria-label={vm.name} className={ROW_CLASSES}>
+            <VmLink name={vm.name} />
+            <StatusLabel tone="warning">Stays down</StatusLabel>
+            <span className="min-w-0 grow wrap-anywhere text-soft">
+              {capitalize(vm.detail ?? DOWN_REASONS[vm.reason])}
+            </span>
+            <PageLink href={fix.href} className={LINK_CLASSES}>
+              {fix.label}
+            </PageLink>
+          </li>
+        );
+      })}
+      {host.restarts.map(({ name, on }) => (
+        <li key={name} aria-label={name} className={ROW_CLASSES}>
+          <VmLink name={name} />
+          <StatusLabel tone="ok">Restarts on {on ?? 'another host'}</StatusLabel>
+        </li>
+      ))}
+      {unlisted > 0 && <li className={`${ROW_CLASSES} text-soft`}>{formatCount(unlisted)} more are not listed.</li>}
+    </ul>
+  );
+};

@@ -1,0 +1,29 @@
+import type { Tone } from '../ui/tone';
+
+/**
+ * What a message of the status line is about, from most to least important: an outage of the cluster or the connection,
+ * the result of the user's own change, the replica that serves the dashboard, the cluster's health, or the open page.
+ */
+const TOPICS = ['outage', 'change', 'serving', 'cluster', 'page'] as const;
+export type Topic = (typeof TOPICS)[number];
+
+const TONES: readonly Tone[] = ['critical', 'warning', 'info', 'ok', 'neutral'];
+
+export type RankedMessage = { readonly id: string; readonly topic: Topic; readonly tone: Tone };
+
+const getUrgency = ({ topic, tone }: RankedMessage): number => {
+  if (topic === 'outage') return 0;
+  return tone === 'critical' ? 1 : 2;
+};
+
+/**
+ * Returns the most important message, or undefined if there is none. An outage comes first, because it can cause the
+ * other messages. Critical messages follow. The topic, the tone and then the order in `messages` decide the rest.
+ */
+export const findTopMessage = (messages: readonly RankedMessage[]): RankedMessage | undefined =>
+  messages.toSorted(
+    (a, b) =>
+      getUrgency(a) - getUrgency(b) ||
+      TOPICS.indexOf(a.topic) - TOPICS.indexOf(b.topic) ||
+      TONES.indexOf(a.tone) - TONES.indexOf(b.tone),
+  )[0];

@@ -1,0 +1,97 @@
+'use client';
+
+// The status line at the top of every page. It shows the most important message, and the others on request.
+
+import { ChevronDown, ChevronUp, type LucideIcon } from 'lucide-react';
+import { createContext, type ReactNode, useCallback, useContext, useId, useLayoutEffect, useState } from 'react';
+import { createPortal } from 'react-dom';
+import { Button } from '../ui/button';
+import { TONE_STYLES, type Tone } from '../ui/tone';
+import { findTopMessage, type RankedMessage, type Topic } from './rank-messages';
+
+type Line = {
+  readonly element: HTMLElement | null;
+  readonly messages: readonly RankedMessage[];
+  readonly isExpanded: boolean;
+  readonly setIsExpanded: (isExpanded: boolean) => void;
+  /** Returns a function that removes the message. */
+  readonly add: (message: RankedMessage) => () => void;
+};
+
+const LineContext = createContext<Line | null>(null);
+
+/** Renders the status line, followed by `children`. Each `StatusMessage` among the children appears in the line. */
+export const WithStatusLine = ({ children }: { readonly children: ReactNode }) => {
+  const [element, setElement] = useState<HTMLElement | null>(null);
+  const [messages, setMessages] = useState<readonly RankedMessage[]>([]);
+  const [isExpanded, setIsExpanded] = useState(false);
+  const add = useCallback((message: RankedMessage) => {
+    setMessages((current) => [...current, message]);
+    return () => setMessages((current) => current.filter((other) => other !== message));
+  }, []);
+  return (
+    <LineContext value={{ element, messages, isExpanded, setIsExpanded, add }}>
+      <section
+        ref={setElement}
+        aria-label="Status messages"
+        className="-mx-4 -mt-4 flex flex-col empty:hidden sm:-mx-6 sm:-mt-5"
+      />
+      {children}
+    </LineContext>
+  );
+};
+
+type StatusMessageProps = {
+  readonly tone: Tone;
+  /** Decides, with the tone, which message is shown first. Defaults to `page`. */
+  readonly topic?: Topic;
+  /** Overrides the tone's default icon. */
+  readonly icon?: LucideIcon;
+  readonly title: ReactNode;
+  /** Makes the message a live region. A screen reader announces its title even while the message is collapsed. */
+  readonly role?: 'alert' | 'status';
+  readonly actions?: ReactNode;
+  /** Paragraphs follow the title on the same line. They are not mounted while the message is collapsed. */
+  readonly children?: ReactNode;
+  /** A longer explanation, which is shown only while the line is expanded. */
+  readonly details?: ReactNode;
+};
+
+/** A message that concerns the whole page. It can be rendered anywhere in a page, and appears in the status line. */
+export const StatusMessage = (props: StatusMessageProps) => {
+  const { tone, topic = 'page', icon, title, role, actions, children, details } = props;
+  const line = useContext(LineContext);
+  if (!line) throw new Error('StatusMessage must be used inside WithStatusLine');
+  const { element, messages, isExpanded, setIsExpanded, add } = line;
+  const id = useId();
+  useLayoutEffect(() => add({ id, topic, tone }), [add, id, topic, tone]);
+  if (element === null) return null;
+  const isTop = findTopMessage(messages)?.id === id;
+  const isShown = isTop || isExpanded;
+  const style = TONE_STYLES[tone];
+  const Icon = icon ?? style.icon;
+  const frame = `flex items-start gap-2 border-b px-4 py-1.5 sm:px-6 ${style.fill} ${style.edge}`;
+  return createPortal(
+    <div className={isShown ? `${frame} ${isTop ? 'order-first' : ''}` : 'sr-only'}>
+      <Icon aria-hidden className={`mt-1.5 size-4 shrink-0 ${style.text}`} />
+      <div role={role} className="flex min-w-0 grow flex-wrap items-start gap-x-3 gap-y-1">
+        <div className="min-w-0 flex-1 basis-64 py-1 wrap-anywhere [&>p]:mr-1 [&>p]:inline">
+          <span className={`mr-1.5 font-semibold ${style.text}`}>{title}</span> {isShown && children}
+          {isExpanded && details && <div>{details}</div>}
+        </div>
+        {isShown && actions && <div className="flex flex-wrap items-center gap-2">{actions}</div>}
+      </div>
+      {isTop && (messages.length > 1 || details) && (
+        <Button
+          size="small"
+          icon={isExpanded ? ChevronUp : ChevronDown}
+          aria-expanded={isExpanded}
+          onClick={() => setIsExpanded(!isExpanded)}
+        >
+          {messages.length > 1 ? `${messages.length - 1} more` : 'Details'}
+        </Button>
+      )}
+    </div>,
+    element,
+  );
+};

@@ -1,0 +1,102 @@
+'use client';
+
+import { ChartNoAxesCombined } from 'lucide-react';
+import type { ReactNode } from 'react';
+import { ListState } from '../../components/list-state';
+import { capitalize, formatSpan } from '../../lib/format';
+import { Empty } from '../../ui/empty';
+import { Panel } from '../../ui/panel';
+import { Segmented } from '../../ui/segmented';
+import { ChartFigure } from './chart-figure';
+import type { Chart } from './chart-series';
+import type { Steps } from './history-series';
+import { MarkList } from './mark-list';
+import { PRESETS, type Preset, toInterval, toWholeMinutes } from './period';
+import { PeriodForm } from './period-form';
+import type { Marks } from './use-marks';
+import type { PeriodState } from './use-period';
+
+type HistoryPanelProps = PeriodState & {
+  readonly title: string;
+  readonly query: {
+    readonly isPending: boolean;
+    readonly isPlaceholderData: boolean;
+    readonly error: unknown;
+    readonly data: (Steps & { readonly offReason?: string | null }) | undefined;
+  };
+  readonly charts: readonly Chart[];
+  readonly marks?: Marks;
+  /** Explains why the period can be without data. */
+  readonly emptyText: string;
+  /** Notices and links, which are shown above the charts. */
+  readonly children?: ReactNode;
+};
+
+const SEGMENTS = [...(Object.keys(PRESETS) as Preset[]), 'custom' as const].map((value) => ({
+  value,
+  label: capitalize(value),
+}));
+
+/** Shows the charts of a stored history with the controls for their period. */
+export const HistoryPanel = (props: HistoryPanelProps) => {
+  const { title, query, charts, marks, emptyText, period, setPeriod, children } = props;
+  const { data } = query;
+  if (data?.offReason)
+    return (
+      <Panel title={title}>
+        <Empty icon={ChartNoAxesCombined} title="The metrics history is off">
+          <p>{data.offReason}</p>
+        </Empty>
+      </Panel>
+    );
+  const isPreset = typeof period === 'string';
+  const firstSeconds = data ? Date.parse(data.from) / 1000 : 0;
+  const range = [firstSeconds, firstSeconds + (data ? data.count * data.stepSeconds : 0)] as const;
+  const isEmpty = !charts.some(({ lines }) => lines.some(({ values }) => values.some((value) => value !== null)));
+  const hasPeaks = charts.some(({ lines }) => lines.some(({ peaks }) => peaks));
+  const select = (value: Preset | 'custom') =>
+    setPeriod(value === 'custom' ? toWholeMinutes(toInterval(period, Date.now())) : value);
+  return (
+    <Panel
+      title={title}
+      note={
+        data &&
+        `${formatSpan(data.stepSeconds * 1000)} resolution. ${hasPeaks ? 'Lines are averages, and shading is the maximum. ' : ''}Drag to zoom in.`
+      }
+      actions={
+        <Segmented label="Time range" segments={SEGMENTS} value={isPreset ? period : 'custom'} onChange={select} />
+      }
+      flush
+    >
+      {!isPreset && <PeriodForm interval={period} onChange={setPeriod} />}
+      {children}
+      <ListState
+        query={query}
+        subject="The metrics"
+        isEmpty={isEmpty}
+        empty={
+          <Empty icon={ChartNoAxesCombined} title="No data in this time range">
+            <p>{emptyText}</p>
+          </Empty>
+        }
+      >
+        <div className="@container overflow-hidden last:rounded-b-xl" aria-busy={query.isPlaceholderData}>
+          <div className={`-mr-px -mb-px grid grid-cols-1 *:border-r *:border-b *:border-line ${getColumns(charts)}`}>
+            {charts.map((chart) => (
+              <ChartFigure
+                key={chart.id}
+                chart={{ ...chart, isPast: !isPreset }}
+                range={range}
+                marks={marks?.marks}
+                onZoom={([from, to]) => setPeriod(toWholeMinutes({ fromMs: from * 1000, toMs: to * 1000 }))}
+              />
+            ))}
+          </div>
+        </div>
+      </ListState>
+      {marks && data && <MarkList {...marks} />}
+    </Panel>
+  );
+};
+
+const getColumns = (charts: readonly Chart[]): string => (charts.length > 1 ? '@2xl:grid-cols-2 @5xl:grid-cols-3' : '');

@@ -1,0 +1,292 @@
+'use client';
+
+// The page that creates a VM. Every field has a default, so the form can be submitted unchanged.
+
+import { canManageProject } from '@quorate/core/access/project-access';
+import type { CloudInit } from '@quorate/core/api/cloud-init';
+import { type CreateVmInput, vmKind } from '@quorate/core/api/vms';
+import { MAX_DISKS } from '@quorate/core/compute/vm';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
+import { useQuery, useQueryClient } from '@tanstack/react-query';
+import { Plus, SquareTerminal } from 'lucide-react';
+import { type ReactNode, useState } from 'react';
+import { useFormContext } from 'react-hook-form';
+import { ComputeFailure } from '../../components/compute-components';
+import { ReadFailure } from '../../components/failure-notice';
+import { AdvancedOptions } from '../../components/form/advanced-options';
+import { FormCheckbox } from '../../components/form/fields';
+import { Form } from '../../components/form/form';
+import { NameField } from '../../components/form/form-dialog';
+import { validateLabelText } from '../../components/form/label-draft';
+import { useApiForm } from '../../components/form/use-api-form';
+import { createLazyDialog } from '../../components/lazy-dialog';
+import { NoUsableNodeNotice } from '../../components/no-usable-node-notice';
+import { usePageContext } from '../../components/page-context';
+import { useToFullName } from '../../components/project-components';
+import { useApi, useTRPC } from '../../lib/api-context';
+import type { ApiFailure } from '../../lib/api-failure';
+import {
+  useAllowedPools,
+  useComputeMutation,
+  useImageCatalogs,
+  useImages,
+  useNodes,
+  usePools,
+  vmKey,
+} from '../../lib/compute-queries';
+import { navigate } from '../../lib/navigate';
+import { ProjectScope, useProject, useProjectOptions, useProjects, useRoles } from '../../lib/project-context';
+import { getFullName, withFullName } from '../../lib/resources';
+import { Button } from '../../ui/button';
+import { SelectField } from '../../ui/select-field';
+import { Skeleton } from '../../ui/skeleton';
+import { BackupPolicyDialog } from './backup-policy-dialogs';
+import { CloudInitFileFields } from './cloud-init-dialog';
+import { findHaProblem } from './create-vm-effects';
+import { ProtectionSection } from './create-vm-protection';
+import { AccessSection, DisksSection, LabelsSection, PlacementSection, Section } from './create-vm-sections';
+import { CreateVmSummary } from './create-vm-summary';
+import { ImageSection, SizeSection } from './create-vm-tiles';
+import { type LabeledChoice, listImageChoices } from './image-choices';
+import {
+  createInitialDraft,
+  DISK_MESSAGE,
+  MEMORY_MESSAGE,
+  supportsCloudInit,
+  supportsUserData,
+  toCreateVmInput,
+  type VmDraft,
+  validateNics,
+} from './vm-draft';
+import { canRunVms, NicFields } from './vm-fields';
+import { SettingFields } from './vm-setting-fields';
+
+/** A VM that was just created. `signIn` holds the guest's credentials, which the API cannot return later. */
+export type CreatedVm = {
+  readonly name: string;
+  readonly jobId: string;
+  readonly hasIso: boolean;
+  readonly signIn: Pick<CloudInit, 'user' | 'password'> | undefined;
+};
+
+type CreateVmProps = { readonly onCreated: (createdVm: CreatedVm) => void };
+type ProjectProps = CreateVmProps & { readonly project: string; readonly projectField: ReactNode };
+type FormProps = ProjectProps & {
+  readonly choices: readonly LabeledChoice[];
+  /** The suggested name avoids these local names. */
+  readonly existingNames: readonly string[];
+};
+
+const equivalentsDialog = createLazyDialog(
+  async () => (await import('./create-vm-equivalents-dialog')).EquivalentsDialog,
+);
+
+/** The request lists the system disk first, and the form lists only the other disks. */
+const DISK_FIELDS = Array.from({ length: MAX_DISKS - 1 }, (_, index) => `disks.${index}.sizeGib` as const);
+const FIELDS = {
+  memory: 'memoryMib',
+  diskSize: 'diskGib',
+  'cloudInit.user': 'user',
+  'cloudInit.password': 'password',
+  'cloudInit.sshKeys': 'sshKeys',
+  'cloudInit.userData': 'userData',
+  'cloudInit.networkConfig': 'networkConfig',
+  ...Object.fromEntries(DISK_FIELDS.map((field, index) => [`disks.${index + 1}`, field])),
+} as const;
+const MESSAGES = {
+  memoryMib: MEMORY_MESSAGE,
+  diskGib: DISK_MESSAGE,
+  ...Object.fromEntries(DISK_FIELDS.map((field) => [field, DISK_MESSAGE])),
+};
+
+/** Creates the VM in the selected project. While all projects are shown, the form has a field for the project. */
+export const CreateVmPage = ({ onCreated }: CreateVmProps) => {
+  const selected = useProject();
+  const roles = useRoles();
+  const projects = useProjects();
+  const [choice, setChoice] = useState<string | null>(null);
+  if (selected === null && projects.isLoading && !projects.isFetched) return <Skeleton className="h-96" />;
+  const visible = (projects.data?.items ?? []).map(getFullName);
+  const names = visible.filter((name) => canManageProject(roles, name));
+  const fallback = names.find((name) => name === DEFAULT_PROJECT) ?? names[0] ?? visible[0] ?? DEFAULT_PROJECT;
+  const project = selected ?? choice ?? fallback;
+  const projectField = (visible.length > 1 || project !== DEFAULT_PROJECT) && (
+    <SelectField
+      label="Create in project"
+      size="normal"
+      hint={selected === null ? 'Choosing another project resets the form.' : undefined}
+      options={[...new Set([...(selected === null ? names : []), project])].map((name) => ({
+        value: name,
+        label: name,
+      }))}
+      value={project}
+      onValue={setChoice}
+    />
+  );
+  return (
+    <ProjectScope value={project}>
+      <LoadedForm key={project} project={project} projectField={projectField} onCreated={onCreated} />
+    </ProjectScope>
+  );
+};
+
+/** Loads the images and the names that are in use, because the default values of the form depend on them. */
+const LoadedForm = (props: ProjectProps) => {
+  const images = useImages();
+  const catalogs = useImageCatalogs();
+  const vms = useQuery(
+    useTRPC().vms.list.queryOptions({ search: 'vm-', limit: 200 }, { ...useProjectOptions(), staleTime: 0 }),
+  );
+  if (images.data === undefined && images.isError) return <ReadFailure error={images.error} subject="The images" />;
+  // The form also opens if the catalogs or the VMs cannot be read.
+  if (!images.data || !images.isFetchedAfterMount || !catalogs.isFetched || !vms.isFetchedAfterMount)
+    return <Skeleton className="h-96" />;
+  const existingNames = (vms.data?.items ?? []).flatMap(({ metadata }) =>
+    metadata.project === props.project ? [metadata.name] : [],
+  );
+  return (
+    <>
+      {catalogs.data === undefined && <ReadFailure error={catalogs.error} subject="The image catalogs" />}
+      <CreateVmForm
+        {...props}
+        choices={listImageChoices(images.data.items, catalogs.data?.catalogs ?? [])}
+        existingNames={existingNames}
+      />
+    </>
+  );
+};
+
+const useCreateVmForm = ({ choices, existingNames, project }: FormProps) => {
+  const haContext = { pools: useAllowedPools(), isAdmin: useRoles().role === 'admin' };
+  const arePoolsKnown = usePools().data !== undefined;
+  const findImage = (name: string) => choices.find((candidate) => candidate.name === name);
+  const getHaProblem = (values: VmDraft) => (arePoolsKnown ? findHaProblem(values, haContext) : null);
+  const { form, values } = useApiForm({
+    schema: vmKind.createSchema,
+    defaultValues: createInitialDraft(choices, existingNames, project),
+    toInput: (draft) => toCreateVmInput(draft, findImage(draft.image)),
+    fields: FIELDS,
+    messages: MESSAGES,
+    check: ({ labels }) => ({ labels: validateLabelText(labels) }),
+  });
+  return { form, draft: values, image: findImage(values.image), haProblem: getHaProblem(values) };
+};
+
+const useCreateVm = (onCreated: CreateVmProps['onCreated']) => {
+  const api = useApi();
+  const trpc = useTRPC();
+  const queryClient = useQueryClient();
+  return useComputeMutation({
+    run: (input: CreateVmInput, idempotency) => api.vms.create.mutate(input, idempotency),
+    onSuccess: ({ name, jobId }, { spec: { cloudInit, iso } }) => {
+      // Discard cached data about an earlier VM that had the same name.
+      queryClient.removeQueries({ queryKey: vmKey(trpc, name) });
+      onCreated({ name, jobId, hasIso: iso !== undefined, signIn: cloudInit });
+    },
+    gcTime: 0,
+  });
+};
+
+const CreateVmForm = (props: FormProps) => {
+  const { choices, project, projectField } = props;
+  const { form, draft, image, haProblem } = useCreateVmForm(props);
+  const create = useCreateVm(props.onCreated);
+  const qualify = useToFullName();
+  const nodes = useNodes().data?.items;
+  const [shownInput, setShownInput] = useState<CreateVmInput | null>(null);
+  const [isPolicyOpen, setIsPolicyOpen] = useState(false);
+  const invalidReason = validateNics(draft.nics) ?? (draft.ha ? haProblem : null);
+  const disabledReason =
+    usePageContext().disabledReasonFor('developer', project) ??
+    (nodes?.some(canRunVms) === false ? 'No node is ready to run VMs.' : invalidReason);
+  return (
+    <>
+      {nodes && <NoUsableNodeNotice nodes={nodes} />}
+      <Form
+        form={form}
+        className="grid max-w-6xl items-start gap-4 min-[56rem]:grid-cols-[minmax(0,1fr)_19rem]"
+        isBlocked={disabledReason !== null || create.isPending}
+        onSubmit={(input) => create.mutate(withFullName(input, qualify))}
+      >
+        <div className="flex min-w-0 flex-col gap-4">
+          <Section title="General">
+            <div className={`grid items-start gap-3 ${projectField ? 'sm:grid-cols-2' : ''}`}>
+              {projectField}
+              <NameField control={form.control} name="name" />
+            </div>
+          </Section>
+          <ImageSection choices={choices} />
+          <SizeSection />
+          <DisksSection choices={choices} />
+          <Section title="Networking">
+            <NicFields />
+          </Section>
+          {supportsCloudInit(image) && <AccessSection />}
+          <LabelsSection />
+          <ProtectionSection project={project} haProblem={haProblem} onCreatePolicy={() => setIsPolicyOpen(true)} />
+          <PlacementSection />
+          <div className="rounded-xl border border-line bg-surface p-4 shadow-panel">
+            <AdvancedOptions>
+              {supportsUserData(image) && <CloudInitFileFields />}
+              <SettingFields isNew />
+            </AdvancedOptions>
+          </div>
+        </div>
+        <SummaryPanel disabledReason={disabledReason} mutation={create}>
+          <CreateVmSummary draft={draft} image={image} project={project} haProblem={haProblem} />
+          <Button
+            size="small"
+            icon={SquareTerminal}
+            disabledReason={invalidReason}
+            onClick={() => void form.handleSubmit((input) => setShownInput(input))()}
+          >
+            Show command and manifest
+          </Button>
+        </SummaryPanel>
+      </Form>
+      {/* The submit event of a dialog inside the form would also create the VM. */}
+      {isPolicyOpen && <BackupPolicyDialog policy={null} onClose={() => setIsPolicyOpen(false)} />}
+      {shownInput && <equivalentsDialog.Component input={shownInput} onClose={() => setShownInput(null)} />}
+    </>
+  );
+};
+
+type SummaryPanelProps = {
+  readonly disabledReason: string | null;
+  readonly mutation: { readonly isPending: boolean; readonly failure: ApiFailure | null };
+  readonly children: ReactNode;
+};
+
+/** Stays in view next to the form. In a short window its content scrolls, so that the buttons remain visible. */
+const SummaryPanel = ({ disabledReason, mutation, children }: SummaryPanelProps) => {
+  const { control, watch } = useFormContext<VmDraft>();
+  return (
+    <section
+      aria-label="Summary"
+      className="flex min-w-0 flex-col rounded-xl border border-line bg-surface shadow-panel min-[56rem]:sticky min-[56rem]:top-18 min-[56rem]:max-h-[calc(100dvh-5.5rem)]"
+    >
+      <h2 className="flex min-h-12 items-center border-b border-line px-4 text-sm font-semibold">Summary</h2>
+      <div className="relative flex flex-col gap-3 overflow-y-auto p-4">
+        {children}
+        {mutation.failure && (
+          <div ref={scrollIntoView} className="wrap-anywhere">
+            <ComputeFailure failure={mutation.failure} errorTitle="Failed to create the VM" />
+          </div>
+        )}
+      </div>
+      <div className="flex flex-col gap-3 border-t border-line p-4">
+        <FormCheckbox control={control} name="start">
+          Start the VM after creating it
+        </FormCheckbox>
+        <div className="flex justify-end gap-2">
+          <Button onClick={() => navigate('/vms')}>Cancel</Button>
+          <Button type="submit" variant="primary" icon={Plus} disabledReason={disabledReason} busy={mutation.isPending}>
+            {watch('start') ? 'Create and start' : 'Create'}
+          </Button>
+        </div>
+      </div>
+    </section>
+  );
+};
+
+const scrollIntoView = (element: HTMLElement | null): void => element?.scrollIntoView({ block: 'nearest' });

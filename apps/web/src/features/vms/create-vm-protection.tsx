@@ -1,0 +1,129 @@
+'use client';
+
+// The section of the Create VM page for high availability and backups.
+
+import type { VmBackupPolicy } from '@quorate/core/api/vm-backup-policies';
+import { describePolicyRetention } from '@quorate/core/descriptions/vm-backup-policy';
+import { toMatchingLabels } from '@quorate/core/resources/label-selector';
+import type { Labels } from '@quorate/core/resources/metadata';
+import { Plus } from 'lucide-react';
+import { useFormContext } from 'react-hook-form';
+import { DocumentLink } from '../../components/document-link';
+import { ReadFailure } from '../../components/failure-notice';
+import { FieldError } from '../../components/form/fields';
+import { toLabels, toLabelText } from '../../components/form/label-draft';
+import { usePageContext } from '../../components/page-context';
+import { useAllowedPools, useVmBackupPolicies } from '../../lib/compute-queries';
+import { describeTiming } from '../../lib/describe-timing';
+import { formatList } from '../../lib/format';
+import { findResource } from '../../lib/resources';
+import { Button } from '../../ui/button';
+import { Checkbox } from '../../ui/checkbox';
+import { Skeleton } from '../../ui/skeleton';
+import { selects } from './create-vm-effects';
+import { Section } from './create-vm-sections';
+import { describeFencing } from './describe-vm';
+import type { VmDraft } from './vm-draft';
+
+type ProtectionProps = {
+  readonly project: string;
+  /** Why the VM cannot have high availability, or null if it can or if the pools are not known. */
+  readonly haProblem: string | null;
+  readonly onCreatePolicy: () => void;
+};
+
+export const ProtectionSection = ({ project, haProblem, onCreatePolicy }: ProtectionProps) => {
+  const { disabledReasonFor } = usePageContext();
+  const query = useVmBackupPolicies();
+  const policies = query.data?.items.filter(({ metadata }) => metadata.project === project);
+  return (
+    <Section title="Protection">
+      <HaCheckbox problem={haProblem} />
+      <div role="group" aria-label="Backup" className="flex flex-col gap-3 border-t border-line pt-3">
+        <ReadFailure error={query.error} subject="The backup policies" hasStaleData={policies !== undefined} />
+        {query.isPending && <Skeleton className="h-9" />}
+        {policies?.length === 0 && (
+          <p className="text-soft">This project has no backup policy. Create one to back up the VM on a schedule.</p>
+        )}
+        {policies?.map((policy) => (
+          <PolicyCheckbox key={policy.metadata.id} policy={policy} project={project} />
+        ))}
+        <div>
+          <Button
+            size="small"
+            icon={Plus}
+            disabledReason={disabledReasonFor('developer', project)}
+            onClick={onCreatePolicy}
+          >
+            Create backup policy…
+          </Button>
+        </div>
+      </div>
+    </Section>
+  );
+};
+
+const HaCheckbox = ({ problem }: { readonly problem: string | null }) => {
+  const { watch, setValue } = useFormContext<VmDraft>();
+  const [ha, poolName] = watch(['ha', 'pool']);
+  const shared = useAllowedPools().filter(({ spec }) => spec.shared);
+  // Without a choice, the replica may pick any shared pool, so the text can describe only a single one.
+  const pool = findResource(shared, poolName) ?? (shared.length === 1 ? shared[0] : undefined);
+  const description =
+    ha && pool !== undefined
+      ? describeFencing(pool)
+      : 'HA stores the disks in a shared pool. An HA VM stops if the cluster has no quorum for about 20 seconds.';
+  return (
+    <>
+      <Checkbox checked={ha} disabled={problem !== null && !ha} onChange={(isChecked) => setValue('ha', isChecked)}>
+        High availability (HA): restart the VM on another node if its node fails
+        {!(ha && problem) && (
+          <span className="block text-xs text-soft">
+            {problem ?? description} <DocumentLink to="guides/vm-high-availability">Learn more</DocumentLink>
+          </span>
+        )}
+      </Checkbox>
+      <FieldError message={(ha && problem) || undefined} />
+    </>
+  );
+};
+
+/** A policy selects VMs by label, so the checkbox shows whether the labels match, and changes the labels. */
+const PolicyCheckbox = ({ policy, project }: { readonly policy: VmBackupPolicy; readonly project: string }) => {
+  const { watch, setValue } = useFormContext<VmDraft>();
+  const { selector, schedule, retention, isPaused } = policy.spec;
+  const labels = toLabels(watch('labels'));
+  const isSelected = selects(policy, { project, labels });
+  const required = toMatchingLabels(selector, {}) ?? {};
+  const toggled = isSelected
+    ? Object.fromEntries(Object.entries(labels).filter(([key]) => !Object.hasOwn(required, key)))
+    : toMatchingLabels(selector, labels);
+  const canToggle = !isPaused && toggled !== null && selects(policy, { project, labels: toggled }) !== isSelected;
+  const describeSelection = (): string => {
+    if (isPaused) return 'The policy is paused, so it creates no backups.';
+    if (selector.trim() === '') return 'The policy selects all VMs of the project.';
+    return isSelected || toggled === null ? `The policy selects ${selector}.` : describeLabelChanges(labels, toggled);
+  };
+  return (
+    <Checkbox
+      checked={isSelected && !isPaused}
+      disabled={!canToggle}
+      onChange={() => setValue('labels', toLabelText(toggled ?? labels))}
+    >
+      Back up with policy {policy.metadata.name}
+      <span className="block text-xs text-soft wrap-anywhere">
+        {describeTiming(schedule)}. Keeps the {describePolicyRetention(retention)}. {describeSelection()}
+      </span>
+    </Checkbox>
+  );
+};
+
+const describeLabelChanges = (before: Labels, after: Labels): string => {
+  const set = Object.entries(after)
+    .filter(([key, value]) => before[key] !== value)
+    .map(([key, value]) => `sets the label ${key}=${value}`);
+  const removed = Object.keys(before)
+    .filter((key) => !Object.hasOwn(after, key))
+    .map((key) => `removes the label ${key}`);
+  return `This option ${formatList([...set, ...removed])}.`;
+};

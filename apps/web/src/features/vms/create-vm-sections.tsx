@@ -1,0 +1,186 @@
+'use client';
+
+// The sections of the Create VM page that follow the operating system and the size.
+
+import { MAX_DISKS } from '@quorate/core/compute/vm';
+import { Plus, X } from 'lucide-react';
+import type { ReactNode } from 'react';
+import { useFieldArray, useFormContext } from 'react-hook-form';
+import { DocumentLink } from '../../components/document-link';
+import { FormSelect, FormText, FormTextArea } from '../../components/form/fields';
+import { useAllowedPools, useSavedSshKeys } from '../../lib/compute-queries';
+import { Button } from '../../ui/button';
+import { IconButton } from '../../ui/icon-button';
+import { Panel } from '../../ui/panel';
+import type { LabeledChoice } from './image-choices';
+import type { VmDraft } from './vm-draft';
+import { PlacementFields } from './vm-fields';
+
+export const PLACEMENT_RULES = [
+  ['requiredNodeSelectors', 'Required node labels', 'disk=ssd', 'The VM runs only on matching nodes.'],
+  ['preferredNodeSelectors', 'Preferred node labels', 'zone=a', 'The VM runs on a matching node if possible.'],
+  ['requiredAntiAffinity', 'Required anti-affinity', 'app=db', 'The VM never shares a node with matching VMs.'],
+  ['preferredAntiAffinity', 'Preferred anti-affinity', 'app=web', 'The VM avoids nodes with matching VMs.'],
+] as const;
+
+type SectionProps = { readonly title: string; readonly note?: string; readonly children: ReactNode };
+
+/** A panel whose fields are listed one below the other. */
+export const Section = ({ children, ...panel }: SectionProps) => (
+  <Panel {...panel}>
+    <div className="flex flex-col gap-3">{children}</div>
+  </Panel>
+);
+
+export const LabelsSection = () => {
+  const { control } = useFormContext<VmDraft>();
+  return (
+    <Section title="Metadata" note="Security groups, load balancers and backup policies select VMs by label.">
+      <div className="grid items-start gap-3 sm:grid-cols-2">
+        <FormTextArea
+          control={control}
+          name="labels"
+          label="Labels"
+          rows={3}
+          placeholder="app=web"
+          hint="Enter one key=value pair per line."
+        />
+        <FormText control={control} name="description" label="Description" placeholder="Optional" autoComplete="off" />
+      </div>
+    </Section>
+  );
+};
+
+/** The disks other than the system disk. Each is empty or a copy of an image. */
+export const DisksSection = ({ choices }: { readonly choices: readonly LabeledChoice[] }) => {
+  const { control, watch } = useFormContext<VmDraft>();
+  const { fields, append, remove } = useFieldArray({ control, name: 'disks' });
+  const images = choices
+    .filter(({ format, catalog }) => format !== 'iso' && catalog === null)
+    .map(({ name, label }) => ({ value: name, label: `Copy of ${label}` }));
+  const pools = useAllowedPools().map(({ metadata: { name }, spec }) => ({
+    value: name,
+    label: spec.shared ? `${name} (shared)` : name,
+  }));
+  return (
+    <Section title="Additional disks">
+      {fields.map(({ id }, index) => (
+        <fieldset key={id} className="flex min-w-0 items-start gap-1 rounded-md border border-line pt-1 pr-1 pb-3 pl-3">
+          <legend className="px-1 text-xs font-medium text-soft">Disk {index + 1}</legend>
+          <div className="grid min-w-0 flex-1 items-start gap-3 sm:grid-cols-3">
+            <FormSelect
+              control={control}
+              name={`disks.${index}.image`}
+              label="Content"
+              options={[{ value: '', label: 'Empty' }, ...images]}
+            />
+            <FormText
+              control={control}
+              name={`disks.${index}.sizeGib`}
+              label="Size (GiB)"
+              type="number"
+              min={0.001}
+              step="any"
+              placeholder={watch(`disks.${index}.image`) === '' ? undefined : 'Image size'}
+            />
+            <FormSelect
+              control={control}
+              name={`disks.${index}.pool`}
+              label="Pool"
+              options={[{ value: '', label: 'Same as system disk' }, ...pools]}
+            />
+          </div>
+          <span className="pt-6.5">
+            <IconButton icon={X} label={`Remove disk ${index + 1}`} onClick={() => remove(index)} />
+          </span>
+        </fieldset>
+      ))}
+      <div>
+        <Button
+          size="small"
+          icon={Plus}
+          disabledReason={fields.length + 1 < MAX_DISKS ? null : `A VM can have at most ${MAX_DISKS} disks.`}
+          onClick={() => append({ image: '', sizeGib: '10', pool: '' }, { shouldFocus: false })}
+        >
+          Add disk
+        </Button>
+      </div>
+    </Section>
+  );
+};
+
+/** The guest's user, which cloud-init creates. */
+export const AccessSection = () => {
+  const { control } = useFormContext<VmDraft>();
+  const savedNames = (useSavedSshKeys().data?.keys ?? []).map(({ name }) => name);
+  const keysHint =
+    savedNames.length === 0
+      ? 'Paste one public key per line, such as the content of ~/.ssh/id_ed25519.pub.'
+      : `Paste one public key per line, or leave the field empty to use your saved keys: ${savedNames.join(', ')}.`;
+  return (
+    <Section title="Access">
+      <div className="grid items-start gap-3 sm:grid-cols-2">
+        <FormText
+          control={control}
+          name="user"
+          label="User"
+          mono
+          autoComplete="off"
+          autoCapitalize="none"
+          hint="Created by cloud-init. Use up to 32 lowercase letters, digits, _ and -."
+        />
+        <FormText
+          control={control}
+          name="password"
+          label="Password"
+          mono
+          maxLength={128}
+          autoComplete="off"
+          autoCapitalize="none"
+          spellCheck={false}
+          hint="The password will be shown once more after the VM is created."
+        />
+      </div>
+      <FormTextArea control={control} name="sshKeys" label="SSH keys" rows={2} hint={keysHint} />
+    </Section>
+  );
+};
+
+export const PlacementSection = () => {
+  const { control, watch } = useFormContext<VmDraft>();
+  return (
+    <Section title="Placement">
+      <PlacementFields
+        defaultPoolLabel={
+          watch('ha') ? 'Automatic (shared pool with the most free space)' : "Default (the node's local pool)"
+        }
+      />
+      <details>
+        <summary className="w-fit rounded-sm font-medium text-accent select-none">Placement rules</summary>
+        <p className="my-3 text-xs text-soft">
+          Enter one label selector per line. <DocumentLink to="guides/vm-placement">About placement rules</DocumentLink>
+        </p>
+        <div className="grid items-start gap-3 sm:grid-cols-2">
+          {PLACEMENT_RULES.map(([name, label, placeholder, hint]) => (
+            <FormTextArea
+              key={name}
+              control={control}
+              name={`placement.${name}`}
+              {...{ label, placeholder, hint }}
+              rows={2}
+            />
+          ))}
+          <FormText
+            control={control}
+            name="spread"
+            label="Keep apart from VMs"
+            mono
+            autoComplete="off"
+            placeholder="web-1, web-2"
+            hint="The VM avoids the nodes of these VMs."
+          />
+        </div>
+      </details>
+    </Section>
+  );
+};

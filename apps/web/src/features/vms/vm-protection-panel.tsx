@@ -1,0 +1,223 @@
+'use client';
+
+// Shows what protects a VM against a host failure, data loss and unwanted traffic. Each gap links to its fix.
+
+import type { HostFailure } from '@quorate/core/api/safety';
+import type { Vm } from '@quorate/core/api/vms';
+import { BACKUP_GAPS } from '@quorate/core/safety/describe-safety';
+import { useQuery } from '@tanstack/react-query';
+import type { ReactNode } from 'react';
+import { LINK_CLASSES, vmPagePath } from '../../components/compute-components';
+import { SecurityGroupLink } from '../../components/network-display';
+import { usePageContext } from '../../components/page-context';
+import { PageLink } from '../../components/page-link';
+import { RelativeTime } from '../../components/time-text';
+import { useTRPC } from '../../lib/api-context';
+import { usePools, useSafety, useSecurityGroups, useVmBackups } from '../../lib/compute-queries';
+import { capitalizeSentence } from '../../lib/format';
+import { useIsMember } from '../../lib/project-context';
+import { findResource } from '../../lib/resources';
+import type { MenuAction } from '../../ui/action-menu';
+import { Button } from '../../ui/button';
+import { Fact } from '../../ui/fact';
+import { Panel } from '../../ui/panel';
+import { StatusLabel } from '../../ui/status-label';
+import type { Tone } from '../../ui/tone';
+import { WarningText } from '../../ui/warning-text';
+import { VmPolicyNote } from './backup-coverage-panel';
+import { describeFencing } from './describe-vm';
+import type { VmPanelProps } from './vm-values';
+
+const COVERAGE_POLL_MS = 10_000;
+
+export const VmProtectionPanel = (props: VmPanelProps) => (
+  <Panel title="Protection">
+    <dl className="flex flex-col gap-3">
+      <Fact name="High availability (HA)">
+        <Failover {...props} />
+      </Fact>
+      <Fact name="Last backup">
+        <Backups {...props} />
+      </Fact>
+      <Fact name="Security groups">
+        <SecurityGroups vmName={props.vm.metadata.fullName} />
+      </Fact>
+    </dl>
+  </Panel>
+);
+
+type VerdictProps = {
+  readonly tone: Tone;
+  readonly label: string;
+  readonly fix?: ReactNode;
+  readonly children?: ReactNode;
+};
+
+const Verdict = ({ tone, label, fix, children }: VerdictProps) => (
+  <div className="flex items-start justify-between gap-3">
+    <div className="min-w-0">
+      <StatusLabel tone={tone}>{label}</StatusLabel>
+      <div className="text-xs text-soft wrap-anywhere">{children}</div>
+    </div>
+    <div className="shrink-0 text-xs">{fix}</div>
+  </div>
+);
+
+const FixButton = ({ action, children }: { readonly action: MenuAction; readonly children: string }) => (
+  <Button size="small" disabledReason={action.disabledReason ?? null} onClick={action.onSelect}>
+    {children}
+  </Button>
+);
+
+const FixLink = ({ href, children }: { readonly href: string; readonly children: string }) => (
+  <PageLink href={href} className={`inline-block py-1 ${LINK_CLASSES}`}>
+    {children}
+  </PageLink>
+);
+
+const Unknown = ({ isError }: { readonly isError: boolean }) => (
+  <span className="text-soft">{isError ? 'Unknown' : 'Loading…'}</span>
+);
+
+const Failover = ({ vm, actions }: VmPanelProps) => {
+  const isMember = useIsMember();
+  const pools = usePools().data?.items;
+  const host = useSafety(vm.status.node).report?.hosts.find(({ name }) => name === vm.status.node);
+  const haAction = actions.getAction(vm, 'ha');
+  if (vm.spec.ha) {
+    const pool = findResource(pools, vm.status.disks[0]?.pool);
+    return (
+      <>
+        <HaOutcome vm={vm} host={host} disable={<FixButton action={haAction}>Disable HA…</FixButton>} />
+        {pool && <p className="pt-1 text-xs text-soft">{describeFencing(pool)}</p>}
+      </>
+    );
+  }
+  const localPool = [...vm.status.disks, ...(vm.status.unusedDisks ?? [])].find(
+    ({ pool }) => findResource(pools, pool)?.spec.shared === false,
+  )?.pool;
+  const poolFix = pools?.some(({ spec }) => spec.shared) ? (
+    <FixButton action={actions.getAction(vm, 'migrate')}>Change pool…</FixButton>
+  ) : (
+    <FixLink href="/storage?new=1">Add a shared pool</FixLink>
+  );
+  const fix = localPool === undefined ? <FixButton action={haAction}>Enable HA…</FixButton> : !isMember && poolFix;
+  return (
+    <Verdict tone="warning" label="Disabled" fix={fix}>
+      If {vm.status.node} fails, the VM stays down until that host is back.
+      {localPool && ` HA requires a shared pool, and pool ${localPool} is not shared.`}
+    </Verdict>
+  );
+};
+
+type HaOutcomeProps = { readonly vm: Vm; readonly host: HostFailure | undefined; readonly disable: ReactNode };
+
+/** `host` is undefined for a member, and while the cluster cannot predict the outcome. */
+const HaOutcome = ({ vm: { metadata, spec, status }, host, disable }: HaOutcomeProps) => {
+  const { quorum } = usePageContext().status;
+  const isMember = useIsMember();
+  const stranded = host?.staysDown.find(({ name }) => name === metadata.fullName);
+  const restart = host?.restarts.find(({ name }) => name === metadata.fullName);
+  if (stranded !== undefined) {
+    const isQuorum = stranded.reason === 'no-quorum';
+    const fix = isQuorum ? (
+      <FixLink href="/join">Add a replica</FixLink>
+    ) : (
+      <FixLink href={vmPagePath(metadata.fullName, 'placement')}>Show placement</FixLink>
+    );
+    return (
+      <Verdict
+        tone="warning"
+        label="Enabled, but cannot restart"
+        fix={
+          <span className="flex flex-col items-end gap-1">
+            {fix}
+            {disable}
+          </span>
+        }
+      >
+        If {status.node} fails, the VM stays down, because{' '}
+        {isQuorum ? 'the cluster loses its quorum' : 'no other host can run it'}.{' '}
+        {stranded.detail && capitalizeSentence(stranded.detail)}
+      </Verdict>
+    );
+  }
+  if (!isMember && quorum.hasQuorum && quorum.toleranceNow === 0 && spec.powerState !== 'stopped')
+    return (
+      <Verdict tone="warning" label="Enabled, but quorum is at risk" fix={disable}>
+        If one more voter fails, the cluster loses its quorum, and the VM is powered off until quorum returns.
+      </Verdict>
+    );
+  const unconfirmed =
+    spec.powerState === 'stopped'
+      ? 'HA restarts only a VM that should be running.'
+      : `If ${status.node} fails, the VM restarts if the cluster keeps its quorum and another host can run it.`;
+  return (
+    <Verdict tone={restart ? 'ok' : 'info'} label="Enabled" fix={disable}>
+      {restart ? `If ${status.node} fails, the VM restarts on ${restart.on ?? 'another host'}.` : unconfirmed}
+    </Verdict>
+  );
+};
+
+const Backups = ({ vm, actions }: VmPanelProps) => {
+  const name = vm.metadata.fullName;
+  const query = useQuery(
+    useTRPC().vmBackupPolicies.coverage.queryOptions({ vm: name }, { refetchInterval: COVERAGE_POLL_MS }),
+  );
+  const verified = useVmBackups(name).data?.backups.find(
+    ({ damage, verification }) => damage === null && verification?.outcome === 'passed',
+  );
+  const coverage = query.isError ? undefined : query.data?.vms[0];
+  if (coverage === undefined) return <Unknown isError={!query.isPending} />;
+  const { gap, lastBackupAt } = coverage;
+  const fix =
+    gap === 'missing' || gap === 'outdated' ? (
+      <FixButton action={actions.getAction(vm, 'backUp')}>Back up…</FixButton>
+    ) : (
+      <FixLink href={vmPagePath(name, 'backups')}>{gap === null ? 'Show backups' : 'Verify a backup'}</FixLink>
+    );
+  return (
+    <Verdict
+      tone={gap === null ? 'ok' : 'warning'}
+      label={gap === null ? 'Verified' : capitalizeSentence(BACKUP_GAPS[gap])}
+      fix={fix}
+    >
+      {verified && (
+        <p className="pb-1">
+          Latest verified backup: <RelativeTime at={verified.takenAt} />
+        </p>
+      )}
+      {lastBackupAt !== null && lastBackupAt > (verified?.takenAt ?? '') && (
+        <p className="pb-1">
+          Latest backup: <RelativeTime at={lastBackupAt} />
+        </p>
+      )}
+      <VmPolicyNote name={name} />
+    </Verdict>
+  );
+};
+
+const SecurityGroups = ({ vmName }: { readonly vmName: string }) => {
+  const query = useSecurityGroups();
+  if (query.data === undefined) return <Unknown isError={query.isError} />;
+  const matches = query.data.items.flatMap(({ metadata, status }) =>
+    status.vms.filter(({ name }) => name === vmName).map(({ warning }) => ({ name: metadata.fullName, warning })),
+  );
+  if (matches.length === 0)
+    return (
+      <Verdict tone="warning" label="None" fix={<FixLink href="/networks?tab=security-groups">Choose a group</FixLink>}>
+        The VM accepts all traffic from its networks. A group selects VMs by their labels.
+      </Verdict>
+    );
+  const warnings = new Set(matches.flatMap(({ warning }) => warning ?? []));
+  return (
+    <span className="flex flex-wrap gap-x-2 gap-y-1">
+      {matches.map(({ name }) => (
+        <SecurityGroupLink key={name} name={name} />
+      ))}
+      {[...warnings].map((warning) => (
+        <WarningText key={warning}>{capitalizeSentence(warning)}</WarningText>
+      ))}
+    </span>
+  );
+};
