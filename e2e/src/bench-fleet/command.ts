@@ -7,6 +7,7 @@ import { QUORATE_VERSION } from '@quorate/core/version';
 import { insertResults, log, readVersion } from '../bench-jobs/report';
 import { repoRoot } from '../harness/paths';
 import { type FleetSize, withFleet } from './fleet';
+import { measureHistory } from './history';
 import { MANIFEST_FLEET, measureManifests } from './manifests';
 import { CREATED_VMS, measureFleet, measureSlowReplica } from './measurements';
 import {
@@ -36,6 +37,7 @@ const USAGE = `Usage: npm run bench:fleet -- [options]
   --large NODESxVMS  the large fleet (default: ${DEFAULT_SIZES.large})
   --replicas 1|3     the number of replicas (default: 1)
   --slow-replica     run only the large fleet, with three replicas, and limit one of them to a tenth of a CPU
+  --history          run only the large fleet, without and with the metrics history, and read a year of the history
   --manifests        only compare applying an unchanged manifest of 1,000 VMs with listing those VMs
 `;
 
@@ -54,15 +56,17 @@ const parseOptions = (): Options => {
       replicas: { type: 'string', default: '1' },
       'slow-replica': { type: 'boolean', default: false },
       manifests: { type: 'boolean', default: false },
+      history: { type: 'boolean', default: false },
       help: { type: 'boolean', default: false },
     },
   });
   if (values.replicas !== '1' && values.replicas !== '3') throw new Error('--replicas must be 1 or 3');
+  const fleetRun = values['slow-replica'] ? RUNS.slowReplica : RUNS[values.history ? 'history' : 'fleets'];
   return {
     small: parseSize('small', values.small),
     large: parseSize('large', values.large),
     replicas: Number(values.replicas),
-    run: values.manifests ? RUNS.manifests : RUNS[values['slow-replica'] ? 'slowReplica' : 'fleets'],
+    run: values.manifests ? RUNS.manifests : fleetRun,
     isDefault: values.small === DEFAULT_SIZES.small && values.large === DEFAULT_SIZES.large && values.replicas === '1',
     needsHelp: values.help,
   };
@@ -89,7 +93,10 @@ const runSlowReplica = async ({ large }: Options): Promise<Report> => {
 const runManifests = async ({ replicas }: Options): Promise<Report> =>
   reportManifests(await withFleet({ ...MANIFEST_FLEET, replicas, extraVms: 0 }, measureManifests));
 
+const runHistory = ({ large, replicas }: Options): Promise<Report> => measureHistory({ ...large, replicas });
+
 const RUNS = {
+  history: { measure: runHistory, page: 'fleet.md', section: 'history' },
   fleets: { measure: runFleets, page: 'fleet.md', section: 'fleet' },
   slowReplica: { measure: runSlowReplica, page: 'fleet.md', section: 'slow replica' },
   manifests: { measure: runManifests, page: 'manifests.md', section: 'manifest' },

@@ -31,6 +31,7 @@ type FleetOptions = FleetSize & {
   readonly extraVms: number;
   /** Gives the VMs labels, several networks, security groups and load balancers. */
   readonly hasNetworks?: boolean;
+  readonly config?: Parameters<typeof createCluster>[0]['config'];
 };
 /** The fields of a stored VM record that differ between VMs. */
 type VmRecord = { readonly spec: VmSpec; readonly node: string };
@@ -56,6 +57,7 @@ export const withFleet = async <T>(options: FleetOptions, measure: (fleet: Fleet
     count: options.replicas,
     founders: options.replicas,
     block: BLOCK,
+    ...(options.config && { config: options.config }),
     wholeLoopback: await hasWholeLoopback(),
   });
   const stopNodes = new AbortController();

@@ -42,7 +42,7 @@ const readPeakMemoryMib = ({ cluster }: Fleet): number => {
 };
 
 /** Runs `work`, and returns its duration and the CPU time of all daemons and etcd members, in milliseconds. */
-const measureCpu = async (fleet: Fleet, work: () => Promise<unknown>) => {
+export const measureCpu = async (fleet: Fleet, work: () => Promise<unknown>) => {
   const cpuBeforeMs = readCpuMs(fleet);
   const startedAtMs = performance.now();
   await work();

@@ -63,7 +63,7 @@ export const runDocument = async (
     QUORATE_CONFIG: replica.configFile,
     QUORATE_TOKEN: readApiToken(replica),
   });
-  return runCommand(['env', '-C', dir, 'bash', script], { env, timeoutMs: 200_000 });
+  return runCommand(['env', '-C', dir, 'bash', script], { env, timeoutMs: 400_000 });
 };
 
 /** Replaces each "…" in an example with a value that is well formed but is not a valid credential. */

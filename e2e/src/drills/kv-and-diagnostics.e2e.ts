@@ -77,21 +77,23 @@ describe('the key-value store and diagnostics', () => {
     const trends = async (index: number) =>
       TrendsOutputSchema.parse(await getCluster().replica(index).query('diagnostics.trends', { span: '30d' })).replicas;
     const isMeasured = async () =>
-      (await trends(1)).map(({ metrics }) =>
+      [...(await trends(0)), ...(await trends(1))].map(({ metrics }) =>
         ['cpuPercent', 'memoryFreeBytes', 'diskFreeBytes'].every((id) => metrics?.[id]?.some(Boolean)),
       );
-    await expect.poll(isMeasured, { timeout: 20_000 }).toEqual([true, true, true]);
+    // A minute is stored after it has ended.
+    await expect.poll(isMeasured, { timeout: 90_000 }).toEqual(Array(6).fill(true));
 
     await getCluster().replica(2).stop();
-    expect(statSync(path.join(getCluster().replica(2).dataDir, 'trends')).size).toBeGreaterThan(0);
+    expect(statSync(path.join(getCluster().replica(2).dataDir, 'history', 'metrics-v1.db')).size).toBeGreaterThan(0);
     await Promise.all([
       runCli(0, 'kv put seen/b 2'),
       runCli(1, 'kv delete seen/a --yes'),
       hosts.expectOutput(/quorate-2 is not responding/),
     ]);
-    expect(await runCli(0, 'metrics --span 30d')).toMatch(
-      /60 steps of 12h[\s\S]*Available memory +quorate-0 .*·[▁-█]+\n +quorate-1 [\s\S]*quorate-2 is not responding/,
-    );
+    // The other replicas keep the history of the stopped one.
+    await expect
+      .poll(() => runCli(0, 'metrics --span 30d'), { timeout: 20_000 })
+      .toMatch(/60 steps of 12h[\s\S]*Available memory +quorate-0 .*·[▁-█]+\n +quorate-1 .*\n +quorate-2 .*·[▁-█]+\n/);
     getCluster().replica(2).start();
     await Promise.all([
       log.expectOutput(/ ready [\s\S]* ready /),

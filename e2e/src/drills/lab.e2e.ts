@@ -95,19 +95,31 @@ describe('the lab', () => {
     expect(stdout).not.toContain('ERROR');
   });
 
-  it('runs the quick start guide, and recovers as the guide describes', { timeout: 120_000 }, async () => {
+  it.skipIf(!hasQemu())('runs the quick start guide, and recovers as it describes', { timeout: 480_000 }, async () => {
     const cluster = getCluster();
     const { stdout } = expectSuccess(
       'docs/getting-started/quick-start.md',
       await runDocument(cluster, 'docs/getting-started/quick-start.md'),
     );
-    expect(stdout).toMatch(/3 of 3 voters reachable[\s\S]*nightly/);
+    expect(stdout).toMatch(/2 VMs are not protected[\s\S]*3 of 3 voters reachable[\s\S]*nightly/);
+    const vms = await createVmHelpers(cluster.replica(0)).listVms();
+    expect(vms.map(({ metadata, status }) => `${metadata.name} ${status.state} on ${status.node}`)).toEqual([
+      expect.stringMatching(/^demo-restored running on quorate-[01]$/),
+      expect.stringMatching(/^demo-web running on quorate-[01]$/),
+      'demo-worker running on quorate-1',
+    ]);
     await waitFor(async () => (await cluster.status(cluster.replica(0))).quorum.reachable === 2, {
       timeoutMs: 15_000,
       description: 'the killed replica to be reported as unreachable',
     });
     cluster.replica(2).start();
     await cluster.waitVoters(cluster.replica(0), REPLICA_NAMES, 30_000);
+    for (const line of [
+      'vm backup wait demo-restored',
+      'vm backup policy delete demo-nightly --yes',
+      ...vms.map(({ metadata }) => `vm delete ${metadata.name} --yes`),
+    ])
+      expectSuccess(line, await cluster.replica(0).quorate(line.split(' ')));
   });
 
   it('runs every runnable command in the documentation', { timeout: 600_000 }, async () => {

@@ -3,9 +3,10 @@
  * guest must never run twice, reboot, or lose data that it wrote.
  */
 import { once } from 'node:events';
-import { closeSync, existsSync, openSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { closeSync, existsSync, openSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import path from 'node:path';
+import { HistoryOutputSchema } from '@quorate/core/api/history';
 import { VmTaskSchema } from '@quorate/core/api/vms';
 import { afterAll, describe, expect, it } from 'vitest';
 import { createVmHelpers } from '../harness/node-host';
@@ -175,6 +176,26 @@ describe.skipIf(!hasQemu())('VM migration', () => {
     await runCli(`job wait ${jobId}`);
     await expectVmIntact(to);
   });
+
+  it("keeps the VM's metrics history, and copies it to a replica that has lost its file", async () => {
+    const readHistory = async (index: number, until?: string) =>
+      HistoryOutputSchema.parse(await replicaAt(index).query('history.vm', { name: 'web', span: '1h', until }));
+    const listMeasured = async (index: number, until?: string) =>
+      Object.entries((await readHistory(index, until)).series).flatMap(([id, { maximum }]) =>
+        maximum.some((value) => value !== null) ? [id] : [],
+      );
+    if ((await readHistory(0)).offReason !== null) return expect(process.versions.node).toMatch(/^2[0-3]\./);
+    const measured = expect.arrayContaining(['cpuPercent', 'diskReadBytesPerSecond', 'memoryTotalBytes']);
+    await expect.poll(() => listMeasured(0), POLL).toEqual(measured);
+    const until = new Date(Date.now() - (Date.now() % 60_000)).toISOString();
+    const [host = ''] = (await readHistory(0)).hosts ?? [];
+    expect(await runCli(`node top ${host} --span 1h`)).toMatch(/^web /m);
+    await replicaAt(JOB_RUNNER).stop();
+    rmSync(path.join(replicaAt(JOB_RUNNER).dataDir, 'history'), { recursive: true });
+    replicaAt(JOB_RUNNER).start();
+    await replicaAt(JOB_RUNNER).waitReady({ timeoutMs: POLL.timeout });
+    await expect.poll(() => listMeasured(JOB_RUNNER, until), { ...POLL, timeout: 200_000 }).toEqual(measured);
+  }, 360_000);
 
   it('never ran the guest twice', () => {
     expect(overlaps).toBe(0);

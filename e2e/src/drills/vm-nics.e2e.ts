@@ -55,9 +55,8 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('overlay NICs', 
     expect(await guest('client').run('cat /sys/class/net/eth0/mtu; wget -qO- web')).toBe('1370\nHello from web');
     await expect.poll(() => guest('web').run('ping -6 -c 1 -W 2 client'), POLL).toContain('1 packets received');
     expect(await guest('client').run('ping -4 -c 1 -W 1 web')).toContain('0 packets received');
-    await expect
-      .poll(async () => JSON.stringify(await replica().query('vms.metrics', { name: 'web' })), POLL)
-      .toMatch(/"networkSentBytes":[1-9]/);
+    const scrape = async () => (await replica().call({ path: '/metrics', token: getCluster().adminToken() })).text;
+    await expect.poll(scrape, POLL).toMatch(/^quorate_vm_network_sent_bytes_total\{vm="web".* [1-9]/m);
   });
 
   it('get new port forwards while the VM runs', async () => {

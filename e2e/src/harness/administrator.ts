@@ -28,7 +28,7 @@ export const createAdministrator = async (firstReplica: Replica): Promise<void> 
   const input = {
     userName: ADMINISTRATOR,
     password: readPassword(firstReplica),
-    apiToken: { name: 'the harness', role: 'admin' },
+    apiToken: { name: 'lab-cli', role: 'admin' },
   };
   const { apiToken } = InitOutputSchema.parse(await firstReplica.mutate('access.init', input));
   writeFileSync(apiTokenFile(firstReplica), `${apiToken?.plaintext}\n`, { mode: 0o600 });

@@ -27,6 +27,7 @@ export type ReplicaConfig = {
   readonly rejoin?: 'automatic' | 'approval';
   readonly rebuildCorrupt?: 'automatic';
   readonly hashInterval?: string;
+  readonly history?: { readonly enabled: boolean };
   /** The quota of the etcd database. */
   readonly quotaBytes?: number;
   /** The rotation interval of the issuing CA. */
@@ -86,6 +87,7 @@ export const renderConfig = (config: ReplicaConfig): string => {
       rejoin: config.rejoin ?? 'never',
       rebuild_corrupt: config.rebuildCorrupt,
     },
+    history: config.history,
     maintenance: config.hashInterval === undefined ? undefined : { hash_interval: config.hashInterval },
     workers: config.hasAutomaticBackups
       ? config.workers

@@ -45,6 +45,7 @@ export type ReplicaSpec = {
     | 'rejoin'
     | 'rebuildCorrupt'
     | 'hashInterval'
+    | 'history'
     | 'quotaBytes'
     | 'timerProfile'
     | 'timers'

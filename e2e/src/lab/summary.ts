@@ -29,7 +29,7 @@ export const formatLabSummary = (
     row('Data and logs', relativePath(path.join(repoRoot(), '.quorate/lab'))),
     '',
     'Try these in another terminal (see docs/getting-started/quick-start.md for more):',
-    ...(hasQemu() ? [row('Create a VM', `${firstReplica.publicUrl}/vms`)] : []),
+    ...(hasQemu() ? [row('Run example VMs', 'click "Start the example" on the dashboard')] : []),
     ...(cluster.networks === null ? [] : [row('Try VM networks', 'see docs/getting-started/network-tour.md')]),
     row('Set up the CLI', `export PATH="$PWD/${relativePath(labCommandDir(cluster))}:$PATH"`),
     row('Show the status', 'quorate status'),

@@ -24,47 +24,47 @@ export const ALL_PAGES: readonly PageSpec[] = [
   {
     name: 'overview',
     path: '/',
-    heading: /Survives|Does not survive|Cannot write/,
+    heading: /^Overview$/,
     title: /^Overview · /,
     writeAction: { button: /^Add replica/, role: 'admin' },
   },
   {
     name: 'members',
     path: '/replicas',
-    heading: /^Replicas$/,
+    heading: /^Hosts: Replicas$/,
     title: /^Replicas · /,
     writeAction: { button: /^Evict quorate-3/, role: 'operator' },
   },
   {
     name: 'join',
     path: '/join',
-    heading: /^Add replica$/,
+    heading: /^Hosts: Add replica$/,
     title: /^Add replica · /,
     writeAction: { button: /^(Create|Make).*(token|invitation)/, role: 'admin' },
   },
-  { name: 'join-pull', path: '/join?way=pull', heading: /^Add replica$/, title: /^Add replica · / },
-  { name: 'simulator', path: '/simulator', heading: /^Failure simulator$/, title: /^Failure simulator · / },
+  { name: 'join-pull', path: '/join?way=pull', heading: /^Hosts: Add replica$/, title: /^Add replica · / },
+  { name: 'simulator', path: '/simulator', heading: /^Hosts: Failure simulator$/, title: /^Failure simulator · / },
   {
     name: 'alerts',
     path: '/alerts',
-    heading: /^Alerts$/,
+    heading: /^Activity: Alerts$/,
     title: /^Alerts · /,
     writeAction: { button: /^Create channel/, role: 'admin' },
   },
-  { name: 'diagnostics', path: '/diagnostics', heading: /^Diagnostics$/, title: /^Diagnostics · / },
-  { name: 'database', path: '/diagnostics?tab=database', heading: /^Diagnostics$/, title: /^Diagnostics · / },
-  { name: 'trends', path: '/diagnostics?tab=trends', heading: /^Diagnostics$/, title: /^Diagnostics · / },
+  { name: 'diagnostics', path: '/diagnostics', heading: /^Hosts: Diagnostics$/, title: /^Diagnostics · / },
+  { name: 'database', path: '/diagnostics?tab=database', heading: /^Hosts: Database$/, title: /^Diagnostics · / },
+  { name: 'trends', path: '/diagnostics?tab=trends', heading: /^Hosts: Metrics history$/, title: /^Diagnostics · / },
   {
     name: 'keys',
     path: '/keys',
-    heading: /^Key-value store$/,
+    heading: /^Data: Key-value store$/,
     title: /^Key-value store · /,
     writeAction: { button: /^Create key/, role: 'operator' },
   },
   {
     name: 'files',
     path: '/files',
-    heading: /^Files$/,
+    heading: /^Data: Files$/,
     title: /^Files · /,
     writeAction: { button: /^Upload file/, role: 'operator' },
   },
@@ -76,6 +76,19 @@ export const ALL_PAGES: readonly PageSpec[] = [
     writeAction: { button: /^Create VM/, role: 'operator' },
   },
   {
+    name: 'vm-create',
+    path: '/vms?new=1',
+    heading: /^Create VM$/,
+    title: /^Create VM · /,
+  },
+  {
+    name: 'apply',
+    path: '/apply',
+    heading: /^Apply manifest$/,
+    title: /^Apply manifest · /,
+    writeAction: { button: /^Preview changes/, role: 'operator' },
+  },
+  {
     name: 'vm',
     path: '/vms?name=db1',
     heading: /^db1$/,
@@ -85,7 +98,7 @@ export const ALL_PAGES: readonly PageSpec[] = [
   {
     name: 'images',
     path: '/images',
-    heading: /^Images$/,
+    heading: /^Storage: Images$/,
     title: /^Images · /,
     writeAction: { button: /^Add image/, role: 'operator' },
   },
@@ -106,14 +119,14 @@ export const ALL_PAGES: readonly PageSpec[] = [
   {
     name: 'vm-backups',
     path: '/vm-backups',
-    heading: /^VM backups$/,
+    heading: /^Backups: VM backups$/,
     title: /^VM backups · /,
     writeAction: { button: /^Scan storage/, role: 'operator' },
   },
   {
     name: 'vm-backup-policies',
     path: '/vm-backups?tab=policies',
-    heading: /^VM backups$/,
+    heading: /^Backups: Policies$/,
     title: /^VM backups · /,
     writeAction: { button: /^Create policy/, role: 'operator' },
   },
@@ -126,15 +139,18 @@ export const ALL_PAGES: readonly PageSpec[] = [
   },
   {
     name: 'hosts',
-    path: '/nodes',
-    heading: /^Nodes$/,
-    title: /^Nodes · /,
+    path: '/hosts',
+    heading: /^Hosts$/,
+    title: /^Hosts · /,
     writeAction: { button: /^Add node/, role: 'admin' },
   },
+  { name: 'host', path: '/hosts?name=quorate-0', heading: /^quorate-0$/, title: /^quorate-0 · / },
+  { name: 'host-vms', path: '/hosts?name=quorate-0&tab=vms', heading: /^quorate-0$/, title: /^quorate-0 · / },
+  { name: 'host-replica', path: '/hosts?name=quorate-1&tab=replica', heading: /^quorate-1$/, title: /^quorate-1 · / },
   {
     name: 'pools',
     path: '/storage',
-    heading: /^Storage$/,
+    heading: /^Storage: Pools$/,
     title: /^Storage · /,
     writeAction: { button: /^Create pool/, role: 'admin' },
   },
@@ -148,21 +164,21 @@ export const ALL_PAGES: readonly PageSpec[] = [
   {
     name: 'security-groups',
     path: '/networks?tab=security-groups',
-    heading: /^Networks$/,
+    heading: /^Networks: Security groups$/,
     title: /^Networks · /,
     writeAction: { button: /^Create security group/, role: 'operator' },
   },
   {
     name: 'load-balancers',
     path: '/networks?tab=load-balancers',
-    heading: /^Networks$/,
+    heading: /^Networks: Load balancers$/,
     title: /^Networks · /,
     writeAction: { button: /^Create load balancer/, role: 'operator' },
   },
   {
     name: 'connection-check',
     path: '/networks?tab=check&from=web1&to=db1&port=5432',
-    heading: /^Networks$/,
+    heading: /^Networks: Connection check$/,
     title: /^Networks · /,
   },
   {
@@ -172,31 +188,32 @@ export const ALL_PAGES: readonly PageSpec[] = [
     title: /^Jobs · /,
     writeAction: { button: /^Create job/, role: 'operator' },
   },
-  { name: 'queues', path: '/jobs?tab=queues', heading: /^Jobs$/, title: /^Jobs · / },
+  { name: 'queues', path: '/jobs?tab=queues', heading: /^Jobs: Queues$/, title: /^Jobs · / },
   {
     name: 'schedules',
     path: '/jobs?tab=schedules',
-    heading: /^Jobs$/,
+    heading: /^Jobs: Schedules$/,
     title: /^Jobs · /,
     writeAction: { button: /^Create schedule/, role: 'operator' },
   },
-  { name: 'workers', path: '/jobs?tab=workers', heading: /^Jobs$/, title: /^Jobs · / },
+  { name: 'workers', path: '/jobs?tab=workers', heading: /^Jobs: Workers$/, title: /^Jobs · / },
   {
     name: 'backups',
     path: '/backups',
-    heading: /^Cluster backups$/,
+    heading: /^Backups: Cluster backups$/,
     title: /^Cluster backups · /,
     writeAction: { button: /^Create backup/, role: 'operator' },
   },
-  { name: 'events', path: '/events', heading: /^Events$/, title: /^Events · / },
-  { name: 'timeline', path: '/events?tab=timeline', heading: /^Events$/, title: /^Events · / },
-  { name: 'audit', path: '/events?tab=audit', heading: /^Events$/, title: /^Events · / },
-  { name: 'access', path: '/access', heading: /^Access control$/, title: /^Access control · / },
-  { name: 'api-tokens', path: '/access?tab=tokens', heading: /^Access control$/, title: /^Access control · / },
-  { name: 'sessions', path: '/access?tab=sessions', heading: /^Access control$/, title: /^Access control · / },
-  { name: 'certificates', path: '/certificates', heading: /^Certificates$/, title: /^Certificates · / },
-  { name: 'recovery', path: '/recovery', heading: /^Disaster recovery$/, title: /^Disaster recovery · / },
-  { name: 'settings', path: '/settings', heading: /^Settings$/, title: /^Settings · / },
+  { name: 'events', path: '/events', heading: /^Activity: Events$/, title: /^Events · / },
+  { name: 'timeline', path: '/events?tab=timeline', heading: /^Activity: Timeline$/, title: /^Events · / },
+  { name: 'audit', path: '/events?tab=audit', heading: /^Activity: Audit log$/, title: /^Events · / },
+  { name: 'access', path: '/access', heading: /^Access: Users$/, title: /^Access control · / },
+  { name: 'api-tokens', path: '/access?tab=tokens', heading: /^Access: API tokens$/, title: /^Access control · / },
+  { name: 'sessions', path: '/access?tab=sessions', heading: /^Access: Sessions$/, title: /^Access control · / },
+  { name: 'certificates', path: '/certificates', heading: /^Settings: Certificates$/, title: /^Certificates · / },
+  { name: 'recovery', path: '/recovery', heading: /^Backups: Disaster recovery$/, title: /^Disaster recovery · / },
+  { name: 'settings', path: '/settings', heading: /^Settings: General$/, title: /^Settings · / },
+  { name: 'downloads', path: '/downloads', heading: /^Settings: Downloads$/, title: /^Downloads · / },
   { name: 'account', path: '/account', heading: /^Account$/, title: /^Account · / },
 ];
 
@@ -215,4 +232,12 @@ export const resetAndGoTo = async (page: Page, url: string): Promise<void> => {
   // If a dialog of the Account page is still open, the heading is hidden from the accessibility tree.
   await expect(page.getByRole('heading', { level: 1, name: 'Account', includeHidden: true })).toBeVisible();
   await goTo(page, url);
+};
+
+/** Opens an entry of the navigation, and then one of its tabs, by clicking. */
+export const clickThrough = async (page: Page, entry: string, tab?: string): Promise<void> => {
+  const click = (navigation: string, name: string) =>
+    page.getByRole('navigation', { name: navigation, exact: true }).getByRole('link', { name, exact: true }).click();
+  await click('Pages', entry);
+  if (tab !== undefined) await click(`${entry} sections`, tab);
 };

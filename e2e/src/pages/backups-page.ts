@@ -28,7 +28,7 @@ export const createBackupsPage = (page: Page): BackupsPage => {
     rows: list.getByRole('listitem'),
     tile: (name) =>
       page
-        .getByRole('region', { name: 'Backup summary' })
+        .getByRole('region', { name: 'Cluster backup summary' })
         .locator('div', { has: page.getByText(name, { exact: true }) })
         .last(),
     operations: page.getByRole('list', { name: 'Operations' }),

@@ -7,7 +7,9 @@ import type { Locator, Page } from '@playwright/test';
 export type DashboardPage = {
   /** Opens a replica's dashboard and signs in with a token in the URL, like the link that `npm start` prints. */
   readonly open: (publicUrl: string, adminToken: string) => Promise<void>;
-  /** The page heading, which states the cluster's failure tolerance, such as "Survives 1 more failure". */
+  /** The headline about problems and the protection of VMs, such as "2 VMs are not protected". */
+  readonly verdict: Locator;
+  /** The heading that states the control plane's failure tolerance, such as "Survives 1 more failure". */
   readonly tolerance: Locator;
   /** Returns a replica's table row, or its card on a narrow screen. */
   readonly replicaRow: (name: string) => Locator;
@@ -36,7 +38,8 @@ export const createDashboardPage = (page: Page): DashboardPage => {
     open: async (publicUrl, adminToken) => {
       await page.goto(`${publicUrl}/#token=${adminToken}`);
     },
-    tolerance: page.getByRole('region', { name: 'Failure tolerance' }).getByRole('heading', { level: 1 }),
+    verdict: page.getByRole('region', { name: 'Safety', exact: true }).getByRole('heading'),
+    tolerance: page.getByRole('region', { name: 'Failure tolerance' }).getByRole('heading'),
     replicaRow: (name) =>
       page
         .getByRole('region', { name: 'Replicas' })

@@ -37,9 +37,10 @@ const signInToSerialConsole = async (page: Page): Promise<void> => {
 
 const fillInNewVm = async (page: Page): Promise<void> => {
   await clickButton(/^Create VM/)(page);
-  await clickButton(/^Continue/)(page);
-  const dialog = page.getByRole('dialog');
-  await dialog.getByLabel('Name', { exact: true }).fill('web-3');
+  await page.getByLabel('Name', { exact: true }).fill('web-3');
+  await page.getByLabel('Labels', { exact: true }).fill('app=web');
+  await page.getByRole('radio', { name: 'Debian', exact: true }).check();
+  await page.evaluate(() => window.scrollTo(0, 0));
 };
 
 /** Fills in the form without saving it. */
@@ -69,7 +70,7 @@ export const SCREENSHOTS: readonly Screenshot[] = [
   { name: 'networks', path: '/networks', height: 1_100 },
   { name: 'load-balancer', path: '/networks?tab=load-balancers&name=shop', height: SHORT },
   { name: 'connection-check', path: '/networks?tab=check&from=ci-runner&to=web-1&port=22' },
-  { name: 'nodes', path: '/nodes', height: SHORT },
+  { name: 'nodes', path: '/hosts', height: SHORT },
   { name: 'vm-backups', path: '/vm-backups', height: SHORT },
   { name: 'jobs', path: '/jobs' },
   { name: 'key-value-store', path: '/keys', height: SHORT },

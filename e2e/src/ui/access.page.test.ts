@@ -22,7 +22,7 @@ test.describe('the Access control page', { tag: '@extended' }, () => {
   const readCodeBlock = async (page: Page, label: string): Promise<string> =>
     (await dialog(page).getByRole('group', { name: label, exact: true }).locator('code').textContent()) ?? '';
   const openTab = (page: Page, name: string) =>
-    page.getByRole('navigation', { name: 'Access control' }).getByRole('link', { name }).click();
+    page.getByRole('navigation', { name: 'Access sections' }).getByRole('link', { name }).click();
   const createUser = async (page: Page, name: string, role: string, displayName = ''): Promise<string> => {
     await page.getByRole('button', { name: 'Create user' }).click();
     await dialog(page).getByLabel('Username').fill(name);

@@ -74,6 +74,7 @@ test.describe('the dashboard of three replicas', () => {
     replica.setUnreachable('quorate-2');
     await expect(dashboard.replicaRow('quorate-2')).toContainText('Unreachable');
     await expect(dashboard.tolerance).toContainText('Does not survive another failure');
+    await expect(page).toHaveTitle(/ · Quorum degraded · Quorate$/);
     await saveScreenshot(page, 'degraded-light');
     await expectAccessible(page);
     const dismiss = page.getByRole('button', { name: 'Dismiss: ' });
@@ -87,6 +88,7 @@ test.describe('the dashboard of three replicas', () => {
     await expect(healthChecks).toHaveCount(initialCounts[1]);
     replica.setUnreachable('quorate-1', 'quorate-2');
     await expect(page.getByRole('alert').filter({ hasText: 'Quorum lost' })).toBeVisible();
+    await expect(page).toHaveTitle(/ · Quorum lost · Quorate$/);
     await saveScreenshot(page, 'no-quorum-light');
     await expectAccessible(page);
     replica.setUnreachable();

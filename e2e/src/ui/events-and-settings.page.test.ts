@@ -64,6 +64,8 @@ test.describe('events, audit log, certificates and settings', { tag: '@extended'
   test('shows the membership and leader history as a timeline and as tables', async ({ page }) => {
     await goTo(page, '/events?tab=timeline');
     await page.getByText('Show the timeline as tables').click();
+    await expect(page).toHaveURL(/tables=1/);
+    await page.reload();
     await expect(page.getByRole('table', { name: 'Leader history' }).getByRole('row')).not.toHaveCount(1);
     await expect(page.getByRole('table', { name: 'Membership changes' })).toContainText(
       'quorate-2 was promoted to voter',

@@ -13,6 +13,7 @@ import { expectStatus } from '../harness/operator';
 import type { Replica } from '../harness/replica';
 import { expectSuccess } from '../harness/run-command';
 import { openAction } from '../pages/action-menu';
+import { clickThrough } from '../pages/all-pages';
 import { createDashboardPage } from '../pages/dashboard-page';
 import { createFailoverPage } from '../pages/failover-page';
 import { createSignInPage } from '../pages/sign-in-page';
@@ -121,7 +122,7 @@ test.describe('dashboard operations during replica failures', () => {
       expect(await listEnabledWriteButtons(page), `enabled on ${name}`).toEqual([]);
     }
     await saveScreenshot(page, 'read-only-light');
-    await goTo(page, 'Replicas');
+    await goTo(page, 'Hosts', 'Replicas');
     await expect(await openAction(page, 'quorate-1', 'Drain…')).toBeDisabled();
     await expect(page.getByRole('menuitem', { disabled: false })).toHaveCount(0);
     await page.keyboard.press('Escape');
@@ -175,8 +176,8 @@ test.describe('dashboard operations during replica failures', () => {
   });
 });
 
-const goTo = async (page: Page, name: string): Promise<void> => {
-  await page.getByRole('navigation').getByRole('link', { name, exact: true }).first().click();
+const goTo = async (page: Page, entry: string, tab?: string): Promise<void> => {
+  await clickThrough(page, entry, tab);
   await page.getByRole('main').getByRole('heading', { level: 1 }).waitFor();
 };
 

@@ -14,15 +14,17 @@ const PHONE = { width: 390, height: 844 };
 
 test.describe('the structure of the dashboard', { tag: '@extended' }, () => {
   test.use({ viewport: DESKTOP });
-  const navLink = (page: Page, name: string) =>
-    page.getByRole('navigation', { name: 'Pages' }).getByRole('link', { name, exact: true });
+  const replicas = (page: Page) => page.getByRole('region', { name: 'Replicas', exact: true });
   const button = (page: Page, name: string) => page.getByRole('button', { name, exact: true });
 
   for (const { task, clicks, result } of [
     {
       task: 'voters and learners',
-      clicks: (page: Page) => [navLink(page, 'Replicas')],
-      result: (page: Page) => page.getByRole('row', { name: 'quorate-3' }).filter({ hasText: /Learner/ }),
+      clicks: () => [],
+      result: (page: Page) =>
+        replicas(page)
+          .getByRole('listitem', { name: 'quorate-3' })
+          .filter({ hasText: /Learner/ }),
     },
     {
       task: 'the list of join tokens',
@@ -36,12 +38,12 @@ test.describe('the structure of the dashboard', { tag: '@extended' }, () => {
     },
     {
       task: 'the guided join',
-      clicks: (page: Page) => [navLink(page, 'Add replica')],
+      clicks: (page: Page) => [replicas(page).getByRole('link', { name: 'Guided join' })],
       result: (page: Page) => page.getByRole('button', { name: /invitation/ }).first(),
     },
     {
       task: 'evicting a learner',
-      clicks: (page: Page) => [navLink(page, 'Replicas'), button(page, 'Evict quorate-3…')],
+      clicks: (page: Page) => [replicas(page).getByRole('link', { name: 'Manage' }), button(page, 'Evict quorate-3…')],
       result: (page: Page) => page.getByRole('alertdialog', { name: 'Evict quorate-3?' }),
     },
     {
@@ -77,7 +79,7 @@ test.describe('the structure of the dashboard', { tag: '@extended' }, () => {
     { name: 'vms', path: '/vms', text: 'web1' },
     { name: 'vm-summary', path: '/vms?name=web1', text: 'Last backup' },
     { name: 'replicas', path: '/replicas', text: 'Evict…' },
-    { name: 'nodes', path: '/nodes', text: 'KVM' },
+    { name: 'hosts', path: '/hosts', text: 'KVM' },
     { name: 'storage', path: '/storage', text: 'Yes, but locking does not work' },
     { name: 'vm-backups', path: '/vm-backups', text: 'Restore…' },
     { name: 'settings', path: '/settings', text: 'Changed from the default' },

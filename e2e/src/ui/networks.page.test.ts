@@ -257,7 +257,7 @@ test.describe('networking in the dashboard', () => {
     await resetAndGoTo(page, '/vms?name=db1');
     await expectText(
       page,
-      /quorate ssh db1.*fd12:3456:789a:1:5054:ff:fe00:101.*db1\.default\.internalSecurity groupsdb/,
+      /fd12:3456:789a:1:5054:ff:fe00:101.*Security groupsdb.*db1\.default\.internal.*quorate ssh db1/,
     );
     await expectAccessibleAndResponsive(page, 'vm-networking');
     await press(page, 'Edit NICs…');
@@ -273,13 +273,13 @@ test.describe('networking in the dashboard', () => {
   });
 
   test('shows what a node lacks for overlay networks', { tag: '@extended' }, async ({ page }) => {
-    await resetAndGoTo(page, '/nodes');
-    await expect(page.getByRole('row', { name: /^quorate-1/ })).toContainText(/restricted.*Missing: dnsmasq/);
+    await resetAndGoTo(page, '/hosts?name=quorate-1');
+    await expect(page.getByRole('region', { name: 'Summary' })).toContainText(/restricted.*Missing: dnsmasq/);
     await expectAccessibleAndResponsive(page, 'node-networking');
   });
 
   test('finds a security group in the command palette', { tag: '@extended' }, async ({ page }) => {
-    await resetAndGoTo(page, '/nodes');
+    await resetAndGoTo(page, '/hosts');
     await page.keyboard.press('Control+k');
     await page.getByRole('combobox', { name: /^Search pages/ }).fill('db');
     await page.getByRole('option', { name: 'db Security groups' }).click();

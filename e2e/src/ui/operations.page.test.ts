@@ -112,8 +112,8 @@ test.describe('cluster operations in the dashboard', { tag: '@extended' }, () =>
     replica,
   }) => {
     await resetAndGoTo(page, '/diagnostics?tab=trends');
-    await page.getByRole('radio', { name: '30 d' }).click();
-    await expect(page.getByText(/^120 min resolution/)).toBeVisible();
+    await page.getByRole('radio', { name: 'Month' }).click();
+    await expect(page.getByText(/^\d+ h resolution/)).toBeVisible();
     const chart = page.getByRole('figure', { name: 'Available memory' });
     await expect(chart.getByRole('listitem')).toHaveText([
       /quorate-0.*GiB/,
@@ -125,13 +125,13 @@ test.describe('cluster operations in the dashboard', { tag: '@extended' }, () =>
     await saveScreenshot(page, 'trends');
     const plotArea = chart.locator('.u-over');
     await plotArea.dragTo(plotArea, { sourcePosition: { x: 100, y: 40 }, targetPosition: { x: 140, y: 40 } });
-    await expect(page.getByText(/^\d\d? min resolution/)).toBeVisible();
-    expect(page.url()).toMatch(/minutes=\d{4}&until=/);
+    await expect(page.getByRole('radio', { name: 'Custom' })).toBeChecked();
+    expect(page.url()).toMatch(/from=\d{4}-.*&to=\d{4}-/);
     replica.setUnreachable('quorate-1');
     await page.getByLabel(/^From/).fill('2026-01-05T10:00');
     await page.getByLabel(/^To( \(UTC\))?$/).fill('2026-01-05T22:00');
     await page.keyboard.press('Enter');
-    await expect(page.getByText(/^2 min resolution/)).toBeVisible();
+    await expect(page).toHaveURL(/from=2026-01-05T.*&to=2026-01-0[56]T/);
     await expect(page.getByText('No metrics from quorate-1')).toBeVisible();
     await saveScreenshot(page, 'trends-away');
     replica.setUnreachable();
@@ -177,7 +177,7 @@ test.describe('cluster operations in the dashboard', { tag: '@extended' }, () =>
     const lines = page.getByRole('list', { name: 'Log of quorate-1' }).getByRole('listitem');
     await expect(lines).toHaveText([/etcd exited unexpectedly/, /failed to copy a backup/]);
     replica.setUnreachable('quorate-1');
-    await expect(page.getByRole('cell', { name: /^quorate-1 is unreachable/ })).toBeVisible();
+    await expect(page.getByRole('rowheader', { name: /^quorate-1 quorate-1 is unreachable/ })).toBeVisible();
     await expect(page.getByText(/journalctl -u quorated.* on the host of that replica/)).toBeVisible();
     await expect(lines).toHaveCount(2);
     await saveScreenshot(page, 'diagnostics-away');

@@ -2,11 +2,13 @@
  * Tests the dashboard, the documentation and the CLI behind a reverse proxy. The proxy serves a fake replica under a
  * path prefix, and strips the prefix before it forwards a request.
  */
+
 import { createServer, request, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect } from '@playwright/test';
 import { childEnv, executable } from '../harness/paths';
 import { runCommand } from '../harness/run-command';
+import { clickThrough } from '../pages/all-pages';
 import { createDashboardPage } from '../pages/dashboard-page';
 import { createSignInPage } from '../pages/sign-in-page';
 import { test } from './testing/page-fixtures';
@@ -52,7 +54,7 @@ test.describe('behind a reverse proxy with a path prefix', { tag: '@extended' },
     const { page } = await openPage();
     await createSignInPage(page).signIn(`${proxyOrigin}${PATH_PREFIX}/`, replica.administrator);
     await createDashboardPage(page).tolerance.waitFor();
-    await page.getByRole('navigation').getByRole('link', { name: 'Replicas' }).click();
+    await clickThrough(page, 'Hosts', 'Replicas');
     await page.getByRole('heading', { level: 1, name: 'Replicas' }).waitFor();
     expect(new URL(page.url()).pathname).toBe(`${PATH_PREFIX}/replicas`);
     await page.reload();

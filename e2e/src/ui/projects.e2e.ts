@@ -115,20 +115,31 @@ test.describe('projects in the dashboard', () => {
       .replica(0)
       .mutate('vms.create', { metadata: { name: 'web' }, spec: { image: 'tiny', powerState: 'stopped' } });
     await press(developer, 'Create your first VM');
-    await field(developer, 'Name').fill('web');
-    await field(developer, 'Image').selectOption('tiny');
-    await field(developer, 'Memory (MiB)').fill('1024');
+    await developer.getByLabel('Name', { exact: true }).fill('web');
+    await expect(developer.getByRole('checkbox', { name: /^High availability/ })).toHaveAccessibleName(
+      /Ask an administrator/,
+    );
+    await developer.getByRole('radio', { name: 'tiny', exact: true }).check();
+    await developer.getByLabel('Memory (MiB)').fill('1024');
     await expect(developer.getByText('This VM would exceed the quota for: Memory.')).toBeVisible();
     await saveScreenshot(developer, 'projects-quota');
-    await field(developer, 'Memory (MiB)').fill('32');
-    await submit(developer, 'Create and start');
+    await developer.getByLabel('Memory (MiB)').fill('32');
+    await press(developer, 'Create and start');
     await expect(createVmsPage(developer).connection).toHaveText('connected', jobWait);
 
     await selectAction(developer, 'web.shop', 'View as YAML');
     const download = developer.waitForEvent('download');
     await press(developer, 'Download');
     expect(await text(await (await download).createReadStream())).toMatch(/kind: VM.*name: web\n.*project: shop/s);
-    await developer.keyboard.press('Escape');
+
+    await press(developer, 'Edit');
+    const editor = developer.getByRole('textbox', { name: 'YAML' });
+    await editor.fill((await editor.inputValue()).replace('metadata:\n', 'metadata:\n  description: edited\n'));
+    await press(developer, 'Preview changes');
+    await expect(developer.getByRole('list', { name: 'Changes' })).toContainText(/metadata\.description.*edited/);
+    await press(developer, 'Apply');
+    await expect(developer.getByText('Applied the manifest: 1 updated')).toBeVisible(jobWait);
+    await developer.getByRole('list', { name: 'Changes' }).getByRole('link', { name: 'web.shop' }).click();
 
     await selectAction(developer, 'web.shop', 'Protect from deletion');
     await expect(developer.getByText('protected from deletion', { exact: true })).toBeVisible(jobWait);
@@ -185,7 +196,7 @@ test.describe('projects in the dashboard', () => {
     ['Image', '/images', 'own@shop'],
     ['Network', '/networks', 'default.shop'],
     ['SecurityGroup', '/networks?tab=security-groups', 'all.shop'],
-    ['Node', '/nodes', 'quorate-0'],
+    ['Node', '/hosts', 'quorate-0'],
     ['StoragePool', '/storage', 'local'],
   ] as const) {
     test(`shows a manifest of the kind ${kind}`, async ({ admin }) => {
@@ -216,7 +227,7 @@ test.describe('projects in the dashboard', () => {
   });
 
   test('sends no denied request on any page or tab of the developer', async ({ developer, rejected }) => {
-    const paths = new Set(['/', '/vms?name=web.shop', '/nodes']);
+    const paths = new Set(['/', '/vms?name=web.shop', '/hosts']);
     // The loop also visits the paths that it adds.
     for (const path of paths) {
       await resetAndGoTo(developer, path);

@@ -63,6 +63,28 @@ test.describe('projects', { tag: '@extended' }, () => {
     await expect(switcher(page)).toHaveValue('shop');
   });
 
+  test('limits events, jobs and the audit log to the project, and marks cluster-wide pages', async ({ page }) => {
+    await switcher(page).selectOption('shop');
+    const mark = page.getByText('Cluster-wide, not only shop');
+    for (const [path, procedure] of [
+      ['/events', 'events.list'],
+      ['/jobs', 'jobs.list'],
+      ['/hosts?name=quorate-0&tab=vms', 'vms.list'],
+    ] as const) {
+      const listed = page.waitForRequest(
+        (request) => request.url().includes(procedure) && request.headers()['quorate-project'] === 'shop',
+      );
+      await resetAndGoTo(page, path);
+      await listed;
+      await expect(mark).toHaveCount(0);
+    }
+    const audited = page.waitForRequest(/audit\.list.*shop/);
+    await resetAndGoTo(page, '/events?tab=audit');
+    await audited;
+    await resetAndGoTo(page, '/hosts');
+    await expect(mark).toBeVisible();
+  });
+
   test('gives a project viewer a read-only view without cluster administration', async ({
     page,
     openPage,
@@ -82,11 +104,11 @@ test.describe('projects', { tag: '@extended' }, () => {
       'VMs',
       'Images',
       'Networks',
-      'VM backups',
+      'Backups',
       'Tasks',
-      'Events',
+      'Activity',
       'API tokens',
-      'Account',
+      'Downloads',
     ]);
     await expect(member.getByRole('button', { name: 'Create VM' })).toBeDisabled();
     await expectAccessible(member);

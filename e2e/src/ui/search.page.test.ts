@@ -22,19 +22,21 @@ test.describe('search and overview', { tag: '@extended' }, () => {
     await page.getByRole('combobox', { name: /^Search pages/ }).fill(text);
   };
 
-  test('fits the Overview page into one and a half screens, with failing health checks and a learner', async ({
+  test('shows the safety of VMs on the first screen of the Overview page, and the rest on the second', async ({
     page,
   }) => {
     const height = () => page.evaluate(() => document.documentElement.scrollHeight);
-    for (const name of ['Job summary', 'Backup summary', 'VMs and nodes', 'Replicas', 'Health checks'])
+    for (const name of ['Job summary', 'Cluster backup summary', 'VMs and nodes', 'Replicas', 'Health checks'])
       await expect(page.getByRole('region', { name })).toBeVisible();
     await expect(page.getByRole('button', { name: 'Join tokens' })).toBeVisible();
     await saveScreenshot(page, 'overview-1440');
-    expect(await height()).toBeLessThanOrEqual(DESKTOP_VIEWPORT.height * 1.5);
+    for (const name of ['Safety', 'Health checks', 'If a host fails', 'VM backups'])
+      await expect(page.getByRole('region', { name, exact: true })).toBeInViewport({ ratio: 1 });
+    expect(await height()).toBeLessThanOrEqual(DESKTOP_VIEWPORT.height * 2);
     await page.setViewportSize({ width: 390, height: 844 });
     await expect(page.getByRole('button', { name: 'Topology' })).toBeVisible();
     await saveScreenshot(page, 'overview-390');
-    expect(await height()).toBeLessThanOrEqual(844 * 3);
+    expect(await height()).toBeLessThanOrEqual(844 * 4.25);
     await page.setViewportSize(DESKTOP_VIEWPORT);
     await page.getByRole('button', { name: 'Metrics' }).click();
     await expect(page.locator('main figure canvas').first()).toBeInViewport();

@@ -1,4 +1,4 @@
-/** Tests the list of unmanaged VMs on the Nodes page, against a fake replica. */
+/** Tests the list of unmanaged VMs on the Hosts page, against a fake replica. */
 
 import { expect } from '@playwright/test';
 import type { UnmanagedVm } from '@quorate/core/api/unmanaged-vms';
@@ -46,7 +46,7 @@ test.describe('unmanaged VMs', { tag: '@extended' }, () => {
   });
 
   test('are adopted into the chosen project, together with their labels', async ({ page }) => {
-    await resetAndGoTo(page, '/nodes');
+    await resetAndGoTo(page, '/hosts');
     await expect(page.getByRole('table', { name: 'Unmanaged VMs' })).toContainText('signed by another cluster');
     await selectAction(page, VM.name, 'Adopt…');
     const dialog = page.getByRole('dialog');

@@ -163,7 +163,9 @@ test.describe("a VM's hardware in the dashboard", { tag: '@extended' }, () => {
     await expect(page.getByLabel('Secure Boot')).toHaveAccessibleDescription(/Default: off\./);
     await page.getByLabel('CPU model').scrollIntoViewIfNeeded();
     await expectAccessibleAndResponsive(page, 'vm-new-settings');
-    const [call] = await submit(page, 'Create and start');
+    await press(page, 'Create and start');
+    await expect(page).toHaveURL(/name=vm-1/);
+    const [call] = calls.splice(0);
     expect(call).toMatchObject(['create', { spec: { secureBoot: true } }]);
     expect(call?.[1]).not.toHaveProperty('spec.firmware');
   });

@@ -1,4 +1,4 @@
-/** Tests the VM list, the overview's VM summary and the running tasks against a fake replica with 10,000 VMs. */
+/** Tests the VM list and the overview's VM summary against a fake replica with 10,000 VMs. */
 import { EventEmitter, on } from 'node:events';
 import { expect, type Page } from '@playwright/test';
 import type { ResourceChanges } from '@quorate/core/api/resources';
@@ -11,8 +11,6 @@ import { test } from './testing/page-fixtures';
 
 const VM_COUNT = 10_000;
 const NO_CHANGES: ResourceChanges<Vm> = { isReset: false, isSynced: true, changed: [], deleted: [] };
-const TASK = { name: 'web1', node: 'quorate-0', jobId: '01jobofphase2runn', kind: 'vm.migrate' };
-const CHANGE = { name: 'db1', node: 'quorate-1', jobId: null, kind: 'vm.stop' };
 
 /** Copies a VM. One copy in a thousand has the label `app=db`. */
 const buildFleet = (template: Vm): Vm[] =>
@@ -52,7 +50,6 @@ test.describe('a cluster with 10,000 VMs', () => {
               if (!signal.aborted) throw error;
             }
           },
-          summary: async (signal) => ({ ...(await vms.summary(signal)), taskCount: 2, tasks: [CHANGE, TASK] }),
         },
       }),
     },
@@ -102,19 +99,10 @@ test.describe('a cluster with 10,000 VMs', () => {
     await expectAccessible(page, 'all');
   });
 
-  test('lists the running tasks in the header, and links the states on the overview to the list', async ({ page }) => {
+  test('links the states on the overview to the list', async ({ page }) => {
     await resetAndGoTo(page, '/');
     const summary = page.getByRole('region', { name: 'VMs and nodes' });
     await expect(summary.getByRole('progressbar', { name: 'Storage used' })).toHaveAttribute('aria-valuenow', '7');
     await expect(summary.getByRole('link', { name: '1 stopped' })).toHaveAttribute('href', /state=stopped$/);
-    await page.getByRole('button', { name: 'Tasks: 2 running' }).click();
-    const tasks = page.getByRole('dialog', { name: 'Running VM tasks' });
-    await expect(tasks).toContainText('Migrating (node quorate-0)');
-    await expect(tasks).toContainText('Stopping (node quorate-1)');
-    await expect(tasks.getByRole('link', { name: /^View job/ })).toHaveCount(1);
-    await saveScreenshot(page, 'running-tasks');
-    await tasks.getByRole('link', { name: 'web1', exact: true }).click();
-    await expect(page.getByRole('heading', { level: 1, name: 'web1' })).toBeVisible();
-    await expect(tasks).toBeHidden();
   });
 });

@@ -3,6 +3,7 @@
  * daemon crash, live migration, backup and deletion. Each test builds on the previous one. The suite is skipped without
  * Chromium, QEMU or the test image.
  */
+
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { expect, type Page } from '@playwright/test';
@@ -15,6 +16,7 @@ import type { Cluster } from '../harness/cluster';
 import { repoRoot } from '../harness/paths';
 import { findNodeProcesses, hasQemu } from '../harness/vm-processes';
 import { selectAction } from '../pages/action-menu';
+import { clickThrough } from '../pages/all-pages';
 import { createDashboardPage } from '../pages/dashboard-page';
 import { createSignInPage } from '../pages/sign-in-page';
 import type { VmsPage } from '../pages/vms-page';
@@ -58,9 +60,9 @@ test.describe('the life cycle of a VM in the dashboard', () => {
     const replica = await cluster.bootstrap();
     await createSignInPage(page).signIn(replica.publicUrl, { name: ADMINISTRATOR, password: readPassword(replica) });
     await createDashboardPage(page).tolerance.waitFor();
-    await clickLink(page, 'Nodes');
-    await expect(page.getByText('3 of 3 ready')).toBeVisible(guestWait);
-    await clickLink(page, 'Images');
+    await clickThrough(page, 'Hosts');
+    await expect(page.getByText('3 of 3 nodes ready')).toBeVisible(guestWait);
+    await clickThrough(page, 'Storage', 'Images');
     await vmsPage.press('Add image');
     await page.getByLabel('File', { exact: true }).setInputFiles(LINUX_IMAGE);
     await vmsPage.press('Add');
@@ -71,8 +73,7 @@ test.describe('the life cycle of a VM in the dashboard', () => {
     const user = await page.getByLabel('User', { exact: true }).inputValue();
     const password = await page.getByLabel('Password').inputValue();
     // Place the VM on the replica that serves the dashboard, so that a later test can interrupt both at once.
-    await page.getByText('Advanced options').click();
-    await page.getByRole('dialog').getByLabel('Node', { exact: true }).selectOption(replica.name);
+    await page.getByLabel('Node', { exact: true }).selectOption(replica.name);
     await page.getByLabel('vCPUs').fill('255');
     await page.getByLabel('Disk (GiB)').fill('60000');
     await expect(page.getByText(/No node has more than .* No storage pool has more than/)).toBeVisible();
@@ -107,8 +108,11 @@ test.describe('the life cycle of a VM in the dashboard', () => {
     // The margin ensures that a blinking cursor alone does not pass the test.
     await expect.poll(vmsPage.countNonBlackPixels, guestWait).toBeGreaterThan(before + 200);
     await saveScreenshot(page, 'first-machine-screen');
-    await vmsPage.openTab('Metrics');
-    await expect(page.getByRole('figure', { name: 'Memory' })).toContainText('MiB', guestWait);
+    await vmsPage.openTab('Summary');
+    // The history requires Node.js 24, and stores its first values after a full minute.
+    const hasHistory = Number.parseInt(process.versions.node, 10) >= 24;
+    const metrics = page.getByRole('region', { name: 'Metrics' });
+    await expect(metrics).toContainText(hasHistory ? /Usage: average [\d.]+%/ : 'history is off', guestWait);
     await saveScreenshot(page, 'first-machine-figures');
     await vmsPage.openTab('Serial console');
     await expectSameShell(vmsPage, 'again');
@@ -185,6 +189,7 @@ test.describe('the life cycle of a VM in the dashboard', () => {
     await vmsPage.press('Start');
     await expect(vmsPage.state).toHaveText('running', guestWait);
     await vmsPage.openTab('Summary');
+    await page.getByText('Technical details').click();
     await expect(page.getByText('Converged: true')).toBeVisible(guestWait);
   });
 
@@ -209,7 +214,7 @@ test.describe('the life cycle of a VM in the dashboard', () => {
   });
 
   test('creates and runs a backup policy, and checks its repository', async ({ page, vmsPage }) => {
-    await clickLink(page, 'VM backups');
+    await clickThrough(page, 'Backups');
     await clickLink(page, 'Policies');
     await vmsPage.press('Create policy…');
     await page.getByLabel('Name').fill('nightly');
@@ -238,8 +243,8 @@ test.describe('the life cycle of a VM in the dashboard', () => {
   });
 
   test('deletes the VM after its name is typed, and leaves no QEMU process', async ({ page, vmsPage, cluster }) => {
-    await vmsPage.openTab('Events');
-    await expect(page.getByRole('listitem').first()).toBeVisible();
+    await vmsPage.openTab('Activity');
+    await expect(page.getByRole('list', { name: 'Activity' })).toContainText('Migrate');
     await saveScreenshot(page, 'first-machine-events');
     await selectAction(page, VM_NAME, 'Delete…');
     await vmsPage.confirm(VM_NAME, 'Delete VM');
@@ -249,7 +254,7 @@ test.describe('the life cycle of a VM in the dashboard', () => {
 
   test('warns before deleting the node that stores the only copy of a VM backup', async ({ page, cluster }) => {
     const [backup] = ListVmBackupsOutputSchema.parse(await cluster.replica(0).query('vmBackups.list', {})).backups;
-    await clickLink(page, 'Nodes');
+    await clickThrough(page, 'Hosts');
     await selectAction(page, backup?.place.kind === 'node' ? backup.place.node : '', 'Delete…');
     await expect(page.getByRole('alertdialog')).toContainText(
       `The node stores the only copy of 2 VM backupsAffected VMs: ${VM_NAME}.`,

@@ -165,7 +165,7 @@ test.describe('the VM and node pages', () => {
       await page.keyboard.press('Control+]');
       await expect(page.getByText('to release the keyboard')).toBeFocused();
       await expectAccessibleAndResponsive(page, 'vm-screen');
-      await vmsPage.openTab('Events');
+      await vmsPage.openTab('Activity');
       expect(problems).toEqual([]);
     });
 
@@ -188,7 +188,7 @@ test.describe('the VM and node pages', () => {
     });
 
     test('shuts down a VM, and offers a power-off if the guest ignores the request', async ({ page, vmsPage }) => {
-      await showPage(page, '/vms?name=db1&tab=events');
+      await showPage(page, '/vms?name=db1&tab=activity');
       await vmsPage.press('Shut down…');
       await vmsPage.press('Shut down');
       await expect(vmsPage.state).toHaveText('stopped');
@@ -199,7 +199,7 @@ test.describe('the VM and node pages', () => {
         code: 'VM_SHUTDOWN_TIMEOUT',
         message: 'db1 still runs 2m after its power button was pressed',
       };
-      await showPage(page, '/vms?name=db1&tab=events', { vm: { status: { state: 'running', failure } } });
+      await showPage(page, '/vms?name=db1&tab=activity', { vm: { status: { state: 'running', failure } } });
       await vmsPage.press('Power off…');
       await saveScreenshot(page, 'page-machine-stop');
       await vmsPage.press('Power off');
@@ -245,9 +245,9 @@ test.describe('the VM and node pages', () => {
       await showPage(page, '/vms?new=1');
       await page.getByLabel('Name', { exact: true }).fill('from-catalog');
       await page.getByLabel('Disk (GiB)').fill('30');
-      await page.getByLabel('Image', { exact: true }).selectOption('ubuntu/24.04');
+      await page.getByRole('radio', { name: 'Ubuntu' }).check();
+      await page.getByLabel('Version', { exact: true }).selectOption('ubuntu/24.04');
       await expectText(page, 'This image is downloaded and verified on first use.');
-      await expect(page.getByLabel('Password')).toBeHidden();
       await expectAccessibleAndResponsive(page, 'vm-new-from-catalog');
       await vmsPage.press('Create and start');
       await expect(page.getByRole('heading', { level: 1, name: 'from-catalog' })).toBeVisible();
@@ -282,15 +282,17 @@ test.describe('the VM and node pages', () => {
 
     test('shows invalid values under their fields, also in a collapsed section', async ({ page, vmsPage }) => {
       await showPage(page, '/vms?new=1');
-      const section = page.getByText('Advanced options');
+      const section = page.getByText('Placement rules', { exact: true });
       await section.click();
       await page.getByLabel('SSH keys').fill('not a key');
       await page.getByLabel('User', { exact: true }).fill('Not A User');
+      await page.getByLabel('Required node labels').fill('zone in');
       await section.click();
       await page.getByLabel('vCPUs').fill('0');
       await vmsPage.press('Create and start');
       await expect(page.getByLabel('vCPUs')).toHaveAccessibleDescription('The value must be at least 1.');
-      await expect(page.getByLabel('User', { exact: true })).toBeVisible();
+      await expect(page.getByLabel('User', { exact: true })).toHaveAttribute('aria-invalid', 'true');
+      await expect(page.getByLabel('Required node labels')).toBeVisible();
       await expect(page.getByLabel('SSH keys')).toHaveAccessibleDescription(/not an SSH public key/);
       await page.getByLabel('vCPUs').fill('2');
       await expect(page.getByLabel('vCPUs')).not.toHaveAttribute('aria-invalid');
@@ -397,19 +399,18 @@ test.describe('the VM and node pages', () => {
       await showPage(page, '/vms?name=web1', { vm: { status: { isRestartNeeded: true } } });
       const terms = page.getByRole('main').getByRole('term');
       await expect(terms).toContainText([
-        'State',
-        'Node',
         'IP addresses',
-        'Uptime',
-        'Pending changes',
-        'Last backup',
+        'Host',
         'vCPUs',
         'Memory',
         'Disks',
         'Image',
+        'Uptime',
+        'Last backup',
+        'Security groups',
       ]);
       await expectText(page, 'High availability (HA)');
-      await expectText(page, 'Reboot required');
+      await expectText(page, 'This VM has pending changes');
       await vmsPage.press('Reboot…');
       await vmsPage.press('Reboot');
       await expect.poll(() => recordedInputs.at(-1)).toEqual({ name: 'web1', wait: 120_000 });
@@ -426,6 +427,8 @@ test.describe('the VM and node pages', () => {
       await showPage(page, '/vms?name=web1', {
         vm: { metadata: { labels: { app: 'web', canary: '', tier: 'a' } }, status: { conditions } },
       });
+      await expect(page.getByText('Ready: true')).toBeHidden();
+      await page.getByText('Technical details').click();
       await expectText(page, 'Ready: true');
       await vmsPage.press('Edit labels…');
       const labels = page.getByRole('textbox', { name: 'Labels' });
@@ -452,7 +455,7 @@ test.describe('the VM and node pages', () => {
     });
 
     test('cordons and uncordons a node', async ({ page }) => {
-      await showPage(page, '/nodes');
+      await showPage(page, '/hosts');
       const row = page.getByRole('row', { name: /quorate-0/ });
       await selectAction(page, 'quorate-0', 'Cordon');
       await expect(row).toContainText('cordoned');
@@ -461,7 +464,7 @@ test.describe('the VM and node pages', () => {
     });
 
     test('trusts a node with backups, and revokes the trust', { tag: '@extended' }, async ({ page, vmsPage }) => {
-      await showPage(page, '/nodes');
+      await showPage(page, '/hosts');
       const row = page.getByRole('row', { name: /^rack-4/ });
       await selectAction(page, 'rack-4', 'Trust with backups…');
       await expect(page.getByRole('alertdialog')).toContainText('can read or delete all backups');
@@ -489,7 +492,7 @@ test.describe('the VM and node pages', () => {
       page,
       vmsPage,
     }) => {
-      await showPage(page, '/nodes');
+      await showPage(page, '/hosts');
       await selectAction(page, 'quorate-1', 'Drain…');
       await vmsPage.press('Drain node');
       await expect(page.getByRole('row', { name: /quorate-1/ })).toContainText('maintenance');
@@ -594,7 +597,7 @@ test.describe('the VM and node pages', () => {
       expect(keys.size).toBe(1);
     });
 
-    test('reports the result in a banner when the dialog is closed while the result is unknown', {
+    test('reports the result in a banner when the user leaves the form while the result is unknown', {
       tag: '@extended',
     }, async ({ page, vmsPage }) => {
       await showPage(page, '/vms', { isEmpty: true });

@@ -1,0 +1,26 @@
+/** Submits the dashboard's forms for storage, networks, projects and hosts to a real replica that is also a node. */
+
+import { hasQemu } from '../harness/vm-processes';
+import { submitForms } from '../pages/submit-form';
+import { INFRASTRUCTURE_FORMS } from './forms/infrastructure-forms';
+import { startAndSignIn } from './forms/node-setup';
+import { test } from './testing/drill-fixtures';
+
+test.use({
+  clusterOptions: {
+    name: 'forms-infrastructure',
+    count: 1,
+    block: 233,
+    config: { node: { enabled: true, accel: 'tcg' } },
+  },
+});
+
+test.describe('the forms for storage, networks, projects and hosts', () => {
+  test.describe.configure({ timeout: 20 * 60_000 });
+  // biome-ignore lint/suspicious/noSkippedTests: the skip depends on the host
+  test.skip(!hasQemu(), 'QEMU is not installed.');
+
+  test('are accepted by a real replica', async ({ page, cluster }) => {
+    await submitForms(page, await startAndSignIn(page, cluster), INFRASTRUCTURE_FORMS);
+  });
+});
