@@ -80,6 +80,17 @@ describe('the name and the project of a VM', () => {
   });
 });
 
+describe('the order of the VM list', () => {
+  it('follows --sort and --descending, also in the command for the next page', async () => {
+    const { outputOf } = await connect();
+    expect(await outputOf('vm list --sort memory')).toMatch(/logs.*old.*web1.*db1/s);
+    expect(await outputOf('vm list --descending')).toMatch(/web1.*old.*logs.*db1/s);
+    expect(await outputOf('vm list --sort memory --descending --limit 1')).toMatch(
+      /db1.*vm list --sort memory --descending --cursor 1\n$/s,
+    );
+  });
+});
+
 describe('the activity of a VM', () => {
   it('shows the user and both values of a change', async () => {
     const vms = fakeVms(true);

@@ -107,7 +107,7 @@ const members: readonly Step[] = [
     before: `${INSTALL}; ${START}`,
     after: 'keep host_pin "$(quorated ca fingerprint)"',
   }),
-  run(0, ['jq -n --rawfile', "jq '. +", 'token=', 'until q', 'q $url/v1/cluster/replicas/$token'], {
+  run(0, ['jq -n --rawfile', "jq '. +", 'token=', 'until q $url', 'q $url/v1/cluster/replicas/$token'], {
     expectedOutput: /promoted/,
     after: 'voters 3',
   }),

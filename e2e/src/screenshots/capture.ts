@@ -39,7 +39,7 @@ export const capture = async (page: Page, screenshot: Screenshot, demo: DemoClus
     if (text.includes(value)) throw new Error(`the page shows ${description}`);
   }
 
-  const clip = await dialogArea(page);
+  const clip = await findArea(page, screenshot);
   // Playwright's own screenshot API supports only PNG and JPEG.
   const devTools = await page.context().newCDPSession(page);
   const { data } = await devTools.send('Page.captureScreenshot', {
@@ -51,11 +51,13 @@ export const capture = async (page: Page, screenshot: Screenshot, demo: DemoClus
   return Buffer.from(data, 'base64');
 };
 
-/** Returns the position of the open dialog relative to the document, or null if no dialog is open. */
-const dialogArea = async (page: Page) => {
+/** Returns the position of the region or the open dialog relative to the document, or null if there is neither. */
+const findArea = async (page: Page, { region }: Screenshot) => {
   const dialog = page.getByRole('dialog').or(page.getByRole('alertdialog'));
-  if ((await dialog.count()) === 0) return null;
-  return dialog.evaluate((element) => {
+  if (region === undefined && (await dialog.count()) === 0) return null;
+  const area = region === undefined ? dialog : page.getByRole('region', { name: region, exact: true });
+  if (region !== undefined) await area.scrollIntoViewIfNeeded();
+  return area.evaluate((element) => {
     const { x, y, width, height } = element.getBoundingClientRect();
     return { x: x + window.scrollX, y: y + window.scrollY, width, height, scale: 1 };
   });

@@ -13,6 +13,8 @@ export type Screenshot = {
   readonly path: string | ((demo: DemoCluster) => string);
   /** The height of the browser window in pixels, if the default does not suit the content. */
   readonly height?: number;
+  /** The accessible name of the only region that the image shows. The region must fit into the window. */
+  readonly region?: string;
   /** Shows the page as a developer of a project sees it. The default is the administrator's view. */
   readonly isDeveloper?: boolean;
   /** Runs after the page has loaded, for example to open a dialog. */
@@ -22,6 +24,8 @@ export type Screenshot = {
 const SHORT = 600;
 const TALL = 1_800;
 const SLOW = { timeout: 120_000 };
+/** The demo cluster is only a few minutes old, so its data would fill little of the shortest preset period. */
+const CHART_PERIOD_MS = 10 * 60_000;
 
 const clickButton = (name: RegExp) => (page: Page) => page.getByRole('button', { name }).first().click();
 
@@ -57,6 +61,14 @@ const searchInPalette = async (page: Page): Promise<void> => {
   await clickButton(/^Search/)(page);
   await page.getByRole('dialog').getByRole('combobox').fill('backup');
 };
+
+const withRecentPeriod = (path: string) => (): string => {
+  const nowMs = Date.now();
+  return `${path}&from=${new Date(nowMs - CHART_PERIOD_MS).toISOString()}&to=${new Date(nowMs).toISOString()}`;
+};
+
+/** Times out if the metrics history is off, as it is before Node.js 24. */
+const waitForCharts = (page: Page): Promise<void> => page.locator('main figure canvas').first().waitFor(SLOW);
 
 const loseQuorum = async (page: Page, { cluster }: DemoCluster): Promise<void> => {
   await Promise.all([cluster.replica(1).killAll(), cluster.replica(2).killAll()]);
@@ -105,9 +117,18 @@ export const SCREENSHOTS: readonly Screenshot[] = [
   },
   { name: 'vm-console', path: '/vms?name=web-2&tab=console', prepare: signInToSerialConsole },
   { name: 'vm-summary', path: '/vms?name=web-1' },
+  {
+    name: 'vm-charts',
+    path: withRecentPeriod('/vms?name=web-1'),
+    region: 'Metrics',
+    prepare: waitForCharts,
+    height: TALL,
+  },
+  { name: 'host', path: withRecentPeriod('/hosts?name=quorate-0'), prepare: waitForCharts, height: 1_100 },
+  { name: 'pool', path: '/storage?name=shared', height: SHORT },
   { name: 'create-vm', path: '/vms', prepare: fillInNewVm, height: TALL },
   { name: 'vms', path: '/vms' },
-  { name: 'overview', path: '/' },
+  { name: 'overview', path: '/', height: 1_100 },
   // This screenshot must be last, because it kills two replicas.
   { name: 'quorum-recovery', path: '/recovery', prepare: loseQuorum },
 ];

@@ -33,7 +33,7 @@ test('the Downloads page provides a CLI that signs in, and a client package that
     }
     const login = await page.getByRole('group', { name: 'Sign in' }).locator('code').textContent();
     await runShell(`chmod +x quorate && ${login} --password-stdin`, readPassword(cluster.replica(0)));
-    expect(await runShell('quorate member list')).toContain('quorate-1');
+    expect(await runShell('quorate cluster member list')).toContain(cluster.replica(0).name);
 
     writeFileSync(path.join(home, 'use.mjs'), "console.log(typeof (await import('quorate-client')).createWorker);");
     const unpack = 'tar -xzf quorate-client.tgz && mkdir node_modules && mv package node_modules/quorate-client';

@@ -25,7 +25,15 @@ const JOIN_TIMEOUT_MS = 45_000;
 /** Matches the labels of buttons that start a write. All pages use the same verbs. */
 const WRITE_BUTTON_LABEL =
   /^(Add|Adopt|Change|Create|Delete|Demote|Disable|Enable|Evict|Invite|Issue|Make|Mint|New|Promote|Pull|Remove|Renew|Replace|Reset|Revoke|Rotate|Save|Set|Unlock)\b/;
-const PAGES = ['Overview', 'Replicas', 'Add replica', 'Access control', 'Certificates', 'Settings'];
+const PAGES: readonly (readonly [entry: string, tab?: string])[] = [
+  ['Overview'],
+  ['Hosts'],
+  ['Hosts', 'Replicas'],
+  ['Hosts', 'Add replica'],
+  ['Access', 'Users'],
+  ['Settings', 'Certificates'],
+  ['Settings', 'General'],
+];
 
 test.use({ clusterOptions: { name: 'survival-changes', count: 4, founders: 3, block: 43 } });
 
@@ -116,10 +124,10 @@ test.describe('dashboard operations during replica failures', () => {
     await expect(create).toBeDisabled();
     await expect(create).toHaveAccessibleDescription(/lost quorum/);
     await dashboard.dialog.getByRole('button', { name: 'Cancel' }).click();
-    for (const name of PAGES) {
-      await goTo(page, name);
+    for (const [entry, tab] of PAGES) {
+      await goTo(page, entry, tab);
       await expect(failover.noQuorum).toBeVisible();
-      expect(await listEnabledWriteButtons(page), `enabled on ${name}`).toEqual([]);
+      expect(await listEnabledWriteButtons(page), `enabled on ${tab ?? entry}`).toEqual([]);
     }
     await saveScreenshot(page, 'read-only-light');
     await goTo(page, 'Hosts', 'Replicas');
@@ -178,7 +186,7 @@ test.describe('dashboard operations during replica failures', () => {
 
 const goTo = async (page: Page, entry: string, tab?: string): Promise<void> => {
   await clickThrough(page, entry, tab);
-  await page.getByRole('main').getByRole('heading', { level: 1 }).waitFor();
+  await page.getByRole('heading', { level: 1, name: tab ?? entry }).waitFor();
 };
 
 /** Returns the labels of the enabled buttons that start a write. */

@@ -2,7 +2,6 @@
  * Tests passkeys with Chromium's virtual WebAuthn authenticator, against three real replicas that each have a host name
  * in one domain. Each test builds on the previous one.
  */
-import { createHmac } from 'node:crypto';
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { expect, type Page } from '@playwright/test';
 import { ADMINISTRATOR, readPassword } from '../harness/administrator';
@@ -12,6 +11,7 @@ import type { Cluster } from '../harness/cluster';
 import { parseJsonBody } from '../harness/http';
 import type { Replica } from '../harness/replica';
 import { expectSuccess, runCommand } from '../harness/run-command';
+import { computeTotp } from '../harness/totp';
 import { expectAccessible } from '../pages/expect-accessible';
 import { createSignInPage } from '../pages/sign-in-page';
 import { test as base } from './testing/drill-fixtures';
@@ -182,16 +182,3 @@ test.describe('passkeys', () => {
     ).toBeVisible(uiWait);
   });
 });
-
-/** Computes the current TOTP code (RFC 6238) for a base32 secret. */
-const computeTotp = (secret: string): string => {
-  const bits = [...secret.replaceAll(' ', '')]
-    .map((letter) => 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567'.indexOf(letter).toString(2).padStart(5, '0'))
-    .join('');
-  const counter = Buffer.alloc(8);
-  counter.writeUInt32BE(Math.floor(Date.now() / 30_000), 4);
-  const mac = createHmac('sha1', Buffer.from((bits.match(/.{8}/g) ?? []).map((byte) => Number.parseInt(byte, 2))))
-    .update(counter)
-    .digest();
-  return String((mac.readUInt32BE(mac.readUInt8(19) & 15) & 0x7fff_ffff) % 1_000_000).padStart(6, '0');
-};

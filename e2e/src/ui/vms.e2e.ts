@@ -71,7 +71,7 @@ test.describe('the life cycle of a VM in the dashboard', () => {
     await clickLink(page, 'VMs');
     await vmsPage.press('Create your first VM');
     const user = await page.getByLabel('User', { exact: true }).inputValue();
-    const password = await page.getByLabel('Password').inputValue();
+    const password = await page.getByLabel('Password', { exact: true }).inputValue();
     // Place the VM on the replica that serves the dashboard, so that a later test can interrupt both at once.
     await page.getByLabel('Node', { exact: true }).selectOption(replica.name);
     await page.getByLabel('vCPUs').fill('255');
@@ -148,7 +148,7 @@ test.describe('the life cycle of a VM in the dashboard', () => {
     expect(listQemuProcesses(cluster)).toMatchObject([{ dir: expect.stringContaining('/quorate-2/') }]);
     await saveScreenshot(page, 'first-machine-moved');
     await vmsPage.openTab('Summary');
-    await expect(page.getByText(/to quorate-2 in .*, guest paused for/)).toBeVisible();
+    await expect(page.getByRole('region', { name: 'Overview' })).toContainText(/to quorate-2 in .*, guest paused for/);
     await saveScreenshot(page, 'first-vm-last-migration');
   });
 

@@ -1,9 +1,16 @@
 // Implements `quorate vm`. This file defines the `list`, `resize`, `clone` and `delete` subcommands,
 // and imports the others from the vm-*.ts files.
 
-import { CloneVmInputSchema, ListVmsOutputSchema, ResizeVmInputSchema, vmKind } from '@quorate/core/api/vms';
+import {
+  CloneVmInputSchema,
+  type ListVmsInput,
+  ListVmsOutputSchema,
+  ResizeVmInputSchema,
+  VmSortSchema,
+  vmKind,
+} from '@quorate/core/api/vms';
 import { requireUnprotected } from '@quorate/core/compute/deletion-protection';
-import { type VmState, VmStateSchema } from '@quorate/core/compute/vm';
+import { VmStateSchema } from '@quorate/core/compute/vm';
 import { listVmDisks } from '@quorate/core/descriptions/vm-disks';
 import { Option } from 'commander';
 import { formatBytes } from '../view/format';
@@ -32,7 +39,7 @@ import { vmSnapshotCommand } from './vm-snapshot';
 import { defineVmTaskCommand, parseSize, runTask, type TaskOptions, YES_OPTION } from './vm-task';
 import { vmUnmanagedCommand } from './vm-unmanaged';
 
-type ListVmsOptions = ListOptions & SelectorOptions & { readonly node?: string; readonly state?: VmState };
+type ListVmsOptions = ListOptions & SelectorOptions & Pick<ListVmsInput, 'node' | 'state' | 'sort' | 'descending'>;
 
 const MIB = 2 ** 20;
 
@@ -44,23 +51,26 @@ const listCommand: CommandFactory = (run) =>
       'quorate vm list -o wide',
       'quorate vm list -l app=web',
       'quorate vm list --state crashed',
+      'quorate vm list --sort memory --descending',
       'quorate vm list --node n1 --watch',
     ]),
   )
     .option('--node <node>', 'show only the VMs on this node')
     .addOption(new Option('--state <state>', 'show only the VMs in this state').choices(VmStateSchema.options))
+    .addOption(new Option('--sort <field>', 'sort by this field instead of the name').choices(VmSortSchema.options))
+    .option('--descending', 'reverse the order')
     .option(...SELECTOR_OPTION)
     .action(
-      run(async (session, { node, state, selector, ...options }: ListVmsOptions) => {
+      run(async (session, { node, state, selector, sort, descending, ...options }: ListVmsOptions) => {
+        const filter = { node, state, sort: sort ?? (descending ? ('name' as const) : undefined), descending };
         const client = await session.connect();
         await printPages(session, options, {
           read: (page) =>
             client.request(ListVmsOutputSchema, (api, callOptions) =>
-              api.vms.list.query({ ...page, node, state, selector }, callOptions),
+              api.vms.list.query({ ...page, ...filter, selector }, callOptions),
             ),
           merge: (previous, next) => ({ ...next, items: [...previous.items, ...next.items] }),
-          view: (page) =>
-            formatSelected(formatVms(page, session.terminal, { node, state }), page.items.length, selector),
+          view: (page) => formatSelected(formatVms(page, session.terminal, filter), page.items.length, selector),
         });
       }),
     );

@@ -65,12 +65,13 @@ const formatStateWithActivity = (status: VmStatus, nowMs: number): string => {
 const joinUnique = (values: readonly (string | null)[]): string =>
   [...new Set(values)].filter((value) => value !== null).join(',') || '-';
 
-/** Formats a page of VMs as a table, followed by the command that shows the next page with the same `filter`. */
+/** Formats a page of VMs as a table, followed by the command that shows the next page with the same `options`. */
 export const formatVms = (
   page: ListVmsOutput,
   display: DisplayOptions & Pick<Terminal, 'now'>,
-  { node: nodeFilter, state: stateFilter }: Pick<ListVmsInput, 'node' | 'state'> = {},
+  options: Pick<ListVmsInput, 'node' | 'state' | 'sort' | 'descending'> = {},
 ): string => {
+  const { node: nodeFilter, state: stateFilter, sort, descending } = options;
   const { items: vms, nextCursor } = page;
   const filter = `${nodeFilter ? ` --node ${nodeFilter}` : ''}${stateFilter ? ` --state ${stateFilter}` : ''}`;
   if (vms.length === 0 && filter !== '') return `No VMs match${filter}.\n`;
@@ -111,7 +112,8 @@ export const formatVms = (
     vms,
     display,
   );
-  return rows + formatUnreadable(page) + formatFailedChanges(vms) + formatNextPageHint(`vm list${filter}`, nextCursor);
+  const command = `vm list${filter}${sort ? ` --sort ${sort}` : ''}${descending ? ' --descending' : ''}`;
+  return rows + formatUnreadable(page) + formatFailedChanges(vms) + formatNextPageHint(command, nextCursor);
 };
 
 /** Lists why changes failed. These messages are too long for a column. */

@@ -99,7 +99,7 @@ const AffectedVms = ({ host, hasSharedPool }: { readonly host: HostFailure; read
       {host.restarts.map(({ name, on }) => (
         <li key={name} aria-label={name} className={ROW_CLASSES}>
           <VmLink name={name} />
-          <StatusLabel tone="ok">Restarts on {on ?? 'another host'}</StatusLabel>
+          <StatusLabel tone={host.isDown ? 'warning' : 'ok'}>Restarts on {on ?? 'another host'}</StatusLabel>
         </li>
       ))}
       {unlisted > 0 && <li className={`${ROW_CLASSES} text-soft`}>{formatCount(unlisted)} more are not listed.</li>}

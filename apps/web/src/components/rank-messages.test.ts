@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { findTopMessage, type RankedMessage } from './rank-messages';
+import { describeOtherMessages, findTopMessage, type RankedMessage } from './rank-messages';
 
 const restore: RankedMessage = { id: 'restore', topic: 'outage', tone: 'info' };
 const failover: RankedMessage = { id: 'failover', topic: 'serving', tone: 'info' };
@@ -14,4 +14,9 @@ describe('the top message of the status line', () => {
     ['a failover over a warning of the page', [noKit, failover], failover],
     ['the more severe message of one topic', [hint, noKit], noKit],
   ])('prefers %s', (_case, messages, top) => expect(findTopMessage(messages)).toBe(top));
+
+  it('says if it hides a critical message', () => {
+    expect(describeOtherMessages([restore, noBackup, hint])).toBe('2 more (1 critical)');
+    expect(describeOtherMessages([noBackup, hint])).toBe('1 more');
+  });
 });

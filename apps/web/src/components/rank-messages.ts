@@ -27,3 +27,11 @@ export const findTopMessage = (messages: readonly RankedMessage[]): RankedMessag
       TOPICS.indexOf(a.topic) - TOPICS.indexOf(b.topic) ||
       TONES.indexOf(a.tone) - TONES.indexOf(b.tone),
   )[0];
+
+/** Returns the label of the button that shows the other messages. It counts the critical ones among them. */
+export const describeOtherMessages = (messages: readonly RankedMessage[]): string => {
+  const top = findTopMessage(messages);
+  const others = messages.filter((message) => message !== top);
+  const critical = others.filter(({ tone }) => tone === 'critical').length;
+  return critical === 0 ? `${others.length} more` : `${others.length} more (${critical} critical)`;
+};

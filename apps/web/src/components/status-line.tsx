@@ -7,7 +7,7 @@ import { createContext, type ReactNode, useCallback, useContext, useId, useLayou
 import { createPortal } from 'react-dom';
 import { Button } from '../ui/button';
 import { TONE_STYLES, type Tone } from '../ui/tone';
-import { findTopMessage, type RankedMessage, type Topic } from './rank-messages';
+import { describeOtherMessages, findTopMessage, type RankedMessage, type Topic } from './rank-messages';
 
 type Line = {
   readonly element: HTMLElement | null;
@@ -88,7 +88,7 @@ export const StatusMessage = (props: StatusMessageProps) => {
           aria-expanded={isExpanded}
           onClick={() => setIsExpanded(!isExpanded)}
         >
-          {messages.length > 1 ? `${messages.length - 1} more` : 'Details'}
+          {messages.length > 1 ? describeOtherMessages(messages) : 'Details'}
         </Button>
       )}
     </div>,

@@ -22,9 +22,9 @@ const SAFETY_POLL_MS = 10_000;
  * Polls the safety report for the VMs of the current project, for all hosts or for one. The query is disabled while
  * there is no quorum. `report` is then null, and also after an error, because an old report could be falsely positive.
  */
-export const useSafety = (host?: string) => {
+export const useSafety = (host?: string, isNeeded = true) => {
   const quorum = useLive().status?.quorum;
-  const enabled = quorum?.hasQuorum === true;
+  const enabled = isNeeded && quorum?.hasQuorum === true;
   const { trpc, queryKeyHashFn } = useProjectOptions();
   const query = useQuery(
     useTRPC().safety.get.queryOptions(

@@ -1,9 +1,9 @@
 /** The forms for the first administrator, accounts, access, alerts and data. They need no node. */
 
-import { createHmac } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
+import { computeTotp } from '../../harness/totp';
 import { waitFor } from '../../harness/wait-for';
 import { createSignInPage } from '../../pages/sign-in-page';
 import { byButton, type FormCase, mutateAndWait } from '../../pages/submit-form';
@@ -11,19 +11,6 @@ import { SSH_KEY } from './node-setup';
 
 const PASSWORD = 'seven quiet harbors at noon';
 const NEW_PASSWORD = 'eleven green lanterns at dusk';
-
-/** Computes the current TOTP code (RFC 6238) for a base32 secret. */
-const computeTotp = (secret: string): string => {
-  const bits = [...secret.replaceAll(' ', '')]
-    .map((letter) => 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567'.indexOf(letter).toString(2).padStart(5, '0'))
-    .join('');
-  const counter = Buffer.alloc(8);
-  counter.writeUInt32BE(Math.floor(Date.now() / 30_000), 4);
-  const mac = createHmac('sha1', Buffer.from((bits.match(/.{8}/g) ?? []).map((byte) => Number.parseInt(byte, 2))))
-    .update(counter)
-    .digest();
-  return String((mac.readUInt32BE(mac.readUInt8(19) & 15) & 0x7fff_ffff) % 1_000_000).padStart(6, '0');
-};
 
 /** The first entry creates the administrator and signs in. The last entry signs out. */
 export const ADMINISTRATION_FORMS: readonly FormCase[] = [

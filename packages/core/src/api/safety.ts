@@ -1,6 +1,7 @@
 /** API schemas for the safety report: what happens if a host fails, and which VMs lack a recent verified backup. */
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
+import { VmStateSchema } from '../compute/vm';
 import { VmCoverageSchema } from './vm-backup-policies';
 
 export const SafetyInputSchema = z.object({
@@ -21,6 +22,11 @@ const StrandedVmSchema = z.object({
   detail: z.string().nullable().describe("The scheduler's explanation of `no-target`, if it is known."),
 });
 export type StrandedVm = z.infer<typeof StrandedVmSchema>;
+
+const OutageReasonSchema = z
+  .enum([...VmStateSchema.options, 'host-down', 'restart-loop', 'given-up'])
+  .describe("The VM's state, unless its host is down, HA has restarted it repeatedly, or HA has given up on it.");
+export type OutageReason = z.infer<typeof OutageReasonSchema>;
 
 const HostFailureSchema = z.object({
   name: z.string(),
@@ -53,8 +59,12 @@ export const SafetyReportSchema = z.object({
     running: z.number().int().describe('The VMs that should be running.'),
     withoutFailover: z.number().int().describe('The running VMs that stay down if their host fails.'),
     withoutBackup: z.number().int().describe('The VMs without a recent verified backup.'),
-    unprotected: z.number().int().describe('The VMs that lack a failover, a backup or both.'),
+    withOutage: z.number().int().describe('The VMs that are not running normally now, unless stopped on purpose.'),
+    unprotected: z.number().int().describe('The VMs that have an outage, or lack a failover or a backup.'),
   }),
+  outages: z
+    .array(z.object({ name: z.string(), node: z.string(), reason: OutageReasonSchema }))
+    .describe('The first 20 VMs that are not running normally now.'),
   hosts: z
     .array(HostFailureSchema)
     .describe('The hosts, with the greatest risk first. Only the first 20 name VMs. Empty for the member role.'),

@@ -7,6 +7,7 @@ import type { HealthCheck } from '../health/health-check';
 import { assessSafety, type PredictedVm, type SafetyScope } from './assess-safety';
 import { findBackupGap } from './backup-gap';
 import { toSafetyVerdict } from './describe-safety';
+import { findOutage } from './outage';
 
 type TestVm = PredictedVm & Pick<VmCoverage, 'gap'>;
 
@@ -22,6 +23,7 @@ const vm = (name: string, fields: Partial<TestVm> = {}): TestVm => ({
   isRunning: true,
   ha: true,
   hasSharedDisks: true,
+  outage: null,
   failover: { kind: 'restart', node: 'b' },
   gap: null,
   ...fields,
@@ -53,7 +55,8 @@ describe('assessSafety', () => {
       vm('large', { failover: { kind: 'no-target', problem: 'b is full' } }),
       vm('safe'),
     ]);
-    expect(report.vms).toEqual({ total: 5, running: 4, withoutFailover: 3, withoutBackup: 0, unprotected: 3 });
+    const totals = { total: 5, running: 4, withoutFailover: 3, withoutBackup: 0, withOutage: 0, unprotected: 3 };
+    expect(report.vms).toEqual(totals);
     expect(report.hosts[0]).toMatchObject({
       name: 'a',
       quorum: 'kept',
@@ -79,7 +82,7 @@ describe('assessSafety', () => {
   });
 
   it('reports only the VMs of the selected project, and no hosts to a member', () => {
-    const vms = [vm('other', { ha: false, gap: 'missing' }), vm('web.shop', { project: 'shop' })];
+    const vms = [vm('other', { ha: false, gap: 'missing', outage: 'paused' }), vm('web.shop', { project: 'shop' })];
     const includesProject = (project: string) => project === 'shop';
     expect(JSON.stringify(assess(vms, { includesProject }))).not.toContain('other');
     expect(assess(vms, { includesProject, isRestricted: true })).toMatchObject({ hosts: [], setup: null });
@@ -119,6 +122,44 @@ describe('toSafetyVerdict', () => {
     ['critical', 'The cluster has no quorum', toStatus(lost), safe],
   ])('returns %s: %s', (level, headline, status, report) => {
     expect(toSafetyVerdict(status, report)).toMatchObject({ level, headline });
+  });
+
+  it.each([true, false])('names the VMs with an outage, without any health check (member: %s)', (isRestricted) => {
+    const vms = [vm('db', { outage: 'host-down' }), vm('web', { outage: 'out-of-space' }), vm('safe')];
+    expect(toSafetyVerdict(toStatus(), assess(vms, { isRestricted }))).toEqual({
+      level: 'warning',
+      headline: '2 VMs are not protected',
+      details: ['Not running normally: db (its host is not responding), web (out of space).'],
+    });
+  });
+
+  it('warns about a host that is down, even if it has no VMs and the quorum is safe', () => {
+    const members = [...THREE_VOTERS, voter('d'), voter('e', { phase: 'unreachable' })];
+    expect(toSafetyVerdict(toStatus(members), assess([vm('web')], {}, members))).toEqual({
+      level: 'warning',
+      headline: '1 host is down',
+      details: ['Not responding: e.'],
+    });
+  });
+});
+
+describe('findOutage', () => {
+  const nowMs = 86_400_000;
+
+  it.each([
+    [{}, null],
+    [{ state: 'migrating' }, null],
+    [{ isNodeAlive: false }, 'host-down'],
+    [{ state: 'paused' }, 'paused'],
+    [{ state: 'unknown' }, 'unknown'],
+    [{ state: 'stopped' }, 'stopped'],
+    [{ restartsMs: [0, nowMs] }, null],
+    [{ restartsMs: [nowMs - 1, nowMs] }, 'restart-loop'],
+    [{ isRunning: false, state: 'stopped', isNodeAlive: false }, null],
+    [{ isRunning: false, state: 'crashed' }, 'crashed'],
+    [{ isRunning: false, state: 'stopped', isGivenUp: true }, 'given-up'],
+  ] as const)('for a running VM with the differences %j returns %s', (fields, reason) => {
+    expect(findOutage({ isRunning: true, state: 'running', isNodeAlive: true, ...fields }, nowMs)).toBe(reason);
   });
 });
 

@@ -1,6 +1,6 @@
 /** Builds the safety report from the members, the scheduler's predictions and the backup coverage. */
 import type { ClusterStatus } from '../api/cluster';
-import type { HostFailure, SafetyReport, SafetySetup, StrandedVm } from '../api/safety';
+import type { HostFailure, OutageReason, SafetyReport, SafetySetup, StrandedVm } from '../api/safety';
 import type { VmCoverage } from '../api/vm-backup-policies';
 import { findCutLinks, reportPartitionedQuorum } from '../cluster/partitions';
 import { toQuorumMember } from '../cluster/quorum';
@@ -14,6 +14,8 @@ export type PredictedVm = {
   readonly isRunning: boolean;
   readonly ha: boolean;
   readonly hasSharedDisks: boolean;
+  /** The result of `findOutage`. */
+  readonly outage: OutageReason | null;
   /** For a running HA VM. `node` and `problem` are null if the prediction is only an estimate. */
   readonly failover?:
     | { readonly kind: 'restart'; readonly node: string | null }
@@ -45,6 +47,7 @@ type Host = Pick<HostFailure, 'name' | 'isDown' | 'isNode' | 'quorum'>;
 const MAX_DETAILED_HOSTS = 20;
 const MAX_VMS_PER_LIST = { allHosts: 5, oneHost: 100 };
 const MAX_BACKUP_GAPS = 20;
+const MAX_OUTAGES = 20;
 const GAP_ORDER = ['missing', 'outdated', 'unverified'];
 
 /** Reports the VMs of the projects in `scope`. The work is proportional to the number of VMs and hosts. */
@@ -57,14 +60,17 @@ export const assessSafety = (facts: SafetyFacts, scope: SafetyScope): SafetyRepo
   const vms = facts.vms.filter(({ project }) => scope.includesProject(project));
   const running = vms.filter(({ isRunning }) => isRunning);
   const names = new Set(vms.map(({ name }) => name));
+  const outages = vms.flatMap(({ name, node, outage }) => (outage === null ? [] : [{ name, node, reason: outage }]));
   return {
     vms: {
       total: vms.length,
       running: running.length,
       withoutFailover: vms.filter(staysDown).length,
       withoutBackup: vms.filter(({ name }) => !backedUp.has(name)).length,
-      unprotected: vms.filter((vm) => staysDown(vm) || !backedUp.has(vm.name)).length,
+      withOutage: outages.length,
+      unprotected: vms.filter((vm) => vm.outage !== null || staysDown(vm) || !backedUp.has(vm.name)).length,
     },
+    outages: outages.slice(0, MAX_OUTAGES),
     hosts: scope.isRestricted ? [] : describeFailures(hosts, running, scope.host),
     backupGaps: facts.coverage
       .filter(({ name, gap }) => gap !== null && names.has(name))

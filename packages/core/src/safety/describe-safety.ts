@@ -1,6 +1,6 @@
 /** Describes a safety report for users. The Overview page and `quorate status` show the same sentences. */
 import type { ClusterStatus } from '../api/cluster';
-import type { DownReason, HostFailure, SafetyReport } from '../api/safety';
+import type { DownReason, HostFailure, OutageReason, SafetyReport } from '../api/safety';
 import type { VmCoverage } from '../api/vm-backup-policies';
 import { RECENT_BACKUP_DAYS } from './backup-gap';
 
@@ -25,6 +25,16 @@ export const BACKUP_GAPS = {
   unverified: 'backup not verified',
 } as const satisfies Record<NonNullable<VmCoverage['gap']>, string>;
 
+/** The reasons that are not shown by their names. */
+const OUTAGE_REASONS: Partial<Record<OutageReason, string>> = {
+  'host-down': 'its host is not responding',
+  'restart-loop': 'restarted repeatedly',
+  'given-up': 'HA has stopped restarting it',
+  'io-error': 'I/O error',
+  unknown: 'state unknown',
+};
+const MAX_NAMES = 5;
+
 const count = (number: number, singular: string, plural: string): string =>
   `${number.toLocaleString('en-US')} ${number === 1 ? singular : plural}`;
 
@@ -40,8 +50,10 @@ export const toSafetyVerdict = (
   const problems = healthChecks.filter(({ severity }) => severity !== 'info');
   const isCritical = problems.some(({ severity }) => severity === 'critical');
   const unprotected = report?.vms.unprotected ?? 0;
+  const downHosts = (report?.hosts ?? []).flatMap(({ name, isDown }) => (isDown ? [name] : []));
   const isFragile = quorum.toleranceNow === 0;
   const details = [
+    ...(downHosts.length > 0 ? [`Not responding: ${formatNames(downHosts, downHosts.length)}.`] : []),
     ...(report === null ? ['The protection of the VMs is unknown.'] : describeGaps(report)),
     ...(isFragile ? ['The cluster loses quorum if one more voter fails.'] : []),
   ];
@@ -51,6 +63,8 @@ export const toSafetyVerdict = (
   ];
   if (issues.length > 0)
     return { level: isCritical ? 'critical' : 'warning', headline: issues.join(', and '), details };
+  if (downHosts.length > 0)
+    return { level: 'warning', headline: count(downHosts.length, 'host is down', 'hosts are down'), details };
   if (isFragile) return { level: 'warning', headline: 'One host failure can stop the cluster', details };
   if (report === null) return { level: 'unknown', headline: 'VM protection is unknown', details: [] };
   if (report.vms.total === 0) return { level: 'empty', headline: 'No VMs yet', details: ['No problems were found.'] };
@@ -58,8 +72,14 @@ export const toSafetyVerdict = (
   return { level: 'ok', headline: 'All VMs are protected', details: [protection] };
 };
 
-const describeGaps = ({ vms: { total, running, withoutFailover, withoutBackup } }: SafetyReport): string[] => {
+const formatNames = (names: readonly string[], total: number): string =>
+  names.slice(0, MAX_NAMES).join(', ') + (total > MAX_NAMES ? ` and ${count(total - MAX_NAMES, 'more', 'more')}` : '');
+
+const describeGaps = ({ vms, outages }: SafetyReport): string[] => {
+  const { total, running, withOutage, withoutFailover, withoutBackup } = vms;
   const sentences: string[] = [];
+  const names = outages.map(({ name, reason }) => `${name} (${OUTAGE_REASONS[reason] ?? reason.replaceAll('-', ' ')})`);
+  if (withOutage > 0) sentences.push(`Not running normally: ${formatNames(names, withOutage)}.`);
   if (withoutFailover > 0)
     sentences.push(
       `${withoutFailover} of ${count(running, 'running VM', 'running VMs')} would stay down after a host failure.`,
@@ -85,7 +105,9 @@ export const listFailureEffects = (host: HostFailure): FailureEffect[] => {
       level: 'critical',
       text: count(fencedCount, 'HA VM on another host stops', 'HA VMs on other hosts stop'),
     });
-  if (restartCount > 0) effects.push({ level: 'ok', text: count(restartCount, 'VM restarts', 'VMs restart') });
+  // The VMs that are still on a host that is down have not been restarted yet.
+  if (restartCount > 0)
+    effects.push({ level: host.isDown ? 'warning' : 'ok', text: count(restartCount, 'VM restarts', 'VMs restart') });
   if (downCount + restartCount + fencedCount === 0) effects.push({ level: 'neutral', text: 'No VM is affected' });
   return effects;
 };

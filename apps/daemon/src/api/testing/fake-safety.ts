@@ -1,4 +1,5 @@
 import { ListVmsInputSchema } from '@quorate/core/api/vms';
+import { findOutage } from '@quorate/core/safety/outage';
 import { createSafetyService } from '../../modules/compute/safety/service';
 import { ALL_PROJECTS } from '../../platform/rpc/project-scope';
 import type { ApiServices } from '../../platform/rpc/services';
@@ -31,13 +32,15 @@ export const fakeSafety = (getServices = createEmptySources): ApiServices['safet
       return {
         hasSharedPool,
         nodes: nodes.map(({ metadata, status }) => ({ name: metadata.name, isAlive: status.state !== 'not-ready' })),
-        vms: vms.map(({ metadata, spec, status: { node } }) => {
+        vms: vms.map(({ metadata, spec, status: { node, state, isStale } }) => {
           const target = findTarget(node);
+          const isRunning = spec.powerState === 'running';
           return {
             name: metadata.fullName,
             project: metadata.project,
             node,
-            isRunning: spec.powerState === 'running',
+            isRunning,
+            outage: findOutage({ isRunning, state, isNodeAlive: !isStale }, Date.now()),
             ha: spec.ha,
             hasSharedDisks: spec.disks.every(({ pool }) => pool !== 'local'),
             failover: target === undefined ? { kind: 'no-target', problem: null } : { kind: 'restart', node: target },

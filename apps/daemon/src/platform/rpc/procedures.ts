@@ -117,6 +117,7 @@ const authenticatedProcedure = t.procedure
         throw error;
       });
       if (admission !== null) enterProject(admission, { actor, projects }, meta);
+      admission?.addCost(meta?.extraCost ?? 0);
       const guard = type === 'subscription' ? createStreamGuard({ ...ctx, ...services.authenticate }) : null;
       const result = await options.next({
         ctx: {

@@ -24,7 +24,7 @@ type BackupTilesProps = {
 export const BackupTiles = ({ status, replicaCount }: BackupTilesProps) => {
   const nowMs = useNow();
   return (
-    <section aria-label="Backup summary" aria-busy={status === null}>
+    <section aria-label="Cluster backup summary" aria-busy={status === null}>
       <dl className="grid grid-cols-2 gap-px overflow-hidden rounded-xl border border-line bg-line shadow-panel lg:grid-cols-4">
         <Tile icon={ShieldCheck} name="Latest verified" metric={status && getNewestVerifiedMetric(status)} />
         <Tile icon={Copy} name="Latest off-host copy" metric={status && getOffHostMetric(status, { replicaCount })} />

@@ -90,7 +90,12 @@ export const CpuUsage = ({ host: { name, node }, load }: UsageProps) => {
           {Math.round(percent)}%{node && ` of ${formatPlural(node.status.cpus, 'CPU')}`}
         </Meter>
       )}
-      {node && <span className={`pt-1 ${NOTE_CLASSES}`}>{formatPlural(node.status.used.cpus, 'vCPU')} allocated</span>}
+      {node && (
+        <span className={`pt-1 ${NOTE_CLASSES}`}>
+          {formatPlural(node.status.used.cpus, 'vCPU')} allocated
+          {percent === undefined && `, ${formatPlural(node.status.cpus, 'CPU')}`}
+        </span>
+      )}
     </>
   );
 };
@@ -108,7 +113,11 @@ export const MemoryUsage = ({ host: { name, node }, load }: UsageProps) => {
           {formatBytes(used)} of {formatBytes(total)}
         </Meter>
       )}
-      {node && <span className={`pt-1 ${NOTE_CLASSES}`}>{formatBytes(node.status.used.memoryBytes)} allocated</span>}
+      {node && (
+        <span className={`pt-1 ${NOTE_CLASSES}`}>
+          {formatBytes(node.status.used.memoryBytes)} of {formatBytes(node.status.memoryBytes)} allocated
+        </span>
+      )}
     </>
   );
 };

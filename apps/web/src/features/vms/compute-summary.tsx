@@ -6,6 +6,7 @@ import { toHostUsage } from '@quorate/core/safety/describe-safety';
 import { useQuery } from '@tanstack/react-query';
 import { Cpu, HardDrive, type LucideIcon, MemoryStick, Monitor, Server } from 'lucide-react';
 import type { ReactNode } from 'react';
+import { usePageContext } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
 import { useTRPC } from '../../lib/api-context';
 import { useHostLoad } from '../../lib/compute-queries';
@@ -31,9 +32,15 @@ export const ComputeSummary = () => {
   const trpc = useTRPC();
   const enabled = useLive().status?.quorum.hasQuorum === true;
   const options = { ...useProjectOptions(), enabled, refetchInterval: REFRESH_MS };
-  const summary = useQuery(trpc.vms.summary.queryOptions(undefined, options)).data;
+  const { isStale } = usePageContext();
+  // After an error, old data is shown only while the status line says that the page is out of date.
+  const getData = <Data,>(query: { data: Data | undefined; isError: boolean }): Data | undefined =>
+    query.isError && !isStale ? undefined : query.data;
+  const summaryQuery = useQuery(trpc.vms.summary.queryOptions(undefined, options));
+  const nodesQuery = useQuery(trpc.nodes.list.queryOptions({}, { refetchInterval: REFRESH_MS }));
+  const summary = getData(summaryQuery);
   const load = useHostLoad();
-  const nodes = useQuery(trpc.nodes.list.queryOptions({}, { refetchInterval: REFRESH_MS })).data?.items;
+  const nodes = getData(nodesQuery)?.items;
   if (!enabled || (nodes?.length === 0 && !summary?.total)) return null;
   const reports = (nodes ?? []).flatMap(({ metadata, status }) => {
     const metrics = status.isAlive ? load.get(metadata.name) : undefined;

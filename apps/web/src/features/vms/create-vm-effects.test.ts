@@ -2,6 +2,7 @@ import { loadBalancerKind } from '@quorate/core/api/load-balancers';
 import { vmBackupPolicyKind } from '@quorate/core/api/vm-backup-policies';
 import { describe, expect, it } from 'vitest';
 import {
+  describeLabelEffects,
   findHaProblem,
   type PlannedVm,
   predictBackupPolicies,
@@ -38,6 +39,18 @@ describe('the summary of a new VM', () => {
     const policies = [named('paused', { ...spec, isPaused: true }), named('all.shop', spec, 'shop')];
     expect(predictBackupPolicies(policies, vm)).toEqual({ names: [], warning: expect.stringContaining('paused') });
     expect(predictBackupPolicies([named('all', spec)], vm)).toEqual({ names: ['all'], warning: null });
+  });
+
+  it('names the load balancers and security groups that a change of labels affects', () => {
+    const resources = {
+      balancers: [named('shop', { selector: 'app=web' }), named('web.shop', { selector: 'app=web' }, 'shop')],
+      groups: [named('db', { selector: 'app=db' }), named('all', { selector: '' })],
+    };
+    const change = { project: 'default', before: { app: 'db' }, after: { app: 'web' } };
+    expect(describeLabelEffects(resources, change)).toBe(
+      'adds the VM to load balancer shop, and removes the VM from security group db',
+    );
+    expect(describeLabelEffects(resources, { ...change, after: { app: 'db', backup: 'daily' } })).toBeNull();
   });
 
   it('explains what high availability lacks, with a remedy that the user can apply', () => {

@@ -72,6 +72,29 @@ export const predictBackupPolicies = (policies: readonly Selecting<VmBackupPolic
   return { names, warning: `The VM will not be backed up${reason}.` };
 };
 
+type Selectors = readonly Parameters<typeof selects>[0][];
+type LabelChange = { readonly project: string; readonly before: Labels; readonly after: Labels };
+
+/** Describes which load balancers and security groups a change of labels affects. Returns null if there are none. */
+export const describeLabelEffects = (
+  { balancers, groups }: { readonly balancers: Selectors; readonly groups: Selectors },
+  { project, before, after }: LabelChange,
+): string | null => {
+  const listGained = (from: Labels, to: Labels): string[] =>
+    Object.entries({ 'load balancer': balancers, 'security group': groups }).flatMap(([noun, resources]) =>
+      resources
+        .filter((item) => selects(item, { project, labels: to }) && !selects(item, { project, labels: from }))
+        .map(({ metadata }) => `${noun} ${metadata.fullName}`),
+    );
+  const added = listGained(before, after);
+  const removed = listGained(after, before);
+  const effects = [
+    ...(added.length > 0 ? [`adds the VM to ${formatList(added)}`] : []),
+    ...(removed.length > 0 ? [`removes the VM from ${formatList(removed)}`] : []),
+  ];
+  return effects.length > 0 ? effects.join(', and ') : null;
+};
+
 type HaContext = {
   /** The pools that the project may use. */
   readonly pools: readonly {

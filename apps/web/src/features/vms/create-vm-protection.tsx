@@ -13,14 +13,15 @@ import { ReadFailure } from '../../components/failure-notice';
 import { FieldError } from '../../components/form/fields';
 import { toLabels, toLabelText } from '../../components/form/label-draft';
 import { usePageContext } from '../../components/page-context';
-import { useAllowedPools, useVmBackupPolicies } from '../../lib/compute-queries';
+import { useAllowedPools, useLoadBalancers, useSecurityGroups, useVmBackupPolicies } from '../../lib/compute-queries';
 import { describeTiming } from '../../lib/describe-timing';
 import { formatList } from '../../lib/format';
 import { findResource } from '../../lib/resources';
 import { Button } from '../../ui/button';
 import { Checkbox } from '../../ui/checkbox';
 import { Skeleton } from '../../ui/skeleton';
-import { selects } from './create-vm-effects';
+import { WarningText } from '../../ui/warning-text';
+import { describeLabelEffects, selects } from './create-vm-effects';
 import { Section } from './create-vm-sections';
 import { describeFencing } from './describe-vm';
 import type { VmDraft } from './vm-draft';
@@ -99,6 +100,10 @@ const PolicyCheckbox = ({ policy, project }: { readonly policy: VmBackupPolicy; 
     ? Object.fromEntries(Object.entries(labels).filter(([key]) => !Object.hasOwn(required, key)))
     : toMatchingLabels(selector, labels);
   const canToggle = !isPaused && toggled !== null && selects(policy, { project, labels: toggled }) !== isSelected;
+  const balancers = useLoadBalancers().data?.items ?? [];
+  const groups = useSecurityGroups().data?.items ?? [];
+  const change = { project, before: labels, after: toggled ?? labels };
+  const effects = canToggle ? describeLabelEffects({ balancers, groups }, change) : null;
   const describeSelection = (): string => {
     if (isPaused) return 'The policy is paused, so it creates no backups.';
     if (selector.trim() === '') return 'The policy selects all VMs of the project.';
@@ -114,6 +119,9 @@ const PolicyCheckbox = ({ policy, project }: { readonly policy: VmBackupPolicy; 
       <span className="block text-xs text-soft wrap-anywhere">
         {describeTiming(schedule)}. Keeps the {describePolicyRetention(retention)}. {describeSelection()}
       </span>
+      {effects !== null && (
+        <WarningText>{`${isSelected ? 'Clearing' : 'Selecting'} this option also ${effects}.`}</WarningText>
+      )}
     </Checkbox>
   );
 };

@@ -55,7 +55,7 @@ export const listVmBulkActions = (
       done: 'migrating',
       icon: ArrowRightLeft,
       consequence:
-        'Each selected VM is migrated to the best other host that its placement rules allow. A running VM that would need downtime is not migrated, and is listed with the reason.',
+        'Each selected VM is migrated to the best other host that its placement rules allow. Disks that are not in a shared pool are copied. A running VM that would need downtime is not migrated, and is listed with the reason.',
       word: null,
       appliesTo: (vm) => roles.role !== 'member' && allows('migrate')(vm),
       run: ({ metadata: { fullName: name } }, idempotency) => api.vms.migrate.mutate({ name }, idempotency),

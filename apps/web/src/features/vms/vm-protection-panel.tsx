@@ -25,6 +25,7 @@ import { StatusLabel } from '../../ui/status-label';
 import type { Tone } from '../../ui/tone';
 import { WarningText } from '../../ui/warning-text';
 import { VmPolicyNote } from './backup-coverage-panel';
+import { VerificationMark } from './backup-table';
 import { describeFencing } from './describe-vm';
 import type { VmPanelProps } from './vm-values';
 
@@ -82,7 +83,9 @@ const Unknown = ({ isError }: { readonly isError: boolean }) => (
 const Failover = ({ vm, actions }: VmPanelProps) => {
   const isMember = useIsMember();
   const pools = usePools().data?.items;
-  const host = useSafety(vm.status.node).report?.hosts.find(({ name }) => name === vm.status.node);
+  // The report is costly, and predicts a restart only for an HA VM. A member's report has no hosts.
+  const { report } = useSafety(vm.status.node, Boolean(vm.spec.ha) && !isMember);
+  const host = report?.hosts.find(({ name }) => name === vm.status.node);
   const haAction = actions.getAction(vm, 'ha');
   if (vm.spec.ha) {
     const pool = findResource(pools, vm.status.disks[0]?.pool);
@@ -152,8 +155,9 @@ const HaOutcome = ({ vm: { metadata, spec, status }, host, disable }: HaOutcomeP
     spec.powerState === 'stopped'
       ? 'HA restarts only a VM that should be running.'
       : `If ${status.node} fails, the VM restarts if the cluster keeps its quorum and another host can run it.`;
+  const isUp = !status.isStale && (status.state === 'running' || status.state === 'migrating');
   return (
-    <Verdict tone={restart ? 'ok' : 'info'} label="Enabled" fix={disable}>
+    <Verdict tone={restart && isUp ? 'ok' : 'info'} label="Enabled" fix={disable}>
       {restart ? `If ${status.node} fails, the VM restarts on ${restart.on ?? 'another host'}.` : unconfirmed}
     </Verdict>
   );
@@ -164,12 +168,12 @@ const Backups = ({ vm, actions }: VmPanelProps) => {
   const query = useQuery(
     useTRPC().vmBackupPolicies.coverage.queryOptions({ vm: name }, { refetchInterval: COVERAGE_POLL_MS }),
   );
-  const verified = useVmBackups(name).data?.backups.find(
-    ({ damage, verification }) => damage === null && verification?.outcome === 'passed',
-  );
+  const backups = useVmBackups(name).data?.backups ?? [];
+  const verified = backups.find(({ damage, verification }) => damage === null && verification?.outcome === 'passed');
+  const [latest] = backups;
   const coverage = query.isError ? undefined : query.data?.vms[0];
   if (coverage === undefined) return <Unknown isError={!query.isPending} />;
-  const { gap, lastBackupAt } = coverage;
+  const { gap } = coverage;
   const fix =
     gap === 'missing' || gap === 'outdated' ? (
       <FixButton action={actions.getAction(vm, 'backUp')}>Back up…</FixButton>
@@ -187,9 +191,9 @@ const Backups = ({ vm, actions }: VmPanelProps) => {
           Latest verified backup: <RelativeTime at={verified.takenAt} />
         </p>
       )}
-      {lastBackupAt !== null && lastBackupAt > (verified?.takenAt ?? '') && (
+      {latest && latest !== verified && (
         <p className="pb-1">
-          Latest backup: <RelativeTime at={lastBackupAt} />
+          Latest backup: <RelativeTime at={latest.takenAt} /> <VerificationMark backup={latest} />
         </p>
       )}
       <VmPolicyNote name={name} />
@@ -199,7 +203,7 @@ const Backups = ({ vm, actions }: VmPanelProps) => {
 
 const SecurityGroups = ({ vmName }: { readonly vmName: string }) => {
   const query = useSecurityGroups();
-  if (query.data === undefined) return <Unknown isError={query.isError} />;
+  if (query.data === undefined || query.isError) return <Unknown isError={query.isError} />;
   const matches = query.data.items.flatMap(({ metadata, status }) =>
     status.vms.filter(({ name }) => name === vmName).map(({ warning }) => ({ name: metadata.fullName, warning })),
   );

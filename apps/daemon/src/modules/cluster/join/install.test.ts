@@ -5,6 +5,7 @@ import { access, mkdir, readdir, readFile, rename, stat, writeFile } from 'node:
 import { basename, join } from 'node:path';
 import type { CommitResponse } from '@quorate/core/join/wire';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { writeIdentity } from '../supervisor/identity';
 import { type InstallDeps, type InstallPaths, installJoinResponse } from './install';
 import { type JoinerState, joinDir, readJoinerState, writeJoinerState } from './joiner-state';
 import { readPendingJoin, undoLocally } from './run-join';
@@ -193,6 +194,20 @@ describe('installJoinResponse', () => {
     const setAsideFiles = await readHostFiles(join(dataDir, 'set-aside', folder ?? ''));
     expect(Object.values(setAsideFiles).sort()).toEqual(Object.values(await expectedOldFiles()).sort());
     expect(lines).toEqual([`moved the previous local data to ${join(dataDir, 'set-aside', folder ?? '')}`]);
+  });
+
+  it.each([
+    ['keeps the metrics history of the same cluster', true],
+    ['sets the metrics history of another cluster aside', false],
+  ])('%s', async (_title, isSameCluster) => {
+    const clusterId = isSameCluster ? commitResponse.clusterId : '0123456789abcdef';
+    const member = { memberName: 'n1', generation: 1, peerUrl: 'https://127.0.24.200:2380', joinId: null };
+    await writeIdentity(dataDir, { v: 1, clusterId, ...member, hasServed: true });
+    await mkdir(join(dataDir, 'history'));
+    await writeFile(join(dataDir, 'history', 'metrics.db'), 'metrics');
+    const { setAside } = await installJoinResponse(deps(), await writeAdmittedState());
+    expect('history/metrics.db' in (await readHostFiles(dataDir))).toBe(isSameCluster);
+    expect((await readdir(join(dataDir, 'set-aside', setAside ?? ''))).includes('history')).toBe(!isSameCluster);
   });
 
   it('does nothing if the join is already installed, and fails without a response from the cluster', async () => {

@@ -9,6 +9,7 @@ import { writeFileAtomic, writeFilesAtomic } from '@quorate/kit/atomic-file';
 import type { Failpoint } from '@quorate/kit/failpoint';
 import { restoreSetAside, setAside, setAsideFolderName } from '@quorate/kit/set-aside';
 import { leafFiles } from '@quorate/pki/leaf-files';
+import { readIdentity } from '../supervisor/identity';
 import { type JoinerState, loadJoinKey, writeJoinerState } from './joiner-state';
 
 /** The locations of the files that make up a replica's identity and data. */
@@ -36,6 +37,8 @@ export type InstallDeps = {
  */
 export const etcdMemberDir = ({ etcdDir }: Pick<InstallPaths, 'etcdDir'>): string => join(etcdDir, 'member');
 
+const historyDir = ({ dataDir }: InstallPaths): string => join(dataDir, 'history');
+
 /** Lists the files and directories that tie this host to a cluster. */
 const listMemberFiles = (paths: InstallPaths): { dataDir: string; items: string[] } => ({
   dataDir: paths.dataDir,
@@ -55,7 +58,7 @@ const listMemberFiles = (paths: InstallPaths): { dataDir: string; items: string[
       join(paths.dataDir, 'newer-generation.json'),
       join(paths.dataDir, 'recovery'),
       // The other replicas would copy the metrics of the old cluster.
-      join(paths.dataDir, 'history'),
+      historyDir(paths),
     ]),
   ],
 });
@@ -97,12 +100,17 @@ export const installJoinResponse = async (deps: InstallDeps, state: JoinerState)
 
 /**
  * Sets the old data aside. The folder name is saved before the first file moves, and the phase changes only after the
- * last file has moved, so a retry never sets new files aside with the old ones.
+ * last file has moved, so a retry never sets new files aside with the old ones. The metrics history stays in place if
+ * the old identity shows that it belongs to the same cluster.
  */
 const setOldDataAside = async (deps: InstallDeps, state: JoinerState): Promise<JoinerState> => {
   const folder = state.setAside ?? setAsideFolderName(deps.nowMs);
   const stateWithFolder = await writeJoinerState(deps.paths.dataDir, { ...state, setAside: folder });
-  const moved = await setAside(listMemberFiles(deps.paths), folder);
+  const identity = await readIdentity(deps.paths.dataDir).catch(() => null);
+  const keepsHistory = identity !== null && identity.clusterId === state.response?.clusterId;
+  const { dataDir, items } = listMemberFiles(deps.paths);
+  const oldItems = items.filter((item) => !keepsHistory || item !== historyDir(deps.paths));
+  const moved = await setAside({ dataDir, items: oldItems }, folder);
   if (moved.length > 0)
     deps.report(`moved the previous local data to ${join(deps.paths.dataDir, 'set-aside', folder)}`);
   const cleared = await writeJoinerState(deps.paths.dataDir, { ...stateWithFolder, phase: 'cleared' });

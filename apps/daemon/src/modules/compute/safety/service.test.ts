@@ -8,7 +8,8 @@ const { signal } = new AbortController();
 const setUp = (vmCount: number) => {
   const vms = Array.from({ length: vmCount }, (_, index): PredictedVm => {
     const project = index === 0 ? 'shop' : 'lab';
-    return { name: `vm${index}.${project}`, project, node: 'a', isRunning: true, ha: false, hasSharedDisks: false };
+    const name = `vm${index}.${project}`;
+    return { name, project, node: 'a', isRunning: true, ha: false, hasSharedDisks: false, outage: null };
   });
   const predictFailovers = vi.fn(async () => ({ nodes: [], vms, hasSharedPool: false }));
   const service = createSafetyService({ predictFailovers, readCoverage: async () => [] });

@@ -12,6 +12,8 @@ import { toBytes } from '@quorate/core/resources/size';
 import { formatBytes, pluralize } from '@quorate/core/text/format';
 import { z } from 'zod';
 
+const PLACEMENT_FIELD = 'Placement rules';
+
 /** A request can still fail in its job, so these texts name the request and not its result. */
 const SUMMARIES: Readonly<Record<string, string>> = {
   'vms.create': 'Create the VM',
@@ -101,7 +103,7 @@ const listFields = ({ metadata, spec }: AuditedVm): ReadonlyMap<string, string |
     ['CD drive 1', spec.iso],
     ['CD drive 2', spec.secondIso],
     ...spec.nics.map((nic) => [`NIC ${nic.mac}`, describeNic(nic)] as const),
-    ['Placement rules', join(listPlacementRules(rules).map((rule) => rule.join(' ')))],
+    [PLACEMENT_FIELD, join(listPlacementRules(rules).map((rule) => rule.join(' ')))],
     ...VM_SETTING_ENTRIES.map(([name, { label }]) => [label, formatVmSetting(settings[name])] as const),
   ]);
 };
@@ -138,4 +140,21 @@ export const describeRequest = (
     isMigration && pool && `to pool ${pool}`,
   ]);
   return { summary, detail: detail || null, changes: [] };
+};
+
+/**
+ * Replaces the IDs of VMs in changed placement rules with their names. An ID that `readVms` does not return is kept.
+ * `readVms` is called only if an item has changed the rules.
+ */
+export const withVmNames = async (
+  items: readonly VmActivityItem[],
+  readVms: () => Promise<readonly { readonly id: string; readonly fullName: string }[]>,
+): Promise<VmActivityItem[]> => {
+  const isRule = ({ field }: VmFieldChange): boolean => field === PLACEMENT_FIELD;
+  const vms = items.some(({ changes }) => changes.some(isRule)) ? await readVms() : [];
+  const addNames = (text: string | null): string | null =>
+    text && vms.reduce((result, { id, fullName }) => result.replaceAll(`VM ${id} `, `VM ${fullName} `), text);
+  const convert = (change: VmFieldChange): VmFieldChange =>
+    isRule(change) ? { ...change, before: addNames(change.before), after: addNames(change.after) } : change;
+  return items.map((item) => ({ ...item, changes: item.changes.map(convert) }));
 };

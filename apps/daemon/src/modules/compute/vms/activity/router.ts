@@ -7,9 +7,12 @@ import { canReadKind } from '@quorate/core/jobs/job-access';
 import { viewerProcedure } from '../../../../platform/rpc/procedures';
 import { createOwnerLookup } from '../../../../platform/rpc/project-access';
 import { BY_NAME } from '../../admission/route-rules';
+import { withVmNames } from './describe-request';
 import { type ActivitySources, getSearchEndMs, listActivity } from './list-activity';
 
 const PAGE_SIZE = 200;
+/** A request searches three logs, so it counts as this many further requests in a member's budget. */
+const SEARCH_COST = 20;
 /** The clocks of replicas differ, so the first entry of a VM can be older than the VM. */
 const CLOCK_SLACK_MS = 3_600_000;
 /** An event's ID starts with its time in this many hexadecimal digits. */
@@ -22,6 +25,7 @@ const EVENT_TIME_DIGITS = 12;
 export const vmActivity = viewerProcedure
   .meta({
     project: BY_NAME,
+    extraCost: SEARCH_COST,
     rest: {
       method: 'GET',
       path: '/v1/vms/{name}/activity',
@@ -34,7 +38,8 @@ export const vmActivity = viewerProcedure
   .output(VmActivitySchema)
   .query(async ({ ctx, input, signal = ctx.closing }) => {
     const { actor, services } = ctx;
-    const { id, createdAt } = (await services.vms.get(input.name, signal)).metadata;
+    const { metadata, spec } = await services.vms.get(input.name, signal);
+    const { id, createdAt } = metadata;
     const getOwner = await createOwnerLookup(ctx, signal);
     const isVisible = (project: string | null, at: string): boolean => {
       const owner = getOwner(project, Date.parse(at));
@@ -65,5 +70,11 @@ export const vmActivity = viewerProcedure
         return { items: page.jobs.filter(isOfVm), nextCursor: page.nextCursor };
       },
     };
-    return listActivity(sources, input);
+    const activity = await listActivity(sources, input);
+    const items = await withVmNames(activity.items, async () => {
+      // A rule can name a VM that does not exist yet.
+      const results = await Promise.allSettled((spec.spread ?? []).map((name) => services.vms.get(name, signal)));
+      return results.flatMap((result) => (result.status === 'fulfilled' ? [result.value.metadata] : []));
+    });
+    return { ...activity, items };
   });

@@ -4,8 +4,10 @@ import { createFailoverEstimator } from '@quorate/core/compute/failover-capacity
 import { compareRestartOrder, simulateNodeFailure } from '@quorate/core/compute/node-failure';
 import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import type { FailoverFacts, PredictedVm } from '@quorate/core/safety/assess-safety';
+import { findOutage } from '@quorate/core/safety/outage';
 import type { VmRecord } from '../../definitions/vm';
 import type { VmsDeps } from '../state/deps';
+import { getVmState } from '../state/queries';
 import { addFailoverChecks } from './failover-checks';
 import { readPlacementState } from './placement-state';
 
@@ -54,6 +56,19 @@ export const predictFailovers = async (
   }
 
   const sharedPools = new Set(state.pools.flatMap(({ place, isShared }) => (isShared ? [place.name] : [])));
+  const aliveNodes = new Set(state.nodes.flatMap(({ name, isAlive }) => (isAlive ? [name] : [])));
+  const getOutage = ({ spec, node, desired, givenUpReason, restartsMs }: VmRecord) => {
+    const cached = deps.store.cache.get(spec.name);
+    const facts = {
+      isRunning: desired === 'running',
+      state: cached === undefined ? ('unknown' as const) : getVmState(deps, cached),
+      isNodeAlive: aliveNodes.has(node),
+      isGivenUp: spec.ha && givenUpReason !== undefined,
+      restartsMs,
+    };
+    return findOutage(facts, deps.clock.now());
+  };
+  const outages = new Map(records.map((record) => [record.spec.name, getOutage(record)]));
   return {
     nodes: state.nodes,
     hasSharedPool: sharedPools.size > 0,
@@ -64,6 +79,7 @@ export const predictFailovers = async (
       isRunning: desired === 'running',
       ha: spec.ha,
       hasSharedDisks: getAllDisks(spec).every(({ volume }) => sharedPools.has(volume.pool.name)),
+      outage: outages.get(spec.name) ?? null,
       failover: failovers.get(spec.name),
     })),
   };

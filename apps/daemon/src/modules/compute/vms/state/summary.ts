@@ -73,7 +73,7 @@ const toChangeTask = (deps: VmsDeps, { name, value }: VmResource): VmSummary['ta
 };
 
 /** Returns the background copy of an instant restore, which continues after the job of the restore has finished. */
-const toRestoreTask = (deps: VmsDeps, vm: VmResource): VmSummary['tasks'] => {
+export const toRestoreTask = (deps: VmsDeps, vm: VmResource): VmSummary['tasks'] => {
   const { spec, node } = vm.value;
   const restore = spec.restore && toRestoreStatus(spec, getReport(deps, vm));
   if (!restore) return [];

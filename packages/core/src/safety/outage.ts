@@ -1,0 +1,29 @@
+/** Decides whether a VM has an outage now, which a prediction of future failures does not show. */
+import type { OutageReason } from '../api/safety';
+import { RESTART_LIMIT } from '../compute/claims';
+import type { VmState } from '../compute/vm';
+
+type OutageFacts = {
+  /** True if the VM should be running. */
+  readonly isRunning: boolean;
+  /** The last reported state. */
+  readonly state: VmState;
+  readonly isNodeAlive: boolean;
+  /** True if HA has stopped restarting the VM. */
+  readonly isGivenUp?: boolean;
+  /** The times of the automatic restarts, in Unix milliseconds. */
+  readonly restartsMs?: readonly number[] | undefined;
+};
+
+/** Returns why a VM is not running normally, or null if it is, or if it was stopped on purpose. */
+export const findOutage = (facts: OutageFacts, nowMs: number): OutageReason | null => {
+  const { isRunning, state, isNodeAlive, isGivenUp, restartsMs = [] } = facts;
+  if (!isRunning) {
+    if (isGivenUp) return 'given-up';
+    // A VM without HA is recorded as stopped after it has crashed.
+    return state === 'crashed' || state === 'missing' ? state : null;
+  }
+  if (!isNodeAlive) return 'host-down';
+  if (restartsMs.filter((atMs) => nowMs - atMs < RESTART_LIMIT.withinMs).length > 1) return 'restart-loop';
+  return state === 'running' || state === 'migrating' ? null : state;
+};
