@@ -48,6 +48,7 @@ const modules = [
   'virtio_pci',
   'virtio_blk',
   'virtio_net',
+  'virtio_balloon',
   'button',
   'evdev',
   'pvpanic-mmio',

@@ -59,6 +59,15 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('overlay NICs', 
     await expect.poll(scrape, POLL).toMatch(/^quorate_vm_network_sent_bytes_total\{vm="web".* [1-9]/m);
   });
 
+  it("belong to a guest that reports its own memory use, which is less than the VM's size", async () => {
+    const readUsedMiB = async () => {
+      const web = (await vms().listVms()).find(({ metadata }) => metadata.name === 'web');
+      return (web?.status.usage?.guestMemoryBytes ?? 0) / 2 ** 20;
+    };
+    await expect.poll(readUsedMiB, POLL).toBeGreaterThan(1);
+    expect(await readUsedMiB()).toBeLessThan(128);
+  });
+
   it('get new port forwards while the VM runs', async () => {
     await runCli('vm nic set web 0 --forward 18172:80');
     await expect.poll(() => fetchPage(18_172), POLL).toBe('Hello from web\n');

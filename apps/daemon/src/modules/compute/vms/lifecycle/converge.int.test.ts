@@ -243,7 +243,8 @@ describe('an update or a deletion', () => {
     expect((await replica.vms.get('web', signal)).metadata.labels).toEqual({ env: 'prod' });
 
     await replica.vms.delete(DELETION, { ...request(), audit: { change } });
-    expect(change.mock.lastCall).toMatchObject([{ before: after, after: null }]);
+    // The audit entry merges the calls of a request.
+    expect(Object.assign({}, ...change.mock.calls.flat())).toMatchObject({ before: after, after: null });
   });
 });
 

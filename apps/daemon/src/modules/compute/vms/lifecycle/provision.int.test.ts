@@ -50,7 +50,8 @@ describe('a request to create a VM', () => {
       metadata: { labels: { app: 'web' }, description: '' },
       spec: { memory: '1GiB', ha: true, disks: [{ pool: 'nas' }], cloudInit: { user: 'ada' } },
     };
-    expect(change.mock.lastCall).toMatchObject([{ before: null, after }]);
+    // The audit entry merges the calls of a request.
+    expect(Object.assign({}, ...change.mock.calls.flat())).toMatchObject({ before: null, after });
     expect(JSON.stringify(change.mock.calls)).not.toMatch(/hunter2|\/srv\/nas/);
   });
 
