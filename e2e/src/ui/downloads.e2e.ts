@@ -4,18 +4,19 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { expect } from '@playwright/test';
-import { readPassword } from '../harness/administrator';
+import { ADMINISTRATOR, readPassword } from '../harness/administrator';
 import { expectSuccess, runCommand } from '../harness/run-command';
 import { goTo } from '../pages/all-pages';
-import { createDashboardPage } from '../pages/dashboard-page';
+import { createSignInPage } from '../pages/sign-in-page';
 import { test } from './testing/drill-fixtures';
 
 test.use({ clusterOptions: { name: 'downloads', count: 1, block: 231 } });
 
 test('the Downloads page provides a CLI that signs in, and a client package that loads', async ({ page, cluster }) => {
-  await cluster.bootstrap();
-  await createDashboardPage(page).open(cluster.replica(0).publicUrl, cluster.adminToken());
-  await page.getByRole('heading', { level: 1 }).waitFor();
+  const replica = await cluster.bootstrap();
+  const password = readPassword(replica);
+  await createSignInPage(page).signIn(replica.publicUrl, { name: ADMINISTRATOR, password });
+  await page.getByRole('button', { name: 'Account:' }).waitFor();
   await goTo(page, '/downloads');
   const home = mkdtempSync(path.join(tmpdir(), 'quorate-downloads-'));
   const env = {
@@ -32,8 +33,8 @@ test('the Downloads page provides a CLI that signs in, and a client package that
       await (await download).saveAs(path.join(home, name));
     }
     const login = await page.getByRole('group', { name: 'Sign in' }).locator('code').textContent();
-    await runShell(`chmod +x quorate && ${login} --password-stdin`, readPassword(cluster.replica(0)));
-    expect(await runShell('quorate cluster member list')).toContain(cluster.replica(0).name);
+    await runShell(`chmod +x quorate && ${login} --password-stdin`, password);
+    expect(await runShell('quorate cluster member list')).toContain(replica.name);
 
     writeFileSync(path.join(home, 'use.mjs'), "console.log(typeof (await import('quorate-client')).createWorker);");
     const unpack = 'tar -xzf quorate-client.tgz && mkdir node_modules && mv package node_modules/quorate-client';

@@ -245,7 +245,7 @@ test.describe('projects in the dashboard', () => {
     await resetAndGoTo(developer, '/vms');
     await developer.keyboard.press('Control+k');
     await developer.getByRole('dialog').getByRole('combobox').fill('web');
-    await expect(developer.getByRole('option', { name: /web\.shop/ })).toBeVisible();
+    await expect(developer.getByRole('option', { name: 'web.shop VMs' })).toBeVisible();
     await developer.keyboard.press('Escape');
     expect(rejected).toEqual([]);
   });

@@ -35,6 +35,8 @@ const createUnmanagedVm = async (replica: Replica): Promise<undefined> => {
     await replica.waitReady();
   }
   await waitForNode(replica);
+  // Without a channel, only outages raise alerts. Nothing listens on this port.
+  await replica.mutate('alerts.putChannel', { name: 'pager', kind: 'webhook', url: 'http://127.0.0.1:9/alerts' });
   const listAlertCodes = async () =>
     AlertsOutputSchema.parse(await replica.query('alerts.list')).alerts.map(({ code }) => code);
   await expect.poll(listAlertCodes, { timeout: 120_000 }).toContain('VM_UNMANAGED');
