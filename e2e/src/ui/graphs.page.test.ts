@@ -58,9 +58,9 @@ test.describe('history charts', () => {
 
     const plot = wait.locator('.u-over');
     const latency = page.getByRole('figure', { name: 'Disk latency' });
-    await expect(latency).toContainText('latest values');
+    await expect(latency).toContainText(/latest \d+ min average/);
     await plot.hover();
-    await expect(latency).not.toContainText('latest values');
+    await expect(latency).not.toContainText('latest');
     await plot.dragTo(plot, { sourcePosition: { x: 60, y: 40 }, targetPosition: { x: 120, y: 40 } });
     await expect(page).toHaveURL(/from=.*&to=/);
     const from = await page.getByLabel(/^From/).inputValue();

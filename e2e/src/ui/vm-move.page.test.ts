@@ -6,7 +6,7 @@ import { resetAndGoTo } from '../pages/all-pages';
 import { expectAccessibleAndResponsive } from '../pages/page-assertions';
 import { test } from './testing/page-fixtures';
 
-const BLOCKER = { code: 'CONFLICT', message: 'VM taken.shop already exists', hint: 'Choose a different name.' };
+const BLOCKER = { code: 'CONFLICT', message: 'the quota is exceeded', hint: 'Run "quorate project set".' };
 
 test.describe('the name and the project of a VM', { tag: '@extended' }, () => {
   test.describe.configure({ mode: 'serial' });
@@ -63,6 +63,7 @@ test.describe('the name and the project of a VM', { tag: '@extended' }, () => {
 
     await page.getByLabel('Name in the target project').fill('taken');
     await expect(preview).toContainText(BLOCKER.hint);
+    await expect(preview.getByRole('link')).toHaveText(['Projects page']);
     await expect(getButton(page, 'Move')).toBeDisabled();
     await expectAccessibleAndResponsive(page, 'vm-move');
 

@@ -18,7 +18,14 @@ test.describe('the page of a VM', () => {
     await resetAndGoTo(page, '/vms?name=web1');
     const overview = page.getByRole('region', { name: 'Overview' });
     await expect(overview).toContainText('256 MiB96 MiB used');
+    await press(page, 'Change the vCPUs');
+    const cpus = page.getByRole('spinbutton', { name: 'vCPUs' });
+    await expect(cpus).toBeFocused();
+    await cpus.fill('192');
+    await expect(page.getByRole('dialog')).toContainText(/has only \d+ CPUs/);
+    await submit(page, 'Cancel');
     await press(page, 'Change the memory');
+    await expect(page.getByLabel('Memory (MiB)')).toBeFocused();
     await page.getByLabel('Memory (MiB)').fill('512');
     await submit(page, 'Save');
     await expect(overview).toContainText('256 MiB → 512 MiBapplies at the next reboot');
@@ -46,6 +53,8 @@ test.describe('the page of a VM', () => {
     await expect(protection).toContainText('If quorate-0 fails, the VM restarts on quorate-1');
     replica.setUnreachable('quorate-2');
     await expect(protection).toContainText('the VM stays down, because the cluster loses its quorum');
+    await expect(protection).toContainText('At risk if another host fails');
+    await expect(protection.getByRole('link', { name: 'View quorate-2' })).toBeVisible();
     replica.setUnreachable();
   });
 

@@ -304,6 +304,7 @@ test.describe('the VM and node pages', () => {
       await vmsPage.press('Create and start');
       await expectText(page, 'VM unlucky does not exist');
       await expectText(page, 'Creating VM unlucky failed');
+      await expect(page.getByRole('link', { name: 'Back to the Create VM page' })).toHaveAttribute('href', /new=1/);
     });
 
     test('warns about missing fencing, and sends only the changed fields of an edit', async ({ page, vmsPage }) => {

@@ -3,6 +3,7 @@
 // Shows what happens if one host fails. The overview lists the effects for each host, and a host's page lists its VMs.
 
 import type { HostFailure, StrandedVm } from '@quorate/core/api/safety';
+import { toQuorumMember } from '@quorate/core/cluster/quorum';
 import { DOWN_REASONS, listFailureEffects } from '@quorate/core/safety/describe-safety';
 import { useSafety } from '../lib/compute-queries';
 import { capitalize, formatCount } from '../lib/format';
@@ -12,12 +13,20 @@ import { Skeleton } from '../ui/skeleton';
 import { StatusLabel } from '../ui/status-label';
 import { LINK_CLASSES, VmLink, vmPagePath } from './compute-components';
 import { ReadFailure } from './failure-notice';
+import { hostPagePath } from './host-link';
 import { usePageContext } from './page-context';
 import { PageLink } from './page-link';
 
 type Fix = { readonly label: string; readonly href: string };
 
 const ADD_REPLICA: Fix = { label: 'Add a replica', href: '/join' };
+
+/** Returns the fix for a failure that would lose the quorum: the page of a voter that is down, or a new replica. */
+export const useQuorumFix = (): Fix & { readonly downHost?: string } => {
+  const members = usePageContext().status.members.map(toQuorumMember);
+  const name = members.find((member) => member.role === 'voter' && !member.up && member.name !== '')?.name;
+  return name === undefined ? ADD_REPLICA : { label: `View ${name}`, href: hostPagePath(name), downHost: name };
+};
 
 /** Returns the link to the page on which the user can make the VM survive the failure of its host. */
 export const getFailoverFix = ({ name, reason }: StrandedVm, hasSharedPool: boolean): Fix => {
@@ -31,8 +40,7 @@ export const getFailoverFix = ({ name, reason }: StrandedVm, hasSharedPool: bool
 
 /** The effects on the quorum and on the VMs as status labels, with a link to the fix if quorum would be lost. */
 export const FailureEffects = ({ host }: { readonly host: HostFailure }) => {
-  const { quorum } = usePageContext().status;
-  const fix = quorum.reachable < quorum.voters ? { label: 'View replicas', href: '/replicas' } : ADD_REPLICA;
+  const fix = useQuorumFix();
   return (
     <div className="flex flex-wrap items-center gap-x-4 gap-y-1">
       {listFailureEffects(host).map(({ level, text }) => (
@@ -78,11 +86,12 @@ export const HostFailurePanel = ({ name }: { readonly name: string }) => {
 const ROW_CLASSES = 'flex flex-wrap items-center gap-x-3 gap-y-0.5 px-4 py-2';
 
 const AffectedVms = ({ host, hasSharedPool }: { readonly host: HostFailure; readonly hasSharedPool: boolean }) => {
+  const quorumFix = useQuorumFix();
   const unlisted = host.downCount + host.restartCount - host.staysDown.length - host.restarts.length;
   return (
     <ul aria-label="Affected VMs" className="max-h-80 divide-y divide-line overflow-y-auto border-t border-line">
       {host.staysDown.map((vm) => {
-        const fix = getFailoverFix(vm, hasSharedPool);
+        const fix = vm.reason === 'no-quorum' ? quorumFix : getFailoverFix(vm, hasSharedPool);
         return (
           <li key={vm.name} aria-label={vm.name} className={ROW_CLASSES}>
             <VmLink name={vm.name} />

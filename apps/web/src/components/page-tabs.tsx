@@ -24,14 +24,19 @@ export const PageTabs = ({ label, tabs }: PageTabsProps) => {
       bar.current.scrollLeft = tab.offsetLeft - (bar.current.clientWidth - tab.offsetWidth) / 2;
   }, [currentIndex]);
   return (
-    <nav ref={bar} aria-label={label} className="relative flex gap-1 overflow-x-auto border-b border-line">
+    // The baseline is a shadow, because a tab that overlapped a border would cause a vertical scrollbar.
+    <nav
+      ref={bar}
+      aria-label={label}
+      className="relative flex gap-1 overflow-x-auto shadow-[inset_0_-1px_0_var(--color-line)]"
+    >
       {tabs.map((tab) => (
         <Fragment key={tab.href}>
           {tab.startsGroup && <span aria-hidden className="mx-1 my-2.5 shrink-0 border-l border-line" />}
           <PageLink
             href={tab.href}
             aria-current={tab.isCurrent ? 'page' : undefined}
-            className="-mb-px border-b-2 border-transparent px-3 py-2 font-medium whitespace-nowrap text-soft hover:text-ink focus-visible:-outline-offset-2 aria-[current=page]:border-accent aria-[current=page]:text-ink"
+            className="border-b-2 border-transparent px-3 py-2 font-medium whitespace-nowrap text-soft hover:text-ink focus-visible:-outline-offset-2 aria-[current=page]:border-accent aria-[current=page]:text-ink"
           >
             {tab.label}
           </PageLink>

@@ -22,6 +22,16 @@ type DialogProps = {
   readonly children: ReactNode;
 };
 
+/** Wraps the field that gets the focus when its dialog opens. By default, the first input gets it. */
+export const InitialFocus = ({ children }: { readonly children: ReactNode }) => (
+  <div data-initial-focus className="contents">
+    {children}
+  </div>
+);
+
+const findInitialField = (popup: HTMLElement | null): HTMLElement | null | undefined =>
+  popup?.querySelector<HTMLElement>('[data-initial-focus] :is(input, select)') ?? popup?.querySelector('input');
+
 /** A modal dialog that traps the focus and restores it on close. It fills the screen on narrow devices. */
 export const Dialog = ({
   open,
@@ -46,9 +56,8 @@ export const Dialog = ({
         <Base.Viewport className="fixed inset-0 z-40 grid justify-items-center sm:items-start sm:overflow-y-auto sm:p-8 sm:pt-[10vh]">
           <Base.Popup
             ref={popup}
-            // Focus the first input or the dialog itself. A focused button could be triggered by a key that is still
-            // held down.
-            initialFocus={() => popup.current?.querySelector('input') ?? popup.current}
+            // Focus a field or the dialog itself. A focused button could be triggered by a key that is still held down.
+            initialFocus={() => findInitialField(popup.current) ?? popup.current}
             finalFocus={() => returnFocus?.() ?? true}
             role={alert ? 'alertdialog' : 'dialog'}
             className="flex max-h-dvh w-full min-w-0 flex-col bg-surface shadow-float transition duration-150 data-ending-style:opacity-0 data-starting-style:opacity-0 motion-safe:data-starting-style:translate-y-2 sm:max-h-none sm:max-w-xl sm:rounded-xl sm:border sm:border-line"

@@ -17,7 +17,7 @@ const NodeStatusSchema = NodeInfoSchema.omit({ name: true, labels: true, descrip
    */
   freeDiskBytes: z.number().nullable(),
   freeMemoryBytes: z.number().nullable(),
-  /** The total resources of the VMs assigned to the node, whether or not they are running. */
+  /** `vms` counts all VMs of the node. Like placement, `cpus` and `memoryBytes` count those that should be running. */
   used: z.object({ vms: z.number(), cpus: z.number(), memoryBytes: z.number() }),
   /** The number of VMs that the node has but the cluster has not adopted. Absent if there are none. */
   unmanagedVms: z.number().int().optional(),

@@ -6,7 +6,7 @@ export const VmSummarySchema = z.object({
   total: z.number(),
   /** The number of VMs in each state. States without VMs are omitted. */
   byState: z.partialRecord(VmStateSchema, z.number()),
-  /** The number of VMs whose node is not responding. They are also counted under their last known state. */
+  /** The number of VMs whose node is not responding. They are not counted in `byState`. */
   stale: z.number(),
   /** `allocated` counts the VMs that should be running, and `total` counts the nodes that are responding. */
   cpus: z.object({ allocated: z.number(), used: z.number(), total: z.number() }),

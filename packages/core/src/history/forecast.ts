@@ -24,7 +24,8 @@ const RECENT_MARGIN = 1.1;
  * Extrapolates the growth of `usedBytes` linearly. The rate is that of the whole history, or that of the last two days
  * if it is clearly higher, so that a long calm period does not hide recent growth.
  *
- * @param history - The result of `history.pool` for `FORECAST_RANGE`, which ends now.
+ * @param history - The result of `history.pool` for `FORECAST_RANGE`, which ends now. For a pool that is not shared,
+ *   it must be the history of one node, because the sum changes whenever a node connects or disconnects.
  * @param freeBytes - The space that is free now.
  */
 export const forecastFull = (history: HistoryOutput, freeBytes: number): Forecast => {

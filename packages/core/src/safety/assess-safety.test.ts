@@ -6,7 +6,7 @@ import { reportQuorum, toQuorumMember } from '../cluster/quorum';
 import type { HealthCheck } from '../health/health-check';
 import { assessSafety, type PredictedVm, type SafetyScope } from './assess-safety';
 import { findBackupGap } from './backup-gap';
-import { toSafetyVerdict } from './describe-safety';
+import { listFailureEffects, toSafetyVerdict } from './describe-safety';
 import { findOutage } from './outage';
 
 type TestVm = PredictedVm & Pick<VmCoverage, 'gap'>;
@@ -133,6 +133,18 @@ describe('toSafetyVerdict', () => {
     });
   });
 
+  it('distinguishes the failover in progress from a further failure', () => {
+    const members = [voter('a'), voter('b'), voter('c', { phase: 'unreachable' })];
+    const describeWith = (outage: TestVm['outage']) =>
+      toSafetyVerdict(toStatus(members), assess([vm('web', { node: 'c', outage })], {}, members)).details;
+    expect(describeWith('host-down')).toContain('1 HA VM of c is being restarted elsewhere.');
+    expect(describeWith('host-down')).toContain('1 of 1 running VM would stay down after another host failure.');
+    // Only the replica is down, so the VM keeps running.
+    expect(describeWith(null).join(' ')).not.toContain('being restarted');
+    const { details } = toSafetyVerdict(toStatus(), assess([vm('web', { ha: false })]));
+    expect(details).toEqual(['1 of 1 running VM would stay down after a host failure.']);
+  });
+
   it('warns about a host that is down, even if it has no VMs and the quorum is safe', () => {
     const members = [...THREE_VOTERS, voter('d'), voter('e', { phase: 'unreachable' })];
     expect(toSafetyVerdict(toStatus(members), assess([vm('web')], {}, members))).toEqual({
@@ -140,6 +152,14 @@ describe('toSafetyVerdict', () => {
       headline: '1 host is down',
       details: ['Not responding: e.'],
     });
+  });
+});
+
+describe('listFailureEffects', () => {
+  it('does not claim that a host that is down has affected no VM', () => {
+    const { hosts } = assess([], {}, [voter('a'), voter('b'), voter('c', { phase: 'unreachable' })]);
+    const texts = hosts.map((host) => listFailureEffects(host).at(-1)?.text);
+    expect(texts).toEqual(['Runs no VMs now', 'No VM is affected', 'No VM is affected']);
   });
 });
 

@@ -75,14 +75,24 @@ export const toSafetyVerdict = (
 const formatNames = (names: readonly string[], total: number): string =>
   names.slice(0, MAX_NAMES).join(', ') + (total > MAX_NAMES ? ` and ${count(total - MAX_NAMES, 'more', 'more')}` : '');
 
-const describeGaps = ({ vms, outages }: SafetyReport): string[] => {
+const describeGaps = ({ vms, outages, hosts }: SafetyReport): string[] => {
   const { total, running, withOutage, withoutFailover, withoutBackup } = vms;
   const sentences: string[] = [];
   const names = outages.map(({ name, reason }) => `${name} (${OUTAGE_REASONS[reason] ?? reason.replaceAll('-', ' ')})`);
   if (withOutage > 0) sentences.push(`Not running normally: ${formatNames(names, withOutage)}.`);
+  // A host also counts as down if only its replica is. Its VMs then keep running and have no outage.
+  const silentNodes = new Set(outages.flatMap(({ node, reason }) => (reason === 'host-down' ? [node] : [])));
+  const restarting = hosts.filter(({ name, restartCount }) => silentNodes.has(name) && restartCount > 0);
+  if (restarting.length > 0) {
+    const restartCount = restarting.reduce((sum, host) => sum + host.restartCount, 0);
+    const sources = restarting.map(({ name }) => name);
+    const subject = `${count(restartCount, 'HA VM', 'HA VMs')} of ${formatNames(sources, sources.length)}`;
+    sentences.push(`${subject} ${restartCount === 1 ? 'is' : 'are'} being restarted elsewhere.`);
+  }
+  const failure = silentNodes.size > 0 || hosts.some(({ isDown }) => isDown) ? 'another' : 'a';
   if (withoutFailover > 0)
     sentences.push(
-      `${withoutFailover} of ${count(running, 'running VM', 'running VMs')} would stay down after a host failure.`,
+      `${withoutFailover} of ${count(running, 'running VM', 'running VMs')} would stay down after ${failure} host failure.`,
     );
   if (withoutBackup > 0)
     sentences.push(
@@ -108,7 +118,9 @@ export const listFailureEffects = (host: HostFailure): FailureEffect[] => {
   // The VMs that are still on a host that is down have not been restarted yet.
   if (restartCount > 0)
     effects.push({ level: host.isDown ? 'warning' : 'ok', text: count(restartCount, 'VM restarts', 'VMs restart') });
-  if (downCount + restartCount + fencedCount === 0) effects.push({ level: 'neutral', text: 'No VM is affected' });
+  // A host that is down may have had VMs that have already failed over.
+  if (downCount + restartCount + fencedCount === 0)
+    effects.push({ level: 'neutral', text: host.isDown ? 'Runs no VMs now' : 'No VM is affected' });
   return effects;
 };
 

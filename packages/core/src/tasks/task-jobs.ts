@@ -13,8 +13,10 @@ export const isTaskKind = (kind: string): boolean => {
   return rule === null ? isBuiltInKind(kind) : rule.queue !== undefined;
 };
 
+type JobTarget = Pick<Job, 'kind' | 'replica'> & { readonly payload: Readonly<Record<string, unknown>> };
+
 /** Returns the resource that a built-in job operates on, or null if the job names none. */
-export const getTaskSubject = (job: Pick<Job, 'kind' | 'payload' | 'replica'>): Task['subject'] => {
+export const getTaskSubject = (job: JobTarget): Task['subject'] => {
   const { kind, payload, replica } = job;
   const candidates = [
     ['image', kind.startsWith('image.') ? (payload['name'] ?? payload['image']) : null],

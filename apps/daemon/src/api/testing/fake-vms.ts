@@ -135,10 +135,11 @@ const listVms = (all: readonly Vm[], input: ListVmsInput): ListVmsOutput => {
 
 const summarize = (vms: readonly Vm[]): VmSummary => {
   const sum = (getAmount: (vm: Vm) => number) => vms.reduce((total, vm) => total + getAmount(vm), 0);
+  const current = vms.filter(({ status }) => !status.isStale);
   return {
     total: vms.length,
     byState: Object.fromEntries(
-      vms.map(({ status: { state } }) => [state, sum((vm) => Number(vm.status.state === state))]),
+      current.map(({ status: { state } }) => [state, current.filter((vm) => vm.status.state === state).length]),
     ),
     stale: sum(({ status }) => Number(status.isStale)),
     cpus: {

@@ -4,7 +4,7 @@ import type { Channel } from '@quorate/core/api/alert-channels';
 import type { AlertsOutput, Mute } from '@quorate/core/api/alerts';
 import type { HealthCheckCode } from '@quorate/core/health/codes';
 import { useQuery } from '@tanstack/react-query';
-import { BellOff, BellPlus, CircleCheck } from 'lucide-react';
+import { BellOff, BellPlus } from 'lucide-react';
 import type { ReactNode } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
@@ -92,13 +92,9 @@ export const AlertsPage = () => {
         </ListState>
       </Panel>
       {query.data && (
-        <Panel
-          title="Alerts"
-          note={`${alerts.filter(({ until }) => until === null).length} firing`}
-          flush={alerts.length > 0}
-        >
+        <Panel title="Alerts" note={describeAlerts(query.data)} flush={alerts.length > 0}>
           {alerts.length === 0 ? (
-            <Empty icon={CircleCheck} title="No alerts" />
+            <NoAlerts channels={channels} />
           ) : (
             <ul aria-label="Alerts" className="divide-y divide-line">
               {alerts.map((alert) => (
@@ -129,6 +125,23 @@ export const AlertsPage = () => {
     </>
   );
 };
+
+const describeAlerts = ({ alerts, channels }: AlertsOutput): string => {
+  const firingCount = alerts.filter(({ until }) => until === null).length;
+  return channels.length === 0 ? 'only outages are tracked' : `${firingCount} firing`;
+};
+
+/** A failing health check raises an alert only if it is an outage, or if a channel receives its severity. */
+const NoAlerts = ({ channels }: { readonly channels: readonly Channel[] }) => (
+  <Empty icon={BellOff} title={channels.length === 0 ? 'No outages recorded' : 'No alerts'}>
+    <p className="max-w-prose">
+      {channels.length === 0
+        ? 'Without a channel, only an unreachable replica or a loss of quorum raises an alert.'
+        : 'Apart from outages, a health check raises an alert only if a channel receives its severity.'}{' '}
+      Other health checks may be failing. The Overview page lists them.
+    </p>
+  </Empty>
+);
 
 type ItemProps = {
   readonly title: ReactNode;

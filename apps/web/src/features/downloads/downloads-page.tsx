@@ -4,6 +4,7 @@ import { Download } from 'lucide-react';
 import { DocumentLink } from '../../components/document-link';
 import { usePageContext } from '../../components/page-context';
 import { useServingUrl } from '../../lib/api-context';
+import { useSessionState } from '../../lib/session/session-context';
 import { useQueryParams } from '../../lib/use-query-params';
 import { Checkbox } from '../../ui/checkbox';
 import { CopyBlock } from '../../ui/copy-block';
@@ -27,7 +28,9 @@ export const DownloadsPage = () => (
 );
 
 const CliPanel = () => {
-  const { status, currentUser } = usePageContext();
+  const { status } = usePageContext();
+  const session = useSessionState();
+  const user = session.phase === 'signed-in' ? (session.user?.userName ?? null) : null;
   const servingUrl = useServingUrl();
   const [query, updateQuery] = useQueryParams();
   const hasOwnCertificate = query.get('trust') === 'system';
@@ -35,14 +38,18 @@ const CliPanel = () => {
     publicUrls: (status.replicas ?? status.members).map(({ publicUrl }) => publicUrl),
     servingUrl,
     caFingerprint: hasOwnCertificate ? null : status.caFingerprint,
-    user: currentUser.name,
+    user,
   });
   return (
     <Panel title="Command-line client" actions={<DownloadLink name="quorate" />}>
       <div className="flex flex-col gap-3">
         <p className="text-soft">The CLI is a single file. It requires Node.js 20.19 or newer.</p>
         <CopyBlock label="Install it" hint="Linux and macOS" text="sudo install ~/Downloads/quorate /usr/local/bin/" />
-        <CopyBlock label="Sign in" hint="asks for your password" text={login} />
+        <CopyBlock
+          label="Sign in"
+          hint={user === null ? 'FILE contains your API token' : 'asks for your password'}
+          text={login}
+        />
         {servingUrl.startsWith('https:') && (
           <Checkbox
             checked={hasOwnCertificate}
@@ -51,10 +58,12 @@ const CliPanel = () => {
             This address has a certificate from a public CA, and not from the cluster CA
           </Checkbox>
         )}
-        <p className="text-xs text-faint">
-          If you sign in with single sign-on or a passkey, create an API token, save it in a file, and replace{' '}
-          <code className="font-mono">--user</code> with <code className="font-mono">--token-file FILE</code>.
-        </p>
+        {user !== null && (
+          <p className="text-xs text-faint">
+            If you sign in with single sign-on or a passkey, create an API token, save it in a file, and replace{' '}
+            <code className="font-mono">--user</code> with <code className="font-mono">--token-file FILE</code>.
+          </p>
+        )}
       </div>
     </Panel>
   );

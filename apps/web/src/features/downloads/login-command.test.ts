@@ -14,6 +14,10 @@ it('lists all known replicas, starting with the one that the browser reaches', (
   );
 });
 
+it('reads an API token from a file if there is no username', () => {
+  expect(buildLoginCommand({ ...login, user: null })).toMatch(/sha256:ab --token-file FILE$/);
+});
+
 it('uses only the address of a proxy', () => {
   expect(buildLoginCommand({ ...login, servingUrl: 'https://example.com/quorate', caFingerprint: null })).toBe(
     'quorate login --endpoint https://example.com/quorate --user admin',

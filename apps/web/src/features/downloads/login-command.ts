@@ -5,7 +5,8 @@ type Login = {
   readonly servingUrl: string;
   /** The fingerprint to pin, or null if the system's CAs verify the replicas. */
   readonly caFingerprint: string | null;
-  readonly user: string;
+  /** The username, or null to sign in with an API token. */
+  readonly user: string | null;
 };
 
 /**
@@ -17,7 +18,8 @@ export const buildLoginCommand = ({ publicUrls, servingUrl, caFingerprint, user 
   const endpoints = replicas.includes(servingUrl) ? [...new Set([servingUrl, ...replicas])] : [servingUrl];
   const isPinned = caFingerprint !== null && servingUrl.startsWith('https:');
   const options = ['--endpoint', endpoints.join(','), ...(isPinned ? ['--ca-fingerprint', caFingerprint] : [])];
-  return ['quorate', 'login', ...options, '--user', user].map(quote).join(' ');
+  const credential = user === null ? ['--token-file', 'FILE'] : ['--user', user];
+  return ['quorate', 'login', ...options, ...credential].map(quote).join(' ');
 };
 
 const quote = (word: string): string => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);

@@ -44,9 +44,7 @@ export const ChartFigure = ({ chart, range, onZoom, marks, children }: ChartFigu
         </h3>
         <span aria-hidden className="text-xs text-faint tabular-nums">
           {hoveredTime === undefined
-            ? chart.isPast
-              ? 'last values'
-              : 'latest values'
+            ? `${chart.isPast ? 'last' : 'latest'} ${chart.pointLabel ?? 'values'}`
             : `${formatTime(hoveredTime)}${zone === 'utc' ? ' UTC' : ''}`}
         </span>
       </div>

@@ -40,6 +40,10 @@ export type Chart = {
   readonly isLowWorse?: boolean;
   /** Whether the chart ends in the past, so that its last value is not the current value. */
   readonly isPast?: boolean;
+  /** What a point represents if it covers an interval, such as "30 min average". */
+  readonly pointLabel?: string;
+  /** Whether there is no value while the subject is idle, as with latency. If so, the summary reports no gaps. */
+  readonly isEmptyWhenIdle?: boolean;
 };
 
 /**
@@ -89,6 +93,7 @@ const CHART_DEFINITIONS = {
   write: {
     title: 'Write latency',
     meaning: 'Time for a write on this replica to be committed. p50 is the median, and p99 is the 99th percentile.',
+    isEmptyWhenIdle: true,
     ...UNITS.ms,
   },
   read: {
@@ -108,7 +113,7 @@ const CHART_DEFINITIONS = {
     meaning: "Size of this replica's etcd database, which must stay below the quota.",
     ...UNITS.bytes,
   },
-} as const satisfies Record<ChartId, Pick<Chart, 'title' | 'meaning' | 'format' | 'minAxisMax' | 'steps'>>;
+} as const satisfies Record<ChartId, Omit<Chart, 'id' | 'times' | 'lines'>>;
 
 /** Returns the value of the last interval, or null if nothing was measured in that interval. */
 const getLastValue = (line: ChartLine): number | null => line.values.at(-1) ?? null;
@@ -175,9 +180,16 @@ const findPeak = (line: ChartLine, sign: 1 | -1): { readonly value: number; read
     null,
   );
 
+/** The number of points at the end of a chart that may not have been collected yet. */
+const MAX_PENDING_POINTS = 4;
+
+/** Counts the interruptions after the first value. Before that value, the subject may not have existed. */
 const countGaps = (chart: Chart): number => {
+  if (chart.isEmptyWhenIdle) return 0;
   const isEmpty = (index: number): boolean => chart.lines.every((line) => (line.values[index] ?? null) === null);
-  return chart.times.filter((_, index) => isEmpty(index) && (index === 0 || !isEmpty(index - 1))).length;
+  const lastMeasured = chart.times.findLastIndex((_, index) => !isEmpty(index));
+  const end = Math.max(lastMeasured, chart.times.length - MAX_PENDING_POINTS);
+  return chart.times.filter((_, index) => index < end && isEmpty(index) && !isEmpty(index - 1)).length;
 };
 
 /**

@@ -15,4 +15,24 @@ describe('buildHistoryCharts', () => {
 
   it('shows no zeros for a metric that was not measured', () =>
     expect(wait?.lines[0]?.values).toEqual([null, null, null]));
+
+  it('labels the points as averages of their step', () => {
+    const [chart] = buildHistoryCharts(VM_CHARTS, { ...history, stepSeconds: 1_800 });
+    expect(chart?.pointLabel).toBe('30 min average');
+  });
+
+  const summarize = (id: string, average: (number | null)[]) => {
+    const input = { ...history, count: average.length, series: { [id]: { average, maximum: average } } };
+    const chart = buildHistoryCharts(VM_CHARTS, input).find(({ lines }) => lines[0]?.key === id);
+    return chart && summarizeChart(chart, formatTime);
+  };
+
+  it('reports no gap before the first value, for the last minutes, or for an idle disk', () => {
+    expect(summarize('cpuPercent', [null, null, 1, 1, null, null])).not.toContain('gap');
+    expect(summarize('diskLatencyMs', [1, null, 1])).not.toContain('gap');
+  });
+
+  it('reports a gap if the values ended long ago', () => {
+    expect(summarize('cpuPercent', [1, null, null, null, null, null])).toContain('1 gap');
+  });
 });

@@ -3,12 +3,13 @@ import type { TrendsOutput } from '@quorate/core/api/diagnostics';
 import type { HistoryOutput } from '@quorate/core/api/history';
 import type { HistoryUnit, HostMetricId, PoolMetricId, VmMetricId } from '@quorate/core/api/history-metrics';
 import { TREND_METRICS } from '@quorate/core/health/trend-metrics';
+import { formatSpan } from '../../lib/format';
 import { type Chart, UNITS } from './chart-series';
 
 /** The time axis of a history response. */
 export type Steps = Pick<HistoryOutput, 'from' | 'stepSeconds' | 'count'>;
 
-type ChartDefinition<Id extends string> = Pick<Chart, 'title' | 'meaning'> & {
+type ChartDefinition<Id extends string> = Pick<Chart, 'title' | 'meaning' | 'isEmptyWhenIdle'> & {
   readonly unit: HistoryUnit;
   /** The label of each metric's line. */
   readonly lines: Partial<Record<Id, string>>;
@@ -26,7 +27,12 @@ const MEMORY = {
 } as const;
 const CPU_USAGE = { title: 'CPU usage', unit: 'percent', lines: { cpuPercent: 'Usage' } } as const;
 const THROUGHPUT = { title: 'Disk throughput', unit: 'bytesPerSecond', lines: DISK_LINES } as const;
-const LATENCY = { title: 'Disk latency', unit: 'ms', lines: { diskLatencyMs: 'Latency' } } as const;
+const LATENCY = {
+  title: 'Disk latency',
+  unit: 'ms',
+  lines: { diskLatencyMs: 'Latency' },
+  isEmptyWhenIdle: true,
+} as const;
 const NETWORK = { title: 'Network traffic', unit: 'bytesPerSecond', lines: NETWORK_LINES } as const;
 
 export const VM_CHARTS: readonly ChartDefinition<VmMetricId>[] = [
@@ -39,7 +45,7 @@ export const VM_CHARTS: readonly ChartDefinition<VmMetricId>[] = [
   },
   { ...MEMORY, meaning: 'Usage as reported by the guest, excluding its caches.' },
   { ...THROUGHPUT, meaning: "Total for all of the VM's disks." },
-  { ...LATENCY, meaning: 'Mean duration of a read, write or flush.' },
+  { ...LATENCY, meaning: 'Mean duration of a read, write or flush. Idle disks have no value.' },
   { ...NETWORK, meaning: "Total for all of the VM's NICs." },
 ];
 
@@ -53,7 +59,7 @@ export const HOST_CHARTS: readonly ChartDefinition<HostMetricId>[] = [
   },
   { ...MEMORY, meaning: 'Memory that is not available to new processes.' },
   { ...THROUGHPUT, meaning: "Total for the host's physical disks." },
-  { ...LATENCY, meaning: 'Mean duration of a read or write.' },
+  { ...LATENCY, meaning: 'Mean duration of a read or write. Idle disks have no value.' },
   { ...NETWORK, meaning: "Total for the host's physical interfaces." },
 ];
 
@@ -63,7 +69,8 @@ export const POOL_CHARTS: readonly ChartDefinition<PoolMetricId>[] = [
     unit: 'bytes',
     lines: { usedBytes: 'Used', totalBytes: 'Capacity' },
     limit: 'totalBytes',
-    meaning: 'All data on the storage. Unless the pool is shared or a node is selected, this is the sum of its nodes.',
+    meaning:
+      'All data on the storage. Unless the pool is shared or a node is selected, both lines add up the nodes that were connected at the time, so they drop while a node is down.',
   },
 ];
 
@@ -74,8 +81,9 @@ export const buildHistoryCharts = (
 ): Chart[] => {
   if (history === undefined) return [];
   const times = listTimes(history);
-  return definitions.map(({ title, meaning, unit, lines, limit }) => ({
-    ...{ id: title, title, meaning, times, ...UNITS[unit] },
+  const pointLabel = `${formatSpan(history.stepSeconds * 1000)} average`;
+  return definitions.map(({ title, meaning, unit, lines, limit, isEmptyWhenIdle = false }) => ({
+    ...{ id: title, title, meaning, times, pointLabel, isEmptyWhenIdle, ...UNITS[unit] },
     lines: Object.entries(lines).map(([key, label = key]) => {
       const series = history.series[key];
       const values = series?.average ?? times.map(() => null);
@@ -95,6 +103,7 @@ export const buildTrendCharts = (trends: TrendsOutput): Chart[] => {
   return TREND_METRICS.map(({ id, title, unit, aggregation, meaning }) => ({
     ...{ id, title, times, ...UNITS[unit] },
     meaning: `${meaning}. Each point is the ${AGGREGATION_LABELS[aggregation]} of its interval.`,
+    pointLabel: `${formatSpan(trends.stepSeconds * 1000)} ${AGGREGATION_LABELS[aggregation]}`,
     isLowWorse: aggregation === 'least',
     lines: trends.replicas.map(({ replica, metrics }) => ({
       key: replica,

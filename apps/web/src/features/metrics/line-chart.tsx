@@ -95,7 +95,8 @@ const buildPlotOptions = ({ chart, zone, width, container, latest }: OptionsInpu
   return {
     width,
     height: HEIGHT,
-    padding: [14, 10, 0, 0],
+    // The right padding holds half of a time label that is centered on the end of the axis.
+    padding: [14, 20, 0, 0],
     legend: { show: false },
     cursor: {
       y: false,

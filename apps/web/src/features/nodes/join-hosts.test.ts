@@ -1,7 +1,7 @@
 import type { Node } from '@quorate/core/api/nodes';
 import type { Member } from '@quorate/core/cluster/member';
 import { describe, expect, it } from 'vitest';
-import { describeHost, joinHosts } from './join-hosts';
+import { describeHost, isHostDown, joinHosts } from './join-hosts';
 
 const member = (name: string) => ({ id: `0a${name.length}`, name, quorateVersion: null }) as Member;
 const node = (name: string) => ({ metadata: { name }, status: { quorateVersion: '1.0.0' } }) as Node;
@@ -15,6 +15,15 @@ describe('the list of hosts', () => {
       'h10: replica only',
       '0a0: replica only',
     ]);
+  });
+
+  it('counts a host as down if its replica or its node is not responding', () => {
+    const members = [
+      { ...member('h1'), phase: 'ready' },
+      { ...member('h2'), phase: 'unreachable' },
+    ] as Member[];
+    const silent = { metadata: { name: 'h3' }, status: { isAlive: false } } as Node;
+    expect(joinHosts(members, [silent]).map(isHostDown)).toEqual([false, true, true]);
   });
 
   it('does not claim that a replica runs no VMs while the nodes cannot be read', () => {

@@ -1,5 +1,6 @@
 import type { Node } from '@quorate/core/api/nodes';
 import type { Member } from '@quorate/core/cluster/member';
+import { toQuorumMember } from '@quorate/core/cluster/quorum';
 import { compareNatural } from '@quorate/core/text/natural-order';
 import { memberLabel } from '../../components/member-label';
 
@@ -15,6 +16,10 @@ export const joinHosts = (members: readonly Member[], nodes: readonly Node[]): H
     .sort((a, b) => isUnnamed(a) - isUnnamed(b) || compareNatural(a, b))
     .map((name) => ({ name, member: membersByName.get(name) ?? null, node: nodesByName.get(name) ?? null }));
 };
+
+/** Returns true if the host's replica or node is not responding. The safety report uses the same rule. */
+export const isHostDown = ({ member, node }: Host): boolean =>
+  node?.status.isAlive === false || (member !== null && !toQuorumMember(member).up);
 
 /** Returns what the host runs, such as "replica and node, 0.5.0". A replica may be a node until the nodes are known. */
 export const describeHost = ({ member, node }: Host, areNodesKnown: boolean): string => {

@@ -2,7 +2,7 @@
 
 import { usePageContext } from '../../components/page-context';
 import { useHostLoad, useNodes } from '../../lib/compute-queries';
-import { joinHosts } from './join-hosts';
+import { isHostDown, joinHosts } from './join-hosts';
 
 /** The measured values of one host, by host metric ID. Undefined means that the load is unknown. */
 export type HostLoad = Readonly<Record<string, number>> | undefined;
@@ -12,10 +12,13 @@ export const useHosts = () => {
   const { members } = usePageContext().status;
   const nodesQuery = useNodes();
   const load = useHostLoad();
+  const hosts = joinHosts(members, nodesQuery.data?.items ?? []);
+  // The last sample of a host is still reported for some time after the host has failed.
+  const downHosts = new Set(hosts.filter(isHostDown).map(({ name }) => name));
   return {
-    hosts: joinHosts(members, nodesQuery.data?.items ?? []),
+    hosts,
     nodesQuery,
     areNodesKnown: nodesQuery.data !== undefined,
-    getLoad: (name: string): HostLoad => load.get(name),
+    getLoad: (name: string): HostLoad => (downHosts.has(name) ? undefined : load.get(name)),
   };
 };

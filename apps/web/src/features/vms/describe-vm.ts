@@ -65,6 +65,12 @@ export const VM_STATE_DISPLAY: Readonly<Record<VmState, StateDisplay>> = {
   },
 };
 
+/** Explains what happens to a VM that was running when its node stopped responding. */
+export const describeUnreachableVm = ({ ha, powerState }: Pick<Vm['spec'], 'ha' | 'powerState'>): string | undefined =>
+  ha && powerState !== 'stopped'
+    ? 'An HA VM powers itself off when its host loses contact with the cluster. When its lease has expired, it is restarted on another host, if the cluster has quorum and another host can run it.'
+    : VM_STATE_DISPLAY.unknown.meaning;
+
 /** For each kind of job: what to show while it runs, and the phrase that completes "Failed to …". */
 const JOB_LABELS: Readonly<Record<string, readonly [inProgress: string, infinitive: string]>> = {
   'vm.create': ['Creating', 'create the VM'],

@@ -81,7 +81,7 @@ export const SiteRecoveryPanel = () => {
   if (failure?.code === 'CONFLICT')
     return (
       <Empty icon={CloudUpload} title="Site recovery is not available">
-        <p className="max-w-prose">{capitalizeSentence(failure.message)}.</p>
+        <p className="max-w-prose">{failure.message}</p>
         <PageLink href="/backups?policy=edit" className={LINK_CLASSES}>
           Configure an object store
         </PageLink>

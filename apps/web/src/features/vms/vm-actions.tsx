@@ -53,6 +53,7 @@ const DIALOGS = {
   reset: ResetDialog,
   edit: EditDialog,
   size: SizeDialog,
+  memory: (props: ComponentProps<typeof SizeDialog>) => <SizeDialog {...props} focusesMemory />,
   ha: HaDialog,
   settings: SettingsDialog,
   addNic: AddNicDialog,
@@ -79,6 +80,7 @@ const ACTION_DISPLAY: Readonly<Record<VmAction, { readonly label: string; readon
   migrate: { label: 'Migrate…', icon: ArrowRightLeft },
   edit: { label: 'Edit…', icon: Pencil },
   size: { label: 'Change size…', icon: Pencil },
+  memory: { label: 'Change memory…', icon: Pencil },
   ha: { label: 'Change high availability…', icon: Pencil },
   settings: { label: 'Change settings…', icon: Pencil },
   addNic: { label: 'Add NIC…', icon: Plus },
@@ -110,7 +112,7 @@ const SETTING_CHANGES = {
 const changesSetting = (action: VmAction): action is keyof typeof SETTING_CHANGES => action in SETTING_CHANGES;
 const needsDialog = (action: VmAction): action is ConfirmedAction => action in DIALOGS;
 
-const EDITS = ['size', 'ha', 'settings', 'addNic'] as const;
+const EDITS = ['size', 'memory', 'ha', 'settings', 'addNic'] as const;
 const isEdit = (action: VmAction): action is (typeof EDITS)[number] => EDITS.some((edit) => edit === action);
 
 /** Returns the operation whose preconditions an action has. */

@@ -38,7 +38,7 @@ import {
   toSettingRequests,
   validateNics,
 } from './vm-draft';
-import { HaField, NicFields, SizeFields } from './vm-fields';
+import { CpuWarning, HaField, NicFields, SizeFields } from './vm-fields';
 import { SettingFields } from './vm-setting-fields';
 
 type Props = { readonly vm: Vm; readonly onClose: () => void };
@@ -113,6 +113,7 @@ export const EditDialog = ({ vm, onClose }: Props) => {
           options={[{ value: '', label: 'Empty' }, ...isoOptions]}
         />
       </div>
+      <CpuWarning node={vm.status.node} />
       <NicFields />
       <HaField pool={pool} />
       <AdvancedOptions>

@@ -14,10 +14,11 @@ import { DocumentLink } from '../../components/document-link';
 import { FormCheckbox, FormSelect, FormText } from '../../components/form/fields';
 import { useToFullName } from '../../components/project-components';
 import { useAllowedPools, useNetworks, useNodes } from '../../lib/compute-queries';
-import { formatBytes } from '../../lib/format';
+import { formatBytes, formatPlural } from '../../lib/format';
 import { useIsMember, useRoles } from '../../lib/project-context';
 import { findResource, getFullName } from '../../lib/resources';
 import { Button } from '../../ui/button';
+import { InitialFocus } from '../../ui/dialog';
 import { IconButton } from '../../ui/icon-button';
 import { describeFencing } from './describe-vm';
 import { NEW_NIC, parseForwards, type VmDraft } from './vm-draft';
@@ -32,13 +33,27 @@ export const canRunVms = ({ status: { state, qemuVersion } }: Node): boolean =>
   state === 'ready' && qemuVersion !== null;
 
 /** The vCPU and memory fields. */
-export const SizeFields = () => {
+export const SizeFields = ({ focusesMemory = false }: { readonly focusesMemory?: boolean }) => {
   const { control } = useVmForm<'cpus' | 'memoryMib'>();
+  const memory = <FormText control={control} name="memoryMib" label="Memory (MiB)" type="number" required min={16} />;
   return (
     <>
       <FormText control={control} name="cpus" label="vCPUs" type="number" required min={1} max={255} />
-      <FormText control={control} name="memoryMib" label="Memory (MiB)" type="number" required min={16} />
+      {focusesMemory ? <InitialFocus>{memory}</InitialFocus> : memory}
     </>
+  );
+};
+
+/** Warns if the entered vCPUs exceed the CPUs of a node. Members cannot read nodes, so only the API warns them. */
+export const CpuWarning = ({ node }: { readonly node: string }) => {
+  const { watch } = useVmForm<'cpus'>();
+  const nodeCpus = useNodes().data?.items.find(({ metadata }) => metadata.name === node)?.status.cpus ?? 0;
+  const isExceeded = Number(watch('cpus')) > nodeCpus && nodeCpus > 0;
+  return (
+    <p role="status" className="text-xs text-warning empty:hidden">
+      {isExceeded &&
+        `Node ${node} has only ${formatPlural(nodeCpus, 'CPU')}. With more vCPUs, the VM runs more slowly and may fail to boot.`}
+    </p>
   );
 };
 

@@ -15,15 +15,18 @@ import { describeVmMove } from '@quorate/core/descriptions/vm-move';
 import { keepPreviousData, skipToken, useQuery } from '@tanstack/react-query';
 import { FolderInput, TextCursorInput } from 'lucide-react';
 import type { Control } from 'react-hook-form';
+import { LINK_CLASSES } from '../../components/compute-components';
 import { ReadFailure } from '../../components/failure-notice';
 import { FormSelect } from '../../components/form/fields';
 import { FormDialog, NameField } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
+import { PageLink } from '../../components/page-link';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { POLL_MS, useComputeMutation, useNetworks } from '../../lib/compute-queries';
 import { capitalizeSentence } from '../../lib/format';
 import { replaceQuery } from '../../lib/navigate';
 import { ProjectScope, useProjects } from '../../lib/project-context';
+import { InitialFocus } from '../../ui/dialog';
 import { Notice } from '../../ui/notice';
 import { Skeleton } from '../../ui/skeleton';
 
@@ -130,13 +133,15 @@ export const MoveDialog = ({ vm, onClose }: Props) => {
       onSubmit={(input) => move.mutate({ ...input, resourceVersion: plan?.resourceVersion })}
       onClose={onClose}
     >
-      <FormSelect
-        control={control}
-        name="toProject"
-        label="Target project"
-        options={[{ value: '', label: 'Choose a project' }, ...options]}
-        onValue={() => form.setValue('networks', noNetworks())}
-      />
+      <InitialFocus>
+        <FormSelect
+          control={control}
+          name="toProject"
+          label="Target project"
+          options={[{ value: '', label: 'Choose a project' }, ...options]}
+          onValue={() => form.setValue('networks', noNetworks())}
+        />
+      </InitialFocus>
       <NameField control={control} name="newName" label="Name in the target project" />
       {values.toProject !== '' && (
         <ProjectScope value={values.toProject}>
@@ -165,11 +170,26 @@ const NetworkFields = ({ vm, control }: NetworkFieldsProps) => {
   ));
 };
 
+/** The pages that do the same as a command in a hint. Only administrators move VMs, and they may open all pages. */
+const REMEDY_PAGES = [
+  { command: 'quorate image set', action: 'make the image public', label: 'Images', href: '/images' },
+  { command: 'quorate project set', action: 'edit the project', label: 'Projects', href: '/projects' },
+] as const;
+
 const MovePreview = ({ plan }: { readonly plan: VmMovePlan }) => (
   <section aria-label="Preview" className="flex flex-col gap-3">
     {plan.blockers.map(({ message, hint }) => (
       <Notice key={message} tone="critical" title={capitalizeSentence(message)}>
         <p className="wrap-anywhere">{hint}</p>
+        {REMEDY_PAGES.filter(({ command }) => hint.includes(command)).map(({ action, label, href }) => (
+          <p key={href}>
+            You can also {action} on the{' '}
+            <PageLink href={href} className={LINK_CLASSES}>
+              {label} page
+            </PageLink>
+            .
+          </p>
+        ))}
       </Notice>
     ))}
     {describeVmMove(plan).map(({ title, lines }) => (

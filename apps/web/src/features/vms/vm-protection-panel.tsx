@@ -2,12 +2,13 @@
 
 // Shows what protects a VM against a host failure, data loss and unwanted traffic. Each gap links to its fix.
 
-import type { HostFailure } from '@quorate/core/api/safety';
+import type { HostFailure, StrandedVm } from '@quorate/core/api/safety';
 import type { Vm } from '@quorate/core/api/vms';
 import { BACKUP_GAPS } from '@quorate/core/safety/describe-safety';
 import { useQuery } from '@tanstack/react-query';
 import type { ReactNode } from 'react';
 import { LINK_CLASSES, vmPagePath } from '../../components/compute-components';
+import { useQuorumFix } from '../../components/host-failure';
 import { SecurityGroupLink } from '../../components/network-display';
 import { usePageContext } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
@@ -113,6 +114,40 @@ const Failover = ({ vm, actions }: VmPanelProps) => {
   );
 };
 
+type NoRestartProps = { readonly status: Vm['status']; readonly stranded: StrandedVm; readonly disable: ReactNode };
+
+/** Explains why an HA VM would stay down. This is a prediction, unless the VM's own host is down. */
+const NoRestart = ({ status, stranded, disable }: NoRestartProps) => {
+  const quorumFix = useQuorumFix();
+  const isQuorum = stranded.reason === 'no-quorum';
+  const placementFix = { label: 'Show placement', href: vmPagePath(stranded.name, 'placement') };
+  const fix = isQuorum ? quorumFix : placementFix;
+  const cause = isQuorum ? 'the cluster loses its quorum' : 'no other host can run it';
+  let label = 'At risk if its host fails';
+  let condition = `If ${status.node} fails`;
+  if (status.isStale) {
+    label = 'Enabled, but cannot restart';
+    condition = `While ${status.node} is down`;
+  } else if (isQuorum && quorumFix.downHost !== undefined) {
+    label = 'At risk if another host fails';
+    condition = `${quorumFix.downHost} is down. If ${status.node} also fails`;
+  }
+  return (
+    <Verdict
+      tone="warning"
+      label={label}
+      fix={
+        <span className="flex flex-col items-end gap-1">
+          <FixLink href={fix.href}>{fix.label}</FixLink>
+          {disable}
+        </span>
+      }
+    >
+      {condition}, the VM stays down, because {cause}. {stranded.detail && capitalizeSentence(stranded.detail)}
+    </Verdict>
+  );
+};
+
 type HaOutcomeProps = { readonly vm: Vm; readonly host: HostFailure | undefined; readonly disable: ReactNode };
 
 /** `host` is undefined for a member, and while the cluster cannot predict the outcome. */
@@ -121,30 +156,13 @@ const HaOutcome = ({ vm: { metadata, spec, status }, host, disable }: HaOutcomeP
   const isMember = useIsMember();
   const stranded = host?.staysDown.find(({ name }) => name === metadata.fullName);
   const restart = host?.restarts.find(({ name }) => name === metadata.fullName);
-  if (stranded !== undefined) {
-    const isQuorum = stranded.reason === 'no-quorum';
-    const fix = isQuorum ? (
-      <FixLink href="/join">Add a replica</FixLink>
-    ) : (
-      <FixLink href={vmPagePath(metadata.fullName, 'placement')}>Show placement</FixLink>
-    );
+  if (stranded !== undefined) return <NoRestart status={status} stranded={stranded} disable={disable} />;
+  if (status.isStale && restart !== undefined)
     return (
-      <Verdict
-        tone="warning"
-        label="Enabled, but cannot restart"
-        fix={
-          <span className="flex flex-col items-end gap-1">
-            {fix}
-            {disable}
-          </span>
-        }
-      >
-        If {status.node} fails, the VM stays down, because{' '}
-        {isQuorum ? 'the cluster loses its quorum' : 'no other host can run it'}.{' '}
-        {stranded.detail && capitalizeSentence(stranded.detail)}
+      <Verdict tone="warning" label="Enabled, failing over" fix={disable}>
+        {status.node} is not responding. The VM restarts on {restart.on ?? 'another host'} when its lease has expired.
       </Verdict>
     );
-  }
   if (!isMember && quorum.hasQuorum && quorum.toleranceNow === 0 && spec.powerState !== 'stopped')
     return (
       <Verdict tone="warning" label="Enabled, but quorum is at risk" fix={disable}>

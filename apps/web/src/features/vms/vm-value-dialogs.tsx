@@ -18,7 +18,7 @@ import { useComputeMutation, useNetworks, usePools } from '../../lib/compute-que
 import { findResource, getFullName } from '../../lib/resources';
 import { describeFencing, isOff } from './describe-vm';
 import { MEMORY_MESSAGE, MIB, toSettingDrafts, toSettingRequests } from './vm-draft';
-import { SizeFields } from './vm-fields';
+import { CpuWarning, SizeFields } from './vm-fields';
 import { SettingFields } from './vm-setting-fields';
 
 type Props = { readonly vm: Vm; readonly onClose: () => void };
@@ -48,7 +48,7 @@ const toSizeSpec = ({ cpus, memoryMib }: Readonly<Record<'cpus' | 'memoryMib', s
   memory: toSize(toNumber(memoryMib) * MIB),
 });
 
-export const SizeDialog = (props: Props) => {
+export const SizeDialog = ({ focusesMemory = false, ...props }: Props & { readonly focusesMemory?: boolean }) => {
   const [vm] = useState(props.vm);
   const { form, values } = useApiForm({
     schema: UpdateVmInputSchema.shape.spec,
@@ -66,8 +66,9 @@ export const SizeDialog = (props: Props) => {
       {...save}
     >
       <div className="grid grid-cols-2 items-start gap-3">
-        <SizeFields />
+        <SizeFields focusesMemory={focusesMemory} />
       </div>
+      <CpuWarning node={vm.status.node} />
     </FormDialog>
   );
 };

@@ -85,7 +85,7 @@ export const SizeFacts = ({ vm, actions }: VmPanelProps) => (
     <EditableFact name="vCPUs" label="Change the vCPUs" action={actions.getAction(vm, 'size')}>
       <CpuValue vm={vm} />
     </EditableFact>
-    <EditableFact name="Memory" label="Change the memory" action={actions.getAction(vm, 'size')}>
+    <EditableFact name="Memory" label="Change the memory" action={actions.getAction(vm, 'memory')}>
       <MemoryValue vm={vm} />
     </EditableFact>
   </>

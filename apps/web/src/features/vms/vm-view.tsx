@@ -5,7 +5,7 @@ import { findLockReason, findRestartProblem, findUnmetSpec } from '@quorate/core
 import { hasProcess } from '@quorate/core/compute/vm';
 import { ArrowLeft, LoaderCircle, Lock, Monitor, Play } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
-import { JobFailure, JobNotice, vmPagePath } from '../../components/compute-components';
+import { JobFailure, JobNotice, LINK_CLASSES, vmPagePath } from '../../components/compute-components';
 import { ReadFailure } from '../../components/failure-notice';
 import { HostLink } from '../../components/host-link';
 import { OsLogo } from '../../components/os-logo';
@@ -22,7 +22,7 @@ import { Skeleton } from '../../ui/skeleton';
 import { StatusLabel } from '../../ui/status-label';
 import { ConsolePanel } from './console-panel';
 import type { CreatedVm } from './create-vm-page';
-import { describeFailedJob, describeRunningJob, VM_STATE_DISPLAY } from './describe-vm';
+import { describeFailedJob, describeRunningJob, describeUnreachableVm, VM_STATE_DISPLAY } from './describe-vm';
 import { RestoreNotice } from './restore-notice';
 import { useVm } from './use-vm';
 import { useVmActions, type VmActions } from './vm-actions';
@@ -81,7 +81,13 @@ export const VmView = ({ name, createdVm, charts }: VmViewProps) => {
         {vm && <ActionBar vm={vm} actions={actions} />}
       </div>
       {isMissing ? (
-        <Empty icon={Monitor} title={`VM ${name} does not exist`} />
+        <Empty icon={Monitor} title={`VM ${name} does not exist`}>
+          {lastTask?.kind === 'vm.create' && (
+            <PageLink href="/vms?new=1" className={LINK_CLASSES}>
+              Back to the Create VM page
+            </PageLink>
+          )}
+        </Empty>
       ) : (
         <ReadFailure error={query.error} subject="The VM" hasStaleData={vm !== undefined} />
       )}
@@ -234,8 +240,8 @@ const UnmetSpecNotice = ({ vm, actions }: ActionProps) => {
   );
 };
 
-const describeSilence = ({ status: { state, detail } }: Vm): string | undefined => {
-  if (state === 'unknown' || (state !== 'missing' && hasProcess(state))) return VM_STATE_DISPLAY.unknown.meaning;
+const describeSilence = ({ spec, status: { state, detail } }: Vm): string | undefined => {
+  if (state === 'unknown' || (state !== 'missing' && hasProcess(state))) return describeUnreachableVm(spec);
   return detail ? `${capitalizeSentence(detail).replace(/\.$/, '')}.` : undefined;
 };
 

@@ -171,6 +171,7 @@ const createNodeDescriber = (deps: Deps) => {
         // The index also has the VMs that are migrating to the node.
         if (value.node !== name) continue;
         used.vms += 1;
+        if (value.desired !== 'running') continue;
         used.cpus += value.spec.cpus;
         used.memoryBytes += value.spec.memoryBytes;
       }

@@ -62,6 +62,8 @@ type AuditedVm = z.infer<typeof AuditedVmSchema>;
 
 const parse = <T>(schema: z.ZodType<T>, text: string | null): T | undefined =>
   schema.safeParse(JSON.parse(text ?? 'null')).data;
+/** The audit log stores the missing side of a creation or a deletion as the JSON text `null`. */
+const hasValue = (text: string | null): boolean => text !== null && text !== 'null';
 const join = (parts: readonly unknown[]): string => parts.filter(Boolean).join(', ');
 const formatSize = (size: string): string => formatBytes(toBytes(size));
 
@@ -128,7 +130,7 @@ export const describeRequest = (
   if (entry.result === 'refused') return { summary, detail: null, changes: [] };
   if (before && after) return { summary, detail: null, changes: listChanges(before, after) };
   const isEdit =
-    (entry.before !== null && entry.after !== null) ||
+    (hasValue(entry.before) && hasValue(entry.after)) ||
     ['vms.update', 'vms.setMetadata', 'vms.rename'].includes(entry.action);
   if (isEdit)
     return { summary, detail: 'The audit log does not have the complete values of this change.', changes: [] };

@@ -28,6 +28,7 @@ import {
 import { findVm, reserveDiskSpace, supersededError } from '../state/tasks';
 import { type ChangeHooks, type ChangePlan, createChangeFactory } from './changes';
 import { getCustomNetworkWarnings } from './cloud-init';
+import { getCpuWarnings } from './cpu-warnings';
 import { requireDisk } from './disks';
 import { planEditedNics } from './edit-nics';
 import { provideFirmwareForEdit, removeFirmwareOfEdit } from './firmware';
@@ -104,7 +105,10 @@ const planEdit = async (
     audited: { before: toAuditedVm(record), after: toAuditedVm(updated, isos) },
     isos,
     needsJob: typeof iso === 'string' || typeof secondIso === 'string' || listMissingFirmwareKinds(spec).length > 0,
-    warnings: nics === current.nics ? [] : getCustomNetworkWarnings(spec),
+    warnings: [
+      ...(nics === current.nics ? [] : getCustomNetworkWarnings(spec)),
+      ...(cpus === current.cpus ? [] : getCpuWarnings(updated, nodes)),
+    ],
     allocationGuard: inventory.allocationGuard,
   };
 };

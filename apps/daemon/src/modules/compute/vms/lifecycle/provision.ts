@@ -34,6 +34,7 @@ import { withSshForward } from '../state/ssh-forward';
 import { findVm, type RequestContext, requireIdle, startTask, type TaskPlan } from '../state/tasks';
 import { getCustomNetworkWarnings, planNewSeed } from './cloud-init';
 import { readCopyWarnings } from './copy-warnings';
+import { getCpuWarnings } from './cpu-warnings';
 import { planNewSettings } from './hardware';
 import { resolveIsos } from './isos';
 import { applyImageDefaults } from './new-vm-image';
@@ -156,7 +157,7 @@ export const planCreate = async (
     audited: { before: null, after: toAuditedVm(record, isoNames) },
     payload: { ...isoNames, ...seedPlan.payload, hasDefaultSize: request.diskSize === undefined },
     secrets: Object.keys(seedPlan.payload),
-    warnings: seedPlan.warnings,
+    warnings: [...seedPlan.warnings, ...getCpuWarnings(record, nodes)],
     allocationGuard: cluster.inventory.allocationGuard,
   };
 };

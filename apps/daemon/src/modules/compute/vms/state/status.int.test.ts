@@ -183,6 +183,8 @@ describe('reading VMs', { timeout: 60_000 }, () => {
     await expect.poll(() => seen.get('web'), POLL).toMatchObject({ state: 'paused', isStale: false });
     await storeNode('n1', false);
     await expect.poll(() => seen.get('web'), POLL).toMatchObject({ state: 'paused', isStale: true });
+    const { byState, stale } = await replica.vms.summary(signal);
+    expect({ byState, stale }).toEqual({ byState: {}, stale: 1 });
     await server.client.txn({ compares: [], then: openStore().remove('web') }, { signal });
     await expect.poll(() => seen.size, POLL).toBe(0);
   });

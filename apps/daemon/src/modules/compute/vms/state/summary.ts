@@ -44,8 +44,8 @@ export const createVmSummary = (deps: VmsDeps) => {
     for (const vm of vms) {
       const { spec, node, desired } = vm.value;
       const state = getVmState(deps, vm);
-      summary.byState[state] = (summary.byState[state] ?? 0) + 1;
-      if (getSilence(deps, node) !== null) summary.stale += 1;
+      if (getSilence(deps, node) === null) summary.byState[state] = (summary.byState[state] ?? 0) + 1;
+      else summary.stale += 1;
       summary.storageBytes.allocated += sum(getAllDisks(spec).map(({ sizeBytes }) => sizeBytes));
       const usage = getUsage(deps, vm);
       summary.cpus.used += ((usage?.cpuPercent ?? 0) / 100) * spec.cpus;
