@@ -125,11 +125,13 @@ describe('toSafetyVerdict', () => {
   });
 
   it.each([true, false])('names the VMs with an outage, without any health check (member: %s)', (isRestricted) => {
-    const vms = [vm('db', { outage: 'host-down' }), vm('web', { outage: 'out-of-space' }), vm('safe')];
+    const vms = [vm('db', { node: 'b', outage: 'host-down' }), vm('web', { outage: 'out-of-space' }), vm('safe')];
+    // A member's report contains no hosts.
+    const failover = isRestricted ? [] : ['1 HA VM of b is being restarted elsewhere.'];
     expect(toSafetyVerdict(toStatus(), assess(vms, { isRestricted }))).toEqual({
       level: 'warning',
       headline: '2 VMs are not protected',
-      details: ['Not running normally: db (its host is not responding), web (out of space).'],
+      details: ['Not running normally: db (its host is not responding), web (out of space).', ...failover],
     });
   });
 
