@@ -52,7 +52,7 @@ import { startRestoreCopies } from './restore/restore-copies';
 import { createRestoreInPlaceHandler, createRestoreInPlaceOperations } from './restore/restore-in-place';
 import { createUndoRestoreOperation } from './restore/undo-restore';
 import { createAllocations } from './state/allocations';
-import { findFormerNodes, mayRunUnassigned } from './state/claim-evidence';
+import { mayRunUnassigned } from './state/claim-evidence';
 import { confirmRecord, isConfirmed } from './state/confirm-restored-records';
 import type { VmsContext, VmsDeps, VmsServiceDeps } from './state/deps';
 import { describeVm, toAuditSubject } from './state/describe';
@@ -92,7 +92,6 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
     ...services,
     store,
     mayRunUnassigned: (id, requester): Promise<boolean> => mayRunUnassigned(deps, id, requester),
-    findFormerNodes: (id, nodes, signal): Promise<string[]> => findFormerNodes(deps, { id, nodes }, signal),
   });
   const base = { ...context, ...services, logger: context.logger.child({ component: 'vms' }), store, claims };
   const deps: VmsDeps = {

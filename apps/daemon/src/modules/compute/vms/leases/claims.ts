@@ -17,8 +17,6 @@ type Deps = Pick<ServiceContext, 'clock' | 'config' | 'etcd' | 'gate' | 'generat
   readonly mayGrantClaims: (signal: AbortSignal) => Promise<boolean>;
   /** Returns true if the node may be running an HA VM that a restore has lost, or has assigned to another node. */
   readonly mayRunUnassigned: (id: string, requester: Requester) => Promise<boolean>;
-  /** Returns those of `nodes` whose signed copies show that the VM has left them. */
-  readonly findFormerNodes: (id: string, nodes: readonly string[], signal: AbortSignal) => Promise<string[]>;
 };
 /** The requester's own claim, and all claims of the VM. */
 type HeldClaim = { readonly id: string; readonly own: StoredClaim; readonly all: readonly StoredClaim[] };
@@ -38,24 +36,23 @@ export const createClaims = (deps: Deps) => {
   );
 
   /**
-   * Returns true if the claims of earlier generations have expired. Restored or recovered data does not list the claim
-   * holders, or even all nodes, so the cluster waits for one full lease period, once per generation.
+   * Returns true while the processes of an earlier generation may still request their claims. Restored or recovered
+   * data does not list the claim holders, or even all nodes, so this lasts one full lease period, once per generation.
    */
-  const havePreviousClaimsExpired = async (signal: AbortSignal): Promise<boolean> => {
+  const isReclaimPeriod = async (signal: AbortSignal): Promise<boolean> => {
     // An undone recovery returns to a generation that has already waited, so it blocks claims with a separate key.
-    // The guard is asked first, because it passes as soon as the recovered replica has written that key.
-    if (!(await deps.mayGrantClaims(signal)) || (await claims.isClosed(signal))) return false;
+    if (await claims.isClosed(signal)) return true;
     isOpen ||= await claims.isOpen(generation, signal);
-    if (isOpen || clock.monotonic() - gateOpenedAtMs < config.node.lease) return isOpen;
+    if (isOpen || clock.monotonic() - gateOpenedAtMs < config.node.lease) return !isOpen;
     await claims.open(generation, signal);
     isOpen = true;
-    return true;
+    return false;
   };
+  /** The guard is asked first, because it passes as soon as the recovered replica has blocked new claims. */
+  const havePreviousClaimsExpired = async (signal: AbortSignal): Promise<boolean> =>
+    (await deps.mayGrantClaims(signal)) && !(await isReclaimPeriod(signal));
   const requirePreviousClaimsExpired = async (name: string, signal: AbortSignal): Promise<void> => {
-    if (!(await havePreviousClaimsExpired(signal)))
-      throw vmBusyError(
-        `the cluster was restored, recovered or unavailable, so VM ${name} may still be running on another node for up to ${ttlSeconds} s`,
-      );
+    if (!(await havePreviousClaimsExpired(signal))) throw previousClaimsError(name, ttlSeconds);
   };
 
   /** Returns the conditions for `take`, or null if the node may not acquire the VM's claim. */
@@ -121,6 +118,7 @@ export const createClaims = (deps: Deps) => {
     hold,
     renew: nodeLeases.renewAll,
     release: (process: ProcessRef, requester: Requester) => releaseClaim(claims, process, requester),
+    isReclaimPeriod,
     havePreviousClaimsExpired,
     requirePreviousClaimsExpired,
     requireUnclaimed,
@@ -135,21 +133,18 @@ export const createClaims = (deps: Deps) => {
 export type Claims = ReturnType<typeof createClaims>;
 
 /**
- * Renews a rival claim, and removes the claims of the nodes that the VM has verifiably left. The rival also gets the
- * VM's claim once that is free. Returns the TTL in seconds, or null if the rival claim has ended.
+ * Renews a rival claim. The rival also gets the VM's claim once that is free. Returns the TTL in seconds, or null if
+ * the rival claim has ended.
  */
 const renewRival = async (
-  { claims, etcd, findFormerNodes, logger }: Deps & { readonly claims: ReturnType<typeof createClaimsStore> },
+  { claims, etcd, logger }: Deps & { readonly claims: ReturnType<typeof createClaimsStore> },
   { id, own, all }: HeldClaim,
   signal: AbortSignal,
 ): Promise<number | null> => {
-  const formerNodes = await findFormerNodes(id, [...new Set(all.map(({ node }) => node))], signal);
-  if (formerNodes.includes(own.node)) return null;
   const { ttlSeconds } = await etcd.leaseKeepAliveOnce(own.kv.lease, { signal });
   if (ttlSeconds === 0) return null;
   try {
-    for (const { node, kv } of all) if (formerNodes.includes(node)) await claims.remove(kv, signal);
-    if (all.every(({ node, isRival }) => isRival || formerNodes.includes(node)))
+    if (all.every(({ isRival }) => isRival))
       await claims.take({ id, node: own.node, run: own.run, ttlSeconds, isHeld: true }, signal);
   } catch (error) {
     // The lease is renewed, so the VM keeps running while etcd is full. The next renewal tries again.
@@ -176,6 +171,11 @@ const mustStayStopped = ({ desired, task }: VmRecord): boolean =>
 
 const notAssignedError = (node: string): AppError =>
   new AppError('JOB_LEASE_LOST', { message: `this VM must remain stopped or is not assigned to node ${node}` });
+
+const previousClaimsError = (name: string, ttlSeconds: number): AppError =>
+  vmBusyError(
+    `the cluster was restored, recovered or unavailable, so VM ${name} may still be running on another node for up to ${ttlSeconds} s`,
+  );
 
 const heldByError = (node: string): AppError => vmBusyError(`node ${node} holds the HA lease of this VM`);
 

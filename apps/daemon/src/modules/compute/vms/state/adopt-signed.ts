@@ -60,7 +60,7 @@ export const adoptSignedVm = async (
 };
 
 /** Returns true if the VM was deleted after this copy was signed. */
-export const wasDeleted = async ({ store }: VmsDeps, { spec, node, order }: VerifiedVm, signal: AbortSignal) =>
+const wasDeleted = async ({ store }: VmsDeps, { spec, node, order }: VerifiedVm, signal: AbortSignal) =>
   (await store.wasDeleted(spec, signal)) || order <= (await store.deletedUpTo.read(node, signal));
 
 const toRecord = ({ generation }: VmsDeps, { verified, status }: TrustedCopy, spec: VmRecord['spec']): VmRecord => {

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createResources } from '../../../../platform/resources/resource-store';
 import { createVmsStore, type VmRecord } from '../../definitions/vm';
 import { createClaimsStore } from '../leases/claims-store';
-import { type FakeNode, fakeNode, runSignedVm, startReplica } from '../testing/fake-nodes';
+import { type FakeNode, fakeNode, LEASE_SECONDS, runSignedVm, startReplica } from '../testing/fake-nodes';
 import { signVm } from './vm-signature';
 
 const { signal } = new AbortController();
@@ -48,7 +48,7 @@ const startRestored = (etcd: EtcdClient = server.client) => {
 };
 
 describe('after a restore, a node that asks first for the lease of a running HA VM', () => {
-  it.each(['lost', 'restored'])('loses it to a newer signed copy (%s record)', async (record) => {
+  it.each(['lost', 'restored'])('loses the record to a newer signed copy (%s record)', async (record) => {
     if (record === 'restored') await server.client.txn({ compares: [], then: [vms().put(buildRecord(attacker))] });
     runSignedVm(attacker, spec, { order: 1_000_000n });
     runSignedVm(host, spec, { order: 2_000_000n });
@@ -61,9 +61,9 @@ describe('after a restore, a node that asks first for the lease of a running HA 
     await hold(host);
     replica.reconnect(host);
     await expect.poll(readNode, POLL).toBe('n2');
-    const renewAndReadHolder = () => hold(host).then(async () => (await claims().get(spec.id, signal))?.value.node);
-    await expect.poll(renewAndReadHolder, POLL).toBe('n2');
-    await expect(hold(attacker)).rejects.toThrow('node n2 holds the HA lease');
+    await hold(host);
+    await replica.release('n1', { id: spec.id, run: 'n1' });
+    await hold(host);
     expect(await replica.renew('n2', [{ id: spec.id, run: 'n2' }])).toMatchObject({ renewed: [{ id: spec.id }] });
   });
 
@@ -85,6 +85,64 @@ describe('after a restore, a node that asks first for the lease of a running HA 
     expect(await claims().take({ ...newProcess, node: 'n1', ttlSeconds: 30 }, signal)).toBe(false);
     await hold(host);
     expect((await claims().get(spec.id, signal))?.value.node).toBe('n2');
+  });
+});
+
+describe('after a second restore, a former node whose copy was signed again after the first restore', () => {
+  const RESIGNED_ORDER = 500_000_000n;
+  const putRecord = (fields: Partial<VmRecord>) =>
+    server.client.txn({ compares: [], then: [vms().put({ ...buildRecord(attacker), ...fields })] });
+  const readHolders = async () => (await claims().getAll(spec.id, signal)).map(({ node }) => node).sort();
+  beforeEach(() => {
+    runSignedVm(attacker, spec, { order: RESIGNED_ORDER });
+    runSignedVm(host, spec, { order: 2_000_000n });
+  });
+
+  it.each([
+    ['the real node', { node: 'n2' }],
+    ['the former node', {}],
+    ['the former node, with the higher order', { validUpToFence: String(RESIGNED_ORDER) }],
+  ])('cannot deny the real node its claim if the backup names %s', async (_name, fields) => {
+    await putRecord(fields);
+    const { hold } = startRestored();
+    await expect.poll(readNode, POLL).toBe('n1');
+    for (const node of [attacker, host, attacker, host]) await hold(node);
+    expect(await readHolders()).toEqual(['n1', 'n2']);
+  });
+
+  it('cannot remove the claim that the real node already has', async () => {
+    await putRecord({ node: 'n2' });
+    attacker.isAlive = false;
+    const { replica, hold } = startRestored();
+    await hold(host);
+    attacker.isAlive = true;
+    await hold(attacker);
+    replica.reconnect(attacker);
+    await expect.poll(readNode, POLL).toBe('n1');
+    await hold(attacker);
+    expect(await replica.renew('n2', [{ id: spec.id, run: 'n2' }])).toMatchObject({ renewed: [{ id: spec.id }] });
+    await expect
+      .poll(async () => (await replica.vms.listUnmanaged(signal)).items, POLL)
+      .toMatchObject([{ node: 'n2' }]);
+  });
+
+  it('cannot use a change of the record to deny the claim during the first lease period', async () => {
+    await putRecord({ generation: 2 });
+    const { replica, hold } = startRestored();
+    for (const node of [attacker, host]) await hold(node);
+    expect(await readHolders()).toEqual(['n1', 'n2']);
+
+    // Later, the VM may have been restarted, so a process without a claim must stop.
+    await replica.release('n2', { id: spec.id, run: 'n2' });
+    replica.skipTime(LEASE_SECONDS * 1_000);
+    await expect(hold(host)).rejects.toThrow('node n1 holds the HA lease');
+  });
+
+  it("cannot use the real node's deletion mark to deny the claim", async () => {
+    await server.client.txn({ compares: [], then: [vms().deletedUpTo.put('n2', RESIGNED_ORDER)] });
+    const { hold } = startRestored();
+    for (const node of [attacker, host]) await hold(node);
+    expect(await readHolders()).toEqual(['n1', 'n2']);
   });
 });
 
