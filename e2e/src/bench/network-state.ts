@@ -51,6 +51,7 @@ const readCpuMs = async ({ lan }: TestNetwork): Promise<number> =>
 
 const toMember = (number: number): Member => ({
   vm: `vm-${number}`,
+  shortId: number.toString(16).padStart(8, '0'),
   mac: `52:54:00:01:${number.toString(16).padStart(4, '0').replace(/../, '$&:')}`,
   address: `10.92.${1 + Math.floor(number / 250)}.${1 + (number % 250)}`,
   selectors: [],

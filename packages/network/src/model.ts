@@ -2,7 +2,15 @@
  * The state of one network as the service applies it, with indexes of its members. The model changes only between two
  * passes, whereas the copy that it follows can change at any time.
  */
-import type { Member, Overlay, ResolvedBalancer, ResolvedGroup, StateEntry } from '@quorate/core/compute/network-state';
+import {
+  type LocalPort,
+  type Member,
+  type Overlay,
+  type ResolvedBalancer,
+  type ResolvedGroup,
+  type StateEntry,
+  toShortVmId,
+} from '@quorate/core/compute/network-state';
 import type { StateCopy } from './state/copy';
 
 /** The changed members by key. `before` is undefined for a new member, and `after` for a removed one. */
@@ -43,6 +51,7 @@ export const createNetworkModel = (copy: StateCopy) => {
       groups = [...others.values()].filter((entry) => entry.type === 'group').sort((a, b) => compare(a.id, b.id));
     if (changedTypes.has('balancer') || changedTypes.has('backend')) balancers = listBalancers([...others.values()]);
   };
+  const findMembers = (name: Index, value: string): Member[] => [...(index.get(`${name}/${value}`) ?? [])];
   apply(copy.entries);
 
   return {
@@ -55,7 +64,10 @@ export const createNetworkModel = (copy: StateCopy) => {
     },
     getGroups: () => groups,
     getBalancers: () => balancers,
-    findMembers: (name: Index, value: string): Member[] => [...(index.get(`${name}/${value}`) ?? [])],
+    findMembers,
+    /** Returns a port's own entries. After a restore, another VM can have the MAC address of an unmanaged VM. */
+    findPortMembers: ({ vmId, mac }: Pick<LocalPort, 'vmId' | 'mac'>): Member[] =>
+      findMembers('mac', mac).filter(({ shortId }) => shortId === undefined || shortId === toShortVmId(vmId)),
     /**
      * Returns a function that returns the changes since its last call. The first call returns all members. The function
      * replaces an earlier one with the same name.

@@ -84,7 +84,7 @@ export const createOverlayNetwork = (node: NodeState, { model, overlay: first, o
   return {
     /** Applies the model and the network's ports, and returns the failures. Calls must not overlap. */
     apply: async (options: PassOptions) => {
-      const ports = node.getPorts(name);
+      const ports = withoutDisplaced(node.getPorts(name), model);
       const taps = ports.map(({ tap }) => tap);
       let isNew = false;
       const setup = startPass(applied, false);
@@ -107,6 +107,21 @@ export const createOverlayNetwork = (node: NodeState, { model, overlay: first, o
     recheckProxy: (): void => void applied.delete(PROXY_STEP),
     reportBalancers: proxy.report,
   };
+};
+
+/**
+ * Omits each unlisted port whose MAC or IP address now belongs to another NIC or to a load balancer, which can happen
+ * after a cluster restore. The port would attract the new owner's traffic, and its forwards would reach the new owner.
+ */
+const withoutDisplaced = (ports: readonly LocalPort[], model: NetworkModel): readonly LocalPort[] => {
+  const isDisplaced = ({ vmId, mac, address }: LocalPort): boolean =>
+    address !== null &&
+    model.findPortMembers({ vmId, mac }).length === 0 &&
+    (model.findMembers('mac', mac).length > 0 ||
+      model.findMembers('address', address).length > 0 ||
+      model.getBalancers().some((balancer) => balancer.address === address));
+  // The filters are rendered again for each new list.
+  return ports.some(isDisplaced) ? ports.filter((port) => !isDisplaced(port)) : ports;
 };
 
 /** Returns false if the network has no bridge. */

@@ -13,9 +13,8 @@ import { mergeKeptFilters } from './kept-filters';
 const DB = 'db';
 const ADMIN = 'ad';
 
-const overlay = (deny: string[] = [], projectId?: string): StateEntry => ({
+const overlay = (deny: string[] = []): StateEntry => ({
   type: 'overlay',
-  ...(projectId !== undefined && { projectId }),
   ...{ vni: 1, name: 'lab', project: 'default', cidr: '10.0.0.0/24', ipv6Cidr: 'fd00::/64' },
   ...{ mtu: 1_370, domain: 'lab.internal', upstreamDns: [], searchDomains: [], nodeIndexes: [1] },
   rules: { allow: [], deny },
@@ -27,6 +26,7 @@ const member = (number: number, selectors: string[] = [], address = `10.0.0.${nu
   address,
   selectors,
 });
+const ownedBy = (shortId: string, entry: StateEntry) => (entry.type === 'member' ? { ...entry, shortId } : entry);
 const newNic = (selectors: string[], address = '10.0.0.13'): StateEntry => ({
   type: 'member',
   ...{ vm: 'vm-3', mac: '52:54:00:00:01:03', address, selectors },
@@ -52,6 +52,7 @@ const backend = (number: number): StateEntry => ({
   port: 80,
 });
 const hold = (released: string[] = [], selectors: string[] = []): StateEntry => ({ type: 'hold', released, selectors });
+const project = (id: string): StateEntry => ({ type: 'project', id });
 const byKey = (entries: Iterable<StateEntry>) =>
   Object.fromEntries([...entries].flatMap((entry) => (entry.type === 'hold' ? [] : [[getEntryKey(entry), entry]])));
 
@@ -116,6 +117,18 @@ describe('mergeKeptFilters', () => {
       kept: [overlay(['192.0.2.5']), balancer([]), group('db', DB), member(3, [DB])],
       restored: [overlay(), member(4, [DB]), hold(['project/default.shop'])],
       merged: [overlay(), member(4, [DB])],
+    },
+    {
+      title: 'keeps nothing for a restored project whose name another project had before the restore',
+      kept: [project('later'), balancer([]), group('db', DB, DB), member(3, [DB])],
+      restored: [project('restored'), member(4, [DB])],
+      merged: [project('restored'), member(4, [DB])],
+    },
+    {
+      title: 'keeps nothing for a new project whose VM has the MAC address of a lost VM',
+      kept: [project('lost'), group('db', DB, DB), ownedBy('aaaaaaaa', member(3, [DB]))],
+      restored: [project('new'), ownedBy('bbbbbbbb', member(3))],
+      merged: [project('new'), ownedBy('bbbbbbbb', member(3))],
     },
   ])('$title', ({ kept, restored, merged }) => {
     expect(byKey(mergeKeptFilters(kept, restored))).toEqual(byKey(merged));
@@ -292,20 +305,26 @@ describe('openHold', () => {
     expect(read()).toEqual(byKey([overlay(), member(4)]));
   });
 
-  it.each([
-    { title: 'blocks an unadopted NIC if another project has the name', projectId: 'new', unadopted: [] },
-    { title: 'keeps an unadopted NIC if its project has returned', projectId: 'lost', unadopted: [member(3)] },
-    { title: 'keeps an unadopted NIC if its project has no record', projectId: undefined, unadopted: [member(3)] },
-  ])('without a hold, $title', async ({ projectId, unadopted }) => {
-    const { send, read } = await setUp()();
-    const before = [overlay([], 'lost'), member(3)];
-    await send([PEER], BEFORE, PEERS_ID);
-    await send(before, BEFORE);
-    await send([], { generation: 2, revision: '10' });
-    expect(read()).toEqual(byKey(before));
-    const after = [overlay([], projectId), member(4)];
-    await send(after, { generation: 2, revision: '11' });
-    expect(read()).toEqual(byKey([...after, ...unadopted]));
+  describe.each([
+    { type: 'an overlay', base: [overlay()] },
+    { type: 'a bridge', base: [] },
+  ])('without a hold, in $type network', ({ base }) => {
+    const nic = member(3, [DB]);
+    it.each([
+      { title: 'blocks an unadopted NIC if another project has the name', projects: [project('new')], unadopted: [] },
+      { title: 'keeps an unadopted NIC if its project has returned', projects: [project('lost')], unadopted: [nic] },
+      { title: 'keeps an unadopted NIC if its project has no record', projects: [], unadopted: [nic] },
+    ])('$title', async ({ projects, unadopted }) => {
+      const { send, read } = await setUp()();
+      const before = [...base, project('lost'), group('db', DB), nic];
+      await send([PEER], BEFORE, PEERS_ID);
+      await send(before, BEFORE);
+      await send([], { generation: 2, revision: '10' });
+      expect(read()).toEqual(byKey(before));
+      const after = [...base, ...projects, group('db', DB, DB), member(4, [DB])];
+      await send(after, { generation: 2, revision: '11' });
+      expect(read()).toEqual(byKey([...after, ...unadopted]));
+    });
   });
 
   it('uses the restored state on a node that joins after the restore', async () => {

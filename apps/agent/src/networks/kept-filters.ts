@@ -22,7 +22,16 @@ const select = <Type extends StateEntry['type']>(entries: readonly StateEntry[],
 const listPeerSelectors = ({ inbound, outbound }: ResolvedGroup): string[] =>
   [...(inbound ?? []), ...(outbound ?? [])].flatMap(({ selector }) => selector ?? []);
 const listSelectors = (group: ResolvedGroup): string[] => [group.selector, ...listPeerSelectors(group)];
+const getNicKey = ({ shortId, mac }: Member): string => `${shortId}/${mac}`;
 const collectSelectors = (members: readonly Member[]) => new Set(members.flatMap(({ selectors }) => selectors));
+
+/**
+ * Returns true if `state` belongs to another project than `earlier`, with the same name. The marker in the entry `hold`
+ * exists only during an incomplete hold, but does not need an earlier ID.
+ */
+export const isOfOtherProject = (state: readonly StateEntry[], earlier: readonly StateEntry[]): boolean =>
+  select(state, 'hold').some(({ released }) => released.some((subject) => subject.startsWith('project/'))) ||
+  select(state, 'project').some(({ id }) => select(earlier, 'project').some((project) => project.id !== id));
 
 /**
  * Returns the entries to enforce. An empty restored state still removes the network.
@@ -33,10 +42,10 @@ export const mergeKeptFilters = (kept: readonly StateEntry[], restored: readonly
   if (restored.length === 0) return [];
   const holds = select(restored, 'hold');
   const released = new Set(holds.flatMap((hold) => hold.released));
-  const keptMacs = new Set(select(kept, 'member').map(({ mac }) => mac));
-  const isNewProject = [...released].some((subject) => subject.startsWith('project/'));
-  // What the node has kept belongs to an earlier project with the same name, and is needed only for that project's VMs.
-  if (kept.length > 0 && isNewProject && !select(restored, 'member').some(({ mac }) => keptMacs.has(mac)))
+  const keptNics = new Set(select(kept, 'member').map(getNicKey));
+  const isOtherProject = isOfOtherProject(restored, kept);
+  // What the node has kept belongs to another project with the same name, and is needed only for that project's VMs.
+  if (kept.length > 0 && isOtherProject && !select(restored, 'member').some((nic) => keptNics.has(getNicKey(nic))))
     return mergeKeptFilters([], restored);
   for (const { id } of select(kept, 'group')) released.delete(`group/${id}`);
   const states: States = { kept, restored, isReleased: (kind, name) => released.has(`${kind}/${name}`) };
@@ -53,7 +62,9 @@ export const mergeKeptFilters = (kept: readonly StateEntry[], restored: readonly
       ? overlay
       : { ...overlay, rules: keptOverlay.rules },
   );
-  return [...overlays, ...groups, ...mergeBalancers(states, admitted), ...admitted.map(({ entry }) => entry), ...holds];
+  const balancers = mergeBalancers(states, admitted);
+  const projects = select(restored, 'project');
+  return [...overlays, ...groups, ...balancers, ...admitted.map(({ entry }) => entry), ...projects, ...holds];
 };
 
 const isAtLeastAsStrict = (rules: NetworkRules, kept: NetworkRules): boolean =>

@@ -3,21 +3,12 @@
  * first state can arrive before the cluster has adopted the VM.
  */
 import type { StateEntry } from '@quorate/core/compute/network-state';
+import { isOfOtherProject } from './kept-filters';
 
 /** Returns the entries to add to a network's new state. */
 export type UnadoptedNics = (network: string, state: readonly StateEntry[]) => StateEntry[];
 
 const listMembers = (entries: readonly StateEntry[]) => entries.filter((entry) => entry.type === 'member');
-const isNewProjectMarker = (entry: StateEntry): boolean =>
-  entry.type === 'hold' && entry.released.some((subject) => subject.startsWith('project/'));
-const getProjectId = (entries: readonly StateEntry[]) => entries.find((entry) => entry.type === 'overlay')?.projectId;
-
-/** The marker exists only during an incomplete hold, and the ID only in an overlay network. */
-const isOfOtherProject = (state: readonly StateEntry[], earlier: readonly StateEntry[]): boolean => {
-  const before = getProjectId(earlier);
-  const after = getProjectId(state);
-  return state.some(isNewProjectMarker) || (before !== undefined && after !== undefined && before !== after);
-};
 
 /**
  * A NIC keeps its earlier entry and groups until a state lists its MAC address or uses its IP address.
@@ -53,7 +44,7 @@ export const createUnadoptedNics = (networks: Iterable<readonly [string, readonl
     const missing = groups.filter((group) => !isUnchanged(group));
     // A NIC that would lose a group stays blocked.
     if (missing.some(({ id, selector }) => ids.has(id) || shared.has(selector))) return [];
-    const overlays = state.length === 0 ? entries.filter(({ type }) => type === 'overlay') : [];
-    return [...overlays, ...missing, ...members];
+    const identity = state.length === 0 ? entries.filter(({ type }) => type === 'overlay' || type === 'project') : [];
+    return [...identity, ...missing, ...members];
   };
 };

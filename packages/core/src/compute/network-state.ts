@@ -69,12 +69,17 @@ export type ResolvedGroup = z.infer<typeof ResolvedGroupSchema>;
 /** A NIC in a network, on any node. `address` is null if the DHCP server of a bridge network assigns it. */
 const MemberSchema = z.object({
   vm: FullNameSchema,
+  /** See `toShortVmId`. An entry without it applies to every NIC that has the MAC address. */
+  shortId: z.string().max(8).optional(),
   mac: MacSchema,
   address: z.ipv4().nullable(),
   /** The selectors of security groups and their rules that match the VM. */
   selectors: z.array(SelectorIdSchema),
 });
 export type Member = z.infer<typeof MemberSchema>;
+
+/** Distinguishes VMs with the same MAC address. IDs are random, so a prefix is enough and keeps the entries small. */
+export const toShortVmId = (vmId: string): string => vmId.slice(0, 8);
 
 /** The health check of a load balancer's backends. */
 export const BackendCheckSchema = z.strictObject({
@@ -110,8 +115,6 @@ const OverlaySchema = z.object({
   vni: VniSchema,
   name: IdSchema,
   project: ProjectNameSchema,
-  /** Distinguishes projects with the same name. Absent for the project `default`, and for one without a record. */
-  projectId: z.string().optional(),
   /** The gateway and the name server have the first two addresses. See `getNatAddresses`. */
   cidr: z.cidrv4(),
   /** A unique local /64. A NIC's address is derived from its MAC address (EUI-64, RFC 4291). */
@@ -137,7 +140,10 @@ const HoldSchema = z.object({
   selectors: z.array(SelectorIdSchema),
 });
 
-/** One item of a network's state. A bridge network has only members and groups, and `PEERS_ID` has only peers. */
+/** Distinguishes projects with the same name. Absent for the project `default`, and for one without a record. */
+const ProjectSchema = z.object({ id: z.string() });
+
+/** One item of a network's state. A bridge network has no overlay or load balancers, and `PEERS_ID` has only peers. */
 export const StateEntrySchema = z.discriminatedUnion('type', [
   OverlaySchema.extend({ type: z.literal('overlay') }),
   MemberSchema.extend({ type: z.literal('member') }),
@@ -146,12 +152,13 @@ export const StateEntrySchema = z.discriminatedUnion('type', [
   BackendSchema.extend({ type: z.literal('backend'), balancer: IdSchema }),
   PeerSchema.extend({ type: z.literal('peer') }),
   HoldSchema.extend({ type: z.literal('hold') }),
+  ProjectSchema.extend({ type: z.literal('project') }),
 ]);
 export type StateEntry = z.infer<typeof StateEntrySchema>;
 
 /** Returns the key that identifies an entry in its network. Adopted VMs can have the same MAC address. */
 export const getEntryKey = (entry: StateEntry): string => {
-  if (entry.type === 'overlay' || entry.type === 'hold') return entry.type;
+  if (entry.type === 'overlay' || entry.type === 'hold' || entry.type === 'project') return entry.type;
   if (entry.type === 'member') return `member/${entry.vm}/${entry.mac}`;
   if (entry.type === 'backend') return `backend/${entry.balancer}/${entry.vm}`;
   return `${entry.type}/${entry.type === 'peer' ? entry.name : entry.id}`;

@@ -78,7 +78,7 @@ export const createFilters = (options: FilterOptions) => {
   };
 
   return async ({ ports, tracking, isRepair, render }: FilterPass): Promise<Failure[]> => {
-    const localMembers = JSON.stringify(ports.map(({ mac }) => model.findMembers('mac', mac)));
+    const localMembers = JSON.stringify(ports.map(model.findPortMembers));
     const { groups, tables } = plan(render, ports, tracking, model.getGroups(), localMembers);
     const changes = takeChanges();
     try {
@@ -105,7 +105,7 @@ export const createFilters = (options: FilterOptions) => {
  */
 const listLocalGroups = (model: NetworkModel, ports: readonly LocalPort[]): LocalGroup[] => {
   const local = ports.map((port) => {
-    const members = model.findMembers('mac', port.mac);
+    const members = model.findPortMembers(port);
     return { port, isKnown: members.length > 0, selectors: new Set(members.flatMap(({ selectors }) => selectors)) };
   });
   const select = (test: (entry: (typeof local)[number]) => boolean) => local.filter(test).map(({ port }) => port);
@@ -113,7 +113,7 @@ const listLocalGroups = (model: NetworkModel, ports: readonly LocalPort[]): Loca
     ...model
       .getGroups()
       .map((group) => ({ ...group, ports: select(({ selectors }) => selectors.has(group.selector)) })),
-    { inbound: [], outbound: [], ports: select(({ isKnown }) => !isKnown) },
+    { inbound: [], outbound: [], ports: select(({ isKnown }) => !isKnown), isUnlisted: true },
   ].filter((group) => group.ports.length > 0);
 };
 

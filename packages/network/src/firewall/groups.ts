@@ -10,7 +10,11 @@ import { type Chain, filterHook, formatRange, formatSet, matchAny, quoteTap, typ
 import { acceptEstablished, type Tracking } from './tracking';
 
 /** A group with the local ports that it applies to, of which there is at least one. */
-export type LocalGroup = Pick<ResolvedGroup, Direction> & { readonly ports: readonly LocalPort[] };
+export type LocalGroup = Pick<ResolvedGroup, Direction> & {
+  readonly ports: readonly LocalPort[];
+  /** Marks the group of the ports that the state does not list. */
+  readonly isUnlisted?: boolean;
+};
 type GroupsInput = {
   readonly groups: readonly LocalGroup[];
   readonly tracking: Tracking;
@@ -86,9 +90,12 @@ export const renderGroups = ({ groups, tracking, overlay }: GroupsInput): Chain[
   };
   const servers = overlay === null ? [] : [overlay.gateway, overlay.dns];
   const toServers = matchAny('ip daddr', servers, 'meta l4proto { tcp, udp } th dport { 53, 67 } accept');
+  // An unlisted NIC can belong to an earlier project with the same name, and must not look up this project's VMs.
+  const unlisted = overlay === null ? [] : groups.flatMap(({ isUnlisted, ports }) => (isUnlisted ? ports : []));
+  const withoutDns = matchAny('iifname', unlisted.map(quoteTap), 'meta l4proto { tcp, udp } th dport 53 return');
   const chains: Chain[] = [
     { name: 'inbound_always', rules: ALWAYS_ALLOWED.inbound },
-    { name: 'outbound_always', rules: [...ALWAYS_ALLOWED.outbound, ...toServers] },
+    { name: 'outbound_always', rules: [...ALWAYS_ALLOWED.outbound, ...withoutDns, ...toServers] },
     ...DIRECTIONS.flatMap((direction) =>
       getRestrictions(direction).map(({ name, rules }) => ({
         name,

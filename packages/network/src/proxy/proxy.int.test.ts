@@ -1,7 +1,7 @@
 // Tests load balancers and port forwards with real HAProxy processes on two simulated hosts.
 
-import type { ResolvedBalancer } from '@quorate/core/compute/network-state';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { type ResolvedBalancer, toShortVmId } from '@quorate/core/compute/network-state';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { getProxyMac } from '../layout';
 import { findSkipReason, type TestNamespace } from '../testing/namespaces';
 import { ROUTER_ADDRESS, startTestNetwork, type TestGuest, type TestNetwork } from '../testing/test-network';
@@ -237,6 +237,57 @@ describe('port forwards', { tags: ['extended'], timeout: 90_000 }, () => {
       'a',
     ]);
     await a.migrate(1);
+  });
+
+  it('of an unlisted NIC do not reach the VM that has its address now', async () => {
+    const { members } = network.overlay;
+    onTestFinished(() => {
+      network.overlay.members = members.slice(0, 2);
+      network.host(1).state.ports = [a.port];
+    });
+    const lost = await network.addGuest('lost', 1);
+    lost.port.forwards = [{ protocol: 'tcp', hostPort: 30_023, guestPort: 7_000 }];
+    await network.apply();
+    expect(await lost.sh('getent ahostsv4 a')).toContain(a.address);
+    members.pop();
+    await network.apply();
+    expect(await lost.sh('RES_OPTIONS="timeout:1 attempts:1" getent ahostsv4 a || true')).toBe('');
+
+    lost.port.address = a.address;
+    const inbound = [{ protocol: 'any' as const, ports: [], peers: ['0.0.0.0/0'] }];
+    await network.host(1).apply({
+      overlays: [
+        {
+          ...network.overlay,
+          members: members.map((member) => ({ ...member, selectors: ['a'] })),
+          groups: [{ id: 'open', selector: 'a', inbound, outbound: null }],
+        },
+      ],
+    });
+    expect(await request(network.lan, '192.0.2.1', 30_023)).toBe('');
+    await network.apply();
+    expect(await request(b, a.address, 7_000)).toBe('a');
+  });
+
+  it('of a NIC are closed if the state gives its MAC address to another VM', async () => {
+    const { members } = network.overlay;
+    const setOwner = (vmId: string) => {
+      network.overlay.members = members.map((member) =>
+        member.mac === a.mac ? { ...member, shortId: toShortVmId(vmId) } : member,
+      );
+      return network.apply();
+    };
+    onTestFinished(() => {
+      network.overlay.members = members;
+    });
+    a.port.forwards = [{ protocol: 'tcp', hostPort: 30_022, guestPort: 7_000 }];
+    await setOwner(b.port.vmId);
+    expect(await request(b, a.address, 7_000)).toBe('');
+    expect(await request(a, b.address, 7_000)).toBe('');
+    expect(await request(network.lan, '192.0.2.1', 30_022)).toBe('');
+    await setOwner(a.port.vmId);
+    await expect.poll(() => request(b, a.address, 7_000), POLL).toBe('a');
+    await expect.poll(() => request(network.lan, '192.0.2.1', 30_022), POLL).toBe('a');
   });
 
   it('carry UDP, and apply changes to a client that keeps its port', async () => {

@@ -267,6 +267,12 @@ const checkHostBridge = async ({ network, host }: FirewallFixture): Promise<void
   await node.sh('nft flush ruleset');
   await waitForRule(node.sh);
   await expectPorts(plain, filtered.address, { 80: true, 81: false });
+  // The NIC gets no rules from an entry of another VM with its MAC address.
+  const listed = office.members;
+  office.members = listed.map((member) => ({ ...member, shortId: 'other' }));
+  await network.apply();
+  await expectPorts(plain, filtered.address, { 80: false });
+  office.members = listed;
   await setGroups();
   await expectFrames(filtered, plain, ['valid']);
   await expectFrames(plain, filtered, ['forged', 'overlayOnly', 'valid']);

@@ -23,6 +23,7 @@ export type HeldFilters = {
   /**
    * The security groups, networks, load balancers and VMs that differed before the restore, by their own etcd keys.
    * Null means that the record did not exist. The filters in force are the live records, overlaid with these.
+   * A project's record is included if its ID differed, and only identifies the owner of the filters.
    */
   readonly records: ReadonlyMap<string, KeyValue | null>;
 };

@@ -221,6 +221,20 @@ describe('the list of changes', () => {
     expect([lines, [...held.keys()].map(keyToPath)]).toEqual([['vm db changed!'], ['compute/vms/db']]);
   });
 
+  it('holds the project that owns the filters if the backup has another project with its name, or none', () => {
+    const project = (name: string, id: string) => ({ [`compute/projects/${name}`]: { id, spec: {} } });
+    const { held } = restore(
+      { ...project('same', 'a'), ...project('twice', 'later'), ...project('lost', 'b') },
+      { ...project('same', 'a'), ...project('twice', 'first'), ...project('deleted', 'c') },
+    );
+    const ids = [...held].map(([key, kv]) => [keyToPath(key), kv && JSON.parse(Buffer.from(kv.value).toString()).id]);
+    expect(Object.fromEntries(ids)).toEqual({
+      'compute/projects/twice': 'later',
+      'compute/projects/lost': 'b',
+      'compute/projects/deleted': null,
+    });
+  });
+
   it('marks a project that may use more pools', () => {
     const project = (pools: string[]) => ({ 'compute/projects/shop': { spec: { pools } } });
     expect(restore(project(['local']), project(['*'])).lines).toEqual(['project shop changed!']);

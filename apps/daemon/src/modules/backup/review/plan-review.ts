@@ -7,11 +7,11 @@ import type { ChangeSummary } from '@quorate/core/restore/review';
 import { maxRevision } from '@quorate/core/restore/revision-bump';
 import type { KeyValue } from '@quorate/etcd/api';
 import { z } from 'zod';
-import { keys } from '../../../platform/store/keys';
+import { keys, keysForResource } from '../../../platform/store/keys';
 import { createCodec, tryDecode } from '../../../platform/store/records';
 import { adminsCodec } from '../../access/definitions/user';
 import { countChanges, type ListedChange, type RecordChange, sortChanges } from './change-list';
-import { type DataSet, type DataSets, isUnchanged, pairRecords } from './data-sets';
+import { type DataSet, type DataSets, isUnchanged, pairRecords, parseRecord } from './data-sets';
 import { type HeldFilters, toHeldRecords } from './held-filters';
 import { isInGap, keepRevocations, type RecordWrite, type RevisionGap } from './keep-revocations';
 import { describeResources } from './resource-changes';
@@ -45,6 +45,7 @@ export type ReviewPlan = {
 
 const RevisionSchema = z.string().regex(/^\d+$/);
 const gapCodec = createCodec(z.object({ v: z.literal(1), from: RevisionSchema, to: RevisionSchema }));
+const IdSchema = z.object({ id: z.string() });
 const FILTER_KINDS = ['compute/security-groups', 'compute/networks', 'compute/load-balancers'] as const;
 const NEWER_STATES = ['known', 'partial', 'lost'] as const;
 
@@ -58,7 +59,9 @@ export const planReview = (input: ReviewInput): ReviewPlan => {
   const credentials = keepRevocations({ current, target, gaps, isSelected, endsNewerSessions });
   const nodes = keepNodesRemoved({ current, target, gaps, isSelected });
   const pending = readPendingReview(current);
-  const inForce = pending === null ? current : overlay(current, toHeldRecords(pending.id, current.values()));
+  const earlier: HeldFilters['records'] = pending === null ? new Map() : toHeldRecords(pending.id, current.values());
+  const inForce = pending === null ? current : overlay(current, earlier);
+  const held = [...listFiltersInForce({ current: inForce, target }), ...listOwners({ current, target }, earlier)];
   const resources = describeWithFiltersInForce({ current, target }, inForce).filter(({ key }) => isSelected(key));
   const changes = sortChanges([...credentials.changes, ...nodes.changes, ...resources]);
   const states = [pending?.newerState, input.isPartial && 'partial', remainingGap?.from !== gap?.from && 'lost'];
@@ -74,7 +77,7 @@ export const planReview = (input: ReviewInput): ReviewPlan => {
       ...nodes.writes,
       ...(only ? [] : planGapWrite(target, remainingGap ?? lostRevisions)),
     ],
-    held: new Map([...listFiltersInForce({ current: inForce, target })].filter(([key]) => isSelected(key))),
+    held: new Map(held.filter(([key]) => isSelected(key))),
   };
 };
 
@@ -86,6 +89,25 @@ const listFiltersInForce = (data: DataSets): HeldFilters['records'] => {
     ...listDifferent('compute/vms').filter(hasOtherFilterInputs),
   ];
   return new Map(different.map(({ key, current }) => [key, current ?? null]));
+};
+
+/**
+ * Returns the projects that own the filters in force, where the restored data has another project with the same name,
+ * or none. During a pending review, a held project owns the held filters, and the current project owns the others.
+ */
+const listOwners = (data: DataSets, earlier: HeldFilters['records']): HeldFilters['records'] => {
+  const { prefix } = keysForResource('projects');
+  const getId = (kv: KeyValue | null | undefined) => parseRecord(IdSchema, kv ?? undefined)?.id;
+  const owners = new Map<string, KeyValue | null>();
+  for (const key of new Set([...data.current.keys(), ...data.target.keys(), ...earlier.keys()])) {
+    if (!key.startsWith(prefix)) continue;
+    const held = earlier.get(key);
+    const current = data.current.get(key);
+    const candidates = held === undefined ? [current ?? null] : [held, ...(current ? [current] : [])];
+    const owner = candidates.find((kv) => getId(kv) !== getId(data.target.get(key)));
+    if (owner !== undefined) owners.set(key, owner);
+  }
+  return owners;
 };
 
 const planWithoutNewerState = (target: DataSet, lostRevisions: RevisionGap | null): ReviewPlan => {
@@ -127,6 +149,8 @@ const readPendingReview = (data: DataSet) => {
 const overlay = (data: DataSet, records: HeldFilters['records']): DataSet => {
   const result = new Map<string, KeyValue>(data);
   for (const [key, kv] of records) {
+    // A held project only identifies the owner of the filters. Its limits are not in force.
+    if (key.startsWith(keysForResource('projects').prefix)) continue;
     if (kv === null) result.delete(key);
     else result.set(key, kv);
   }

@@ -8,6 +8,7 @@ import { getDefaultNetwork } from '@quorate/core/compute/network';
 import { isDenyingAll, type NetworkRules, NO_RULES } from '@quorate/core/compute/network-rules';
 import type { GroupDefinition } from '@quorate/core/compute/security-groups';
 import { AppError } from '@quorate/core/errors/app-error';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { parseFullName } from '@quorate/core/resources/names';
 import type { Op } from '@quorate/etcd/api';
 import { memoizeByObject } from '@quorate/kit/memoize';
@@ -24,6 +25,7 @@ import { keyToPath } from '../../../platform/store/walk-records';
 import { FILTER_KINDS, getHeldFiltersCache, type HeldFilters } from '../../backup/review/held-filters';
 import { type LoadBalancerRecord, loadBalancerResource } from './load-balancer';
 import { DENY_ALL, isDefaultNetwork, networkResource } from './network';
+import { createProjectsStore, projectResource } from './project';
 import {
   type ListOpenings,
   listBalancerOpenings,
@@ -44,6 +46,8 @@ export type Hold = Omit<HeldFilters, 'records'> & {
   readonly balancers: Held<Resource<LoadBalancerRecord>>;
   readonly vms: Held<VmResource>;
   readonly vmsById: ReadonlyMap<string, VmResource>;
+  /** The IDs that the projects had before the restore, where the restored data differs. */
+  readonly projectIds: Held<string>;
 };
 type Definition<R extends ResourceRecord> = Pick<
   ResourceDefinition<R, unknown, never>,
@@ -82,6 +86,7 @@ const toHold = memoizeByObject((filters: HeldFilters): Hold => {
     })),
     rules: decodeKind(filters, networkResource, (network) => (network ? (network.value.rules ?? NO_RULES) : DENY_ALL)),
     balancers: decodeKind(filters, loadBalancerResource, (balancer) => balancer),
+    projectIds: decodeKind(filters, projectResource, (project) => project?.metadata.id ?? null),
     vms,
     vmsById: new Map([...vms.values()].filter((vm) => vm !== null).map((vm) => [vm.value.spec.id, vm])),
   };
@@ -100,6 +105,10 @@ export const createHoldStore = (resources: Resources) => {
 /** Returns true if a resource was created after the restore. */
 export const isNewerThanHold = (hold: Hold, { createdAt }: { readonly createdAt: string | null }): boolean =>
   createdAt !== null && createdAt >= hold.createdAt;
+
+/** Returns true if the project with this name and ID did not exist before the restore, and so owns no held record. */
+export const isOtherProject = ({ projectIds }: Hold, name: string, id: string | undefined): boolean =>
+  name !== DEFAULT_PROJECT && id !== undefined && projectIds.has(name) && projectIds.get(name) !== id;
 
 /** Lists the released groups, networks and load balancers of a project, including the deleted ones. */
 export const listReleased = ({ released }: Hold, project: string): string[] =>
@@ -169,17 +178,26 @@ const unknownFiltersError = (hold: Hold, plural: string, subject: string): AppEr
 };
 
 /** Lists the restored settings that can open access and that a write would put into force. */
-const listActivatedOpenings = (hold: Hold, plural: string, { name, before, after }: SpecChange): string[] => {
+const listActivatedOpenings = (
+  hold: Hold,
+  plural: string,
+  change: SpecChange & { readonly projectId: string | undefined },
+): string[] => {
+  const { name, before, after, projectId } = change;
+  const isOther = isOtherProject(hold, parseFullName(name).project, projectId);
   /** `held` is undefined if the hold has no other version. If only the nodes know it, every restored rule is suspect. */
   const compare = <Spec>(list: ListOpenings<Spec>, held: Spec | null | undefined, read: (spec: unknown) => Spec) => {
     const specs = { before: before === null ? null : read(before), after: after === null ? null : read(after) };
-    const versions: (Spec | null)[] = [...(held === undefined ? [] : [held]), ...(hold.isComplete ? [] : [null])];
+    const versions: (Spec | null)[] = [
+      ...(held === undefined ? [] : [isOther ? null : held]),
+      ...(hold.isComplete ? [] : [null]),
+    ];
     return [...new Set(versions.flatMap((inForce) => listKeptOpenings<Spec>(list, { ...specs, inForce })))];
   };
   if (plural === 'networks') {
     const held = hold.rules.get(name);
     // A default network also exists without a record. Any other network that only the backup has is already in force.
-    if (!isDefaultNetwork(name) && (after === null || held === null)) return [];
+    if (!isDefaultNetwork(name) && (after === null || (held === null && !isOther))) return [];
     return compare(listNetworkOpenings, held, getRules);
   }
   if (after === null) return [];
@@ -226,7 +244,8 @@ export const planRelease = async <R extends ResourceRecord>(
     const subject = `${kind.noun} ${name}`;
     if (!hold.isComplete && (await replacesUnknownFilters({ resources, hold, signal }, kind.plural, specs)))
       throw unknownFiltersError(hold, kind.plural, subject);
-    requireNoOpenings(hold, subject, listActivatedOpenings(hold, kind.plural, specs));
+    const projectId = (await createProjectsStore(resources).read(signal)).get(parseFullName(name).project)?.metadata.id;
+    requireNoOpenings(hold, subject, listActivatedOpenings(hold, kind.plural, { ...specs, projectId }));
   }
   // Otherwise, creating and deleting resources would fill etcd with markers.
   const isGone = after === null && before !== null && isNewerThanHold(hold, getIdentity(before));

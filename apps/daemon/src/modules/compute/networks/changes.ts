@@ -44,8 +44,8 @@ const listNetworks = ({ metadata, value }: NetworkedVm): string[] =>
 export const listVmChanges = ({ before, after }: Write<NetworkedVm>, getCluster: () => Cluster): NetworkChange[] => {
   const differs = (describe: (vm: NetworkedVm) => unknown): boolean =>
     !isDeepStrictEqual(before && describe(before), after && describe(after));
-  const describeNics = ({ metadata, value }: NetworkedVm) =>
-    value.spec.nics.map((nic) => [metadata.project, nic.network.name, nic.mac, nic.address, usesSecurityGroups(nic)]);
+  const describeNics = ({ metadata: { project }, value: { spec } }: NetworkedVm) =>
+    spec.nics.map((nic) => [project, spec.id, nic.network.name, nic.mac, nic.address, usesSecurityGroups(nic)]);
   if (!differs((vm) => [describeNics(vm), vm.metadata.labels, vm.value.spec.isolated])) return [];
   const cluster = getCluster();
   const versions = [before, after].filter((vm) => vm !== undefined);

@@ -12,7 +12,7 @@ import { restrictSpec } from '../vms/state/confirm-restored-records';
 import { applyHold, type Filters, listHeldSubjects } from './filters-in-force';
 
 const REVISIONS = { modRevision: 1n, createRevision: 1n };
-const CLUSTER = { generation: 2, servingNodes: ['a', 'b'] };
+const CLUSTER = { generation: 2, servingNodes: ['a', 'b'], getProjectId: () => 'restored' };
 const DB_GROUP = { name: 'db', project: 'default', spec: { selector: 'app=db', inbound: [], outbound: null } };
 
 const nic = (number: number): VmNic => ({
@@ -48,7 +48,7 @@ const apply = (records: Partial<Filters>, held: Partial<Hold>) => {
   const vms = [...(held.vms?.values() ?? [])].filter((entry) => entry !== null);
   const hold: Hold = {
     ...{ id: 'r1', isComplete: true, isProvisional: false, createdAt: '', released: new Set<string>() },
-    ...{ groups: new Map(), rules: new Map(), balancers: new Map(), vms: new Map() },
+    ...{ groups: new Map(), rules: new Map(), balancers: new Map(), vms: new Map(), projectIds: new Map() },
     vmsById: new Map(vms.map((entry) => [entry.metadata.id, entry])),
     ...held,
   };
@@ -105,6 +105,24 @@ describe('applyHold', () => {
       { deleted: deny, lab: deny },
       ['network/default', 'network/lab'],
     ]);
+  });
+
+  it.each(['later', null])('allows nothing in a project whose name had the ID %s before the restore', (id) => {
+    const group = { ...DB_GROUP, name: 'db.shop', project: 'shop' };
+    const moved = vm('moved', { spec: { ...spec('moved', [nic(3)]), project: 'shop' } });
+    const restored = { allow: ['api'], deny: ['192.0.2.5'] };
+    const { groups, rules, balancers, vms } = apply(
+      { groups: [group], rules: new Map([['default.shop', restored]]), vms: [vm('moved', {})] },
+      {
+        projectIds: new Map([['shop', id]]),
+        groups: new Map([['db.shop', null]]),
+        rules: new Map([['default.shop', { allow: ['s3'], deny: [] }]]),
+        balancers: new Map([['web.shop', balancer('web', 'a')]]),
+        vms: new Map([['moved.shop', moved]]),
+      },
+    );
+    expect([groups, balancers, vms[0]?.value.spec.nics]).toEqual([[group], [], []]);
+    expect(rules.get('default.shop')).toEqual({ allow: [], deny: ['192.0.2.5'] });
   });
 });
 

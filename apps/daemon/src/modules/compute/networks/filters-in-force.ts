@@ -3,7 +3,8 @@ import { isDeepStrictEqual } from 'node:util';
 import { type BalancerResource, listBackends } from '@quorate/core/compute/load-balancer';
 import { type NetworkRules, NO_RULES } from '@quorate/core/compute/network-rules';
 import { type GroupDefinition, listSelectors, selectVms } from '@quorate/core/compute/security-groups';
-import { type Hold, isNewerThanHold, listReleased } from '../definitions/hold';
+import { parseFullName } from '@quorate/core/resources/names';
+import { type Hold, isNewerThanHold, isOtherProject, listReleased } from '../definitions/hold';
 import { isDefaultNetwork } from '../definitions/network';
 import type { VmResource } from '../definitions/vm';
 import type { Subject } from './subjects';
@@ -20,10 +21,12 @@ type Cluster = {
   readonly generation: number;
   /** The nodes that can own a load balancer, in the same order on every replica. */
   readonly servingNodes: readonly string[];
+  readonly getProjectId: (project: string) => string | undefined;
 };
 
 /** Returns the filters in force. `vms` keeps its order, and an unaffected VM stays the same object. */
-export const applyHold = (recorded: Filters, hold: Hold, cluster: Cluster): Filters => {
+export const applyHold = (recorded: Filters, stored: Hold, cluster: Cluster): Filters => {
+  const hold = closeOtherProjects(recorded, stored, cluster);
   const rules = new Map(recorded.rules);
   for (const [name, held] of hold.rules) {
     // A default network also exists without a record. Any other network is new to the nodes, and keeps its rules.
@@ -45,6 +48,38 @@ export const applyHold = (recorded: Filters, hold: Hold, cluster: Cluster): Filt
       hold.balancers.has(balancer.name) ? withOwner(balancer) : balancer,
     ),
     rules,
+  };
+};
+
+/**
+ * Replaces the held records of each project that did not exist before the restore. They are absent, or belong to
+ * another project with the same name. The restored groups and networks keep their restrictions, without allow rules.
+ */
+const closeOtherProjects = (recorded: Filters, hold: Hold, { getProjectId }: Cluster): Hold => {
+  const isOther = (project: string): boolean => isOtherProject(hold, project, getProjectId(project));
+  if (![...hold.projectIds.keys()].some(isOther)) return hold;
+  const replace = <Value>(held: ReadonlyMap<string, Value | null>, close: (name: string) => Value | null) =>
+    new Map([...held].map(([name, value]) => [name, isOther(parseFullName(name).project) ? close(name) : value]));
+  const groups = new Map(recorded.groups.map((group) => [group.name, group]));
+  const closeGroup = (name: string): GroupDefinition | null => {
+    const group = groups.get(name);
+    if (group === undefined) return null;
+    const { inbound, outbound } = group.spec;
+    return { ...group, spec: { ...group.spec, inbound: inbound && [], outbound: outbound && [] } };
+  };
+  const closeRules = (name: string): NetworkRules | null => {
+    const rules = recorded.rules.get(name);
+    return rules === undefined ? null : { ...rules, allow: [] };
+  };
+  // A VM that was moved to the later project must not join the networks of the restored one.
+  const closeVm = (vm: VmResource): VmResource =>
+    isOther(vm.value.spec.project) ? { ...vm, value: { ...vm.value, spec: { ...vm.value.spec, nics: [] } } } : vm;
+  return {
+    ...hold,
+    groups: replace(hold.groups, closeGroup),
+    rules: replace(hold.rules, closeRules),
+    balancers: replace(hold.balancers, () => null),
+    vmsById: new Map([...hold.vmsById].map(([id, vm]) => [id, closeVm(vm)])),
   };
 };
 

@@ -5,7 +5,13 @@
 import { isDeepStrictEqual } from 'node:util';
 import { type BalancerResource, findAddressHolder, resolveBalancer } from '@quorate/core/compute/load-balancer';
 import { type NetworkRules, NO_RULES } from '@quorate/core/compute/network-rules';
-import { getNetworkId, type Peer, type StateEntry, toBalancerEntries } from '@quorate/core/compute/network-state';
+import {
+  getNetworkId,
+  type Peer,
+  type StateEntry,
+  toBalancerEntries,
+  toShortVmId,
+} from '@quorate/core/compute/network-state';
 import { getIpv6Cidr, getNetworkDomain, getOverlayMtu } from '@quorate/core/compute/overlay';
 import {
   compileSelectors,
@@ -31,7 +37,7 @@ export type NetworkedVm = {
   readonly metadata: Pick<Metadata, 'labels' | 'project'>;
   readonly value: Pick<VmRecord, 'node' | 'lastMigration'> & {
     readonly task?: VmRecord['task'];
-    readonly spec: { readonly nics: readonly VmNic[]; readonly isolated?: boolean | undefined };
+    readonly spec: { readonly id: string; readonly nics: readonly VmNic[]; readonly isolated?: boolean | undefined };
   };
 };
 type StateInput = {
@@ -64,10 +70,10 @@ type MemberEntry = Extract<StateEntry, { type: 'member' }>;
  * source keeps them, so that its forwarded connections and tunnels continue. `hosts` lacks that source.
  */
 export const getNetworkView = memoizeByObject(({ name, metadata: { project, labels }, value }: NetworkedVm) => {
-  const { nics, isolated } = value.spec;
+  const { id, nics, isolated } = value.spec;
   const source = value.lastMigration?.report.from;
   const hosts = [value.node, value.task?.targetNode ?? []].flat();
-  return { name, project, labels, nics, isolated, hosts, nodes: [hosts, source ?? []].flat() };
+  return { id, name, project, labels, nics, isolated, hosts, nodes: [hosts, source ?? []].flat() };
 });
 
 /**
@@ -180,11 +186,11 @@ const planNetwork = (id: string, network: Network, input: StateInput & { readonl
       ...balancers.flatMap(toBalancerEntries),
       ...members,
     ];
+    if (projectId !== undefined) entries.push({ type: 'project', id: projectId });
     if (released !== undefined) entries.push({ type: 'hold', released, selectors: [...selectors.keys()] });
     if (ipv6Cidr !== null && cidr !== null)
       entries.unshift({
         ...{ type: 'overlay', vni: vni ?? 0, name, project, cidr, ipv6Cidr, mtu: getOverlayMtu(config) },
-        ...(projectId !== undefined && { projectId }),
         domain: getNetworkDomain(name),
         upstreamDns: config.dns ?? [],
         searchDomains: config.searchDomains ?? [],
@@ -205,8 +211,10 @@ const isMember = ({ network, address }: VmNic, { name, type, cidr }: NetworkConf
 const getMembers = memoizeByObject((selectors: Selectors) =>
   memoizeByObject(({ name, metadata, value }: NetworkedVm) => {
     const matched = matchSelectors(selectors, metadata.labels);
+    const shortId = toShortVmId(value.spec.id);
     return value.spec.nics.map((nic) => {
-      const entry: MemberEntry = { type: 'member', vm: name, mac: nic.mac, address: nic.address, selectors: matched };
+      const { mac, address } = nic;
+      const entry: MemberEntry = { type: 'member', vm: name, shortId, mac, address, selectors: matched };
       return { nic, entry };
     });
   }),

@@ -140,6 +140,7 @@ export const createStateCache = (context: StateCacheContext, { onChange, onWrite
     const [kind, name = ''] = subject.split('/') as ['network' | 'group' | 'balancer', string];
     return { network: networks, group: groups, balancer: balancers }[kind].cache.get(name)?.metadata.generation ?? 1;
   };
+  const getProjectId = (project: string) => projects.cache.get(project)?.metadata.id;
   const compute = () => {
     // A cluster restore can bring back the record of a removed node, but it does not undo the revocation.
     const revoked = new Set(context.revokedCertificates.serials());
@@ -156,7 +157,7 @@ export const createStateCache = (context: StateCacheContext, { onChange, onWrite
       rules: networks.getRules(),
     };
     const servingNodes = records.flatMap(({ name, isAlive, overlay }) => (isAlive && overlay?.identity ? name : []));
-    const inForce = hold === null ? recorded : applyHold(recorded, hold, { generation, servingNodes });
+    const inForce = hold === null ? recorded : applyHold(recorded, hold, { generation, servingNodes, getProjectId });
     const heldSubjects = hold === null ? new Set<Subject>() : listHeldSubjects(recorded, inForce);
     planned = planNetworks({
       ...inForce,
@@ -164,7 +165,7 @@ export const createStateCache = (context: StateCacheContext, { onChange, onWrite
       vnis: vnis.get(),
       nodeIndexes,
       getGeneration: (subject) => (heldSubjects.has(subject) ? 0 : getGeneration(subject)),
-      getProjectId: (project) => projects.cache.get(project)?.metadata.id,
+      getProjectId,
       listReleased:
         hold === null || hold.isComplete
           ? undefined

@@ -402,6 +402,35 @@ describe('while a restore awaits acceptance', () => {
     expect(await planProjectRelease(getResources(), 'lost', signal)).toEqual([]);
   });
 
+  it('a restored project gets no rules of a later project with its name, and allows nothing new', async () => {
+    const network = getDefaultNetwork('twice');
+    const projects = createProjectsStore(getResources());
+    const record = { v: 1, name: 'twice', spec: UNRESTRICTED_PROJECT_SPEC, createdAt: '', createdBy: '' } as const;
+    const restored = buildGroup('db', 'twice', SSH);
+    const later = buildGroup('db', 'twice', [...SSH, 'tcp:80 from any']);
+    const readRules = async () => {
+      await a.refresh(network.name);
+      return Object.fromEntries(a.list('group', network.name).map((group) => [group.id, group.inbound?.length]));
+    };
+    await write(
+      putReview({}),
+      projects.put({ ...record, id: 'restored' }),
+      putGroup(restored),
+      putVm(24, { metadata: { labels: { app: 'db' } }, generation: 1 }, network),
+      toHeld(projects.put({ ...record, id: 'later' })),
+      toHeld(putGroup(later)),
+      toHeld(putGroup({ ...later, name: 'other.twice' })),
+    );
+    expect(await readRules()).toEqual({ 'db.twice': 0 });
+    const edit = { definition: securityGroupResource, name: restored.name, before: restored, after: later };
+    await expect(planRelease(getResources(), edit, signal)).rejects.toThrow('the rule "tcp:22 from app=web"');
+    await write(projects.put({ ...record, id: 'later' }));
+    expect(await readRules()).toEqual({ 'db.twice': 2, 'other.twice': 2 });
+    await write(projects.put({ ...record, id: 'restored' }), putReview({ state: 'accepted' }));
+    expect(await readRules()).toEqual({ 'db.twice': 1 });
+    await write(...projects.remove('twice'), ...createVmsStore(getResources()).remove('vm-24.twice'));
+  });
+
   it('a node keeps the lost filters, even if a user deletes a group or changes labels', async () => {
     const groups = createSecurityGroupsStore(getResources());
     const labeled = (number: number, app: string) => putVm(number, { metadata: { labels: { app } } });
@@ -466,12 +495,26 @@ it("sends a project's ID, so that nodes can distinguish projects with the same n
   const network = getDefaultNetwork('reused');
   const projects = createProjectsStore(getResources());
   const record = { v: 1, name: 'reused', spec: UNRESTRICTED_PROJECT_SPEC, createdAt: '', createdBy: '' } as const;
-  await write(putVm(40, {}, network));
+  const vm = buildVm(40, {}, network);
+  const bridge: NetworkConfig = { ...DEFAULT_NETWORK, name: 'lan', type: 'bridge', bridge: 'br0', cidr: null };
+  const nics = [...vm.spec.nics, { network: bridge, mac: '52:54:00:00:01:28', address: null, forwards: [] }];
+  await write(createVmsStore(getResources()).put({ ...vm, spec: { ...vm.spec, nics } }));
   for (const id of ['first', 'second']) {
     await write(projects.put({ ...record, id }));
-    await expect.poll(() => a.list('overlay', network.name), POLL).toMatchObject([{ projectId: id }]);
+    for (const networkId of [network.name, 'lan+reused'])
+      await expect.poll(() => a.list('project', networkId), POLL).toMatchObject([{ id }]);
   }
   await write(...projects.remove('reused'), ...createVmsStore(getResources()).remove('vm-40.reused'));
+});
+
+it("sends the start of a VM's ID, so that nodes can distinguish VMs with the same MAC address", async () => {
+  const vms = createVmsStore(getResources());
+  for (const vm of [buildVm(41), buildVm(41)]) {
+    await write(vms.put(vm));
+    await a.refresh('default');
+    expect(a.list('member').find((member) => member.vm === 'vm-41')?.shortId).toBe(vm.spec.id.slice(0, 8));
+  }
+  await write(...vms.remove('vm-41'));
 });
 
 it('rejects rules, labels and NICs that exceed the budgets of a project', async () => {
