@@ -40,6 +40,8 @@ import { waitForLeader } from './wait-for-leader';
 
 const FOLLOW_INTERVAL_MS = 1_000;
 const PEER_TIMEOUT_MS = 2_000;
+/** One missed response refuses the restore, and the replica may be busy verifying the backup that was just created. */
+const READINESS_TIMEOUT_MS = 5_000;
 /** The timeout for planning on another replica, which reads the entire snapshot. */
 const PLAN_TIMEOUT_MS = 5 * 60_000;
 const FLUSH_TIMEOUT_MS = 2_000;
@@ -203,7 +205,7 @@ export const createPeerCalls = (client: ServiceContext['client']): PeerCalls => 
       path: '/v1/replica/restore',
       schema: RestoreReadinessSchema,
       signal,
-      timeoutMs: PEER_TIMEOUT_MS,
+      timeoutMs: READINESS_TIMEOUT_MS,
     }),
   fetchProgress: (url, id, signal) =>
     client().call({
