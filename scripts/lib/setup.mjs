@@ -155,6 +155,7 @@ async function provideTools(needs, { require, log }) {
 
 function describeTools({ etcd, chromium }) {
   const parts = ['ready', `Node.js ${process.versions.node}`];
+  if (Number.parseInt(process.versions.node, 10) < 24) parts.push('metrics history off (requires Node.js 24)');
   if (etcd !== undefined) parts.push(`etcd ${etcd.version} from ${etcd.bin}`);
   if (chromium !== undefined) parts.push(`Chromium ${chromium}`);
   return parts.join(', ');

@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { HistoryOutputSchema } from '@quorate/core/api/history';
 import { vmKind } from '@quorate/core/api/vms';
 import { MINUTE_MS, TIERS } from '@quorate/core/history/grid';
+import { log } from '../bench-jobs/report';
 import { type Fleet, type FleetSize, step, withFleet } from './fleet';
 import { measureCpu } from './measurements';
 import type { Report } from './results';
@@ -19,11 +20,19 @@ const FILLED_VMS = 20;
 const READS = 200;
 const TARGETS = { addedCpuPercent: 20, kibPerVm: 1_024, yearToHour: 2 };
 
-/** Returns the CPU time of the idle replicas per second. The first minute is skipped, because it has no history yet. */
-const measureIdleCpuMs = async (fleet: Fleet): Promise<number> => {
+/**
+ * Returns the CPU time of the idle replicas per second, and the number of VMs that lost their lease. The first minute
+ * is skipped, because it has no history yet.
+ */
+const measureIdle = async (fleet: Fleet) => {
   await sleep(MINUTE_MS);
   const { cpuMs, wallMs } = await measureCpu(fleet, () => sleep(MEASURED_MINUTES * MINUTE_MS));
-  return (1_000 * cpuMs) / wallMs;
+  const ms = (1_000 * cpuMs) / wallMs;
+  const runningVms = fleet.nodes.flatMap((node) => node.listRunning()).length;
+  const stoppedVms = fleet.nodes.reduce((sum, { counters }) => sum + counters.selfFencedVms, 0);
+  // The result stays available if a later step fails.
+  log(`  ${ms.toFixed(1)} ms of CPU time per idle second, ${runningVms} VMs running, ${stoppedVms} stopped`);
+  return { ms, stoppedVms };
 };
 
 /** Copies a row of some VMs to every step of a year, directly in the first replica's file. Returns the bytes per VM. */
@@ -76,20 +85,23 @@ const measureReads = async (fleet: Fleet) => {
 
 /** Runs the same fleet without and with the history. Requires Node.js 24. */
 export const measureHistory = async (size: FleetSize & { readonly replicas: number }): Promise<Report> => {
+  if (Number.parseInt(process.versions.node, 10) < 24) throw new Error('--history requires Node.js 24');
   const options = { ...size, extraVms: 0, hasNetworks: true };
-  const offMs = await withFleet({ ...options, config: { history: { enabled: false } } }, (fleet) =>
-    step('measured without the history', () => measureIdleCpuMs(fleet)),
+  const off = await withFleet({ ...options, config: { history: { enabled: false } } }, (fleet) =>
+    step('measured without the history', () => measureIdle(fleet)),
   );
-  const { onMs, kibPerVm, hourMs, yearMs } = await withFleet(options, async (fleet) => ({
-    onMs: await step('measured with the history', () => measureIdleCpuMs(fleet)),
+  const { on, kibPerVm, hourMs, yearMs } = await withFleet(options, async (fleet) => ({
+    on: await step('measured with the history', () => measureIdle(fleet)),
     ...(await step('history read', () => measureReads(fleet))),
   }));
   const rows = [
     {
-      label: `CPU time that collecting adds, in % (${offMs.toFixed(0)} ms and ${onMs.toFixed(0)} ms per idle second)`,
-      value: 100 * (onMs / offMs - 1),
+      label: `CPU time that collecting adds, in % (${off.ms.toFixed(0)} ms and ${on.ms.toFixed(0)} ms per idle second)`,
+      value: 100 * (on.ms / off.ms - 1),
       target: TARGETS.addedCpuPercent,
     },
+    // A fleet that restarts VMs is not idle, so its CPU time cannot be compared.
+    { label: 'Healthy VMs stopped in both runs', value: off.stoppedVms + on.stoppedVms, target: 0 },
     { label: "Size of one VM's year, in KiB", value: kibPerVm, target: TARGETS.kibPerVm },
     {
       label: `Time to read a year, relative to an hour (${yearMs.toFixed(1)} ms and ${hourMs.toFixed(1)} ms)`,

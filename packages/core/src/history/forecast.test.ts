@@ -19,6 +19,12 @@ describe('forecastFull', () => {
     expect(forecast((day) => 10 + day / 100)).toMatch(/^Not full within a year/);
   });
 
+  it('keeps its forecast when a node returns after an outage', () => {
+    const isDown = (day: number) => day > 11.5 && day < 13.9;
+    expect(forecast((day) => (isDown(day) ? null : 10 + 10 * day))).toMatch(/^Full in about 2 days/);
+    expect(forecast((day) => (isDown(day) ? null : 500))).toBe('Not growing');
+  });
+
   it('notices growth that started recently, also after a cleanup', () => {
     const expected = 'Full in about 2 days (+10 GiB per day over the last 2 days)';
     expect(forecast((day) => 10 + 10 * Math.max(0, day - 11))).toBe(expected);

@@ -36,8 +36,10 @@ export const forecastFull = (history: HistoryOutput, freeBytes: number): Forecas
   );
   const recent = fitLine(points.filter(({ day }) => day >= -RECENT_DAYS));
   const overall = fitLine(points);
-  if (recent === null || overall === null) return { kind: 'not-enough-history' };
-  const fit = recent.bytesPerDay > Math.max(0, overall.bytesPerDay) * RECENT_MARGIN ? recent : overall;
+  // After an outage of the node, the last two days can be too short for a rate of their own.
+  const isCurrent = recent !== null || points.some(({ day }) => day >= -MIN_DAYS);
+  if (overall === null || !isCurrent) return { kind: 'not-enough-history' };
+  const fit = recent && recent.bytesPerDay > Math.max(0, overall.bytesPerDay) * RECENT_MARGIN ? recent : overall;
   if (fit.bytesPerDay < 1) return { kind: 'not-growing' };
   return { kind: 'growing', ...fit, days: freeBytes / fit.bytesPerDay };
 };

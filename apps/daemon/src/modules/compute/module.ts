@@ -158,6 +158,7 @@ export const startComputeModule = (context: ComputeContext, deps: ComputeDeps) =
     history: cluster.history,
     links,
     listNodes: nodes.all,
+    listCachedNodes: () => nodes.last() ?? [],
     listPools: pools.known,
     listPoolUsage: health.listPoolUsage,
   });

@@ -28,7 +28,7 @@ import { COLLECT_EVERY_MS, createCollector, type HostReport } from './collector'
 import { fillGaps, type HistoryPeer } from './fill-gaps';
 import { toReplicaValues, toTrendValues } from './replica-metrics';
 import { hasSqlite } from './sqlite';
-import type { SeriesSelector } from './store';
+import type { HistoryWindow, SeriesSelector } from './store';
 import { createStoreThread, type ThreadDeps } from './store-thread';
 
 type HistoryContext = Pick<
@@ -38,7 +38,7 @@ type HistoryContext = Pick<
   readonly disks: { readonly now: () => readonly Disk[] };
   readonly recorder: { readonly onPoint: (listener: (point: MetricsPoint) => void) => void };
 };
-type SeriesQuery = { readonly range: HistoryRange; readonly metrics: readonly { readonly id: string }[] };
+type SeriesQuery = HistoryWindow & { readonly metrics: readonly { readonly id: string }[] };
 
 const MAX_LOAD_AGE_MS = 3 * MINUTE_MS;
 const TIMEOUT_MS = { recent: 4_000, copy: 30_000 };
@@ -150,8 +150,8 @@ export const startHistoryService = (context: HistoryContext, loadProgram: Thread
   const everyMs = () => (fills < STARTING_FILLS ? FILL_EVERY_MS.starting : FILL_EVERY_MS.running);
   if (offReason === null) runLoop({ name: 'history-gaps', everyMs, logger, signal, run: fill });
 
-  const toQuery = ({ range, metrics }: SeriesQuery) => ({
-    range,
+  const toQuery = ({ metrics, ...window }: SeriesQuery) => ({
+    ...window,
     nowMs: clock.now(),
     metricIds: metrics.map(({ id }) => id),
   });
@@ -169,10 +169,10 @@ export const startHistoryService = (context: HistoryContext, loadProgram: Thread
     add,
     read,
     listLoads: loads.list,
-    readHostedVms: async (host: string, range: HistoryRange, readSignal: AbortSignal) =>
+    readHostedVms: async (host: string, window: HistoryWindow, readSignal: AbortSignal) =>
       offReason === null
-        ? store.call('readHostedVms', [host, toQuery({ range, metrics: VM_METRICS })], readSignal)
-        : { grid: planGrid(range, clock.now()), vms: [] },
+        ? store.call('readHostedVms', [host, toQuery({ ...window, metrics: VM_METRICS })], readSignal)
+        : { grid: planGrid(window.range, clock.now()), vms: [] },
     /** Returns the metrics of all members, including those that are down. */
     trends: async (range: HistoryRange, readSignal: AbortSignal): Promise<TrendsOutput> => {
       // A fixed end gives all replicas the same steps.

@@ -113,6 +113,24 @@ describe.runIf(hasSqlite())('the history store', () => {
     expect(listHosted('n2', 3)).toEqual(['a 20']);
   });
 
+  it.each([
+    [1, DAY],
+    [30, 10 * DAY],
+    [360, 100 * DAY],
+    [DAY, 365 * DAY],
+  ])('separates a subject from a deleted one within a step of %i minutes', (tierMinutes, minutes) => {
+    const store = openStore();
+    const since = NOW - 1_000;
+    // Each of the later minutes is in a different tier's part of the day.
+    const later = [toRow(since, [10]), toRow(since + 15, [20]), toRow(NOW - 1, [30])];
+    store.write([toRow(since - 100, [99]), toRow(since - 1, [99]), ...later]);
+    const query = { ...toQuery(minutes), sinceMs: since * MINUTE_MS + 500 };
+    const read = store.read(query);
+    expect([read.tierMinutes, Math.max(...read.maximum.map(Number))]).toEqual([tierMinutes, 30]);
+    const { vms } = store.use(({ readHostedVms }) => readHostedVms('n1', query));
+    expect(vms[0]?.totals[0]).toEqual({ samples: 3, sum: 60, maximum: 30 });
+  });
+
   it('stores a full year of a VM in less than 1 MiB', () => {
     const store = openStore();
     fillYear(store, ['a', 'b', 'c']);

@@ -18,7 +18,9 @@ export type StoreSettings = {
 };
 /** Selects a subject's series on one host, or on all hosts if `host` is absent. */
 export type SeriesSelector = Pick<HistoryRow, 'kind' | 'subject'> & { readonly host?: string };
-type Query = { readonly range: HistoryRange; readonly nowMs: number; readonly metricIds: readonly string[] };
+/** `sinceMs` is when the subject was created. Earlier minutes belong to a deleted subject of the same name. */
+export type HistoryWindow = { readonly range: HistoryRange; readonly sinceMs?: number };
+type Query = HistoryWindow & { readonly nowMs: number; readonly metricIds: readonly string[] };
 type StoredSeries = { id: number; subject: string; host: string; name: string; firstDay: number; lastDay: number };
 
 const MIB = 2 ** 20;
@@ -29,6 +31,20 @@ const HEADROOM = 0.05;
 /** A clock that is set far ahead for a short time must not delete the whole history. */
 const MAX_TRIMMED_STEPS = 20;
 const ROWS_PER_PAGE = 2_000;
+
+/**
+ * Returns the stored steps that fill a grid from `sinceMs`. The step that contains that time may also contain earlier
+ * minutes, so its remainder is read from the finer tiers.
+ */
+const planReads = ({ firstMinute, count, stepMinutes, tierMinutes }: Grid, sinceMs = 0) => {
+  const sinceMinute = Math.max(firstMinute, Math.floor(sinceMs / MINUTE_MS));
+  const tiers = TIERS.map((tier) => tier.stepMinutes).filter((tier) => tier <= tierMinutes);
+  const starts = tiers.map((tier) => Math.ceil(sinceMinute / tier) * tier);
+  const end = firstMinute + count * stepMinutes;
+  return tiers
+    .map((tier, index) => ({ tier, from: starts[index] ?? end, to: Math.min(end, starts[index + 1] ?? end) }))
+    .filter(({ from, to }) => from < to);
+};
 
 const createReader = (database: Database, plan: (query: Query) => Grid) => {
   const columns = 'SELECT id, subject, host, name, firstDay, lastDay FROM series';
@@ -42,13 +58,10 @@ const createReader = (database: Database, plan: (query: Query) => Grid) => {
     SELECT p.start, hex(p.summary) AS hex
     FROM steps s CROSS JOIN points p ON p.tier = s.tier AND p.start = s.start AND p.series = ?
     WHERE s.tier = ? AND s.start >= ? AND s.start < ?`);
-  const readPoints = ({ id, firstDay, lastDay }: StoredSeries, grid: Grid) =>
-    selectPoints
-      .all(
-        id,
-        grid.tierMinutes,
-        Math.max(grid.firstMinute, firstDay * DAY_MINUTES),
-        Math.min(grid.firstMinute + grid.count * grid.stepMinutes, (lastDay + 1) * DAY_MINUTES),
+  const readPoints = ({ id, firstDay, lastDay }: StoredSeries, grid: Grid, { sinceMs }: Query) =>
+    planReads(grid, sinceMs)
+      .flatMap(({ tier, from, to }) =>
+        selectPoints.all(id, tier, Math.max(from, firstDay * DAY_MINUTES), Math.min(to, (lastDay + 1) * DAY_MINUTES)),
       )
       .map(({ start, hex }) => ({ start, summary: Buffer.from(hex, 'hex') }));
   return {
@@ -59,7 +72,7 @@ const createReader = (database: Database, plan: (query: Query) => Grid) => {
       const summaries = createSummaries(metricIds.length, grid.count);
       const hosts = new Set<string>();
       for (const found of selectBySubject.all(kind, subject, host ?? null))
-        for (const { start, summary } of readPoints(found, grid)) {
+        for (const { start, summary } of readPoints(found, grid, query)) {
           const target = summaries[Math.floor((start - grid.firstMinute) / grid.stepMinutes)];
           if (target !== undefined) addSummary(target, summary);
           hosts.add(found.host);
@@ -78,7 +91,7 @@ const createReader = (database: Database, plan: (query: Query) => Grid) => {
       const planned = plan(query);
       const vms = selectByHost.all(host).flatMap((found) => {
         const totals = query.metricIds.map(() => ({ samples: 0, sum: 0, maximum: 0 }));
-        for (const { summary } of readPoints(found, planned))
+        for (const { summary } of readPoints(found, planned, query))
           for (const [index, stats] of readSummary(summary, totals.length).entries()) {
             const total = totals[index];
             if (stats === null || total === undefined) continue;

@@ -21,20 +21,23 @@ type QueriesDeps = {
   readonly history: Pick<HistoryService, 'listLoads' | 'offReason' | 'read' | 'readHostedVms'>;
   readonly vms: Pick<VmsStore, 'read'>;
   readonly listPools: (signal: AbortSignal) => Promise<readonly KnownPool[]>;
-  /** Returns true if a node or a replica has this name. */
-  readonly isHost: (name: string, signal: AbortSignal) => Promise<boolean>;
+  /** Finds a node or a replica. `joinedAt` is null for a replica that is not a node. */
+  readonly findHost: (name: string, signal: AbortSignal) => Promise<{ readonly joinedAt: string | null } | undefined>;
 };
 
 /** More steps make the ends of a period more exact, and its query slower. */
 const BUSIEST_VMS_STEPS = 240;
 
-/** Identifies a pool together with its storage, so that a new pool of the same name starts without a history. */
+/** Identifies a pool together with its storage. */
 export const getPoolSubject = ({ name, type, path }: PoolLocation): string => `${name} ${type} ${path ?? ''}`;
 
+const toMs = (createdAt: string | null | undefined): number => (createdAt ? Date.parse(createdAt) : 0);
+
 /** Creates the queries. They throw `NOT_FOUND` for an unknown name, and `HISTORY_UNAVAILABLE`. */
-export const createHistoryQueries = ({ history, vms, listPools, isHost }: QueriesDeps) => {
-  const requireHost = async (name: string, signal: AbortSignal): Promise<void> => {
-    if (await isHost(name, signal)) return;
+export const createHistoryQueries = ({ history, vms, listPools, findHost }: QueriesDeps) => {
+  const readJoinedAtMs = async (name: string, signal: AbortSignal): Promise<number> => {
+    const host = await findHost(name, signal);
+    if (host !== undefined) return toMs(host.joinedAt);
     throw new AppError('NOT_FOUND', {
       message: `no node or replica is named ${name}`,
       hint: 'Run "quorate node list" or "quorate status" to see the names.',
@@ -47,8 +50,8 @@ export const createHistoryQueries = ({ history, vms, listPools, isHost }: Querie
       return history.read({ kind: 'vm', subject: vm.value.spec.id }, { range, metrics: VM_METRICS }, signal);
     },
     host: async ({ name, ...range }: HistoryInput, signal: AbortSignal) => {
-      await requireHost(name, signal);
-      return history.read({ kind: 'host', subject: name }, { range, metrics: HOST_METRICS }, signal);
+      const sinceMs = await readJoinedAtMs(name, signal);
+      return history.read({ kind: 'host', subject: name }, { range, sinceMs, metrics: HOST_METRICS }, signal);
     },
     pool: async ({ name, node, ...range }: PoolHistoryInput, signal: AbortSignal) => {
       const pool = (await listPools(signal)).find(({ place }) => place.name === name);
@@ -60,16 +63,18 @@ export const createHistoryQueries = ({ history, vms, listPools, isHost }: Querie
         subject: getPoolSubject(pool.place),
         host: pool.isShared ? '' : (node ?? ''),
       } as const;
-      return history.read(selector, { range, metrics: POOL_METRICS }, signal);
+      const joinedAtMs = selector.host === '' ? 0 : await readJoinedAtMs(selector.host, signal);
+      const sinceMs = Math.max(toMs(pool.createdAt), joinedAtMs);
+      return history.read(selector, { range, sinceMs, metrics: POOL_METRICS }, signal);
     },
     busiestVms: async (
       { name, by, limit, ...period }: BusiestVmsInput,
       signal: AbortSignal,
     ): Promise<BusiestVmsOutput> => {
-      await requireHost(name, signal);
+      const sinceMs = await readJoinedAtMs(name, signal);
       const [cache, { grid, vms: hosted }] = await Promise.all([
         vms.read(signal),
-        history.readHostedVms(name, { ...period, points: BUSIEST_VMS_STEPS }, signal),
+        history.readHostedVms(name, { range: { ...period, points: BUSIEST_VMS_STEPS }, sinceMs }, signal),
       ]);
       const rankedIndex = VM_METRICS.findIndex(({ id }) => id === by);
       const busiest = hosted

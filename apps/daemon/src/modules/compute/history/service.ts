@@ -23,6 +23,7 @@ type HistoryDeps = {
   readonly history: HistoryService;
   readonly links: Pick<NodeLinks, 'call' | 'connectedNodes'>;
   readonly listNodes: (signal: AbortSignal) => Promise<readonly NodeInfo[]>;
+  readonly listCachedNodes: () => readonly NodeInfo[];
   readonly listPools: (signal: AbortSignal) => Promise<readonly KnownPool[]>;
   readonly listPoolUsage: () => readonly PoolUsage[];
 };
@@ -32,7 +33,7 @@ const TIMEOUT_MS = 4_000;
 /** Starts collecting, and returns the queries of the API and the Prometheus metrics of hosts and pools. */
 export const startComputeHistory = (context: HistoryContext, deps: HistoryDeps) => {
   const { clock, logger, observer, signal } = context;
-  const { history, links, listNodes, listPools, listPoolUsage } = deps;
+  const { history, links, listNodes, listCachedNodes, listPools, listPoolUsage } = deps;
   const vms = createVmsStore(context.resources);
   const collect = createCollector({
     clock,
@@ -61,11 +62,14 @@ export const startComputeHistory = (context: HistoryContext, deps: HistoryDeps) 
   };
   runLoop({ name: 'node-history', everyMs: COLLECT_EVERY_MS, logger, signal, run });
 
-  const isHost = async (name: string, callSignal: AbortSignal): Promise<boolean> =>
-    observer.feed.get().members.some((member) => member.name === name) ||
-    (await listNodes(callSignal)).some((node) => node.name === name);
+  const findHost = async (name: string, callSignal: AbortSignal) => {
+    const isNamed = (host: { readonly name: string }): boolean => host.name === name;
+    // The graphs of a replica do not require a quorum.
+    if (observer.feed.get().members.some(isNamed)) return listCachedNodes().find(isNamed) ?? { joinedAt: null };
+    return (await listNodes(callSignal)).find(isNamed);
+  };
   return {
-    api: createHistoryQueries({ history, vms, listPools, isHost }),
+    api: createHistoryQueries({ history, vms, listPools, findHost }),
     metricsText: () => renderLoadMetrics(history.listLoads(), listPoolUsage()),
   };
 };
