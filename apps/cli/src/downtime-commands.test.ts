@@ -1,4 +1,4 @@
-/** Tests how `vm migrate` and `node drain` ask for consent and report their result, against an API with fake VMs. */
+/** Tests how migrations, drains and rebalances ask for consent and report their result, against fake VMs. */
 import { OPERATOR_TOKEN } from '@quorate/daemon/api/testing/fake-access';
 import { fakeNodes } from '@quorate/daemon/api/testing/fake-nodes';
 import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
@@ -7,9 +7,11 @@ import { servePublic } from '@quorate/daemon/api/testing/serve-public';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { runCommand } from './testing/run-command';
 
+type Vms = ReturnType<typeof fakeVms>;
+
 /** The node quorate-0 has db1, which can be live-migrated, and web1, which has pending changes. */
-const connect = async () => {
-  const vms = fakeVms(true);
+const connect = async (previews: Partial<Pick<Vms, 'planMigration' | 'planRebalance'>> = {}) => {
+  const vms = { ...fakeVms(true), ...previews };
   const nodes = fakeNodes(true, vms);
   // The fake has already finished its jobs, and cannot show them.
   const drain: typeof nodes.drain = async (...request) => ({ ...(await nodes.drain(...request)), tasks: [] });
@@ -35,6 +37,25 @@ describe('quorate vm migrate', () => {
     expect(await listOnNode()).toEqual(['db1', 'web1']);
     expect((await quorate('vm migrate web1 --no-wait', 'web1')).status).toBe(0);
     expect(await listOnNode()).toEqual(['db1']);
+  });
+});
+
+describe('a VM that needs a restart after a pause was shown', () => {
+  const pause = { name: 'web1', from: 'quorate-0', to: 'quorate-1', method: 'pause', reason: 'no KVM' } as const;
+
+  it.each(['', ' --allow-downtime'])('is not restarted by "vm migrate%s"', async (flag) => {
+    const { quorate, listOnNode } = await connect({ planMigration: async () => pause });
+    expect((await quorate(`vm migrate web1 --no-wait${flag}`, 'web1')).err).toContain('DOWNTIME_NOT_ALLOWED');
+    expect(await listOnNode()).toEqual(['db1', 'web1']);
+  });
+
+  it('is not restarted by "cluster rebalance"', async () => {
+    const migrations = [{ ...pause, memoryBytes: 2 ** 30, methodReason: null }];
+    const { quorate, listOnNode } = await connect({
+      planRebalance: async () => ({ migrations, skipped: [], nodes: [], unresolved: [], isTruncated: false }),
+    });
+    expect((await quorate('cluster rebalance --allow-downtime', 'rebalance')).err).toContain('requires a restart');
+    expect(await listOnNode()).toEqual(['db1', 'web1']);
   });
 });
 

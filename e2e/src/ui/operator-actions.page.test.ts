@@ -29,6 +29,7 @@ test.describe('an operator', () => {
   const migration = { from: 'quorate-0', to: 'quorate-1', memoryBytes: 2 ** 30, reason: 'quorate-0 is the fullest' };
   let restoreCount = 0;
   let isCheckFailing = false;
+  let isNextPollFailing = false;
   test.use({
     replicaOptions: {
       services: ({ backups, cluster, database, duties, images, jobs, vms }) => ({
@@ -53,6 +54,10 @@ test.describe('an operator', () => {
           ...jobs,
           // The job of the VM `old` is canceled, and every other job succeeds.
           show: async (id, signal) => {
+            if (isNextPollFailing && id !== CANCELED_JOB) {
+              isNextPollFailing = false;
+              throw new AppError('CONFLICT', { message: 'busy' });
+            }
             const [job] = (await jobs.list(ListJobsInputSchema.parse({}), signal)).jobs;
             if (job === undefined) throw new Error('the fake replica has no sample job');
             return { ...job, id, phase: id === CANCELED_JOB ? 'cancelled' : 'succeeded', error: null };
@@ -119,11 +124,14 @@ test.describe('an operator', () => {
     await expect(migrations).toHaveCount(2);
     await expectAccessibleAndResponsive(page, 'rebalance');
     expect(inputs).toEqual([]);
+    // One failed poll must not count as a failed migration.
+    isNextPollFailing = true;
     await button(page, 'Migrate 2 VMs').click();
     await expect(page.getByRole('list', { name: 'Failed', exact: true })).toHaveText('oldThe job was canceled.');
     await expect(page.getByRole('dialog').getByRole('alert')).toContainText('1 of 2 VMs migrated');
-    expect(inputs).toContainEqual(expect.objectContaining({ name: 'web1', node: 'quorate-1', allowDowntime: false }));
-    expect(inputs).toContainEqual(expect.objectContaining({ name: 'old', allowDowntime: true }));
+    expect(inputs).toContainEqual(expect.objectContaining({ name: 'web1', node: 'quorate-1' }));
+    expect(inputs).toContainEqual(expect.objectContaining({ name: 'old', acceptedDowntime: 'restart' }));
+    expect(JSON.stringify(inputs).match(/\w+Downtime/g)).toEqual(['acceptedDowntime']);
   });
 
   test('rebuilds a replica only if it is corrupt', async ({ page, replica }) => {

@@ -6,7 +6,7 @@ import {
   PlanRebalanceOutputSchema,
 } from '@quorate/core/api/placement';
 import { NamedVmSchema, VmTaskSchema } from '@quorate/core/api/vms';
-import { isDowntime } from '@quorate/core/compute/downtime';
+import { toDowntime } from '@quorate/core/compute/downtime';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import type { Command } from 'commander';
 import type { Session } from '../session';
@@ -132,7 +132,7 @@ const runMigrations = async (session: Session, migrations: readonly Migration[],
     report(`Migrating VM ${name} from ${from} to ${to}.`);
     try {
       const { jobId } = await client.request(VmTaskSchema, (api, callOptions) =>
-        api.vms.migrate.mutate({ name, node: to, allowDowntime: isDowntime(method) }, callOptions),
+        api.vms.migrate.mutate({ name, node: to, acceptedDowntime: toDowntime(method) }, callOptions),
       );
       await followTask(session, client, { jobId, prefix: `${name}: ` });
       return `Migrated VM ${name} to ${to}.`;

@@ -1,6 +1,11 @@
 /** `quorate vm migrate`, which shows its plan and causes downtime only with the user's consent. */
 import { MigrateVmInputSchema, vmKind } from '@quorate/core/api/vms';
-import { describePlannedMigration, isDowntime, PlannedMigrationSchema } from '@quorate/core/compute/downtime';
+import {
+  describePlannedMigration,
+  isDowntime,
+  PlannedMigrationSchema,
+  toDowntime,
+} from '@quorate/core/compute/downtime';
 import { describeRelay } from '@quorate/core/compute/migration-report';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatElapsed } from '@quorate/core/text/format';
@@ -44,7 +49,7 @@ const migrate = async (
   const { wait, pool, bandwidth, allowDowntime } = options;
   const bytesPerSecond = bandwidth === undefined ? undefined : parseSize('--bandwidth', bandwidth);
   const target = { name, node: resolveTargetNode(options, node), pool };
-  const input = validateInput(MigrateVmInputSchema, { ...target, bytesPerSecond, allowDowntime }, 'vm migrate');
+  const input = validateInput(MigrateVmInputSchema, { ...target, bytesPerSecond }, 'vm migrate');
   const plan = await (await session.connect()).request(PlannedMigrationSchema, (api, callOptions) =>
     api.vms.planMigration.query(target, callOptions),
   );
@@ -59,7 +64,9 @@ const migrate = async (
       action: 'accept this downtime',
       pastParticiple: 'migrated',
     });
-  const request = asks ? { ...input, node: plan.to ?? undefined, allowDowntime: true } : input;
+  // Only the downtime that was shown is accepted, so a VM that was planned as live is never restarted.
+  const acceptedDowntime = asks || allowDowntime ? toDowntime(plan.method) : undefined;
+  const request = { ...input, ...(asks && { node: plan.to ?? undefined }), acceptedDowntime };
   await runTask(session, {
     wait,
     request: (api, callOptions) => api.vms.migrate.mutate(request, callOptions),

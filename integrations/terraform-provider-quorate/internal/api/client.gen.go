@@ -1173,10 +1173,11 @@ type VmsSetMetadataParams struct {
 
 // VmsMigrateJSONBody defines body for VmsMigrate for application/json ContentType.
 type VmsMigrateJSONBody struct {
-	AllowDowntime  *bool   `json:"allowDowntime,omitempty"`
-	BytesPerSecond *int64  `json:"bytesPerSecond,omitempty"`
-	Node           *string `json:"node,omitempty"`
-	Pool           *string `json:"pool,omitempty"`
+	AcceptedDowntime *string `json:"acceptedDowntime,omitempty"`
+	AllowDowntime    *bool   `json:"allowDowntime,omitempty"`
+	BytesPerSecond   *int64  `json:"bytesPerSecond,omitempty"`
+	Node             *string `json:"node,omitempty"`
+	Pool             *string `json:"pool,omitempty"`
 }
 
 // VmsMigrateParams defines parameters for VmsMigrate.

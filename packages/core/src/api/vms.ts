@@ -5,6 +5,7 @@
 
 import { z } from 'zod';
 import { MemberNameSchema } from '../cluster/member';
+import { DowntimeSchema } from '../compute/downtime';
 import { MigrationReportSchema } from '../compute/migration-report';
 import {
   CloudInitSummarySchema,
@@ -326,6 +327,9 @@ export const MigrateVmInputSchema = PlanMigrationInputSchema.extend({
     .boolean()
     .optional()
     .describe('Restart or pause a running VM if the plan requires that. By default, such a migration is rejected.'),
+  acceptedDowntime: DowntimeSchema.optional().describe(
+    'The `method` of the plan that the user has accepted. A migration with more severe downtime is rejected, even with `allowDowntime`.',
+  ),
   bytesPerSecond: z.int().min(1_048_576).optional().describe('Bandwidth limit. A lower limit of either node applies.'),
 });
 export type MigrateVmInput = z.output<typeof MigrateVmInputSchema>;

@@ -46,6 +46,15 @@ export const isDowntime = (method: MigrationMethod): method is Downtime => Downt
 export const isMethodAccepted = (method: MigrationMethod, accepted: Downtime | undefined): boolean =>
   !isDowntime(method) || (accepted !== undefined && DOWNTIMES.indexOf(method) <= DOWNTIMES.indexOf(accepted));
 
+/** Returns the consent that one planned method needs, or undefined if the method causes no downtime. */
+export const toDowntime = (method: MigrationMethod): Downtime | undefined => (isDowntime(method) ? method : undefined);
+
+/** Returns the most severe downtime that a migration request accepts. */
+export const getAcceptedDowntime = (request: {
+  readonly acceptedDowntime?: Downtime | undefined;
+  readonly allowDowntime?: boolean | undefined;
+}): Downtime | undefined => request.acceptedDowntime ?? (request.allowDowntime ? 'restart' : undefined);
+
 /** Returns the consent that a plan needs. */
 export const listDowntime = (vms: readonly Pick<PlannedMigration, 'name' | 'method'>[]): DowntimeConsent[] =>
   vms.flatMap(({ name, method }) => (isDowntime(method) ? [{ name, method }] : []));

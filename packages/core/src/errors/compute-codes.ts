@@ -28,7 +28,7 @@ export const computeErrors = {
   DOWNTIME_NOT_ALLOWED: {
     ...conflict,
     remedy:
-      'No guest was interrupted. Remove the cause, or accept the downtime with --allow-downtime (allowDowntime in the API, allow_restart in OpenTofu).',
+      'No guest was interrupted. Remove the cause, or review the current plan and accept its downtime with --allow-downtime (allowDowntime in the API, allow_restart in OpenTofu).',
   },
   DRAIN_INCOMPLETE: {
     ...conflict,

@@ -9,7 +9,7 @@ import {
   type VmTask,
   vmKind,
 } from '@quorate/core/api/vms';
-import { downtimeError, isDowntime } from '@quorate/core/compute/downtime';
+import { downtimeError, getAcceptedDowntime, isMethodAccepted } from '@quorate/core/compute/downtime';
 import { AppError } from '@quorate/core/errors/app-error';
 import { compileSelector } from '@quorate/core/resources/label-selector';
 import { DEFAULT_PROJECT, getLabelFields } from '@quorate/core/resources/metadata';
@@ -255,9 +255,9 @@ export const fakeVms = (hasSampleData = false, networks = fakeNetworks(hasSample
       audit?.change({ ...toAuditSubject(vm.metadata), before: toAudited(vm), after: toAudited(edited) });
       return put(edited);
     },
-    migrate: change((vm, { node, pool, allowDowntime }) => {
+    migrate: change((vm, { node, pool, ...consent }) => {
       const plan = planFakeMigration(vm, node);
-      if (isDowntime(plan.method) && !allowDowntime) throw downtimeError([plan]);
+      if (!isMethodAccepted(plan.method, getAcceptedDowntime(consent))) throw downtimeError([plan]);
       return {
         status: { node: plan.to, disks: vm.status.disks.map((disk) => ({ ...disk, pool: pool ?? disk.pool })) },
       };

@@ -1,9 +1,7 @@
 'use client';
 
 import type { PlanRebalanceOutput } from '@quorate/core/api/placement';
-import { isDowntime } from '@quorate/core/compute/downtime';
-import { AppError } from '@quorate/core/errors/app-error';
-import { isJobSettled } from '@quorate/core/jobs/phase';
+import { isDowntime, toDowntime } from '@quorate/core/compute/downtime';
 import { useQuery } from '@tanstack/react-query';
 import { Scale } from 'lucide-react';
 import { useState } from 'react';
@@ -15,6 +13,7 @@ import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { useRefreshCompute } from '../../lib/compute-queries';
+import { waitForJob } from '../../lib/wait-for-job';
 import { Checkbox } from '../../ui/checkbox';
 import { DataTable } from '../../ui/data-table';
 import { Notice } from '../../ui/notice';
@@ -22,8 +21,6 @@ import { Skeleton } from '../../ui/skeleton';
 import { StatusLabel } from '../../ui/status-label';
 
 type Migration = PlanRebalanceOutput['migrations'][number];
-
-const POLL_JOB_MS = 1_000;
 
 /** Migrates two VMs at a time, like the CLI. A VM counts as migrated when its job has succeeded. */
 const createMigrateAction = (api: ReturnType<typeof useApi>): BulkAction<Migration> => ({
@@ -35,13 +32,9 @@ const createMigrateAction = (api: ReturnType<typeof useApi>): BulkAction<Migrati
   isHarmless: true,
   concurrency: 2,
   run: async ({ name, to, method }, idempotency) => {
-    const { jobId } = await api.vms.migrate.mutate({ name, node: to, allowDowntime: isDowntime(method) }, idempotency);
-    for (;;) {
-      const { phase, error } = await api.jobs.show.query({ id: jobId });
-      if (phase === 'succeeded') return;
-      if (isJobSettled(phase)) throw new AppError('JOB_FAILED', { message: error?.message ?? 'the job was canceled' });
-      await new Promise((resolve) => setTimeout(resolve, POLL_JOB_MS));
-    }
+    const input = { name, node: to, acceptedDowntime: toDowntime(method) };
+    const { jobId } = await api.vms.migrate.mutate(input, idempotency);
+    await waitForJob(jobId, (id) => api.jobs.show.query({ id }));
   },
 });
 

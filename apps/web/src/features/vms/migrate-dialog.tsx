@@ -52,7 +52,7 @@ export const MigrateDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onClo
   const [accepted, setAccepted] = useState<Downtime>();
   const downtime = plan !== undefined && isDowntime(plan.method) ? plan.method : null;
   const isAccepted = downtime === null || isMethodAccepted(downtime, accepted);
-  const consent = downtime === null ? {} : { node: plan?.to ?? undefined, allowDowntime: true };
+  const consent = downtime === null || !isAccepted ? {} : { node: plan?.to ?? undefined, acceptedDowntime: downtime };
   const currentPool = vm.status.disks[0]?.pool ?? '';
   const staysOnSharedPool =
     findResource(usePools().data?.items, currentPool)?.spec.shared === true && [currentPool, ''].includes(values.pool);

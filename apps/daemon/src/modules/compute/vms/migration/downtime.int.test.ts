@@ -59,6 +59,17 @@ describe('a migration', () => {
     await expect.poll(() => leaves, POLL).toMatchObject([{ isLive: false, acceptedDowntime: 'restart' }]);
   });
 
+  it('does not restart a guest for which only a pause was accepted', async () => {
+    const { replica, leaves } = await startCluster({ n1: '7.2.0', n2: OLD_QEMU });
+    const request = { name: 'web', node: 'n2' };
+    for (const allowDowntime of [false, true])
+      await expect(
+        replica.vms.migrate({ ...request, allowDowntime, acceptedDowntime: 'pause' }, CONTEXT),
+      ).rejects.toMatchObject({ code: 'DOWNTIME_NOT_ALLOWED', data: { vms: [{ name: 'web', method: 'restart' }] } });
+    await replica.vms.migrate({ ...request, acceptedDowntime: 'restart' }, CONTEXT);
+    await expect.poll(() => leaves, POLL).toMatchObject([{ isLive: false, acceptedDowntime: 'restart' }]);
+  });
+
   it('that was planned as live fails instead of restarting the guest, even if downtime was allowed', async () => {
     const versions = { n1: '7.2.0', n2: '7.2.0' };
     const { replica, leaves } = await startCluster(versions, () => Object.assign(versions, { n2: OLD_QEMU }));

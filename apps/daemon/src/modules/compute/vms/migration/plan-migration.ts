@@ -4,8 +4,8 @@
  */
 import type { MigrateVmInput, PlanMigrationInput, VmTask } from '@quorate/core/api/vms';
 import {
-  type Downtime,
   downtimeError,
+  getAcceptedDowntime,
   isDowntime,
   isMethodAccepted,
   type PlannedMigration,
@@ -35,10 +35,7 @@ import { observeProcess } from './migration-transfer';
 type Target = Omit<PlanMigrationInput, 'name'>;
 /** `pool` is null if the disks stay in their pools. */
 type Route = { readonly to: string; readonly pool: string | null };
-type MigrationRequest = Omit<MigrateVmInput, 'allowDowntime'> & {
-  /** The most severe downtime that the plan may contain. */
-  readonly acceptedDowntime: Downtime | undefined;
-};
+type MigrationRequest = Omit<MigrateVmInput, 'allowDowntime'>;
 
 const NODE_TIMEOUT_MS = 5_000;
 /** How many nodes are tried in search of one that can take the running guest. */
@@ -199,5 +196,5 @@ export const createMigrationOperations = (deps: VmsDeps) => ({
     return (await planner.plan(record, target)).migration;
   },
   migrate: ({ allowDowntime, ...input }: MigrateVmInput, context: RequestContext): Promise<VmTask> =>
-    startMigration(deps, { ...input, acceptedDowntime: allowDowntime ? 'restart' : undefined }, context),
+    startMigration(deps, { ...input, acceptedDowntime: getAcceptedDowntime({ ...input, allowDowntime }) }, context),
 });
