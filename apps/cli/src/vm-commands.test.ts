@@ -2,6 +2,7 @@
 import type { Vm } from '@quorate/core/api/vms';
 import type { AuditEntry } from '@quorate/core/audit/entry';
 import { ADMIN_TOKEN, OPERATOR_TOKEN } from '@quorate/daemon/api/testing/fake-access';
+import { fakeJobs, job } from '@quorate/daemon/api/testing/fake-jobs';
 import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import { fakeVms } from '@quorate/daemon/api/testing/fake-vms';
 import { servePublic } from '@quorate/daemon/api/testing/serve-public';
@@ -12,7 +13,8 @@ import { runCommand } from './testing/run-command';
 const GIB = 2 ** 30;
 
 const connect = async (vms = fakeVms(true), token = OPERATOR_TOKEN) => {
-  const { url, close } = await servePublic({ fake: fakeServices({ vms }) });
+  const services = fakeServices({ vms });
+  const { url, close } = await servePublic({ fake: services });
   onTestFinished(close);
   const quorate = (line: string) =>
     runCommand([...line.split(' '), '--endpoint', url], { env: { QUORATE_TOKEN: token }, columns: 80 });
@@ -22,8 +24,36 @@ const connect = async (vms = fakeVms(true), token = OPERATOR_TOKEN) => {
     return out;
   };
   const getVm = async (name: string): Promise<Vm> => JSON.parse(await outputOf(`vm get ${name} -o json`));
-  return { quorate, outputOf, getVm };
+  return { quorate, outputOf, getVm, services };
 };
+
+describe('messages about backups, clones and snapshots', () => {
+  it.each([
+    ['vm backup restore web1', 'id must be the ID of a VM backup, as shown by "quorate vm backup list"'],
+    ['vm backup restore backup000002 --name Web_2', '--name: the name must '],
+    ['vm clone web1 Web_2', 'new-name: the name must '],
+  ])('name the invalid argument of "%s"', async (line, message) => {
+    const { quorate } = await connect();
+    expect((await quorate(line)).err.replaceAll(/\s+/g, ' ')).toContain(message);
+  });
+
+  it.each([
+    ['stopped', 'The VM is stopped. To start it, run "quorate vm start web1".'],
+    ['running', 'The VM is running.'],
+  ] as const)('say that a reverted VM is %s', async (state, message) => {
+    const vms = fakeVms(true);
+    const { quorate, services } = await connect({
+      ...vms,
+      get: (name, signal) => vms.get(name, signal).then((vm) => ({ ...vm, status: { ...vm.status, state } })),
+    });
+    vi.spyOn(services.jobs, 'watch').mockImplementation((id, signal) =>
+      fakeJobs({ jobs: [job({ id, phase: 'succeeded' })] }).watch(id, signal),
+    );
+    vi.spyOn(services.jobs, 'show').mockImplementation(async (id) => job({ id, phase: 'succeeded' }));
+    const { out, err } = await quorate('vm snapshot revert web1 clean --yes');
+    expect(out, err).toBe(`Reverted VM web1 to snapshot clean. ${message}\n`);
+  });
+});
 
 describe('a VM on a silent node', () => {
   it('is shown with its last known state and the age of that state', async () => {

@@ -61,6 +61,17 @@ test.describe('tables', () => {
     await expect(page.getByText(/loaded rows are sorted/)).toBeHidden();
   });
 
+  test('keep the order in the URL, and ignore an unknown column', async ({ page }) => {
+    await resetAndGoTo(page, '/keys?sort.keys=Unknown');
+    const keys = page.getByRole('rowheader');
+    await expect(keys).toHaveText(['app1', 'app10', 'app2']);
+    await expect(page.getByText(/loaded rows are sorted/)).toBeHidden();
+    await sortBy(page, 'Version');
+    await expect(page).toHaveURL(/\?sort\.keys=-Version$/);
+    await page.reload();
+    await expect(keys).toHaveText(['app10', 'app1', 'app2']);
+  });
+
   test('remember the chosen columns after a reload', async ({ page }) => {
     await resetAndGoTo(page, '/keys');
     await page.getByRole('button', { name: 'Choose columns' }).click();

@@ -61,12 +61,16 @@ test.describe('a cluster with 10,000 VMs', () => {
     await expect(rows(page)).toHaveCount(100);
     await page.locator('nav[aria-label="Pages of VMs"]').getByText('Next').click();
     await expect(rows(page).first()).toContainText('vm-0100');
+    await expect(page).toHaveURL(/\?after=vm-0099$/);
+    await page.reload();
+    await expect(rows(page).first()).toContainText('vm-0100');
     await expect(page.getByText('Page 2 of 100')).toBeVisible();
     await page.getByLabel('Label selector').fill('app in (');
     await expect(page.getByLabel('Label selector')).toHaveAccessibleDescription(/is not valid/);
     await page.getByLabel('Label selector').fill('app=db');
     await expect(rows(page)).toHaveCount(10);
     expect(new URL(page.url()).searchParams.get('selector')).toBe('app=db');
+    expect(new URL(page.url()).searchParams.has('after')).toBe(false);
     expect(problems).toEqual([]);
   });
 

@@ -91,6 +91,13 @@ test.describe('the list of VMs', () => {
     await expect(names).toHaveText([/web1/, /old/, /logs/, /db1/]);
   });
 
+  test('shows its title once, and is linked from the title of a VM', async ({ page }) => {
+    await resetAndGoTo(page, '/vms?name=web1');
+    await page.getByRole('main').getByRole('link', { name: 'VMs', exact: true }).click();
+    await expect(page.getByRole('heading', { level: 1 })).toHaveText('VMs');
+    await expect(page.getByRole('heading', { level: 2, name: 'VMs', exact: true })).toHaveClass('sr-only');
+  });
+
   test('shows the whole menu of the last row, which can create a snapshot', async ({ page }) => {
     await resetAndGoTo(page, '/vms');
     await press(page, 'Actions for web1');

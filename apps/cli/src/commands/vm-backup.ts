@@ -18,6 +18,7 @@ import {
   VmBackupSchema,
   VmBackupTaskSchema,
 } from '@quorate/core/api/vm-backups';
+import { FullNameSchema } from '@quorate/core/compute/vm';
 import { type Command, Option } from 'commander';
 import { z } from 'zod';
 import type { Api, QuorateClient } from '../client';
@@ -276,6 +277,8 @@ const restoreCommand: CommandFactory = (run) =>
         validateInput(OneVmBackupSchema, { id }, 'vm backup restore');
         if (options.inPlace || options.deleteSnapshots) return restoreInPlace(session, id, options);
         const { wait, name, node, pool, network, newIdentity, isolated, ha, copyFirst, start = false } = options;
+        // The API calls this field `as`, so it is validated first under the name of the option.
+        validateInput(z.object({ name: FullNameSchema.optional() }), { name });
         const newName = name ?? (await getBackup(await session.connect(), id)).vm;
         const nics = network === false ? [] : network?.map(parseNicOption);
         const input = validateInput(

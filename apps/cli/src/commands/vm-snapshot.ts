@@ -1,6 +1,7 @@
 // Implements `quorate vm snapshot`, which manages the snapshots that are stored inside a VM's disk files.
 
 import { CreateVmSnapshotInputSchema, VmSnapshotInputSchema, vmKind } from '@quorate/core/api/vms';
+import type { Session } from '../session';
 import { formatVmSnapshots } from '../view/vms';
 import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
 import { getResource } from './resource-requests';
@@ -47,6 +48,13 @@ const listCommand: CommandFactory = (run) =>
       }),
     );
 
+/** Returns a sentence about the VM's state. The revert has succeeded, so a failed query must not fail the command. */
+const describeStateAfterRevert = async (session: Session, name: string): Promise<string> => {
+  const state = (await getResource(session, vmKind, name).catch(() => null))?.status.state;
+  if (state === 'stopped') return ` The VM is stopped. To start it, run "quorate vm start ${name}".`;
+  return state === 'running' || state === 'paused' ? ` The VM is ${state}.` : '';
+};
+
 const revertCommand: CommandFactory = (run) =>
   defineVmTaskCommand(
     'revert',
@@ -72,7 +80,8 @@ const revertCommand: CommandFactory = (run) =>
         await runTask(session, {
           wait,
           request: (api, callOptions) => api.vms.revert.mutate(input, callOptions),
-          formatSuccess: () => `Reverted VM ${name} to snapshot ${snapshot}.`,
+          formatSuccess: async () =>
+            `Reverted VM ${name} to snapshot ${snapshot}.${await describeStateAfterRevert(session, name)}`,
         });
       }),
     );

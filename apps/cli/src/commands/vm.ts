@@ -13,6 +13,7 @@ import { requireUnprotected } from '@quorate/core/compute/deletion-protection';
 import { VmStateSchema } from '@quorate/core/compute/vm';
 import { listVmDisks } from '@quorate/core/descriptions/vm-disks';
 import { Option } from 'commander';
+import { z } from 'zod';
 import { formatBytes } from '../view/format';
 import { formatSelected } from '../view/labels';
 import { formatVm, formatVms } from '../view/vms';
@@ -115,6 +116,8 @@ const cloneCommand: CommandFactory = (run) =>
     .option('--no-isolated', 'let the clone join the load balancers that select it, and connect it to bridge networks')
     .action(
       run((session, { wait, start, isolated }: CloneOptions, [name = '', cloneName = '']) => {
+        // The API calls this field `as`, so it is validated first under the name of the argument.
+        validateInput(z.object({ 'new-name': CloneVmInputSchema.shape.as }), { 'new-name': cloneName }, 'vm clone');
         const input = validateInput(CloneVmInputSchema, { name, as: cloneName, start, isolated }, 'vm clone');
         return runTask(session, {
           wait,

@@ -6,7 +6,7 @@ import { SearchX } from 'lucide-react';
 import { useSearchParams } from 'next/navigation';
 import type { ReactNode } from 'react';
 import { formatCount } from '../lib/format';
-import { useQueryParams } from '../lib/use-query-params';
+import { updateListQuery } from '../lib/use-query-params';
 import { Empty } from '../ui/empty';
 import { FilterField } from '../ui/filter-field';
 
@@ -21,15 +21,15 @@ export const searchInput = (search: string): { readonly search?: string } => (se
 
 /** The search input. `placeholder` should name the fields that are searched. */
 export const SearchField = ({ placeholder }: { readonly placeholder: string }) => {
-  const [, updateQuery] = useQueryParams();
+  const value = useSearch();
   return (
     <FilterField
       type="search"
       label="Search"
       placeholder={placeholder}
       maxLength={MAX_SEARCH_LENGTH}
-      value={useSearch()}
-      onValue={(search) => updateQuery({ search })}
+      value={value}
+      onValue={(search) => updateListQuery({ search })}
     />
   );
 };

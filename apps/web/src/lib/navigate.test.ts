@@ -1,7 +1,22 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { pagePath, toHref } from './navigate';
+import { navigate, pagePath, toHref } from './navigate';
 
 afterEach(() => vi.unstubAllGlobals());
+
+describe('navigate', () => {
+  it.each([
+    ['/networks?name=lan', '/networks?name=lan&sort.networks=-Name'],
+    ['/networks', '/networks?sort.networks=-Name'],
+    ['/vms?selector=app%3Dweb#top', '/vms?selector=app%3Dweb#top'],
+  ])('keeps the orders of tables only within the page: %s', (target, expected) => {
+    const pushState = vi.fn();
+    vi.stubGlobal('location', new URL('https://quorate.example/networks?search=a&sort.networks=-Name'));
+    vi.stubGlobal('history', { pushState });
+    vi.stubGlobal('scrollTo', vi.fn());
+    navigate(target);
+    expect(pushState).toHaveBeenCalledWith(null, '', expected);
+  });
+});
 
 describe('pagePath', () => {
   it.each([

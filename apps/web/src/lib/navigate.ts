@@ -30,10 +30,27 @@ export const pagePath = (pathname: string): string => {
   return path === '/index' ? '/' : path;
 };
 
-/** Navigates to a page, which may include a query string, and scrolls to the top. */
+/** The prefix of the query parameters that hold the orders of a page's tables. */
+export const SORT_PARAM_PREFIX = 'sort.';
+
+/** Adds the current orders of the page's tables to a query string that has no leading "?". */
+export const withTableOrders = (search: string): string => {
+  const orders = location.search
+    .slice(1)
+    .split('&')
+    .filter((part) => part.startsWith(SORT_PARAM_PREFIX));
+  return [search, ...orders].filter((part) => part !== '').join('&');
+};
+
+/**
+ * Navigates to a page, which may include a query string, and scrolls to the top. A link within the current page, such
+ * as one that selects a row, keeps the orders of the tables.
+ */
 export const navigate = (target: string): void => {
+  const url = new URL(toHref(target), location.origin);
+  if (url.pathname === location.pathname) url.search = withTableOrders(url.search.slice(1));
   // Next.js intercepts `pushState` and updates `usePathname` and `useSearchParams`.
-  history.pushState(null, '', toHref(target));
+  history.pushState(null, '', url.pathname + url.search + url.hash);
   scrollTo(0, 0);
 };
 

@@ -3,32 +3,39 @@
 // Hooks that keep UI state in the URL's query string, so that a view can be bookmarked and shared.
 
 import { useSearchParams } from 'next/navigation';
-import { useCallback, useState } from 'react';
+import { useState } from 'react';
 import { replaceQuery } from './navigate';
 
 /** Changes to query parameters. A value of null or "" removes the parameter. */
 export type QueryChanges = Readonly<Record<string, string | null>>;
 
-/** Returns the page's query parameters and a function that updates some of them. */
-export const useQueryParams = (): readonly [URLSearchParams, (changes: QueryChanges) => void] => {
-  const query = useSearchParams();
-  const updateQuery = useCallback((changes: QueryChanges) => {
-    const next = new URLSearchParams(location.search);
-    for (const [name, value] of Object.entries(changes)) {
-      if (value === null || value === '') next.delete(name);
-      else next.set(name, value);
-    }
-    replaceQuery(next.toString());
-  }, []);
-  return [query, updateQuery];
+/** The parameter with the comma-separated cursors that lead to the current page of a list. */
+export const CURSORS_PARAM = 'after';
+
+const updateQuery = (changes: QueryChanges): void => {
+  const next = new URLSearchParams(location.search);
+  for (const [name, value] of Object.entries(changes)) {
+    if (value === null || value === '') next.delete(name);
+    else next.set(name, value);
+  }
+  replaceQuery(next.toString());
 };
+
+/** Changes the filters or the order of a list, and returns to its first page, because the cursors no longer apply. */
+export const updateListQuery = (changes: QueryChanges): void => updateQuery({ ...changes, [CURSORS_PARAM]: null });
+
+/** Returns the page's query parameters and a function that updates some of them. */
+export const useQueryParams = (): readonly [URLSearchParams, (changes: QueryChanges) => void] => [
+  useSearchParams(),
+  updateQuery,
+];
 
 /**
  * Returns whether a query parameter is present, and a setter. Use it for a dialog that a link or the command palette
  * can open.
  */
 export const useQueryFlag = (name: string): readonly [boolean, (isOn: boolean) => void] => {
-  const [query, updateQuery] = useQueryParams();
+  const query = useSearchParams();
   return [query.has(name), (isOn) => updateQuery({ [name]: isOn ? '1' : null })];
 };
 

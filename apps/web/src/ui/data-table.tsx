@@ -14,8 +14,9 @@ import {
   useTable,
 } from '@tanstack/react-table';
 import { ArrowDown, ArrowUp, ChevronsUpDown } from 'lucide-react';
-import { type ComponentProps, type ReactNode, useMemo, useState } from 'react';
+import { type ComponentProps, type ReactNode, useMemo } from 'react';
 import { ColumnChooser, useColumnChoice } from './column-chooser';
+import { type Sort, useTableSort } from './table-sort';
 
 export type Column<Row> = {
   /** Identifies the column in a `Sort` and in the stored column choice. Defaults to `header`. */
@@ -33,10 +34,11 @@ export type Column<Row> = {
   readonly isHiddenByDefault?: boolean;
 };
 
-export type Sort = { readonly id: string; readonly desc: boolean };
-
 type DataTableProps<Row> = {
-  /** The table's accessible name. The scrollable region around it is named "LABEL table". */
+  /**
+   * The table's accessible name. The scrollable region around it is named "LABEL table". The label also identifies the
+   * table's order in the URL, so it must be unique on the page.
+   */
   readonly label: string;
   /** The rows in their default order. */
   readonly rows: readonly Row[];
@@ -85,9 +87,14 @@ const toColumnDef = <Row,>(column: Column<Row>): ColumnDef<Features, Entry<Row>>
   };
 };
 
-const useDataTable = <Row,>({ rows, getRowId, columns, columnChoiceId, serverSort }: DataTableProps<Row>) => {
+const useDataTable = <Row,>({ label, rows, getRowId, columns, columnChoiceId, serverSort }: DataTableProps<Row>) => {
   const [choice, setChoice] = useColumnChoice(columnChoiceId);
-  const [clientSort, setClientSort] = useState<Sort | null>(null);
+  const [storedSort, setClientSort] = useTableSort(label);
+  // A URL can name any column.
+  const sortColumn = columns
+    .filter((column) => column !== false)
+    .find((column) => getColumnId(column) === storedSort?.id);
+  const clientSort = sortColumn?.sortValue ? storedSort : null;
   const sort = serverSort ? serverSort.value : clientSort;
   const sortId = sort?.id;
   const desc = sort?.desc ?? false;

@@ -3,6 +3,7 @@
 import { Dialog as Base } from '@base-ui/react/dialog';
 import { X } from 'lucide-react';
 import { type ReactNode, useRef } from 'react';
+import { IsInDialog } from './table-sort';
 
 type DialogProps = {
   readonly open: boolean;
@@ -74,7 +75,9 @@ export const Dialog = ({
                 <X aria-hidden className="size-4" />
               </Base.Close>
             </div>
-            <div className="flex min-h-0 grow flex-col gap-4 overflow-y-auto px-5 py-4">{children}</div>
+            <div className="flex min-h-0 grow flex-col gap-4 overflow-y-auto px-5 py-4">
+              <IsInDialog value>{children}</IsInDialog>
+            </div>
             <div className="flex flex-wrap items-center justify-end gap-2 border-t border-line px-5 py-3">{footer}</div>
           </Base.Popup>
         </Base.Viewport>

@@ -3,6 +3,7 @@
 import { Dialog as Base } from '@base-ui/react/dialog';
 import { X } from 'lucide-react';
 import { type ReactNode, useRef } from 'react';
+import { IsInDialog } from './table-sort';
 
 type DrawerProps = {
   readonly open: boolean;
@@ -40,7 +41,9 @@ export const Drawer = ({ open, onClose, title, description, wide = false, childr
               <X aria-hidden className="size-4" />
             </Base.Close>
           </div>
-          <div className="flex min-h-0 grow flex-col gap-6 overflow-y-auto px-5 py-5">{children}</div>
+          <div className="flex min-h-0 grow flex-col gap-6 overflow-y-auto px-5 py-5">
+            <IsInDialog value>{children}</IsInDialog>
+          </div>
         </Base.Popup>
       </Base.Portal>
     </Base.Root>

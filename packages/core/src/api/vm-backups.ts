@@ -8,7 +8,7 @@ import { VerificationOutcomeSchema } from '../compute/backup-calls';
 import { ComputeNameSchema, FullNameSchema, VmIdSchema } from '../compute/vm';
 import { ProjectNameSchema } from '../resources/names';
 import { pluralize } from '../text/format';
-import { JobIdSchema } from './jobs';
+import { JOB_ID_PATTERN, JobIdSchema } from './jobs';
 import { CopyFirstSchema } from './vm-instant-restore';
 import { NicRequestSchema } from './vm-spec';
 
@@ -19,7 +19,9 @@ import { NicRequestSchema } from './vm-spec';
 export const VM_BACKUP_KIND = 'vm.backup';
 
 /** The ID of a backup is the ID of the job that created it. */
-export const VmBackupIdSchema = JobIdSchema;
+export const VmBackupIdSchema = z
+  .string()
+  .regex(JOB_ID_PATTERN, 'must be the ID of a VM backup, as shown by "quorate vm backup list"');
 
 /**
  * The result of a boot test. It does not show that the guest's applications work, but `consoleText` helps to assess

@@ -2,6 +2,7 @@
 
 import { VmBackupDownloadSchema } from '@quorate/core/api/vm-backup-files';
 import { AppError } from '@quorate/core/errors/app-error';
+import { raceAbort } from '@quorate/kit/abort';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { toAuditJson } from '../../platform/audit/redact-input';
 import { toAuditRecord } from '../../platform/idempotency/mutation';
@@ -20,9 +21,10 @@ const serve = async (overrides: Partial<ApiServices> = {}) => {
   const fake = fakeServices({ vmBackups: fakeVmBackups(true), ...overrides });
   const { url, close } = await servePublic({ fake });
   onTestFinished(close);
-  const post = (action: string, token: string) =>
+  const post = (action: string, token: string, signal: AbortSignal | null = null) =>
     fetch(`${url}${BACKUP}/${action}`, {
       method: 'POST',
+      signal,
       headers: { ...bearer(token), 'content-type': 'application/json' },
       body: JSON.stringify({ path: HOSTS }),
     });
@@ -30,6 +32,41 @@ const serve = async (overrides: Partial<ApiServices> = {}) => {
     fetch(`${url}${BACKUP}/content?path=${path}`, { headers: bearer(token) });
   return { services: fake, url, post, get };
 };
+
+const serveWithAudit = async () => {
+  const entries: unknown[] = [];
+  const mutations: MutationService = {
+    run: async (mutation, run) => {
+      const result = await run({ idempotency: { seed: () => Buffer.alloc(32), isRetry: false } });
+      entries.push(toAuditRecord(mutation, result));
+      return result.outcome;
+    },
+    recordRejection: async () => undefined,
+    auditText: (_procedure, value) => toAuditJson(value),
+  };
+  return { ...(await serve({ mutations })), entries };
+};
+
+describe('a listing of a VM backup', () => {
+  it('is audited as failed if the read fails, but not if the caller stops waiting', async () => {
+    const { services, post, entries } = await serveWithAudit();
+    const caller = new AbortController();
+    vi.spyOn(services.vmBackupFiles, 'browse')
+      .mockRejectedValueOnce(new AppError('CANCELLED', { message: 'the node closed the stream' }))
+      .mockImplementationOnce((_input, signal) => {
+        caller.abort();
+        return raceAbort(new Promise<never>(() => undefined), signal);
+      });
+    await post('browse', OPERATOR_TOKEN);
+    await expect(post('browse', OPERATOR_TOKEN, caller.signal)).rejects.toThrow();
+    await expect
+      .poll(() => entries)
+      .toMatchObject([
+        { result: 'failed', code: 'CANCELLED' },
+        { result: 'done', code: null, target: 'backup000002', input: expect.stringContaining(HOSTS) },
+      ]);
+  });
+});
 
 describe('downloads from a VM backup', () => {
   it('accept a ticket once, and only for its path', async () => {
@@ -45,17 +82,7 @@ describe('downloads from a VM backup', () => {
   });
 
   it('are audited with the backup and the path, as are listings', async () => {
-    const entries: unknown[] = [];
-    const mutations: MutationService = {
-      run: async (mutation, run) => {
-        const result = await run({ idempotency: { seed: () => Buffer.alloc(32), isRetry: false } });
-        entries.push(toAuditRecord(mutation, result));
-        return result.outcome;
-      },
-      recordRejection: async () => undefined,
-      auditText: (_procedure, value) => toAuditJson(value),
-    };
-    const { post, get } = await serve({ mutations });
+    const { post, get, entries } = await serveWithAudit();
     await post('browse', OPERATOR_TOKEN);
     await post('download', OPERATOR_TOKEN);
     await (await get('/disk0p1/mail')).arrayBuffer();

@@ -8,7 +8,7 @@ import { formatWizardState, type JoinWizardState, parseWizardState } from '../..
 import { JoinsPanel } from '../../features/join/joins-panel';
 import { InviteWizard } from '../../features/join-tokens/invite-wizard';
 import { TokensPanel } from '../../features/join-tokens/tokens-panel';
-import { replaceQuery } from '../../lib/navigate';
+import { replaceQuery, withTableOrders } from '../../lib/navigate';
 import { AppFrame } from '../app-frame';
 
 /** The Add replica page, with the join wizards, the joins in progress and the join tokens. */
@@ -23,7 +23,7 @@ const Join = ({ status, disabledReasonFor }: PageContext) => {
   const disabledReason = disabledReasonFor('admission');
   const updateUrl = (changes: Partial<JoinWizardState>): void => {
     const next = formatWizardState({ ...urlState, ...changes });
-    if (next !== formatWizardState(urlState)) replaceQuery(next);
+    if (next !== formatWizardState(urlState)) replaceQuery(withTableOrders(next));
   };
   return (
     <div className="grid grid-cols-1 items-start gap-4 xl:grid-cols-12">

@@ -4,6 +4,7 @@ import { FolderKanban } from 'lucide-react';
 import { replaceQuery } from '../../lib/navigate';
 import { useProjectSelection, useProjects } from '../../lib/project-context';
 import { getFullName } from '../../lib/resources';
+import { CURSORS_PARAM, updateListQuery } from '../../lib/use-query-params';
 
 /** Selects the project that lists show. Renders nothing while the user sees only the project `default`. */
 export const ProjectSwitcher = ({ path }: { readonly path: string }) => {
@@ -12,8 +13,10 @@ export const ProjectSwitcher = ({ path }: { readonly path: string }) => {
   if (names.every((name) => name === 'default')) return null;
   const switchTo = (project: string): void => {
     select(project || null);
+    const query = new URLSearchParams(location.search);
     // The open VM belongs to the previous project, so return to the list.
-    if (path === '/vms' && project !== '' && new URLSearchParams(location.search).has('name')) replaceQuery('');
+    if (path === '/vms' && project !== '' && query.has('name')) replaceQuery('');
+    else if (query.has(CURSORS_PARAM)) updateListQuery({});
   };
   return (
     <div className="flex shrink-0 items-center gap-2 max-md:order-last max-md:basis-full">

@@ -30,7 +30,7 @@ export const ShellHeader = ({ path, status }: ShellHeaderProps) => {
   const areTasksShown = useDeferredRender(taskList);
   return (
     <header className="sticky top-0 z-20 border-b border-line bg-surface">
-      <div className="mx-auto flex min-h-14 max-w-[140rem] flex-wrap items-center gap-x-3 gap-y-2 px-4 py-2 sm:gap-x-5 sm:px-6">
+      <div className="mx-auto flex min-h-14 max-w-[140rem] flex-wrap items-center gap-x-2 gap-y-2 px-4 py-2 sm:gap-x-5 sm:px-6">
         <NavDrawer path={path} />
         <ProjectSwitcher path={path} />
         <ConnectionBadge
@@ -40,13 +40,13 @@ export const ShellHeader = ({ path, status }: ShellHeaderProps) => {
           hasQuorum={status?.quorum.hasQuorum ?? true}
         />
         {status && role !== 'member' && (
-          <p className="flex min-w-0 flex-1 items-baseline gap-1.5 overflow-hidden text-xs whitespace-nowrap">
+          <p className="flex min-w-0 flex-1 items-baseline gap-1.5 overflow-hidden text-xs whitespace-nowrap max-sm:flex-auto">
             <span className="text-faint max-xl:sr-only">Served by</span>
             <span className="truncate font-medium">{status.servedBy.name}</span>
             <span className="text-faint max-xl:sr-only">({status.servedBy.role})</span>
           </p>
         )}
-        <div className="ml-auto flex items-center gap-2">
+        <div className="ml-auto flex items-center gap-1 sm:gap-2">
           <Suspense>{areTasksShown && <taskList.Component />}</Suspense>
           <DocumentLink
             to={findRoute(path, role)?.help ?? ''}

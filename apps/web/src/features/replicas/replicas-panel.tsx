@@ -2,11 +2,10 @@
 
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { Member } from '@quorate/core/cluster/member';
-import { useSearchParams } from 'next/navigation';
 import type { ReactNode } from 'react';
 import { sortMembers } from '../../components/member-label';
-import { replaceQuery } from '../../lib/navigate';
 import { useMediaQuery } from '../../lib/use-media-query';
+import { useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
@@ -33,8 +32,9 @@ type ReplicasPanelProps = {
  * details of one replica.
  */
 export const ReplicasPanel = ({ status, disabledReason, renderLagChart }: ReplicasPanelProps) => {
-  const { onAction, notice, dialog } = useMemberActions(disabledReason, () => replaceQuery(''));
-  const selectedId = useSearchParams().get('id');
+  const [query, updateQuery] = useQueryParams();
+  const { onAction, notice, dialog } = useMemberActions(disabledReason, () => updateQuery({ id: null }));
+  const selectedId = query.get('id');
   const selectedMember = status.members.find((member) => member.id === selectedId) ?? null;
   const members = sortMembers(status.members);
   const List = useMediaQuery(CARDS_MEDIA_QUERY) ? MemberCards : MemberTable;
@@ -48,7 +48,7 @@ export const ReplicasPanel = ({ status, disabledReason, renderLagChart }: Replic
           role="status"
           title={`No replica has the member ID ${selectedId}`}
           actions={
-            <Button size="small" onClick={() => replaceQuery('')}>
+            <Button size="small" onClick={() => updateQuery({ id: null })}>
               Show all
             </Button>
           }
@@ -61,7 +61,7 @@ export const ReplicasPanel = ({ status, disabledReason, renderLagChart }: Replic
           members={members}
           allMembers={status.members}
           disabledReason={disabledReason}
-          onOpen={(id) => replaceQuery(`id=${id}`)}
+          onOpen={(id) => updateQuery({ id })}
           onAction={onAction}
         />
       </Panel>
@@ -71,7 +71,7 @@ export const ReplicasPanel = ({ status, disabledReason, renderLagChart }: Replic
         disabledReason={disabledReason}
         lagChart={selectedMember && renderLagChart(selectedMember)}
         onAction={onAction}
-        onClose={() => replaceQuery('')}
+        onClose={() => updateQuery({ id: null })}
       />
       {dialog}
     </>

@@ -5,11 +5,11 @@
 
 import type { ListVmsOutput } from '@quorate/core/api/vms';
 import { keepPreviousData, useQuery, useQueryClient } from '@tanstack/react-query';
-import { useState } from 'react';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { POLL_MS } from '../../lib/compute-queries';
 import { useProject } from '../../lib/project-context';
 import { derivedQueryKey } from '../../lib/query-options';
+import { CURSORS_PARAM, useQueryParams } from '../../lib/use-query-params';
 import { useDeadline, useVmStream } from './use-vm-stream';
 import { hasInvalidSelector, useVmSort, type VmFilter } from './vm-filters';
 import { applyVmsMessage } from './vm-list-page';
@@ -21,8 +21,8 @@ const REFETCH_DELAYS_MS = { rows: 500, totals: 10_000 } as const;
 const USAGE_POLL_MS = 10_000;
 
 /**
- * Returns the query for the current page of VMs, and functions to change the page. A new filter or order starts on the first
- * page. The query polls for the usage of the page's VMs, and polls faster while the stream is down.
+ * Returns the query for the current page of VMs, and functions to change the page. The query polls for the usage of
+ * the page's VMs, and polls faster while the stream is down.
  */
 export const useVmList = (filter: VmFilter) => {
   const api = useApi();
@@ -31,7 +31,7 @@ export const useVmList = (filter: VmFilter) => {
   const project = useProject() ?? undefined;
   const sort = useVmSort().value;
   const order = sort && { sort: sort.id, descending: sort.desc };
-  const [cursors, setCursors] = useCursors(JSON.stringify([filter, order]));
+  const [cursors, setCursors] = useCursors();
   const cursor = cursors.at(-1);
   const input = {
     ...filter,
@@ -79,9 +79,9 @@ export const useVmList = (filter: VmFilter) => {
 
 export type VmList = ReturnType<typeof useVmList>;
 
-/** Stores the cursors that lead to the current page, and discards them when `filterKey` changes. */
-const useCursors = (filterKey: string) => {
-  const [stored, setStored] = useState({ filterKey, cursors: [] as readonly string[] });
-  if (stored.filterKey !== filterKey) setStored({ filterKey, cursors: [] });
-  return [stored.cursors, (cursors: readonly string[]) => setStored({ filterKey, cursors })] as const;
+/** Stores the cursors that lead to the current page in the URL. A cursor is a VM's name or an offset. */
+const useCursors = () => {
+  const [query, updateQuery] = useQueryParams();
+  const cursors = (query.get(CURSORS_PARAM) ?? '').split(',').filter((cursor) => cursor !== '');
+  return [cursors, (next: readonly string[]) => updateQuery({ [CURSORS_PARAM]: next.join(',') })] as const;
 };

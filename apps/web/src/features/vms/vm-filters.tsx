@@ -9,11 +9,11 @@ import { SlidersHorizontal } from 'lucide-react';
 import { useId, useState } from 'react';
 import { ListSearch, searchInput, useSearch } from '../../components/list-search';
 import { useIsMember } from '../../lib/project-context';
-import { useQueryParams } from '../../lib/use-query-params';
+import { updateListQuery, useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
-import type { Sort } from '../../ui/data-table';
 import { FilterField } from '../../ui/filter-field';
 import { SelectField } from '../../ui/select-field';
+import { formatSort, parseSort, type Sort } from '../../ui/table-sort';
 import { VM_STATE_DISPLAY } from './describe-vm';
 
 /** The filter parameters of `vms.list`. A filter that is not set is omitted. */
@@ -45,12 +45,12 @@ export const useVmFilter = (): VmFilter => {
 
 /** Reads and writes the list's order, which the URL has as `sort=memory`, or as `sort=-memory` if it is descending. */
 export const useVmSort = () => {
-  const [query, updateQuery] = useQueryParams();
-  const text = query.get('sort') ?? '';
-  const id = VmSortSchema.safeParse(text.replace(/^-/, '')).data;
+  const [query] = useQueryParams();
+  const inUrl = parseSort(query.get('sort'));
+  const id = VmSortSchema.safeParse(inUrl?.id).data;
   return {
-    value: id === undefined ? null : { id, desc: text.startsWith('-') },
-    onChange: (sort: Sort | null) => updateQuery({ sort: sort && `${sort.desc ? '-' : ''}${sort.id}` }),
+    value: inUrl === null || id === undefined ? null : { id, desc: inUrl.desc },
+    onChange: (sort: Sort | null) => updateListQuery({ sort: formatSort(sort) }),
   };
 };
 
@@ -72,7 +72,7 @@ type VmFiltersProps = { readonly filter: VmFilter; readonly nodeNames: readonly 
 
 /** The toolbar with the search field and the filters for labels, state and node, which a phone collapses. */
 export const VmFilters = ({ filter, nodeNames }: VmFiltersProps) => {
-  const [query, updateQuery] = useQueryParams();
+  const [query] = useQueryParams();
   const [isOpen, setIsOpen] = useState(false);
   const activeCount = [filter.selector, filter.state, filter.node].filter(Boolean).length;
   const isMember = useIsMember();
@@ -98,21 +98,21 @@ export const VmFilters = ({ filter, nodeNames }: VmFiltersProps) => {
             aria-invalid={isInvalid || undefined}
             aria-describedby={isInvalid ? errorId : undefined}
             value={filter.selector ?? ''}
-            onValue={(selector) => updateQuery({ selector })}
+            onValue={(selector) => updateListQuery({ selector })}
           />
         </div>
         <SelectField
           label="State"
           options={STATE_OPTIONS}
           value={filter.state ?? ''}
-          onValue={(state) => updateQuery({ state })}
+          onValue={(state) => updateListQuery({ state })}
         />
         {!isMember && (
           <SelectField
             label="Node"
             options={nodeOptions}
             value={filter.node ?? ''}
-            onValue={(node) => updateQuery({ node })}
+            onValue={(node) => updateListQuery({ node })}
           />
         )}
         {isOpen && (
@@ -121,7 +121,7 @@ export const VmFilters = ({ filter, nodeNames }: VmFiltersProps) => {
               label="Sort by"
               options={SORT_OPTIONS}
               value={SORT_OPTIONS.find(({ value }) => value === query.get('sort'))?.value ?? ''}
-              onValue={(sort) => updateQuery({ sort })}
+              onValue={(sort) => updateListQuery({ sort })}
             />
           </div>
         )}

@@ -3,7 +3,7 @@
 import type { Vm } from '@quorate/core/api/vms';
 import { findLockReason, findRestartProblem, findUnmetSpec } from '@quorate/core/compute/unmet-spec';
 import { hasProcess } from '@quorate/core/compute/vm';
-import { ArrowLeft, LoaderCircle, Lock, Monitor, Play } from 'lucide-react';
+import { LoaderCircle, Lock, Monitor, Play } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import { JobFailure, JobNotice, LINK_CLASSES, vmPagePath } from '../../components/compute-components';
 import { ReadFailure } from '../../components/failure-notice';
@@ -11,6 +11,7 @@ import { HostLink } from '../../components/host-link';
 import { OsLogo } from '../../components/os-logo';
 import { PageLink } from '../../components/page-link';
 import { PageTabs } from '../../components/page-tabs';
+import { PageTitle } from '../../components/page-title';
 import { capitalizeSentence } from '../../lib/format';
 import { useIsMember } from '../../lib/project-context';
 import { useQueryParams } from '../../lib/use-query-params';
@@ -76,10 +77,12 @@ export const VmView = ({ name, createdVm, charts }: VmViewProps) => {
   if (vm && consoleVmId === undefined) setConsoleVmId(vm.metadata.id);
   return (
     <>
-      <div className="flex flex-wrap items-end gap-x-4 gap-y-2">
-        <Heading name={name} vm={vm} />
-        {vm && <ActionBar vm={vm} actions={actions} />}
-      </div>
+      <PageTitle
+        parent={{ href: '/vms', label: 'VMs' }}
+        title={name}
+        badge={<Badges vm={vm} />}
+        actions={vm && <ActionBar vm={vm} actions={actions} />}
+      />
       {isMissing ? (
         <Empty icon={Monitor} title={`VM ${name} does not exist`}>
           {lastTask?.kind === 'vm.create' && (
@@ -152,32 +155,23 @@ const ConsoleGuard = ({ vm: { metadata }, acceptedId, onAccept, children }: Cons
   );
 };
 
-const Heading = ({ name, vm }: { readonly name: string; readonly vm: Vm | undefined }) => (
-  <div className="flex min-w-0 grow flex-col items-start gap-0.5">
-    <PageLink
-      href="/vms"
-      className="inline-flex min-h-6 items-center gap-1 rounded-sm text-xs text-soft hover:text-ink"
-    >
-      <ArrowLeft aria-hidden className="size-3.5" /> All VMs
-    </PageLink>
-    <div className="flex flex-wrap items-center gap-x-3">
-      {vm && <OsLogo image={vm.spec.disks[0]?.image ?? vm.spec.iso} className="size-6" />}
-      <h1 className="text-2xl leading-tight font-semibold tracking-tight wrap-anywhere">{name}</h1>
-      <span role="status" aria-label="State" className="flex">
-        {vm && <VmStateMark vm={vm} pill />}
+const Badges = ({ vm }: { readonly vm: Vm | undefined }) => (
+  <>
+    {vm && <OsLogo image={vm.spec.disks[0]?.image ?? vm.spec.iso} className="size-5" />}
+    <span role="status" aria-label="State" className="flex">
+      {vm && <VmStateMark vm={vm} pill />}
+    </span>
+    {vm && (
+      <span className="text-soft">
+        on <HostLink name={vm.status.node} />
       </span>
-      {vm && (
-        <span className="text-soft">
-          on <HostLink name={vm.status.node} />
-        </span>
-      )}
-      {vm?.spec.deletionProtection && (
-        <StatusLabel tone="info" icon={Lock} pill>
-          protected from deletion
-        </StatusLabel>
-      )}
-    </div>
-  </div>
+    )}
+    {vm?.spec.deletionProtection && (
+      <StatusLabel tone="info" icon={Lock} pill>
+        protected from deletion
+      </StatusLabel>
+    )}
+  </>
 );
 
 type ActionProps = { readonly vm: Vm; readonly actions: VmActions };

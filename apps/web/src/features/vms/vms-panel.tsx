@@ -72,7 +72,7 @@ export const VmsPanel = () => {
     <>
       {nodes && <NoUsableNodeNotice nodes={nodes} />}
       <Panel
-        title="Virtual machines"
+        title="VMs"
         note={
           page &&
           hasVms && (

@@ -7,6 +7,7 @@ import {
   type VmBackupFile,
   VmBackupFileSchema,
 } from '@quorate/core/api/vm-backup-files';
+import { toAppError } from '@quorate/core/errors/app-error';
 import { type RestMeta, t } from '../../../platform/rpc/init';
 import { operatorProcedure } from '../../../platform/rpc/procedures';
 import { BY_BACKUP_ID } from '../admission/route-rules';
@@ -40,7 +41,12 @@ export const fileRestoreRouter = t.router({
     .output(BrowseVmBackupOutputSchema)
     .mutation(async ({ ctx, input, signal }) => {
       ctx.audit.change({ target: input.id });
-      return { listing: await ctx.services.vmBackupFiles.browse(input, signal ?? ctx.closing) };
+      const listing = await ctx.services.vmBackupFiles.browse(input, signal ?? ctx.closing).catch((error: unknown) => {
+        // The listing continues if the caller stops waiting, so the audit log records an access and not a failure.
+        if (signal?.aborted && toAppError(error).code === 'CANCELLED') return null;
+        throw error;
+      });
+      return { listing };
     }),
   download: fileProcedure(
     '/v1/vm-backups/{id}/download',
