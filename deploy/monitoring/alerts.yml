@@ -222,6 +222,13 @@ groups:
         annotations:
           summary: "A repository of VM backups has not been checked for two days"
           description: 'Run "quorate job list --kind vm.backup-scrub" to see whether the jobs fail or wait.'
+      - alert: QuorateVmBackupRepositoryExposed
+        expr: max(quorate_health_check_status{code="VM_BACKUP_REPOSITORY_EXPOSED"}) == 1
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "A node that is not trusted can delete VM backups"
+          description: 'Run "quorate status" to see the repositories and nodes. Trust the nodes, restrict the pool to trusted nodes, or use the object store.'
       - alert: QuorateVmBackupMaintenanceUnavailable
         expr: max(quorate_health_check_status{code="VM_BACKUP_MAINTENANCE_UNAVAILABLE"}) == 1
         for: 30m

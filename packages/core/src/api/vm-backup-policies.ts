@@ -99,9 +99,11 @@ export const VmCoverageSchema = z.object({
   name: z.string(),
   lastBackupAt: z.string().nullable().describe('The time of the latest complete, authenticated backup.'),
   gap: z
-    .enum(['missing', 'outdated', 'unverified'])
+    .enum(['missing', 'outdated', 'same-pool', 'unverified'])
     .nullable()
-    .describe('Null if a backup of the last 8 days has passed its boot test. Otherwise, what the VM lacks.'),
+    .describe(
+      "Null if a backup of the last 8 days has passed its boot test. Otherwise, what the VM lacks. `same-pool` means that all recent backups are stored with the VM's disks, and do not count.",
+    ),
   policies: z.array(z.string()).describe('The policies that select the VM and are not paused.'),
   schedules: z.array(z.string()).describe("The VM's schedules of the kind `vm.backup` that are not paused."),
 });

@@ -98,3 +98,6 @@ export const BackupPolicyRecordSchema = z.object({
   edit: z.string(),
 });
 export type BackupPolicyRecord = z.output<typeof BackupPolicyRecordSchema>;
+
+/** Returns the encryption context of the policy's secret access key or ping URL. */
+export const policySecretContext = (use: 's3' | 'ping'): string => `backup policy ${use}`;

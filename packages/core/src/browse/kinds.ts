@@ -169,7 +169,7 @@ const KINDS = {
   },
   'compute/backup-repositories': {
     rejection: 'describes the current contents of a storage pool or bucket; use "quorate vm backup scan" instead',
-    secrets: ['password', 'nextPassword', 'keySalt'],
+    secrets: ['password', 'nextPassword', 'keySalt', 'retainedBucket.ciphertext'],
   },
   'compute/ssh-keys': { rejection: CREDENTIAL_REASON },
   'compute/scans': { category: 'internal' },

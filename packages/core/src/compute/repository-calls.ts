@@ -42,6 +42,13 @@ export const S3DestinationSchema = z.object({
   /** The upload limit of one call. 0 means no limit. */
   bytesPerSecond: z.number().nonnegative(),
 });
+export type S3Destination = z.infer<typeof S3DestinationSchema>;
+
+/** Returns the encryption context of the password of a project's repository. */
+export const repositoryPasswordContext = (project: string): string => `vm-backup-password/${project}`;
+
+/** Returns the encryption context of the bucket settings that a repository's record retains for instant restores. */
+export const retainedBucketContext = (repositoryId: string): string => `vm-backup-bucket/${repositoryId}`;
 
 /** Where a repository is stored, as seen from the node that receives the call. */
 export const RepositoryDestinationSchema = z.discriminatedUnion('kind', [

@@ -71,6 +71,12 @@ export type ComputeFacts = NetworkFacts & {
     readonly backups: readonly { readonly id: string; readonly vm: string }[];
   }[];
   VM_BACKUP_CHECK_OVERDUE: readonly { readonly id: string; readonly location: string }[];
+  /** `nodes` have the repository's directory, and are not trusted. */
+  VM_BACKUP_REPOSITORY_EXPOSED: readonly {
+    readonly id: string;
+    readonly pool: string;
+    readonly nodes: readonly string[];
+  }[];
   VM_BACKUP_MAINTENANCE_UNAVAILABLE: readonly { readonly replica: string }[];
   SITE_BACKUP_INCOMPLETE: readonly { readonly kind: 'file' | 'image'; readonly name: string }[];
   /** `used` and `limit` are formatted amounts, such as "64 GiB". */
@@ -263,6 +269,19 @@ export const computeMessages = {
     evidence: describeFirst(repositories, ({ id, location }) => `repository ${id} in ${location}`),
     remedy:
       'Run "quorate job list --kind vm.backup-scrub" to see whether the jobs fail or wait, and make the destination reachable. If the destination no longer exists, delete its backups from the list.',
+    subject: null,
+  }),
+  VM_BACKUP_REPOSITORY_EXPOSED: (repositories) => ({
+    severity: 'warning',
+    title: 'A node that is not trusted can delete VM backups.',
+    impact:
+      'Root on a node can delete every repository in the storage pools of that node, including the backups of VMs on other nodes.',
+    evidence: describeFirst(
+      repositories,
+      ({ id, pool, nodes }) => `repository ${id} in storage pool ${pool} (${describeFirst(nodes, (n) => `node ${n}`)})`,
+    ),
+    remedy:
+      'If the node may read and delete all backups, run "quorate node trust NAME". Otherwise, restrict a shared pool to trusted nodes with "quorate pool set POOL --node NAME", and export its directory only to them. Alternatively, back up to the object store or a trusted node, copy the existing backups there with "quorate vm backup copy ID", and delete the originals.',
     subject: null,
   }),
   VM_BACKUP_MAINTENANCE_UNAVAILABLE: (replicas) => ({

@@ -62,6 +62,7 @@ export const healthCheckDocumentationLinks = {
   VM_BACKUP_MAINTENANCE_UNAVAILABLE: 'guides/vm-backup-security#trusted-hosts',
   SITE_BACKUP_INCOMPLETE: 'guides/site-recovery#files-and-images',
   LOAD_BALANCER_UNHEALTHY: 'guides/vm-load-balancers#health-checks',
+  VM_BACKUP_REPOSITORY_EXPOSED: 'guides/vm-backup-security#backups-on-nodes-that-are-not-trusted',
   VM_BACKUP_CHECK_OVERDUE: 'guides/vm-backup-repositories#check-a-repository',
   VM_BACKUP_FAILED: 'guides/vm-backups#health-checks',
   VM_BACKUP_OVERDUE: 'guides/vm-backups#health-checks',

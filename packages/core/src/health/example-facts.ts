@@ -151,6 +151,7 @@ export const exampleFacts: { readonly [Code in HealthCheckCode]: HealthCheckFact
   VM_BACKUP_REPOSITORY_CORRUPT: [
     { id: '3fa85f645717', location: 'the object store', backups: [{ id: 'k3v9x2m7q1zc', vm: 'web1' }] },
   ],
+  VM_BACKUP_REPOSITORY_EXPOSED: [{ id: '3fa85f645717', pool: 'nas', nodes: ['rack-4'] }],
   VM_BACKUP_CHECK_OVERDUE: [{ id: '3fa85f645717', location: 'the object store' }],
   VM_BACKUP_MAINTENANCE_UNAVAILABLE: [{ replica: 'quorate-0' }],
   SITE_BACKUP_INCOMPLETE: [{ kind: 'image', name: 'golden' }],

@@ -195,6 +195,12 @@ describe('findBackupGap', () => {
     [1, 9, 'unverified'],
     [1, 7, null],
   ])('with a backup of %s days and a verified one of %s days returns %s', (latest, verified, gap) => {
-    expect(findBackupGap({ latestMs: daysAgo(latest), verifiedMs: daysAgo(verified) }, 0)).toBe(gap);
+    const latestMs = daysAgo(latest);
+    expect(findBackupGap({ latestMs, separateMs: latestMs, verifiedMs: daysAgo(verified) }, 0)).toBe(gap);
+  });
+
+  it.each([undefined, 9])("does not count a backup in the VM's pool, with another backup of %s days", (days) => {
+    const times = { latestMs: daysAgo(1), separateMs: daysAgo(days), verifiedMs: daysAgo(days) };
+    expect(findBackupGap(times, 0)).toBe('same-pool');
   });
 });

@@ -22,6 +22,7 @@ export const DOWN_REASONS = {
 export const BACKUP_GAPS = {
   missing: 'no backup',
   outdated: `no backup in ${RECENT_BACKUP_DAYS} days`,
+  'same-pool': 'backup in the same pool as the disks',
   unverified: 'backup not verified',
 } as const satisfies Record<NonNullable<VmCoverage['gap']>, string>;
 
@@ -75,7 +76,7 @@ export const toSafetyVerdict = (
 const formatNames = (names: readonly string[], total: number): string =>
   names.slice(0, MAX_NAMES).join(', ') + (total > MAX_NAMES ? ` and ${count(total - MAX_NAMES, 'more', 'more')}` : '');
 
-const describeGaps = ({ vms, outages, hosts }: SafetyReport): string[] => {
+const describeGaps = ({ vms, outages, hosts, backupGaps }: SafetyReport): string[] => {
   const { total, running, withOutage, withoutFailover, withoutBackup } = vms;
   const sentences: string[] = [];
   const names = outages.map(({ name, reason }) => `${name} (${OUTAGE_REASONS[reason] ?? reason.replaceAll('-', ' ')})`);
@@ -98,6 +99,8 @@ const describeGaps = ({ vms, outages, hosts }: SafetyReport): string[] => {
     sentences.push(
       `${withoutBackup} of ${count(total, 'VM', 'VMs')} ${withoutBackup === 1 ? 'has' : 'have'} no recent verified backup.`,
     );
+  if (backupGaps.some(({ gap }) => gap === 'same-pool'))
+    sentences.push("A backup in the same pool as the VM's disks does not count, because both can be lost together.");
   return sentences;
 };
 

@@ -5,11 +5,8 @@ import { databaseFilePath, readEtcdData } from '@quorate/etcd/etcd-data';
 import { memoizeByFile } from '@quorate/kit/file-stamp';
 import type { AuditLog } from '../../platform/audit/audit-log';
 import type { ContextOf } from '../../platform/context';
-import { totpEncryptionContext } from '../access/sessions/two-factor-codes';
 import type { JobsModule } from '../jobs/module';
-import { payloadContext } from '../jobs/store/payload-vault';
 import type { AddressesService } from './addresses/service';
-import { channelContext } from './alerts/channels';
 import { createAlertsService } from './alerts/service';
 import { createCertificatesService } from './certificates/service';
 import { createCorruptionService } from './corruption/service';
@@ -96,7 +93,6 @@ export const openClusterModule = (context: ClusterContext, deps: ClusterDeps) =>
     mayStart: mayRestart,
   });
   const certs = createCertificatesService(context, {
-    contexts: { twoFactor: totpEncryptionContext, payload: payloadContext, channel: channelContext },
     isRestoring: deps.isRestoring,
     isUpgrading: upgrades.mayRestartReplicas,
   });

@@ -193,7 +193,7 @@ const Backups = ({ vm, actions }: VmPanelProps) => {
   if (coverage === undefined) return <Unknown isError={!query.isPending} />;
   const { gap } = coverage;
   const fix =
-    gap === 'missing' || gap === 'outdated' ? (
+    gap !== null && gap !== 'unverified' ? (
       <FixButton action={actions.getAction(vm, 'backUp')}>Back up…</FixButton>
     ) : (
       <FixLink href={vmPagePath(name, 'backups')}>{gap === null ? 'Show backups' : 'Verify a backup'}</FixLink>

@@ -9,7 +9,7 @@ import type {
   ResetBackupPolicy,
   SetBackupPolicy,
 } from '@quorate/core/api/backup-policy';
-import type { BackupState } from '@quorate/core/backup/catalog';
+import { type BackupState, policySecretContext } from '@quorate/core/backup/catalog';
 import type { CatalogView } from '@quorate/core/backup/merge-copies';
 import { type BucketAddress, formatBucketLocation } from '@quorate/core/backup/off-site-location';
 import { toPlanningPolicy } from '@quorate/core/backup/planning-policy';
@@ -122,7 +122,10 @@ const setPolicy = async (
   }
 };
 
-/** Rejects a change that takes the object store away from an instant restore, because the guest would hang. */
+/**
+ * Rejects a change that drops the object store of an instant restore. The restore would continue with its retained
+ * settings, but the administrator must learn that the old bucket and its key are still needed.
+ */
 const requireBucketKept = async (
   deps: PolicyDeps,
   { before, after }: Record<'before' | 'after', BucketAddress | undefined>,
@@ -176,11 +179,9 @@ const applyDestinationChanges = (
   return { ...after, s3: { ...rest, secret_access_key: encrypted } };
 };
 
-const encryptionContext = (use: 's3' | 'ping'): string => `backup policy ${use}`;
-
 const encryptSecret = ({ clusterKey }: PolicyDeps, secret: string, use: 's3' | 'ping'): string => {
   const key = clusterKey();
-  if (key !== null) return key.cipher.encrypt(secret, encryptionContext(use));
+  if (key !== null) return key.cipher.encrypt(secret, policySecretContext(use));
   throw new AppError('CLUSTER_KEY_MISSING', {
     message:
       'the backup policy was not changed, because this replica does not have the cluster key to encrypt its secrets',
@@ -194,7 +195,7 @@ const encryptSecret = ({ clusterKey }: PolicyDeps, secret: string, use: 's3' | '
 export const decryptPolicySecret = (clusterKey: () => ClusterKey | null, text: string, use: 's3' | 'ping'): string => {
   if (!isEncryptedSecret(text)) return text;
   const key = clusterKey();
-  if (key !== null) return key.cipher.decrypt(text, encryptionContext(use)).toString('utf8');
+  if (key !== null) return key.cipher.decrypt(text, policySecretContext(use)).toString('utf8');
   throw new AppError('CLUSTER_KEY_MISSING', {
     message: 'cannot decrypt a backup setting, because this replica does not have the cluster key',
   });

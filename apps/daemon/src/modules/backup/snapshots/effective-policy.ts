@@ -153,7 +153,7 @@ export const createEffectivePolicy = (deps: PolicyDeps) => {
     /** Applies the cluster policy (null if there is none) immediately. Call `remember` afterward to save the result. */
     applyClusterPolicy: (found: FoundBackupPolicy | null): void => {
       const before = resolved.get();
-      if (before !== null && before.edit === (found === null ? null : (found.record?.edit ?? before.edit))) return;
+      if (before !== null && isApplied(deps, before, found)) return;
       const after = resolve(found);
       isolateBackupDir(after.config.dir, deps.dataDir);
       resolved.set(after);
@@ -214,6 +214,18 @@ const mergeWithConfig = ({ file, explicitKeys }: PolicyDeps, { record }: FoundBa
   const rules = Object.entries(parsePolicyRules(record)).filter(([key]) => !isExplicitKey(explicitKeys, key));
   const destinationEntries = Object.entries(record.place ?? {}).filter(([key]) => !isExplicitKey(explicitKeys, key));
   return { ...file, ...Object.fromEntries([...rules, ...destinationEntries]) };
+};
+
+/**
+ * Returns whether a stored policy is already in effect, or is unreadable and changes nothing. A cluster key rotation
+ * replaces the encrypted secrets without a new edit ID.
+ */
+const isApplied = (deps: PolicyDeps, { config, edit }: ResolvedPolicy, found: FoundBackupPolicy | null): boolean => {
+  if (found === null) return edit === null;
+  if (found.record === null) return true;
+  const { s3, ping_url: pingUrl } = mergeWithConfig(deps, found);
+  const hasSameSecrets = s3?.secret_access_key === config.s3?.secret_access_key && pingUrl === config.ping_url;
+  return found.record.edit === edit && hasSameSecrets;
 };
 
 const toRetentionKeys = ({ newest, hourly, daily, weekly, monthly }: BackupMemory['retention']) => ({

@@ -249,6 +249,25 @@ describe('the retention from before a restore', () => {
 });
 
 describe('a replica that follows the policy', () => {
+  it.each(['s3', 'ping'])('uses the re-encrypted %s secret, which does not confirm a lower retention', async (use) => {
+    const store = createBackupPolicyStore(etcd.client);
+    const s3 = { endpoint: 'https://s3.example.com', bucket: 'acme', access_key_id: 'AK', secret_access_key: 'SK' };
+    await makeEditor(config()).set(makeInput({ retention: 3, s3, ping_url: 'https://hc.example.com' }), makeChange());
+    const retention = { newest: 60, hourly: 0, daily: 0, weekly: 0, monthly: 0 };
+    const memory: BackupMemory = { v: 1, clusterId: 'c1', dir, generation: 1, edit: null, retention, isHeld: false };
+    const effective = makeEffectivePolicy(config(), { memory, generation: 2 });
+    const found = await store.find(signal);
+    effective.applyClusterPolicy(found);
+    const planning = effective.planning();
+    const getSecret = () => (use === 's3' ? effective.now().s3?.secret_access_key : effective.now().ping_url);
+
+    await put(keys.backupPolicy, JSON.stringify(found?.record).replace(getSecret() ?? '', 'reencrypted'));
+    effective.applyClusterPolicy(await store.find(signal));
+    expect(getSecret()).toBe('reencrypted');
+    expect(effective.planning()).toEqual(planning);
+    expect(effective.now().retention).toBe(60);
+  });
+
   it('applies each change immediately to pruning and scheduling', async () => {
     const replica = createFakeBackupReplica(etcd, dir);
     const effective = makeEffectivePolicy(config());

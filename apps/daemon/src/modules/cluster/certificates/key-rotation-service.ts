@@ -5,7 +5,7 @@ import type { StoredClusterKey } from '@quorate/pki/cluster-key';
 import type { ServiceContext } from '../../../platform/context';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import { fetchRotationKey } from './ca-rotation-service';
-import { createKeyRotation, type KeyRotationDeps, type KeyRotator } from './key-rotation';
+import { createKeyRotation, type KeyRotator } from './key-rotation';
 import { createKeyRotationStore, watchKeyRotation } from './key-rotation-store';
 
 /** The loop interval. While no rotation is in progress, a watch wakes the loop when one starts. */
@@ -39,10 +39,7 @@ export type KeyRotationService = Pick<KeyRotator, 'getKeyLine'> & {
 };
 
 /** Creates the key rotation service. Its loop does not run until `follow` is called. */
-export const createKeyRotationService = (
-  context: KeyRotationContext,
-  { contexts }: Pick<KeyRotationDeps, 'contexts'>,
-): KeyRotationService => {
+export const createKeyRotationService = (context: KeyRotationContext): KeyRotationService => {
   const logger = context.logger.child({ component: 'key-rotation' });
   const rotator = createKeyRotation({
     store: createKeyRotationStore(context.etcd),
@@ -52,7 +49,6 @@ export const createKeyRotationService = (
       context.observer.feed.get().members.map(({ id, name, role }) => ({ id, name, isVoter: role !== 'learner' })),
     use: context.setClusterKey,
     fetchKey: (keyId, signal) => fetchRotationKey(context, { kind: 'cluster-key', keyId }, signal),
-    contexts,
     clock: context.clock,
     logger,
     failpoint: context.failpoint,

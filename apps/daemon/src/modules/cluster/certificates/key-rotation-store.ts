@@ -7,9 +7,7 @@ import {
   KeyRotationReportSchema,
   KeyRotationSchema,
 } from '@quorate/core/cluster/key-rotation';
-import { isAppError } from '@quorate/core/errors/app-error';
-import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
-import { z } from 'zod';
+import type { Compare, EtcdClient, Op } from '@quorate/etcd/api';
 import { keys, keysForKind } from '../../../platform/store/keys';
 import {
   createCodec,
@@ -20,48 +18,15 @@ import {
 } from '../../../platform/store/records';
 import { type CommitOptions, commit } from '../../../platform/store/txn';
 import { watchForWakeUps } from '../../../platform/store/wake-watch';
-import { credentialsCodec } from '../../access/definitions/user';
-import { scheduleCodec } from '../../jobs/schedules/store';
-import { CHANNELS, channelCodec } from '../alerts/store';
 import { ClusterKeyRecordSchema } from './cluster-key-store';
+import { type Reencrypt, SECRET_KINDS, type SecretKind } from './stored-secrets';
 
 const clusterKeyCodec = createCodec(ClusterKeyRecordSchema);
-/** The part of a storage pool's record that a rotation needs. The compute module, a higher layer, defines the rest. */
-const poolSecretCodec = createCodec(
-  z.looseObject({
-    v: z.literal(1),
-    place: z.looseObject({ name: z.string() }),
-    encryptedSecret: z.string().optional(),
-  }),
-);
 const PAGE_SIZE = 200;
 
 /** Yields an item whenever the rotation record or a report changes, until the signal is aborted. */
 export const watchKeyRotation = (etcd: Pick<EtcdClient, 'watch'>, signal: AbortSignal): AsyncIterable<unknown> =>
   watchForWakeUps(etcd, { prefix: keys.keyRotation, signal });
-
-/**
- * One re-encryption function for each kind of secret. Each takes the ciphertext and the name of its owner, and returns
- * the ciphertext unchanged if it already uses the new key.
- */
-export type Reencryptors = {
-  readonly twoFactor: (ciphertext: string, userId: string) => string;
-  readonly payload: (ciphertext: string, kind: string) => string;
-  readonly channel: (ciphertext: string, name: string) => string;
-  readonly cephSecret: (ciphertext: string, pool: string) => string;
-};
-
-/**
- * Returns null instead of throwing if a record cannot be decoded or decrypted, so that it does not block the rotation.
- */
-const skipIfUnreadable = (read: () => Uint8Array | null): Uint8Array | null => {
-  try {
-    return read();
-  } catch (error) {
-    if (isAppError(error, 'RECORD_UNREADABLE') || isAppError(error, 'DECRYPTION_FAILED')) return null;
-    throw error;
-  }
-};
 
 /** Creates the store for the latest cluster key rotation and the voters' reports. */
 export const createKeyRotationStore = (etcd: RecordsEtcd) => {
@@ -114,45 +79,17 @@ export const createKeyRotationStore = (etcd: RecordsEtcd) => {
         await reports.replace(report.memberId, { value: report, expected: existing.modRevision }, write);
     },
     /**
-     * Re-encrypts the long-lived secrets: 2FA secrets, schedule payloads, alert channels and Ceph keys.
-     * A record that is modified
-     * concurrently is left unchanged, and the next call processes it.
+     * Re-encrypts the long-lived secrets. A record that is modified concurrently is left unchanged, and the next call
+     * processes it.
      *
      * @returns The number of records that needed re-encryption.
      */
-    reencryptAll: async (reencryptors: Reencryptors, signal: AbortSignal): Promise<number> => {
-      const credentials = await reencryptPrefix(keys.credentials(''), (kv) => {
-        const { value } = credentialsCodec.decode(kv);
-        const { twoFactor, pending, id } = value;
-        const next = {
-          ...value,
-          twoFactor: twoFactor && { ...twoFactor, ciphertext: reencryptors.twoFactor(twoFactor.ciphertext, id) },
-          pending: pending && { ...pending, ciphertext: reencryptors.twoFactor(pending.ciphertext, id) },
-        };
-        const isSame =
-          next.twoFactor?.ciphertext === twoFactor?.ciphertext && next.pending?.ciphertext === pending?.ciphertext;
-        return isSame ? null : credentialsCodec.encode(next);
-      });
-      const schedules = await reencryptPrefix(keys.schedules, (kv) => {
-        const { value } = scheduleCodec.decode(kv);
-        const { kind, ciphertext } = value.job;
-        const next = ciphertext === undefined ? ciphertext : reencryptors.payload(ciphertext, kind);
-        return next === ciphertext ? null : scheduleCodec.encode({ ...value, job: { ...value.job, ciphertext: next } });
-      });
-      const channels = await reencryptPrefix(CHANNELS.prefix, (kv) => {
-        const { value } = channelCodec.decode(kv);
-        const ciphertext = reencryptors.channel(value.ciphertext, value.name);
-        return ciphertext === value.ciphertext ? null : channelCodec.encode({ ...value, ciphertext });
-      });
-      const pools = await reencryptPrefix(keysForKind('compute/pools').prefix, (kv) => {
-        const { value } = poolSecretCodec.decode(kv);
-        const encryptedSecret =
-          value.encryptedSecret && reencryptors.cephSecret(value.encryptedSecret, value.place.name);
-        return encryptedSecret === value.encryptedSecret ? null : poolSecretCodec.encode({ ...value, encryptedSecret });
-      });
-      return credentials + schedules + channels + pools;
+    reencryptAll: async (reencrypt: Reencrypt, signal: AbortSignal): Promise<number> => {
+      let total = 0;
+      for (const kind of SECRET_KINDS) total += await reencryptKind(kind);
+      return total;
 
-      async function reencryptPrefix(prefix: string, reencrypt: (kv: KeyValue) => Uint8Array | null): Promise<number> {
+      async function reencryptKind({ prefix, rewrite }: SecretKind): Promise<number> {
         let changed = 0;
         for (let from: string | undefined; ; ) {
           const page = await etcd.range(
@@ -160,7 +97,7 @@ export const createKeyRotationStore = (etcd: RecordsEtcd) => {
             { signal },
           );
           for (const kv of page.kvs) {
-            const value = skipIfUnreadable(() => reencrypt(kv));
+            const value = rewrite(kv, reencrypt);
             if (value === null) continue;
             const compares = [{ kind: 'mod-revision' as const, key: kv.key, equals: kv.modRevision }];
             await commit(

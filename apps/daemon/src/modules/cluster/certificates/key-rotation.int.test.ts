@@ -4,6 +4,8 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { toRulesText } from '@quorate/core/backup/rules-text';
+import { BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { silentLogger } from '@quorate/kit/logger';
 import {
@@ -12,6 +14,7 @@ import {
   readClusterKey,
   type StoredClusterKey,
   saveClusterKey,
+  splitKeys,
 } from '@quorate/pki/cluster-key';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { keys, keysForKind } from '../../../platform/store/keys';
@@ -66,11 +69,6 @@ const createVoter = (name: string, index: number): Voter => {
       }
       return null;
     },
-    contexts: {
-      twoFactor: (userId) => `totp/${userId}`,
-      payload: (kind) => `payload/${kind}`,
-      channel: (name) => `channel/${name}`,
-    },
     clock: { now: Date.now },
     logger: silentLogger,
     failpoint: (point) => {
@@ -110,6 +108,59 @@ const scheduleWith = (ciphertext: string): ScheduleRecord => ({
   missedTicks: 0,
   problem: null,
 });
+/** Builds records by their etcd key. `secret` gets each secret's context, in the order of the stored fields. */
+const RECORDS_WITH_SECRETS: Record<string, (secret: (context: string) => string) => object> = {
+  [keys.credentials('u1')]: (secret) => ({
+    ...credentials('u1', null),
+    twoFactor: { ciphertext: secret('totp/u1'), confirmedAtMs: 1, lastStep: 0, recovery: [] },
+    pending: { ciphertext: secret('totp/u1'), atMs: 1 },
+  }),
+  [keys.schedule('nightly')]: (secret) => scheduleWith(secret('payload/report.make')),
+  [keysForKind('alerts/channels').getKey('ops')]: (secret) => ({
+    v: 1,
+    name: 'ops',
+    kind: 'webhook',
+    origin: 'https://example.com',
+    from: null,
+    to: [],
+    severity: 'critical',
+    quiet: null,
+    failure: null,
+    updatedBy: 'ada',
+    ciphertext: secret('alert channel/ops'),
+  }),
+  [keys.backupPolicy]: (secret) => ({
+    v: 1,
+    place: {
+      dir: '/mnt/backups',
+      ping_url: secret('backup policy ping'),
+      s3: {
+        endpoint: 'https://s3.example.com',
+        bucket: 'acme',
+        access_key_id: 'AK',
+        secret_access_key: secret('backup policy s3'),
+      },
+    },
+    rules: toRulesText(BackupRulesSchema.parse({ enabled: true })),
+    setBy: 'ada',
+    setAtMs: 1,
+    edit: '7',
+  }),
+  [keysForKind('compute/pools').getKey('fast')]: (secret) => ({
+    v: 1,
+    place: { name: 'fast', type: 'rbd' },
+    encryptedSecret: secret('ceph/fast'),
+  }),
+  [keysForKind('compute/backup-repositories').getKey('r1')]: (secret) => ({
+    v: 1,
+    id: 'r1',
+    project: 'shop',
+    password: secret('vm-backup-password/shop'),
+    nextPassword: secret('vm-backup-password/shop'),
+    retainedBucket: { ciphertext: secret('vm-backup-bucket/r1'), backups: ['b1'] },
+    keySalt: 'salt',
+  }),
+};
 const putCredentials = (record: CredentialsRecord) =>
   server.client.txn({
     compares: [],
@@ -209,6 +260,23 @@ describe('rotating the cluster key', () => {
     expect(voters[1]?.activeKeys.key.cipher.decrypt(encryptedSecret, 'ceph/fast').toString()).toBe('cephx');
   });
 
+  it('re-encrypts the retained bucket settings, and keeps the other fields and an unreadable secret', async () => {
+    const key = keysForKind('compute/backup-repositories').getKey('r1');
+    const context = 'vm-backup-bucket/r1';
+    const retainedBucket = { ciphertext: initialKey.key.cipher.encrypt('settings', context), backups: ['b1'] };
+    const value = Buffer.from(
+      JSON.stringify({ v: 1, id: 'r1', project: 'shop', password: 'unreadable', retainedBucket }),
+    );
+    await server.client.txn({ compares: [], then: [{ kind: 'put', key, value }] });
+    const { to } = await start();
+    await runUntilDone();
+    const stored = JSON.parse(Buffer.from((await server.client.get(key))?.value ?? []).toString());
+    expect(stored).toMatchObject({ project: 'shop', password: 'unreadable', retainedBucket: { backups: ['b1'] } });
+    const { ciphertext } = stored.retainedBucket;
+    expect(ciphertext.split('.')[1]).toBe(to);
+    expect(voters[1]?.activeKeys.key.cipher.decrypt(ciphertext, context).toString()).toBe('settings');
+  });
+
   it('re-encrypts 2FA secrets and schedule secrets, and does not modify users without 2FA', async () => {
     await putCredentials(credentials('u1', initialKey.key.cipher.encrypt('JBSWY3DPEHPK3PXP', 'totp/u1')));
     await putCredentials(credentials('u2', null));
@@ -234,6 +302,31 @@ describe('rotating the cluster key', () => {
     }
     expect((await server.client.get(keys.credentials('u2')))?.modRevision).toBe(before?.modRevision);
   });
+
+  it.each(Object.entries(RECORDS_WITH_SECRETS))(
+    'changes only the secrets of %s, which the new key alone can then decrypt',
+    async (key, createRecord) => {
+      // Each secret is its own context, so that the test knows how to decrypt it.
+      const contexts: string[] = [];
+      const record = createRecord((context) => {
+        contexts.push(context);
+        return initialKey.key.cipher.encrypt(context, context);
+      });
+      await server.client.txn({
+        compares: [],
+        then: [{ kind: 'put', key, value: Buffer.from(JSON.stringify(record)) }],
+      });
+      await start();
+      await runUntilDone();
+      const [newKey] = splitKeys(voters[1]?.activeKeys ?? initialKey);
+      const stored = Buffer.from((await server.client.get(key))?.value ?? []).toString();
+      const decrypted = stored.replaceAll(
+        /qs1\.[\w.-]+/g,
+        (ciphertext) => newKey?.key.cipher.decrypt(ciphertext, contexts.shift() ?? '').toString() ?? '',
+      );
+      expect(JSON.parse(decrypted)).toMatchObject(createRecord((context) => context));
+    },
+  );
 
   it('never stores a key in etcd', async () => {
     await start();

@@ -11,8 +11,7 @@ import {
   type KeyRotationReport,
   planKeyRotation,
 } from '@quorate/core/cluster/key-rotation';
-import { cephSecretContext } from '@quorate/core/compute/rbd';
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { RecordEvent } from '@quorate/core/events/event';
 import type { Clock } from '@quorate/kit/clock';
 import type { Failpoint } from '@quorate/kit/failpoint';
@@ -29,7 +28,7 @@ import {
   withCurrentKey,
 } from '@quorate/pki/cluster-key';
 import type { Stored } from '../../../platform/store/records';
-import type { KeyRotationStore, Reencryptors } from './key-rotation-store';
+import type { KeyRotationStore } from './key-rotation-store';
 
 export type KeyRotationDeps = {
   readonly store: KeyRotationStore;
@@ -43,11 +42,6 @@ export type KeyRotationDeps = {
    * it.
    */
   readonly fetchKey: (keyId: string, signal: AbortSignal) => Promise<string | null>;
-  /**
-   * The encryption context for each kind of secret, as a function of the user ID, the job kind or the alert channel
-   * name.
-   */
-  readonly contexts: Readonly<Record<Exclude<keyof Reencryptors, 'cephSecret'>, (owner: string) => string>>;
   readonly clock: Pick<Clock, 'now'>;
   readonly logger: Pick<Logger, 'info'>;
   readonly failpoint: Failpoint;
@@ -173,21 +167,21 @@ const reencryptAndFinish = async (
   stored: Stored<KeyRotation>,
   signal: AbortSignal,
 ): Promise<void> => {
-  const { store, file, contexts } = deps;
+  const { store, file } = deps;
   const rotation = stored.value;
   const { key } = await requireLocalKeys(file);
-  const reencrypt = (ciphertext: string, context: string): string =>
-    ciphertext.split('.')[1] === rotation.to
-      ? ciphertext
-      : key.cipher.encrypt(key.cipher.decrypt(ciphertext, context), context);
-  const reencryptors = {
-    twoFactor: (ciphertext: string, userId: string) => reencrypt(ciphertext, contexts.twoFactor(userId)),
-    payload: (ciphertext: string, kind: string) => reencrypt(ciphertext, contexts.payload(kind)),
-    channel: (ciphertext: string, name: string) => reencrypt(ciphertext, contexts.channel(name)),
-    cephSecret: (ciphertext: string, pool: string) => reencrypt(ciphertext, cephSecretContext(pool)),
+  const reencrypt = (ciphertext: string, context: string): string => {
+    if (ciphertext.split('.')[1] === rotation.to) return ciphertext;
+    try {
+      return key.cipher.encrypt(key.cipher.decrypt(ciphertext, context), context);
+    } catch (error) {
+      // An unreadable secret must block neither the rotation nor the other secrets of its record.
+      if (isAppError(error, 'DECRYPTION_FAILED')) return ciphertext;
+      throw error;
+    }
   };
   // Finish only after a pass finds nothing to re-encrypt, so that concurrently modified records are processed too.
-  if ((await store.reencryptAll(reencryptors, signal)) > 0) return;
+  if ((await store.reencryptAll(reencrypt, signal)) > 0) return;
   if (!(await store.change({ ...rotation, phase: 'done' }, stored, { signal }))) return;
   deps.recordEvent({
     type: 'cluster-key.rotated',

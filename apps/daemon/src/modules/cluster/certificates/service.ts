@@ -7,7 +7,6 @@ import type { WithClusterStores } from '../stores';
 import type { UpgradeService } from '../upgrade/service';
 import { type CaRotationContext, createCaRotationService } from './ca-rotation-service';
 import { listCertificates } from './certificates';
-import type { KeyRotationDeps } from './key-rotation';
 import { createKeyRotationService, type KeyRotationContext } from './key-rotation-service';
 import { createRecoveryKitService } from './recovery-kit';
 
@@ -16,7 +15,7 @@ type CertificatesContext = CaRotationContext &
   Pick<ServiceContext, 'clusterKey' | 'config' | 'generation'> &
   WithClusterStores & { readonly pkiDir: string };
 
-type CertificatesServiceDeps = Pick<KeyRotationDeps, 'contexts'> & {
+type CertificatesServiceDeps = {
   /** Returns whether a cluster restore is in progress. */
   readonly isRestoring: () => boolean;
   /** Returns whether an upgrade is restarting replicas. */
@@ -24,13 +23,10 @@ type CertificatesServiceDeps = Pick<KeyRotationDeps, 'contexts'> & {
 };
 
 /** Creates the certificates service. The rotation loops do not run until `follow` is called. */
-export const createCertificatesService = (
-  context: CertificatesContext,
-  { contexts, ...activityChecks }: CertificatesServiceDeps,
-) => {
+export const createCertificatesService = (context: CertificatesContext, activityChecks: CertificatesServiceDeps) => {
   const { ca, clock, config, paths, observer } = context;
   const members = () => observer.feed.get().members;
-  const clusterKey = createKeyRotationService(context, { contexts });
+  const clusterKey = createKeyRotationService(context);
   const caRotation = createCaRotationService(context, { ...activityChecks, getKeyLine: clusterKey.getKeyLine });
   /** Lists the certificates on this replica's disk. */
   const listLocal = () =>

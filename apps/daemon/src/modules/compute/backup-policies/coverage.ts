@@ -6,7 +6,13 @@ import { compileSelector } from '@quorate/core/resources/label-selector';
 import { findBackupGap } from '@quorate/core/safety/backup-gap';
 import type { ProjectFilter } from '../../../platform/rpc/project-scope';
 import type { ScheduleRecord, SchedulesStore } from '../../jobs/schedules/store';
-import { getVmBackupIndex, type LatestBackups, readLatestBackups } from '../definitions/vm-backup-index';
+import { createPoolsStore } from '../definitions/pool';
+import {
+  getVmBackupIndex,
+  type LatestBackups,
+  readLatestBackups,
+  type VmBackupEntry,
+} from '../definitions/vm-backup-index';
 import type { PoliciesDeps } from './deps';
 import { selectVms } from './runs';
 
@@ -57,12 +63,24 @@ export const readCoverage = async (
   input: Pick<CoverageRequest, 'projects' | 'selector'>,
   signal: AbortSignal,
 ): Promise<VmCoverage[]> => {
-  const [vmCache, policyCache, schedules, getLatestBackups, getVerifiedBackups] = await Promise.all([
+  const [vmCache, policyCache, schedules, pools] = await Promise.all([
     vms.read(signal),
     store.read(signal),
     readBackupSchedules(stores.schedules, signal),
-    readLatestBackups(getVmBackupIndex(resources), signal),
-    readLatestBackups(getVmBackupIndex(resources), signal, { verifiedOnly: true }),
+    createPoolsStore(resources).pools.read(signal),
+  ]);
+  const sharedPools = new Set(pools.all().flatMap(({ name, value }) => (value.isShared ? [name] : [])));
+  /** Returns false for a backup in the same directory as a disk of its VM, because both are lost together. */
+  const isSeparate = ({ vmId, pool }: VmBackupEntry): boolean => {
+    const vm = vmCache.find('id', vmId)[0]?.value;
+    if (pool === null || vm === undefined || (pool.node !== vm.node && !sharedPools.has(pool.name))) return true;
+    return vm.spec.disks.every(({ volume }) => volume.pool.name !== pool.name);
+  };
+  const index = getVmBackupIndex(resources);
+  const [getLatestBackups, getSeparateBackups, getVerifiedBackups] = await Promise.all([
+    readLatestBackups(index, signal),
+    readLatestBackups(index, signal, isSeparate),
+    readLatestBackups(index, signal, (entry) => entry.isVerified && isSeparate(entry)),
   ]);
   const policies = policyCache
     .all()
@@ -76,10 +94,11 @@ export const readCoverage = async (
   const visible = vmCache.all().filter(({ value }) => input.projects.includes(value.spec.project));
   return selectVms(visible, input.selector).map(({ name, value: { spec }, metadata }): VmCoverage => {
     const latestMs = findLatestMs(getLatestBackups(spec));
+    const separateMs = findLatestMs(getSeparateBackups(spec));
     return {
       name,
       lastBackupAt: latestMs === undefined ? null : new Date(latestMs).toISOString(),
-      gap: findBackupGap({ latestMs, verifiedMs: findLatestMs(getVerifiedBackups(spec)) }, clock.now()),
+      gap: findBackupGap({ latestMs, separateMs, verifiedMs: findLatestMs(getVerifiedBackups(spec)) }, clock.now()),
       policies: policies
         .filter((policy) => policy.project === metadata.project && policy.matches(metadata.labels))
         .map((policy) => policy.name),

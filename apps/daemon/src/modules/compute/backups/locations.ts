@@ -4,11 +4,14 @@ import type { VmBackupDestination } from '@quorate/core/api/vm-backups';
 import { findMissingCapabilities } from '@quorate/core/compute/capabilities';
 import { isInService } from '@quorate/core/compute/node';
 import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
+import type { S3Destination } from '@quorate/core/compute/repository-calls';
 import { AppError } from '@quorate/core/errors/app-error';
-import { requireAllowedPool } from '../admission/admission';
+import { getDefaultPool, requireAllowedPool } from '../admission/admission';
+import { requireProject } from '../definitions/project';
 import type { BackupLocation, PoolBackupLocation } from '../definitions/vm-backup';
-import type { KnownPool } from '../pools/deps';
+import { formatNames, type KnownPool } from '../pools/deps';
 import { notFoundError } from '../resources/writer';
+import { isTrustedNode } from '../trusted-hosts/choose-host';
 import type { BackupsDeps } from './deps';
 
 /** Describes a backup location for messages. */
@@ -37,11 +40,28 @@ export const getBucket = async (deps: BackupsDeps, place: string, signal: AbortS
   });
 };
 
+/** Returns the address and the key of a project's repository in the configured object store. Throws `CONFLICT`. */
+export const getBucketDestination = async (
+  deps: BackupsDeps,
+  { place, project }: { readonly place: string; readonly project: string },
+  signal: AbortSignal,
+): Promise<S3Destination> => {
+  const bucket = await getBucket(deps, place, signal);
+  const settings = await bucket.readSettings();
+  const { bytesPerSecond } = await deps.policy.rules(signal);
+  return { kind: 's3', ...settings, prefix: `${bucket.folder}restic/${project}`, bytesPerSecond };
+};
+
+/** Returns the nodes that have a location's directory. Root on each of them can delete the directory's files. */
+export const findNodesOfLocation = (pools: readonly KnownPool[], location: PoolBackupLocation): string[] => {
+  const pool = pools.find(({ place }) => place.name === location.pool.name);
+  return pool?.nodes.filter((node) => pool.isShared || node === location.node) ?? [];
+};
+
 /** Returns the nodes that have a location's directory, with the connected nodes first. */
 export const listNodesOfPool = async (deps: BackupsDeps, location: PoolBackupLocation, signal: AbortSignal) => {
-  const pool = (await deps.pools.known(signal)).find(({ place }) => place.name === location.pool.name);
+  const nodes = findNodesOfLocation(await deps.pools.known(signal), location);
   const connected = new Set(deps.links.connectedNodes());
-  const nodes = pool?.nodes.filter((node) => pool.isShared || node === location.node) ?? [];
   return nodes.sort((a, b) => Number(connected.has(b)) - Number(connected.has(a)));
 };
 
@@ -80,7 +100,10 @@ type LocationRequest = {
 
 /**
  * Chooses the node with the oldest repository, because backups are incremental and deduplicated only within one
- * repository. Without a repository, the node with the most free space is chosen.
+ * repository. Without a repository, the node with the most free space is chosen. If another trusted node has the pool,
+ * only trusted nodes are candidates, because a node can delete the repositories that it stores.
+ *
+ * @throws AppError `NODE_UNSCHEDULABLE` if none of those trusted nodes is in service.
  */
 const chooseDefaultNode = async (
   deps: BackupsDeps,
@@ -89,7 +112,14 @@ const chooseDefaultNode = async (
 ): Promise<string | undefined> => {
   const nodes = await deps.nodes(signal);
   if (nodes.length < 2) return undefined;
-  const ready = nodes.filter((node) => isInService(node) && node.name !== sourceNode && pool.nodes.includes(node.name));
+  const others = nodes.filter(({ name }) => name !== sourceNode && pool.nodes.includes(name));
+  const trusted = others.filter(isTrustedNode);
+  const ready = (trusted.length > 0 ? trusted : others).filter(isInService);
+  if (ready.length === 0 && trusted.length < others.length && trusted.length > 0)
+    throw new AppError('NODE_UNSCHEDULABLE', {
+      message: `the trusted nodes that can store the backup are down or drained: ${formatNames(trusted.map(({ name }) => name))}`,
+      hint: 'Return one of them to service, or run "quorate node trust" for another node. You can use --node to store the backup on a node that is not trusted, but root on that node can then delete it.',
+    });
   const capable = ready.filter((node) => findMissingCapabilities(node, ['restic']) === null);
   const candidates = (capable.length > 0 ? capable : ready).map(({ name }) => name);
   const established = (await deps.repositories.all(signal))
@@ -106,12 +136,29 @@ const chooseDefaultNode = async (
   return measured.sort((a, b) => b.freeBytes - a.freeBytes)[0]?.node;
 };
 
+/** Returns the first of the project's pools that has a directory for the backup that only trusted nodes can access. */
+const findTrustedPool = async (deps: BackupsDeps, { project, sourceNode }: LocationRequest, signal: AbortSignal) => {
+  const { spec } = await requireProject(deps.resources, project, signal);
+  const pools = await deps.pools.known(signal);
+  const trusted = new Set((await deps.nodes(signal)).filter(isTrustedNode).map(({ name }) => name));
+  const isSuitable = ({ place, isShared, nodes }: KnownPool): boolean =>
+    getPoolCapabilities(place).storesFiles &&
+    nodes.some((node) => trusted.has(node) && (isShared || node !== sourceNode)) &&
+    (!isShared || nodes.every((node) => trusted.has(node)));
+  return [getDefaultPool(spec), ...spec.pools].find((name) =>
+    pools.some((pool) => pool.place.name === name && isSuitable(pool)),
+  );
+};
+
 const choosePoolLocation = async (
   deps: BackupsDeps,
-  { destination, sourceNode, project }: LocationRequest,
+  request: LocationRequest,
   signal: AbortSignal,
 ): Promise<BackupLocation> => {
-  const name = await requireAllowedPool(deps.resources, { project, pool: destination.pool }, signal);
+  const { destination, sourceNode, project } = request;
+  const isNamed = destination.node !== undefined || destination.pool !== undefined;
+  const preferred = isNamed ? destination.pool : await findTrustedPool(deps, request, signal);
+  const name = await requireAllowedPool(deps.resources, { project, pool: preferred }, signal);
   const pool = await getPool(deps, name, signal);
   if (!getPoolCapabilities(pool.place).storesFiles)
     throw new AppError('INVALID_INPUT', {

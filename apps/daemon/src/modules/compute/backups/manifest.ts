@@ -3,6 +3,7 @@
  * and authenticated with the cluster key (AES-256-GCM), so the repository's password is not enough to forge them.
  */
 import { createHash } from 'node:crypto';
+import { repositoryPasswordContext } from '@quorate/core/compute/repository-calls';
 import { isAppError } from '@quorate/core/errors/app-error';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';
 import { z } from 'zod';
@@ -65,8 +66,8 @@ export const decryptDeletion = (text: string, { key, project }: ProjectKey): Del
 
 /** Encrypts a repository's password for its record and its side file. */
 export const encryptPassword = (password: string, { key, project }: ProjectKey): string =>
-  key.cipher.encrypt(password, `vm-backup-password/${project}`);
+  key.cipher.encrypt(password, repositoryPasswordContext(project));
 
 /** Returns null unless the text is a password of this project that the current or a former cluster key encrypted. */
 export const decryptPassword = (text: string, { key, project }: ProjectKey): string | null =>
-  decryptOrNull(key, text, `vm-backup-password/${project}`);
+  decryptOrNull(key, text, repositoryPasswordContext(project));

@@ -13,8 +13,14 @@ import { silentLogger as logger } from '@quorate/kit/logger';
 import * as loops from '@quorate/kit/loop';
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
-import { createRepositoriesStore, createVmBackupsStore, type VmBackupRecord } from '../definitions/vm-backup';
+import {
+  type BackupLocation,
+  createRepositoriesStore,
+  createVmBackupsStore,
+  type VmBackupRecord,
+} from '../definitions/vm-backup';
 import { startComputeHealth } from '../health/service';
+import type { KnownPool } from '../pools/deps';
 import type { VmBackupsContext, VmBackupsServiceDeps } from './deps';
 import { createVmBackupsService } from './service';
 import { createBackupRecord } from './testing/backup-record';
@@ -38,14 +44,14 @@ const putBackup = (day: number, overrides: Partial<VmBackupRecord>) => {
   return write(createVmBackupsStore(server.client).put(record.id, record));
 };
 /** Stores a repository that was created on January 1. Without `finishedAtMs`, it has never been checked. */
-const putRepository = (id: string, finishedAtMs?: number) =>
+const putRepository = (id: string, finishedAtMs?: number, place?: BackupLocation) =>
   write(
     createRepositoriesStore(server.client).put(id, {
       v: 1,
       id,
       project: 'default',
       lineage: '',
-      place: { kind: 'object-store', bucket: BUCKET },
+      place: place ?? { kind: 'object-store', bucket: BUCKET },
       url: 's3:https://example.com/backups/restic/default',
       password: 'encrypted',
       createdAt: new Date(january(1)).toISOString(),
@@ -87,7 +93,7 @@ const startService = (connectedNodes: string[]) => {
 };
 
 /** Starts the health checks. Returns a function that runs one round and lists the codes of the failing checks. */
-const startHealth = (state: { nowMs: number; isNodeTrusted: boolean; searchPath: string }) => {
+const startHealth = (state: { nowMs: number; isNodeTrusted: boolean; searchPath: string; pools?: KnownPool[] }) => {
   let compute: Partial<ComputeFacts> = {};
   const context = {
     ...createContext(() => state.nowMs),
@@ -101,13 +107,14 @@ const startHealth = (state: { nowMs: number; isNodeTrusted: boolean; searchPath:
     },
   };
   const node = { name: 'n1', isAlive: true, isReplica: false, capabilities: ['restic'] };
+  const replica = { name: 'r0', isAlive: true, isReplica: true, capabilities: [] };
   // The test runs the rounds, so that it does not have to wait for the ticks.
   const runLoop = vi.spyOn(loops, 'runLoop').mockReturnValue({ wake: () => undefined } as never);
   onTestFinished(() => void runLoop.mockRestore());
   startComputeHealth(context as never, {
     links: { connectedNodes: () => [] } as never,
-    listNodes: async () => [{ ...node, isTrusted: state.isNodeTrusted } as unknown as NodeInfo],
-    listPools: async () => [],
+    listNodes: async () => [{ ...node, isTrusted: state.isNodeTrusted }, replica] as unknown as NodeInfo[],
+    listPools: async () => state.pools ?? [],
     findUnavailableImages: async () => [],
   });
   const loop = runLoop.mock.calls.find(([{ name }]) => name === 'compute-health')?.[0];
@@ -152,6 +159,29 @@ it('reports that maintenance is unavailable until a trusted node or the replica 
   expect(await listFailingChecks()).toEqual(['VM_BACKUP_MAINTENANCE_UNAVAILABLE']);
   writeFileSync(join(searchPath, 'restic'), '', { mode: 0o755 });
   expect(await listFailingChecks()).toEqual([]);
+});
+
+it('reports a repository while it has backups and a node that is not trusted has its directory', async () => {
+  const place = { name: 'nas', type: 'dir', path: '/mnt/nas' } as const;
+  const toPools = (nodes: string[], isShared: boolean) => [{ place, nodes, isShared, supportsLocks: null }];
+  const state = { nowMs: january(1), isNodeTrusted: false, searchPath: '', pools: toPools(['r0', 'n1'], true) };
+  const listFailingChecks = startHealth(state);
+  const isExposed = async () => (await listFailingChecks()).includes('VM_BACKUP_REPOSITORY_EXPOSED');
+  await putRepository(FIRST, undefined, { kind: 'node', node: 'r0', pool: place });
+  expect(await isExposed()).toBe(false);
+  await putBackup(1, { repository: FIRST });
+  expect(await isExposed()).toBe(true);
+  state.isNodeTrusted = true;
+  expect(await isExposed()).toBe(false);
+  state.isNodeTrusted = false;
+  state.pools = toPools(['r0'], true);
+  expect(await isExposed()).toBe(false);
+  state.pools = toPools(['r0', 'n1'], false);
+  expect(await isExposed()).toBe(false);
+  await putRepository(FIRST, undefined, { kind: 'node', node: 'n1', pool: place });
+  expect(await isExposed()).toBe(true);
+  await putBackup(1, { repository: FIRST, phase: 'deleted' });
+  expect(await isExposed()).toBe(false);
 });
 
 it("exports each repository's corrupt and deleted backups and the time of its last daily check", async () => {

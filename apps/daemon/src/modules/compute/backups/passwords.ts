@@ -17,13 +17,14 @@ import {
   storePasswordFile,
   updateRepository,
 } from './repositories';
+import { openRetainedRepository } from './retained-bucket';
 
 /**
  * Returns the password that opens a repository, or null. If the record is outdated, as after a cluster restore, the
  * password is taken from the side files and written to the record.
  */
 export const findCurrentPassword = async (deps: BackupsDeps, id: string, signal: AbortSignal) => {
-  const repository = await openRepository(deps, { id }, signal);
+  const repository = await openRetainedRepository(deps, { id }, signal);
   const { node, access } = repository;
   const isValid = (password: string): Promise<boolean> =>
     deps.links
@@ -38,7 +39,9 @@ export const findCurrentPassword = async (deps: BackupsDeps, id: string, signal:
   for (const password of new Set(await readSideFiles(deps, repository, { prefix: PASSWORD_PREFIX, decode, signal }))) {
     if (password === null || !(await isValid(password))) continue;
     const change = (current: RepositoryRecord) =>
-      getPassword(deps, current) === access.password ? { password: encryptPassword(password, key) } : {};
+      getPassword(deps, current) === access.password
+        ? { password: encryptPassword(password, getProjectKey(deps, current)) }
+        : {};
     await updateRepository(deps, { id, change }, signal);
     return password;
   }
@@ -77,21 +80,29 @@ export const runChangePasswordJob = async (deps: BackupsDeps, id: string, run: C
   if (nextPassword === undefined) return { id };
   const password = getPassword(deps, { ...record, password: nextPassword });
   const access = { ...repository.access, password };
-  /** An attempt that has lost its lease must not disturb a later change. */
-  const update = (fields: Partial<RepositoryRecord>): Promise<void> =>
-    updateRepository(deps, { id, change: (current) => (current.nextPassword === nextPassword ? fields : {}) }, signal);
+  /**
+   * An attempt that has lost its lease must not disturb a later change. The passwords are compared in plain text,
+   * because a cluster key rotation replaces the ciphertext.
+   */
+  const update = (getFields: (pending: string) => Partial<RepositoryRecord>): Promise<void> => {
+    const change = ({ nextPassword: pending }: RepositoryRecord) =>
+      pending !== undefined && getPassword(deps, { ...record, password: pending }) === password
+        ? getFields(pending)
+        : {};
+    return updateRepository(deps, { id, change }, signal);
+  };
 
   const addition = { repository: repository.access, password };
   await deps.links.call({ node, call: repositoryCalls.addPassword }, addition, { signal });
   deps.failpoint('vm-backup.password-added');
   const newFile = await storePasswordFile(deps, { ...repository, access }, signal);
-  await update({ password: nextPassword });
+  await update((pending) => ({ password: pending }));
   deps.failpoint('vm-backup.password-recorded');
   run.progress({ percent: null, message: 'removing the old password' });
   await deps.links.call({ node, call: repositoryCalls.removeOtherPasswords }, { repository: access }, { signal });
   deps.failpoint('vm-backup.password-removed');
   const names = oldFiles.filter((name) => name !== newFile).slice(0, REPOSITORY_PAGE_SIZE);
   await deps.links.call({ node, call: repositoryCalls.removeSideFiles }, { destination, names }, { signal });
-  await update({ nextPassword: undefined });
+  await update(() => ({ nextPassword: undefined }));
   return { id };
 };

@@ -7,6 +7,7 @@ import {
   type RepositoryDestination,
   type ResticSnapshot,
   repositoryCalls,
+  type S3Destination,
 } from '@quorate/core/compute/repository-calls';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { commit } from '../../../platform/store/txn';
@@ -15,7 +16,14 @@ import type { RepositoryRecord } from '../definitions/vm-backup';
 import { chooseTrustedHost, isTrustedNode } from '../trusted-hosts/choose-host';
 import { removeStaleLocksFor, watchReader, watchTrust, watchVmOnNode } from './access-watch';
 import type { BackupsDeps } from './deps';
-import { claimLocation, getBucket, getPool, listNodesOfPool, locationExists, noAccessError } from './locations';
+import {
+  claimLocation,
+  getBucketDestination,
+  getPool,
+  listNodesOfPool,
+  locationExists,
+  noAccessError,
+} from './locations';
 import { decryptPassword, encryptPassword, getPasswordFileName, PASSWORD_PREFIX } from './manifest';
 import type { BackedUpVm } from './reader-nodes';
 
@@ -52,20 +60,22 @@ export const getProjectKey = ({ clusterKey }: BackupsDeps, { project }: Pick<Rep
   });
 };
 
+type BucketOverride = {
+  /** Replaces the configured object store. See `retained-bucket.ts`. */
+  readonly bucket?: S3Destination | undefined;
+};
+
 const resolveAddress = async (
   deps: BackupsDeps,
-  { place, project, lineage }: RepositoryAddress,
+  { place, project, lineage, bucket }: RepositoryAddress & BucketOverride,
   signal: AbortSignal,
 ) => {
   if (place.kind === 'object-store') {
-    const bucket = await getBucket(deps, place.bucket, signal);
-    const settings = await bucket.readSettings();
-    const { bytesPerSecond } = await deps.policy.rules(signal);
-    const prefix = `${bucket.folder}restic/${project}`;
+    const destination = bucket ?? (await getBucketDestination(deps, { place: place.bucket, project }, signal));
     return {
       identity: place.bucket,
-      url: `s3:${settings.endpoint.replace(/\/$/, '')}/${settings.bucket}/${prefix}`,
-      destination: { kind: 's3', ...settings, prefix, bytesPerSecond } as const,
+      url: `s3:${destination.endpoint.replace(/\/$/, '')}/${destination.bucket}/${destination.prefix}`,
+      destination,
       directNodes: (await deps.nodes(signal)).filter(isTrustedNode).map(({ name }) => name),
     };
   }
@@ -89,11 +99,11 @@ type NodePreference = {
 /** Resolves an address with the current pools and object store. Throws `CONFLICT` or `NODE_UNSCHEDULABLE`. */
 export const locateRepository = async (
   deps: BackupsDeps,
-  { project, lineage, place, preferredNode }: RepositoryAddress & NodePreference,
+  { project, lineage, place, preferredNode, bucket }: RepositoryAddress & NodePreference & BucketOverride,
   signal: AbortSignal,
 ): Promise<LocatedRepository> => {
   const address = { project, lineage, place };
-  const { identity, ...resolved } = await resolveAddress(deps, address, signal);
+  const { identity, ...resolved } = await resolveAddress(deps, { ...address, bucket }, signal);
   const { directNodes } = resolved;
   const connected = deps.links.connectedNodes();
   const node = chooseTrustedHost(await deps.nodes(signal), {
@@ -156,11 +166,11 @@ export const getPassword = (deps: BackupsDeps, record: RepositoryRecord): string
 /** Opens a repository that has a record. Throws the errors of `getRepository`, `locateRepository` and `getPassword`. */
 export const openRepository = async (
   deps: BackupsDeps,
-  { id, preferredNode }: { readonly id: string } & NodePreference,
+  { id, preferredNode, bucket }: { readonly id: string } & NodePreference & BucketOverride,
   signal: AbortSignal,
 ): Promise<OpenRepository> => {
   const record = await getRepository(deps, id, signal);
-  const located = await locateRepository(deps, { ...record, preferredNode }, signal);
+  const located = await locateRepository(deps, { ...record, preferredNode, bucket }, signal);
   const access = { destination: located.destination, password: getPassword(deps, record), repositoryId: id };
   return { ...located, id, access };
 };

@@ -10,6 +10,7 @@ import { recordFailedRestore } from './corruption';
 import type { BackupsDeps } from './deps';
 import { backupNotFoundError, findCompleteBackup, findOwner, withBackupInUse } from './maintenance';
 import { openRepository, withNodeAccess } from './repositories';
+import { openRetainedRepository, renewRetainedBucket, retainBucket } from './retained-bucket';
 
 type DiskRestore = {
   readonly id: string;
@@ -77,6 +78,7 @@ export const createRestoreOperations = (deps: BackupsDeps) => ({
         });
       });
       const repository = await openRepository(deps, { id: record.repository, preferredNode: node }, signal);
+      if (spec.restore !== undefined) await retainBucket(deps, { repository, backup: id }, signal);
       deps.failpoint('vm-backup.restoring');
       const deferredVolumes = getRestoringDisks(spec).map(({ volume }) => volume);
       const deferred = files.filter(({ volume }) => includesVolume(deferredVolumes, volume));
@@ -106,7 +108,11 @@ export const createRestoreOperations = (deps: BackupsDeps) => ({
     const record = (await deps.store.get(backup, signal))?.value;
     if (record === undefined || !hasSnapshot(record)) throw backupNotFoundError(backup);
     const { snapshotId, treeId } = record.content;
-    const repository = await openRepository(deps, { id: record.repository, preferredNode: node }, signal);
+    const repository = await openRetainedRepository(deps, { id: record.repository, preferredNode: node }, signal);
+    // A guest waits for the copy, so the copy does not depend on this write.
+    renewRetainedBucket(deps, { repository, backup }, signal).catch((err: unknown) =>
+      deps.logger.debug({ err, backup }, 'failed to retain the object store settings of an instant restore'),
+    );
     const run = { signal, log: (text: string) => deps.logger.debug({ backup, text }, 'instant restore') };
     deps.failpoint('restore-copy.copying');
     await withNodeAccess(deps, { repository, node, permission: 'read', run, vmId: target.id }, (access, useSignal) => {

@@ -4,6 +4,7 @@ import { buildVmJob } from '../vm-job';
 import type { BackupsDeps } from './deps';
 import { locationExists } from './locations';
 import { updateRepository } from './repositories';
+import { maintainRetainedBucket } from './retained-bucket';
 import { getScrubState, isScrubDue, withRequest } from './scrub-plan';
 
 const INTERVAL_MS = 60_000;
@@ -36,13 +37,22 @@ export const requestScrub = async (deps: BackupsDeps, id: string, signal: AbortS
   await enqueueIfDue(deps, id, signal);
 };
 
-/** Starts the loop that enqueues the due jobs. It reads nothing while no node is connected. */
+/**
+ * Starts the loop that enqueues the due jobs, and that maintains the retained bucket settings of the same records. It
+ * reads nothing while no node is connected.
+ */
 export const startScrubSchedule = (deps: BackupsDeps): void => {
   const { clock, links, logger, signal } = deps;
   const run = async (runSignal: AbortSignal): Promise<void> => {
     if (links.connectedNodes().length === 0) return;
-    for (const { value } of await deps.repositories.all(runSignal))
+    for (const { value } of await deps.repositories.all(runSignal)) {
+      if (value.retainedBucket !== undefined)
+        await maintainRetainedBucket(deps, value.id, runSignal).catch((err: unknown) => {
+          runSignal.throwIfAborted();
+          logger.warn({ err, repository: value.id }, 'failed to update the retained object store settings');
+        });
       if (isScrubDue(getScrubState(value), clock.now())) await enqueueIfDue(deps, value.id, runSignal);
+    }
   };
   runLoop({ name: 'vm-backup-scrubs', everyMs: INTERVAL_MS, signal, logger, run });
 };

@@ -14,10 +14,12 @@ import { keys } from '../../../platform/store/keys';
 import type { CommittingRun } from '../../jobs/job-kind';
 import { readCoverage } from '../backup-policies/coverage';
 import type { PoliciesDeps } from '../backup-policies/deps';
+import { createPoolsStore } from '../definitions/pool';
 import { createVmsStore } from '../definitions/vm';
 import { createVmBackupsStore } from '../definitions/vm-backup';
 import { getVmBackupIndex, renameVmInBackups, summarizeVmBackups, toSeries } from '../definitions/vm-backup-index';
 import { createPoliciesStore } from '../definitions/vm-backup-policy';
+import { getLocalPoolRecord } from '../pools/deps';
 import type { SiteDeps } from '../site/deps';
 import { readVmInventory } from '../site/inventory';
 import { createRestoreInPlaceOperations } from '../vms/restore/restore-in-place';
@@ -156,6 +158,27 @@ describe('the coverage of a VM', () => {
       await write(deps.store.put(record.id, { ...record, takenAtMs: Date.UTC(2026, 0, day), verification }));
       expect(await readVmCoverage(vm), outcome).toMatchObject({ gap });
     }
+  });
+
+  it("has a gap while the only backup is in the pool and on the node of the VM's disks", async () => {
+    const vm = await createVm('web');
+    const record = await backUp(vm, 30);
+    const verification = { at: '2026-01-31T00:00:00.000Z', outcome: 'passed', message: '', consoleText: '' } as const;
+    for (const [node, name, gap] of [
+      ['n1', 'local', 'same-pool'],
+      ['n2', 'local', null],
+      ['n1', 'vault', null],
+    ] as const) {
+      const place = { kind: 'node', node, pool: { name, type: 'dir', path: null } } as const;
+      await write(deps.store.put(record.id, { ...record, place, verification }));
+      expect(await readVmCoverage(vm), `${name} on ${node}`).toMatchObject({ gap });
+    }
+    // In a shared pool, the node that the backup names does not matter.
+    const shared = { ...getLocalPoolRecord(), isShared: true };
+    await write(createPoolsStore(deps.resources).pools.put(shared));
+    const place = { kind: 'node', node: 'n2', pool: shared.place } as const;
+    await write(deps.store.put(record.id, { ...record, place, verification }));
+    expect(await readVmCoverage(vm)).toMatchObject({ gap: 'same-pool' });
   });
 });
 

@@ -39,6 +39,7 @@ const toEntry = (kv: KeyValue, name: string) => {
     recoverableUntilMs: record.phase === 'deleted' ? (record.recoverableUntilMs ?? 0) : null,
     storedBytes: record.content?.storedBytes ?? 0,
     isOffSite: record.place.kind === 'object-store',
+    pool: record.place.kind === 'node' ? { name: record.place.pool.name, node: record.place.node } : null,
     isProtecting: isProtecting(record),
     isVerified: isProtecting(record) && record.verification?.outcome === 'passed',
     isCorrupt: Boolean(record.damage),
@@ -46,6 +47,9 @@ const toEntry = (kv: KeyValue, name: string) => {
   };
 };
 type Entry = NonNullable<ReturnType<typeof toEntry>>;
+
+export type { Entry as VmBackupEntry };
+
 type IndexName = 'vmId' | 'repository' | 'flag' | 'project';
 
 /** Identifies the backups that one VM has in one project. A VM keeps its ID when it moves, but not its backups. */
@@ -135,11 +139,16 @@ export type VmBackupIndex = ReturnType<typeof getVmBackupIndex>;
 /** The start times of a VM's latest backups in Unix milliseconds, by policy. The key null is for all other backups. */
 export type LatestBackups = ReadonlyMap<string | null, number>;
 
-/** Returns a function that finds a VM's latest backups in its project that count as coverage (`isProtecting`). */
-export const readLatestBackups = async (index: VmBackupIndex, signal: AbortSignal, { verifiedOnly = false } = {}) => {
+/** Returns a function that finds a VM's latest backups in its project that are usable (`isProtecting`) and match. */
+export const readLatestBackups = async (
+  index: VmBackupIndex,
+  signal: AbortSignal,
+  matches: (entry: Entry) => boolean = () => true,
+) => {
   const bySeries = new Map<string, Map<string | null, number>>();
-  for (const { vmId, project, policy, takenAtMs, isProtecting: isUsable, isVerified } of await index.list(signal)) {
-    if (!isUsable || (verifiedOnly && !isVerified)) continue;
+  for (const entry of await index.list(signal)) {
+    if (!entry.isProtecting || !matches(entry)) continue;
+    const { vmId, project, policy, takenAtMs } = entry;
     const key = `${project}/${vmId}`;
     const latest = bySeries.get(key) ?? new Map<string | null, number>();
     bySeries.set(key, latest.set(policy, Math.max(takenAtMs, latest.get(policy) ?? 0)));

@@ -167,6 +167,8 @@ const RepositoryRecordSchema = BackupRepositorySchema.pick({
   nextPassword: z.string().optional(),
   /** A random value from which, together with the password, a new repository's master key is derived. */
   keySalt: z.string().optional(),
+  /** The bucket's settings, encrypted with the cluster key, while instant restores read the listed backups. */
+  retainedBucket: z.object({ ciphertext: z.string(), backups: z.array(z.string()) }).optional(),
   /** Absent until the first run is enqueued. */
   scrub: ScrubStateSchema.optional(),
 });

@@ -14,7 +14,7 @@ import type { WithJobsStores } from '../../jobs/stores';
 import { findExceededQuotas } from '../admission/usage';
 import { readBackupSchedules } from '../backup-policies/coverage';
 import { findOverduePolicyVms } from '../backup-policies/overdue';
-import { describeLocation } from '../backups/locations';
+import { describeLocation, findNodesOfLocation } from '../backups/locations';
 import { getScrubState, isScrubOverdue } from '../backups/scrub-plan';
 import { createSecurityGroupsStore } from '../definitions/security-group';
 import { createVmsStore, type VmsStore } from '../definitions/vm';
@@ -23,6 +23,7 @@ import { getVmBackupIndex, readLatestBackups } from '../definitions/vm-backup-in
 import { createPoliciesStore } from '../definitions/vm-backup-policy';
 import type { KnownPool } from '../pools/deps';
 import { findUnenforcedVms } from '../security-groups/enforcement';
+import { isTrustedNode } from '../trusted-hosts/choose-host';
 import { findMissingMaintenance } from '../trusted-hosts/health';
 import { listHaPools } from '../vms/state/admission';
 import { findCapacityProblems } from './capacity';
@@ -115,7 +116,7 @@ export const startComputeHealth = (context: HealthContext, deps: HealthDeps) => 
       const cluster = { vms: resources, nodes, pools, overcommit, securityGroups };
       publish({ VM_HA_CAPACITY_LOW: await findCapacityProblems(cluster) });
     }
-    publish(await findRepositoryProblems(context, runSignal));
+    publish(await findRepositoryProblems(context, { nodes, pools }, runSignal));
     publish({ VM_BACKUP_MAINTENANCE_UNAVAILABLE: await findMissingMaintenance(context, nodes, runSignal) });
     publish({ PROJECT_OVER_QUOTA: await findExceededQuotas(context.resources, runSignal) });
     if (clock.monotonic() < overdueDueAtMs) return;
@@ -135,8 +136,17 @@ export const startComputeHealth = (context: HealthContext, deps: HealthDeps) => 
   return { publish, listPoolUsage: poolMonitor.listUsage };
 };
 
-/** Returns the repositories with backups that are corrupt or failed their last check, or whose daily check is late. */
-const findRepositoryProblems = async ({ clock, resources }: HealthContext, signal: AbortSignal) => {
+/**
+ * Returns the repositories with backups that are corrupt or failed their last check, whose daily check is late, or
+ * that a node which is not trusted can delete.
+ */
+const findRepositoryProblems = async (
+  { clock, resources }: HealthContext,
+  { nodes, pools }: { readonly nodes: readonly NodeInfo[]; readonly pools: readonly KnownPool[] },
+  signal: AbortSignal,
+) => {
+  const untrusted = new Set(nodes.filter((node) => !isTrustedNode(node)).map(({ name }) => name));
+  const exposed: ComputeFacts['VM_BACKUP_REPOSITORY_EXPOSED'][number][] = [];
   const corrupt: ComputeFacts['VM_BACKUP_REPOSITORY_CORRUPT'][number][] = [];
   const unchecked: ComputeFacts['VM_BACKUP_CHECK_OVERDUE'][number][] = [];
   for (const { value } of await createRepositoriesStore(resources.etcd).all(signal)) {
@@ -150,8 +160,15 @@ const findRepositoryProblems = async ({ clock, resources }: HealthContext, signa
     if (value.lastCheck?.isIntact === false || backups.length > 0) corrupt.push({ ...repository, backups });
     const oldestMs = entries.reduce((oldest, { takenAtMs }) => Math.min(oldest, takenAtMs), Infinity);
     if (isScrubOverdue(getScrubState(value), oldestMs, clock.now())) unchecked.push(repository);
+    if (value.place.kind !== 'node' || !entries.some(({ phase }) => phase === 'kept')) continue;
+    const exposedTo = findNodesOfLocation(pools, value.place).filter((node) => untrusted.has(node));
+    if (exposedTo.length > 0) exposed.push({ id: value.id, pool: value.place.pool.name, nodes: exposedTo.sort() });
   }
-  return { VM_BACKUP_REPOSITORY_CORRUPT: corrupt, VM_BACKUP_CHECK_OVERDUE: unchecked };
+  return {
+    VM_BACKUP_REPOSITORY_CORRUPT: corrupt,
+    VM_BACKUP_CHECK_OVERDUE: unchecked,
+    VM_BACKUP_REPOSITORY_EXPOSED: exposed,
+  };
 };
 
 const findKvmFailures = (nodes: readonly NodeInfo[]): ComputeFacts['NODE_KVM_UNAVAILABLE'] =>

@@ -1,0 +1,63 @@
+// Tests the default location of a backup in a cluster without an object store.
+import { afterEach, expect, it, vi } from 'vitest';
+import * as admission from '../admission/admission';
+import * as projects from '../definitions/project';
+import type { BackupsDeps } from './deps';
+import { chooseLocation } from './locations';
+
+const { signal } = new AbortController();
+const toPool = (name: string, nodes: string[], isShared = false) => ({
+  place: { name, type: 'dir', path: null },
+  nodes,
+  isShared,
+});
+const POOLS = [
+  toPool('local', ['r0', 'n1', 'n2']),
+  toPool('nas', ['r0', 'n1', 'n2'], true),
+  toPool('vault', ['r0'], true),
+];
+
+afterEach(() => void vi.restoreAllMocks());
+
+/** Chooses among the replica r0 and two other nodes. n2 has the most free space and the only repository. */
+const choose = async ({ sourceNode = 'n1', replicaState = 'ready', pools = ['*'], destination = {} }) => {
+  vi.spyOn(projects, 'requireProject').mockResolvedValue({ spec: { pools } } as never);
+  vi.spyOn(admission, 'requireAllowedPool').mockImplementation(
+    async (_, { pool }) => pool ?? admission.getDefaultPool({ pools }),
+  );
+  const node = { state: 'ready', isReplica: false, capabilities: ['restic'] };
+  const deps = {
+    policy: { bucket: async () => null },
+    nodes: async () => [
+      { ...node, name: 'r0', isReplica: true, state: replicaState },
+      { ...node, name: 'n1' },
+      { ...node, name: 'n2' },
+    ],
+    pools: { known: async () => POOLS, getFreeBytes: async (_: unknown, name: string) => (name === 'n2' ? 2 : 1) },
+    repositories: { all: async () => [{ value: { place: { kind: 'node', node: 'n2', pool: { name: 'local' } } } }] },
+  } as unknown as BackupsDeps;
+  const place = await chooseLocation(deps, { project: 'default', destination, sourceNode }, signal);
+  return place.kind === 'node' ? `${place.pool.name} on ${place.node}` : place.kind;
+};
+
+it('prefers a trusted node to an existing repository and to free space', async () => {
+  expect(await choose({})).toBe('local on r0');
+});
+
+it('does not fall back to a node that is not trusted while the trusted node is drained', async () => {
+  await expect(choose({ replicaState: 'maintenance' })).rejects.toThrow('down or drained: r0');
+});
+
+it("prefers a node that is not trusted to the VM's own node", async () => {
+  expect(await choose({ sourceNode: 'r0' })).toBe('local on n2');
+});
+
+it("prefers a pool that only trusted nodes have to the project's first pool", async () => {
+  expect(await choose({ pools: ['nas', 'vault'] })).toBe('vault on r0');
+  expect(await choose({ pools: ['nas'] })).toBe('nas on r0');
+});
+
+it('uses the node or pool that the request names', async () => {
+  expect(await choose({ destination: { node: 'n2' } })).toBe('local on n2');
+  expect(await choose({ destination: { pool: 'nas' } })).toBe('nas on r0');
+});
