@@ -115,8 +115,10 @@ export default defineConfig({
           // elections.
           maxWorkers: 5,
           sequence: { groupOrder: 2 },
-          testTimeout: minuteMs,
-          hookTimeout: minuteMs,
+          // Linux divides CPU time among sessions first (sched(7), "The autogroup feature"). One emulated guest has its
+          // own session, so it gets as much CPU time as all workers together.
+          testTimeout: 2 * minuteMs,
+          hookTimeout: 2 * minuteMs,
           teardownTimeout: minuteMs,
         },
       },

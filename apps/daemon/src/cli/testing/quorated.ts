@@ -54,7 +54,7 @@ export const createQuoratedHarness = async (): Promise<QuoratedHarness> => {
   const start = (args: readonly string[], input?: string): ChildProcess => launch([...program, ...args], input);
   const launch = ([file = '', ...args]: readonly string[], input?: string, env = {}): ChildProcess => {
     const child = spawn(file, args, {
-      env: { ...env, PATH: testPath() },
+      env: { NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'], ...env, PATH: testPath() },
       stdio: [input === undefined ? 'ignore' : 'pipe', 'pipe', 'pipe'],
     });
     child.stdin?.end(input);
