@@ -297,3 +297,11 @@ export const planVmRelease = async (
     ...(isNewerThanHold(hold, before.spec) ? [] : writeMarker(hold, `vm/${id}`, 'put')),
   ];
 };
+
+/** Replaces the held records of the selected projects, including the entries for records that did not exist. */
+export const replaceInProjects = <Value>(
+  held: Held<Value>,
+  isSelected: (project: string) => boolean,
+  replace: (name: string) => Value | null,
+): Held<Value> =>
+  new Map([...held].map(([name, value]) => [name, isSelected(parseFullName(name).project) ? replace(name) : value]));

@@ -3,8 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { type BalancerResource, listBackends } from '@quorate/core/compute/load-balancer';
 import { type NetworkRules, NO_RULES } from '@quorate/core/compute/network-rules';
 import { type GroupDefinition, listSelectors, selectVms } from '@quorate/core/compute/security-groups';
-import { parseFullName } from '@quorate/core/resources/names';
-import { type Hold, isNewerThanHold, isOtherProject, listReleased } from '../definitions/hold';
+import { type Hold, isNewerThanHold, isOtherProject, listReleased, replaceInProjects } from '../definitions/hold';
 import { isDefaultNetwork } from '../definitions/network';
 import type { VmResource } from '../definitions/vm';
 import type { Subject } from './subjects';
@@ -58,8 +57,6 @@ export const applyHold = (recorded: Filters, stored: Hold, cluster: Cluster): Fi
 const closeOtherProjects = (recorded: Filters, hold: Hold, { getProjectId }: Cluster): Hold => {
   const isOther = (project: string): boolean => isOtherProject(hold, project, getProjectId(project));
   if (![...hold.projectIds.keys()].some(isOther)) return hold;
-  const replace = <Value>(held: ReadonlyMap<string, Value | null>, close: (name: string) => Value | null) =>
-    new Map([...held].map(([name, value]) => [name, isOther(parseFullName(name).project) ? close(name) : value]));
   const groups = new Map(recorded.groups.map((group) => [group.name, group]));
   const closeGroup = (name: string): GroupDefinition | null => {
     const group = groups.get(name);
@@ -76,9 +73,9 @@ const closeOtherProjects = (recorded: Filters, hold: Hold, { getProjectId }: Clu
     isOther(vm.value.spec.project) ? { ...vm, value: { ...vm.value, spec: { ...vm.value.spec, nics: [] } } } : vm;
   return {
     ...hold,
-    groups: replace(hold.groups, closeGroup),
-    rules: replace(hold.rules, closeRules),
-    balancers: replace(hold.balancers, () => null),
+    groups: replaceInProjects(hold.groups, isOther, closeGroup),
+    rules: replaceInProjects(hold.rules, isOther, closeRules),
+    balancers: replaceInProjects(hold.balancers, isOther, () => null),
     vmsById: new Map([...hold.vmsById].map(([id, vm]) => [id, closeVm(vm)])),
   };
 };
