@@ -63,6 +63,8 @@ test.describe('tables', () => {
 
   test('keep the order in the URL, and ignore an unknown column', async ({ page }) => {
     await resetAndGoTo(page, '/keys?sort.keys=Unknown');
+    // The tests share the browser's page, whose cache may hold the second page of keys.
+    await page.reload();
     const keys = page.getByRole('rowheader');
     await expect(keys).toHaveText(['app1', 'app10', 'app2']);
     await expect(page.getByText(/loaded rows are sorted/)).toBeHidden();
