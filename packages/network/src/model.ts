@@ -67,7 +67,10 @@ export const createNetworkModel = (copy: StateCopy) => {
     findMembers,
     /** Returns a port's own entries. After a restore, another VM can have the MAC address of an unmanaged VM. */
     findPortMembers: ({ vmId, mac }: Pick<LocalPort, 'vmId' | 'mac'>): Member[] =>
-      findMembers('mac', mac).filter(({ shortId }) => shortId === undefined || shortId === toShortVmId(vmId)),
+      findMembers('mac', mac).filter(
+        ({ shortId, predecessorShortId }) =>
+          shortId === undefined || [shortId, predecessorShortId].includes(toShortVmId(vmId)),
+      ),
     /**
      * Returns a function that returns the changes since its last call. The first call returns all members. The function
      * replaces an earlier one with the same name.

@@ -1,6 +1,6 @@
 /** Applies one overlay network: its namespaces, filters, devices, dnsmasq and HAProxy. */
 import { compileFilter, type Endpoints } from '@quorate/core/compute/network-rules';
-import type { LocalPort, Overlay, ResolvedBalancer } from '@quorate/core/compute/network-state';
+import { type LocalPort, type Overlay, type ResolvedBalancer, toShortVmId } from '@quorate/core/compute/network-state';
 import { memoizeLast } from '@quorate/kit/memoize';
 import { createNameServer, removeDnsmasq } from './dnsmasq';
 import { createFilters } from './firewall/filters';
@@ -112,13 +112,14 @@ export const createOverlayNetwork = (node: NodeState, { model, overlay: first, o
 /**
  * Omits each unlisted port whose MAC or IP address now belongs to another NIC or to a load balancer, which can happen
  * after a cluster restore. The port would attract the new owner's traffic, and its forwards would reach the new owner.
+ * The port of a replaced VM stays, because the successor starts only after that VM has stopped.
  */
-const withoutDisplaced = (ports: readonly LocalPort[], model: NetworkModel): readonly LocalPort[] => {
+export const withoutDisplaced = (ports: readonly LocalPort[], model: NetworkModel): readonly LocalPort[] => {
   const isDisplaced = ({ vmId, mac, address }: LocalPort): boolean =>
     address !== null &&
     model.findPortMembers({ vmId, mac }).length === 0 &&
     (model.findMembers('mac', mac).length > 0 ||
-      model.findMembers('address', address).length > 0 ||
+      model.findMembers('address', address).some((member) => member.predecessorShortId !== toShortVmId(vmId)) ||
       model.getBalancers().some((balancer) => balancer.address === address));
   // The filters are rendered again for each new list.
   return ports.some(isDisplaced) ? ports.filter((port) => !isDisplaced(port)) : ports;

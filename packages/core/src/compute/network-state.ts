@@ -71,6 +71,8 @@ const MemberSchema = z.object({
   vm: FullNameSchema,
   /** See `toShortVmId`. An entry without it applies to every NIC that has the MAC address. */
   shortId: z.string().max(8).optional(),
+  /** Present during a replacement. The old VM may use the entry's addresses while it shuts down. */
+  predecessorShortId: z.string().max(8).optional(),
   mac: MacSchema,
   address: z.ipv4().nullable(),
   /** The selectors of security groups and their rules that match the VM. */

@@ -93,6 +93,8 @@ const TaskSchema = z.object({
   replaced: VmSpecSchema.pick({ name: true, nics: true })
     .extend({ createdBySet: z.string().optional(), desired: DesiredSchema })
     .optional(),
+  /** Set in the successor's task. The VM with this ID uses the successor's addresses until it has shut down. */
+  predecessorId: z.string().optional(),
   generation: z.number().int(),
 });
 

@@ -73,7 +73,8 @@ export const getNetworkView = memoizeByObject(({ name, metadata: { project, labe
   const { id, nics, isolated } = value.spec;
   const source = value.lastMigration?.report.from;
   const hosts = [value.node, value.task?.targetNode ?? []].flat();
-  return { id, name, project, labels, nics, isolated, hosts, nodes: [hosts, source ?? []].flat() };
+  const predecessorId = value.task?.isDone ? undefined : value.task?.predecessorId;
+  return { id, predecessorId, name, project, labels, nics, isolated, hosts, nodes: [hosts, source ?? []].flat() };
 });
 
 /**
@@ -209,12 +210,14 @@ const isMember = ({ network, address }: VmNic, { name, type, cidr }: NetworkConf
 
 /** The entries of an unchanged VM stay the same objects, so they are neither formatted nor compared again. */
 const getMembers = memoizeByObject((selectors: Selectors) =>
-  memoizeByObject(({ name, metadata, value }: NetworkedVm) => {
+  memoizeByObject((vm: NetworkedVm) => {
+    const { name, metadata, value } = vm;
     const matched = matchSelectors(selectors, metadata.labels);
-    const shortId = toShortVmId(value.spec.id);
+    const { id, predecessorId } = getNetworkView(vm);
+    const ids = { shortId: toShortVmId(id), ...(predecessorId && { predecessorShortId: toShortVmId(predecessorId) }) };
     return value.spec.nics.map((nic) => {
       const { mac, address } = nic;
-      const entry: MemberEntry = { type: 'member', vm: name, shortId, mac, address, selectors: matched };
+      const entry: MemberEntry = { type: 'member', vm: name, ...ids, mac, address, selectors: matched };
       return { nic, entry };
     });
   }),

@@ -517,6 +517,20 @@ it("sends the start of a VM's ID, so that nodes can distinguish VMs with the sam
   await write(...vms.remove('vm-41'));
 });
 
+it('names the old VM in the entries of its successor until the replacement is done', async () => {
+  const vms = createVmsStore(getResources());
+  const vm = buildVm(42);
+  const task = { jobId: 'job', kind: 'vm.replace', requestId: 'request', generation: 1, predecessorId: randomUUID() };
+  for (const isDone of [false, true]) {
+    await write(vms.put({ ...vm, task: { ...task, isDone } }));
+    await a.refresh('default');
+    const member = a.list('member').find((entry) => entry.vm === 'vm-42');
+    expect(member?.shortId).toBe(vm.spec.id.slice(0, 8));
+    expect(member?.predecessorShortId).toBe(isDone ? undefined : task.predecessorId.slice(0, 8));
+  }
+  await write(...vms.remove('vm-42'));
+});
+
 it('rejects rules, labels and NICs that exceed the budgets of a project', async () => {
   const resources = getResources();
   const network = getDefaultNetwork('big');
