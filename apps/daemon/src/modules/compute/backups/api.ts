@@ -80,7 +80,8 @@ export const createVmBackups = (deps: BackupsDeps) => ({
     const vm = (await deps.vms.get(request.vm, signal))?.value;
     if (vm === undefined) throw notFoundError(vmKind, request.vm);
     const { project, disks } = vm.spec;
-    const place = await chooseLocation(deps, { destination: request, sourceNode: vm.node, project }, signal);
+    const source = { sourceNode: vm.node, sourcePools: disks.map(({ volume }) => volume.pool.name) };
+    const place = await chooseLocation(deps, { ...source, destination: request, project }, signal);
     await requireBackupShare(deps, { project, place, bytes: sumSizes(disks) }, signal);
     mutation.audit.change({ target: request.vm });
     const payload = { ...JSON.parse(JSON.stringify(request)), ...toSeries(vm.spec) };

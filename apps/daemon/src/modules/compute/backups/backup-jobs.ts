@@ -201,7 +201,8 @@ const createBackup = async (
   const vm = await getVm(deps, request, signal);
   const { node, spec } = vm;
   const { project } = spec;
-  const place = await chooseLocation(deps, { destination: request, sourceNode: node, project }, signal);
+  const sourcePools = spec.disks.map(({ volume }) => volume.pool.name);
+  const place = await chooseLocation(deps, { destination: request, sourceNode: node, sourcePools, project }, signal);
   const repository = await prepareRepository(deps, { project, place, preferredNode: node }, signal);
   const { policy, retention, takenBy, requestedAtMs } = request;
   const takenAtMs = Math.round(deps.clock.now());
@@ -291,8 +292,9 @@ export const runBackupJob = async (deps: BackupsDeps, request: VmBackupPayload, 
 export const planCopy = async (deps: BackupsDeps, { id, ...destination }: CopyVmBackupInput, signal: AbortSignal) => {
   const record = await findCompleteBackup(deps, id, signal);
   const sourceNode = record.place.kind === 'node' ? record.place.node : null;
-  const { project } = record.vm;
-  const place = await chooseLocation(deps, { destination, sourceNode, project }, signal);
+  const { project, devices } = record.vm;
+  const sourcePools = [...(devices.pools ?? []), ...(record.place.kind === 'node' ? [record.place.pool.name] : [])];
+  const place = await chooseLocation(deps, { destination, sourceNode, sourcePools, project }, signal);
   const { lineage } = await deps.suspension.lineage(signal);
   const target = await locateRepository(deps, { project, lineage, place }, signal);
   const copyOf = record.copyOf ?? id;

@@ -20,23 +20,24 @@ const POOLS = [
 afterEach(() => void vi.restoreAllMocks());
 
 /** Chooses among the replica r0 and two other nodes. n2 has the most free space and the only repository. */
-const choose = async ({ sourceNode = 'n1', replicaState = 'ready', pools = ['*'], destination = {} }) => {
+const choose = async ({ sourceNode = 'n1', diskPool = 'local', replica = {}, pools = ['*'], destination = {} }) => {
   vi.spyOn(projects, 'requireProject').mockResolvedValue({ spec: { pools } } as never);
   vi.spyOn(admission, 'requireAllowedPool').mockImplementation(
     async (_, { pool }) => pool ?? admission.getDefaultPool({ pools }),
   );
-  const node = { state: 'ready', isReplica: false, capabilities: ['restic'] };
+  const node = { state: 'ready', isAlive: true, isReplica: false, capabilities: ['restic'] };
   const deps = {
     policy: { bucket: async () => null },
     nodes: async () => [
-      { ...node, name: 'r0', isReplica: true, state: replicaState },
+      { ...node, name: 'r0', isReplica: true, ...replica },
       { ...node, name: 'n1' },
       { ...node, name: 'n2' },
     ],
     pools: { known: async () => POOLS, getFreeBytes: async (_: unknown, name: string) => (name === 'n2' ? 2 : 1) },
     repositories: { all: async () => [{ value: { place: { kind: 'node', node: 'n2', pool: { name: 'local' } } } }] },
   } as unknown as BackupsDeps;
-  const place = await chooseLocation(deps, { project: 'default', destination, sourceNode }, signal);
+  const request = { project: 'default', destination, sourceNode, sourcePools: [diskPool] };
+  const place = await chooseLocation(deps, request, signal);
   return place.kind === 'node' ? `${place.pool.name} on ${place.node}` : place.kind;
 };
 
@@ -44,8 +45,18 @@ it('prefers a trusted node to an existing repository and to free space', async (
   expect(await choose({})).toBe('local on r0');
 });
 
-it('does not fall back to a node that is not trusted while the trusted node is drained', async () => {
-  await expect(choose({ replicaState: 'maintenance' })).rejects.toThrow('down or drained: r0');
+it('does not fall back to a node that is not trusted while the trusted node is down', async () => {
+  for (const state of ['not-ready', 'maintenance'])
+    await expect(choose({ replica: { state, isAlive: false } })).rejects.toThrow('are down: r0');
+});
+
+it('uses a drained trusted node that is alive', async () => {
+  expect(await choose({ replica: { state: 'maintenance' } })).toBe('local on r0');
+});
+
+it("does not prefer a trusted shared pool that holds the VM's disks", async () => {
+  expect(await choose({ pools: ['local', 'vault'], sourceNode: 'r0', diskPool: 'vault' })).toBe('local on n2');
+  expect(await choose({ pools: ['nas', 'vault'], sourceNode: 'r0', diskPool: 'vault' })).toBe('nas on r0');
 });
 
 it("prefers a node that is not trusted to the VM's own node", async () => {

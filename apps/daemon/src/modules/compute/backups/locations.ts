@@ -96,14 +96,17 @@ type LocationRequest = {
   readonly destination: VmBackupDestination;
   /** The node of the data that is backed up. The default location is on another node. */
   readonly sourceNode: string | null;
+  /** The pools of that data. A shared pool among them is not preferred, because it fails together with the data. */
+  readonly sourcePools?: readonly string[];
 };
 
 /**
  * Chooses the node with the oldest repository, because backups are incremental and deduplicated only within one
  * repository. Without a repository, the node with the most free space is chosen. If another trusted node has the pool,
- * only trusted nodes are candidates, because a node can delete the repositories that it stores.
+ * only trusted nodes are candidates, because a node can delete the repositories that it stores. A drained trusted
+ * node is used only if none is in service.
  *
- * @throws AppError `NODE_UNSCHEDULABLE` if none of those trusted nodes is in service.
+ * @throws AppError `NODE_UNSCHEDULABLE` if all of those trusted nodes are down.
  */
 const chooseDefaultNode = async (
   deps: BackupsDeps,
@@ -114,11 +117,12 @@ const chooseDefaultNode = async (
   if (nodes.length < 2) return undefined;
   const others = nodes.filter(({ name }) => name !== sourceNode && pool.nodes.includes(name));
   const trusted = others.filter(isTrustedNode);
-  const ready = (trusted.length > 0 ? trusted : others).filter(isInService);
+  const inService = (trusted.length > 0 ? trusted : others).filter(isInService);
+  const ready = inService.length > 0 ? inService : trusted.filter(({ isAlive }) => isAlive);
   if (ready.length === 0 && trusted.length < others.length && trusted.length > 0)
     throw new AppError('NODE_UNSCHEDULABLE', {
-      message: `the trusted nodes that can store the backup are down or drained: ${formatNames(trusted.map(({ name }) => name))}`,
-      hint: 'Return one of them to service, or run "quorate node trust" for another node. You can use --node to store the backup on a node that is not trusted, but root on that node can then delete it.',
+      message: `the trusted nodes that can store the backup are down: ${formatNames(trusted.map(({ name }) => name))}`,
+      hint: 'Start one of them, or run "quorate node trust" for another node. You can use --node to store the backup on a node that is not trusted, but root on that node can then delete it.',
     });
   const capable = ready.filter((node) => findMissingCapabilities(node, ['restic']) === null);
   const candidates = (capable.length > 0 ? capable : ready).map(({ name }) => name);
@@ -137,14 +141,15 @@ const chooseDefaultNode = async (
 };
 
 /** Returns the first of the project's pools that has a directory for the backup that only trusted nodes can access. */
-const findTrustedPool = async (deps: BackupsDeps, { project, sourceNode }: LocationRequest, signal: AbortSignal) => {
+const findTrustedPool = async (deps: BackupsDeps, request: LocationRequest, signal: AbortSignal) => {
+  const { project, sourceNode, sourcePools = [] } = request;
   const { spec } = await requireProject(deps.resources, project, signal);
   const pools = await deps.pools.known(signal);
   const trusted = new Set((await deps.nodes(signal)).filter(isTrustedNode).map(({ name }) => name));
   const isSuitable = ({ place, isShared, nodes }: KnownPool): boolean =>
     getPoolCapabilities(place).storesFiles &&
     nodes.some((node) => trusted.has(node) && (isShared || node !== sourceNode)) &&
-    (!isShared || nodes.every((node) => trusted.has(node)));
+    (!isShared || (!sourcePools.includes(place.name) && nodes.every((node) => trusted.has(node))));
   return [getDefaultPool(spec), ...spec.pools].find((name) =>
     pools.some((pool) => pool.place.name === name && isSuitable(pool)),
   );
