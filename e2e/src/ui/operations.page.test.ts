@@ -121,7 +121,7 @@ test.describe('cluster operations in the dashboard', { tag: '@extended' }, () =>
       /quorate-2.*GiB/,
       /quorate-3/,
     ]);
-    await expect(chart.getByText(/minimum .* at \d{4}-/)).toBeVisible();
+    await expect(chart.getByText(/minimum .* at \d{4}-/).first()).toBeVisible();
     await saveScreenshot(page, 'trends');
     const plotArea = chart.locator('.u-over');
     await plotArea.dragTo(plotArea, { sourcePosition: { x: 100, y: 40 }, targetPosition: { x: 140, y: 40 } });

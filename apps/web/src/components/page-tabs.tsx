@@ -19,9 +19,15 @@ export const PageTabs = ({ label, tabs }: PageTabsProps) => {
   const currentIndex = tabs.findIndex(({ isCurrent }) => isCurrent);
   // In a narrow window, the current tab may be outside the visible part of the bar.
   useEffect(() => {
-    const tab = bar.current?.querySelectorAll('a')[currentIndex];
-    if (bar.current && tab instanceof HTMLElement)
-      bar.current.scrollLeft = tab.offsetLeft - (bar.current.clientWidth - tab.offsetWidth) / 2;
+    const nav = bar.current;
+    if (!nav) return;
+    // The observer also runs once at the start.
+    const observer = new ResizeObserver(() => {
+      const tab = nav.querySelectorAll('a')[currentIndex];
+      if (tab) nav.scrollLeft = tab.offsetLeft - (nav.clientWidth - tab.offsetWidth) / 2;
+    });
+    observer.observe(nav);
+    return () => observer.disconnect();
   }, [currentIndex]);
   return (
     // The baseline is a shadow, because a tab that overlapped a border would cause a vertical scrollbar.

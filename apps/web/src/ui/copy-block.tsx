@@ -10,7 +10,7 @@ export const CopyBlock = ({ label, text, hint }: CopyBlockProps) => (
       {hint && <span className="text-xs text-faint">{hint}</span>}
     </div>
     <div className="flex items-start gap-1 rounded-md border border-line bg-raised py-1.5 pr-1.5 pl-3">
-      <code className="min-w-0 grow self-center font-mono text-xs leading-5 break-all whitespace-pre-wrap select-all">
+      <code className="min-w-0 grow self-center font-mono text-xs leading-5 wrap-anywhere whitespace-pre-wrap select-all">
         {text}
       </code>
       <CopyButton text={text} description={label.toLowerCase()} />

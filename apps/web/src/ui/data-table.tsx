@@ -47,6 +47,8 @@ type DataTableProps<Row> = {
   readonly columns: readonly (Column<Row> | false)[];
   /** At most one button and one `ActionMenu`. On a phone, a table with actions shows its rows as cards. */
   readonly actions?: ((row: Row) => ReactNode) | undefined;
+  /** Shows the rows as cards on a phone even without `actions`, because the columns do not fit. */
+  readonly isWide?: boolean;
   /** A selection checkbox in front of the row heading. */
   readonly checkbox?: ((row: Row) => ReactNode) | undefined;
   /** Attributes of the `<tr>`, such as `aria-label` or a background class. */
@@ -149,7 +151,7 @@ export const DataTable = <Row,>(props: DataTableProps<Row>) => {
           Only the {rows.length} loaded rows are sorted. The list has more rows.
         </p>
       )}
-      <table aria-label={label} data-cards={actions ? '' : undefined} className="w-full text-left">
+      <table aria-label={label} data-cards={actions || props.isWide ? '' : undefined} className="w-full text-left">
         <thead className="text-xs text-faint">
           <tr className="border-b border-line">
             {columns.map(({ id, header, align, state }) => (

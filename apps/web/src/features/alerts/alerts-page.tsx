@@ -14,12 +14,12 @@ import { usePageContext } from '../../components/page-context';
 import { TimeText } from '../../components/time-text';
 import { YamlButton } from '../../components/yaml-view';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { capitalize, formatList } from '../../lib/format';
+import { capitalize, capitalizeSentence, formatList } from '../../lib/format';
 import { useApiMutation } from '../../lib/use-api-mutation';
 import { useOpenDialog } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
-import { Panel } from '../../ui/panel';
+import { Panel, ViewName } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
 import { alertsQuery, CHANNEL_KIND_LABELS, SEVERITY_LABELS, useInvalidateAlerts } from './alert-queries';
 
@@ -92,17 +92,20 @@ export const AlertsPage = () => {
         </ListState>
       </Panel>
       {query.data && (
-        <Panel title="Alerts" note={describeAlerts(query.data)} flush={alerts.length > 0}>
-          {alerts.length === 0 ? (
-            <NoAlerts channels={channels} />
-          ) : (
-            <ul aria-label="Alerts" className="divide-y divide-line">
-              {alerts.map((alert) => (
-                <AlertItem key={alert.id} alert={alert} onMute={() => setOpenDialog({ action: 'mute', alert })} />
-              ))}
-            </ul>
-          )}
-        </Panel>
+        // The title repeats the name of the tab, but it must be visible because another panel comes first.
+        <ViewName value={null}>
+          <Panel title="Alerts" note={describeAlerts(query.data)} flush={alerts.length > 0}>
+            {alerts.length === 0 ? (
+              <NoAlerts channels={channels} />
+            ) : (
+              <ul aria-label="Alerts" className="divide-y divide-line">
+                {alerts.map((alert) => (
+                  <AlertItem key={alert.id} alert={alert} onMute={() => setOpenDialog({ action: 'mute', alert })} />
+                ))}
+              </ul>
+            )}
+          </Panel>
+        </ViewName>
       )}
       {mutes.length > 0 && (
         <Panel title="Muted alerts" flush>
@@ -224,7 +227,7 @@ const ChannelItem = ({
         test.failure ? (
           <FailureNotice failure={test.failure} errorTitle="Failed to send the test notification" />
         ) : (
-          failure !== null && <p className="wrap-anywhere text-warning">{capitalize(failure)}</p>
+          failure !== null && <p className="wrap-anywhere text-warning">{capitalizeSentence(failure)}</p>
         )
       }
     >

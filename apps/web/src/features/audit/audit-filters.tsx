@@ -39,7 +39,7 @@ export const AuditFilters = ({ filter, onChange }: AuditFiltersProps) => {
       aria-label="Filter the audit log"
       className="grid grid-cols-2 items-end gap-3 border-b border-line px-4 py-3 md:grid-cols-3 lg:grid-cols-5 2xl:grid-cols-[2fr_1fr_1fr_1fr_1fr_1fr_1fr_1fr_auto]"
     >
-      <div className="col-span-2 md:col-span-1">
+      <div className="sm:max-md:col-span-2">
         <FilterField
           label="Contains"
           placeholder="Text in any field"
@@ -115,7 +115,7 @@ type TimeFieldProps = {
 const TimeField = ({ label, zone, value, onValue }: TimeFieldProps) => {
   const id = useId();
   return (
-    <div className="flex min-w-0 flex-col gap-1">
+    <div className="flex min-w-0 flex-col gap-1 max-sm:col-span-2">
       <label htmlFor={id} className="text-xs font-medium text-soft">
         {label}
       </label>

@@ -25,7 +25,7 @@ export const BackupsSummary = ({ replicaCount }: { readonly replicaCount: number
       className="flex flex-col rounded-xl border border-line bg-surface shadow-panel sm:flex-row sm:items-stretch"
     >
       <div className="flex items-center justify-between gap-4 px-4 py-2 sm:w-40 sm:shrink-0 sm:flex-col sm:items-start sm:justify-center sm:gap-0">
-        <h2 className="text-sm font-semibold">Cluster backups</h2>
+        <h2 className="text-sm font-semibold max-sm:grow">Cluster backups</h2>
         <PageLink
           href="/backups"
           className="py-1 text-xs text-soft underline decoration-field underline-offset-4 hover:text-ink"
@@ -45,7 +45,7 @@ export const BackupsSummary = ({ replicaCount }: { readonly replicaCount: number
 };
 
 const MetricItem = ({ name, metric }: { readonly name: string; readonly metric: BackupMetric | null }) => (
-  <div className="flex min-w-0 flex-col gap-1 bg-surface px-4 py-3">
+  <div className="flex min-w-0 flex-col justify-between gap-1 bg-surface px-4 py-3">
     <dt className="text-xs text-faint">{name}</dt>
     <dd title={metric?.note}>
       <MetricValue tone={metric?.tone}>{metric?.value ?? '–'}</MetricValue>

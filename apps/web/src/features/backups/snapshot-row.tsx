@@ -19,7 +19,7 @@ export const SnapshotRow = ({
   const stateStyle = stateStyles[snapshot.state];
   const restoreMs = getLatestRestoreMs(snapshot);
   return (
-    <div className="relative grid grid-cols-[minmax(0,1fr)_auto] items-start gap-x-4 gap-y-1 px-4 py-2.5 hover:bg-raised/60 md:grid-cols-[15rem_minmax(0,1fr)_auto] 2xl:grid-cols-[15rem_minmax(0,1fr)_14rem_7rem]">
+    <div className="relative grid grid-cols-[minmax(0,1fr)_auto] items-start gap-x-4 gap-y-1 px-4 py-2.5 hover:bg-raised/60 md:grid-cols-[minmax(12rem,auto)_minmax(0,1fr)_auto] 2xl:grid-cols-[15rem_minmax(0,1fr)_14rem_7rem]">
       <button
         type="button"
         aria-label={`Backup ${snapshot.name}, ${stateStyle.label.toLowerCase()}: details`}

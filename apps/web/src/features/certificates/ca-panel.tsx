@@ -57,7 +57,7 @@ export const CaPanel = ({ cas, fingerprint, isRotating, nowMs }: CaPanelProps) =
                 }
                 text={ca.fingerprint}
               />
-              <dl className="grid grid-cols-2 gap-x-6 gap-y-3 md:grid-cols-3">
+              <dl className="grid grid-cols-2 gap-3 sm:gap-x-6 md:grid-cols-3">
                 <Fact name="Subject">
                   <span className="wrap-anywhere">{ca.subject}</span>
                 </Fact>

@@ -56,7 +56,7 @@ export const ExpiryAxis = ({ certificates, nowMs }: ExpiryAxisProps) => {
           ))}
           {names.map((name, index) => (
             <g key={name} transform={`translate(0 ${index * ROW_HEIGHT})`}>
-              <text x={2} y={12} className="fill-ink text-xs font-medium">
+              <text x={8} y={12} className="fill-ink text-xs font-medium">
                 {name}
               </text>
               <line x1={x(nowMs)} x2={width} y1={ROW_HEIGHT - 10} y2={ROW_HEIGHT - 10} className="stroke-line" />

@@ -125,7 +125,7 @@ type RotationSectionProps = {
 const RotationSection = ({ name, badge, rotation, steps, action, children }: RotationSectionProps) => (
   <section className="flex flex-col gap-2" aria-label={`Rotation of the ${name}`}>
     <div className="flex flex-wrap items-center justify-between gap-x-4 gap-y-2">
-      <p className="flex flex-wrap items-baseline gap-x-3 gap-y-1">
+      <p className="flex flex-wrap items-center gap-x-3 gap-y-1">
         <span className="inline-block font-medium first-letter:uppercase">{name}</span>
         <StatusLabel tone={badge.tone} pill>
           {badge.label}
@@ -162,6 +162,7 @@ const RotationSection = ({ name, badge, rotation, steps, action, children }: Rot
 const ReplicaProgressTable = ({ replicas }: Pick<CaRotationStatus, 'replicas'>) => (
   <DataTable
     label="CA rotation status by replica"
+    isWide
     rows={replicas}
     getRowId={({ memberId }) => memberId}
     columns={[

@@ -60,6 +60,7 @@ export const DatabasePanel = () => {
           {usage && <SpaceFacts usage={usage} />}
           <DataTable
             label="Budgets"
+            isWide
             rows={usage?.budgets ?? []}
             getRowId={({ name }) => name}
             columns={BUDGET_COLUMNS}

@@ -61,7 +61,7 @@ export const ReplicaHostsPanel = ({ replica }: { readonly replica?: string }) =>
         </div>
       )}
       <ListState query={query} subject="The host metrics" isEmpty={hosts.length === 0}>
-        <DataTable label="Replica hosts" rows={hosts} getRowId={(host) => host.replica} columns={COLUMNS} />
+        <DataTable label="Replica hosts" isWide rows={hosts} getRowId={(host) => host.replica} columns={COLUMNS} />
       </ListState>
     </Panel>
   );

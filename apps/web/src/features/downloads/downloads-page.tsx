@@ -61,7 +61,8 @@ const CliPanel = () => {
         {user !== null && (
           <p className="text-xs text-faint">
             If you sign in with single sign-on or a passkey, create an API token, save it in a file, and replace{' '}
-            <code className="font-mono">--user</code> with <code className="font-mono">--token-file FILE</code>.
+            <code className="font-mono whitespace-nowrap">--user</code> with{' '}
+            <code className="font-mono whitespace-nowrap">--token-file FILE</code>.
           </p>
         )}
       </div>

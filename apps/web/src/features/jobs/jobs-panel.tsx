@@ -146,7 +146,7 @@ const PhaseTile = ({ phase, count, isSelected, onPress }: PhaseTileProps) => {
       >
         {count === null ? '–' : formatCount(count)}
       </span>
-      <span className="truncate text-xs text-soft">{isSelected ? 'filter active' : phaseStyle.meaning}</span>
+      <span className="text-xs text-soft">{isSelected ? 'filter active' : phaseStyle.meaning}</span>
       {isSelected && <span aria-hidden className="absolute inset-x-0 bottom-0 h-0.5 bg-accent" />}
     </button>
   );

@@ -72,7 +72,14 @@ export const ChartFigure = ({ chart, range, onZoom, marks, children }: ChartFigu
       <LineChart chart={chart} range={range} zone={zone} marks={marks} onPoint={setIndex} onZoom={onZoom} />
       {children}
       <figcaption className="text-xs text-soft">
-        <span className="block">{summarizeChart(chart, formatTime)}</span>
+        {/* Each sentence describes one line of the chart and gets its own row. */}
+        {summarizeChart(chart, formatTime)
+          .split(/(?<=\. )/)
+          .map((sentence) => (
+            <span key={sentence} className="block">
+              {sentence}
+            </span>
+          ))}
         <span className="block text-faint">{chart.meaning}</span>
       </figcaption>
       <ChartTable chart={chart} formatTime={formatTime} zoneName={zone === 'utc' ? 'UTC' : 'local'} />

@@ -113,6 +113,7 @@ export const LoadBalancersPanel = () => {
   return (
     <Panel
       title="Load balancers"
+      note={query.data && `${all.length} total`}
       actions={<CreateButton kind="loadBalancers" onClick={() => setDialog({ action: 'create' })} />}
       flush
     >

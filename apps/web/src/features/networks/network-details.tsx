@@ -123,6 +123,7 @@ const AddressPanel = ({ name, vms }: { readonly name: string; readonly vms: Netw
     <Panel title="Addresses" note="A VM keeps its addresses when it is migrated." flush>
       <DataTable
         label={`VMs on network ${name}`}
+        isWide
         rows={vms}
         getRowId={({ mac }) => mac}
         columns={ADDRESS_COLUMNS}

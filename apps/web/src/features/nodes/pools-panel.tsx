@@ -121,7 +121,7 @@ const COLUMNS: readonly Column<Pool>[] = [
       ) : (
         <>
           <RelativeTime at={lastScan.at} />
-          <span className={`block text-xs ${lastScan.missing > 0 ? 'text-critical' : 'text-soft'}`}>
+          <span className={`block text-xs whitespace-nowrap ${lastScan.missing > 0 ? 'text-critical' : 'text-soft'}`}>
             {lastScan.discovered} new, {lastScan.missing} missing
           </span>
         </>
@@ -202,7 +202,7 @@ const PoolCapacity = ({ metadata: { name, isBuiltIn }, spec: { shared }, status:
           >
             {formatBytes(freeBytes ?? 0)} free
           </Meter>
-          <span className="min-w-20 text-xs leading-5 text-soft">
+          <span className="text-xs leading-5 text-soft sm:w-28 sm:shrink-0">
             on {shared ? formatList(ready.map((poolNode) => poolNode.node)) : node}
           </span>
         </div>

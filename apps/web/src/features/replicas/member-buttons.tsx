@@ -72,7 +72,7 @@ export const MemberActionList = ({ options, label, onAction }: MemberActionListP
       const note = disabledReason ?? warning;
       return (
         <li key={action} className="flex flex-wrap items-center justify-between gap-x-4 gap-y-2 px-3 py-2.5">
-          <div className="min-w-0 flex-1 basis-48">
+          <div className="min-w-0 flex-1 basis-full sm:basis-48">
             <p className="font-medium">{display.verb}</p>
             <p className="text-xs text-soft">
               {note ?? ACTION_DESCRIPTIONS[action]} {alternative}

@@ -158,9 +158,9 @@ const MemberEvents = ({ name }: { readonly name: string }) => {
 const EventLine = ({ event }: { readonly event: QuorateEvent }) => {
   const { icon: Icon, before, after } = EVENT_STYLES[event.type];
   return (
-    <li className="flex items-start gap-2">
+    <li className="flex items-start gap-x-2 max-sm:flex-wrap">
       <Icon aria-hidden className="mt-0.5 size-3.5 shrink-0 text-faint" />
-      <div className="min-w-0 grow">
+      <div className="min-w-0 flex-1">
         <p className="wrap-anywhere">
           {before} <span className="font-medium">{event.subject}</span> {after}
         </p>
@@ -170,7 +170,7 @@ const EventLine = ({ event }: { readonly event: QuorateEvent }) => {
           </p>
         )}
       </div>
-      <span className="text-xs text-faint">
+      <span className="text-xs text-faint max-sm:w-full max-sm:pl-5.5">
         <TimeText at={event.at} />
       </span>
     </li>

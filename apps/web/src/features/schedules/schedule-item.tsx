@@ -36,9 +36,9 @@ export const ScheduleItem = ({ schedule, disabledReason, onAction }: ScheduleIte
             {isPaused ? 'Paused' : 'Active'}
           </StatusLabel>
         </div>
-        <p>
+        <p className="flex flex-wrap items-baseline gap-x-2">
           {describeTiming(timing)}
-          {'cron' in timing && <code className="ml-2 font-mono text-xs text-faint">{timing.cron}</code>}
+          {'cron' in timing && <code className="font-mono text-xs text-faint">{timing.cron}</code>}
         </p>
         <p className="flex min-w-0 flex-wrap gap-x-2 text-xs text-soft">
           <span className="font-medium">{job.kind}</span>
@@ -70,7 +70,7 @@ export const ScheduleItem = ({ schedule, disabledReason, onAction }: ScheduleIte
           {schedule.missedTicks > 0 && ` · ${formatPlural(schedule.missedTicks, 'run')} missed or skipped`}
         </p>
       </div>
-      <div className="flex flex-wrap items-start gap-1">
+      <div className="flex flex-wrap content-start items-center gap-1 xl:min-w-104 xl:justify-end">
         <ScheduleButtons schedule={schedule} disabledReason={disabledReason} onAction={onAction} />
       </div>
     </li>

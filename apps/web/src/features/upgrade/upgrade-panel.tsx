@@ -58,7 +58,7 @@ export const UpgradePanel = ({
         {error && (
           <FailureNotice tone="warning" failure={toApiFailure(error)} errorTitle="Failed to load the upgrade status" />
         )}
-        <p className="flex flex-wrap items-baseline gap-x-3 gap-y-1">
+        <p className="flex flex-wrap items-center gap-x-3 gap-y-1">
           <span className="font-medium">Last upgrade</span>
           <StatusLabel tone={tone} pill>
             {label}
@@ -103,6 +103,7 @@ const UpgradeProgress = ({
     </ol>
     <DataTable
       label="Upgrade status by replica"
+      isWide
       rows={replicas}
       getRowId={({ memberId }) => memberId}
       columns={[

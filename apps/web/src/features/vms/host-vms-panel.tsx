@@ -70,6 +70,7 @@ export const HostVmsPanel = ({ node }: { readonly node: string }) => {
       >
         <DataTable
           label={`VMs on ${node}`}
+          isWide
           rows={vms}
           getRowId={({ metadata }) => metadata.id}
           columns={COLUMNS}

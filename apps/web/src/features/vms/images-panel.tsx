@@ -134,7 +134,7 @@ export const ImagesPanel = () => {
       ))}
       {copyTask && <CopyNotice key={copyTask.jobId} {...copyTask} />}
       <ComputeFailure failure={togglePublic.failure} errorTitle="Failed to change the image" />
-      <Panel title="All images" actions={addButton} flush>
+      <Panel title="All images" note={query.data && `${images.length} total`} actions={addButton} flush>
         <ListState query={query} subject="The images" isEmpty={images.length === 0}>
           <DataTable
             label="Images"

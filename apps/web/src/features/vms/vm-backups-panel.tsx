@@ -127,7 +127,7 @@ export const VmBackupsPanel = ({ vm }: { readonly vm: Vm | null }) => {
       <ComputeFailure failure={verify.failure} errorTitle="Failed to verify the backup" />
       <Panel
         title={vm ? 'Backups' : 'All VM backups'}
-        note={vm ? <VmPolicyNote name={vm.metadata.fullName} /> : undefined}
+        note={vm ? <VmPolicyNote name={vm.metadata.fullName} /> : query.data && `${backups.length} listed`}
         actions={actions}
         flush
       >

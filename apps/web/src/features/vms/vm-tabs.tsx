@@ -110,7 +110,7 @@ const NicsPanel = ({ vm, actions }: VmPanelProps) => {
       {nics.length === 0 ? (
         <Empty icon={Network} title="The VM has no NICs" />
       ) : (
-        <DataTable label="NICs" rows={nics} getRowId={({ mac }) => mac} columns={listNicColumns(node)} />
+        <DataTable label="NICs" isWide rows={nics} getRowId={({ mac }) => mac} columns={listNicColumns(node)} />
       )}
     </Panel>
   );

@@ -74,6 +74,7 @@ export const WorkersPanel = () => {
 const WorkerTable = ({ workers }: { readonly workers: readonly Worker[] }) => (
   <DataTable
     label="Workers"
+    isWide
     rows={workers}
     getRowId={(worker) => worker.id}
     columns={[
