@@ -3,11 +3,14 @@ import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { toRelativePath } from './backend';
+import { hasBuiltInZstd } from './compression';
 import { openSnapshotReader } from './snapshot-reader';
 import { forgetSnapshots, type SnapshotReference } from './snapshots';
 import { backUp, createTestRepository, MIB } from './testing/test-repository';
 
 const CHUNK = MIB / 4;
+/** Nine random chunks. Without zstd, the two blobs of zeros take three more. */
+const STORED_CHUNKS = hasBuiltInZstd() ? 9 : 12;
 
 it('reads back everything that the verified snapshot lacks, whichever backup stored it', async () => {
   const repository = await createTestRepository();
@@ -26,9 +29,9 @@ it('reads back everything that the verified snapshot lacks, whichever backup sto
   const third = await backUp(repository, disk);
 
   expect(Math.round((await readBack(third, first)) / CHUNK)).toBe(1);
-  expect(Math.round((await readBack(third)) / CHUNK)).toBe(9);
+  expect(Math.round((await readBack(third)) / CHUNK)).toBe(STORED_CHUNKS);
   await forgetSnapshots(repository, [first.snapshotId]);
-  expect(Math.round((await readBack(third, first)) / CHUNK)).toBe(9);
+  expect(Math.round((await readBack(third, first)) / CHUNK)).toBe(STORED_CHUNKS);
 
   // The last bytes of a pack belong to its header, which no read of a disk would notice.
   const path = join(repository.path, toRelativePath({ type: 'data', name }));

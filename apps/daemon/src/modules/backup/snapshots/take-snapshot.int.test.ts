@@ -12,7 +12,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { createSnapshotHasher, type SnapshotHasher } from '@quorate/etcd/snapshot-hasher';
 import { etcdctl } from '@quorate/etcd/testing/etcdctl';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { isSignedBy } from './snapshot-dir';
 import { takeSnapshot } from './take-snapshot';
 import { createTestSnapshotStream, createTestTakeDeps, readEtcdutlStatus, TEST_KEY } from './testing/snapshot-helpers';
@@ -40,11 +40,15 @@ beforeEach(async () => {
 
 describe('a successful snapshot', () => {
   it('has the same contents as a snapshot saved by etcdctl', async () => {
-    const manifest = await takeSnapshot(createTestTakeDeps(etcd), defaultOptions());
-    const upstream = join(dir, 'upstream.db');
-    etcdctl(etcd.flags, 'snapshot', 'save', upstream);
-    expect(readEtcdutlStatus(join(dir, manifest.name))).toEqual(readEtcdutlStatus(upstream));
-    expect((await stat(join(dir, manifest.name))).size).toBe((await stat(upstream)).size);
+    const compare = async (): Promise<void> => {
+      const manifest = await takeSnapshot(createTestTakeDeps(etcd), defaultOptions());
+      const upstream = join(dir, 'upstream.db');
+      etcdctl(etcd.flags, 'snapshot', 'save', upstream);
+      expect(readEtcdutlStatus(join(dir, manifest.name))).toEqual(readEtcdutlStatus(upstream));
+      expect((await stat(join(dir, manifest.name))).size).toBe((await stat(upstream)).size);
+    };
+    // A new etcd 3.6 writes its storage version some time after its start, which can be between the two snapshots.
+    await vi.waitFor(compare, { timeout: 30_000, interval: 1_000 });
   });
 
   it('is complete, has mode 0600 and has a matching signed manifest', async () => {
