@@ -14,6 +14,7 @@ import {
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import type { Invitation } from '@quorate/core/join/invitation';
+import { MAX_FORMER_URLS } from '@quorate/core/recovery/generation';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { requireSupportedVersion } from '@quorate/core/versions/oldest-supported';
 import { createReplicaClient } from '@quorate/host/replica-client';
@@ -40,6 +41,8 @@ const NodeIdentitySchema = z.object({
   certPem: z.string(),
   trustPem: z.string(),
   replicaUrls: z.array(z.string()),
+  /** The replicas of older generations that the current generation has never listed. */
+  formerUrls: z.array(z.string()).optional(),
   /** The serial numbers of the revoked certificates of removed members. */
   revokedSerials: z.array(z.string()).optional(),
 });
@@ -50,6 +53,8 @@ export type NodeIdentity = z.infer<typeof NodeIdentitySchema>;
 const VersionSchema = z.object({ quorateVersion: z.string().optional() });
 
 const RENEWAL_CHECK_INTERVAL_MS = 3_600_000;
+const FORMER_REPLICAS_INTERVAL_MS = 10_000;
+const FORMER_REPLICA_TIMEOUT_MS = 3_000;
 const identityPath = (dir: string): string => join(dir, 'node.json');
 /** Writes `node.json`. The file also records this Quorate version, which `quorated` checks before it starts. */
 const save = (dir: string, identity: NodeIdentity): Promise<void> =>
@@ -175,6 +180,21 @@ const joinAt = async (
 };
 
 /**
+ * Presents the node's certificate to the replicas of older generations. If they have formed a quorum and cannot reach
+ * the current replicas, the generation in the certificate is their only evidence that they are outdated.
+ */
+const contactFormerReplicas = async (identity: NodeIdentity, signal: AbortSignal): Promise<void> => {
+  const { formerUrls = [], certPem: cert, keyPem: key, trustPem } = identity;
+  if (formerUrls.length === 0) return;
+  const client = createReplicaClient({ ...pinnedTlsOptions(trustPem), cert, key });
+  const request = { method: 'GET', path: NODE_GENERATION_PATH, schema: VersionSchema, signal } as const;
+  await Promise.allSettled(
+    formerUrls.map((url) => client.call({ ...request, url, timeoutMs: FORMER_REPLICA_TIMEOUT_MS })),
+  );
+  client.close();
+};
+
+/**
  * Creates the membership of a standalone agent, which saves the cluster information that replicas send. The certificate
  * is renewed when it is due, or when it does not match the latest known CA and generation.
  */
@@ -209,9 +229,21 @@ export const createNodeMembership = (
       });
     context.logger.info('renewed the node certificate');
   };
+  let formerReplicasLoop: Loop | null = null;
+  const followFormerReplicas = (): void => {
+    if (formerReplicasLoop !== null || !identity.formerUrls?.length) return;
+    const run = (signal: AbortSignal) => contactFormerReplicas(identity, signal);
+    formerReplicasLoop = runLoop({ ...context, name: 'former replicas', everyMs: FORMER_REPLICAS_INTERVAL_MS, run });
+  };
+  followFormerReplicas();
   return {
     credentials: async () => identity,
-    acceptGeneration: (generation) => update(() => ({ generation: Math.max(generation, identity.generation) })),
+    acceptGeneration: (generation) =>
+      update(() => {
+        if (generation <= identity.generation) return {};
+        const formerUrls = [...new Set([...(identity.formerUrls ?? []), ...identity.replicaUrls])];
+        return { generation, formerUrls: formerUrls.slice(-MAX_FORMER_URLS) };
+      }),
     revertGeneration: (generation) => update(() => ({ generation })),
     onClusterInfo: async (clusterInfo, callReplica) => {
       const mergeRevokedSerials = () =>
@@ -219,8 +251,10 @@ export const createNodeMembership = (
       await update(() => ({
         trustPem: clusterInfo.trustPem,
         replicaUrls: clusterInfo.replicaUrls.toSorted(),
+        formerUrls: identity.formerUrls?.filter((url) => !clusterInfo.replicaUrls.includes(url)),
         revokedSerials: mergeRevokedSerials(),
       }));
+      followFormerReplicas();
       ({ caPem } = clusterInfo);
       renewalLoop?.wake();
       renewalLoop ??= runLoop({

@@ -204,8 +204,14 @@ describe.runIf(hasQemu())('a VM, a job, a key watch and a file', { timeout: 240_
     await recover('undo --confirm quorate-0-g4');
     const lost = [1, 2].map((index) => getCluster().replica(index));
     for (const replica of lost) replica.start();
-    await Promise.all(lost.map((replica) => replica.waitReady({ timeoutMs: WAIT.timeoutMs })));
-    // These two replicas know nothing of the recovery.
+    // These two replicas know nothing of the undo. The node reports the recovery to them, so they serve only root.
+    for (const replica of lost)
+      await waitFor(
+        async () =>
+          replica.log().some((line) => line['msg'] === 'ready') &&
+          (await replica.quorate(['cluster', 'status', '--json'])).stdout.includes('NEWER_GENERATION_REPORTED'),
+        { ...WAIT, description: `${replica.name} to report the newer generation` },
+      );
     const claim = { id: workerId, kinds: [JOB_KIND], wait: 5, holding: [] };
     const claimed = async () =>
       ClaimJobsOutputSchema.parse(await getCluster().replica(1).mutate('workers.claim', claim)).jobs[0];
@@ -218,7 +224,7 @@ describe.runIf(hasQemu())('a VM, a job, a key watch and a file', { timeout: 240_
     await getCluster().replica(1).mutate('workers.release', { id: workerId, jobId: job.id, fence });
 
     first().start();
-    await first().waitReady();
+    await Promise.all([first(), ...lost].map((replica) => replica.waitReady()));
     await checkEverything('recovery-undo');
     expect((await vms().vmStatus('web')).snapshots).toMatchObject([{ name: 'after-recovery' }]);
   });

@@ -15,10 +15,11 @@ import { MemberIdSchema } from '@quorate/core/cluster/member';
 import { ProgramsRequestSchema, ProgramsSchema } from '@quorate/core/cluster/programs';
 import { RejoinRequestSchema, RejoinResponseSchema } from '@quorate/core/join/rejoin';
 import {
+  type GenerationCaller,
   GenerationQuerySchema,
   type GenerationResponse,
   GenerationResponseSchema,
-  type PeerUndo,
+  type NodeReport,
 } from '@quorate/core/recovery/generation';
 import { type KnownMemberResponse, KnownMemberResponseSchema } from '@quorate/core/recovery/stale-data';
 import { PeerRecoverySchema, RecoveryOrderSchema } from '@quorate/core/recovery/wire';
@@ -41,13 +42,9 @@ export type LifecyclePorts = {
   readonly restore: () => RestoreReplicaPort | null;
   readonly recovery: () => RecoveryReplicaPort | null;
   /** Describes this replica's generation to a caller from any generation, which reports its own in the request. */
-  readonly describeGeneration: (caller: {
-    readonly name: string;
-    readonly generation: number;
-    readonly isCompeting: boolean;
-    readonly undoReviewId?: string | undefined;
-    readonly awaitedUndo?: PeerUndo | undefined;
-  }) => GenerationResponse;
+  readonly describeGeneration: (caller: GenerationCaller) => GenerationResponse;
+  /** Receives the valid certificate of a node that has followed a newer generation. */
+  readonly reportNewerGeneration?: ((report: NodeReport) => void) | undefined;
   /** Returns what this replica knows about a member that is about to start. */
   readonly describeMember: (memberId: string) => KnownMemberResponse;
 };
@@ -71,11 +68,11 @@ export const addLifecycleRoutes = (fastify: FastifyInstance, deps: LifecycleRout
   // The route does not need etcd.
   fastify.get('/v1/replica/generation', ALLOW_FORMER_MEMBERS, async (request, reply) => {
     const { memberName: name, generation, hasLeft } = authenticatePeer(request);
-    const { isCompeting, undoReviewId, awaitedReplica, awaitedReviewId } = GenerationQuerySchema.parse(request.query);
+    const { isCompeting, awaitedReplica, awaitedReviewId, ...reports } = GenerationQuerySchema.parse(request.query);
     const awaitedUndo =
       awaitedReplica && awaitedReviewId ? { name: awaitedReplica, reviewId: awaitedReviewId } : undefined;
-    // A removed replica must not be able to block the credentials of the cluster.
-    const caller = { name, generation, isCompeting, ...(hasLeft ? {} : { undoReviewId, awaitedUndo }) };
+    // A removed replica must not be able to block the credentials of the cluster, or to stop it.
+    const caller = { name, generation, isCompeting, ...(hasLeft ? {} : { ...reports, awaitedUndo }) };
     return reply.send(GenerationResponseSchema.parse({ ...deps.describeGeneration(caller), hasLeft }));
   });
   // A replica calls this before it starts etcd, to detect that its data is stale. The route does not need etcd.

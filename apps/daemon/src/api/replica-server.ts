@@ -68,6 +68,7 @@ import {
   enforceAccessRules,
   type PeerCheck,
   type ReadClientCertificate,
+  readNodeReport,
   requireSupportedPeer,
 } from './replica-access';
 import { addLifecycleRoutes, type LifecyclePorts } from './replica-lifecycle-routes';
@@ -136,7 +137,9 @@ export const createReplicaServer = async (serverDeps: ReplicaServerDeps): Promis
     authenticatePeer: (request) => authenticatePeer(request, deps),
   });
   addUndoRoute(app.fastify, deps, failures);
-  app.fastify.get(NODE_GENERATION_PATH, { config: { accessRule: 'anyone' } }, async (_request, reply) => {
+  app.fastify.get(NODE_GENERATION_PATH, { config: { accessRule: 'anyone' } }, async (request, reply) => {
+    const report = readNodeReport(request, deps);
+    if (report !== null) deps.reportNewerGeneration?.(report);
     return reply.send(validateResponse(NodeGenerationSchema, await getNodesPort(deps).generation()));
   });
   addUpgradeRoutes(app.fastify, {

@@ -20,6 +20,7 @@ import {
   type RecoverHost,
   recordCompletedRecovery,
 } from '../main/recover-host';
+import { dismissNewerGeneration } from '../modules/backup/recovery/generation-evidence';
 import { recoverMember, undoRecovery } from '../modules/backup/recovery/recover-member';
 import { type RecoveryState, readRecoveryState } from '../modules/backup/recovery/recovery-state';
 import { requireConfirmation } from './confirm';
@@ -101,6 +102,12 @@ Examples:
         'confirmation text that was used for the recovery, for example n1-g2 (default: prompt for it)',
       )
       .action((options: Options) => runCommand(() => undo(options))),
+  );
+  command.addCommand(
+    subcommand(
+      'dismiss',
+      'Declare that the newer generation that a node has reported is permanently gone. The cluster then accepts credentials again, including those that only the newer generation has revoked.',
+    ).action((options: Options) => runCommand(() => dismiss(options))),
   );
   return command;
 };
@@ -186,6 +193,15 @@ const undo = async (options: Options): Promise<void> => {
       { ok: true, state: undone },
       `recovery undone: this host is back at cluster generation ${undone.fromGeneration} with its previous data${setAsideNote}\n${orderNote}`,
     );
+  });
+};
+
+const dismiss = async (options: Options): Promise<void> => {
+  const host = await loadHost(options);
+  await withDataDirLock(host, async () => {
+    const generation = await dismissNewerGeneration(host.paths.dataDir);
+    const text = `dismissed generation ${generation}\nStart quorated, and then repeat the revocations of that generation.\n`;
+    print(options, { ok: true, generation }, text);
   });
 };
 

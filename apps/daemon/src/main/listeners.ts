@@ -58,7 +58,8 @@ export const openAdminSocket = async (
   await socket.listen(options.paths.adminSocket);
 };
 
-type NetworkListenerOptions = Pick<LifecyclePorts, 'describeGeneration' | 'describeMember'> & {
+type RecoveryHandlers = Pick<LifecyclePorts, 'describeGeneration' | 'describeMember' | 'reportNewerGeneration'>;
+type NetworkListenerOptions = RecoveryHandlers & {
   readonly publicTls: PublicTls;
   readonly prepared: PreparedMember;
   readonly context: ReplicaContext;
@@ -118,7 +119,7 @@ const openPublicListener = async (
 /** Opens the replica listener: TLS 1.3 with the cluster's certificates. */
 const openReplicaListener = async (
   { options, handlers, closer, signal }: ListenerDeps,
-  replicaOptions: Pick<LifecyclePorts, 'describeGeneration' | 'describeMember'> & {
+  replicaOptions: RecoveryHandlers & {
     pkiDir: string;
     /** Nodes must not receive the filters of restored data before its review exists. */
     admitsNodes: () => boolean;
@@ -145,6 +146,7 @@ const openReplicaListener = async (
     clusterId: replicaOptions.ca().clusterId,
     generation: replicaOptions.generation,
     describeGeneration: replicaOptions.describeGeneration,
+    reportNewerGeneration: replicaOptions.reportNewerGeneration,
     describeMember: replicaOptions.describeMember,
   });
   closer.push('replica listener', () => server.close());

@@ -18,8 +18,8 @@ import { readClusterCa } from '@quorate/pki/ca-files';
 import { readTrust } from '@quorate/pki/ca-trust';
 import type { ReplicaPaths } from '../config/paths';
 import { fetchGeneration } from '../modules/backup/recovery/fence';
+import { readLatestOtherGeneration } from '../modules/backup/recovery/generation-evidence';
 import { openRecoveryJournal, type RecoveryJournal, type RecoveryRequest } from '../modules/backup/recovery/journal';
-import { readLatestOutlivedGeneration } from '../modules/backup/recovery/quorum-history';
 import { findRebuildPauseWarning } from '../modules/backup/recovery/rebuild-member';
 import type { RecoverDeps } from '../modules/backup/recovery/recover-member';
 import { readRecoveryState } from '../modules/backup/recovery/recovery-state';
@@ -85,7 +85,7 @@ export const planHostRecovery = async (
     local: localReport,
     reports,
     others,
-    usedGeneration: Math.max(state?.toGeneration ?? 0, await readLatestOutlivedGeneration(host.paths.dataDir)),
+    usedGeneration: Math.max(state?.toGeneration ?? 0, await readLatestOtherGeneration(host.paths.dataDir)),
   });
   return { ...plan, pauseWarning: await findRebuildPauseWarning(host.paths) };
 };

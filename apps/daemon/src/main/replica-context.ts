@@ -150,7 +150,7 @@ type ReplicaContextDeps = {
   readonly fence: () => Fence | null;
   readonly permissionProblems: () => ClusterFacts['permissionProblems'];
   /** Returns whether this cluster resulted from a quorum recovery, and which other clusters have the same origin. */
-  readonly lineage: () => Pick<ClusterFacts, 'recovered' | 'competingReplicas'>;
+  readonly lineage: () => Pick<ClusterFacts, 'recovered' | 'competingReplicas' | 'reportedGeneration'>;
   readonly publicTls: Pick<PublicTls, 'certificates' | 'problem'>;
 };
 

@@ -268,6 +268,7 @@ const joinAndServe = async (options: RunOptions, run: RunContext, runState: RunS
       prepared,
       context,
       describeGeneration: describe,
+      reportNewerGeneration: generations.reportNewerGeneration,
       describeMember: staleData.describeMember,
     }),
   );
@@ -364,6 +365,7 @@ const createContext = async (
     lineage: () => ({
       recovered: findRecoveryOfGeneration(runState.recoveryJournal, prepared.identity.generation),
       competingReplicas: generations?.competingReplicas() ?? [],
+      reportedGeneration: generations?.reportedGeneration(),
     }),
   });
   generations = await createGenerationMonitor({

@@ -286,10 +286,11 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
   });
 
   it('follow the retention policy, and the newest verified backup is always kept', { tags: ['extended'] }, async () => {
-    await expect(mutate('vmBackups.create', { vm: 'web1', to: 'node' })).rejects.toThrow(/NODE_UNSCHEDULABLE/);
+    await expect(mutate('vmBackups.create', { vm: 'web1', node: 'n2' })).rejects.toThrow(/NODE_UNSCHEDULABLE/);
     await expectChangeApplied('vms.stop', { name: 'web1' });
     const [offSite] = await listBackups();
-    const verified = await createBackup({ node: 'n1' });
+    // The VM's own node is the default, because no other node is trusted.
+    const verified = await createBackup({ to: 'node' });
     await createBackup({ node: 'n1', verify: false });
     const newest = await createBackup({ node: 'n1', verify: false });
     expect((await listBackups()).map(({ id, wasRunning }) => [id, wasRunning])).toEqual([

@@ -275,7 +275,7 @@ export const computeMessages = {
     severity: 'warning',
     title: 'A node that is not trusted can delete VM backups.',
     impact:
-      'Root on a node can delete every repository in the storage pools of that node, including the backups of VMs on other nodes.',
+      'Root on a node can delete every repository in the storage pools of that node, including the backups of VMs on other nodes. Quorate stores no further backups in these repositories.',
     evidence: describeFirst(
       repositories,
       ({ id, pool, nodes }) => `repository ${id} in storage pool ${pool} (${describeFirst(nodes, (n) => `node ${n}`)})`,

@@ -11,6 +11,7 @@ export const healthCheckDocumentationLinks = {
   EVEN_VOTERS: 'getting-started/requirements#number-of-replicas',
   RECOVERED_SINGLE_REPLICA: 'troubleshooting/lost-quorum#undo-a-recovery',
   GENERATIONS_DIVERGED: 'troubleshooting/lost-quorum#rejoin-an-old-replica',
+  NEWER_GENERATION_REPORTED: 'troubleshooting/lost-quorum#a-node-reports-a-newer-generation',
   UNDO_REVOCATIONS_PENDING: 'troubleshooting/lost-quorum#undo-a-recovery',
   MEMBER_UNREACHABLE: 'guides/restart-a-replica#troubleshooting',
   REPLICAS_SLOW: 'guides/monitoring#slow-replicas',

@@ -71,6 +71,13 @@ export type HealthCheckFacts = AddressFacts &
       readonly remedy: string | null;
     };
     /** `recoveredReplica` has undone its recovery, and can be the same as `name`. */
+    /** `isBlocking` is true if this replica rejects all credentials because of the report. */
+    NEWER_GENERATION_REPORTED: {
+      readonly generation: number;
+      readonly node: string;
+      readonly newerGeneration: number;
+      readonly isBlocking: boolean;
+    };
     UNDO_REVOCATIONS_PENDING: { readonly name: string; readonly recoveredReplica: string };
     TLS_FILES_INVALID: { readonly name: string; readonly reason: string };
     CA_KEY_MISSING: { readonly name: string };

@@ -81,6 +81,8 @@ export type HealthView = {
   readonly recovered: { readonly atMs: number; readonly fromGeneration: number } | null;
   /** The replicas that run another generation of this cluster while this generation also has quorum (split brain). */
   readonly competingReplicas: readonly { readonly name: string; readonly generation: number }[];
+  /** Set if a node has presented a certificate of a newer generation that is not known to be abandoned. */
+  readonly reportedGeneration?: Omit<HealthCheckFacts['NEWER_GENERATION_REPORTED'], 'generation'> | null | undefined;
   readonly generation: number;
   readonly backups: BackupHealth;
   /** Whether this cluster is suspended as a possible clone, or shares its backup location with another cluster. */

@@ -30,6 +30,10 @@ export const evaluateLocalReplica = (view: HealthView): HealthCheck[] => {
         fromGeneration: view.recovered.fromGeneration,
       }),
     );
+  if (view.reportedGeneration)
+    checks.push(
+      buildHealthCheck('NEWER_GENERATION_REPORTED', { generation: view.generation, ...view.reportedGeneration }),
+    );
   if (view.awaitedUndoReplica)
     checks.push(buildHealthCheck('UNDO_REVOCATIONS_PENDING', { name, recoveredReplica: view.awaitedUndoReplica }));
   checks.push(...evaluateAddress(view, name));

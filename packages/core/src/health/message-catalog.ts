@@ -5,7 +5,7 @@
  * A code does not compile unless it has an entry here and its facts are declared.
  */
 
-import { describeUndoRemedy } from '../recovery/generation';
+import { describeNewerGenerationRemedy, describeUndoRemedy } from '../recovery/generation';
 import { describeChangeCounts, listReviewWarnings } from '../restore/review-text';
 import { formatBytes, formatTime } from '../text/format';
 import { addressMessages } from './address-messages';
@@ -165,6 +165,16 @@ const memberMessages = {
     evidence: `${restarts === 1 ? '1 restart' : `${restarts} restarts`}; last reason: ${reason}`,
     remedy: remedy ?? 'Run "journalctl -u quorated" on that host and check the last lines of the etcd log.',
     subject: name,
+  }),
+  NEWER_GENERATION_REPORTED: ({ generation, node, newerGeneration, isBlocking }) => ({
+    severity: 'critical',
+    title: 'The cluster was recovered or restored elsewhere, and these replicas have outdated data.',
+    impact: isBlocking
+      ? 'This replica rejects API tokens, sessions and join tokens, because they may have been revoked. VMs keep running, and root can still run commands.'
+      : 'This replica accepts credentials that the other cluster may have revoked.',
+    evidence: `this cluster is at generation ${generation}, but node ${node} has a certificate of generation ${newerGeneration}`,
+    remedy: describeNewerGenerationRemedy(),
+    subject: null,
   }),
   UNDO_REVOCATIONS_PENDING: ({ name, recoveredReplica }) => ({
     severity: 'critical',

@@ -6,6 +6,7 @@
  * next to it, and the old cluster keeps running until an administrator chooses between them.
  */
 import { z } from 'zod';
+import { tryParseJson } from '../text/json';
 
 /** Identifies a generation. The number alone is not unique, because the same cluster can be restored twice. */
 export const GenerationMarkSchema = z.object({
@@ -24,6 +25,32 @@ export const isSameGeneration = (a: GenerationMark, b: GenerationMark): boolean 
 /** A replica that has undone a recovery, and the ID of the review that it has yet to store. */
 export const PeerUndoSchema = z.object({ name: z.string().max(255), reviewId: z.string().max(64) });
 export type PeerUndo = z.output<typeof PeerUndoSchema>;
+
+/** A node that has presented a valid certificate of a newer generation, and when that certificate was issued. */
+const NodeReportSchema = z.object({
+  node: z.string().max(255),
+  generation: z.number().int().positive(),
+  issuedAtMs: z.number().int(),
+});
+export type NodeReport = z.output<typeof NodeReportSchema>;
+
+/** What the replicas of one generation know about newer generations. They pass it on in both directions. */
+export const GenerationEvidenceSchema = z.object({
+  report: NodeReportSchema.nullable(),
+  /** The highest generation that was undone or that root has dismissed, or 0. Evidence up to it is ignored. */
+  abandoned: z.number().int().nonnegative(),
+});
+export type GenerationEvidence = z.output<typeof GenerationEvidenceSchema>;
+
+/** What a replica with quorum sends to former members, which may be unable to request it. `url` is its own URL. */
+const AnnouncementSchema = z.object({
+  url: z.string().max(256),
+  sinceMs: z.number().int().nullable(),
+  ageMs: z.number().int().nonnegative().nullable(),
+});
+export type Announcement = z.output<typeof AnnouncementSchema>;
+
+export const MAX_FORMER_URLS = 64;
 
 /**
  * The response of `GET /v1/replica/generation`. Any replica with a certificate from the cluster CA may call it,
@@ -48,6 +75,9 @@ export const GenerationResponseSchema = z.object({
   undoReviewId: z.string().max(64).optional(),
   /** Another replica's undo for which the responder waits. */
   awaitedUndo: PeerUndoSchema.optional(),
+  evidence: GenerationEvidenceSchema.optional(),
+  /** The replica URLs of the members from before a quorum recovery. */
+  formerUrls: z.array(z.string().max(256)).max(MAX_FORMER_URLS).optional(),
   /** The newer generations that started while the responder's cluster had quorum. */
   outlived: z.array(GenerationMarkSchema).max(64),
 });
@@ -56,14 +86,32 @@ export type GenerationResponse = z.output<typeof GenerationResponseSchema>;
 /**
  * With `isCompeting`, the caller reports that it keeps running next to a newer generation, so both sides know of the
  * conflict. `undoReviewId` says about the caller what the response says about the responder. `awaitedReplica` and
- * `awaitedReviewId` are the fields of the caller's `awaitedUndo`.
+ * `awaitedReviewId` are the fields of the caller's `awaitedUndo`. `evidence` and `announcement` are JSON.
  */
 export const GenerationQuerySchema = z.object({
   isCompeting: z.stringbool().default(false),
   undoReviewId: z.string().max(64).optional(),
   awaitedReplica: PeerUndoSchema.shape.name.optional(),
   awaitedReviewId: PeerUndoSchema.shape.reviewId.optional(),
+  evidence: z.string().transform(tryParseJson).pipe(GenerationEvidenceSchema).optional(),
+  announcement: z.string().transform(tryParseJson).pipe(AnnouncementSchema).optional(),
 });
+
+/** Another replica that checks this replica's generation, and what it reports in its request. */
+export type GenerationCaller = {
+  readonly name: string;
+  readonly generation: number;
+  /** Whether the caller has quorum and has outlived a newer generation. */
+  readonly isCompeting: boolean;
+  readonly undoReviewId?: string | undefined;
+  readonly awaitedUndo?: PeerUndo | undefined;
+  readonly evidence?: GenerationEvidence | undefined;
+  readonly announcement?: Announcement | undefined;
+};
+
+/** Says what root can do after a node has presented a certificate of a newer generation. */
+export const describeNewerGenerationRemedy = (): string =>
+  'To keep the newer cluster, run "quorated join --invite qri_… --force" on each replica of this cluster. If its recovery was undone, start the recovered host. If the newer cluster is permanently gone, stop quorated on one replica, run "quorated recover dismiss" as root, start quorated, and repeat the revocations.';
 
 /** Warns of the old replicas that a recovery on the replica `name` cannot fence, and says what to do with them. */
 export const describeOldQuorumRisk = (name: string): string =>

@@ -69,6 +69,22 @@ const check = (
   );
 const files = () => readdir(dataDir);
 
+describe('the announcement of a newer generation', () => {
+  const announced = [{ ...RESPONSE, generation: 2, hasQuorum: true, url: 'https://added:8443' }];
+
+  it('fences the replica until that generation is abandoned, although the sender is unreachable', async () => {
+    await expect(check({}, { announced })).rejects.toMatchObject({ code: 'GENERATION_FENCED' });
+    await expect(check({})).rejects.toMatchObject({ code: 'GENERATION_FENCED' });
+    await check({}, { evidence: { report: null, abandoned: 2 } });
+    expect(await files()).toEqual([]);
+  });
+
+  it('is ignored if the sender has since returned to this generation', async () => {
+    await check({ [N1_URL]: 1 }, { announced: [{ ...RESPONSE, generation: 2, url: N1_URL }] });
+    expect(await files()).toEqual([]);
+  });
+});
+
 describe('a replica that was removed while it was offline', () => {
   const removed = { clusterId: CLUSTER, generation: 1, hasQuorum: true, hasLeft: true };
 

@@ -10,6 +10,8 @@
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import {
+  type Announcement,
+  type GenerationEvidence,
   type GenerationResponse,
   GenerationResponseSchema,
   hasOutlived,
@@ -69,6 +71,12 @@ export type FenceDeps = {
   readonly awaitedUndo?: PeerUndo | undefined;
   /** Receives the `awaitedUndo` of another replica of this generation. */
   readonly onAwaitedUndo: (undo: PeerUndo) => Promise<void>;
+  /** What this replica knows about newer generations. */
+  readonly evidence?: GenerationEvidence | undefined;
+  /** Receives each response of this generation, after the undos in all responses. */
+  readonly onPeerResponse?: (response: GenerationResponse) => Promise<void>;
+  /** The newer replicas that have announced themselves since the last check. They count like responses. */
+  readonly announced?: readonly PeerResponse[];
 };
 
 /** The result of the generation check for the other known members. */
@@ -82,7 +90,7 @@ export type GenerationCheckResult = {
 };
 
 type OptionalPeerResponse = Partial<GenerationResponse> & { readonly url: string };
-type PeerResponse = GenerationResponse & { readonly url: string };
+export type PeerResponse = GenerationResponse & { readonly url: string };
 
 /**
  * Asks the other members for their generation, and creates or removes the fence file accordingly.
@@ -98,14 +106,10 @@ export const checkGeneration = async (deps: FenceDeps, signal: AbortSignal): Pro
   );
   signal.throwIfAborted();
   const received = responses.filter((response): response is PeerResponse => response.generation !== undefined);
-  for (const { revocationList } of received)
-    if (revocationList !== undefined) await deps.onRevocationList(revocationList);
-  // This must be saved before the fence file is removed.
-  for (const { url, generation, undoReviewId, awaitedUndo } of received) {
-    if (generation !== deps.generation) continue;
-    if (undoReviewId !== undefined) await deps.onUnreviewedUndo(url, undoReviewId);
-    if (awaitedUndo !== undefined) await deps.onAwaitedUndo(awaitedUndo);
-  }
+  // A response is more recent than an announcement, after which the recovery may have been undone.
+  received.push(...(deps.announced ?? []).filter(({ url }) => received.every((response) => response.url !== url)));
+  // The undos must be saved before the fence file is removed.
+  await passOnReports(deps, received);
   assertNotRemoved(deps, received);
   const newest = received
     .filter(({ generation, hasQuorum }) => generation > deps.generation && !deps.isRestoring({ generation, hasQuorum }))
@@ -143,8 +147,9 @@ export const checkGeneration = async (deps: FenceDeps, signal: AbortSignal): Pro
   if (savedFence === null) return result;
   const fencingPeerGeneration = received.find(({ url }) => url === savedFence.url)?.generation ?? null;
   // The fence is obsolete if the newer generation was undone (`quorated recover undo`), if this replica has joined it,
-  // or if this replica's quorum outlived it.
-  const isObsolete = savedFence.generation <= deps.generation || fencingPeerGeneration !== null;
+  // or if this replica's quorum outlived it. A replica that was added to the undone generation never responds again.
+  const isAbandoned = savedFence.generation <= (deps.evidence?.abandoned ?? 0) && !deps.urls.includes(savedFence.url);
+  const isObsolete = savedFence.generation <= deps.generation || fencingPeerGeneration !== null || isAbandoned;
   const { generation, sinceMs, startedAtMs = savedFence.metAtMs } = savedFence;
   const savedGeneration = { generation, sinceMs, ageMs: Math.max(0, Math.round(evidence.nowMs - startedAtMs)) };
   if (isObsolete || hasOutlived(savedGeneration, evidence)) {
@@ -152,6 +157,17 @@ export const checkGeneration = async (deps: FenceDeps, signal: AbortSignal): Pro
     return result;
   }
   throw fencedError(deps, savedFence, 'unreachable');
+};
+
+const passOnReports = async (deps: FenceDeps, received: readonly PeerResponse[]): Promise<void> => {
+  for (const { revocationList } of received)
+    if (revocationList !== undefined) await deps.onRevocationList(revocationList);
+  for (const { url, generation, undoReviewId, awaitedUndo } of received) {
+    if (generation !== deps.generation) continue;
+    if (undoReviewId !== undefined) await deps.onUnreviewedUndo(url, undoReviewId);
+    if (awaitedUndo !== undefined) await deps.onAwaitedUndo(awaitedUndo);
+  }
+  for (const response of received) if (response.generation === deps.generation) await deps.onPeerResponse?.(response);
 };
 
 /**
@@ -175,7 +191,8 @@ const assertNotRemoved = (deps: FenceDeps, received: readonly PeerResponse[]): v
  * The `isCompeting` parameter says that this replica has quorum and has outlived a newer generation.
  */
 export const fetchGeneration = async (
-  deps: Pick<FenceDeps, 'client' | 'clusterId' | 'undoReviewId' | 'awaitedUndo'> & {
+  deps: Pick<FenceDeps, 'client' | 'clusterId' | 'undoReviewId' | 'awaitedUndo' | 'evidence'> & {
+    readonly announcement?: Announcement;
     readonly quorumHistory?: Pick<QuorumHistory, 'hasQuorum' | 'outlived'>;
   },
   url: string,
@@ -188,6 +205,8 @@ export const fetchGeneration = async (
     query.set('awaitedReplica', deps.awaitedUndo.name);
     query.set('awaitedReviewId', deps.awaitedUndo.reviewId);
   }
+  if (deps.evidence !== undefined) query.set('evidence', JSON.stringify(deps.evidence));
+  if (deps.announcement !== undefined) query.set('announcement', JSON.stringify(deps.announcement));
   const path = `/v1/replica/generation?${query}`;
   const call = {
     url,

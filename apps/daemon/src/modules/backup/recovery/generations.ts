@@ -6,13 +6,21 @@ import { join } from 'node:path';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { HealthView } from '@quorate/core/health/health-view';
 import type { KnownMember } from '@quorate/core/join/known-member';
-import type { GenerationResponse, PeerUndo } from '@quorate/core/recovery/generation';
+import type { GenerationCaller, GenerationResponse, NodeReport } from '@quorate/core/recovery/generation';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { systemClock } from '@quorate/kit/clock';
-import { runLoop } from '@quorate/kit/loop';
+import { type Loop, runLoop } from '@quorate/kit/loop';
 import { z } from 'zod';
 import type { ServiceContext } from '../../../platform/context';
-import { checkGeneration, type FenceDeps, type GenerationCheckResult } from './fence';
+import type { AccessService } from '../../access/access';
+import {
+  checkGeneration,
+  type FenceDeps,
+  fetchGeneration,
+  type GenerationCheckResult,
+  type PeerResponse,
+} from './fence';
+import { type GenerationEvidenceStore, openGenerationEvidence } from './generation-evidence';
 import { openQuorumHistory, type QuorumHistory } from './quorum-history';
 import type { UndoGate } from './undo-gate';
 
@@ -34,6 +42,7 @@ type GenerationMonitorContext = Pick<
   | 'self'
   | 'signal'
 > & {
+  readonly access: Pick<AccessService, 'blockCredentials'>;
   readonly cachedMembers: readonly KnownMember[];
   readonly undoGate: Pick<UndoGate, 'awaitPeer' | 'awaitRelayed' | 'getAwaitedUndo' | 'getOwnReviewId'>;
   readonly isEtcdRunning: () => boolean;
@@ -58,29 +67,35 @@ export type GenerationMonitor = {
    */
   readonly untilFenced: () => Promise<never>;
   /** Builds the response to another replica's generation check. */
-  readonly describe: (caller: {
-    readonly name: string;
-    readonly generation: number;
-    /** Whether the caller has quorum and has outlived a newer generation. This is a query parameter of the request. */
-    readonly isCompeting: boolean;
-    readonly undoReviewId?: string | undefined;
-    readonly awaitedUndo?: PeerUndo | undefined;
-  }) => GenerationResponse;
+  readonly describe: (caller: GenerationCaller) => GenerationResponse;
   readonly competingReplicas: () => HealthView['competingReplicas'];
+  /** Records that a node has presented a certificate of a newer generation. */
+  readonly reportNewerGeneration: (report: NodeReport) => void;
+  readonly reportedGeneration: () => HealthView['reportedGeneration'];
+};
+
+type MonitorState = {
+  readonly quorumHistory: QuorumHistory;
+  readonly evidence: GenerationEvidenceStore;
+  /** The announcements that the next check will evaluate, by URL, each with the monotonic time of its arrival. */
+  readonly announced: Map<string, { readonly response: PeerResponse; readonly atMs: number }>;
 };
 
 /** Loads this replica's quorum history and creates the generation monitor. */
 export const createGenerationMonitor = async (context: GenerationMonitorContext): Promise<GenerationMonitor> => {
-  const { clusterId, revokedCertificates: revocations, generation, generationSinceMs } = context;
+  const { clusterId, generation } = context;
   const quorumHistory = await openQuorumHistory(
     { dataDir: context.paths.dataDir, clock: systemClock },
     { clusterId, generation },
   );
+  const evidence = await openGenerationEvidence(context, quorumHistory);
+  const state: MonitorState = { quorumHistory, evidence, announced: new Map() };
+  let checkLoop: Loop | null = null;
   const seenRivals = new Map<string, { readonly name: string; readonly generation: number; readonly atMs: number }>();
   const recordCompetingReplica = (name: string, rivalGeneration: number) =>
     seenRivals.set(name, { name, generation: rivalGeneration, atMs: systemClock.monotonic() });
   const assertNotFenced = async (signal: AbortSignal): Promise<GenerationCheckResult> => {
-    const result = await checkGeneration(await createFenceDeps(context, quorumHistory), signal);
+    const result = await checkGeneration(await createFenceDeps(context, state), signal);
     if (result.competingReplica !== null)
       recordCompetingReplica(result.competingReplica.url, result.competingReplica.generation);
     return result;
@@ -91,6 +106,7 @@ export const createGenerationMonitor = async (context: GenerationMonitorContext)
       new Promise((_resolve, reject) => {
         const { logger, signal } = context;
         const check = async (checkSignal: AbortSignal): Promise<void> => {
+          announceToFormerMembers(context, state, checkSignal);
           try {
             await assertNotFenced(checkSignal);
           } catch (error) {
@@ -106,7 +122,7 @@ export const createGenerationMonitor = async (context: GenerationMonitorContext)
         void trackQuorum(context, quorumHistory);
         // The loop can pause while the cluster is idle. A replica that responds to the observer has a certificate of
         // this generation.
-        runLoop({
+        checkLoop = runLoop({
           name: 'generation',
           everyMs: CHECK_INTERVAL_MS,
           idleMarker: context.observer.idleMarker,
@@ -126,26 +142,71 @@ export const createGenerationMonitor = async (context: GenerationMonitorContext)
         void context.undoGate.awaitPeer({ name: caller.name, reviewId: caller.undoReviewId });
       if (caller.awaitedUndo !== undefined && caller.generation === generation)
         void context.undoGate.awaitRelayed(caller.awaitedUndo);
-      const list = revocations.list();
-      const ageMs = generationSinceMs === null ? null : Math.max(0, systemClock.now() - generationSinceMs);
-      return {
-        clusterId,
-        generation,
-        isEtcdRunning: context.isEtcdRunning(),
-        sinceMs: generationSinceMs,
-        ageMs,
-        hasQuorum: quorumHistory.hasQuorum(),
-        outlived: [...quorumHistory.outlived()],
-        undoReviewId: context.undoGate.getOwnReviewId(),
-        awaitedUndo: context.undoGate.getAwaitedUndo(),
-        ...(list === null ? {} : { revocationList: list }),
-      };
+      // This comes after the undos, whose wait must start before the block of an undone generation ends.
+      if (caller.evidence !== undefined && caller.generation === generation) void evidence.merge(caller.evidence);
+      if (noteAnnouncement(context, state, caller)) checkLoop?.wake();
+      return describeSelf(context, state);
     },
+    reportNewerGeneration: (report) => void evidence.merge({ report }),
+    reportedGeneration: evidence.describe,
     competingReplicas: () =>
       [...seenRivals.values()]
         .filter(({ atMs }) => systemClock.monotonic() - atMs < RIVAL_EXPIRY_MS)
         .map((rival) => ({ name: rival.name, generation: rival.generation })),
   };
+};
+
+const describeSelf = (
+  context: GenerationMonitorContext,
+  { evidence, quorumHistory }: MonitorState,
+): GenerationResponse => {
+  const { clusterId, generation, generationSinceMs } = context;
+  const list = context.revokedCertificates.list();
+  return {
+    clusterId,
+    generation,
+    isEtcdRunning: context.isEtcdRunning(),
+    sinceMs: generationSinceMs,
+    ageMs: generationSinceMs === null ? null : Math.max(0, systemClock.now() - generationSinceMs),
+    hasQuorum: quorumHistory.hasQuorum(),
+    outlived: [...quorumHistory.outlived()],
+    undoReviewId: context.undoGate.getOwnReviewId(),
+    awaitedUndo: context.undoGate.getAwaitedUndo(),
+    evidence: evidence.get(),
+    formerUrls: [...evidence.formerUrls()],
+    ...(list === null ? {} : { revocationList: list }),
+  };
+};
+
+/** Announces this generation in the background to the members from before a recovery that have not rejoined. */
+const announceToFormerMembers = (context: GenerationMonitorContext, state: MonitorState, signal: AbortSignal): void => {
+  const { formerUrls = [], hasQuorum, sinceMs, ageMs } = describeSelf(context, state);
+  if (!hasQuorum) return;
+  const announcement = { url: context.self().replicaUrl, sinceMs, ageMs };
+  const memberUrls = [announcement.url, ...context.otherReplicaUrls([])];
+  const deps = { client: context.client(), clusterId: context.clusterId, announcement };
+  for (const url of formerUrls) if (!memberUrls.includes(url)) void fetchGeneration(deps, url, signal);
+};
+
+/** Keeps the announcement of a newer generation for the next check. Returns false if there is none to keep. */
+const noteAnnouncement = (
+  { clusterId, generation: ownGeneration }: GenerationMonitorContext,
+  { announced, evidence }: MonitorState,
+  { announcement, generation }: GenerationCaller,
+): boolean => {
+  if (announcement === undefined || generation <= Math.max(ownGeneration, evidence.get().abandoned)) return false;
+  const response = { ...announcement, clusterId, generation, isEtcdRunning: true, hasQuorum: true, outlived: [] };
+  announced.set(announcement.url, { response, atMs: systemClock.monotonic() });
+  return true;
+};
+
+const takeAnnouncements = ({ announced }: MonitorState): PeerResponse[] => {
+  const responses = [...announced.values()].map(({ response, atMs }) => ({
+    ...response,
+    ageMs: response.ageMs === null ? null : response.ageMs + Math.round(systemClock.monotonic() - atMs),
+  }));
+  announced.clear();
+  return responses;
 };
 
 /** Records the quorum state in the history whenever the cluster status changes, and saves the history at shutdown. */
@@ -158,7 +219,8 @@ const trackQuorum = async (
   await quorumHistory.save();
 };
 
-const createFenceDeps = async (context: GenerationMonitorContext, quorumHistory: QuorumHistory): Promise<FenceDeps> => {
+const createFenceDeps = async (context: GenerationMonitorContext, state: MonitorState): Promise<FenceDeps> => {
+  const { evidence, quorumHistory } = state;
   const { dataDir } = context.paths;
   const restoring = await readUnfinishedRestore(dataDir);
   // Use the current members. Until they are known, use the members that were saved on disk.
@@ -192,7 +254,10 @@ const createFenceDeps = async (context: GenerationMonitorContext, quorumHistory:
     },
     awaitedUndo: context.undoGate.getAwaitedUndo(),
     onAwaitedUndo: context.undoGate.awaitRelayed,
+    evidence: evidence.get(),
+    onPeerResponse: (response) => evidence.merge({ ...response.evidence, formerUrls: response.formerUrls }),
     isMember: await context.isMember(),
+    announced: takeAnnouncements(state),
   };
 };
 

@@ -12,9 +12,9 @@ import { systemClock } from '@quorate/kit/clock';
 import type { ServiceContext } from '../../../platform/context';
 import type { WithClusterStores } from '../../cluster/stores';
 import { type AuditRecoveryDeps, auditRecovery } from './audit-recovery';
+import { readLatestOtherGeneration } from './generation-evidence';
 import type { RecoveryJournal } from './journal';
 import type { ClusterSurvey, PeerState } from './plan';
-import { readLatestOutlivedGeneration } from './quorum-history';
 import { createQuorumLossTimer, type QuorumLossTimer } from './quorum-loss-timer';
 import { findRebuildPauseWarning } from './rebuild-member';
 import type { RecoverDeps } from './recover-member';
@@ -170,7 +170,7 @@ const surveyCluster = async (
   return {
     local,
     others: peers,
-    usedGeneration: Math.max(state?.toGeneration ?? 0, await readLatestOutlivedGeneration(dataDir)),
+    usedGeneration: Math.max(state?.toGeneration ?? 0, await readLatestOtherGeneration(dataDir)),
     pauseWarning: await findRebuildPauseWarning(context.paths),
   };
 };

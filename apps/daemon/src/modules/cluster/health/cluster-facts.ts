@@ -81,6 +81,7 @@ export type ClusterFacts = {
   readonly virtual: (NonNullable<ClusterStatus['virtualIp']> & { readonly problem: string | null }) | null;
   readonly recovered: HealthView['recovered'];
   readonly competingReplicas: HealthView['competingReplicas'];
+  readonly reportedGeneration?: HealthView['reportedGeneration'];
   readonly etcdRestarting: HealthView['etcdRestarting'];
   readonly awaitedUndoReplica?: HealthView['awaitedUndoReplica'];
   /** The reason why a responding replica's etcd is not serving, by member ID. */

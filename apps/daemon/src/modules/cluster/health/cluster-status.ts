@@ -112,6 +112,7 @@ const toHealthView = (
   virtualIpProblem: facts.virtual?.problem ?? null,
   recovered: facts.recovered,
   competingReplicas: facts.competingReplicas,
+  reportedGeneration: facts.reportedGeneration,
   generation: facts.generation,
   undoneJoins: facts.joins
     .filter(

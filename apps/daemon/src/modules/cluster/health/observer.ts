@@ -66,6 +66,7 @@ export type ObserverDeps = {
     | 'virtual'
     | 'recovered'
     | 'competingReplicas'
+    | 'reportedGeneration'
     | 'awaitedUndoReplica'
     | 'etcdRestarting'
     | 'incompatibleEtcd'

@@ -380,6 +380,13 @@ describe('restoring over existing data', () => {
     expect((await readRestoredKeys()).keys).toHaveLength(11);
   });
 
+  it('forgets the former members, so that a drill does not announce itself to the original cluster', async () => {
+    await createExistingReplica();
+    await writeFile(join(paths.dataDir, 'generation-evidence.json'), '{}');
+    await restoreFresh(deps(), restoreOptions({ replacesData: true }), signal);
+    expect(await readdir(paths.dataDir)).not.toContain('generation-evidence.json');
+  });
+
   it('increments the generation of the local replica if it is higher than the one in the snapshot', async () => {
     await createExistingReplica();
     const identity = await readIdentity(paths.dataDir);
