@@ -180,6 +180,7 @@ const KINDS = {
   'compute/operations': { category: 'internal' },
   'compute/deleted': { category: 'internal' },
   'compute/deleted-up-to': { category: 'internal' },
+  'compute/placement-key': { category: 'internal', secrets: ['secret'] },
   'compute/backup-scans': { category: 'internal' },
   'compute/allocation-guard': { category: 'internal' },
   'compute/status': { category: 'internal', restored: 'deleted' },

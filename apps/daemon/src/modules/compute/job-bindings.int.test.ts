@@ -3,7 +3,7 @@ import { createHash, randomUUID } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
 import { PutScheduleInputSchema } from '@quorate/core/api/schedules';
-import { VmBackupPayloadSchema } from '@quorate/core/api/vm-backups';
+import { type VmBackupDestination, VmBackupPayloadSchema } from '@quorate/core/api/vm-backups';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
@@ -72,9 +72,14 @@ const startQueue = () => {
     run: () => null,
     undo: null,
   });
+  const backups = {
+    requireTrustedDestination: async (_: unknown, { node }: VmBackupDestination) => {
+      if (node === 'untrusted') throw new AppError('BACKUP_LOCATION_UNTRUSTED', { message: 'the node is not trusted' });
+    },
+  };
   const engine = createJobsEngine(
     { etcd, clock, logger, random: Math.random, signal: stopping.signal },
-    { replica: 'n1', concurrency: 1, ttlSeconds: 60, kinds: withVmBindings({ etcd, resources }, [kind]) },
+    { replica: 'n1', concurrency: 1, ttlSeconds: 60, kinds: withVmBindings({ etcd, resources }, backups, [kind]) },
   );
   const service = createJobsService({ etcd, clock, engine, replica: 'n1' });
   const factory = createJobFactory({ engine, service, etcd, clock });
@@ -122,6 +127,15 @@ describe('a backup job that a user enqueues', () => {
       { code: 'INVALID_INPUT' },
     ]);
     await expect(enqueue(forged, ['project'])).rejects.toMatchObject({ code: 'INVALID_INPUT' });
+  });
+
+  it('is rejected if its destination is not trusted, as is its schedule', async () => {
+    const { enqueue, schedules } = startQueue();
+    await putVm('web');
+    const payload = { vm: 'web', node: 'untrusted' };
+    const rejection = { code: 'BACKUP_LOCATION_UNTRUSTED' };
+    await expect(enqueue(payload)).rejects.toMatchObject(rejection);
+    await expect(schedules.put(toSchedule(payload), request())).rejects.toMatchObject(rejection);
   });
 
   it('shows the current name of its VM, but not a name in another project', async () => {

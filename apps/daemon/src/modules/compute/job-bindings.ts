@@ -13,19 +13,25 @@ import type { z } from 'zod';
 import type { ServiceContext } from '../../platform/context';
 import type { DeclaredJobKind, PayloadBinding } from '../jobs/job-kind';
 import { backupNotFoundError } from './backups/maintenance';
+import type { VmBackupsService } from './backups/service';
 import { createVmsStore, type VmsStore } from './definitions/vm';
 import { createVmBackupsStore } from './definitions/vm-backup';
 import { notFoundError } from './resources/writer';
 
 type BindingContext = Pick<ServiceContext, 'etcd' | 'resources'>;
+type Backups = Pick<VmBackupsService, 'requireTrustedDestination'>;
 
 const BackupRequestSchema = VmBackupPayloadSchema.partial({ vmId: true, project: true }).strict();
 
 /** Adds the bindings to the job kinds, and lets the jobs of projects show the current names of their VMs. */
-export const withVmBindings = (context: BindingContext, kinds: readonly DeclaredJobKind[]): DeclaredJobKind[] => {
+export const withVmBindings = (
+  context: BindingContext,
+  backups: Backups,
+  kinds: readonly DeclaredJobKind[],
+): DeclaredJobKind[] => {
   const vms = createVmsStore(context.resources);
   const bindings: Partial<Record<BuiltInKind, PayloadBinding>> = {
-    [VM_BACKUP_KIND]: createBackupBinding(vms),
+    [VM_BACKUP_KIND]: createBackupBinding(vms, backups),
     'vm.backup-verify': createVerificationBinding(context),
   };
   const withCurrentName = (payload: Payload): Payload => {
@@ -55,18 +61,19 @@ const parsePayload = <T>(kind: BuiltInKind, schema: z.ZodType<T>, payload: Paylo
   throw new AppError('INVALID_INPUT', { message: `invalid payload for ${kind}: ${problem}` });
 };
 
-const createBackupBinding = (vms: VmsStore): PayloadBinding => ({
+const createBackupBinding = (vms: VmsStore, backups: Backups): PayloadBinding => ({
   bind: async (payload, signal) => {
-    const { vm: name, vmId } = parsePayload(VM_BACKUP_KIND, BackupRequestSchema, payload);
-    const vm = (await vms.get(name, signal))?.value.spec;
+    const { vm: name, vmId, to, node, pool } = parsePayload(VM_BACKUP_KIND, BackupRequestSchema, payload);
+    const vm = (await vms.get(name, signal))?.value;
     if (vm === undefined) throw notFoundError(vmKind, name);
     // A payload that was copied from an earlier job or schedule must not select the next VM with that name.
-    if (vmId !== undefined && vmId !== vm.id)
+    if (vmId !== undefined && vmId !== vm.spec.id)
       throw new AppError('CONFLICT', {
         message: `VM ${name} does not have the ID ${vmId}`,
         hint: 'To back up the VM that has this name now, remove vmId from the payload.',
       });
-    return withVm(payload, vm);
+    await backups.requireTrustedDestination(vm, { to, node, pool }, signal);
+    return withVm(payload, vm.spec);
   },
   refresh: async (payload, signal) => {
     await vms.read(signal);

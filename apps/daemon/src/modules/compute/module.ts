@@ -37,6 +37,7 @@ import { startSiteService } from './site/service';
 import { createSshKeysService } from './ssh-keys/service';
 import { type StartRepositoryThread, withThisReplica } from './trusted-hosts/links';
 import { startVmsService } from './vms/service';
+import { startStoringPlacementKey } from './vms/state/placement-key';
 
 type ComputeContext = ContextOf<
   | typeof startNodesService
@@ -101,6 +102,7 @@ const startVmServices = (
     isNeededByUnmanagedVm: (id: string): boolean => vms.isNeededByUnmanagedVm(id),
   });
   const sshKeys = createSshKeysService(context);
+  startStoringPlacementKey(context);
   const vms = startVmsService(context, {
     parsing,
     sshKeys,
@@ -172,7 +174,11 @@ export const startComputeModule = (context: ComputeContext, deps: ComputeDeps) =
     metricsText: async () =>
       (await renderMetrics(nodes, [vms, backups, networks, loadBalancers, projectMetrics])) +
       (await history.metricsText()),
-    jobKinds: withVmBindings(context, withDirectoryScans([createDirectoryScanKind(context), policies.kind, ...kinds])),
+    jobKinds: withVmBindings(
+      context,
+      backups,
+      withDirectoryScans([createDirectoryScanKind(context), policies.kind, ...kinds]),
+    ),
     services: {
       budgets,
       consoles: createConsolesService(context, links),

@@ -2,12 +2,13 @@
 import { poolKind } from '@quorate/core/api/pools';
 import type { VmBackupDestination } from '@quorate/core/api/vm-backups';
 import { findMissingCapabilities } from '@quorate/core/compute/capabilities';
-import { isInService } from '@quorate/core/compute/node';
+import { isInService, type NodeInfo } from '@quorate/core/compute/node';
 import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import type { S3Destination } from '@quorate/core/compute/repository-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getDefaultPool, requireAllowedPool } from '../admission/admission';
 import { requireProject } from '../definitions/project';
+import type { VmRecord } from '../definitions/vm';
 import type { BackupLocation, PoolBackupLocation } from '../definitions/vm-backup';
 import { formatNames, type KnownPool } from '../pools/deps';
 import { notFoundError } from '../resources/writer';
@@ -58,6 +59,10 @@ export const findNodesOfLocation = (pools: readonly KnownPool[], location: PoolB
   return pool?.nodes.filter((node) => pool.isShared || node === location.node) ?? [];
 };
 
+/** Returns those of `names` that are not trusted, in alphabetical order. */
+export const findUntrustedNodes = (nodes: readonly NodeInfo[], names: readonly string[]): string[] =>
+  nodes.flatMap((node) => (names.includes(node.name) && !isTrustedNode(node) ? [node.name] : [])).sort();
+
 /** Returns the nodes that have a location's directory, with the connected nodes first. */
 export const listNodesOfPool = async (deps: BackupsDeps, location: PoolBackupLocation, signal: AbortSignal) => {
   const nodes = findNodesOfLocation(await deps.pools.known(signal), location);
@@ -94,35 +99,46 @@ export const claimLocation = async (deps: BackupsDeps, place: BackupLocation, si
 type LocationRequest = {
   readonly project: string;
   readonly destination: VmBackupDestination;
-  /** The node of the data that is backed up. The default location is on another node. */
+  /** The node of the data that is backed up. The default location is on another node if possible. */
   readonly sourceNode: string | null;
   /** The pools of that data. A shared pool among them is not preferred, because it fails together with the data. */
   readonly sourcePools?: readonly string[];
 };
 
+const untrustedError = ({ place, isShared }: KnownPool, untrusted: readonly string[]): AppError => {
+  const restrict = `restrict the pool to trusted nodes with "quorate pool set ${place.name} --node NAME", or `;
+  return new AppError('BACKUP_LOCATION_UNTRUSTED', {
+    message: `storage pool ${place.name} cannot store the backup, because root could delete it on these nodes, which are not trusted: ${formatNames(untrusted)}`,
+    hint: `If a node may read and delete all backups, an administrator can run "quorate node trust ${untrusted.length === 1 ? untrusted[0] : 'NAME'}". Otherwise, ${isShared ? restrict : ''}use the object store or a pool on a trusted node.`,
+    data: { pool: place.name, nodes: [...untrusted] },
+  });
+};
+
 /**
- * Chooses the node with the oldest repository, because backups are incremental and deduplicated only within one
- * repository. Without a repository, the node with the most free space is chosen. If another trusted node has the pool,
- * only trusted nodes are candidates, because a node can delete the repositories that it stores. A drained trusted
- * node is used only if none is in service.
+ * Chooses a trusted node of a pool that is not shared. The source node is chosen only if it is the only trusted node.
+ * The node with the oldest repository comes first, because backups are incremental and deduplicated only within one
+ * repository. Without a repository, the node with the most free space is chosen. A drained node is used only if none
+ * is in service.
  *
- * @throws AppError `NODE_UNSCHEDULABLE` if all of those trusted nodes are down.
+ * @returns Undefined if the pool has no nodes.
+ * @throws AppError `BACKUP_LOCATION_UNTRUSTED` if no node is trusted, or `NODE_UNSCHEDULABLE` during an outage.
  */
 const chooseDefaultNode = async (
   deps: BackupsDeps,
   { pool, sourceNode }: { readonly pool: KnownPool; readonly sourceNode: string | null },
   signal: AbortSignal,
 ): Promise<string | undefined> => {
-  const nodes = await deps.nodes(signal);
-  if (nodes.length < 2) return undefined;
-  const others = nodes.filter(({ name }) => name !== sourceNode && pool.nodes.includes(name));
-  const trusted = others.filter(isTrustedNode);
-  const inService = (trusted.length > 0 ? trusted : others).filter(isInService);
-  const ready = inService.length > 0 ? inService : trusted.filter(({ isAlive }) => isAlive);
-  if (ready.length === 0 && trusted.length < others.length && trusted.length > 0)
+  if (pool.nodes.length === 0) return undefined;
+  const trusted = (await deps.nodes(signal)).filter((node) => pool.nodes.includes(node.name) && isTrustedNode(node));
+  if (trusted.length === 0) throw untrustedError(pool, pool.nodes);
+  const others = trusted.filter(({ name }) => name !== sourceNode);
+  if (others.length === 0) return trusted[0]?.name;
+  const inService = others.filter(isInService);
+  const ready = inService.length > 0 ? inService : others.filter(({ isAlive }) => isAlive);
+  if (ready.length === 0)
     throw new AppError('NODE_UNSCHEDULABLE', {
-      message: `the trusted nodes that can store the backup are down: ${formatNames(trusted.map(({ name }) => name))}`,
-      hint: 'Start one of them, or run "quorate node trust" for another node. You can use --node to store the backup on a node that is not trusted, but root on that node can then delete it.',
+      message: `the trusted nodes that can store the backup are down: ${formatNames(others.map(({ name }) => name))}`,
+      hint: 'Start one of them, run "quorate node trust" for another node, or configure an object store.',
     });
   const capable = ready.filter((node) => findMissingCapabilities(node, ['restic']) === null);
   const candidates = (capable.length > 0 ? capable : ready).map(({ name }) => name);
@@ -140,19 +156,22 @@ const chooseDefaultNode = async (
   return measured.sort((a, b) => b.freeBytes - a.freeBytes)[0]?.node;
 };
 
-/** Returns the first of the project's pools that has a directory for the backup that only trusted nodes can access. */
+/**
+ * Returns the first of the project's pools that has a directory that only trusted nodes can access. A directory that
+ * fails together with the source data is the last choice.
+ */
 const findTrustedPool = async (deps: BackupsDeps, request: LocationRequest, signal: AbortSignal) => {
   const { project, sourceNode, sourcePools = [] } = request;
   const { spec } = await requireProject(deps.resources, project, signal);
   const pools = await deps.pools.known(signal);
   const trusted = new Set((await deps.nodes(signal)).filter(isTrustedNode).map(({ name }) => name));
-  const isSuitable = ({ place, isShared, nodes }: KnownPool): boolean =>
-    getPoolCapabilities(place).storesFiles &&
-    nodes.some((node) => trusted.has(node) && (isShared || node !== sourceNode)) &&
-    (!isShared || (!sourcePools.includes(place.name) && nodes.every((node) => trusted.has(node))));
-  return [getDefaultPool(spec), ...spec.pools].find((name) =>
-    pools.some((pool) => pool.place.name === name && isSuitable(pool)),
-  );
+  const isTrusted = (node: string): boolean => trusted.has(node);
+  const candidates = [getDefaultPool(spec), ...spec.pools]
+    .flatMap((name) => pools.filter(({ place }) => place.name === name && getPoolCapabilities(place).storesFiles))
+    .filter(({ isShared, nodes }) => nodes.some(isTrusted) && (!isShared || nodes.every(isTrusted)));
+  const isIndependent = ({ place, isShared, nodes }: KnownPool): boolean =>
+    isShared ? !sourcePools.includes(place.name) : nodes.some((node) => isTrusted(node) && node !== sourceNode);
+  return (candidates.find(isIndependent) ?? candidates[0])?.place.name;
 };
 
 const choosePoolLocation = async (
@@ -172,22 +191,23 @@ const choosePoolLocation = async (
     });
   const node =
     destination.node ?? (pool.isShared ? pool.nodes[0] : await chooseDefaultNode(deps, { pool, sourceNode }, signal));
-  if (node === undefined)
+  if (node === undefined || !pool.nodes.includes(node))
     throw new AppError('NODE_UNSCHEDULABLE', {
-      message: `no ready node other than ${sourceNode ?? "the VM's own node"} has storage pool ${name}`,
-      hint: `Add a node or configure an object store. You can use --node ${sourceNode ?? 'NODE'} to store the backup on the VM's own node, but the backup is then lost if that node fails.`,
+      message: `${node === undefined ? 'no node has' : `node ${node} does not exist or does not have`} storage pool ${name}`,
+      hint: `Run "quorate pool show ${name}" to see the nodes of the pool.`,
     });
-  if (pool.nodes.includes(node)) return { kind: 'node', node, pool: pool.place };
-  throw new AppError('NODE_UNSCHEDULABLE', {
-    message: `node ${node} does not exist or does not have storage pool ${name}`,
-    hint: `Run "quorate pool show ${name}" to see the nodes of the pool.`,
-  });
+  const location = { kind: 'node', node, pool: pool.place } as const;
+  const untrusted = findUntrustedNodes(await deps.nodes(signal), findNodesOfLocation([pool], location));
+  if (untrusted.length > 0) throw untrustedError(pool, untrusted);
+  return location;
 };
 
 /**
- * Chooses where a backup is stored. The default is the object store if one is configured, and otherwise another node.
+ * Chooses where a backup is stored. The default is the object store if one is configured, and otherwise a trusted node.
+ * Every backup and every copy gets its location here, so none is stored in a directory of a node that is not trusted.
  *
- * @throws AppError `INVALID_INPUT`, `NOT_FOUND`, `PROJECT_RESTRICTED`, `CONFLICT` or `NODE_UNSCHEDULABLE`.
+ * @throws AppError `BACKUP_LOCATION_UNTRUSTED`, `INVALID_INPUT`, `NOT_FOUND`, `PROJECT_RESTRICTED`, `CONFLICT` or
+ *   `NODE_UNSCHEDULABLE`.
  */
 export const chooseLocation = async (
   deps: BackupsDeps,
@@ -207,4 +227,14 @@ export const chooseLocation = async (
     message: 'no object store is configured for this cluster',
     hint: 'Configure an object store with "quorate backup policy set".',
   });
+};
+
+/** Chooses where a backup of a VM is stored. Throws the errors of `chooseLocation`. */
+export const chooseVmLocation = (
+  deps: BackupsDeps,
+  { vm: { node, spec }, destination }: { readonly vm: VmRecord; readonly destination: VmBackupDestination },
+  signal: AbortSignal,
+): Promise<BackupLocation> => {
+  const sourcePools = spec.disks.map(({ volume }) => volume.pool.name);
+  return chooseLocation(deps, { destination, sourceNode: node, sourcePools, project: spec.project }, signal);
 };

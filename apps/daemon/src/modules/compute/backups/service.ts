@@ -13,7 +13,8 @@ import {
   type VmBackupDestination,
   VmBackupPayloadSchema,
 } from '@quorate/core/api/vm-backups';
-import { createVmsStore } from '../definitions/vm';
+import { isAppError } from '@quorate/core/errors/app-error';
+import { createVmsStore, type VmRecord } from '../definitions/vm';
 import { createRepositoriesStore, createVmBackupsStore } from '../definitions/vm-backup';
 import { getVmBackupIndex } from '../definitions/vm-backup-index';
 import { defineVmJobKind, failOnFinalError } from '../vm-job';
@@ -22,7 +23,7 @@ import { startAutomaticScans } from './automatic-scan';
 import { runBackupJob, runCopyJob } from './backup-jobs';
 import type { BackupsDeps, VmBackupsContext, VmBackupsServiceDeps } from './deps';
 import { createVmBackupFiles } from './file-restore';
-import { chooseLocation } from './locations';
+import { chooseLocation, chooseVmLocation } from './locations';
 import { deleteBackup, relistBackup, undoBackup } from './maintenance';
 import { renderBackupMetrics } from './metrics';
 import { createNodeQueue } from './node-queue';
@@ -81,6 +82,17 @@ export const createVmBackupsService = (context: VmBackupsContext, services: VmBa
     checkDestination: async (destination: VmBackupDestination, project: string, signal: AbortSignal): Promise<void> => {
       const place = await chooseLocation(deps, { destination, sourceNode: null, project }, signal);
       await prepareRepository(deps, { project, place }, signal);
+    },
+    /**
+     * Checks a job or a schedule that runs later. Other problems of the destination are left to the job, because they
+     * can be temporary.
+     *
+     * @throws AppError `BACKUP_LOCATION_UNTRUSTED`.
+     */
+    requireTrustedDestination: async (vm: VmRecord, destination: VmBackupDestination, signal: AbortSignal) => {
+      await chooseVmLocation(deps, { vm, destination }, signal).catch((error: unknown) => {
+        if (isAppError(error, 'BACKUP_LOCATION_UNTRUSTED')) throw error;
+      });
     },
     /** Returns the backups that are reachable only through this node. */
     backupsOn: async (

@@ -95,6 +95,8 @@ const TaskSchema = z.object({
     .optional(),
   /** Set in the successor's task. The VM with this ID uses the successor's addresses until it has shut down. */
   predecessorId: z.string().optional(),
+  /** The node of that VM, which keeps the successor's networks for the same time. */
+  predecessorNode: z.string().optional(),
   generation: z.number().int(),
 });
 
@@ -104,6 +106,23 @@ export const VmRecordSchema = z.object({
   metadata: StoredMetadataSchema,
   spec: VmSpecSchema,
   node: z.string(),
+  /** When the latest task or change began. An adoption keeps it. See "Former nodes" in the VM service's DESIGN.md. */
+  placedAtMs: z.number().optional(),
+  /** The highest generation in which a task or change began. Default: 1. */
+  placedIn: z.number().int().optional(),
+  /** The nodes that have given up the VM. Their signed copies up to this `placedAtMs` and `placedIn` are outdated. */
+  formerNodes: z
+    .array(
+      z.object({
+        node: z.string(),
+        placedAtMs: z.number(),
+        placedIn: z.number().int().optional(),
+        isFailover: z.boolean().optional(),
+      }),
+    )
+    .optional(),
+  /** True if the VM was adopted without a signature of this cluster, so that other nodes may run it without one too. */
+  isForeign: z.boolean().optional(),
   /**
    * The desired state: what a user last requested, or what the guest did. It decides what is restarted after a node is
    * lost, and is not the actual state.

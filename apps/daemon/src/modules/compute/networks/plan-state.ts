@@ -67,14 +67,16 @@ type MemberEntry = Extract<StateEntry, { type: 'member' }>;
 
 /**
  * Returns a VM's NICs, its labels and the nodes that need its networks. A migration's target needs them in advance. The
- * source keeps them, so that its forwarded connections and tunnels continue. `hosts` lacks that source.
+ * source keeps them, so that its forwarded connections and tunnels continue. So does the node of a replaced VM, whose
+ * record no longer has the NICs that its successor has taken. `hosts` lacks both of these nodes.
  */
 export const getNetworkView = memoizeByObject(({ name, metadata: { project, labels }, value }: NetworkedVm) => {
   const { id, nics, isolated } = value.spec;
   const source = value.lastMigration?.report.from;
   const hosts = [value.node, value.task?.targetNode ?? []].flat();
-  const predecessorId = value.task?.isDone ? undefined : value.task?.predecessorId;
-  return { id, predecessorId, name, project, labels, nics, isolated, hosts, nodes: [hosts, source ?? []].flat() };
+  const task = value.task?.isDone ? undefined : value.task;
+  const nodes = [hosts, source ?? [], task?.predecessorNode ?? []].flat();
+  return { id, predecessorId: task?.predecessorId, name, project, labels, nics, isolated, hosts, nodes };
 });
 
 /**

@@ -531,6 +531,20 @@ it('names the old VM in the entries of its successor until the replacement is do
   await write(...vms.remove('vm-42'));
 });
 
+it("keeps a network on the old VM's node until the replacement on another node is done", async () => {
+  const vms = createVmsStore(getResources());
+  const network = getDefaultNetwork('replaced');
+  const vm = buildVm(43, { node: 'a' }, network);
+  const predecessor = { predecessorId: randomUUID(), predecessorNode: 'b' };
+  const task = { jobId: 'job', kind: 'vm.replace', requestId: 'request', generation: 1, ...predecessor };
+  await write(vms.put({ ...vm, task: { ...task, isDone: false } }));
+  await expect.poll(() => b.list('member', network.name), POLL).toMatchObject([{ vm: vm.spec.name }]);
+  expect(b.list('overlay', network.name)[0]?.nodeIndexes).toHaveLength(2);
+  await write(vms.put({ ...vm, task: { ...task, isDone: true } }));
+  await expect.poll(() => b.list('member', network.name), POLL).toEqual([]);
+  await write(...vms.remove(vm.spec.name));
+});
+
 it('rejects rules, labels and NICs that exceed the budgets of a project', async () => {
   const resources = getResources();
   const network = getDefaultNetwork('big');

@@ -52,7 +52,7 @@ import { startRestoreCopies } from './restore/restore-copies';
 import { createRestoreInPlaceHandler, createRestoreInPlaceOperations } from './restore/restore-in-place';
 import { createUndoRestoreOperation } from './restore/undo-restore';
 import { createAllocations } from './state/allocations';
-import { mayRunUnassigned } from './state/claim-evidence';
+import { hasLeftNode, mayRunUnassigned, startFormerClaimCheck } from './state/claim-evidence';
 import { confirmRecord, isConfirmed } from './state/confirm-restored-records';
 import type { VmsContext, VmsDeps, VmsServiceDeps } from './state/deps';
 import { describeVm, toAuditSubject } from './state/describe';
@@ -92,6 +92,7 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
     ...services,
     store,
     mayRunUnassigned: (id, requester): Promise<boolean> => mayRunUnassigned(deps, id, requester),
+    hasLeftNode: (id, requester): Promise<boolean> => hasLeftNode(deps, id, requester),
   });
   const base = { ...context, ...services, logger: context.logger.child({ component: 'vms' }), store, claims };
   const deps: VmsDeps = {
@@ -104,6 +105,7 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
     nodeRecords: createNodesStore(context.etcd, context.resources),
   };
   startRecordDelivery(deps);
+  startFormerClaimCheck(deps);
   const { scheduleReconcile, watch } = createReconciler(deps);
   const hooks = { sendNow: startConverging(deps), watch };
   const { reboot, ...power } = createPowerOperations(deps, hooks);

@@ -19,6 +19,7 @@ import { getOpenChange } from '../state/change-state';
 import { confirmRecord, isConfirmed } from '../state/confirm-restored-records';
 import type { VmsDeps } from '../state/deps';
 import { isBootDiskMissing } from '../state/disk-use';
+import { withFailoverNode } from '../state/former-nodes';
 import { isUnknownProjectError } from '../state/move-marks';
 import { fetchVmStatuses } from '../state/queries';
 import { getPendingJob, isJobActive } from '../state/tasks';
@@ -318,5 +319,5 @@ export const planOnAnotherNode = async (
     memoryBytes,
     ...(memoryBytes === 0 ? { nics: [], ignoresRules: true } : {}),
   });
-  return { record: { ...record, node }, allocationGuard: guardUnclaimed(deps, record, cluster) };
+  return { record: withFailoverNode(record, node), allocationGuard: guardUnclaimed(deps, record, cluster) };
 };

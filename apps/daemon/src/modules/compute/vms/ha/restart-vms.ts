@@ -16,6 +16,7 @@ import {
 } from '../placement/placement-state';
 import { withoutOpenChange } from '../state/change-state';
 import type { VmsDeps } from '../state/deps';
+import { renewPlacement, withFailoverNode } from '../state/former-nodes';
 import { withLastFence } from '../state/record-order';
 import { reportStrandedVms } from './unclaimed-vms';
 
@@ -152,7 +153,12 @@ const planRestarts = async (cluster: PlacementState, restarts: readonly Restart[
     const preference = restartsMs.length === 1 ? { node: previousNode } : { excludedNodes: [previousNode] };
     try {
       const node = await cluster.place({ ...request, ...preference }).catch(() => cluster.place(request));
-      const record = { ...stored.value, node, restartsMs, isStranded: false, givenUpReason: undefined };
+      const record = {
+        ...withFailoverNode(stored.value, node),
+        restartsMs,
+        isStranded: false,
+        givenUpReason: undefined,
+      };
       cluster.reserve(request, node);
       placed.push({ ...restart, record });
     } catch (error) {
@@ -167,7 +173,7 @@ const planRestarts = async (cluster: PlacementState, restarts: readonly Restart[
  * Writes the records, events and jobs. Returns false if a VM has changed or has a claim, or if the plan is outdated.
  */
 const commitRestarts = async (
-  { claims, events, generation, queue, store }: VmsDeps,
+  { claims, clock, events, generation, queue, store }: VmsDeps,
   { placed, cluster }: { readonly placed: readonly PlacedRestart[]; readonly cluster: PlacementState },
   signal: AbortSignal,
 ): Promise<boolean> => {
@@ -198,7 +204,7 @@ const commitRestarts = async (
         const task = { jobId: ids[index] ?? '', kind: 'vm.start', isDone: false, requestId: '', generation };
         return store.put({
           ...withoutOpenChange(record),
-          provisional: undefined,
+          ...renewPlacement({ clock, generation }, record),
           generation,
           task: { ...task, interrupted },
         });

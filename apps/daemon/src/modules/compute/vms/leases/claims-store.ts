@@ -18,7 +18,7 @@ const CLOSED = keysForKind('compute/claims-closed').getKey('all');
 /** `run` identifies the QEMU process. `by` is a random value that distinguishes one write from another. */
 const ClaimSchema = z.object({ v: z.literal(1), node: z.string(), run: z.string(), by: z.string() });
 export const claimCodec = createCodec(ClaimSchema);
-type ClaimRequest = {
+export type ClaimRequest = {
   readonly id: string;
   readonly node: string;
   readonly run: string;
@@ -80,6 +80,17 @@ export const createClaimsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
       const compares: Compare[] = [isHeld ? absent(key) : unclaimed(id)];
       if (precondition !== undefined) compares.push(precondition);
       return (await commit({ etcd }, { compares, then: [{ kind: 'put', key, value, lease }] }, { signal })).ok;
+    },
+    /** Replaces a VM's claim with a rival claim of the same process. Returns false if the claim has changed. */
+    demote: async ({ kv, node }: StoredClaim, ttlSeconds: number, signal: AbortSignal): Promise<boolean> => {
+      const lease = await grantLease({ etcd }, ttlSeconds, { signal });
+      const compares: Compare[] = [{ kind: 'mod-revision', key: kv.key, equals: kv.modRevision }];
+      const key = CLAIMS.getKey(`${toVmId(kv.key)}/${node}`);
+      const then: Op[] = [
+        { kind: 'put', key, value: kv.value, lease },
+        { kind: 'delete', key: kv.key },
+      ];
+      return (await commit({ etcd }, { compares, then }, { signal })).ok;
     },
     /** Deletes a claim. Returns false if the claim was written after it was read. Other claims may share its lease. */
     remove: async ({ key, modRevision }: KeyValue, signal: AbortSignal): Promise<boolean> => {

@@ -8,7 +8,7 @@ import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import type { ServiceContext } from '../../../../platform/context';
 import type { VmRecord, VmsStore } from '../../definitions/vm';
-import { createClaimsStore, type StoredClaim } from './claims-store';
+import { type ClaimRequest, createClaimsStore, type StoredClaim } from './claims-store';
 import { createNodeLeases, type Requester } from './node-lease';
 
 type Deps = Pick<ServiceContext, 'clock' | 'config' | 'etcd' | 'gate' | 'generation' | 'logger' | 'signal'> & {
@@ -17,6 +17,12 @@ type Deps = Pick<ServiceContext, 'clock' | 'config' | 'etcd' | 'gate' | 'generat
   readonly mayGrantClaims: (signal: AbortSignal) => Promise<boolean>;
   /** Returns true if the node may be running an HA VM that a restore has lost, or has assigned to another node. */
   readonly mayRunUnassigned: (id: string, requester: Requester) => Promise<boolean>;
+  /** Returns true if the VM has left the node, and the node does not show that it was given the VM again. */
+  readonly hasLeftNode: (id: string, requester: Requester) => Promise<boolean>;
+};
+type StoreDeps = Deps & {
+  readonly claims: ReturnType<typeof createClaimsStore>;
+  readonly nodeLeases: ReturnType<typeof createNodeLeases>;
 };
 /** The requester's own claim, and all claims of the VM. */
 type HeldClaim = { readonly id: string; readonly own: StoredClaim; readonly all: readonly StoredClaim[] };
@@ -25,6 +31,7 @@ export const createClaims = (deps: Deps) => {
   const { clock, config, etcd, gate, generation, signal: serviceSignal, store } = deps;
   const nodeLeases = createNodeLeases(deps);
   const claims = createClaimsStore(etcd);
+  const storeDeps = { ...deps, claims, nodeLeases };
   const ttlSeconds = config.node.lease / 1_000;
   let gateOpenedAtMs = Number.POSITIVE_INFINITY;
   let isOpen = generation === 1;
@@ -69,14 +76,6 @@ export const createClaims = (deps: Deps) => {
     return conditions;
   };
 
-  const renew = async (held: HeldClaim, requester: Requester): Promise<{ ttlSeconds: number }> => {
-    const renewedSeconds = held.own.isRival
-      ? await renewRival({ ...deps, claims }, held, requester.signal)
-      : await nodeLeases.renewOne({ id: held.id, run: held.own.run }, requester);
-    if (renewedSeconds !== null) return { ttlSeconds: renewedSeconds };
-    throw new AppError('JOB_LEASE_LOST', { message: "the VM's HA lease has expired" });
-  };
-
   /** Acquires or renews one claim. */
   const hold = async (
     { id, run, isHeld }: ProcessRef & { readonly isHeld: boolean },
@@ -86,14 +85,15 @@ export const createClaims = (deps: Deps) => {
     for (;;) {
       const all = await claims.getAll(id, signal);
       const own = all.find((claim) => claim.node === node);
-      if (own?.run === run) return renew({ id, own, all }, requester);
+      if (own?.run === run) return renewClaim(storeDeps, { id, own, all }, requester);
       const [holder] = all;
       if (holder !== undefined && (!isHeld || own !== undefined)) throw heldByError(holder.node);
       const conditions = await checkAssigned({ id, isHeld }, requester);
       if (conditions === null) throw holder === undefined ? notAssignedError(node) : heldByError(holder.node);
       // Only one honest process can be within its deadline, but the first one to ask need not be that process.
       const isRival = holder?.isRival === false;
-      if (!(await claims.take({ ...conditions, id, node, run, ttlSeconds, isHeld, isRival }, signal))) continue;
+      const request = { ...conditions, id, node, run, ttlSeconds, isHeld, isRival };
+      if (!(await takeClaim(storeDeps, request, signal))) continue;
       if (isRival) deps.logger.warn({ id, nodes: [holder.node, node] }, 'two nodes report that they run one HA VM');
       return { ttlSeconds };
     }
@@ -118,6 +118,7 @@ export const createClaims = (deps: Deps) => {
     hold,
     renew: nodeLeases.renewAll,
     release: (process: ProcessRef, requester: Requester) => releaseClaim(claims, process, requester),
+    demoteFormerNode: (id: string, signal: AbortSignal) => demoteFormerNode(storeDeps, id, signal),
     isReclaimPeriod,
     havePreviousClaimsExpired,
     requirePreviousClaimsExpired,
@@ -132,25 +133,56 @@ export const createClaims = (deps: Deps) => {
 };
 export type Claims = ReturnType<typeof createClaims>;
 
+const renewClaim = async (deps: StoreDeps, held: HeldClaim, requester: Requester): Promise<{ ttlSeconds: number }> => {
+  const renewedSeconds = held.own.isRival
+    ? await renewRival(deps, held, requester.signal)
+    : await deps.nodeLeases.renewOne({ id: held.id, run: held.own.run }, requester);
+  if (renewedSeconds !== null) return { ttlSeconds: renewedSeconds };
+  throw new AppError('JOB_LEASE_LOST', { message: "the VM's HA lease has expired" });
+};
+
 /**
  * Renews a rival claim. The rival also gets the VM's claim once that is free. Returns the TTL in seconds, or null if
  * the rival claim has ended.
  */
-const renewRival = async (
-  { claims, etcd, logger }: Deps & { readonly claims: ReturnType<typeof createClaimsStore> },
-  { id, own, all }: HeldClaim,
-  signal: AbortSignal,
-): Promise<number | null> => {
-  const { ttlSeconds } = await etcd.leaseKeepAliveOnce(own.kv.lease, { signal });
+const renewRival = async (deps: StoreDeps, { id, own, all }: HeldClaim, signal: AbortSignal) => {
+  const { config, etcd, logger } = deps;
+  // The node may only have failed to respond, so it can try again until its claim expires.
+  if (await deps.hasLeftNode(id, { node: own.node, signal }))
+    throw new AppError('TIMEOUT', { message: `node ${own.node} has not shown a current record of this VM` });
+  const renewed = await etcd.leaseKeepAliveOnce(own.kv.lease, { signal });
+  const ttlSeconds = Math.min(renewed.ttlSeconds, config.node.lease / 1_000);
   if (ttlSeconds === 0) return null;
   try {
     if (all.every(({ isRival }) => isRival))
-      await claims.take({ id, node: own.node, run: own.run, ttlSeconds, isHeld: true }, signal);
+      await takeClaim(deps, { id, node: own.node, run: own.run, ttlSeconds, isHeld: true }, signal);
   } catch (error) {
     // The lease is renewed, so the VM keeps running while etcd is full. The next renewal tries again.
     logger.debug({ id, chain: errorChain(error) }, 'failed to replace a rival HA claim');
   }
   return ttlSeconds;
+};
+
+/** Makes the claim of a former node a rival claim, which then expires. The node lease would keep it alive. */
+const demoteFormerNode = async (deps: StoreDeps, id: string, signal: AbortSignal): Promise<void> => {
+  const { claims, config } = deps;
+  for (;;) {
+    const claim = (await claims.getAll(id, signal)).find(({ isRival }) => !isRival);
+    if (claim === undefined || !(await deps.hasLeftNode(id, { node: claim.node, signal }))) return;
+    // The node can renew its claim until the write commits, so the new lease lasts one lease period longer.
+    if (await claims.demote(claim, (2 * config.node.lease) / 1_000, signal)) return;
+  }
+};
+
+/** Creates a claim, and checks its node again, because the record can have changed since the request was checked. */
+const takeClaim = async (deps: StoreDeps, request: ClaimRequest, signal: AbortSignal): Promise<boolean> => {
+  const { id, isHeld, isRival } = request;
+  if (!(await deps.claims.take(request, signal))) return false;
+  if (isHeld && !isRival)
+    await demoteFormerNode(deps, id, signal).catch((error: unknown) =>
+      deps.logger.debug({ id, chain: errorChain(error) }, 'failed to check the HA claim of a former node'),
+    );
+  return true;
 };
 
 const releaseClaim = async (

@@ -14,6 +14,7 @@ import { getOpenChange } from '../state/change-state';
 import { confirmRecord, isConfirmed } from '../state/confirm-restored-records';
 import type { VmsDeps } from '../state/deps';
 import { toAuditedVm, toAuditSubject } from '../state/describe';
+import { renewPlacement } from '../state/former-nodes';
 import {
   createOperationFactory,
   type Named,
@@ -102,7 +103,7 @@ const writeChange = async <Input extends Named>(
   // Removing the task also ends a job that the request takes over.
   const isForced = power?.state === 'stopped' && power.isForced;
   const task = isForced && (await outlastsForcedStop(deps, current, signal)) ? current.task : null;
-  const put = store.put({ ...record, provisional: undefined, change, task });
+  const put = store.put({ ...record, ...renewPlacement(deps, record), change, task });
   const compares = [store.unchanged(name, modRevision), ...guard.compares];
   if (!(await commit(deps, { compares, then: [put, ...ops, ...guard.then] }, { signal })).ok) return 'retry';
   return { name, node: record.node, generation, jobId: null, ...(warnings?.length ? { warnings } : {}) };

@@ -494,7 +494,11 @@ describe('a replacement', () => {
   it.each(['replace.committed', 'replace.started'])('finishes if its replica dies at %s', async (point) => {
     const jobId = await dieAt(point);
     expect([...data]).toEqual(expect.arrayContaining(ORIGINAL_DATA));
-    expect((await store().get('web', signal))?.value.task).toMatchObject({ isDone: false, predecessorId: ID });
+    expect((await store().get('web', signal))?.value.task).toMatchObject({
+      isDone: false,
+      predecessorId: ID,
+      predecessorNode: 'n1',
+    });
     await untilJob(startReplica(server.client, { nodes }), jobId, { phase: 'succeeded' });
     expect(await readWorld()).toMatchObject({ names: ['web'], states: ['running'], data: ['snapshot old', newVolume] });
   });

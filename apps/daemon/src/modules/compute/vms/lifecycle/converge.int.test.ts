@@ -10,7 +10,7 @@ import { createEventsStore } from '../../../../platform/events/store';
 import { createResources } from '../../../../platform/resources/resource-store';
 import { createVmsStore, type VmRecord } from '../../definitions/vm';
 import { createClaimsStore } from '../leases/claims-store';
-import { type FakeNode, fakeNode, SHARED_POOL, startReplica } from '../testing/fake-nodes';
+import { type FakeNode, fakeNode, runSignedVm, SHARED_POOL, startReplica } from '../testing/fake-nodes';
 
 const { signal } = new AbortController();
 const POLL_OPTIONS = { timeout: 45_000, interval: 20 };
@@ -152,7 +152,7 @@ describe('a change of the spec', () => {
 
   it('does not start a VM in a shared pool that another node runs', async () => {
     const spec = await recordVm('stopped');
-    n2.vms.set(spec.id, { spec, fence: '1', state: 'running' });
+    runSignedVm(n2, spec);
     const replica = start();
     const progress = await waitFor(replica, await replica.vms.start(WEB, request()));
     expect(progress.error).toMatchObject({ code: 'VM_STATE', message: 'VM web is running on node n2 instead of n1' });

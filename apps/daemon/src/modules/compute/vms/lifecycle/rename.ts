@@ -16,6 +16,7 @@ import { getOpenChange } from '../state/change-state';
 import { confirmRecord, isConfirmed } from '../state/confirm-restored-records';
 import type { VmsDeps } from '../state/deps';
 import { toAuditedVm } from '../state/describe';
+import { renewPlacement } from '../state/former-nodes';
 import { findUndecidedMove, isUnknownProjectError, writeMoveMarks } from '../state/move-marks';
 import { requireNotLost } from '../state/operation';
 import { withLastFence } from '../state/record-order';
@@ -163,7 +164,7 @@ const writeNewName = async (
     const change: SpecChange = { id, generation, power, state: isApplied ? 'applied' : 'pending', error: null };
     const eventPuts = await Promise.all(planned.map((event) => events.toPut(event, signal)));
     return {
-      record: { ...record, change, task: null, provisional: undefined },
+      record: { ...record, change, task: null, ...renewPlacement(deps, record) },
       compares: guard.compares,
       then: [...guard.then, ...eventPuts],
     };

@@ -92,7 +92,7 @@ export const commitSwap = async (deps: VmsDeps, { record, run }: CommittingTask,
     const task = { ...old.task, isCommitted: true, before: undefined, reservedPoolUse: undefined };
     const compares = [store.unchanged(name, modRevision), store.unchanged(retired.spec.name, 0n), ...guard.compares];
     const then = [
-      store.put({ ...successor, generation, task: { ...task, predecessorId: vmId } }),
+      store.put({ ...successor, generation, task: { ...task, predecessorId: vmId, predecessorNode: old.node } }),
       store.removeStatus(name),
       store.put(retired),
       store.operations.write({ vmId, jobId: run.id }, null),

@@ -196,6 +196,7 @@ const planRecord = async (deps: VmsDeps, adoption: Adoption, { actor, signal }: 
     metadata: { ...known, labels: input.labels ?? known.labels },
     spec,
     node: input.node,
+    isForeign: copy.placement === undefined || signed?.isForeign,
     desired: toDesiredState(copy.status),
     task: null,
     generation: deps.generation,

@@ -18,6 +18,7 @@ import { z } from 'zod';
 import { listVmUse } from '../../admission/pool-use';
 import type { PoolUse, VmRecord } from '../../definitions/vm';
 import type { VmsDeps } from '../state/deps';
+import { withMigrationSource } from '../state/former-nodes';
 import { getVmState } from '../state/queries';
 import {
   type CommittingTask,
@@ -114,12 +115,14 @@ export const createMigrationHandler = (deps: VmsDeps) =>
       });
       const settledAtMs = deps.clock.monotonic();
       await releaseSource();
-      if (pausedAtMs === null || resumedAgoMs === null) return undefined;
+      // Until the target has taken over, a restore or a recovery can return the VM to the source.
+      const withSource = (current: VmRecord) => withMigrationSource(current, route.from);
+      if (pausedAtMs === null || resumedAgoMs === null) return withSource;
       const pauseMs = Math.max(0, Math.round(settledAtMs - resumedAgoMs - pausedAtMs));
       run.log(`The guest was paused for ${formatElapsed(pauseMs)}.`, 'note');
       return (current) => {
         const last = current.lastMigration;
-        return { ...current, lastMigration: last && { ...last, report: { ...last.report, pauseMs } } };
+        return { ...withSource(current), lastMigration: last && { ...last, report: { ...last.report, pauseMs } } };
       };
     },
     undo: async (payload, task) => {

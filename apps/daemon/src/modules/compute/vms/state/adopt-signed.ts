@@ -64,13 +64,17 @@ const wasDeleted = async ({ store }: VmsDeps, { spec, node, order }: VerifiedVm,
   (await store.wasDeleted(spec, signal)) || order <= (await store.deletedUpTo.read(node, signal));
 
 const toRecord = ({ generation }: VmsDeps, { verified, status }: TrustedCopy, spec: VmRecord['spec']): VmRecord => {
-  const { node, metadata, seedDigests, order } = verified;
+  const { node, metadata, seedDigests, order, placedAtMs, placedIn, formerNodes, isForeign } = verified;
   return {
     v: 1,
     // A manifest set would prune a VM that has another name than in its manifest.
     metadata: spec.name === verified.spec.name ? metadata : { ...metadata, createdBySet: undefined },
     spec,
     node,
+    placedAtMs,
+    placedIn,
+    formerNodes,
+    isForeign,
     seedDigests,
     // The watchdog kills an HA VM if the restore takes longer than the VM's lease.
     desired: spec.ha && status.state === 'crashed' ? 'running' : toDesiredState(status),

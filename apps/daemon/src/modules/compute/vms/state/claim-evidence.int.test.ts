@@ -8,8 +8,15 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createResources } from '../../../../platform/resources/resource-store';
 import { createVmsStore, type VmRecord } from '../../definitions/vm';
 import { createClaimsStore } from '../leases/claims-store';
-import { type FakeNode, fakeNode, LEASE_SECONDS, runSignedVm, startReplica } from '../testing/fake-nodes';
-import { signVm } from './vm-signature';
+import {
+  FAKE_CLUSTER_KEY,
+  type FakeNode,
+  fakeNode,
+  LEASE_SECONDS,
+  runSignedVm,
+  startReplica,
+} from '../testing/fake-nodes';
+import { signVm, withPlacementSignature } from './vm-signature';
 
 const { signal } = new AbortController();
 const POLL = { timeout: 45_000, interval: 20 };
@@ -39,7 +46,7 @@ const buildRecord = ({ name }: FakeNode): VmRecord => ({ v: 1, spec, node: name,
 const runWithUnknownKey = (node: FakeNode): void => {
   const key = clusterKeyFromBytes(Buffer.alloc(32, 3));
   const signed = signVm(key, buildRecord(node), { order: 5n, projectId: null, generation: 1 });
-  runSignedVm(node, spec).signed = { ...signed, clusterId: 'fake-cluster' };
+  runSignedVm(node, spec).signed = withPlacementSignature(FAKE_CLUSTER_KEY.deriveKey('vm placement'), signed);
 };
 const startRestored = (etcd: EtcdClient = server.client) => {
   const replica = startReplica(etcd, { nodes: [attacker, host], generation: 2, fenceOffset: 10n ** 9n });
@@ -68,8 +75,8 @@ describe('after a restore, a node that asks first for the lease of a running HA 
   });
 
   it.each([
-    ['a forged copy', 'a signed VM', runWithUnknownKey, (node: FakeNode) => void runSignedVm(node, spec)],
-    ['a forged copy', 'a VM whose key is lost', runWithUnknownKey, runWithUnknownKey],
+    ['a copy whose key is lost', 'a signed VM', runWithUnknownKey, (node: FakeNode) => void runSignedVm(node, spec)],
+    ['a copy whose key is lost', 'a VM whose key is lost', runWithUnknownKey, runWithUnknownKey],
     ['an old copy', 'a VM whose key is lost', (node: FakeNode) => void runSignedVm(node, spec), runWithUnknownKey],
   ])('cannot use %s to stop %s, or to start it twice', async (_copy, _vm, runOnAttacker, runOnHost) => {
     runOnAttacker(attacker);
@@ -88,7 +95,7 @@ describe('after a restore, a node that asks first for the lease of a running HA 
   });
 });
 
-describe('after a second restore, a former node whose copy was signed again after the first restore', () => {
+describe('after a second restore, a node with a copy that was signed again and that no copy shows to be outdated', () => {
   const RESIGNED_ORDER = 500_000_000n;
   const putRecord = (fields: Partial<VmRecord>) =>
     server.client.txn({ compares: [], then: [vms().put({ ...buildRecord(attacker), ...fields })] });

@@ -15,6 +15,7 @@ import type { StoredVm, VmRecord } from '../../definitions/vm';
 import { provideProject } from '../../projects/lost-projects';
 import { failRestoredChange } from './change-state';
 import type { VmsDeps } from './deps';
+import { hasEnded, mergeFormerNodes } from './former-nodes';
 import { requireNoLaterMove } from './move-marks';
 import {
   chooseNewest,
@@ -31,6 +32,8 @@ import { resolveConflicts, withoutOldName } from './signed-conflicts';
 type Confirmation = {
   readonly stored: StoredVm;
   readonly confirmed: VmRecord;
+  /** True if the VM has certainly left the node of the stored record. */
+  readonly hasLeftOwnNode?: boolean;
   readonly guard?: Txn;
   readonly notes?: readonly string[];
 };
@@ -48,7 +51,9 @@ export const isNewerThanRecord = (
   { record, knownOrder }: { readonly record: VmRecord; readonly knownOrder: bigint },
   copy: NodeCopy,
 ): copy is TrustedCopy => {
-  if (!isTrusted(copy)) return false;
+  if (!isTrusted(copy) || hasEnded(copy.verified, record)) return false;
+  // A record that was confirmed on a former node can have a higher order than the copy on the VM's real node.
+  if (hasEnded(record, copy.verified)) return true;
   const { order, generation } = copy.verified;
   // A copy of the current generation was signed from this very record.
   if (isConfirmed(deps, record)) return order > knownOrder && generation !== deps.generation;
@@ -86,8 +91,11 @@ export const confirmRecord = async (
   const fetched = await fetchCopies(deps, { id, nodes }, signal);
   const copies = [...fetched.copies, ...(seen === undefined ? [] : [seen])];
   const own = copies.find(({ node }) => node === record.node);
-  if (own !== undefined) requireNotMigrating(own);
   const newest = chooseNewest(copies.filter((copy) => isNewerThanRecord(deps, { record, knownOrder }, copy)));
+  // The VM may have returned to its recorded node, with a copy that only the placement key verifies.
+  const hasLeftOwnNode =
+    newest !== undefined && [record, own?.placement ?? record].every((placed) => hasEnded(placed, newest.verified));
+  if (own !== undefined && !hasLeftOwnNode) requireNotMigrating(own);
   // A replica that lacks the signing key cannot tell a real move from a false report.
   const hasUnverifiedMove = own?.verified === 'invalid-signature' && own.spec.project !== record.spec.project;
   if (newest === undefined && hasUnverifiedMove && !isConfirmed(deps, record))
@@ -103,7 +111,6 @@ export const confirmRecord = async (
     const latestNode = holder !== undefined && isTrusted(holder) && unreachable.length === 0 ? holder.node : undefined;
     await requireNoLaterMove(deps, { ...stored, copy: newest?.verified, latestNode }, signal);
   }
-  const hasNewerMetadata = isConfirmed(deps, record) ? record.provisional?.hasNewerMetadata : undefined;
   const confirmed: VmRecord = {
     ...record,
     spec:
@@ -113,10 +120,21 @@ export const confirmRecord = async (
     generation: deps.generation,
     validUpToFence: undefined,
     laterMove: undefined,
-    provisional: { order: String(newest?.verified.order ?? knownOrder), hasNewerMetadata },
+    provisional: toProvisional(deps, { record, knownOrder }, newest),
   };
   if (newest === undefined) await writeConfirmedRecord(deps, { stored, confirmed }, signal);
-  else await followCopy(deps, { stored, confirmed, newest }, signal);
+  else await followCopy(deps, { stored, confirmed, newest, hasLeftOwnNode }, signal);
+};
+
+/** Labels that a user has set on a provisional record are kept, unless the copy was signed after them. */
+const toProvisional = (
+  deps: VmsDeps,
+  { record, knownOrder }: { readonly record: VmRecord; readonly knownOrder: bigint },
+  newest: TrustedCopy | undefined,
+): VmRecord['provisional'] => {
+  const order = newest?.verified.order ?? knownOrder;
+  const isWrittenLater = isConfirmed(deps, record) || order < knownOrder;
+  return { order: String(order), hasNewerMetadata: isWrittenLater ? record.provisional?.hasNewerMetadata : undefined };
 };
 
 /** Without a copy from a node, a failover would open the ports and connect the NICs that the VM had in the backup. */
@@ -150,7 +168,7 @@ export const restrictSpec = (spec: VmSpec, newer: VmSpec): VmSpec => {
 
 const followCopy = async (
   deps: VmsDeps,
-  { stored, confirmed, newest }: Confirmation & { readonly newest: TrustedCopy },
+  { stored, confirmed, newest, hasLeftOwnNode = false }: Confirmation & { readonly newest: TrustedCopy },
   signal: AbortSignal,
 ): Promise<void> => {
   const { verified: signed } = newest;
@@ -164,8 +182,10 @@ const followCopy = async (
     ...(confirmed.provisional?.hasNewerMetadata ? {} : signed.metadata),
     createdBySet,
   };
-  const followed = { ...base, node: signed.node, spec, metadata, seedDigests: signed.seedDigests, lost: undefined };
-  await writeConfirmedRecord(deps, { stored, confirmed: followed, guard, notes }, signal);
+  const { node, placedAtMs, placedIn, isForeign, seedDigests } = signed;
+  const placement = { node, placedAtMs, placedIn, isForeign, formerNodes: mergeFormerNodes(stored.value, signed) };
+  const followed = { ...base, ...placement, spec, metadata, seedDigests, lost: undefined };
+  await writeConfirmedRecord(deps, { stored, confirmed: followed, hasLeftOwnNode, guard, notes }, signal);
 };
 
 /**
@@ -183,7 +203,7 @@ const removeRecord = async (deps: VmsDeps, { value, modRevision }: StoredVm, sig
 
 const writeConfirmedRecord = async (
   deps: VmsDeps,
-  { stored: { value: record, modRevision }, confirmed, guard, notes = [] }: Confirmation,
+  { stored: { value: record, modRevision }, confirmed, hasLeftOwnNode, guard, notes = [] }: Confirmation,
   signal: AbortSignal,
 ): Promise<void> => {
   const { claims, events, store } = deps;
@@ -197,7 +217,8 @@ const writeConfirmedRecord = async (
   const compares = [
     store.unchanged(name, modRevision),
     ...(isRenamed ? [store.unchanged(newName, 0n)] : []),
-    ...(hasChangedNode ? [await claims.unclaimedByOthers(id, confirmed.node, signal)] : []),
+    // The claim of a former node must not keep the record there. No VM starts while that claim exists.
+    ...(hasChangedNode && !hasLeftOwnNode ? [await claims.unclaimedByOthers(id, confirmed.node, signal)] : []),
     ...(guard?.compares ?? []),
   ];
   const then = [

@@ -24,7 +24,6 @@ import type { UsageCache } from './usage';
 export type VmsContext = Pick<
   ServiceContext,
   | 'clock'
-  | 'clusterId'
   | 'clusterKey'
   | 'config'
   | 'etcd'

@@ -4,9 +4,11 @@ import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from '@quorate/kit/abort';
 import type { VmsDeps } from './deps';
+import { hasEnded, type Placement } from './former-nodes';
 import { LOCATE_TIMEOUT_MS } from './locator';
+import { readPlacementKey } from './placement-key';
 import { requireClusterKey } from './signed-records';
-import { type SignatureProblem, type VerifiedVm, verifyVm } from './vm-signature';
+import { type SignatureProblem, type VerifiedVm, verifyPlacement, verifyVm } from './vm-signature';
 
 /** What one node has of a VM. Only `verified` may be written to a record without an administrator's request. */
 export type NodeCopy = {
@@ -15,13 +17,17 @@ export type NodeCopy = {
   readonly status: VmStatus;
   /** The highest fencing token that the node has accepted for the VM. */
   readonly fence: string;
-  /** The cluster from which the node has received its signed copy, according to the node. */
-  readonly clusterId: string | undefined;
+  /** Undefined unless this cluster has given the VM to the node. Unlike `verified`, it survives a lost cluster key. */
+  readonly placement: Placement | undefined;
   readonly verified: VerifiedVm | SignatureProblem;
 };
 export type TrustedCopy = NodeCopy & { readonly verified: VerifiedVm };
 
 export const isTrusted = (copy: NodeCopy): copy is TrustedCopy => typeof copy.verified !== 'string';
+
+/** Returns true if the cluster has given the VM to the copy's node, and the record does not show that it has left. */
+export const mayBeRunning = ({ placement }: NodeCopy, record: Placement): boolean =>
+  placement !== undefined && !hasEnded(placement, record);
 
 /** Returns the nodes that have a copy of the VM, and the nodes that do not respond. `node` is always included. */
 export const locateOnAllNodes = async (
@@ -49,16 +55,23 @@ export const fetchCopies = async (
     if (found === undefined) return;
     const { spec, status, fence, signed } = found;
     const verified = verifyVm(requireClusterKey(deps), { id, node, signed });
-    copies.push({ node, spec, status, fence, clusterId: signed?.clusterId, verified });
+    const placementKey = verified === 'invalid-signature' ? await readPlacementKey(deps, signal) : undefined;
+    const placement =
+      typeof verified === 'string' ? placementKey && verifyPlacement(placementKey, { id, node, signed }) : verified;
+    copies.push({ node, spec, status, fence, placement, verified });
   };
   await Promise.all(nodes.map(query));
   signal.throwIfAborted();
   return { copies, unreachable };
 };
 
-/** Returns the copy with the highest order. Throws `VM_BUSY` if that copy is being migrated. */
+/**
+ * Returns the copy with the highest order, except for the copies of former nodes, whose order an adoption can have
+ * raised. Throws `VM_BUSY` if that copy is being migrated.
+ */
 export const chooseNewest = (copies: readonly TrustedCopy[]): TrustedCopy | undefined => {
-  const [newest] = copies.toSorted((a, b) => Number(b.verified.order - a.verified.order));
+  const sorted = copies.toSorted((a, b) => Number(b.verified.order - a.verified.order));
+  const newest = sorted.find((copy) => !copies.some((other) => hasEnded(copy.verified, other.verified))) ?? sorted[0];
   if (newest !== undefined) requireNotMigrating(newest);
   return newest;
 };

@@ -189,7 +189,8 @@ const followIfNewer = async (deps: VmsDeps, found: StoredVm, reported: ReportedV
   const isOwnRestored = !isConfirmed(deps, record) && record.node === node;
   if (!isOwnRestored && reported.isCurrent) return false;
   const knownOrder = await readKnownOrder(deps, found, signal);
-  if (knownOrder === null || (!isOwnRestored && reported.order <= knownOrder)) return false;
+  // The copy of another node can show that the VM has left the record's node, whatever its order is.
+  if (knownOrder === null || (!isOwnRestored && record.node === node && reported.order <= knownOrder)) return false;
   const [seen] = (await fetchCopies(deps, { id: spec.id, nodes: [node] }, signal)).copies;
   if (seen === undefined) throw conflictError(spec.name);
   if (!isOwnRestored && !isNewerThanRecord(deps, { record, knownOrder }, seen)) return false;

@@ -12,6 +12,7 @@ import type { VmRecord, VmResource } from '../../definitions/vm';
 import { isRetryableVmJobError } from '../../vm-job';
 import { confirmRecord, isConfirmed, notLocatedError } from './confirm-restored-records';
 import type { VmsDeps } from './deps';
+import { renewPlacement } from './former-nodes';
 import { fetchCopies, locateOnAllNodes, type NodeCopy } from './node-copies';
 
 /** A VM's record and the copy on its node. The record is confirmed if any node has a copy. */
@@ -125,8 +126,8 @@ export const requireDeletionInForce = async (
 };
 
 /** Returns a confirmed record whose task belongs to the current generation, and that no longer follows a late copy. */
-export const toResumedRecord = ({ generation }: VmsDeps, { task, ...record }: VmRecord): VmRecord => ({
+export const toResumedRecord = ({ clock, generation }: VmsDeps, record: VmRecord): VmRecord => ({
   ...record,
-  provisional: undefined,
-  task: task && { ...task, generation },
+  ...renewPlacement({ clock, generation }, record),
+  task: record.task && { ...record.task, generation },
 });

@@ -22,10 +22,11 @@ import {
 } from '../testing/fake-nodes';
 import { isMissing } from './status';
 import { trimTombstones } from './trim-tombstones';
-import { signVm, verifyVm } from './vm-signature';
+import { signVm, verifyPlacement, verifyVm, withPlacementSignature } from './vm-signature';
 
 const { signal } = new AbortController();
 const POLL = { timeout: 45_000, interval: 20 };
+const PLACEMENT_KEY = FAKE_CLUSTER_KEY.deriveKey('vm placement');
 type Replica = ReturnType<typeof startReplica>;
 
 let server: TestEtcd;
@@ -89,7 +90,7 @@ describe("a node's signed copy", () => {
     await waitForJob(replica, await replica.vms.create(input, request()));
     const { id } = (await replica.vms.get('db.shop', signal)).metadata;
     expect(readCopy(n1, id)).toMatchObject({ projectId, metadata: { labels: { tier: 'db' } } });
-    expect(n1.vms.get(id)?.signed?.clusterId).toBe('fake-cluster');
+    expect(verifyPlacement(PLACEMENT_KEY, { id, node: 'n1', signed: n1.vms.get(id)?.signed })).toBeDefined();
 
     await replica.vms.setMetadata({ name: 'db.shop', labels: { env: 'prod' }, description: 'Orders' }, request());
     await waitForJob(replica, await replica.vms.resize({ name: 'db.shop', disk: 0, sizeBytes: 2 ** 40 }, request()));
@@ -241,22 +242,22 @@ describe('after a restore', () => {
   });
 
   it('an HA VM with an unknown key keeps its lease, unless it is from another cluster', async () => {
-    const run = (name: string, node: FakeNode, { id = randomUUID() as string, clusterId = 'fake-cluster' } = {}) => {
+    const run = (name: string, node: FakeNode, { id = randomUUID() as string, key = PLACEMENT_KEY } = {}) => {
       const spec = buildSpec({ id, name, ha: true });
       const record: VmRecord = { v: 1, spec, node: node.name, desired: 'running', task: null };
       const unknownKey = clusterKeyFromBytes(Buffer.alloc(32, 3));
       const signed = signVm(unknownKey, record, { order: 5n, projectId: null, generation: 1 });
-      runSignedVm(node, spec).signed = { ...signed, clusterId };
+      runSignedVm(node, spec).signed = withPlacementSignature(key, signed);
       return id;
     };
     const own = run('own', n1);
-    const foreign = run('foreign', n1, { clusterId: 'other' });
+    const foreign = run('foreign', n1, { key: Buffer.alloc(32) });
     const twice = run('twice', n1, { id: run('twice', n2) });
     const replica = start(2);
     await expect.poll(() => listUnmanaged(replica), POLL).toHaveLength(4);
     const hold = (id: string, isHeld: boolean) => replica.hold('n1', { id, run: 'a', isHeld });
     await expect(hold(foreign, true)).rejects.toThrow('not assigned');
-    // The report of n2 may be forged.
+    // The report of n2 may be outdated.
     await expect(hold(twice, true)).resolves.toBeDefined();
     await expect(hold(own, false)).rejects.toThrow('not assigned');
     await expect(hold(own, true)).resolves.toBeDefined();

@@ -13,7 +13,8 @@ import { startReconciler } from '../../../../platform/resources/reconciler';
 import { createProjectsStore } from '../../definitions/project';
 import type { StoredVm } from '../../definitions/vm';
 import type { VmsDeps } from './deps';
-import { getSignedFields, signVm } from './vm-signature';
+import { readPlacementKey } from './placement-key';
+import { getSignedFields, signVm, withPlacementSignature } from './vm-signature';
 
 type VmOnNode = { readonly id: string; readonly node: string };
 
@@ -37,12 +38,13 @@ export const requireClusterKey = ({ clusterKey }: Pick<VmsDeps, 'clusterKey'>): 
  * because a new offset would give an older record a higher order than a later one. It throws `CLUSTER_KEY_MISSING`.
  */
 export const readSigner = async (deps: VmsDeps, signal: AbortSignal) => {
-  const offset = await deps.fencing.raiseAbove(0n);
+  const [offset, placementKey] = await Promise.all([deps.fencing.raiseAbove(0n), readPlacementKey(deps, signal)]);
   const [projects] = await Promise.all([createProjectsStore(deps.resources).read(signal), deps.store.read(signal)]);
   const sign = ({ value, modRevision }: StoredVm, spec: VmSpec = value.spec): SignedVm => {
     const projectId = projects.get(spec.project)?.metadata.id ?? null;
     const fields = { order: modRevision + offset, projectId, generation: deps.generation };
-    return { ...signVm(requireClusterKey(deps), { ...value, spec }, fields), clusterId: deps.clusterId };
+    const signed = signVm(requireClusterKey(deps), { ...value, spec }, fields);
+    return placementKey === undefined ? signed : withPlacementSignature(placementKey, signed);
   };
   return { offset, sign };
 };

@@ -33,6 +33,7 @@ import { getOpenChange } from './change-state';
 import { confirmRecord, isConfirmed } from './confirm-restored-records';
 import type { VmsDeps } from './deps';
 import { toAuditedVm, toAuditSubject } from './describe';
+import { renewPlacement } from './former-nodes';
 import { requireNoLaterMove } from './move-marks';
 import { withSignedRecord } from './signed-records';
 
@@ -227,7 +228,7 @@ const writeTask = async (
     ops: (id) => {
       const task = { jobId: id, kind, isDone: false, requestId, generation, ...reserved, targetNode };
       const puts = [record, ...locked.map(({ value }) => value)].map((value) =>
-        store.put({ ...value, provisional: undefined, generation, task: { ...task, before: previous } }),
+        store.put({ ...value, ...renewPlacement(deps, value), generation, task: { ...task, before: previous } }),
       );
       const firstStep = progress ? [store.operations.write({ vmId: record.spec.id, jobId: id }, progress)] : [];
       return [...puts, ...firstStep, ...guard.then];
