@@ -12,8 +12,8 @@ import { withEtcd } from '../harness/binaries';
 import { findEtcdVersion } from '../harness/other-etcd';
 import type { Replica } from '../harness/replica';
 import { expectSuccess } from '../harness/run-command';
-import { useCluster } from '../harness/test-cluster';
-import { superviseUpgrade, useUpgradableInstallation } from '../harness/upgradable-installation';
+import { useCluster, useUpgradableInstallation } from '../harness/test-cluster';
+import { superviseUpgrade } from '../harness/upgradable-installation';
 import { startClientWrites } from '../traffic/client-writes';
 import { drillBackupDir } from './restore-helpers';
 

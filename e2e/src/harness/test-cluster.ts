@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, onTestFailed } from 'vitest';
 import { type Cluster, createNamedCluster, type NamedClusterOptions } from './cluster';
+import { createUpgradableInstallation } from './upgradable-installation';
 
 /** How many lines of each replica's log a failed test shows. */
 const LOG_LINES = 40;
@@ -35,4 +36,12 @@ export const useCluster = (name: string, options: TestClusterOptions): (() => Cl
     });
     return requireCluster();
   };
+};
+
+/** Registers Vitest hooks that install a private copy of the daemon before the tests and remove it afterwards. */
+export const useUpgradableInstallation = (name: string) => {
+  const installation = createUpgradableInstallation(name);
+  beforeAll(installation.install);
+  afterAll(installation.remove);
+  return installation;
 };

@@ -2,11 +2,10 @@ import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { UpgradeOutputSchema, type UpgradeStatus } from '@quorate/core/api/upgrade';
 import type { FeatureGate } from '@quorate/core/versions/features';
-import { afterAll, beforeAll } from 'vitest';
 import type { Binaries } from './binaries';
 import type { Cluster } from './cluster';
 import { replaceVersion } from './packages';
-import { childEnv, executable, testDir } from './paths';
+import { childEnv, executable, repoRoot, testDir } from './paths';
 import type { Replica } from './replica';
 import { waitFor } from './wait-for';
 
@@ -14,15 +13,15 @@ import { waitFor } from './wait-for';
 const EXIT_RESTART = 75;
 
 /**
- * Registers hooks that install a private copy of the daemon for an upgrade drill.
- * @returns The binaries for the cluster, and a function that replaces the copy with one of another version number
- *   and, optionally, with an additional feature gate.
+ * Describes a private copy of the daemon for an upgrade drill. Call `install` before the first replica starts.
+ * @returns Also the binaries for the cluster, and `installVersion`, which replaces the copy with one of another version
+ *   number and, optionally, with an additional feature gate.
  */
-export const useUpgradableInstallation = (name: string) => {
+export const createUpgradableInstallation = (name: string) => {
   const dir = testDir(`${name}-installed`);
   const wrapper = path.join(dir, 'quorated.mjs');
   const remove = (): void => rmSync(dir, { recursive: true, force: true });
-  beforeAll(() => {
+  const install = (): void => {
     remove();
     cpSync(path.dirname(executable('quorated')), path.join(dir, 'dist'), { recursive: true });
     // The daemon exits for an upgrade only if systemd started it, which it detects through this variable.
@@ -30,8 +29,9 @@ export const useUpgradableInstallation = (name: string) => {
       wrapper,
       "process.env.SYSTEMD_EXEC_PID = String(process.pid);\nawait import('./dist/quorated.mjs');\n",
     );
-  });
-  afterAll(remove);
+  };
+  const installDashboard = (): void =>
+    cpSync(path.join(repoRoot(), 'apps/web/out'), path.join(dir, 'dist/web'), { recursive: true });
   const binaries: Binaries = {
     executable: (program) => (program === 'quorated' ? wrapper : executable(program)),
     childEnv,
@@ -41,7 +41,7 @@ export const useUpgradableInstallation = (name: string) => {
     const program = replaceVersion(readFileSync(file, 'latin1'), version);
     writeFileSync(file, gate === undefined ? program : addFeatureGate(program, gate), 'latin1');
   };
-  return { binaries, installVersion };
+  return { binaries, install, installDashboard, installVersion, remove };
 };
 
 /** Adds a gate to the list `featureGates` in the source text of the bundled daemon. */

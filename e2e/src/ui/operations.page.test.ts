@@ -75,7 +75,7 @@ test.describe('cluster operations in the dashboard', { tag: '@extended' }, () =>
     await expect(page.getByText('Failed to send the test notification')).toBeVisible();
     await press(page, /^Mute: quorate-1/);
     await press(page, 'Mute');
-    await press(page, 'Unmute MEMBER_UNREACHABLE (quorate-1)');
+    await press(page, /^Unmute: quorate-1/);
     await expect(page.getByRole('list', { name: 'Muted alerts' }).getByRole('listitem')).toHaveCount(1);
     expect(await page.locator('main').textContent()).not.toMatch(/xyzzy|made-up-secret/);
     await saveScreenshot(page, 'alerts-tested');

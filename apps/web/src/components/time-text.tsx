@@ -2,7 +2,7 @@
 
 // Components that display absolute and relative times.
 
-import { formatRelative, formatShortTime, formatTimestamp } from '../lib/format';
+import { formatPast, formatRelative, formatShortTime, formatTimestamp } from '../lib/format';
 import { usePreference } from '../lib/preference';
 import { timeZonePreference } from '../lib/time-zone';
 import { Tooltip } from '../ui/tooltip';
@@ -28,18 +28,24 @@ export const TimeText = ({ at }: TimeProps) => {
   );
 };
 
+type RelativeTimeProps = TimeProps & {
+  /** Set this for a time that can be in the future, such as an expiry or the next run. */
+  readonly isDeadline?: boolean;
+};
+
 /** Shows a time relative to now. A tooltip shows the local and UTC timestamps. */
-export const RelativeTime = ({ at }: TimeProps) => {
+export const RelativeTime = ({ at, isDeadline = false }: RelativeTimeProps) => {
   const now = useNow();
   const atMs = Date.parse(at);
+  const text = isDeadline ? formatRelative(atMs, now) : formatPast(atMs, now);
   return (
     <Tooltip text={<BothZones atMs={atMs} />}>
       <button
         type="button"
-        aria-label={`${formatRelative(atMs, now)}: ${formatBothZones(atMs)}`}
+        aria-label={`${text}: ${formatBothZones(atMs)}`}
         className="rounded-sm text-left whitespace-nowrap tabular-nums decoration-field decoration-dotted underline-offset-4 hover:underline"
       >
-        <time dateTime={at}>{formatRelative(atMs, now)}</time>
+        <time dateTime={at}>{text}</time>
       </button>
     </Tooltip>
   );

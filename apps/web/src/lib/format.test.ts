@@ -4,6 +4,7 @@ import {
   formatBytes,
   formatCount,
   formatList,
+  formatPast,
   formatPlural,
   formatRawAmounts,
   formatRelative,
@@ -74,6 +75,14 @@ describe('formatRelative', () => {
     expect(formatRelative(AT, AT + 180_000)).toBe('3 min ago');
     expect(formatRelative(AT, AT - 3_000_000)).toBe('in 50 min');
   });
+});
+
+describe('formatPast', () => {
+  it.each([
+    [180_000, '3 min ago'],
+    [-40_000, 'just now'],
+    [-3_000_000, 'in 50 min'],
+  ])('formats an age of %i ms as "%s"', (ageMs, text) => expect(formatPast(AT, AT + ageMs)).toBe(text));
 });
 
 describe('time formatting', () => {

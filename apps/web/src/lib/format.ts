@@ -55,6 +55,13 @@ export const formatRelative = (atMs: number, nowMs: number): string => {
   return age > 0 ? `${formatSpan(age)} ago` : `in ${formatSpan(-age)}`;
 };
 
+/** A past event that seems further in the future than this shows that a clock is wrong, which must stay visible. */
+const MAX_CLOCK_SKEW_MS = 5 * MINUTE_MS;
+
+/** Formats the time of a past event like `formatRelative`, but as "just now" if `nowMs` is slightly behind. */
+export const formatPast = (atMs: number, nowMs: number): string =>
+  formatRelative(atMs - nowMs <= MAX_CLOCK_SKEW_MS ? Math.min(atMs, nowMs) : atMs, nowMs);
+
 /** Formats a date and time with the time zone: "2026-11-21 14:03:22 UTC" or "2026-11-21 15:03:22 UTC+1". */
 export const formatTimestamp = (atMs: number, zone: TimeZone): string =>
   `${formatDate(atMs, zone)} ${formatClock(atMs, zone)} ${formatZone(atMs, zone)}`;

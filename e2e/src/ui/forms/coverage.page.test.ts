@@ -15,6 +15,7 @@ const OTHER_DRILLS: Readonly<Record<string, Readonly<Record<string, string>>>> =
     'join-tokens/AddReplicaDialog': 'createToken(',
     'recovery-kit/RecoveryKitDialog': 'Create and download',
   },
+  'forms-upgrade': { 'upgrade/UpgradeDialog': 'Start upgrade' },
   jobs: { 'jobs/LimitsDialog': 'Set limits', 'jobs/NewJobDialog': '.enqueue(' },
   'jobs-admin': { 'schedules/ScheduleDialog': 'Create schedule' },
   'join-wizard': { 'join-tokens/InviteWizard': 'Create invitation', 'join/AdoptForm': 'Adopt third' },
@@ -42,7 +43,6 @@ const OTHER_DRILLS: Readonly<Record<string, Readonly<Record<string, string>>>> =
 /** The forms that no drill submits, with the reason. */
 const EXCEPTIONS = {
   'metrics/PeriodForm': 'It only sets the time range in the URL.',
-  'upgrade/UpgradeDialog': 'It requires replicas with two installed releases. The upgrade drills use the CLI.',
 };
 
 /** The components from which other components build their forms. */

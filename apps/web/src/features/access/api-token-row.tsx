@@ -49,7 +49,7 @@ export const ApiTokenRow = ({ token, disabledReason, onRevoke }: ApiTokenRowProp
         </span>
         <span className="text-xs text-soft">
           {token.lastUsedFrom !== null && <>from {token.lastUsedFrom}, </>}
-          {token.expiresAt === null ? 'never expires' : <>expires {<RelativeTime at={token.expiresAt} />}</>}
+          {token.expiresAt === null ? 'never expires' : <>expires {<RelativeTime at={token.expiresAt} isDeadline />}</>}
         </span>
       </div>
       <StatusLabel tone={stateStyle.tone} icon={stateStyle.icon}>

@@ -189,7 +189,7 @@ const SessionRow = ({
               Last active <RelativeTime at={session.lastUsedAt} />
             </span>
             <span className="inline-flex gap-1">
-              Times out <RelativeTime at={session.idleExpiresAt} />
+              Times out <RelativeTime at={session.idleExpiresAt} isDeadline />
             </span>
           </span>
         </div>

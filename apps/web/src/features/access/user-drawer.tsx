@@ -45,7 +45,7 @@ export const UserDrawer = ({ user, disabledReason, lastAdminReason, isSelf, onCl
         <UserStateMark user={user} />
         {user.lockedUntil !== null && (
           <span className="block text-xs text-soft">
-            Too many failed sign-in attempts. Unlocks <RelativeTime at={user.lockedUntil} />
+            Too many failed sign-in attempts. Unlocks <RelativeTime at={user.lockedUntil} isDeadline />
           </span>
         )}
       </Fact>

@@ -22,6 +22,7 @@ import { Empty } from '../../ui/empty';
 import { Panel, ViewName } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
 import { alertsQuery, CHANNEL_KIND_LABELS, SEVERITY_LABELS, useInvalidateAlerts } from './alert-queries';
+import { getMuteTitle } from './describe-mute';
 
 const channelDialog = createLazyDialog(() => import('./alert-dialogs').then((file) => file.ChannelDialog));
 const deleteDialog = createLazyDialog(() => import('./alert-dialogs').then((file) => file.DeleteChannelDialog));
@@ -111,7 +112,7 @@ export const AlertsPage = () => {
         <Panel title="Muted alerts" flush>
           <ul aria-label="Muted alerts" className="divide-y divide-line">
             {mutes.map((mute) => (
-              <MuteItem key={`${mute.code} ${mute.subject}`} mute={mute} />
+              <MuteItem key={`${mute.code} ${mute.subject}`} mute={mute} title={getMuteTitle(mute, alerts)} />
             ))}
           </ul>
         </Panel>
@@ -285,10 +286,11 @@ const AlertItem = ({
   );
 };
 
-const MuteItem = ({ mute: { code, subject, until, reason, by } }: { readonly mute: Mute }) => {
+type MuteItemProps = { readonly mute: Mute; readonly title: string };
+
+const MuteItem = ({ mute: { code, subject, until, reason, by }, title }: MuteItemProps) => {
   const api = useApi();
   const { disabledReasonFor } = usePageContext();
-  const label = subject === null ? code : `${code} (${subject})`;
   const unmute = useApiMutation({
     run: (_input: undefined, idempotency) =>
       api.alerts.unmute.mutate(
@@ -299,12 +301,12 @@ const MuteItem = ({ mute: { code, subject, until, reason, by } }: { readonly mut
   });
   return (
     <Item
-      title={label}
+      title={title}
       buttons={
         <Button
           size="small"
           variant="quiet"
-          aria-label={`Unmute ${label}`}
+          aria-label={`Unmute: ${title}`}
           disabledReason={disabledReasonFor('operator')}
           busy={unmute.isPending}
           onClick={() => unmute.mutate(undefined)}

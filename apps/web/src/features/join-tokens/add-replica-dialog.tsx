@@ -105,7 +105,7 @@ const IssuedToken = ({ issued, status }: IssuedTokenProps) => (
     <CopyBlock label="CA fingerprint" text={issued.caFingerprint} />
     <p className="text-xs text-soft">
       Token <span className="font-mono">{issued.token.id}</span> can add {formatPlural(issued.token.maxUses, 'replica')}
-      . It expires <RelativeTime at={issued.token.expiresAt} />.
+      . It expires <RelativeTime at={issued.token.expiresAt} isDeadline />.
     </p>
     <TokenJoinAttempts tokenId={issued.token.id} status={status} />
   </>

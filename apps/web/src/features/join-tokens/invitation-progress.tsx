@@ -39,7 +39,7 @@ export const InvitationProgress = ({ tokenId, status, onRestart }: InvitationPro
           </span>
           {isActive && (
             <span className="inline-flex gap-1">
-              expires <RelativeTime at={token.expiresAt} />
+              expires <RelativeTime at={token.expiresAt} isDeadline />
             </span>
           )}
         </p>

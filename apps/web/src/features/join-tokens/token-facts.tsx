@@ -37,7 +37,7 @@ export const TokenCreation = ({ token }: FactProps) => (
 );
 
 /** Shows the token's expiration time, relative to now. */
-export const TokenExpiry = ({ token }: FactProps) => <RelativeTime at={token.expiresAt} />;
+export const TokenExpiry = ({ token }: FactProps) => <RelativeTime at={token.expiresAt} isDeadline />;
 
 /** Shows how many uses are consumed, with the replica name, source address and time of each use. */
 export const TokenUses = ({ token }: FactProps) => (

@@ -155,7 +155,7 @@ const buildSeries = ({ lines }: Chart, container: HTMLElement): uPlot.Series[] =
 };
 
 /** The distance in CSS pixels below which a mark gets no letter, because it would overlap the previous one. */
-const MARK_SPACING = 10;
+const MARK_SPACING = 14;
 
 /** Draws a dotted vertical line for each mark, with the first letter of its kind above the plot. */
 const drawMarks = (plot: uPlot, marks: readonly Mark[]): void => {

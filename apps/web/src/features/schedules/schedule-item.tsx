@@ -89,7 +89,7 @@ const NextRuns = ({ schedule: { isPaused, next } }: { readonly schedule: Schedul
     <>
       <div className="flex flex-wrap items-baseline gap-x-3">
         <span className="font-medium">
-          Next run <RelativeTime at={first} />
+          Next run <RelativeTime at={first} isDeadline />
         </span>
         <span className="text-xs">
           <LocalAndUtcTime atMs={Date.parse(first)} />

@@ -76,7 +76,7 @@ const COLUMNS: readonly Column<VmBackupPolicy>[] = [
           <StatusLabel tone="warning">paused</StatusLabel>
         ) : (
           <span className="block text-xs text-soft">
-            Next run <RelativeTime at={status.nextRunAt} />
+            Next run <RelativeTime at={status.nextRunAt} isDeadline />
           </span>
         )}
       </>

@@ -1,6 +1,6 @@
 import type { EventType, QuorateEvent } from '@quorate/core/events/event';
 import { describe, expect, it } from 'vitest';
-import { chooseSpan, computeTicks, type Lane, leaderSpans, planTimeline } from './plan-timeline';
+import { chooseSpan, computeTicks, groupMarks, type Lane, leaderSpans, planTimeline } from './plan-timeline';
 
 const T0 = Date.parse('2026-03-01T12:00:00.000Z');
 const event = (minute: number, type: EventType, subject: string, source = 'r1'): QuorateEvent => ({
@@ -132,5 +132,17 @@ describe('the time axis', () => {
     expect(
       computeTicks(day, 1, 5.5 * 3_600_000).map((at) => new Date(at + 5.5 * 3_600_000).toISOString().slice(11, 16)),
     ).toEqual(['00:00']);
+  });
+});
+
+describe('groupMarks', () => {
+  it('combines the marks that would overlap, and loses none', () => {
+    const marks = [40, 0, 15, 0, 20].map((atMs) => ({ atMs, type: 'member.promoted' as const, detail: '' }));
+    const groups = groupMarks(marks, (atMs) => atMs, 18);
+    expect(groups.map(({ x, marks: { length } }) => [x, length])).toEqual([
+      [0, 3],
+      [20, 1],
+      [40, 1],
+    ]);
   });
 });

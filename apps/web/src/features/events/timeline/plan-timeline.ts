@@ -223,3 +223,18 @@ export const computeTicks = ({ fromMs, toMs }: Range, maxIntervals: number, offs
     ticks.push(tickMs);
   return ticks;
 };
+
+/** Marks that share one icon, oldest first. `x` is the icon's position in pixels. */
+type MarkGroup = { readonly x: number; readonly marks: Mark[] };
+
+/** Combines the marks whose icons would be less than `spacing` pixels apart. */
+export const groupMarks = (marks: readonly Mark[], toX: (atMs: number) => number, spacing: number): MarkGroup[] => {
+  const groups: MarkGroup[] = [];
+  for (const mark of [...marks].sort((a, b) => a.atMs - b.atMs)) {
+    const x = toX(mark.atMs);
+    const last = groups.at(-1);
+    if (last !== undefined && x - last.x < spacing) last.marks.push(mark);
+    else groups.push({ x, marks: [mark] });
+  }
+  return groups;
+};

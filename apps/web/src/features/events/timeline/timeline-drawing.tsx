@@ -5,7 +5,7 @@ import { formatClock, formatDate, formatRawAmounts, formatTimestamp } from '../.
 import type { TimeZone } from '../../../lib/time-zone';
 import { useElementSize } from '../../../lib/use-element-size';
 import { BAND_STYLES } from './band-styles';
-import { computeTicks, type Lane, type Range } from './plan-timeline';
+import { computeTicks, groupMarks, type Lane, type Mark, type Range } from './plan-timeline';
 
 const LANE_HEIGHT = 44;
 const AXIS_HEIGHT = 24;
@@ -14,6 +14,8 @@ const TICK_SPACE = 110;
 const MIN_BAND_WIDTH = 2;
 const DAY_MS = 86_400_000;
 const MARK_SIZE = 12;
+/** The diameter of the circle around an icon, and a small gap. */
+const MARK_SPACING = MARK_SIZE + 6;
 
 type TimelineDrawingProps = { readonly lanes: readonly Lane[]; readonly range: Range; readonly zone: TimeZone };
 
@@ -25,6 +27,7 @@ export const TimelineDrawing = ({ lanes, range, zone }: TimelineDrawingProps) =>
   const [ref, size] = useElementSize();
   const width = size?.width ?? 0;
   const x = (ms: number): number => ((ms - range.fromMs) / (range.toMs - range.fromMs)) * width;
+  const getMarkX = (ms: number): number => Math.min(Math.max(x(ms) - MARK_SIZE / 2, 0), width - MARK_SIZE);
   const height = lanes.length * LANE_HEIGHT + AXIS_HEIGHT;
   const offsetMs = zone === 'utc' ? 0 : -new Date(range.toMs).getTimezoneOffset() * 60_000;
   const ticks = width === 0 ? [] : computeTicks(range, Math.max(1, Math.floor(width / TICK_SPACE)), offsetMs);
@@ -71,29 +74,44 @@ export const TimelineDrawing = ({ lanes, range, zone }: TimelineDrawingProps) =>
                   </rect>
                 );
               })}
-              {lane.marks.map((mark, markIndex) => {
-                const { icon: Icon, before = '', after } = EVENT_STYLES[mark.type];
-                return (
-                  <g
-                    // biome-ignore lint/suspicious/noArrayIndexKey: two markers can have the same time and type
-                    key={markIndex}
-                    transform={`translate(${Math.min(Math.max(x(mark.atMs) - MARK_SIZE / 2, 0), width - MARK_SIZE)} ${LANE_HEIGHT - 21})`}
-                  >
-                    <title>{`${formatTimestamp(mark.atMs, zone)}: ${before} ${lane.name} ${after}. ${formatRawAmounts(mark.detail)}`}</title>
-                    <circle
-                      cx={MARK_SIZE / 2}
-                      cy={MARK_SIZE / 2}
-                      r={MARK_SIZE / 2 + 2}
-                      className="fill-surface stroke-field"
-                    />
-                    <Icon width={MARK_SIZE} height={MARK_SIZE} className="text-ink" />
-                  </g>
-                );
-              })}
+              {groupMarks(lane.marks, getMarkX, MARK_SPACING).map((group) => (
+                <MarkIcon key={group.x} {...group} name={lane.name} zone={zone} />
+              ))}
             </g>
           ))}
         </svg>
       )}
     </div>
+  );
+};
+
+type MarkIconProps = {
+  readonly x: number;
+  readonly marks: readonly Mark[];
+  readonly name: string;
+  readonly zone: TimeZone;
+};
+
+/** Draws the icon of one event, or the number of events if there are several. The tooltip lists all of them. */
+const MarkIcon = ({ x, marks, name, zone }: MarkIconProps) => {
+  const lines = marks.map(({ atMs, type, detail }) => {
+    const { before = '', after } = EVENT_STYLES[type];
+    return `${formatTimestamp(atMs, zone)}: ${before} ${name} ${after}. ${formatRawAmounts(detail)}`;
+  });
+  const only = marks.length === 1 ? marks[0] : undefined;
+  const Icon = only && EVENT_STYLES[only.type].icon;
+  const center = MARK_SIZE / 2;
+  return (
+    <g transform={`translate(${x} ${LANE_HEIGHT - 21})`}>
+      <title>{lines.join('\n')}</title>
+      <circle cx={center} cy={center} r={center + 2} className="fill-surface stroke-field" />
+      {Icon ? (
+        <Icon width={MARK_SIZE} height={MARK_SIZE} className="text-ink" />
+      ) : (
+        <text x={center} y={center} textAnchor="middle" dominantBaseline="central" fontSize={10} className="fill-ink">
+          {marks.length > 9 ? '9+' : marks.length}
+        </text>
+      )}
+    </g>
   );
 };
