@@ -128,7 +128,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backup w
     it('backs up the matching VMs on schedule, and reports the other VMs', async () => {
       await createVm('shop', '--label', 'env=prod');
       await createVm('scratch');
-      expect(await errorOf('vm backup policy create far --all-vms --to node', ...YEARLY)).toContain(
+      expect(await errorOf('vm backup policy create far --all-vms --node n2', ...YEARLY)).toContain(
         'NODE_UNSCHEDULABLE',
       );
       const created = await outputOf(

@@ -18,7 +18,7 @@ const RESTORE_TIMEOUT_MS = 600_000;
 /** The number of log lines to print for each node when a benchmark fails. */
 const LOG_LINES = 30;
 
-/** Starts the cluster, and gives each node a pool with the node's name, in the cluster's directory `backups`. */
+/** Starts the cluster, and gives each node trust and a pool with its name, in the cluster's directory `backups`. */
 export const withBackupCluster = <T>(
   context: BenchContext,
   use: (cluster: Cluster, nodes: Nodes) => Promise<T>,
@@ -34,6 +34,12 @@ export const withBackupCluster = <T>(
         mkdirSync(poolDir, { recursive: true });
         await replica.mutate('pools.create', { metadata: { name }, spec: { path: poolDir, nodes: [name] } });
       }
+      // The baseline build can be older than the trust in nodes.
+      await createVmHelpers(replica)
+        .trustNodes(Object.keys(nodes))
+        .catch((error: unknown) => {
+          if (context.build !== context.baseline) throw error;
+        });
       return await use(cluster, nodes).catch((error: unknown) => {
         for (const { name, agent } of Object.values(nodes))
           context.log(`===== ${name}\n${lastLines(agent().output(), LOG_LINES)}`);

@@ -253,8 +253,8 @@ export const useBackupFaults = (clusterName: string, block: number) => {
     await getCluster().bootstrap();
     await addNodes();
     for (const { name } of [source(), destination()]) await vms().waitForNodeState(name, 'ready');
-    // The drills kill the prune together with the destination's agent, so that agent must run it.
-    await replica().mutate('nodes.setTrust', { name: destination().name, trusted: true });
+    // The destination stores the repository and runs its prunes. The source is not trusted, so it can only append.
+    await vms().trustNodes([destination().name]);
     mkdirSync(getPoolDir());
     state.isMounted = spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=2g', 'tmpfs', getPoolDir()]).status === 0;
     await replica().mutate('pools.create', {

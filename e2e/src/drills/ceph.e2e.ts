@@ -233,6 +233,7 @@ describe.runIf(hasCeph && hasQemu())('Ceph RBD pools', { timeout: 240_000 }, () 
 
   it('backs up a running and a stopped VM, and restores it', async () => {
     const pid = await create('saved', { tpm: true, cloudInit: { user: 'ada' } });
+    await cli('node trust b');
     const backUp = (option: string) => cli(`vm backup create saved --node b --pool local${option}`);
     await backUp(' --no-verify');
     await type(pid, 'CCW', 'disk 2');

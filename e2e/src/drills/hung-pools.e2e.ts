@@ -55,6 +55,7 @@ describe.runIf(canHangMounts && hasQemu())('hung storage', { timeout: 180_000 },
     await nodeHosts.add(getCluster(), 'other');
     const nodes = [replica().name, 'other'];
     for (const node of nodes) await api().waitForNodeState(node, 'ready');
+    await api().trustNodes(['other']);
     for (const name of [...HUNG_POOLS, 'healthy', 'backups']) {
       const mount = await createHangingMount(path.join(getCluster().dir, name));
       mounts.set(name, mount);

@@ -95,6 +95,8 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('a noisy project
     await cluster.bootstrap();
     for (const node of NODES) hosts.set(node, await nodeHosts.add(cluster, node));
     for (const node of NODES) await vms().waitForNodeState(node, 'ready');
+    // The backup policies of the noisy project need a trusted destination.
+    await vms().trustNodes(NODES);
     const pool = path.join(cluster.dir, 'pool');
     mkdirSync(pool);
     await vms().createSharedPool('shared', { path: pool, nodes: NODES });

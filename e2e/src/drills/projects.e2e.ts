@@ -95,6 +95,9 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('projects', { 
 
   it('restore a backup as a VM that the other project cannot reach', async () => {
     await guest('web.shop', 'echo orders >/home/data; sync');
+    for (const line of ['vm backup create web', 'vm backup create web --node b'])
+      expect((await tryIn('shop', line)).stderr, line).toContain('BACKUP_LOCATION_UNTRUSTED');
+    await vms().trustNodes(['b']);
     await runIn('shop', 'vm backup create web --node b --no-verify');
     const restore = `vm backup restore ${await findBackup('web.shop')} --name db --node a --start`;
     expect((await tryIn('blog', restore)).stderr).toContain('NOT_FOUND');
@@ -164,7 +167,10 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('projects', { 
     await runIn(project, `vm snapshot revert ${name} ${name} --yes`);
     await runIn(project, 'vm delete second --yes');
     const spec = { selector: 'app=web', schedule: { cron: '0 0 1 1 *' }, destination: { node: 'a' } };
-    await replica().mutate('vmBackupPolicies.create', { metadata: { name, project }, spec });
+    const createPolicy = () => replica().mutate('vmBackupPolicies.create', { metadata: { name, project }, spec });
+    await expect(createPolicy()).rejects.toThrow('not trusted: a');
+    await vms().trustNodes(['a']);
+    await createPolicy();
     await runIn(project, `vm backup policy run ${name}`);
     expect((await listBackups()).map(({ vm }) => vm).sort()).toEqual([`${name}.${project}`, 'web.shop']);
   });
@@ -181,6 +187,9 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('projects', { 
     // The project has returned with its VM, so no new project can take its name.
     await expect(createProject(LONG.project)).rejects.toThrow(/already exists/);
     await createToken(LONG.project);
+    // The cluster restore has revoked the trust, so the repository can be read but gets no further backups.
+    const rejected = await tryIn(LONG.project, `vm backup create ${LONG.name} --node a`);
+    expect(rejected.stderr).toContain('BACKUP_LOCATION_UNTRUSTED');
     await runIn(LONG.project, `vm backup restore ${backup} --name third`);
     expect((await vms().vmStatus(`third.${LONG.project}`)).nics).toMatchObject([
       { network: `default.${LONG.project}` },

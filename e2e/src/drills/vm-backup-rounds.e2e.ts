@@ -272,6 +272,7 @@ describe.runIf(hasQemu())(`random rounds of VM backups with seed ${SEED}`, () =>
     await getCluster().bootstrap();
     for (const name of NODES) hosts.push(await nodeHosts.add(getCluster(), name));
     for (const name of NODES) await vmApi().waitForNodeState(name, 'ready');
+    await vmApi().trustNodes(NODES);
     for (const name of DESTINATIONS) {
       mkdirSync(path.join(getCluster().dir, name));
       await vmApi().createSharedPool(name, { path: path.join(getCluster().dir, name), nodes: NODES });

@@ -71,6 +71,7 @@ describe.skipIf(!hasQemu())('restore in place', { timeout: 180_000 }, () => {
     node = await hosts.add(getCluster(), 'node-a');
     await hosts.add(getCluster(), 'node-b');
     for (const name of ['node-a', 'node-b']) await helpers().waitForNodeState(name, 'ready');
+    await helpers().trustNodes(['node-b']);
     mkdirSync(poolPath());
     await helpers().createSharedPool('nas', { path: poolPath(), nodes: ['node-a', 'node-b'] });
     await runCli('vm create web --image tiny --memory 16M --disk 32M --ha --node node-a --user ada --no-start');

@@ -59,6 +59,10 @@ export const createVmHelpers = (replica: Replica) => {
     /** Creates a VM and waits until its job has succeeded. */
     createVm: (name: string, spec: NewVmSpec, labels?: Labels): Promise<void> =>
       runVmRequest(replica, { procedure: 'vms.create', input: toNewVm(name, spec, labels) }),
+    /** Trusts nodes, so that their storage pools can store VM backups. A cluster restore revokes the trust. */
+    trustNodes: async (names: readonly string[]): Promise<void> => {
+      for (const name of names) await replica.mutate('nodes.setTrust', { name, trusted: true });
+    },
     /** Creates a shared storage pool. Resolves when the pool's probe has finished. */
     createSharedPool: async (
       name: string,

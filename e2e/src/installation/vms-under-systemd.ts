@@ -129,6 +129,8 @@ export const checkVmsUnderSystemd = async ([replica, agent]: readonly [SystemdHo
     'snapshot, resize, hot-plug and back up a VM, force-stop its frozen QEMU, and revert the snapshot',
     async () => {
       await quorate('vm snapshot create db warm --memory && quorate vm resize db 2M');
+      // The backup then goes to the agent, which must write the repository in its sandbox.
+      await quorate(`node trust ${agent.name}`);
       // The unit can write only to the disks that it was started with, so the new disk must be passed as an open file.
       await quorate('vm disk create db 1M && quorate vm resize db 2M --disk 1 && quorate vm backup create db');
       await replica.runOrThrow(

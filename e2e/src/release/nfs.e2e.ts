@@ -147,6 +147,7 @@ describe('VM disks on NFS', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
     await cli('vm migrate on-v3-squash --pool v42-squash');
     await cli('vm clone on-v3-squash copy --start');
     await runIo('copy', 1, ['write -P 4 40M 4k']);
+    await cli('node trust h1');
     await cli('vm backup create copy --pool v41-squash --no-verify');
     await cli('vm delete copy --yes');
     const { backups } = ListVmBackupsOutputSchema.parse(await replica().query('vmBackups.list', { vm: 'copy' }));

@@ -8,7 +8,7 @@ import { StopWaitingError, waitFor } from '../harness/wait-for';
 import { waitForLinks } from './interruptions';
 import { type Group, getEnforcedGroups, type Model } from './model';
 import { deleteMissingVms } from './records';
-import { type ApiRequest, complete, submit, type Testbed, toRequest, WAIT } from './testbed';
+import { type ApiRequest, complete, submit, type Testbed, toRequest, trustNodes, WAIT } from './testbed';
 
 /** A restore or an undo. `groups` are the security groups in the data that it returns to. */
 type Switch = { readonly model: Model; readonly request: ApiRequest; readonly groups: readonly Group[] };
@@ -37,6 +37,7 @@ export const switchClusterData = async (testbed: Testbed, { model, request, grou
   if (state !== 'pending' && !isDeepStrictEqual(groups, enforced))
     throw new Error(`operation ${id} changes the security groups, but its review is ${state}`);
   await waitForLinks(testbed);
+  await trustNodes(api);
   const deleted = await deleteMissingVms(api, model);
   const expected: Model = { ...model, groups, review: state === 'pending' ? { id, groups: enforced } : null };
   return { id, expected, note: `${id}, review ${state}, missing VMs deleted: ${deleted.join(', ') || 'none'}` };

@@ -127,6 +127,11 @@ export const listQemus = ({ hosts }: Testbed): Qemu[] =>
 export const getPoolDir = ({ dir }: Cluster, node: string, pool: string): string =>
   pool === 'local' ? path.join(dir, node, 'node/pools/local') : path.join(dir, pool);
 
+/** Trusts the nodes, which all have the backup pool. A cluster restore and its undo revoke the trust. */
+export const trustNodes = async (api: Api): Promise<void> => {
+  for (const name of NODES) await submit(toRequest(api.nodes.setTrust, { name, trusted: true }));
+};
+
 /** Starts the replicas and the nodes, and creates the pools, the projects and the second image. */
 export const startTestbed = async (
   cluster: Cluster,
@@ -141,6 +146,7 @@ export const startTestbed = async (
     credentials: cluster.adminToken(),
     learns: false,
   });
+  await trustNodes(api);
   for (const name of ['shared', BACKUP_POOL]) {
     const spec = { path: path.join(cluster.dir, name), nodes: NODES, shared: true };
     mkdirSync(spec.path);

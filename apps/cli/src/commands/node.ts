@@ -156,15 +156,15 @@ const defineTrustCommand =
             api.nodes.setTrust.mutate(input, callOptions),
           );
           const result = trusted
-            ? 'is trusted to maintain backup repositories.'
-            : "is not trusted. If it may be compromised, replace the object store's access key and change the repository passwords.";
+            ? 'is trusted to store and maintain backup repositories.'
+            : "is not trusted, so new VM backups to its storage pools will fail. If it may be compromised, replace the object store's access key and change the repository passwords.";
           printResult(session, node, () => `Node ${name} ${result}\n`);
         }),
       );
 
 const trustCommand = defineTrustCommand(
   'trust',
-  "Let a node prune, check and serve backup repositories instead of the replicas. The node gets the object store's key and can read or delete all backups. Requires the admin role.",
+  "Let a node store VM backups, and prune, check and serve backup repositories instead of the replicas. The node gets the object store's key and can read or delete all backups. Requires the admin role.",
 );
 const untrustCommand = defineTrustCommand(
   'untrust',

@@ -54,7 +54,7 @@ const withSpecOptions = (command: Command): Command =>
     .addOption(
       new Option(
         '--to <destination>',
-        'where to store the backups (default: the object store if one is configured, otherwise another node)',
+        'where to store the backups (default: the object store if one is configured, otherwise a trusted node)',
       ).choices(['node', 'object-store']),
     )
     .option('--node <node>', 'node to store the backups on')

@@ -51,12 +51,12 @@ const withDestinationOptions = (command: Command): Command =>
     .addOption(
       new Option(
         '--to <destination>',
-        'where to store the backup (default: the S3 object store used for cluster backups if one is configured, otherwise another node)',
+        'where to store the backup (default: the S3 object store used for cluster backups if one is configured, otherwise a trusted node)',
       ).choices(['node', 'object-store']),
     )
     .option(
       '--node <node>',
-      'node to store the backup on (default: another node, preferably one that already has a repository)',
+      "trusted node to store the backup on (default: another trusted node, or the VM's own node if there is none)",
     )
     .option('--pool <pool>', 'directory pool to store the backup in, such as an NFS mount (default: "local")');
 const formatMode = ({ isIncremental }: VmBackup): string => (isIncremental ? 'incremental' : 'full');

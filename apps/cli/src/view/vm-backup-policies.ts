@@ -6,6 +6,7 @@ import {
   describePolicyRetention,
   describePolicyRun,
 } from '@quorate/core/descriptions/vm-backup-policy';
+import { BACKUP_GAPS } from '@quorate/core/safety/describe-safety';
 import { formatTime } from '@quorate/core/text/format';
 import type { Session } from '../session';
 import { formatTimeAgo } from './format';
@@ -72,7 +73,11 @@ export const formatCoverage = ({ vms, counts, nextCursor }: BackupCoverage, term
       { title: 'VM', cell: ({ name }) => name },
       {
         title: 'LAST BACKUP',
-        cell: ({ lastBackupAt }) => (lastBackupAt === null ? 'none' : formatTimeAgo(lastBackupAt, terminal.now())),
+        cell: ({ lastBackupAt, gap }) => {
+          if (lastBackupAt === null) return 'none';
+          const age = formatTimeAgo(lastBackupAt, terminal.now());
+          return gap === 'same-location' ? `${age} (${BACKUP_GAPS[gap]})` : age;
+        },
       },
       {
         title: 'POLICIES',

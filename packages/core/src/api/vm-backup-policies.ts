@@ -99,10 +99,10 @@ export const VmCoverageSchema = z.object({
   name: z.string(),
   lastBackupAt: z.string().nullable().describe('The time of the latest complete, authenticated backup.'),
   gap: z
-    .enum(['missing', 'outdated', 'same-pool', 'unverified'])
+    .enum(['missing', 'outdated', 'same-location', 'unverified'])
     .nullable()
     .describe(
-      "Null if a backup of the last 8 days has passed its boot test. Otherwise, what the VM lacks. `same-pool` means that all recent backups are stored with the VM's disks, and do not count.",
+      "Null if a backup of the last 8 days has passed its boot test. Otherwise, what the VM lacks. `same-location` means that each recent backup would be lost with the host or the pool of one of the VM's disks, and does not count.",
     ),
   policies: z.array(z.string()).describe('The policies that select the VM and are not paused.'),
   schedules: z.array(z.string()).describe("The VM's schedules of the kind `vm.backup` that are not paused."),

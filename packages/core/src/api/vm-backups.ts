@@ -125,7 +125,7 @@ export const VmBackupDestinationSchema = z.object({
       'Backup destination. By default, the object store for cluster backups is used. If no object store is configured, or if you specify a node or pool, the backup is stored on a node.',
     ),
   node: MemberNameSchema.optional().describe(
-    "Node that stores the backup. Default: a node other than the VM's own, preferably a node that already has a repository. Not needed for a shared pool.",
+    "Trusted node that stores the backup. Default: another trusted node, preferably one that already has a repository, or else the VM's own node. Not needed for a shared pool.",
   ),
   pool: ComputeNameSchema.optional().describe('Directory pool that stores the backup. Default: `local`.'),
 });

@@ -55,6 +55,11 @@ export const computeErrors = {
     exit: 77,
     remedy: 'Wait until the retention of the VM backup ends, or ask an administrator to delete the backup.',
   },
+  BACKUP_LOCATION_UNTRUSTED: {
+    ...conflict,
+    remedy:
+      'Use the object store or a trusted node, restrict the storage pool to trusted nodes, or run "quorate node trust NAME".',
+  },
   VM_PROTECTED: {
     ...conflict,
     remedy: 'Turn off deletion protection first with "quorate vm set NAME --no-deletion-protection".',

@@ -135,6 +135,11 @@ describe('toSafetyVerdict', () => {
     });
   });
 
+  it("says where to store a backup that would be lost with the VM's disks", () => {
+    const { details } = toSafetyVerdict(toStatus(), assess([vm('web', { gap: 'same-location' })]));
+    expect(details).toContainEqual(expect.stringContaining('Store backups in an object store, on another node'));
+  });
+
   it('distinguishes the failover in progress from a further failure', () => {
     const members = [voter('a'), voter('b'), voter('c', { phase: 'unreachable' })];
     const describeWith = (outage: TestVm['outage']) =>
@@ -199,8 +204,8 @@ describe('findBackupGap', () => {
     expect(findBackupGap({ latestMs, separateMs: latestMs, verifiedMs: daysAgo(verified) }, 0)).toBe(gap);
   });
 
-  it.each([undefined, 9])("does not count a backup in the VM's pool, with another backup of %s days", (days) => {
+  it.each([undefined, 9])("does not count a backup next to the VM's disks, with another backup of %s days", (days) => {
     const times = { latestMs: daysAgo(1), separateMs: daysAgo(days), verifiedMs: daysAgo(days) };
-    expect(findBackupGap(times, 0)).toBe('same-pool');
+    expect(findBackupGap(times, 0)).toBe('same-location');
   });
 });

@@ -7,7 +7,7 @@ export const RECENT_BACKUP_DAYS = 8;
 type BackupTimes = {
   /** The latest usable backup. */
   readonly latestMs: number | undefined;
-  /** The latest usable backup that is not stored in the same pool directory as the VM's disks. */
+  /** The latest usable backup that shares neither a host nor a pool with the VM's disks. */
   readonly separateMs: number | undefined;
   /** The latest such backup that passed the boot test. */
   readonly verifiedMs: number | undefined;
@@ -18,6 +18,6 @@ export const findBackupGap = ({ latestMs, separateMs, verifiedMs }: BackupTimes,
   const oldestMs = nowMs - RECENT_BACKUP_DAYS * 86_400_000;
   if (latestMs === undefined) return 'missing';
   if (latestMs < oldestMs) return 'outdated';
-  if (separateMs === undefined || separateMs < oldestMs) return 'same-pool';
+  if (separateMs === undefined || separateMs < oldestMs) return 'same-location';
   return verifiedMs !== undefined && verifiedMs >= oldestMs ? null : 'unverified';
 };

@@ -22,9 +22,13 @@ export const DOWN_REASONS = {
 export const BACKUP_GAPS = {
   missing: 'no backup',
   outdated: `no backup in ${RECENT_BACKUP_DAYS} days`,
-  'same-pool': 'backup in the same pool as the disks',
+  'same-location': 'backup stored with the disks',
   unverified: 'backup not verified',
 } as const satisfies Record<NonNullable<VmCoverage['gap']>, string>;
+
+/** Explains the gap `same-location`, and how to fix it. */
+export const SAME_LOCATION_ADVICE =
+  "A backup that can be lost with the VM's disks does not count. Store backups in an object store, on another node, or in a shared pool that holds none of the disks.";
 
 /** The reasons that are not shown by their names. */
 const OUTAGE_REASONS: Partial<Record<OutageReason, string>> = {
@@ -99,8 +103,7 @@ const describeGaps = ({ vms, outages, hosts, backupGaps }: SafetyReport): string
     sentences.push(
       `${withoutBackup} of ${count(total, 'VM', 'VMs')} ${withoutBackup === 1 ? 'has' : 'have'} no recent verified backup.`,
     );
-  if (backupGaps.some(({ gap }) => gap === 'same-pool'))
-    sentences.push("A backup in the same pool as the VM's disks does not count, because both can be lost together.");
+  if (backupGaps.some(({ gap }) => gap === 'same-location')) sentences.push(SAME_LOCATION_ADVICE);
   return sentences;
 };
 

@@ -77,7 +77,7 @@ const JoinCommandDialog = ({
       <CopyBlock label="Then install QEMU" hint="on the new host, if QEMU is missing" text={ENABLE_NODE_COMMAND} />
       <p className="text-xs text-soft">
         The join token is shown only once and is valid for one node. It expires{' '}
-        <RelativeTime at={issued.token.expiresAt} />.
+        <RelativeTime at={issued.token.expiresAt} isDeadline />.
       </p>
       <Notice
         tone={joinedNames.length > 0 ? 'ok' : 'neutral'}
@@ -165,8 +165,8 @@ export const TrustNodeDialog = ({ node, onClose }: Props) => {
     >
       <p>
         {trusted
-          ? "The node will prune, check and serve backup repositories instead of the replicas. It gets the object store's key and the repository passwords, so root on the node can read or delete all backups."
-          : "The node gets no further keys, but may have kept the earlier ones. If it may be compromised, replace the object store's access key and change the repository passwords."}
+          ? "The node can store VM backups, and will prune, check and serve backup repositories instead of the replicas. It gets the object store's key and the repository passwords, so root on the node can read or delete all backups."
+          : "New VM backups to the node's storage pools will fail, including its shared pools. The node gets no further keys, but may have kept the earlier ones. If it may be compromised, replace the object store's access key and change the repository passwords."}
       </p>
     </ConfirmDialog>
   );

@@ -1,6 +1,7 @@
 'use client';
 
 import type { SafetySetup } from '@quorate/core/api/safety';
+import { SAME_LOCATION_ADVICE } from '@quorate/core/safety/describe-safety';
 import { CircleCheck } from 'lucide-react';
 import { LINK_CLASSES, vmPagePath } from '../../components/compute-components';
 import { PageLink } from '../../components/page-link';
@@ -42,7 +43,7 @@ const listSteps = ({ voters, nodes, hasSharedPool, firstVm, isRestartable, isBac
   {
     title: 'Back up the VM',
     isDone: isBackedUp,
-    text: 'A boot test verifies that the backup can be restored.',
+    text: nodes < 2 ? SAME_LOCATION_ADVICE : 'A boot test verifies that the backup can be restored.',
     link: firstVm === null ? null : { label: `Open the backups of ${firstVm}`, href: vmPagePath(firstVm, 'backups') },
   },
 ];

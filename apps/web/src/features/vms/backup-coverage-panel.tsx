@@ -3,6 +3,7 @@
 // Shows which VMs have a backup, and which policies and schedules back them up.
 
 import type { VmCoverage } from '@quorate/core/api/vm-backup-policies';
+import { BACKUP_GAPS } from '@quorate/core/safety/describe-safety';
 import { useInfiniteQuery, useQuery } from '@tanstack/react-query';
 import { Archive, X } from 'lucide-react';
 import { ClusterLink, LINK_CLASSES, vmPagePath } from '../../components/compute-components';
@@ -96,7 +97,10 @@ export const BackupCoveragePanel = () => {
                 vm.lastBackupAt === null ? (
                   <StatusLabel tone="warning">no backup</StatusLabel>
                 ) : (
-                  <RelativeTime at={vm.lastBackupAt} />
+                  <>
+                    <RelativeTime at={vm.lastBackupAt} />{' '}
+                    {vm.gap === 'same-location' && <StatusLabel tone="warning">{BACKUP_GAPS[vm.gap]}</StatusLabel>}
+                  </>
                 ),
               sortValue: (vm) => vm.lastBackupAt ?? '',
             },

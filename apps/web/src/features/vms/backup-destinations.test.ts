@@ -21,6 +21,19 @@ describe('listBackupDestinations', () => {
     expect(destinations.map(({ value }) => value)).toEqual(['automatic', 'n2/local', 'n1/local']);
   });
 
+  it("prefers the VM's own node to directories that a node which is not trusted has", () => {
+    const destinations = listBackupDestinations('n1', {
+      hasObjectStore: false,
+      pools: [createPool('local', 'n1', 'n2'), createPool('nfs', 'n1', 'n2')],
+      untrustedNodes: ['n2'],
+    });
+    expect(destinations).toMatchObject([
+      { value: 'n1/local', exposedTo: [] },
+      { value: 'n2/local', exposedTo: ['n2'] },
+      { value: 'nfs', exposedTo: ['n2'] },
+    ]);
+  });
+
   it('names a pool explicitly when the cluster has one node and no object store', () => {
     const destinations = listBackupDestinations('n1', {
       hasObjectStore: false,

@@ -10,10 +10,13 @@ export type BackupDestination = {
   readonly input: { readonly to?: 'object-store' | 'node'; readonly node?: string; readonly pool?: string };
   /** Whether a disk failure on the VM's node would destroy the backup too. */
   readonly isOnSameNode: boolean;
+  /** The nodes that have the destination's directory and are not trusted. If there are any, the daemon rejects it. */
+  readonly exposedTo?: readonly string[];
 };
 
 type Storage = {
   readonly hasObjectStore: boolean;
+  readonly untrustedNodes?: readonly string[] | undefined;
   readonly pools: readonly {
     readonly metadata: Pick<Pool['metadata'], 'name'>;
     readonly spec: Pick<Pool['spec'], 'shared'>;
@@ -28,29 +31,36 @@ export const describeLocation = (place: VmBackup['place']): string =>
  * Lists the destinations for a backup of a VM that runs on `vmNode`, safest first. The first destination is the
  * default.
  *
- * "Automatic" leaves the choice to the daemon. It is offered only without an object store, and only if another node has
- * its local pool ready.
+ * "Automatic" leaves the choice to the daemon. It is offered only without an object store, and only if another trusted
+ * node has its local pool ready.
  */
 export const listBackupDestinations = (
   vmNode: string,
-  { hasObjectStore, pools }: Storage,
+  { hasObjectStore, pools, untrustedNodes = [] }: Storage,
 ): readonly BackupDestination[] => {
+  const isUntrusted = (node: string): boolean => untrustedNodes.includes(node);
   const poolDestinations = pools.flatMap(({ metadata: { name: pool }, spec, status }): BackupDestination[] => {
     const ready = status.nodes.filter(({ state }) => state === 'ready');
-    if (spec.shared && ready.length > 0)
-      return [{ value: pool, label: `Pool ${pool} (shared)`, input: { to: 'node', pool }, isOnSameNode: false }];
+    if (spec.shared && ready.length > 0) {
+      const exposedTo = status.nodes.map(({ node }) => node).filter(isUntrusted);
+      return [
+        { value: pool, label: `Pool ${pool} (shared)`, input: { to: 'node', pool }, isOnSameNode: false, exposedTo },
+      ];
+    }
     return ready.map(
       ({ node }): BackupDestination => ({
         value: `${node}/${pool}`,
         label: `Pool ${pool} on ${node}`,
         input: { to: 'node', node, pool },
         isOnSameNode: node === vmNode,
+        exposedTo: [node].filter(isUntrusted),
       }),
     );
   });
   const hasOtherNode = pools.some(
     ({ metadata, status }) =>
-      metadata.name === 'local' && status.nodes.some(({ node, state }) => node !== vmNode && state === 'ready'),
+      metadata.name === 'local' &&
+      status.nodes.some(({ node, state }) => node !== vmNode && state === 'ready' && !isUntrusted(node)),
   );
   const objectStore: BackupDestination = {
     value: 'object-store',
@@ -65,5 +75,7 @@ export const listBackupDestinations = (
     isOnSameNode: false,
   };
   const preferred = hasObjectStore ? [objectStore] : hasOtherNode ? [automatic] : [];
-  return [...preferred, ...poolDestinations.toSorted((a, b) => Number(a.isOnSameNode) - Number(b.isOnSameNode))];
+  const getRisk = ({ exposedTo = [], isOnSameNode }: BackupDestination): number =>
+    2 * Number(exposedTo.length > 0) + Number(isOnSameNode);
+  return [...preferred, ...poolDestinations.toSorted((a, b) => getRisk(a) - getRisk(b))];
 };

@@ -80,7 +80,7 @@ export const BackupPolicyDialog = ({ policy, onClose }: Props<VmBackupPolicy | n
         name="spec.destination"
         label="Destination"
         options={destinations}
-        hint="Automatic uses the object store if one is configured, and otherwise another node."
+        hint="Automatic uses the object store if one is configured, and otherwise a trusted node. A pool can store backups only on trusted nodes."
       />
       <fieldset className="flex flex-col gap-1">
         <legend className="font-medium">Backups to keep for each VM</legend>

@@ -4,7 +4,8 @@ import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import { useQuery } from '@tanstack/react-query';
 import { useController } from 'react-hook-form';
 import { useTRPC } from '../../lib/api-context';
-import { useAllowedPools, usePools } from '../../lib/compute-queries';
+import { useAllowedPools, useNodes, usePools } from '../../lib/compute-queries';
+import { formatList } from '../../lib/format';
 import { useIsMember } from '../../lib/project-context';
 import { Notice } from '../../ui/notice';
 import { SelectField } from '../../ui/select-field';
@@ -27,7 +28,11 @@ export const useBackupDestination = (vmNode: string) => {
   const isLoading = pools.isPending || backups.isLoading;
   // Only a directory can hold a repository.
   const directories = useAllowedPools().filter(({ spec }) => getPoolCapabilities(spec).storesFiles);
-  const known = listBackupDestinations(vmNode, { hasObjectStore, pools: directories });
+  // A member cannot list the nodes, and sees the daemon's error instead.
+  const untrustedNodes = useNodes()
+    .data?.items.filter(({ status }) => !status.isReplica && !status.isTrusted)
+    .map(({ metadata }) => metadata.name);
+  const known = listBackupDestinations(vmNode, { hasObjectStore, pools: directories, untrustedNodes });
   // A member cannot read whether the cluster has an object store, so the replica chooses by default.
   const destinations = isMember ? [AUTOMATIC, ...known.filter(({ value }) => value !== AUTOMATIC.value)] : known;
   // The field is empty until the user chooses, which selects the first destination.
@@ -47,6 +52,7 @@ export const useBackupDestination = (vmNode: string) => {
 export const DestinationField = ({ destinations, isLoading, find }: ReturnType<typeof useBackupDestination>) => {
   const { field } = useController<{ destination: string }>({ name: 'destination' });
   const chosen = find(field.value);
+  const exposedTo = chosen?.exposedTo ?? [];
   if (isLoading) return <Skeleton className="h-15" />;
   return (
     <>
@@ -57,7 +63,16 @@ export const DestinationField = ({ destinations, isLoading, find }: ReturnType<t
         value={chosen?.value ?? ''}
         onValue={field.onChange}
       />
-      {chosen?.isOnSameNode && (
+      {exposedTo.length > 0 && (
+        <Notice tone="warning" title="This destination cannot store backups">
+          <p>
+            Root could delete the backups on these nodes, which are not trusted: {formatList([...exposedTo])}. Choose
+            another destination. An administrator can also select “Trust with backups” for a node on the Hosts page, or
+            restrict a shared pool to trusted nodes.
+          </p>
+        </Notice>
+      )}
+      {chosen?.isOnSameNode && exposedTo.length === 0 && (
         <Notice tone="warning" title="This destination is on the same node as the VM">
           <p>
             If the node's disk fails, you will lose both the VM and the backup. If possible, choose another node, shared

@@ -4,7 +4,7 @@
 
 import type { HostFailure, StrandedVm } from '@quorate/core/api/safety';
 import type { Vm } from '@quorate/core/api/vms';
-import { BACKUP_GAPS } from '@quorate/core/safety/describe-safety';
+import { BACKUP_GAPS, SAME_LOCATION_ADVICE } from '@quorate/core/safety/describe-safety';
 import { useQuery } from '@tanstack/react-query';
 import type { ReactNode } from 'react';
 import { LINK_CLASSES, vmPagePath } from '../../components/compute-components';
@@ -204,6 +204,7 @@ const Backups = ({ vm, actions }: VmPanelProps) => {
       label={gap === null ? 'Verified' : capitalizeSentence(BACKUP_GAPS[gap])}
       fix={fix}
     >
+      {gap === 'same-location' && <p className="pb-1">{SAME_LOCATION_ADVICE}</p>}
       {verified && (
         <p className="pb-1">
           Latest verified backup: <RelativeTime at={verified.takenAt} />

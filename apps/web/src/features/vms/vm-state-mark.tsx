@@ -3,7 +3,7 @@ import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
 import { findUnmetSpec } from '@quorate/core/compute/unmet-spec';
 import { CirclePause, LoaderCircle } from 'lucide-react';
 import { useNow } from '../../components/clock';
-import { capitalizeSentence, formatRelative } from '../../lib/format';
+import { capitalizeSentence, formatPast } from '../../lib/format';
 import { StatusLabel } from '../../ui/status-label';
 import { describeFailedJob, describeRunningJob, VM_STATE_DISPLAY } from './describe-vm';
 
@@ -58,9 +58,7 @@ const SilenceNote = ({ since }: { readonly since: string | null }) => {
   const nowMs = useNow();
   return (
     <span className="block text-xs text-soft">
-      {since === null
-        ? 'Node is not responding'
-        : `Node stopped responding ${formatRelative(Date.parse(since), nowMs)}`}
+      {since === null ? 'Node is not responding' : `Node stopped responding ${formatPast(Date.parse(since), nowMs)}`}
     </span>
   );
 };

@@ -70,11 +70,13 @@ export const readCoverage = async (
     createPoolsStore(resources).pools.read(signal),
   ]);
   const sharedPools = new Set(pools.all().flatMap(({ name, value }) => (value.isShared ? [name] : [])));
-  /** Returns false for a backup in the same directory as a disk of its VM, because both are lost together. */
+  /** Returns false if the loss of one host or one pool destroys both the backup and a disk of its VM. */
   const isSeparate = ({ vmId, pool }: VmBackupEntry): boolean => {
     const vm = vmCache.find('id', vmId)[0]?.value;
-    if (pool === null || vm === undefined || (pool.node !== vm.node && !sharedPools.has(pool.name))) return true;
-    return vm.spec.disks.every(({ volume }) => volume.pool.name !== pool.name);
+    if (pool === null || vm === undefined) return true;
+    const diskPools = vm.spec.disks.map(({ volume }) => volume.pool.name);
+    if (sharedPools.has(pool.name)) return !diskPools.includes(pool.name);
+    return pool.node !== vm.node || diskPools.every((name) => sharedPools.has(name));
   };
   const index = getVmBackupIndex(resources);
   const [getLatestBackups, getSeparateBackups, getVerifiedBackups] = await Promise.all([

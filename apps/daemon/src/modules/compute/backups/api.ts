@@ -26,7 +26,7 @@ import { planCopy } from './backup-jobs';
 import { findBackupUse } from './backup-users';
 import { purgeBackup, undeleteBackup } from './deleted-backups';
 import type { BackupsDeps } from './deps';
-import { chooseLocation } from './locations';
+import { chooseVmLocation } from './locations';
 import { backupNotFoundError, findCompleteBackup, findOwner } from './maintenance';
 import { requireChangeablePassword } from './passwords';
 import { requireBackupShare, sumSizes } from './pool-share';
@@ -80,8 +80,7 @@ export const createVmBackups = (deps: BackupsDeps) => ({
     const vm = (await deps.vms.get(request.vm, signal))?.value;
     if (vm === undefined) throw notFoundError(vmKind, request.vm);
     const { project, disks } = vm.spec;
-    const source = { sourceNode: vm.node, sourcePools: disks.map(({ volume }) => volume.pool.name) };
-    const place = await chooseLocation(deps, { ...source, destination: request, project }, signal);
+    const place = await chooseVmLocation(deps, { vm, destination: request }, signal);
     await requireBackupShare(deps, { project, place, bytes: sumSizes(disks) }, signal);
     mutation.audit.change({ target: request.vm });
     const payload = { ...JSON.parse(JSON.stringify(request)), ...toSeries(vm.spec) };

@@ -22,7 +22,7 @@ import { isRetryableVmJobError } from '../vm-job';
 import { requireBackupBudgets } from './budgets';
 import { requestHealing, writeWithoutCorruptPacks } from './corruption';
 import type { BackupsDeps } from './deps';
-import { chooseLocation, describeLocation, locationExists, noAccessError } from './locations';
+import { chooseLocation, chooseVmLocation, describeLocation, locationExists, noAccessError } from './locations';
 import {
   applyRetention,
   backupNotFoundError,
@@ -201,8 +201,7 @@ const createBackup = async (
   const vm = await getVm(deps, request, signal);
   const { node, spec } = vm;
   const { project } = spec;
-  const sourcePools = spec.disks.map(({ volume }) => volume.pool.name);
-  const place = await chooseLocation(deps, { destination: request, sourceNode: node, sourcePools, project }, signal);
+  const place = await chooseVmLocation(deps, { vm, destination: request }, signal);
   const repository = await prepareRepository(deps, { project, place, preferredNode: node }, signal);
   const { policy, retention, takenBy, requestedAtMs } = request;
   const takenAtMs = Math.round(deps.clock.now());

@@ -1,4 +1,4 @@
-// Tests the default location of a backup in a cluster without an object store.
+// Tests the location of a backup in a cluster without an object store.
 import { afterEach, expect, it, vi } from 'vitest';
 import * as admission from '../admission/admission';
 import * as projects from '../definitions/project';
@@ -11,6 +11,7 @@ const toPool = (name: string, nodes: string[], isShared = false) => ({
   nodes,
   isShared,
 });
+const rejection = (...nodes: string[]) => ({ code: 'BACKUP_LOCATION_UNTRUSTED', data: { nodes } });
 const POOLS = [
   toPool('local', ['r0', 'n1', 'n2']),
   toPool('nas', ['r0', 'n1', 'n2'], true),
@@ -20,7 +21,14 @@ const POOLS = [
 afterEach(() => void vi.restoreAllMocks());
 
 /** Chooses among the replica r0 and two other nodes. n2 has the most free space and the only repository. */
-const choose = async ({ sourceNode = 'n1', diskPool = 'local', replica = {}, pools = ['*'], destination = {} }) => {
+const choose = async ({
+  sourceNode = 'n1',
+  diskPool = 'local',
+  replica = {},
+  n2 = {},
+  pools = ['*'],
+  destination = {},
+}) => {
   vi.spyOn(projects, 'requireProject').mockResolvedValue({ spec: { pools } } as never);
   vi.spyOn(admission, 'requireAllowedPool').mockImplementation(
     async (_, { pool }) => pool ?? admission.getDefaultPool({ pools }),
@@ -31,7 +39,7 @@ const choose = async ({ sourceNode = 'n1', diskPool = 'local', replica = {}, poo
     nodes: async () => [
       { ...node, name: 'r0', isReplica: true, ...replica },
       { ...node, name: 'n1' },
-      { ...node, name: 'n2' },
+      { ...node, name: 'n2', ...n2 },
     ],
     pools: { known: async () => POOLS, getFreeBytes: async (_: unknown, name: string) => (name === 'n2' ? 2 : 1) },
     repositories: { all: async () => [{ value: { place: { kind: 'node', node: 'n2', pool: { name: 'local' } } } }] },
@@ -54,21 +62,42 @@ it('uses a drained trusted node that is alive', async () => {
   expect(await choose({ replica: { state: 'maintenance' } })).toBe('local on r0');
 });
 
-it("does not prefer a trusted shared pool that holds the VM's disks", async () => {
-  expect(await choose({ pools: ['local', 'vault'], sourceNode: 'r0', diskPool: 'vault' })).toBe('local on n2');
-  expect(await choose({ pools: ['nas', 'vault'], sourceNode: 'r0', diskPool: 'vault' })).toBe('nas on r0');
+it("uses a trusted shared pool that holds the VM's disks only as the last choice", async () => {
+  expect(await choose({ pools: ['vault', 'local'], sourceNode: 'r0', diskPool: 'vault' })).toBe('local on r0');
+  expect(await choose({ pools: ['local', 'vault'], sourceNode: 'r0' })).toBe('vault on r0');
+  expect(await choose({ pools: ['nas', 'vault'], sourceNode: 'r0', diskPool: 'vault' })).toBe('vault on r0');
 });
 
-it("prefers a node that is not trusted to the VM's own node", async () => {
-  expect(await choose({ sourceNode: 'r0' })).toBe('local on n2');
+it("uses the VM's own node only if no other node is trusted", async () => {
+  expect(await choose({ sourceNode: 'r0' })).toBe('local on r0');
+  expect(await choose({ sourceNode: 'r0', n2: { isTrusted: true } })).toBe('local on n2');
+  const down = { isTrusted: true, state: 'not-ready', isAlive: false };
+  await expect(choose({ sourceNode: 'r0', n2: down })).rejects.toThrow('are down: n2');
 });
 
 it("prefers a pool that only trusted nodes have to the project's first pool", async () => {
   expect(await choose({ pools: ['nas', 'vault'] })).toBe('vault on r0');
-  expect(await choose({ pools: ['nas'] })).toBe('nas on r0');
 });
 
-it('uses the node or pool that the request names', async () => {
-  expect(await choose({ destination: { node: 'n2' } })).toBe('local on n2');
-  expect(await choose({ destination: { pool: 'nas' } })).toBe('nas on r0');
+it('fails if no trusted location exists', async () => {
+  await expect(choose({ pools: ['nas'] })).rejects.toMatchObject(rejection('n1', 'n2'));
+  await expect(choose({ replica: { isReplica: false } })).rejects.toMatchObject(rejection('r0', 'n1', 'n2'));
+});
+
+it('uses a named node only if it is trusted, even if it already has a repository', async () => {
+  const destination = { node: 'n2' };
+  await expect(choose({ destination })).rejects.toMatchObject({
+    ...rejection('n2'),
+    hint: expect.stringContaining('quorate node trust n2'),
+  });
+  expect(await choose({ destination, n2: { isTrusted: true } })).toBe('local on n2');
+});
+
+it('uses a named shared pool only if all of its nodes are trusted', async () => {
+  for (const destination of [{ pool: 'nas' }, { pool: 'nas', node: 'r0' }])
+    await expect(choose({ destination, n2: { isTrusted: true } })).rejects.toMatchObject({
+      ...rejection('n1'),
+      hint: expect.stringContaining('quorate pool set nas'),
+    });
+  expect(await choose({ destination: { pool: 'vault' } })).toBe('vault on r0');
 });

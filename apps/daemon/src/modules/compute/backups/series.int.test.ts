@@ -40,7 +40,6 @@ type Identity = { readonly id: string; readonly name: string; readonly project: 
 const { signal } = new AbortController();
 const NOW_MS = Date.UTC(2026, 1, 1);
 const KEEP_ONE = { newest: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0 };
-const DISK = { volume: { pool: { name: 'local', type: 'dir', path: null }, name: 'd', format: 'qcow2' }, image: null };
 
 const createDeps = () => {
   const etcd = server.client;
@@ -72,10 +71,15 @@ beforeEach(async () => {
 });
 
 const write = (op: Op) => server.client.txn({ compares: [], then: [op] }, { signal });
-const createVm = async (name: string): Promise<Identity> => {
+const createVm = async (name: string, diskPools: readonly string[] = ['local']): Promise<Identity> => {
+  const disks = diskPools.map((pool) => ({
+    volume: { pool: { name: pool, type: 'dir', path: null }, name: 'd', format: 'qcow2' },
+    image: null,
+    sizeBytes: 1,
+  }));
   const spec = VmSpecSchema.parse({
     ...{ id: randomUUID(), name, project: 'default', cpus: 1, memoryBytes: 2 ** 24, nics: [], snapshots: [] },
-    ...{ disks: [{ ...DISK, sizeBytes: 1 }], iso: null, seed: null, ha: false, startOrder: 100 },
+    ...{ disks, iso: null, seed: null, ha: false, startOrder: 100 },
     ...{ createdAt: '2026-01-01T00:00:00.000Z', createdBy: 'ada' },
   });
   await write(deps.vms.put({ v: 1, spec, node: 'n1', desired: 'stopped', task: null }));
@@ -160,25 +164,25 @@ describe('the coverage of a VM', () => {
     }
   });
 
-  it("has a gap while the only backup is in the pool and on the node of the VM's disks", async () => {
-    const vm = await createVm('web');
+  it.each([
+    [['local'], 'local', 'n1', 'same-location'],
+    [['local'], 'vault', 'n1', 'same-location'],
+    [['local'], 'local', 'n2', null],
+    [['local'], 'nfs', 'n1', null],
+    [['nfs'], 'local', 'n1', null],
+    [['nfs', 'local'], 'vault', 'n1', 'same-location'],
+    // In a shared pool, the node that the backup names does not matter.
+    [['local', 'nfs'], 'nfs', 'n2', 'same-location'],
+  ] as const)('on n1 with disks in %j and a backup in %s on %s has the gap %s', async (diskPools, pool, node, gap) => {
+    const toPlace = (name: string) => ({ name, type: 'dir', path: null }) as const;
+    const shared = { ...getLocalPoolRecord(), name: 'nfs', place: toPlace('nfs'), isShared: true };
+    await write(createPoolsStore(deps.resources).pools.put(shared));
+    const vm = await createVm('web', diskPools);
     const record = await backUp(vm, 30);
     const verification = { at: '2026-01-31T00:00:00.000Z', outcome: 'passed', message: '', consoleText: '' } as const;
-    for (const [node, name, gap] of [
-      ['n1', 'local', 'same-pool'],
-      ['n2', 'local', null],
-      ['n1', 'vault', null],
-    ] as const) {
-      const place = { kind: 'node', node, pool: { name, type: 'dir', path: null } } as const;
-      await write(deps.store.put(record.id, { ...record, place, verification }));
-      expect(await readVmCoverage(vm), `${name} on ${node}`).toMatchObject({ gap });
-    }
-    // In a shared pool, the node that the backup names does not matter.
-    const shared = { ...getLocalPoolRecord(), isShared: true };
-    await write(createPoolsStore(deps.resources).pools.put(shared));
-    const place = { kind: 'node', node: 'n2', pool: shared.place } as const;
+    const place = { kind: 'node', node, pool: toPlace(pool) } as const;
     await write(deps.store.put(record.id, { ...record, place, verification }));
-    expect(await readVmCoverage(vm)).toMatchObject({ gap: 'same-pool' });
+    expect(await readVmCoverage(vm)).toMatchObject({ gap });
   });
 });
 

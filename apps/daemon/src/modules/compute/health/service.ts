@@ -14,7 +14,7 @@ import type { WithJobsStores } from '../../jobs/stores';
 import { findExceededQuotas } from '../admission/usage';
 import { readBackupSchedules } from '../backup-policies/coverage';
 import { findOverduePolicyVms } from '../backup-policies/overdue';
-import { describeLocation, findNodesOfLocation } from '../backups/locations';
+import { describeLocation, findNodesOfLocation, findUntrustedNodes } from '../backups/locations';
 import { getScrubState, isScrubOverdue } from '../backups/scrub-plan';
 import { createSecurityGroupsStore } from '../definitions/security-group';
 import { createVmsStore, type VmsStore } from '../definitions/vm';
@@ -23,7 +23,6 @@ import { getVmBackupIndex, readLatestBackups } from '../definitions/vm-backup-in
 import { createPoliciesStore } from '../definitions/vm-backup-policy';
 import type { KnownPool } from '../pools/deps';
 import { findUnenforcedVms } from '../security-groups/enforcement';
-import { isTrustedNode } from '../trusted-hosts/choose-host';
 import { findMissingMaintenance } from '../trusted-hosts/health';
 import { listHaPools } from '../vms/state/admission';
 import { findCapacityProblems } from './capacity';
@@ -145,7 +144,6 @@ const findRepositoryProblems = async (
   { nodes, pools }: { readonly nodes: readonly NodeInfo[]; readonly pools: readonly KnownPool[] },
   signal: AbortSignal,
 ) => {
-  const untrusted = new Set(nodes.filter((node) => !isTrustedNode(node)).map(({ name }) => name));
   const exposed: ComputeFacts['VM_BACKUP_REPOSITORY_EXPOSED'][number][] = [];
   const corrupt: ComputeFacts['VM_BACKUP_REPOSITORY_CORRUPT'][number][] = [];
   const unchecked: ComputeFacts['VM_BACKUP_CHECK_OVERDUE'][number][] = [];
@@ -161,8 +159,8 @@ const findRepositoryProblems = async (
     const oldestMs = entries.reduce((oldest, { takenAtMs }) => Math.min(oldest, takenAtMs), Infinity);
     if (isScrubOverdue(getScrubState(value), oldestMs, clock.now())) unchecked.push(repository);
     if (value.place.kind !== 'node' || !entries.some(({ phase }) => phase === 'kept')) continue;
-    const exposedTo = findNodesOfLocation(pools, value.place).filter((node) => untrusted.has(node));
-    if (exposedTo.length > 0) exposed.push({ id: value.id, pool: value.place.pool.name, nodes: exposedTo.sort() });
+    const exposedTo = findUntrustedNodes(nodes, findNodesOfLocation(pools, value.place));
+    if (exposedTo.length > 0) exposed.push({ id: value.id, pool: value.place.pool.name, nodes: exposedTo });
   }
   return {
     VM_BACKUP_REPOSITORY_CORRUPT: corrupt,

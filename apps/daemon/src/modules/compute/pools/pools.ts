@@ -10,6 +10,7 @@ import {
   type UpdatePoolInput,
 } from '@quorate/core/api/pools';
 import { getDeletedBackupsHint } from '@quorate/core/api/vm-backups';
+import type { Warning } from '@quorate/core/api/warnings';
 import { findForeignSettings, POOL_TYPES } from '@quorate/core/compute/pool-types';
 import { getOwnedVolumes } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -17,8 +18,10 @@ import type { Resource } from '../../../platform/resources/resource-store';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import { getPoolSpec, type PoolRecord, poolResource, type ScanRecord, toScanId } from '../definitions/pool';
 import type { StoredVm } from '../definitions/vm';
+import { createRepositoriesStore } from '../definitions/vm-backup';
 import { createBasicResourceService } from '../resources/service';
 import { type ResourceWriter, requireReadable } from '../resources/writer';
+import { isTrustedNode } from '../trusted-hosts/choose-host';
 import { buildVmJob, VM_JOB_RETRY } from '../vm-job';
 import { POOL_CONTROLLERS } from './controllers';
 import {
@@ -104,8 +107,12 @@ export const createPools = (deps: PoolsDeps) => {
      * Changes the nodes or Ceph settings of a pool. Throws `IN_USE`, `STALE_EDIT`, and the errors of the writer and of
      * the pool's controller.
      */
-    update: (input: UpdatePoolInput, mutation: AuditedMutationContext): Promise<Pool> =>
-      update(writeDeps, input, mutation).then(() => service.get(input.name, mutation.signal)),
+    update: async (input: UpdatePoolInput, mutation: AuditedMutationContext) => {
+      await update(writeDeps, input, mutation);
+      const pool = await service.get(input.name, mutation.signal);
+      const warnings = await warnAboutExposedBackups(deps, pool, mutation.signal);
+      return { ...pool, ...(warnings.length > 0 && { warnings }) };
+    },
     /** Deletes a pool and keeps its directory. Throws `NOT_FOUND`, `CONFIRMATION_REQUIRED` or `IN_USE`. */
     delete: (input: DeletePoolInput, mutation: AuditedMutationContext): Promise<{ name: string }> =>
       remove(writeDeps, input, mutation),
@@ -125,6 +132,24 @@ export const createPools = (deps: PoolsDeps) => {
       };
     },
   };
+};
+
+/** Warns if a shared pool has a backup repository and a node that is not trusted. */
+const warnAboutExposedBackups = async (
+  deps: PoolsDeps,
+  { metadata: { name }, spec }: Pool,
+  signal: AbortSignal,
+): Promise<Warning[]> => {
+  if (!spec.shared) return [];
+  const untrusted = (await deps.nodes(signal)).filter(
+    (node) => spec.nodes?.includes(node.name) && !isTrustedNode(node),
+  );
+  if (untrusted.length === 0) return [];
+  const repositories = await createRepositoriesStore(deps.etcd).all(signal);
+  if (!repositories.some(({ value: { place } }) => place.kind === 'node' && place.pool.name === name)) return [];
+  const nodes = formatNames(untrusted.map((node) => node.name));
+  const message = `New VM backups to storage pool ${name} will fail, and root can delete the existing backups on these nodes, which are not trusted: ${nodes}. Remove the nodes from the pool, or run "quorate node trust NAME".`;
+  return [{ code: 'VM_BACKUP_REPOSITORY_EXPOSED', message }];
 };
 
 const listVmsUsingPool = (pool: string, vms: readonly StoredVm[]): readonly StoredVm[] =>
