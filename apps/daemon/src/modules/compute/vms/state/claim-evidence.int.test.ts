@@ -122,6 +122,8 @@ describe('after a second restore, a node with a copy that was signed again and t
     attacker.isAlive = false;
     const { replica, hold } = startRestored();
     await hold(host);
+    // The real node is reconciled first, so it must be reconciled again when the record leaves it.
+    await expect.poll(async () => (await vms().read(signal)).get('web')?.value.generation, POLL).toBe(2);
     attacker.isAlive = true;
     await hold(attacker);
     replica.reconnect(attacker);

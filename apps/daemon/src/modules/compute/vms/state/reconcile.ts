@@ -1,7 +1,7 @@
 /**
  * Updates VM records to match what nodes report. A signed VM without a record is adopted, and a restored record follows
  * the VM's newest signed copy. Reconciliation never stops a process or deletes the disks of a VM that a node knows. It
- * runs when a node connects and after a job fails.
+ * runs when a node connects, after a job fails, and when a restored record leaves a node.
  */
 
 import type { UnmanagedReason, UnmanagedVm } from '@quorate/core/api/unmanaged-vms';
@@ -82,6 +82,12 @@ export const createReconciler = (deps: VmsDeps) => {
     name: 'node-vms',
     concurrency: MAX_CONCURRENT_NODES,
     reconcile: tryReconcile,
+  });
+  // A record that follows another node's copy can leave a running process behind, which must be listed as unmanaged.
+  deps.store.subscribe(({ before, after }) => {
+    if (before === undefined || before.value.node === after?.value.node) return;
+    const { node, provisional } = before.value;
+    if (provisional !== undefined || !isConfirmed(deps, before.value)) scheduleReconcile(node);
   });
   /** Reconciles the task's node if the job fails. */
   const watch = ({ jobId, node }: VmTask): void => {
