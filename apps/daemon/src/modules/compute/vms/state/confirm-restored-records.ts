@@ -15,7 +15,7 @@ import type { StoredVm, VmRecord } from '../../definitions/vm';
 import { provideProject } from '../../projects/lost-projects';
 import { failRestoredChange } from './change-state';
 import type { VmsDeps } from './deps';
-import { hasEnded, mergeFormerNodes } from './former-nodes';
+import { hasEnded, keepLaterPlacement, mergeFormerNodes } from './former-nodes';
 import { requireNoLaterMove } from './move-marks';
 import {
   chooseNewest,
@@ -113,6 +113,7 @@ export const confirmRecord = async (
   }
   const confirmed: VmRecord = {
     ...record,
+    ...keepLaterPlacement(record, own?.placement),
     spec:
       holder === undefined && !isConfirmed(deps, record) ? await readHeldSpec(deps, record.spec, signal) : record.spec,
     desired: holder === undefined || isStoppedHaVm ? record.desired : toDesiredState(holder.status),

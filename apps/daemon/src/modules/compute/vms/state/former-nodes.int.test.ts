@@ -193,6 +193,8 @@ describe('after a restore, the claim of a running HA VM', () => {
     const { replica, hold } = start(2);
     await hold(former);
     await expect.poll(readRecord, POLL).toMatchObject({ node: 'n1', generation: 2 });
+    // The new copy replaces the only evidence of the return, so it must keep the time.
+    await expect.poll(() => readCopy(former), POLL).toMatchObject({ placedAtMs: 300 });
     host.isAlive = true;
     replica.reconnect(host);
     await expect

@@ -45,6 +45,15 @@ export const mergeFormerNodes = (record: Placement, copy: Placement): VmRecord['
     ? copy.formerNodes
     : keepLatest([...(copy.formerNodes ?? []), ...record.formerNodes]);
 
+/** Returns the later placement of a record and of the copy on its node. The record will replace that copy. */
+export const keepLaterPlacement = (record: Placement, own: Placement | undefined) =>
+  own === undefined || own.spec.createdAt !== record.spec.createdAt
+    ? {}
+    : {
+        placedAtMs: Math.max(record.placedAtMs ?? 0, own.placedAtMs ?? 0),
+        placedIn: Math.max(record.placedIn ?? 1, own.placedIn ?? 1),
+      };
+
 /** Returns true if `evidence` shows that the VM has left the node of `placement` since, and cannot be running there. */
 export const hasEnded = ({ node, spec, placedAtMs = 0, placedIn = 1 }: Placement, evidence: Placement): boolean => {
   const entry = evidence.formerNodes?.find((former) => former.node === node);
