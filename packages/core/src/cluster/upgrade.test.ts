@@ -120,6 +120,10 @@ describe('planUpgrade', () => {
       });
     const downgrade = { rounds: [{ program: 'etcd' as const, version: '3.5.36', isDowngrade: true }] };
     expect(plan(withEtcdData({}), downgrade)).toEqual({ kind: 'downgrade', to: '3.5' });
+    // Directly after an upgrade, etcd has not raised the cluster version yet, but it will unless a member is older.
+    const justUpgraded = withEtcdData({ clusterVersion: '3.5', storageVersion: null });
+    expect(plan(justUpgraded, downgrade)).toMatchObject({ kind: 'wait' });
+    expect(plan([...justUpgraded, member('n4', '3.5.36')], downgrade)).toMatchObject({ kind: 'restart' });
     expect(plan(withEtcdData({ downgradeTo: '3.5' }), downgrade)).toMatchObject({ kind: 'wait' });
     expect(
       plan(withEtcdData({ downgradeTo: '3.5', clusterVersion: '3.5', storageVersion: '3.5' }), downgrade),

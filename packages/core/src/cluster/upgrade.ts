@@ -208,6 +208,8 @@ export const planUpgrade = (view: UpgradeView): UpgradeStep => {
   if (failure !== null) return { kind: 'wait', reason: `${failure}; restarts are paused` };
   const prerequisite = pending.flatMap((member) => findPrerequisite(member, round) ?? [])[0];
   if (prerequisite !== undefined) return prerequisite;
+  if (isClusterVersionRising(members, round))
+    return { kind: 'wait', reason: 'etcd is completing the previous upgrade' };
   const [next] = sortByRestartOrder(pending);
   return next === undefined
     ? { kind: 'next-round' }
@@ -228,6 +230,19 @@ const findPrerequisite = (
   if (programs.etcdData.downgradeTo !== toMinorVersion(version))
     return { kind: 'downgrade', to: toMinorVersion(version) };
   return { kind: 'wait', reason: `the databases are being converted to the format of etcd ${toMinorVersion(version)}` };
+};
+
+/**
+ * etcd raises the cluster version a few seconds after the last member was upgraded. Until then, the data looks readable
+ * to the older version, but a member that restarted with that version could find it converted.
+ */
+const isClusterVersionRising = (members: readonly UpgradingMember[], round: UpgradeRound): boolean => {
+  if (round.program !== 'etcd' || !round.isDowngrade) return false;
+  const target = toMinorVersion(round.version);
+  return (
+    members.every(({ programs }) => programs?.etcd && toMinorVersion(programs.etcd) !== target) &&
+    members.some(({ programs }) => programs?.etcdData && programs.etcdData.downgradeTo !== target)
+  );
 };
 
 /** Sorts members into restart order: the followers by name, then the leader. */
