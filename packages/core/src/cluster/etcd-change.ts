@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { compareNatural } from '../text/natural-order';
 import { MemberIdSchema } from './member';
-import recommendedEtcd from './recommended-etcd.json';
+import recommendedEtcd from './recommended-etcd.json' with { type: 'json' };
 
 /** The first etcd release without known membership bugs. It records promotions and removals in its database. */
 export const MIN_RECOMMENDED_ETCD: string = recommendedEtcd.version;

@@ -1,6 +1,6 @@
 /** The messages of the health checks about the versions of etcd, Quorate and Node.js. Part of `message-catalog.ts`. */
 
-import recommendedEtcd from '../cluster/recommended-etcd.json';
+import recommendedEtcd from '../cluster/recommended-etcd.json' with { type: 'json' };
 import { formatList } from './format-list';
 import type { HealthCheck } from './health-check';
 

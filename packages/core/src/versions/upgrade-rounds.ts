@@ -7,7 +7,7 @@
  */
 
 import { isRecommendedEtcd, toMinorVersion } from '../cluster/etcd-change';
-import recommendedEtcd from '../cluster/recommended-etcd.json';
+import recommendedEtcd from '../cluster/recommended-etcd.json' with { type: 'json' };
 import type { UpgradeRound } from '../cluster/upgrade';
 import { compareNatural } from '../text/natural-order';
 import { type FeatureGate, hasFeature, RELEASE } from './features';
