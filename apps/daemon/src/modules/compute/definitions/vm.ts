@@ -141,6 +141,22 @@ export const VmRecordSchema = z.object({
    */
   provisional: z.object({ order: z.string().regex(/^\d{1,20}$/), hasNewerMetadata: z.boolean().optional() }).optional(),
   /**
+   * The placement that the record had when it was last confirmed or adopted. Unlike `provisional`, it stays after a task
+   * or change, until the VM moves to another node. See "Late copies" in the VM service's DESIGN.md.
+   */
+  confirmedOn: z
+    .object({
+      node: z.string(),
+      project: z.string(),
+      generation: z.number().int().optional(),
+      placedAtMs: z.number().optional(),
+      placedIn: z.number().int().optional(),
+      /** True if the node reported that it has the VM. */
+      wasReported: z.boolean(),
+      hasNewerMetadata: z.boolean().optional(),
+    })
+    .optional(),
+  /**
    * Set when a recovery is undone. A signed copy with a higher order is newer than this record.
    */
   validUpToFence: z

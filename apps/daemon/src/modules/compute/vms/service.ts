@@ -229,6 +229,7 @@ const createResourceOperations = (deps: VmsDeps) => {
       const { value } = await writer.setMetadata(input, mutation, ({ value: record }) => ({
         ...record,
         provisional: record.provisional && { ...record.provisional, hasNewerMetadata: true },
+        confirmedOn: record.confirmedOn && { ...record.confirmedOn, hasNewerMetadata: true },
       }));
       mutation.audit.change(toAuditSubject(value.spec));
       // A restore right after the response must find the new labels. A slow or lost node gets them later.

@@ -128,6 +128,8 @@ export const createClaims = (deps: Deps) => {
     unclaimedByOthers: claims.unclaimedByOthers,
     isClaimed: async (id: string, signal: AbortSignal): Promise<boolean> =>
       (await claims.getAll(id, signal)).length > 0,
+    isClaimedBy: async (id: string, { node, signal }: Requester): Promise<boolean> =>
+      (await claims.getAll(id, signal)).some((claim) => claim.node === node),
     changesAfter: claims.changesAfter,
   };
 };

@@ -67,6 +67,7 @@ export const createLostVmOperations = (deps: VmsDeps) => ({
       generation,
       lost: { wasRunning, order: record.lost?.order ?? order?.toString() },
       validUpToFence: undefined,
+      confirmedOn: undefined,
       provisional: order === null ? undefined : { order: String(order) },
     };
     const marked: VmRecord = { ...record, ...WITHOUT_PENDING_WORK, desired: 'stopped', ...state };

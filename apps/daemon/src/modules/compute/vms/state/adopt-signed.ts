@@ -11,6 +11,7 @@ import type { VmRecord } from '../../definitions/vm';
 import { provideProject } from '../../projects/lost-projects';
 import { toDesiredState } from './confirm-restored-records';
 import type { VmsDeps } from './deps';
+import { withConfirmedPlacement } from './former-nodes';
 import { LOCATE_TIMEOUT_MS } from './locator';
 import { findLaterMove } from './move-marks';
 import { chooseNewest, fetchCopies, isTrusted, locateOnAllNodes, type TrustedCopy } from './node-copies';
@@ -54,7 +55,8 @@ export const adoptSignedVm = async (
     const summary = `Adopted VM ${spec.name} from its signed record on node ${signed.node}.`;
     const event = { type: 'vm.adopted', ...toVmSubject(spec), detail: [summary, ...notes].join(' ') } as const;
     const compares = [deps.store.unchanged(spec.name, 0n), ...guard.compares];
-    const then = [...guard.then, deps.store.put(toRecord(deps, newest, spec)), await deps.events.toPut(event, signal)];
+    const record = withConfirmedPlacement(toRecord(deps, newest, spec), { wasReported: true });
+    const then = [...guard.then, deps.store.put(record), await deps.events.toPut(event, signal)];
     if ((await commit(deps, { compares, then }, { signal })).ok) return null;
   }
 };

@@ -15,7 +15,7 @@ import type { StoredVm, VmRecord } from '../../definitions/vm';
 import { provideProject } from '../../projects/lost-projects';
 import { failRestoredChange } from './change-state';
 import type { VmsDeps } from './deps';
-import { hasEnded, keepLaterPlacement, mergeFormerNodes } from './former-nodes';
+import { hasEnded, keepLaterPlacement, mergeFormerNodes, withConfirmedPlacement } from './former-nodes';
 import { requireNoLaterMove } from './move-marks';
 import {
   chooseNewest,
@@ -123,8 +123,9 @@ export const confirmRecord = async (
     laterMove: undefined,
     provisional: toProvisional(deps, { record, knownOrder }, newest),
   };
-  if (newest === undefined) await writeConfirmedRecord(deps, { stored, confirmed }, signal);
-  else await followCopy(deps, { stored, confirmed, newest, hasLeftOwnNode }, signal);
+  if (newest !== undefined) return followCopy(deps, { stored, confirmed, newest, hasLeftOwnNode }, signal);
+  const wasReported = own !== undefined;
+  await writeConfirmedRecord(deps, { stored, confirmed: withConfirmedPlacement(confirmed, { wasReported }) }, signal);
 };
 
 /** Labels that a user has set on a provisional record are kept, unless the copy was signed after them. */
@@ -167,9 +168,16 @@ export const restrictSpec = (spec: VmSpec, newer: VmSpec): VmSpec => {
   return { ...spec, nics, isolated: newer.isolated || spec.isolated };
 };
 
-const followCopy = async (
+/** Writes `confirmed` with the node, the spec and the labels of the copy `newest`. Throws like `confirmRecord`. */
+export const followCopy = async (
   deps: VmsDeps,
-  { stored, confirmed, newest, hasLeftOwnNode = false }: Confirmation & { readonly newest: TrustedCopy },
+  {
+    stored,
+    confirmed,
+    newest,
+    hasLeftOwnNode = false,
+    notes: ownNotes = [],
+  }: Confirmation & { readonly newest: TrustedCopy },
   signal: AbortSignal,
 ): Promise<void> => {
   const { verified: signed } = newest;
@@ -185,8 +193,9 @@ const followCopy = async (
   };
   const { node, placedAtMs, placedIn, isForeign, seedDigests } = signed;
   const placement = { node, placedAtMs, placedIn, isForeign, formerNodes: mergeFormerNodes(stored.value, signed) };
-  const followed = { ...base, ...placement, spec, metadata, seedDigests, lost: undefined };
-  await writeConfirmedRecord(deps, { stored, confirmed: followed, hasLeftOwnNode, guard, notes }, signal);
+  const record = { ...base, ...placement, spec, metadata, seedDigests, lost: undefined };
+  const followed = { stored, confirmed: withConfirmedPlacement(record, { wasReported: true }), hasLeftOwnNode, guard };
+  await writeConfirmedRecord(deps, { ...followed, notes: [...ownNotes, ...notes] }, signal);
 };
 
 /**

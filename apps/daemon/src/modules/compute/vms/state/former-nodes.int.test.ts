@@ -78,7 +78,8 @@ const giveCopy = (
 const seed = (label: string) => createHash('sha256').update(label).digest();
 const requestContext = () => ({ actor: { name: 'ada' }, signal, idempotency: { seed, isRetry: false } });
 const start = (generation: number) => {
-  const replica = startReplica(server.client, { nodes: [former, host, third], generation, fenceOffset: 10n ** 9n });
+  const restored = { generation, fenceOffset: 10n ** 9n, ...(generation > 1 && { generationSinceMs: Date.now() }) };
+  const replica = startReplica(server.client, { nodes: [former, host, third], ...restored });
   const hold = ({ name }: FakeNode) => replica.hold(name, { id: spec.id, run: name, isHeld: true });
   return { replica, hold };
 };
@@ -170,7 +171,114 @@ describe('after a second restore, a former node with the higher order', () => {
   });
 });
 
+describe('a record that a user has changed before the real node connects', () => {
+  const AFTER_FAILOVER = { placedAtMs: 200, formerNodes: [{ node: 'n1', ...BEFORE_MOVE, isFailover: true }] };
+  /** Restores a record on n1, and stops the VM there while n2 is disconnected. */
+  const restoreAndStop = async () => {
+    await putRecord(former, BEFORE_MOVE);
+    host.isAlive = false;
+    const started = start(2);
+    await expect.poll(readRecord, POLL).toMatchObject({ node: 'n1', generation: 2 });
+    await started.replica.vms.stop({ name: 'web', force: true }, requestContext());
+    expect((await readRecord())?.provisional).toBeUndefined();
+    return started;
+  };
+  const connectHost = ({ replica }: ReturnType<typeof start>): void => {
+    host.isAlive = true;
+    replica.reconnect(host);
+  };
+  const expectUnmanagedOnHost = async ({ replica }: ReturnType<typeof start>) => {
+    await expect
+      .poll(async () => (await replica.vms.listUnmanaged(signal)).items, POLL)
+      .toMatchObject([{ node: 'n2', reason: 'duplicate' }]);
+    expect(await readRecord()).toMatchObject({ node: 'n1' });
+  };
+
+  it.each([
+    ['its outdated copy', 'running', FAKE_CLUSTER_KEY],
+    ['its outdated copy', 'stopped', FAKE_CLUSTER_KEY],
+    ['a forged copy', 'running', UNKNOWN_KEY],
+  ] as const)('leaves the source of a lost migration that showed %s (VM: %s)', async (_copy, state, key) => {
+    spec = { ...spec, ha: false };
+    giveCopy(former, BEFORE_MOVE, { order: 1n, key });
+    giveCopy(host, AFTER_MOVE, { state });
+    connectHost(await restoreAndStop());
+    await expect.poll(readRecord, POLL).toMatchObject({ node: 'n2', desired: state });
+    await expect.poll(() => readCopy(host), POLL).toMatchObject({ generation: 2 });
+  });
+
+  it('follows a lost failover whose process has kept its claim', async () => {
+    giveCopy(former, BEFORE_MOVE, { order: 1n, state: 'stopped' });
+    giveCopy(host, AFTER_FAILOVER);
+    const started = await restoreAndStop();
+    host.isAlive = true;
+    await started.hold(host);
+    connectHost(started);
+    await expect.poll(readRecord, POLL).toMatchObject({ node: 'n2', desired: 'running' });
+  });
+
+  it('stays on its node if the late node has no claim, because the VM may have been restarted since', async () => {
+    giveCopy(former, BEFORE_MOVE, { order: 1n, state: 'stopped' });
+    giveCopy(host, AFTER_FAILOVER);
+    const started = await restoreAndStop();
+    connectHost(started);
+    await expectUnmanagedOnHost(started);
+  });
+
+  it('stays on a source that may have kept its copy because the target was unknown', async () => {
+    spec = { ...spec, ha: false };
+    giveCopy(former, BEFORE_MOVE, { order: 1n });
+    giveCopy(host, AFTER_MOVE);
+    const started = await restoreAndStop();
+    host.joinedAt = new Date().toISOString();
+    connectHost(started);
+    await expectUnmanagedOnHost(started);
+  });
+
+  it('stays on a node to which the VM had returned', async () => {
+    spec = { ...spec, ha: false };
+    giveCopy(former, { ...AFTER_MOVE, placedAtMs: 300 }, { order: 2n * ORDER });
+    giveCopy(host, AFTER_MOVE);
+    const started = await restoreAndStop();
+    connectHost(started);
+    await expectUnmanagedOnHost(started);
+  });
+});
+
 describe('after a restore, the claim of a running HA VM', () => {
+  it('is not ended by a failover in a generation that was undone', async () => {
+    await putRecord(former, { ...BEFORE_MOVE, provisional: { order: '1' } });
+    giveCopy(former, BEFORE_MOVE, { order: 1n });
+    const formerNodes = [{ node: 'n1', ...BEFORE_MOVE, isFailover: true }];
+    const failedOver = buildRecord(host, { placedAtMs: 200, placedIn: 2, formerNodes });
+    const signed = signVm(FAKE_CLUSTER_KEY, failedOver, { order: ORDER, projectId: null, generation: 2 });
+    Object.assign(runSignedVm(host, spec), { signed, state: 'stopped' });
+    host.isAlive = false;
+    const { replica, hold } = start(1);
+    await hold(former);
+    host.isAlive = true;
+    replica.reconnect(host);
+    await expect
+      .poll(async () => (await replica.vms.listUnmanaged(signal)).items, POLL)
+      .toMatchObject([{ node: 'n2', reason: 'duplicate' }]);
+    expect(await readRecord()).toMatchObject({ node: 'n1' });
+    expect(await replica.renew('n1', [{ id: spec.id, run: 'n1' }])).toMatchObject({ renewed: [{ id: spec.id }] });
+  });
+
+  it('is ended by a failover in a lost cluster whose generation had a higher number', async () => {
+    await putRecord(former, BEFORE_MOVE);
+    giveCopy(former, BEFORE_MOVE, { order: 1n });
+    const formerNodes = [{ node: 'n1', ...BEFORE_MOVE, isFailover: true }];
+    const failedOver = buildRecord(host, { placedAtMs: 200, placedIn: 3, formerNodes });
+    runSignedVm(host, spec).signed = signVm(FAKE_CLUSTER_KEY, failedOver, {
+      order: ORDER,
+      projectId: null,
+      generation: 3,
+    });
+    start(2);
+    await expect.poll(readRecord, POLL).toMatchObject({ node: 'n2', formerNodes });
+  });
+
   it('is not ended by a lost migration if the clock is behind', async () => {
     const future = Date.now() + 3_600_000;
     await putRecord(former, BEFORE_MOVE);

@@ -29,14 +29,15 @@ const keepLatest = (entries: FormerNodes): FormerNodes =>
 export const withMigrationSource = (record: VmRecord, from: string): VmRecord => {
   if (from === record.node) return record;
   const entry = { node: from, placedAtMs: record.placedAtMs ?? 0, placedIn: record.placedIn };
-  return { ...record, formerNodes: keepLatest([entry, ...(record.formerNodes ?? [])]) };
+  return { ...record, confirmedOn: undefined, formerNodes: keepLatest([entry, ...(record.formerNodes ?? [])]) };
 };
 
 /** Assigns an HA VM to `node`. The write must require that the VM has no claim, and must renew the placement. */
 export const withFailoverNode = (record: VmRecord, node: string): VmRecord => {
   if (node === record.node) return record;
   const entry = { node: record.node, placedAtMs: record.placedAtMs ?? 0, placedIn: record.placedIn, isFailover: true };
-  return { ...record, node, formerNodes: keepLatest([entry, ...(record.formerNodes ?? [])]) };
+  const formerNodes = keepLatest([entry, ...(record.formerNodes ?? [])]);
+  return { ...record, node, confirmedOn: undefined, formerNodes };
 };
 
 /** Returns the former nodes of a record that follows `copy`. The record must not forget any, or it could move back. */
@@ -53,6 +54,29 @@ export const keepLaterPlacement = (record: Placement, own: Placement | undefined
         placedAtMs: Math.max(record.placedAtMs ?? 0, own.placedAtMs ?? 0),
         placedIn: Math.max(record.placedIn ?? 1, own.placedIn ?? 1),
       };
+
+/** Remembers the placement of a record that is being confirmed or adopted. */
+export const withConfirmedPlacement = (
+  record: VmRecord,
+  { wasReported }: { readonly wasReported: boolean },
+): VmRecord => {
+  const { node, spec, generation, placedAtMs, placedIn, provisional } = record;
+  const placement = { node, project: spec.project, generation, placedAtMs, placedIn };
+  return { ...record, confirmedOn: { ...placement, wasReported, hasNewerMetadata: provisional?.hasNewerMetadata } };
+};
+
+/**
+ * Removes the failovers from a copy of an undone generation. That generation found no claim in its own data, but the
+ * node may have renewed its claim with this generation all the time.
+ */
+export const withoutUndoneFailovers = <T extends Placement & { readonly generation: number }>(
+  copy: T,
+  { generation, generationSinceMs }: { readonly generation: number; readonly generationSinceMs: number | null },
+): T => {
+  // A cluster that is rebuilt from an old backup can also have a lower number, but it starts after the copy was placed.
+  const isUndone = copy.generation > generation && (copy.placedAtMs ?? 0) >= (generationSinceMs ?? 0);
+  return isUndone ? { ...copy, formerNodes: copy.formerNodes?.filter((entry) => !entry.isFailover) } : copy;
+};
 
 /** Returns true if `evidence` shows that the VM has left the node of `placement` since, and cannot be running there. */
 export const hasEnded = ({ node, spec, placedAtMs = 0, placedIn = 1 }: Placement, evidence: Placement): boolean => {

@@ -4,7 +4,7 @@ import { vmCalls } from '@quorate/core/compute/vm-calls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from '@quorate/kit/abort';
 import type { VmsDeps } from './deps';
-import { hasEnded, type Placement } from './former-nodes';
+import { hasEnded, type Placement, withoutUndoneFailovers } from './former-nodes';
 import { LOCATE_TIMEOUT_MS } from './locator';
 import { readPlacementKey } from './placement-key';
 import { requireClusterKey } from './signed-records';
@@ -54,7 +54,8 @@ export const fetchCopies = async (
     const found = response?.vms.find((vm) => vm.spec.id === id);
     if (found === undefined) return;
     const { spec, status, fence, signed } = found;
-    const verified = verifyVm(requireClusterKey(deps), { id, node, signed });
+    const content = verifyVm(requireClusterKey(deps), { id, node, signed });
+    const verified = typeof content === 'string' ? content : withoutUndoneFailovers(content, deps);
     const placementKey = verified === 'invalid-signature' ? await readPlacementKey(deps, signal) : undefined;
     const placement =
       typeof verified === 'string' ? placementKey && verifyPlacement(placementKey, { id, node, signed }) : verified;

@@ -19,6 +19,7 @@ import { adoptSignedVm } from './adopt-signed';
 import { getOpenChange } from './change-state';
 import { confirmRecord, isConfirmed, isNewerThanRecord, toDesiredState } from './confirm-restored-records';
 import type { VmsDeps } from './deps';
+import { followLateCopy } from './late-copies';
 import { requireNoLaterMove } from './move-marks';
 import { fetchCopies } from './node-copies';
 import { fetchVmStatuses } from './queries';
@@ -86,8 +87,8 @@ export const createReconciler = (deps: VmsDeps) => {
   // A record that follows another node's copy can leave a running process behind, which must be listed as unmanaged.
   deps.store.subscribe(({ before, after }) => {
     if (before === undefined || before.value.node === after?.value.node) return;
-    const { node, provisional } = before.value;
-    if (provisional !== undefined || !isConfirmed(deps, before.value)) scheduleReconcile(node);
+    const isProvisional = (before.value.provisional ?? after?.value.provisional) !== undefined;
+    if (isProvisional || !isConfirmed(deps, before.value)) scheduleReconcile(before.value.node);
   });
   /** Reconciles the task's node if the job fails. */
   const watch = ({ jobId, node }: VmTask): void => {
@@ -180,7 +181,9 @@ const handleRecordedVm = async (deps: VmsDeps, found: StoredVm, reported: Report
   // A stopped copy is removed once the record is confirmed.
   if (!isConfirmed(deps, record)) return isRunning ? { reason: 'duplicate' } : null;
   if (record.node === node) return updateFromOwnNode(deps, found, reported);
-  if (isJobActive(await getPendingJob(deps, record, signal))) return null;
+  // The outcome of a job can change whether a late copy counts, so the node is compared again.
+  if (isJobActive(await getPendingJob(deps, record, signal))) return record.confirmedOn === undefined ? null : 'wait';
+  if (await followLateCopy(deps, { stored: found, node }, signal)) return 'changed';
   if (isRunning) return { reason: 'duplicate' };
   return record.spec.ha || (await fetchVmStatuses(deps, [record.node], signal)).get(record.node)?.has(spec.id)
     ? 'forget'

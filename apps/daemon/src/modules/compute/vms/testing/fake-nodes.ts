@@ -56,6 +56,7 @@ export type FakeNode = {
   isAlive: boolean;
   /** When `isAlive` last changed, in ISO 8601 format. */
   since?: string;
+  joinedAt?: string;
   memoryBytes: number;
   labels?: Record<string, string>;
   /** Reports the free space of the shared pool. Without it, the free space is unknown. */
@@ -109,6 +110,7 @@ type ReplicaOptions = {
   readonly nodes: readonly FakeNode[];
   /** Above 1, the cluster has been restored or recovered. */
   readonly generation?: number;
+  readonly generationSinceMs?: number;
   /** Runs after a task has been planned and before its transaction. */
   readonly beforeCommit?: () => Promise<unknown>;
   readonly backups?: object;
@@ -139,7 +141,8 @@ const createEventPut = (etcd: EtcdClient, replica: string, now: () => number): V
 };
 
 /** Builds the service context of one replica. `skipTime` advances its clock. */
-const createFakeContext = (etcd: EtcdClient, { generation = 1, diesAt }: ReplicaOptions, stopping: AbortController) => {
+const createFakeContext = (etcd: EtcdClient, options: ReplicaOptions, stopping: AbortController) => {
+  const { generation = 1, generationSinceMs = null, diesAt } = options;
   const { signal } = stopping;
   let skippedMs = 0;
   const skip = (read: () => number) => () => read() + skippedMs;
@@ -148,7 +151,7 @@ const createFakeContext = (etcd: EtcdClient, { generation = 1, diesAt }: Replica
   gate.set(true);
   const name = `replica-${randomUUID().slice(0, 8)}`;
   const context = {
-    ...{ etcd, clock, gate, generation, signal, clusterId: 'fake-cluster' },
+    ...{ etcd, clock, gate, generation, generationSinceMs, signal, clusterId: 'fake-cluster' },
     resources: createResources({ etcd, clock, background: { signal, logger: silentLogger } }),
     config: ConfigSchema.parse({ node: { lease: `${LEASE_SECONDS}s` } }),
     events: { toPut: createEventPut(etcd, name, clock.now), record: () => undefined },
@@ -250,14 +253,9 @@ const createFakeServices = (nodes: readonly FakeNode[]) => ({
   mayGrantClaims: async () => true,
   reportUnmanaged: () => undefined,
   nodes: async () =>
-    nodes.map(({ name, isAlive, since, memoryBytes, haProblem, labels = {} }) => ({
+    nodes.map(({ name, isAlive, since, memoryBytes, haProblem, labels = {}, joinedAt = '2020-01-01T00:00:00Z' }) => ({
       haUnsafePools: haProblem === undefined ? [] : [SHARED_POOL.name],
-      labels,
-      cpus: 4,
-      name,
-      isAlive,
-      since,
-      memoryBytes,
+      ...{ name, labels, cpus: 4, isAlive, since, joinedAt, memoryBytes },
       state: isAlive ? 'ready' : 'not-ready',
       qemuVersion: '7.2.0',
       capabilities: [...X86_CAPABILITIES, 'tpm'],
