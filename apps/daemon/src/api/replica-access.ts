@@ -7,7 +7,7 @@ import type { X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
 import { BACKDATE_MS } from '@quorate/core/cluster/certificate-lifetime';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { NodeReport } from '@quorate/core/recovery/generation';
+import type { GenerationReport } from '@quorate/core/recovery/generation';
 import { formatTime } from '@quorate/core/text/format';
 import { requireSupportedVersion, VERSION_HEADER } from '@quorate/core/versions/oldest-supported';
 import { getPeerChain } from '@quorate/kit/peer-chain';
@@ -195,12 +195,12 @@ export const authenticatePeer = (request: FastifyRequest, check: AccessCheckDeps
 };
 
 /** Returns a report if the client is a node with a valid, unrevoked certificate of a newer generation, or else null. */
-export const readNodeReport = (request: FastifyRequest, check: AccessCheckDeps): NodeReport | null => {
+export const readNodeReport = (request: FastifyRequest, check: AccessCheckDeps): GenerationReport | null => {
   const { certificate, identity } = check.readClientCertificate(request.raw.socket as TLSSocket);
   if (certificate === null || identity?.kind !== 'node' || identity.clusterId !== check.clusterId) return null;
   if (identity.generation <= check.generation || check.revokedAt(certificate) !== null) return null;
   const issuedAtMs = Date.parse(certificate.validFrom) + BACKDATE_MS;
-  return { node: identity.memberName, generation: identity.generation, issuedAtMs };
+  return { holder: identity.memberName, generation: identity.generation, issuedAtMs };
 };
 
 const describeMismatch = (

@@ -17,9 +17,9 @@ import { RejoinRequestSchema, RejoinResponseSchema } from '@quorate/core/join/re
 import {
   type GenerationCaller,
   GenerationQuerySchema,
+  type GenerationReport,
   type GenerationResponse,
   GenerationResponseSchema,
-  type NodeReport,
 } from '@quorate/core/recovery/generation';
 import { type KnownMemberResponse, KnownMemberResponseSchema } from '@quorate/core/recovery/stale-data';
 import { PeerRecoverySchema, RecoveryOrderSchema } from '@quorate/core/recovery/wire';
@@ -44,7 +44,7 @@ export type LifecyclePorts = {
   /** Describes this replica's generation to a caller from any generation, which reports its own in the request. */
   readonly describeGeneration: (caller: GenerationCaller) => GenerationResponse;
   /** Receives the valid certificate of a node that has followed a newer generation. */
-  readonly reportNewerGeneration?: ((report: NodeReport) => void) | undefined;
+  readonly reportNewerGeneration?: ((report: GenerationReport) => void) | undefined;
   /** Returns what this replica knows about a member that is about to start. */
   readonly describeMember: (memberId: string) => KnownMemberResponse;
 };

@@ -106,7 +106,7 @@ Examples:
   command.addCommand(
     subcommand(
       'dismiss',
-      'Declare that the newer generation that a node has reported is permanently gone. The cluster then accepts credentials again, including those that only the newer generation has revoked.',
+      'Declare that the reported newer generation is permanently gone. The cluster then accepts credentials again, including those that only the newer generation has revoked.',
     ).action((options: Options) => runCommand(() => dismiss(options))),
   );
   return command;

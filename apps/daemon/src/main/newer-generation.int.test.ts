@@ -17,8 +17,8 @@ import { createClusterKey, saveClusterKey } from '@quorate/pki/cluster-key';
 import { createLeaf } from '@quorate/pki/leaf';
 import { pinnedTlsOptions } from '@quorate/pki/pinned-tls';
 import type { ClusterCa, KeyAndCert } from '@quorate/pki/types';
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { dismissNewerGeneration } from '../modules/backup/recovery/generation-evidence';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { runInProcess } from '../cli/testing/run-in-process';
 import { createLocalReplica, type LocalReplica, type Run } from './testing/local-replica';
 
 const ADDRESSES = ['127.0.108.161', '127.0.108.162', '127.0.108.163'] as const;
@@ -167,15 +167,31 @@ it('applies the revocations after the undo, and ignores a replayed certificate',
 });
 
 it('only reports a certificate from a time with quorum, until root dismisses its generation', TEST, async () => {
+  // One replica is down at that time, so only the others know that the cluster had quorum.
+  await stop(second);
+  await writeFile(join(second.dataDir, 'quorum-history.json'), '');
   const leaf = await createNodeLeaf(ca, 3, Date.now());
   await present(first, leaf);
-  await expect.poll(() => isReported(second), POLL).toBe(true);
-  expect([await probe(first, valid), await probe(second, valid)]).toEqual([200, 200]);
+  await serve(second);
+  for (const replica of [first, second, recovered]) {
+    await expect.poll(() => isReported(replica), POLL).toBe(true);
+    expect(await probe(replica, valid)).toBe(200);
+  }
   await stop(second);
-  expect(await dismissNewerGeneration(second.dataDir)).toBe(3);
+  const configFile = join(second.poolsDir, 'quorate.yaml');
+  await writeFile(configFile, JSON.stringify({ data_dir: second.dataDir, etcd: { name: 'n2' } }));
+  const dismissed = await runInProcess('recover', 'dismiss', '--config', configFile);
+  expect(dismissed).toMatchObject({ code: 0, stdout: expect.stringContaining('dismissed generation 3') });
   await serve(second);
   await present(first, leaf);
   for (const replica of [first, second, recovered]) await expect.poll(() => isReported(replica), POLL).toBe(false);
+});
+
+it('audits the dismissal once', TEST, async () => {
+  await stop(second);
+  await serve(second);
+  const entry = { target: 'n2', actor: { name: 'root' }, input: expect.stringContaining('"generation":3') };
+  expect(await first.call('query', 'audit.list', { action: 'recovery.dismiss' })).toMatchObject({ entries: [entry] });
 });
 
 it("ignores a higher generation whose certificate is older than the replica's own generation", TEST, async () => {
@@ -193,4 +209,32 @@ it('stops old replicas that the recovered host can reach, although they cannot r
     expect(await runs.get(replica)?.end).toMatchObject({ code: 'GENERATION_FENCED' });
     expect(await readFile(join(replica.dataDir, 'newer-generation.json'), 'utf8')).toContain(':8444');
   }
+});
+
+it('ignores the reports of fenced replicas after the undo', TEST, async () => {
+  await recovered.call('mutation', 'recovery.undo', { confirm: 'n0-g4' });
+  expect(await runs.get(recovered)?.end).toBe('restart');
+  runs.set(recovered, recovered.start(config, options));
+  // A replica stays fenced until it has learned of the undo. The daemon retries in the same way.
+  const retry = (replica: LocalReplica) => vi.waitFor(() => serve(replica), { timeout: 120_000, interval: 1_000 });
+  await Promise.all([retry(first), retry(second)]);
+  for (const replica of [first, second, recovered]) {
+    await expect.poll(() => probe(replica, valid), POLL).toBe(200);
+    expect(await isReported(replica)).toBe(false);
+  }
+});
+
+it('rejects credentials on an old replica whose only path to the recovery is a fenced replica', TEST, async () => {
+  await recover(5);
+  await stop(recovered);
+  await clearQuorumHistory();
+  // The recovered host does not know this port.
+  const movedConfig = { ...config, replica: { address: `${second.address}:8444` } };
+  await Promise.all([serve(first), second.serve(movedConfig, options)]);
+  await expect.poll(async () => JSON.stringify(await getStatus(first)), POLL).toContain(`${second.address}:8444`);
+  expect(await probe(second, valid)).toBe(200);
+  runs.set(recovered, await recovered.serve(hiddenConfig, options));
+  expect(await runs.get(first)?.end).toMatchObject({ code: 'GENERATION_FENCED' });
+  await expect.poll(() => isReported(second), POLL).toBe(true);
+  expect(await probe(second, valid)).toBe(503);
 });

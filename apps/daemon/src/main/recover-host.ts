@@ -19,7 +19,12 @@ import { readTrust } from '@quorate/pki/ca-trust';
 import type { ReplicaPaths } from '../config/paths';
 import { fetchGeneration } from '../modules/backup/recovery/fence';
 import { readLatestOtherGeneration } from '../modules/backup/recovery/generation-evidence';
-import { openRecoveryJournal, type RecoveryJournal, type RecoveryRequest } from '../modules/backup/recovery/journal';
+import {
+  OFFLINE_REQUESTER,
+  openRecoveryJournal,
+  type RecoveryJournal,
+  type RecoveryRequest,
+} from '../modules/backup/recovery/journal';
 import { findRebuildPauseWarning } from '../modules/backup/recovery/rebuild-member';
 import type { RecoverDeps } from '../modules/backup/recovery/recover-member';
 import { readRecoveryState } from '../modules/backup/recovery/recovery-state';
@@ -182,18 +187,10 @@ export const recordCompletedRecovery = async (
   { kind, parameters }: CompletedRecovery,
 ): Promise<void> => {
   const journal = await openRecoveryJournal({ dataDir: paths.dataDir, clock: systemClock, failpoint: () => undefined });
-  const actor = {
-    kind: 'admin-socket' as const,
-    name: 'root',
-    id: null,
-    role: 'admin',
-    from: 'this host',
-    requestId: '',
-  };
   const { memberName, peerUrl, clusterToken, fromGeneration, toGeneration, losses } = parameters;
   await journal.recordCompleted({
     kind,
-    by: actor,
+    by: OFFLINE_REQUESTER,
     parameters: { memberName, peerUrl, clusterToken, fromGeneration, toGeneration, losses: [...losses] },
   });
 };

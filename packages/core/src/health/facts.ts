@@ -74,7 +74,7 @@ export type HealthCheckFacts = AddressFacts &
     /** `isBlocking` is true if this replica rejects all credentials because of the report. */
     NEWER_GENERATION_REPORTED: {
       readonly generation: number;
-      readonly node: string;
+      readonly holder: string;
       readonly newerGeneration: number;
       readonly isBlocking: boolean;
     };

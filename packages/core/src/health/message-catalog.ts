@@ -166,13 +166,13 @@ const memberMessages = {
     remedy: remedy ?? 'Run "journalctl -u quorated" on that host and check the last lines of the etcd log.',
     subject: name,
   }),
-  NEWER_GENERATION_REPORTED: ({ generation, node, newerGeneration, isBlocking }) => ({
+  NEWER_GENERATION_REPORTED: ({ generation, holder, newerGeneration, isBlocking }) => ({
     severity: 'critical',
     title: 'The cluster was recovered or restored elsewhere, and these replicas have outdated data.',
     impact: isBlocking
       ? 'This replica rejects API tokens, sessions and join tokens, because they may have been revoked. VMs keep running, and root can still run commands.'
       : 'This replica accepts credentials that the other cluster may have revoked.',
-    evidence: `this cluster is at generation ${generation}, but node ${node} has a certificate of generation ${newerGeneration}`,
+    evidence: `this cluster is at generation ${generation}, but ${holder} has a certificate of generation ${newerGeneration}`,
     remedy: describeNewerGenerationRemedy(),
     subject: null,
   }),

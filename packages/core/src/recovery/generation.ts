@@ -26,17 +26,21 @@ export const isSameGeneration = (a: GenerationMark, b: GenerationMark): boolean 
 export const PeerUndoSchema = z.object({ name: z.string().max(255), reviewId: z.string().max(64) });
 export type PeerUndo = z.output<typeof PeerUndoSchema>;
 
-/** A node that has presented a valid certificate of a newer generation, and when that certificate was issued. */
-const NodeReportSchema = z.object({
-  node: z.string().max(255),
+/** Says that a replica has verified a certificate of a newer generation. */
+const GenerationReportSchema = z.object({
+  /** The name of the node, or the URL of the replica, that presented the certificate. */
+  holder: z.string().max(256),
   generation: z.number().int().positive(),
+  /** When the node's certificate was issued, or when the replica's generation started. */
   issuedAtMs: z.number().int(),
+  /** True if any replica of the older generation had quorum at that time. Only replicas set this field. */
+  isOutlived: z.boolean().optional(),
 });
-export type NodeReport = z.output<typeof NodeReportSchema>;
+export type GenerationReport = z.output<typeof GenerationReportSchema>;
 
 /** What the replicas of one generation know about newer generations. They pass it on in both directions. */
 export const GenerationEvidenceSchema = z.object({
-  report: NodeReportSchema.nullable(),
+  report: GenerationReportSchema.nullable(),
   /** The highest generation that was undone or that root has dismissed, or 0. Evidence up to it is ignored. */
   abandoned: z.number().int().nonnegative(),
 });
@@ -109,7 +113,7 @@ export type GenerationCaller = {
   readonly announcement?: Announcement | undefined;
 };
 
-/** Says what root can do after a node has presented a certificate of a newer generation. */
+/** Says what root can do after a node or a replica has presented a certificate of a newer generation. */
 export const describeNewerGenerationRemedy = (): string =>
   'To keep the newer cluster, run "quorated join --invite qri_… --force" on each replica of this cluster. If its recovery was undone, start the recovered host. If the newer cluster is permanently gone, stop quorated on one replica, run "quorated recover dismiss" as root, start quorated, and repeat the revocations.';
 

@@ -1,10 +1,16 @@
 /**
  * Writes one audit entry and one event for a quorum recovery or its undo, as soon as the resulting cluster accepts
- * writes.
+ * writes. The dismissal of a newer generation gets an audit entry in the same way.
  */
+import { mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
 import type { AuditEntry } from '@quorate/core/audit/entry';
 import type { RecordEvent } from '@quorate/core/events/event';
-import type { RecoveryJournal, RecoveryRequest } from './journal';
+import { tryParseJson } from '@quorate/core/text/json';
+import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { z } from 'zod';
+import { OFFLINE_REQUESTER, type RecoveryJournal, type RecoveryRequest } from './journal';
+import { recoveryDirPath } from './recovery-state';
 
 type Entry = Pick<AuditEntry, 'actor' | 'from' | 'action' | 'target' | 'input' | 'before' | 'after' | 'requestId'> & {
   readonly result: 'done';
@@ -43,6 +49,44 @@ export const auditRecovery = async ({
         },
   );
   await journal.markRecorded();
+};
+
+const DismissalSchema = z.object({ generation: z.number(), holder: z.string(), atMs: z.number() });
+type Dismissal = z.output<typeof DismissalSchema>;
+
+const dismissalsFile = (dataDir: string): string => join(recoveryDirPath(dataDir), 'dismissals.json');
+const readDismissals = async (dataDir: string): Promise<Dismissal[]> =>
+  z.array(DismissalSchema).safeParse(tryParseJson(await readFileIfExists(dismissalsFile(dataDir)))).data ?? [];
+
+/** Saves a dismissal for `auditDismissals`, because `quorated recover dismiss` runs while the replica is stopped. */
+export const recordDismissal = async (dataDir: string, dismissal: Dismissal): Promise<void> => {
+  await mkdir(recoveryDirPath(dataDir), { recursive: true, mode: 0o700 });
+  const dismissals = [...(await readDismissals(dataDir)), dismissal];
+  await writeFileAtomic(dismissalsFile(dataDir), `${JSON.stringify(dismissals)}\n`);
+};
+
+/** Audits the saved dismissals. A crash can cause a duplicate entry, but never a missing one. */
+export const auditDismissals = async (
+  dataDir: string,
+  { selfName, appendAudit }: Pick<AuditRecoveryDeps, 'selfName' | 'appendAudit'>,
+): Promise<void> => {
+  const dismissals = await readDismissals(dataDir);
+  if (dismissals.length === 0) return;
+  const { from, requestId, ...actor } = OFFLINE_REQUESTER;
+  for (const { generation, holder, atMs } of dismissals)
+    await appendAudit({
+      actor,
+      from,
+      requestId,
+      action: 'recovery.dismiss',
+      target: selfName,
+      input: JSON.stringify({ generation, dismissedAt: new Date(atMs).toISOString() }),
+      before: JSON.stringify({ reportedGeneration: generation, holder }),
+      after: null,
+      result: 'done',
+      code: null,
+    });
+  await removeFile(dismissalsFile(dataDir));
 };
 
 const formatEventDetail = ({ by, parameters: params }: RecoveryRequest): string =>

@@ -77,6 +77,8 @@ export type FenceDeps = {
   readonly onPeerResponse?: (response: GenerationResponse) => Promise<void>;
   /** The newer replicas that have announced themselves since the last check. They count like responses. */
   readonly announced?: readonly PeerResponse[];
+  /** Receives the response that has fenced this replica, after the fence file is written. */
+  readonly onFenced?: (newer: PeerResponse) => Promise<void>;
 };
 
 /** The result of the generation check for the other known members. */
@@ -142,6 +144,7 @@ export const checkGeneration = async (deps: FenceDeps, signal: AbortSignal): Pro
     };
     if (savedFence === null || !isSameGeneration(savedFence, fence))
       await writeFileAtomic(fenceFile(deps.dataDir), `${JSON.stringify(fence, null, 2)}\n`);
+    await deps.onFenced?.(newest);
     throw fencedError(deps, fence, 'reachable');
   }
   if (savedFence === null) return result;

@@ -1,6 +1,6 @@
 /**
  * Keeps what a replica knows about other generations without reaching their replicas, and rejects all credentials while
- * a node's certificate shows that this replica has missed a newer generation. See DESIGN.md.
+ * a report shows that this replica's cluster has missed a newer generation. See DESIGN.md.
  */
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -8,15 +8,17 @@ import {
   describeNewerGenerationRemedy,
   type GenerationEvidence,
   GenerationEvidenceSchema,
+  type GenerationReport,
   MAX_FORMER_URLS,
-  type NodeReport,
 } from '@quorate/core/recovery/generation';
 import { tryParseJson } from '@quorate/core/text/json';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { systemClock } from '@quorate/kit/clock';
 import { z } from 'zod';
 import type { ServiceContext } from '../../../platform/context';
 import type { AccessService } from '../../access/access';
 import { readMemberCache } from '../../cluster/health/member-cache';
+import { recordDismissal } from './audit-recovery';
 import { type QuorumHistory, readLatestOutlivedGeneration } from './quorum-history';
 import { readRecoveryState } from './recovery-state';
 
@@ -43,14 +45,19 @@ const readStored = async (dataDir: string): Promise<Stored | null> =>
 const writeStored = (dataDir: string, stored: Stored): Promise<void> =>
   writeFileAtomic(evidenceFile(dataDir), `${JSON.stringify(stored)}\n`);
 
-const findOpenReport = ({ report, abandoned }: GenerationEvidence): NodeReport | null =>
+const findOpenReport = ({ report, abandoned }: GenerationEvidence): GenerationReport | null =>
   report !== null && report.generation > abandoned ? report : null;
 
-/** Prefers the earliest certificate of a generation, so that no node can lift a block with a later certificate. */
-const supersedes = (report: NodeReport, known: NodeReport | null): boolean =>
-  known === null ||
-  report.generation > known.generation ||
-  (report.generation === known.generation && report.issuedAtMs < known.issuedAtMs);
+/**
+ * Prefers the earliest certificate of a generation, so that no node can lift a block with a later certificate.
+ * `isOutlived` applies only to the time for which a replica has set it.
+ */
+const supersedes = (report: GenerationReport, known: GenerationReport | null): boolean => {
+  if (known === null) return true;
+  if (report.generation !== known.generation) return report.generation > known.generation;
+  if (report.issuedAtMs !== known.issuedAtMs) return report.issuedAtMs < known.issuedAtMs;
+  return report.isOutlived === true && known.isOutlived !== true;
+};
 
 const mergeEvidence = (stored: Stored, { report, abandoned = 0, formerUrls = [] }: EvidenceUpdate): Stored => ({
   ...stored,
@@ -82,9 +89,16 @@ export const openGenerationEvidence = async (
   let unblock: (() => void) | null = null;
 
   /** A cluster that had quorum at the time was not replaced. A copy was started next to it. */
-  const wasMissed = (report: NodeReport): boolean =>
+  const wasMissed = (report: GenerationReport): boolean =>
+    report.isOutlived !== true &&
     !quorumHistory.hadQuorumAt(report.issuedAtMs) &&
     quorumHistory.outlived().every((mark) => mark.generation !== report.generation);
+  /** Shares the decision with replicas that were down or not yet members at the time. A future time is not known. */
+  const markOutlived = (): void => {
+    const report = findOpenReport(stored);
+    if (report !== null && !wasMissed(report) && report.issuedAtMs <= systemClock.now())
+      stored = mergeEvidence(stored, { report: { ...report, isOutlived: true } });
+  };
   const updateBlock = (): void => {
     const report = findOpenReport(stored);
     if (report === null || !wasMissed(report)) {
@@ -106,6 +120,7 @@ export const openGenerationEvidence = async (
     // After a restore of an old backup, nodes have certificates of a higher generation that this one has replaced.
     const isReplaced = (update.report?.issuedAtMs ?? 0) < (generationSinceMs ?? 0);
     stored = mergeEvidence(stored, isReplaced ? { ...update, report: null } : update);
+    markOutlived();
     updateBlock();
     if (before.report !== findOpenReport(stored) || before.unblock !== unblock) observer.rebuildStatus();
     lastWrite = lastWrite
@@ -123,7 +138,7 @@ export const openGenerationEvidence = async (
     /** Returns the facts for the health check, or null if no report is open. */
     describe: () => {
       const report = findOpenReport(stored);
-      return report && { node: report.node, newerGeneration: report.generation, isBlocking: unblock !== null };
+      return report && { holder: report.holder, newerGeneration: report.generation, isBlocking: unblock !== null };
     },
   };
 };
@@ -139,9 +154,11 @@ export const dismissNewerGeneration = async (dataDir: string): Promise<number> =
   const report = stored && findOpenReport(stored);
   if (stored === null || report === null)
     throw new AppError('NOT_FOUND', {
-      message: 'no node has reported a newer generation to this replica',
+      message: 'no newer generation has been reported to this replica',
       hint: 'There is nothing to dismiss.',
     });
+  // This comes first, so that a crash cannot leave a dismissal without an audit entry.
+  await recordDismissal(dataDir, { generation: report.generation, holder: report.holder, atMs: systemClock.now() });
   await writeStored(dataDir, { ...stored, abandoned: report.generation });
   return report.generation;
 };

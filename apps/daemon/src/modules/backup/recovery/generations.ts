@@ -6,7 +6,12 @@ import { join } from 'node:path';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { HealthView } from '@quorate/core/health/health-view';
 import type { KnownMember } from '@quorate/core/join/known-member';
-import type { GenerationCaller, GenerationResponse, NodeReport } from '@quorate/core/recovery/generation';
+import type {
+  GenerationCaller,
+  GenerationEvidence,
+  GenerationReport,
+  GenerationResponse,
+} from '@quorate/core/recovery/generation';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { systemClock } from '@quorate/kit/clock';
 import { type Loop, runLoop } from '@quorate/kit/loop';
@@ -70,7 +75,7 @@ export type GenerationMonitor = {
   readonly describe: (caller: GenerationCaller) => GenerationResponse;
   readonly competingReplicas: () => HealthView['competingReplicas'];
   /** Records that a node has presented a certificate of a newer generation. */
-  readonly reportNewerGeneration: (report: NodeReport) => void;
+  readonly reportNewerGeneration: (report: GenerationReport) => void;
   readonly reportedGeneration: () => HealthView['reportedGeneration'];
 };
 
@@ -94,8 +99,20 @@ export const createGenerationMonitor = async (context: GenerationMonitorContext)
   const seenRivals = new Map<string, { readonly name: string; readonly generation: number; readonly atMs: number }>();
   const recordCompetingReplica = (name: string, rivalGeneration: number) =>
     seenRivals.set(name, { name, generation: rivalGeneration, atMs: systemClock.monotonic() });
+  /** Passes a changed report on immediately, because the check loop pauses while the cluster is idle. */
+  const mergeAndPassOn = (update: Partial<GenerationEvidence>): void => {
+    const before = evidence.get().report;
+    void evidence.merge(update);
+    if (evidence.get().report !== before) checkLoop?.wake();
+  };
   const assertNotFenced = async (signal: AbortSignal): Promise<GenerationCheckResult> => {
-    const result = await checkGeneration(await createFenceDeps(context, state), signal);
+    const deps = await createFenceDeps(context, state);
+    const onFenced = async (newer: PeerResponse): Promise<void> => {
+      if (!(await reportRecovery(context, state, newer))) return;
+      // This cannot wait for the next check, because the replica may rejoin before then.
+      await Promise.all(deps.urls.map((url) => fetchGeneration({ ...deps, evidence: evidence.get() }, url, signal)));
+    };
+    const result = await checkGeneration({ ...deps, onFenced }, signal);
     if (result.competingReplica !== null)
       recordCompetingReplica(result.competingReplica.url, result.competingReplica.generation);
     return result;
@@ -143,11 +160,11 @@ export const createGenerationMonitor = async (context: GenerationMonitorContext)
       if (caller.awaitedUndo !== undefined && caller.generation === generation)
         void context.undoGate.awaitRelayed(caller.awaitedUndo);
       // This comes after the undos, whose wait must start before the block of an undone generation ends.
-      if (caller.evidence !== undefined && caller.generation === generation) void evidence.merge(caller.evidence);
+      if (caller.evidence !== undefined && caller.generation === generation) mergeAndPassOn(caller.evidence);
       if (noteAnnouncement(context, state, caller)) checkLoop?.wake();
       return describeSelf(context, state);
     },
-    reportNewerGeneration: (report) => void evidence.merge({ report }),
+    reportNewerGeneration: (report) => mergeAndPassOn({ report }),
     reportedGeneration: evidence.describe,
     competingReplicas: () =>
       [...seenRivals.values()]
@@ -188,15 +205,33 @@ const announceToFormerMembers = (context: GenerationMonitorContext, state: Monit
   for (const url of formerUrls) if (!memberUrls.includes(url)) void fetchGeneration(deps, url, signal);
 };
 
+/**
+ * Adds the generation that has fenced this replica to the evidence for the other old replicas. Returns true if the
+ * evidence has changed. Only a quorum recovery that has served counts, because its undo cancels the report. The undo or
+ * rollback of a restore would not.
+ */
+const reportRecovery = async (
+  context: GenerationMonitorContext,
+  { evidence }: MonitorState,
+  { url, generation, sinceMs, hasQuorum, formerUrls = [] }: PeerResponse,
+): Promise<boolean> => {
+  if (!hasQuorum || sinceMs === null || !formerUrls.includes(context.self().replicaUrl)) return false;
+  const before = evidence.get().report;
+  await evidence.merge({ report: { holder: url, generation, issuedAtMs: sinceMs } });
+  return evidence.get().report !== before;
+};
+
 /** Keeps the announcement of a newer generation for the next check. Returns false if there is none to keep. */
 const noteAnnouncement = (
-  { clusterId, generation: ownGeneration }: GenerationMonitorContext,
+  { clusterId, generation: ownGeneration, self }: GenerationMonitorContext,
   { announced, evidence }: MonitorState,
   { announcement, generation }: GenerationCaller,
 ): boolean => {
   if (announcement === undefined || generation <= Math.max(ownGeneration, evidence.get().abandoned)) return false;
   const response = { ...announcement, clusterId, generation, isEtcdRunning: true, hasQuorum: true, outlived: [] };
-  announced.set(announcement.url, { response, atMs: systemClock.monotonic() });
+  // Only former members receive an announcement.
+  const formerUrls = [self().replicaUrl];
+  announced.set(announcement.url, { response: { ...response, formerUrls }, atMs: systemClock.monotonic() });
   return true;
 };
 

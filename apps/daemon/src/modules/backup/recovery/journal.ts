@@ -26,6 +26,16 @@ const RecoveryRequesterSchema = z.object({
 });
 export type RecoveryRequester = z.output<typeof RecoveryRequesterSchema>;
 
+/** The requester of a `quorated recover` command, which root runs while the replica is stopped. */
+export const OFFLINE_REQUESTER: RecoveryRequester = {
+  kind: 'admin-socket',
+  name: 'root',
+  id: null,
+  role: 'admin',
+  from: 'this host',
+  requestId: '',
+};
+
 const RecoveryRequestSchema = z.object({
   v: z.literal(1),
   kind: z.enum(['recover', 'undo']),

@@ -11,7 +11,7 @@ import type { ReplicaClient } from '@quorate/host/replica-client';
 import { systemClock } from '@quorate/kit/clock';
 import type { ServiceContext } from '../../../platform/context';
 import type { WithClusterStores } from '../../cluster/stores';
-import { type AuditRecoveryDeps, auditRecovery } from './audit-recovery';
+import { type AuditRecoveryDeps, auditDismissals, auditRecovery } from './audit-recovery';
 import { readLatestOtherGeneration } from './generation-evidence';
 import type { RecoveryJournal } from './journal';
 import type { ClusterSurvey, PeerState } from './plan';
@@ -176,8 +176,8 @@ const surveyCluster = async (
 };
 
 /**
- * Writes the audit entry and the event for a completed recovery or undo, after the replica has started serving. A
- * failure is logged, and the next startup retries.
+ * Writes the audit entry and the event for a completed recovery or undo, and the audit entries for dismissals, after
+ * the replica has started serving. A failure is logged, and the next startup retries.
  */
 export const auditRecoveryAtStartup = async (
   context: RecoveryContext,
@@ -190,6 +190,9 @@ export const auditRecoveryAtStartup = async (
     recordEvent: context.events.record,
   }).catch((error: unknown) =>
     context.logger.warn({ err: error }, 'failed to record the recovery in the event and audit logs'),
+  );
+  await auditDismissals(context.paths.dataDir, { selfName: context.self().name, appendAudit }).catch((error: unknown) =>
+    context.logger.warn({ err: error }, 'failed to record the dismissal of a generation in the audit log'),
   );
 };
 
