@@ -283,3 +283,29 @@ describe('placement', () => {
     expect(out).toContain('- web1 on quorate-0 stays stopped');
   });
 });
+
+describe('notices about the backups in storage pools', () => {
+  it('prints the warnings of revoking trust', async () => {
+    const { quorate, services } = await connect(fakeVms(true), ADMIN_TOKEN);
+    const { setTrust } = services.nodes;
+    const warnings = [{ code: 'VM_BACKUP_REPOSITORY_EXPOSED', message: 'Root can delete the VM backups.' }];
+    vi.spyOn(services.nodes, 'setTrust').mockImplementation(async (...args) => ({
+      ...(await setTrust(...args)),
+      warnings,
+    }));
+    expect(await quorate('node untrust quorate-1')).toMatchObject({
+      status: 0,
+      err: 'Warning: Root can delete the VM backups.\n',
+    });
+  });
+
+  it('says that a node which reuses a name gets the pools of that name', async () => {
+    const { outputOf, services } = await connect(fakeVms(true), ADMIN_TOKEN);
+    const { create } = services.tokens;
+    vi.spyOn(services.tokens, 'create').mockImplementation(async (...args) => {
+      const created = await create(...args);
+      return { ...created, token: { ...created.token, kind: 'node' } };
+    });
+    expect(await outputOf('node token create')).toContain('name of a deleted node');
+  });
+});

@@ -472,6 +472,7 @@ test.describe('the VM and node pages', () => {
       await vmsPage.press('Trust node');
       await expect(row).toContainText('node only, trusted');
       await selectAction(page, 'rack-4', 'Revoke trust…');
+      await expect(page.getByRole('alertdialog')).toContainText('can still delete the backups that are already there');
       await vmsPage.press('Revoke trust');
       await expect(row).toContainText(/node only, \d/);
     });
@@ -498,6 +499,7 @@ test.describe('the VM and node pages', () => {
       await vmsPage.press('Drain node');
       await expect(page.getByRole('row', { name: /quorate-1/ })).toContainText('maintenance');
       await vmsPage.press('Add node');
+      await expectText(page, 'Root on the node can delete the VM backups in those pools');
       await vmsPage.press('Create join command');
       await expectText(page, 'Waiting for the node to join');
       overrides.nodes = (allNodes) => [
@@ -518,6 +520,18 @@ test.describe('the VM and node pages', () => {
         metadata: { name: 'fast' },
         spec: { type: 'dir', path: '/mnt/away', shared: false, nodes: ['quorate-0', 'quorate-2'] },
       });
+    });
+
+    test('warns before a shared pool gets a node that is not trusted', async ({ page }) => {
+      await showPage(page, '/storage?new=1');
+      const dialog = page.getByRole('dialog');
+      const warning = dialog.getByText('which are not trusted: rack-4');
+      await dialog.getByRole('checkbox', { name: 'rack-4' }).check();
+      await expect(warning).toBeHidden();
+      await dialog.getByRole('checkbox', { name: /shared/i }).check();
+      await expect(warning).toBeVisible();
+      await dialog.getByRole('checkbox', { name: 'rack-4' }).uncheck();
+      await expect(warning).toBeHidden();
     });
 
     test('creates a Ceph pool, and edits it without sending a key', async ({ page, vmsPage }) => {

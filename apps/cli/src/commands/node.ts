@@ -1,6 +1,7 @@
 // Implements `quorate node`, which manages the hosts that run VMs.
 
 import { type Node, nodeKind, RemoveNodeOutputSchema, SetNodeTrustInputSchema } from '@quorate/core/api/nodes';
+import { REVOKE_EXPORT_NOTICE } from '@quorate/core/text/pool-access';
 import type { Session } from '../session';
 import { count, formatBytes, formatTimestamp } from '../view/format';
 import { getLabelLines, LABELS_COLUMN, NAME_COLUMN } from '../view/labels';
@@ -19,6 +20,7 @@ import { createJoinToken } from './join-token';
 import { nodeDrainCommand } from './node-drain';
 import { searchOption } from './paging';
 import { defineResourceCommand } from './resource-commands';
+import { printWarnings } from './vm-task';
 
 const NAME_ARGUMENT = ['<node>', 'name of the node'] as const;
 
@@ -152,13 +154,14 @@ const defineTrustCommand =
         run(async (session, _options, [name = '']) => {
           const trusted = verb === 'trust';
           const input = validateInput(SetNodeTrustInputSchema, { name, trusted }, `node ${verb}`);
-          const node = await (await session.connect()).request(nodeKind.resourceSchema, (api, callOptions) =>
+          const node = await (await session.connect()).request(nodeKind.savedSchema, (api, callOptions) =>
             api.nodes.setTrust.mutate(input, callOptions),
           );
           const result = trusted
             ? 'is trusted to store and maintain backup repositories.'
             : "is not trusted, so new VM backups to its storage pools will fail. If it may be compromised, replace the object store's access key and change the repository passwords.";
           printResult(session, node, () => `Node ${name} ${result}\n`);
+          printWarnings(session, node);
         }),
       );
 
@@ -168,7 +171,7 @@ const trustCommand = defineTrustCommand(
 );
 const untrustCommand = defineTrustCommand(
   'untrust',
-  "Stop trusting a node with the object store's key and repository maintenance. Requires the admin role.",
+  "Stop trusting a node with the object store's key and repository maintenance. Root on the node can still delete the VM backups in its storage pools. Requires the admin role.",
 );
 
 const deleteCommand = defineDeleteCommand({
@@ -190,7 +193,7 @@ const deleteCommand = defineDeleteCommand({
   call: (api, { name, force = false }, callOptions) =>
     api.nodes.delete.mutate({ name, force, confirm: name }, callOptions),
   format: ({ removedVms }, _session, { name }) =>
-    `Deleted node ${name}.${removedVms.length === 0 ? '' : ` VMs removed from the cluster: ${removedVms.join(', ')}.`}\n`,
+    `Deleted node ${name}.${removedVms.length === 0 ? '' : ` VMs removed from the cluster: ${removedVms.join(', ')}.`}\n${REVOKE_EXPORT_NOTICE}\n`,
 });
 
 type TokenOptions = { readonly ttl?: string; readonly maxUses?: string; readonly name?: string };

@@ -2,6 +2,7 @@
 
 import type { CreateJoinTokenOutput, JoinToken } from '@quorate/core/api/join-tokens';
 import { formatTime } from '@quorate/core/text/format';
+import { REUSED_NAME_NOTICE } from '@quorate/core/text/pool-access';
 import { count, formatTimeUntil } from './format';
 import { formatKeyValues, formatTable } from './table';
 
@@ -22,7 +23,8 @@ export const formatCreatedJoinToken = (created: CreateJoinTokenOutput, nowMs: nu
     created.installCommand === null
       ? ''
       : `\nIf Quorate is not installed on the new host, run this instead:\n\n  ${created.installCommand}\n`;
-  return `${details}\nThe token is shown only once. On the new host, run:\n\n  ${created.joinCommand}\n${installHint}`;
+  const notice = token.kind === 'node' ? `\n${REUSED_NAME_NOTICE}\n` : '';
+  return `${details}${notice}\nThe token is shown only once. On the new host, run:\n\n  ${created.joinCommand}\n${installHint}`;
 };
 
 /** Formats a table of join tokens, followed by a table of their uses. */

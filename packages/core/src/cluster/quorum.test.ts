@@ -145,6 +145,7 @@ describe('previewRemoval', () => {
       /tolerates 1 failure, and would tolerate none/,
     ],
     ['the leader of five', '*VVVVV', 'a0', 'safe', /leadership is first transferred to another voter/],
+    ['a voter that may mount a pool', '*VVVVV', 'a1', 'safe', /revoke its access on the file server/],
     ['any voter without quorum', 'Vvv', 'a0', 'refused', /Restore quorum first/],
   ] as const)('evaluates the removal of %s', (_title, layout, id, verdict, text) => {
     const preview = previewRemoval(cluster(layout), id);

@@ -223,6 +223,7 @@ const startNodeOperations = (context: ComputeContext, { nodes, pools, networks, 
     ...vms.drains,
     countUnmanagedVms: vms.countUnmanagedVms,
     getPoolsByNode: pools.getPoolsByNode,
+    warnAboutExposedBackups: pools.warnAboutExposedBackups,
     getNetworksByNode: networks.getNetworksByNode,
     describeNodeNetwork: networks.describeNodeNetwork,
   });

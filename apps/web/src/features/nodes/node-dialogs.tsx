@@ -5,6 +5,7 @@
 import type { CreateJoinTokenOutput } from '@quorate/core/api/join-tokens';
 import type { Node } from '@quorate/core/api/nodes';
 import { findBackupsOnlyOnNode } from '@quorate/core/api/vm-backups';
+import { REUSED_NAME_NOTICE, REVOKE_EXPORT_NOTICE } from '@quorate/core/text/pool-access';
 import { KeyRound, ShieldCheck, ShieldOff, Trash2 } from 'lucide-react';
 import { useState } from 'react';
 import { useForm } from 'react-hook-form';
@@ -50,6 +51,7 @@ export const AddNodeDialog = ({ onClose }: { readonly onClose: () => void }) => 
       <p className="text-soft">
         To run VMs on a replica, run <Code>{ENABLE_NODE_COMMAND}</Code> on its host instead.
       </p>
+      <p className="text-soft">{REUSED_NAME_NOTICE}</p>
     </FormDialog>
   );
 };
@@ -126,6 +128,7 @@ export const DeleteNodeDialog = ({ node, onClose }: Props) => {
           : "The node's certificate will be revoked. To rejoin, the node needs a new join token."}{' '}
         No data is deleted from the node's disks.
       </p>
+      <p>{REVOKE_EXPORT_NOTICE}</p>
       {used.vms > 0 && (
         <Notice tone="warning" title={`The node still has ${formatPlural(used.vms, 'VM')}`}>
           <p>
@@ -166,7 +169,7 @@ export const TrustNodeDialog = ({ node, onClose }: Props) => {
       <p>
         {trusted
           ? "The node can store VM backups, and will prune, check and serve backup repositories instead of the replicas. It gets the object store's key and the repository passwords, so root on the node can read or delete all backups."
-          : "New VM backups to the node's storage pools will fail, including its shared pools. The node gets no further keys, but may have kept the earlier ones. If it may be compromised, replace the object store's access key and change the repository passwords."}
+          : "New VM backups to the node's storage pools will fail, including its shared pools. Root on the node can still delete the backups that are already there, until you copy them to another destination or revoke the node's access on the file server. The node gets no further keys, but may have kept the earlier ones. If it may be compromised, replace the object store's access key and change the repository passwords."}
       </p>
     </ConfirmDialog>
   );

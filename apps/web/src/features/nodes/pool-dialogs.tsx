@@ -12,7 +12,9 @@ import { FormDialog, NameField } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation, useNodes } from '../../lib/compute-queries';
+import { formatList } from '../../lib/format';
 import { getFullName, toUpdateInput } from '../../lib/resources';
+import { Notice } from '../../ui/notice';
 
 type PoolInput = z.input<typeof poolKind.createSchema | typeof poolKind.updateSchema>;
 
@@ -122,6 +124,11 @@ export const PoolDialog = ({ pool, onClose }: { readonly pool: Pool | null; read
     value: name,
     label: name,
   }));
+  const isSharedDirectory = values.type === 'dir' && (pool?.spec.shared ?? values.shared);
+  const untrustedNodes = allNodes
+    .filter(({ status }) => !status.isReplica && !status.isTrusted)
+    .map(getFullName)
+    .filter((name) => nodes.includes(name));
   const save = useComputeMutation({
     run: (input: PoolInput, idempotency) =>
       'name' in input ? api.pools.update.mutate(input, idempotency) : api.pools.create.mutate(input, idempotency),
@@ -157,6 +164,15 @@ export const PoolDialog = ({ pool, onClose }: { readonly pool: Pool | null; read
         <legend className="mb-1 text-sm font-medium">Nodes</legend>
         <FormCheckboxList control={control} name="nodes" options={nodeOptions} fallback={aliveNodes} />
       </fieldset>
+      {isSharedDirectory && untrustedNodes.length > 0 && (
+        <Notice tone="warning" title="This pool cannot store VM backups">
+          <p>
+            Root could delete backups on these nodes, which are not trusted: {formatList(untrustedNodes)}. If the pool
+            already holds backups, you can add such a node only after you select “Trust with backups” for it on the
+            Hosts page.
+          </p>
+        </Notice>
+      )}
     </FormDialog>
   );
 };

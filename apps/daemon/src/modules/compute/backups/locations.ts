@@ -2,7 +2,7 @@
 import { poolKind } from '@quorate/core/api/pools';
 import type { VmBackupDestination } from '@quorate/core/api/vm-backups';
 import { findMissingCapabilities } from '@quorate/core/compute/capabilities';
-import { isInService, type NodeInfo } from '@quorate/core/compute/node';
+import { isInService } from '@quorate/core/compute/node';
 import { getPoolCapabilities } from '@quorate/core/compute/pool-types';
 import type { S3Destination } from '@quorate/core/compute/repository-calls';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -10,6 +10,7 @@ import { getDefaultPool, requireAllowedPool } from '../admission/admission';
 import { requireProject } from '../definitions/project';
 import type { VmRecord } from '../definitions/vm';
 import type { BackupLocation, PoolBackupLocation } from '../definitions/vm-backup';
+import { findExposedNodes } from '../pools/backup-exposure';
 import { formatNames, type KnownPool } from '../pools/deps';
 import { notFoundError } from '../resources/writer';
 import { isTrustedNode } from '../trusted-hosts/choose-host';
@@ -54,14 +55,10 @@ export const getBucketDestination = async (
 };
 
 /** Returns the nodes that have a location's directory. Root on each of them can delete the directory's files. */
-export const findNodesOfLocation = (pools: readonly KnownPool[], location: PoolBackupLocation): string[] => {
+const findNodesOfLocation = (pools: readonly KnownPool[], location: PoolBackupLocation): string[] => {
   const pool = pools.find(({ place }) => place.name === location.pool.name);
   return pool?.nodes.filter((node) => pool.isShared || node === location.node) ?? [];
 };
-
-/** Returns those of `names` that are not trusted, in alphabetical order. */
-export const findUntrustedNodes = (nodes: readonly NodeInfo[], names: readonly string[]): string[] =>
-  nodes.flatMap((node) => (names.includes(node.name) && !isTrustedNode(node) ? [node.name] : [])).sort();
 
 /** Returns the nodes that have a location's directory, with the connected nodes first. */
 export const listNodesOfPool = async (deps: BackupsDeps, location: PoolBackupLocation, signal: AbortSignal) => {
@@ -196,10 +193,10 @@ const choosePoolLocation = async (
       message: `${node === undefined ? 'no node has' : `node ${node} does not exist or does not have`} storage pool ${name}`,
       hint: `Run "quorate pool show ${name}" to see the nodes of the pool.`,
     });
-  const location = { kind: 'node', node, pool: pool.place } as const;
-  const untrusted = findUntrustedNodes(await deps.nodes(signal), findNodesOfLocation([pool], location));
+  const [pools, nodes] = await Promise.all([deps.pools.known(signal), deps.nodes(signal)]);
+  const untrusted = findExposedNodes({ pools, nodes }, { name, node });
   if (untrusted.length > 0) throw untrustedError(pool, untrusted);
-  return location;
+  return { kind: 'node', node, pool: pool.place };
 };
 
 /**

@@ -14,13 +14,14 @@ import type { WithJobsStores } from '../../jobs/stores';
 import { findExceededQuotas } from '../admission/usage';
 import { readBackupSchedules } from '../backup-policies/coverage';
 import { findOverduePolicyVms } from '../backup-policies/overdue';
-import { describeLocation, findNodesOfLocation, findUntrustedNodes } from '../backups/locations';
+import { describeLocation } from '../backups/locations';
 import { getScrubState, isScrubOverdue } from '../backups/scrub-plan';
 import { createSecurityGroupsStore } from '../definitions/security-group';
 import { createVmsStore, type VmsStore } from '../definitions/vm';
 import { createRepositoriesStore } from '../definitions/vm-backup';
 import { getVmBackupIndex, readLatestBackups } from '../definitions/vm-backup-index';
 import { createPoliciesStore } from '../definitions/vm-backup-policy';
+import { findExposedNodes } from '../pools/backup-exposure';
 import type { KnownPool } from '../pools/deps';
 import { findUnenforcedVms } from '../security-groups/enforcement';
 import { findMissingMaintenance } from '../trusted-hosts/health';
@@ -159,7 +160,7 @@ const findRepositoryProblems = async (
     const oldestMs = entries.reduce((oldest, { takenAtMs }) => Math.min(oldest, takenAtMs), Infinity);
     if (isScrubOverdue(getScrubState(value), oldestMs, clock.now())) unchecked.push(repository);
     if (value.place.kind !== 'node' || !entries.some(({ phase }) => phase === 'kept')) continue;
-    const exposedTo = findUntrustedNodes(nodes, findNodesOfLocation(pools, value.place));
+    const exposedTo = findExposedNodes({ pools, nodes }, { name: value.place.pool.name, node: value.place.node });
     if (exposedTo.length > 0) exposed.push({ id: value.id, pool: value.place.pool.name, nodes: exposedTo });
   }
   return {

@@ -14,6 +14,7 @@ import {
   type SetNodeTrustInput,
 } from '@quorate/core/api/nodes';
 import { getDeletedBackupsHint } from '@quorate/core/api/vm-backups';
+import type { Warning } from '@quorate/core/api/warnings';
 import { nodeCalls } from '@quorate/core/compute/node-wire';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { EventType } from '@quorate/core/events/event';
@@ -37,7 +38,7 @@ import type { VmsService } from '../vms/service';
 
 type OtherServices = Pick<VmsService, 'countUnmanagedVms'> &
   Pick<VmsService['drains'], 'drain' | 'planDrain' | 'requireDrainConsent'> &
-  Pick<PoolsService, 'getPoolsByNode' | 'imagesOnlyOn'> &
+  Pick<PoolsService, 'getPoolsByNode' | 'imagesOnlyOn' | 'warnAboutExposedBackups'> &
   Pick<NetworksService, 'getNetworksByNode' | 'describeNodeNetwork'> &
   Pick<VmBackupsService, 'backupsOn'>;
 type Deps = Pick<ServiceContext, 'clock' | 'etcd' | 'resources' | 'events' | 'generation' | 'signal'> &
@@ -109,9 +110,19 @@ export const createNodesApi = (deps: Deps) => {
     /** Makes a cordoned or drained node schedulable again. */
     uncordon: (name: string, mutation: AuditedMutationContext): Promise<Node> =>
       setScheduling(name, markSchedulable, mutation).then(() => service.get(name, mutation.signal)),
-    /** Lets a node hold the bucket's key and maintain repositories, or ends that. Throws `CONFLICT` for a replica. */
-    setTrust: (input: SetNodeTrustInput, mutation: AuditedMutationContext): Promise<Node> =>
-      setTrust(deps, input, mutation).then(() => service.get(input.name, mutation.signal)),
+    /**
+     * Lets a node hold the bucket's key and maintain repositories, or ends that. Backups in the node's pools never
+     * block a revocation, and the response warns about them. Throws `CONFLICT` for a replica.
+     */
+    setTrust: async (
+      input: SetNodeTrustInput,
+      mutation: AuditedMutationContext,
+    ): Promise<Node & { warnings?: Warning[] }> => {
+      await setTrust(deps, input, mutation);
+      const node = await service.get(input.name, mutation.signal);
+      const warnings = await deps.warnAboutExposedBackups({ node: input.name }, mutation.signal);
+      return { ...node, ...(warnings.length > 0 && { warnings }) };
+    },
     /**
      * Deletes a node and revokes its certificate. Throws `IN_USE`, `CONFIRMATION_REQUIRED`, or `CONFLICT` for a live
      * replica, which would register again immediately.

@@ -108,7 +108,7 @@ export const nodesRouter = t.router({
       },
     })
     .input(SetNodeTrustInputSchema.strict())
-    .output(nodeKind.resourceSchema)
+    .output(nodeKind.savedSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.nodes.setTrust(input, toMutationContext(ctx, signal))),
 
   delete: adminProcedure

@@ -82,7 +82,7 @@ export const findPool = async (deps: PoolsDeps, name: string, signal: AbortSigna
 export type Directory = { readonly node: string | null; readonly via: readonly string[] };
 
 /** Returns a pool's directories: one for a shared pool, and otherwise one for each node. */
-export const getDirectories = ({ isShared, nodes }: KnownPool): readonly Directory[] =>
+export const getDirectories = ({ isShared, nodes }: Pick<KnownPool, 'isShared' | 'nodes'>): readonly Directory[] =>
   isShared && nodes.length > 0 ? [{ node: null, via: nodes }] : nodes.map((node) => ({ node, via: [node] }));
 
 /**

@@ -10,7 +10,6 @@ import {
   type UpdatePoolInput,
 } from '@quorate/core/api/pools';
 import { getDeletedBackupsHint } from '@quorate/core/api/vm-backups';
-import type { Warning } from '@quorate/core/api/warnings';
 import { findForeignSettings, POOL_TYPES } from '@quorate/core/compute/pool-types';
 import { getOwnedVolumes } from '@quorate/core/compute/vm';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -18,11 +17,10 @@ import type { Resource } from '../../../platform/resources/resource-store';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import { getPoolSpec, type PoolRecord, poolResource, type ScanRecord, toScanId } from '../definitions/pool';
 import type { StoredVm } from '../definitions/vm';
-import { createRepositoriesStore } from '../definitions/vm-backup';
 import { createBasicResourceService } from '../resources/service';
 import { type ResourceWriter, requireReadable } from '../resources/writer';
-import { isTrustedNode } from '../trusted-hosts/choose-host';
 import { buildVmJob, VM_JOB_RETRY } from '../vm-job';
+import { requireNoNewExposure, warnAboutExposedBackups } from './backup-exposure';
 import { POOL_CONTROLLERS } from './controllers';
 import {
   findPool,
@@ -39,6 +37,8 @@ import { createSpaceCache } from './space-cache';
 import { readPoolContent } from './usage';
 
 type WriteDeps = PoolsDeps & { readonly writer: ResourceWriter<PoolRecord> };
+
+type Removal = { readonly name: string; readonly nodes: readonly string[] | null; readonly keepsBackups?: boolean };
 
 const MAX_POOLS = 64;
 
@@ -100,17 +100,20 @@ export const createPools = (deps: PoolsDeps) => {
     /** Asks the pool's nodes what fills the pool. Throws `NOT_FOUND`. */
     volumes: async (name: string, signal: AbortSignal): Promise<PoolVolumes> =>
       readPoolContent({ ...deps, readSpace: readCurrent }, await findPool(deps, name, signal), signal),
-    /** Creates a pool. Throws `CONFLICT`, `NOT_FOUND`, `QUOTA_EXCEEDED`, and the errors of its controller. */
+    /**
+     * Creates a pool. Throws `CONFLICT`, `NOT_FOUND`, `QUOTA_EXCEEDED`, `BACKUP_LOCATION_UNTRUSTED`, and the errors of
+     * its controller.
+     */
     create: (input: CreatePoolInput, mutation: AuditedMutationContext): Promise<Pool> =>
       create(writeDeps, input, mutation).then(() => service.get(input.metadata.name, mutation.signal)),
     /**
-     * Changes the nodes or Ceph settings of a pool. Throws `IN_USE`, `STALE_EDIT`, and the errors of the writer and of
-     * the pool's controller.
+     * Changes the nodes or Ceph settings of a pool. Throws `IN_USE`, `STALE_EDIT`, `BACKUP_LOCATION_UNTRUSTED`, and the
+     * errors of the writer and of the pool's controller.
      */
     update: async (input: UpdatePoolInput, mutation: AuditedMutationContext) => {
       await update(writeDeps, input, mutation);
       const pool = await service.get(input.name, mutation.signal);
-      const warnings = await warnAboutExposedBackups(deps, pool, mutation.signal);
+      const warnings = await warnAboutExposedBackups(deps, { pool: input.name }, mutation.signal);
       return { ...pool, ...(warnings.length > 0 && { warnings }) };
     },
     /** Deletes a pool and keeps its directory. Throws `NOT_FOUND`, `CONFIRMATION_REQUIRED` or `IN_USE`. */
@@ -132,24 +135,6 @@ export const createPools = (deps: PoolsDeps) => {
       };
     },
   };
-};
-
-/** Warns if a shared pool has a backup repository and a node that is not trusted. */
-const warnAboutExposedBackups = async (
-  deps: PoolsDeps,
-  { metadata: { name }, spec }: Pool,
-  signal: AbortSignal,
-): Promise<Warning[]> => {
-  if (!spec.shared) return [];
-  const untrusted = (await deps.nodes(signal)).filter(
-    (node) => spec.nodes?.includes(node.name) && !isTrustedNode(node),
-  );
-  if (untrusted.length === 0) return [];
-  const repositories = await createRepositoriesStore(deps.etcd).all(signal);
-  if (!repositories.some(({ value: { place } }) => place.kind === 'node' && place.pool.name === name)) return [];
-  const nodes = formatNames(untrusted.map((node) => node.name));
-  const message = `New VM backups to storage pool ${name} will fail, and root can delete the existing backups on these nodes, which are not trusted: ${nodes}. Remove the nodes from the pool, or run "quorate node trust NAME".`;
-  return [{ code: 'VM_BACKUP_REPOSITORY_EXPOSED', message }];
 };
 
 const listVmsUsingPool = (pool: string, vms: readonly StoredVm[]): readonly StoredVm[] =>
@@ -188,6 +173,7 @@ const create = async (deps: WriteDeps, { metadata, spec }: CreatePoolInput, muta
   // The plan does not run if an earlier attempt of the request has created the pool.
   let isNew = false;
   const { value } = await deps.writer.create(metadata, mutation, async (fields) => {
+    await requireNoNewExposure(deps, pool, mutation.signal);
     const tested = await controller.create(deps, { ...pool, settings: { ceph } }, mutation.signal);
     isNew = true;
     return { record: { ...fields, ...pool, ...tested } };
@@ -198,12 +184,10 @@ const create = async (deps: WriteDeps, { metadata, spec }: CreatePoolInput, muta
 /**
  * Throws `IN_USE` if the pool holds VM disks or backups on these nodes, or on any node if `nodes` is null. Returns the
  * allocation guard that keeps the check valid in a transaction.
+ *
+ * With `keepsBackups`, the backups do not count, because the remaining nodes of a shared pool have all of them.
  */
-const requireUnused = async (
-  deps: PoolsDeps,
-  { name, nodes }: { readonly name: string; readonly nodes: readonly string[] | null },
-  signal: AbortSignal,
-) => {
+const requireUnused = async (deps: PoolsDeps, { name, nodes, keepsBackups }: Removal, signal: AbortSignal) => {
   const { vms, allocationGuard } = await deps.vms.inventory(signal);
   const users = listVmsUsingPool(name, vms).flatMap(({ value: { node, spec } }) =>
     nodes?.includes(node) === false ? [] : [spec.name],
@@ -216,7 +200,7 @@ const requireUnused = async (
   const backups = (await deps.backups.all(signal))
     .map(({ value }) => value)
     .filter(({ place }) => place.kind === 'node' && place.pool.name === name && nodes?.includes(place.node) !== false);
-  if (backups.length > 0) {
+  if (backups.length > 0 && !keepsBackups) {
     const areDeleted = backups.every(({ phase }) => phase === 'deleted');
     const vmNames = formatNames([...new Set(backups.map(({ vm }) => vm.name))]);
     const hint = getDeletedBackupsHint(backups.map(({ recoverableUntilMs }) => recoverableUntilMs ?? 0));
@@ -254,7 +238,8 @@ const testUpdate = async (
   const nodes = spec.nodes ?? (await findPool(deps, name, signal)).nodes;
   const removedNodes = record.nodes.filter((node) => !nodes.includes(node));
   await requireNodes(deps, nodes, signal);
-  await requireUnused(deps, { name, nodes: removedNodes }, signal);
+  await requireUnused(deps, { name, nodes: removedNodes, keepsBackups: record.isShared }, signal);
+  await requireNoNewExposure(deps, { ...record, nodes }, signal);
   const tested = await POOL_CONTROLLERS[type].edit(deps, { record, nodes, settings: { ceph: spec.ceph } }, signal);
   return { metadata, removedNodes, fields: { ...tested, nodes } };
 };
@@ -269,7 +254,10 @@ const update = async (deps: WriteDeps, input: UpdatePoolInput, mutation: Audited
     const { metadata, removedNodes, fields } = test;
     if (current.metadata.id !== metadata.id || current.metadata.generation !== metadata.generation)
       throw new AppError('STALE_EDIT', { message: `storage pool ${name} was modified concurrently` });
-    const { compares, then } = await requireUnused(deps, { name, nodes: removedNodes }, signal);
+    // The pool may have received its first backup during the test.
+    await requireNoNewExposure(deps, { ...current.value, ...fields }, signal);
+    const removal = { name, nodes: removedNodes, keepsBackups: current.value.isShared };
+    const { compares, then } = await requireUnused(deps, removal, signal);
     const scans = removedNodes.map((node) => deps.store.scans.remove(toScanId({ pool: name, node })));
     return { record: { ...current.value, ...fields }, compares, then: [...then, ...scans] };
   });

@@ -1,5 +1,7 @@
+import type { Warning } from '@quorate/core/api/warnings';
 import { poolCalls } from '@quorate/core/compute/pool-calls';
 import { withTimeout } from '@quorate/kit/abort';
+import { findNewExposures, toExposureWarning } from './backup-exposure';
 import { POOL_CONTROLLERS } from './controllers';
 import { formatNames, type PoolsDeps } from './deps';
 
@@ -9,22 +11,23 @@ const CALL_TIMEOUT_MS = 25_000;
  * Connects a pool to new nodes after the loss of the site. The pool gets those of `nodes` that can access its storage. A
  * pool that one of its nodes can still use is left as it is.
  *
+ * @returns Warnings about the backups that new nodes get without being trusted. The recovery does not wait for trust.
  * @throws AppError `POOL_UNUSABLE` if no node can access the storage, and the errors of the pool's controller.
  */
 export const reconnectPool = async (
   deps: PoolsDeps,
   { name, nodes }: { readonly name: string; readonly nodes: readonly string[] },
   signal: AbortSignal,
-): Promise<void> => {
+): Promise<Warning[]> => {
   const { links, store } = deps;
   const record = (await store.pools.get(name, signal))?.value;
-  if (record === undefined || nodes.length === 0) return;
+  if (record === undefined || nodes.length === 0) return [];
   const pool = record.place;
   const getOptions = () => ({ signal: withTimeout(signal, CALL_TIMEOUT_MS) });
   const checks = record.nodes
     .filter((node) => nodes.includes(node))
     .map((node) => links.call({ node, call: poolCalls.space }, { pool }, getOptions()));
-  if ((await Promise.allSettled(checks)).some(({ status }) => status === 'fulfilled')) return;
+  if ((await Promise.allSettled(checks)).some(({ status }) => status === 'fulfilled')) return [];
 
   const controller = POOL_CONTROLLERS[pool.type];
   const candidates: string[] = [];
@@ -39,6 +42,7 @@ export const reconnectPool = async (
   }
   if (candidates.length === 0) throw errors[0];
   const tested = await controller.reconnect(deps, { record, nodes: candidates }, signal);
+  const exposures = await findNewExposures(deps, { ...record, nodes: candidates }, signal);
   const saved = await store.pools.modify(
     name,
     (current) => current && { record: { ...current.value, ...tested, nodes: candidates } },
@@ -46,4 +50,5 @@ export const reconnectPool = async (
   );
   const detail = `A site restore connected the pool to ${formatNames(candidates)}`;
   if (saved !== null) deps.events.record({ type: 'pool.changed', subject: name, detail });
+  return exposures.map(toExposureWarning);
 };

@@ -10,6 +10,7 @@ import { createPoolsStore } from '../definitions/pool';
 import { createVmsStore } from '../definitions/vm';
 import { createVmBackupsStore } from '../definitions/vm-backup';
 import { defineVmJobKind, failOnFinalError } from '../vm-job';
+import { warnAboutExposedBackups } from './backup-exposure';
 import { createImageProvider } from './base-images';
 import { POOL_CONTROLLERS } from './controllers';
 import { findPool, listPools, type PoolsContext, type PoolsServiceDeps } from './deps';
@@ -48,6 +49,8 @@ export const createPoolsService = (context: PoolsContext, services: PoolsService
       lookUpCopies(deps, { image, isSelected: () => true }, signal),
     /** Connects a pool to new nodes after the loss of the site. See `reconnectPool`. */
     reconnect: reconnectPool.bind(null, deps),
+    /** Warns about the backups that nodes can delete without being trusted. See `warnAboutExposedBackups`. */
+    warnAboutExposedBackups: warnAboutExposedBackups.bind(null, deps),
     ensureImage,
     /** Undoes the unfinished imports of a job. See `discardImports`. */
     discardImports: discardImports.bind(null, deps),

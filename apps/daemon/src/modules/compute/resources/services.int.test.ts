@@ -6,7 +6,7 @@ import { vmKind } from '@quorate/core/api/vms';
 import type { Compare, Op } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { tinyGuestImage } from '@quorate/qemu/tiny-guest';
-import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
 import { keysForResource } from '../../../platform/store/keys';
 import type { JobRun } from '../../jobs/job-kind';
@@ -15,14 +15,12 @@ import { prepareRedactPool } from '../admission/shared-resources';
 import { buildNodeRecord, createNodesStore, type NodeRecord } from '../definitions/node';
 import { createPoolsStore } from '../definitions/pool';
 import { createVmsStore } from '../definitions/vm';
-import { createRepositoriesStore } from '../definitions/vm-backup';
 import { createNodesApi } from '../node-operations/api';
 import { toNodeInfo } from '../nodes/info';
 import type { PoolsDeps } from '../pools/deps';
 import { importImage } from '../pools/image-jobs';
 import { createImages } from '../pools/images';
 import { createPools } from '../pools/pools';
-import * as probe from '../pools/probe';
 import { createProjectsService } from '../projects/service';
 import { readKnownOrder } from '../vms/state/record-order';
 import { fakeNode, startReplica } from '../vms/testing/fake-nodes';
@@ -263,30 +261,4 @@ describe('a label update', () => {
       spec: { nodes: ['n2'] },
     });
   });
-});
-
-it('warns if a pool update gives a backup repository to a node that is not trusted', async () => {
-  const { context, store, write } = open();
-  const pool = { name: 'nas', type: 'dir', path: '/mnt/nas' } as const;
-  const fields = { name: 'nas', place: pool, nodes: ['r0'], isShared: true, supportsLocks: null };
-  await write(store.pools.put({ v: 1, ...fields, ...CREATED }));
-  const pools = createPools({
-    ...context,
-    backups: { all: async () => [] },
-    gate: { pass: () => signal },
-    nodes: async () => [{ name: 'r0', isReplica: true }, { name: 'n1' }, { name: 'n2' }],
-    links: { call: async () => ({}), statusTimeoutMs: () => 45_000 },
-  } as unknown as PoolsDeps);
-  const probePool = vi.spyOn(probe, 'probePool').mockResolvedValue({ supportsLocks: true });
-  onTestFinished(() => void probePool.mockRestore());
-  const setOtherNodes = async (...nodes: string[]) =>
-    (await pools.update({ name: 'nas', spec: { nodes: ['r0', ...nodes] } }, mutation)).warnings;
-  expect(await setOtherNodes('n1')).toBeUndefined();
-  const id = '111111111111';
-  const repository = { id, project: 'default', lineage: '', url: '', password: '', createdAt: CREATED.createdAt };
-  const place = { kind: 'node', node: 'r0', pool } as const;
-  const state = { sizeBytes: 0, prunedAt: null, lastCheck: null };
-  await write(createRepositoriesStore(server.client).put(id, { v: 1, ...repository, place, ...state }));
-  expect(await setOtherNodes('n2')).toMatchObject([{ message: expect.stringContaining('not trusted: n2') }]);
-  expect(await setOtherNodes()).toBeUndefined();
 });

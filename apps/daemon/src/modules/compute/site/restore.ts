@@ -88,6 +88,9 @@ export const runSiteRestore = async (
   for (const { place } of await deps.pools.known(signal))
     await deps.pools
       .reconnect({ name: place.name, nodes: inventory.reachableNodes }, signal)
+      .then((warnings) => {
+        for (const { message } of warnings) report.warn(message);
+      })
       .catch((error: unknown) => {
         report.warn(`Storage pool ${place.name} is not available: ${toAppError(error).message}`);
       });
