@@ -58,7 +58,9 @@ export const createFileReconciler = (deps: ReconcilerDeps) => {
   return {
     holdings: async (signal: AbortSignal): Promise<FileInventory> => {
       const local = await mutex(blobs.scan, signal);
-      if (lastComplete.some((sha256) => local.get(sha256)?.state !== 'whole')) deps.wake();
+      // A blob that is modified during a pass is missing from `lastComplete`, and that pass has not verified it.
+      const hasUnverified = [...local].some(([sha256, { state }]) => state === 'unsure' && !blobs.isBusy(sha256));
+      if (hasUnverified || lastComplete.some((sha256) => local.get(sha256)?.state !== 'whole')) deps.wake();
       lastComplete = listComplete(local);
       return {
         availableBytes: await blobs.availableBytes(),
