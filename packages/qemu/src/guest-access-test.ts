@@ -11,7 +11,7 @@ import { bootTestRunName } from './boot-test';
 import { describeExit } from './exit-report';
 import { jsonOption } from './hardware/options';
 import type { Launcher } from './launcher';
-import { connectMonitor, isAlive, launchQemu, waitForProcessExit } from './process';
+import { isAlive, launchQemu, listenForMonitor, type QemuProcess, waitForProcessExit } from './process';
 import type { Qmp } from './qmp';
 
 type AccessTest = {
@@ -53,24 +53,27 @@ export const findGuestAccessProblem = async (test: AccessTest, signal: AbortSign
     ...{ ha: false, snapshots: [], createdAt: '', createdBy: '' },
   };
   const file = { driver: 'file', filename: path, discard: 'unmap', cache: { direct: isDirect } };
+  const monitor = await listenForMonitor(dir, FILES.monitor);
   const command = [
     ...[system, '-machine', 'none', '-nodefaults', '-no-user-config', '-display', 'none'],
-    ...['-qmp', `unix:${FILES.monitor},server=on,wait=off`],
+    ...monitor.args,
     ...jsonOption('-blockdev', { 'node-name': 'file', ...file }),
     ...jsonOption('-blockdev', { 'node-name': 'disk', driver: 'qcow2', file: 'file', backing: null }),
   ];
   const sandbox = { writablePaths: [path] };
-  const process = await launchQemu(launcher, { spec, name, dir, command, sandbox, others: [], signal });
-  let qmp: Qmp | null = null;
+  let process: QemuProcess | null = null;
   try {
-    qmp = process && (await connectMonitor(dir, process, signal));
+    process = await launchQemu(launcher, { spec, name, dir, command, sandbox, others: [], signal });
+    const qmp = await monitor.accept(async () => process !== null && isAlive(process), signal);
     if (qmp === null || (await tryCommand(qmp.run('query-status', {}, { signal, timeoutMs: null }))) !== null)
       return `a VM cannot open a disk: ${await describeExit(dir, { run: name, aliveAtBytes: 0 })}`;
     return await runSteps(qmp, test, signal);
   } finally {
-    qmp?.close();
-    if (process !== null && (await isAlive(process)))
-      await launcher.kill({ name, pid: process.pid }).then(() => waitForProcessExit(process, KILL_TIMEOUT_MS));
+    monitor.close();
+    if (process !== null && (await isAlive(process))) {
+      await launcher.kill({ name, pid: process.pid });
+      await waitForProcessExit(process, KILL_TIMEOUT_MS);
+    }
   }
 };
 

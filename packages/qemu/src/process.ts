@@ -2,11 +2,12 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { createLatch } from '@quorate/kit/abort';
 import { isProcessAlive, processStartTime } from '@quorate/kit/process-info';
 import { FILES } from './arguments';
 import type { Launcher, LaunchOptions } from './launcher';
 import { openQmp, type Qmp } from './qmp';
-import { connectSocket } from './sockets';
+import { connectSocket, listenSocket } from './sockets';
 
 /** Identifies a process. `startTime` includes the boot ID, so the pair is unique even if the PID is reused. */
 export type QemuProcess = { readonly pid: number; readonly startTime: string };
@@ -62,14 +63,44 @@ export const isAlive = ({ pid, startTime }: QemuProcess): Promise<boolean> => is
 const pollDelayMs = (sinceMs: number): number => Math.min(1_000, Math.max(2, (performance.now() - sinceMs) / 16));
 
 /** Connects to the QMP monitor as soon as it listens. Returns null if the process exits first. */
-export const connectMonitor = async (dir: string, qemu: QemuProcess, signal: AbortSignal): Promise<Qmp | null> => {
+export const connectMonitor = (dir: string, qemu: QemuProcess, signal: AbortSignal): Promise<Qmp | null> => {
+  const path = join(dir, FILES.monitor);
+  const connect = async () => (existsSync(path) ? connectSocket(path).then(openQmp, () => null) : null);
+  return pollMonitor(connect, () => isAlive(qemu), signal);
+};
+
+/**
+ * Listens for the monitor of a process without a guest, which must be started in `dir` with the returned `args`. Such a
+ * process connects to the agent, because QEMU 7.2 has hung at its start when it listened itself.
+ *
+ * `accept` returns null if `isRunning` returns false first. The caller must call `close`, which also closes the monitor.
+ */
+export const listenForMonitor = async (dir: string, file: string) => {
+  const monitor = createLatch<Qmp>();
+  const stopListening = await listenSocket(join(dir, file), (socket) =>
+    monitor.peek() === null ? monitor.resolve(openQmp(socket)) : socket.destroy(),
+  );
+  return {
+    args: ['-qmp', `unix:${file}`],
+    accept: (isRunning: () => Promise<boolean>, signal: AbortSignal): Promise<Qmp | null> =>
+      pollMonitor(async () => monitor.peek()?.value ?? null, isRunning, signal),
+    close: (): void => {
+      stopListening();
+      monitor.peek()?.value.close();
+    },
+  };
+};
+
+const pollMonitor = async (
+  find: () => Promise<Qmp | null>,
+  isRunning: () => Promise<boolean>,
+  signal: AbortSignal,
+): Promise<Qmp | null> => {
   for (const since = performance.now(); ; ) {
     signal.throwIfAborted();
-    const socket = existsSync(join(dir, FILES.monitor))
-      ? await connectSocket(join(dir, FILES.monitor)).catch(() => null)
-      : null;
-    if (socket !== null) return openQmp(socket);
-    if (performance.now() - since > 50 && !(await isAlive(qemu))) return null;
+    const qmp = await find();
+    if (qmp !== null) return qmp;
+    if (performance.now() - since > 50 && !(await isRunning())) return null;
     await delay(pollDelayMs(since));
   }
 };

@@ -178,3 +178,11 @@ it('leaves a disk incomplete if the backup cannot be read', async () => {
   await expect(withDisk(stream)).rejects.toThrow('failed to copy disk 0');
   expect(await hasRestoreBacking(path)).toBe(true);
 });
+
+it('gives the process a monitor that does not listen, and explains a process that cannot start', async () => {
+  const { serve, withDisk, stream } = await createRestore();
+  await expect(withDisk(stream, ['-no-such-option'])).rejects.toThrow('invalid option');
+  await expect(withDisk(stream)).rejects.toThrow(FILES.restoreSource);
+  await serve();
+  await withDisk(async (qmp) => expect(JSON.stringify(await qmp.run('query-chardev'))).not.toContain('server'));
+});

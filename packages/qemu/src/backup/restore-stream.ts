@@ -2,20 +2,18 @@
  * Fills a qcow2 disk from the backup that is its backing file, with QEMU's `block-stream` job. The job never overwrites
  * a cluster that the guest has written or discarded. See "Instant restore" in apps/agent/src/backups/DESIGN.md.
  */
-import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { raceAbort } from '@quorate/kit/abort';
 import { exec } from '@quorate/kit/exec';
-import { rm } from '@quorate/kit/isolated-fs';
 import { z } from 'zod';
 import { diskNode, FILES, restoreSourceNode } from '../arguments';
 import { toToolError } from '../disk-tool';
 import { toDiskError } from '../disks';
 import { findProgram } from '../import/sandbox';
 import { closeNode } from '../live-storage';
-import { openQmp, type Qmp } from '../qmp';
-import { connectSocket } from '../sockets';
+import { listenForMonitor } from '../process';
+import type { Qmp } from '../qmp';
 import { openExport, type Process, removeExportSocket, startExportServer } from './export-server';
 
 type StreamRequest = {
@@ -142,26 +140,22 @@ export const withOfflineNode = async (
   signal: AbortSignal,
 ): Promise<void> => {
   const setpriv = await findProgram('setpriv', searchPath);
+  const monitor = await listenForMonitor(dir, FILES.restoreMonitor);
   const [program = '', ...args] = [
     // The process must not keep the disk locked after the agent has died.
     ...(setpriv ? [setpriv, '--pdeathsig=KILL', '--'] : []),
     ...[system, '-machine', 'none', '-nodefaults', '-no-user-config', '-display', 'none'],
-    ...['-qmp', `unix:${FILES.restoreMonitor},server=on,wait=off`, ...nodeArgs],
+    ...[...monitor.args, ...nodeArgs],
   ];
-  await rm(join(dir, FILES.restoreMonitor), { force: true });
   const kill = new AbortController();
   const options = { cwd: dir, env: { PATH: searchPath }, timeoutMs: MAX_RUN_MS, signal: kill.signal };
   const exited = exec(program, args, options).then(toToolError, (error: unknown) => error);
   const waitForExit = (ms: number) => Promise.race([exited, delay(ms, null, { ref: false })]);
-  let qmp: Qmp | undefined;
+  let qmp: Qmp | null = null;
   try {
-    while (qmp === undefined) {
-      signal.throwIfAborted();
-      qmp = await connectSocket(join(dir, FILES.restoreMonitor)).then(openQmp, () => undefined);
-      const error = qmp === undefined ? await waitForExit(10) : null;
-      if (error !== null) throw error;
-    }
-    // QEMU listens before it opens the disk, so its output explains a closed monitor.
+    qmp = await monitor.accept(async () => (await waitForExit(0)) === null, signal);
+    if (qmp === null) throw await exited;
+    // QEMU connects before it opens the disk, so its output explains a closed monitor.
     await qmp.run('query-status', {}, { signal, timeoutMs: null }).catch(async (error: unknown) => {
       throw (isAppError(error, 'QEMU_FAILED') && (await waitForExit(QUIT_TIMEOUT_MS))) || error;
     });
@@ -169,9 +163,9 @@ export const withOfflineNode = async (
   } finally {
     // A clean exit saves the progress. QEMU cannot exit while a read waits for the backup.
     void qmp?.run('quit').catch(() => undefined);
-    if (qmp !== undefined) await waitForExit(QUIT_TIMEOUT_MS);
+    if (qmp !== null) await waitForExit(QUIT_TIMEOUT_MS);
     kill.abort();
     await exited;
-    qmp?.close();
+    monitor.close();
   }
 };
