@@ -281,7 +281,7 @@ export const computeMessages = {
       ({ id, pool, nodes }) => `repository ${id} in storage pool ${pool} (${describeFirst(nodes, (n) => `node ${n}`)})`,
     ),
     remedy:
-      'If the node may read and delete all backups, run "quorate node trust NAME". Otherwise, restrict a shared pool to trusted nodes with "quorate pool set POOL --node NAME", and export its directory only to them. Alternatively, back up to the object store or a trusted node, copy the existing backups there with "quorate vm backup copy ID", and delete the originals.',
+      'If the node may read and delete all backups, run "quorate node trust NAME". Otherwise, restrict a shared pool to trusted nodes with "quorate pool set POOL --node NAME", and export its directory only to them. Alternatively, back up to the object store or a trusted node, copy the existing backups there with "quorate vm backup copy ID", and delete the originals. This check then clears when their recovery period has ended.',
     subject: null,
   }),
   VM_BACKUP_MAINTENANCE_UNAVAILABLE: (replicas) => ({

@@ -181,7 +181,7 @@ it('reports a repository while it has backups and a node that is not trusted has
   await putRepository(FIRST, undefined, { kind: 'node', node: 'n1', pool: place });
   expect(await isExposed()).toBe(true);
   await putBackup(1, { repository: FIRST, phase: 'deleted' });
-  expect(await isExposed()).toBe(false);
+  expect(await isExposed(), 'a deleted backup is still recoverable').toBe(true);
 });
 
 it("exports each repository's corrupt and deleted backups and the time of its last daily check", async () => {

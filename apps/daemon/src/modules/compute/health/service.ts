@@ -159,7 +159,7 @@ const findRepositoryProblems = async (
     if (value.lastCheck?.isIntact === false || backups.length > 0) corrupt.push({ ...repository, backups });
     const oldestMs = entries.reduce((oldest, { takenAtMs }) => Math.min(oldest, takenAtMs), Infinity);
     if (isScrubOverdue(getScrubState(value), oldestMs, clock.now())) unchecked.push(repository);
-    if (value.place.kind !== 'node' || !entries.some(({ phase }) => phase === 'kept')) continue;
+    if (value.place.kind !== 'node') continue;
     const exposedTo = findExposedNodes({ pools, nodes }, { name: value.place.pool.name, node: value.place.node });
     if (exposedTo.length > 0) exposed.push({ id: value.id, pool: value.place.pool.name, nodes: exposedTo });
   }
