@@ -48,7 +48,8 @@ describe.skipIf(installedRestic === null).each(programs)(
       const repository = await createTestRepository();
       const disk = createDisk();
       const first = await backUp(repository, disk);
-      disk.fill(7, CHUNK - 1, CHUNK + 1);
+      // A constant could equal a random byte, and leave its chunk unchanged.
+      disk.writeUInt16BE(disk.readUInt16BE(CHUNK - 1) ^ 0xff_ff, CHUNK - 1);
       const second = await backUp(repository, disk, {
         parent: { ...first, changed: [{ offset: CHUNK - 1, length: 2 }] },
       });
