@@ -1,5 +1,5 @@
-// Tests how old replicas learn of a quorum recovery whose replicas they cannot reach. Three in-process replicas and a
-// node's membership use real certificates. The tests run in order and share the cluster.
+// Tests how old replicas learn of a recovery or a restore whose replicas they cannot reach. Three in-process replicas
+// and a node's membership use real certificates. The tests run in order and share the cluster.
 
 // @module-tag extended
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
@@ -19,13 +19,15 @@ import { pinnedTlsOptions } from '@quorate/pki/pinned-tls';
 import type { ClusterCa, KeyAndCert } from '@quorate/pki/types';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { runInProcess } from '../cli/testing/run-in-process';
-import { createLocalReplica, type LocalReplica, type Run } from './testing/local-replica';
+import { createLocalReplica, type LocalReplica, type Run, runEtcdctl } from './testing/local-replica';
 
 const ADDRESSES = ['127.0.108.161', '127.0.108.162', '127.0.108.163'] as const;
 const initial_cluster = ADDRESSES.map((address, index) => `n${index}=https://${address}:2380`).join(',');
 const config = { etcd: { mode: 'bootstrap', initial_cluster }, membership: { promote_interval: '1h' } };
 /** On this port, the recovered host can reach the old replicas, but they cannot reach it. */
 const hiddenConfig = { ...config, replica: { address: `${ADDRESSES[0]}:8444` } };
+/** The recovered host does not know this port. */
+const movedConfig = { ...config, replica: { address: `${ADDRESSES[2]}:8444` } };
 const options = { quorumLostMs: 2_000 };
 const POLL = { timeout: 60_000, interval: 100 };
 const TEST = { timeout: 180_000 };
@@ -44,6 +46,7 @@ let nodeLeaf: KeyAndCert;
 const getUrl = ({ address }: LocalReplica): string => `https://${address}:8443`;
 const serve = (...replicas: LocalReplica[]) =>
   Promise.all(replicas.map(async (replica) => runs.set(replica, await replica.serve(config, options))));
+const serveMoved = async () => runs.set(second, await second.serve(movedConfig, options));
 const stop = async (...replicas: LocalReplica[]): Promise<void> => {
   for (const replica of replicas) await runs.get(replica)?.stop();
 };
@@ -228,13 +231,42 @@ it('rejects credentials on an old replica whose only path to the recovery is a f
   await recover(5);
   await stop(recovered);
   await clearQuorumHistory();
-  // The recovered host does not know this port.
-  const movedConfig = { ...config, replica: { address: `${second.address}:8444` } };
-  await Promise.all([serve(first), second.serve(movedConfig, options)]);
+  await Promise.all([serve(first), serveMoved()]);
   await expect.poll(async () => JSON.stringify(await getStatus(first)), POLL).toContain(`${second.address}:8444`);
   expect(await probe(second, valid)).toBe(200);
   runs.set(recovered, await recovered.serve(hiddenConfig, options));
   expect(await runs.get(first)?.end).toMatchObject({ code: 'GENERATION_FENCED' });
   await expect.poll(() => isReported(second), POLL).toBe(true);
   expect(await probe(second, valid)).toBe(503);
+});
+
+it('rejects credentials on an old replica whose only path to a restore is a fenced replica', TEST, async () => {
+  await recovered.call('mutation', 'recovery.undo', { confirm: 'n0-g5' });
+  expect(await runs.get(recovered)?.end).toBe('restart');
+  await serve(recovered);
+  await vi.waitFor(() => serve(first), { timeout: 120_000, interval: 1_000 });
+  for (const replica of [first, second]) await expect.poll(() => probe(replica, valid), POLL).toBe(200);
+  const snapshot = join(recovered.poolsDir, 'snapshot.db');
+  await runEtcdctl(recovered, 'snapshot', 'save', snapshot);
+  await stop(recovered, first, second);
+  await clearQuorumHistory();
+
+  const { address, dataDir, poolsDir } = recovered;
+  const configFile = join(poolsDir, 'quorate.yaml');
+  const etcd = { name: 'n0', peer_url: `https://${address}:2380`, client_url: `https://${address}:2379` };
+  await writeFile(configFile, JSON.stringify({ data_dir: dataDir, etcd }));
+  const restored = await runInProcess('restore', '--from', snapshot, '--force', '--take-over', '--config', configFile);
+  // The backup is of generation 1, but the old replicas ignore reports up to the undone generation 5.
+  expect(restored).toMatchObject({ code: 0, stdout: expect.stringContaining('restored: generation 6') });
+  runs.set(recovered, await recovered.serve(hiddenConfig, options));
+  await Promise.all([serve(first), serveMoved()]);
+  expect(await probe(second, valid)).toBe(200);
+
+  // Only one old replica knows the port of the restored host.
+  await stop(first);
+  const membersFile = join(first.dataDir, 'members.json');
+  await writeFile(membersFile, (await readFile(membersFile, 'utf8')).replace(`${address}:8443`, `${address}:8444`));
+  expect(await first.start(config, options).end).toMatchObject({ code: 'GENERATION_FENCED' });
+  await expect.poll(() => isReported(second), POLL).toBe(true);
+  expect([await probe(second, valid), await probe(recovered, valid)]).toEqual([503, 200]);
 });

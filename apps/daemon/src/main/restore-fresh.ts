@@ -22,6 +22,7 @@ import { systemClock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
 import { listKeyIds, parseClusterKey, readClusterKey, type StoredClusterKey } from '@quorate/pki/cluster-key';
 import { checkKit } from '@quorate/pki/recovery-kit';
+import { readLatestOtherGeneration } from '../modules/backup/recovery/generation-evidence';
 import { getRestoreSpaceBytes } from '../modules/backup/restore/replica-readiness';
 import { reviewDataSwitch } from '../modules/backup/review/apply-review';
 import { createSnapshotAccess } from '../modules/backup/snapshots/context';
@@ -120,6 +121,7 @@ export const restoreOnHost = async (options: RestoreOptions, signal: AbortSignal
       manifestFile.kind === 'found' ? (manifestFile.manifest.cluster?.generation ?? 0) : 0,
       kit?.generation ?? 0,
       options.afterSnapshot?.generation ?? 0,
+      await readLatestOtherGeneration(paths.dataDir),
     ),
     replacesData: options.force,
     keys: kit,

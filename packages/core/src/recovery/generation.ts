@@ -41,7 +41,7 @@ export type GenerationReport = z.output<typeof GenerationReportSchema>;
 /** What the replicas of one generation know about newer generations. They pass it on in both directions. */
 export const GenerationEvidenceSchema = z.object({
   report: GenerationReportSchema.nullable(),
-  /** The highest generation that was undone or that root has dismissed, or 0. Evidence up to it is ignored. */
+  /** The highest generation that was undone, rolled back or dismissed, or 0. Evidence up to it is ignored. */
   abandoned: z.number().int().nonnegative(),
 });
 export type GenerationEvidence = z.output<typeof GenerationEvidenceSchema>;
@@ -71,6 +71,8 @@ export const GenerationResponseSchema = z.object({
   ageMs: z.number().int().nonnegative().nullable(),
   /** Whether the responder sees a leader and a majority of the voters. */
   hasQuorum: z.boolean(),
+  /** False while the cluster restore that started this generation can still be rolled back. */
+  isFinal: z.boolean().optional(),
   /** The revoked certificates that the responder knows, as a base64 list signed by the cluster CA. */
   revocationList: z.string().max(1_000_000).optional(),
   /** True if the caller's certificate is revoked, which means that its member was removed. */

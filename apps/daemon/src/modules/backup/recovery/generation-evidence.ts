@@ -18,6 +18,7 @@ import { z } from 'zod';
 import type { ServiceContext } from '../../../platform/context';
 import type { AccessService } from '../../access/access';
 import { readMemberCache } from '../../cluster/health/member-cache';
+import { readIdentity } from '../../cluster/supervisor/identity';
 import { recordDismissal } from './audit-recovery';
 import { type QuorumHistory, readLatestOutlivedGeneration } from './quorum-history';
 import { readRecoveryState } from './recovery-state';
@@ -69,7 +70,12 @@ const mergeEvidence = (stored: Stored, { report, abandoned = 0, formerUrls = [] 
 /** Returns what this host's own recovery contributes: the generation that it undid, or the members that it left. */
 const readOwnRecovery = async (dataDir: string, generation: number): Promise<EvidenceUpdate> => {
   const state = await readRecoveryState(dataDir);
-  if (state?.phase === 'undone' && state.fromGeneration === generation) return { abandoned: state.toGeneration };
+  if (state?.phase === 'undone' && state.fromGeneration === generation) {
+    // The undo also discards the generations of any restores that followed the recovery.
+    const folder = state.undoneFolder === null ? null : join(dataDir, 'set-aside', state.undoneFolder);
+    const undone = folder === null ? null : await readIdentity(folder).catch(() => null);
+    return { abandoned: Math.max(state.toGeneration, undone?.generation ?? 0) };
+  }
   if (state?.phase !== 'done' || state.toGeneration !== generation || state.folder === null) return {};
   const members = await readMemberCache(join(dataDir, 'set-aside', state.folder));
   return { formerUrls: members.flatMap(({ replicaUrl }) => replicaUrl ?? []) };
@@ -84,6 +90,11 @@ export const openGenerationEvidence = async (
   let stored: Stored = { v: 1, clusterId, generation, report: null, abandoned: 0, formerUrls: [] };
   if (previous?.clusterId === clusterId)
     stored = previous.generation === generation ? previous : { ...stored, formerUrls: previous.formerUrls };
+  /** After a restore of an old backup, reports can name a higher generation that this one has replaced. */
+  const isReplaced = (report?: GenerationReport | null): boolean =>
+    (report?.issuedAtMs ?? 0) < (generationSinceMs ?? 0);
+  // This host may have joined a restored cluster that has the same generation number as its previous cluster.
+  if (isReplaced(stored.report)) stored = { ...stored, report: null };
   let saved = JSON.stringify(previous?.clusterId === clusterId ? previous : stored);
   let lastWrite = Promise.resolve();
   let unblock: (() => void) | null = null;
@@ -117,9 +128,7 @@ export const openGenerationEvidence = async (
   };
   const merge = (update: EvidenceUpdate): Promise<void> => {
     const before = { report: findOpenReport(stored), unblock };
-    // After a restore of an old backup, nodes have certificates of a higher generation that this one has replaced.
-    const isReplaced = (update.report?.issuedAtMs ?? 0) < (generationSinceMs ?? 0);
-    stored = mergeEvidence(stored, isReplaced ? { ...update, report: null } : update);
+    stored = mergeEvidence(stored, isReplaced(update.report) ? { ...update, report: null } : update);
     markOutlived();
     updateBlock();
     if (before.report !== findOpenReport(stored) || before.unblock !== unblock) observer.rebuildStatus();
@@ -163,7 +172,10 @@ export const dismissNewerGeneration = async (dataDir: string): Promise<number> =
   return report.generation;
 };
 
-/** Returns the highest generation that is known to exist or to have existed elsewhere. A recovery must not reuse it. */
+/**
+ * Returns the highest generation that is known to exist or to have existed elsewhere. A recovery or a restore on this
+ * host must not reuse it.
+ */
 export const readLatestOtherGeneration = async (dataDir: string): Promise<number> => {
   const stored = await readStored(dataDir);
   return Math.max(await readLatestOutlivedGeneration(dataDir), stored?.abandoned ?? 0, stored?.report?.generation ?? 0);

@@ -12,6 +12,7 @@ import type {
   GenerationReport,
   GenerationResponse,
 } from '@quorate/core/recovery/generation';
+import { isRestoreInProgress, type RestoreRecord } from '@quorate/core/restore/operation';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { systemClock } from '@quorate/kit/clock';
 import { type Loop, runLoop } from '@quorate/kit/loop';
@@ -49,6 +50,8 @@ type GenerationMonitorContext = Pick<
 > & {
   readonly access: Pick<AccessService, 'blockCredentials'>;
   readonly cachedMembers: readonly KnownMember[];
+  /** The journal of this host's latest cluster restore. */
+  readonly journal: { readonly current: () => RestoreRecord | null };
   readonly undoGate: Pick<UndoGate, 'awaitPeer' | 'awaitRelayed' | 'getAwaitedUndo' | 'getOwnReviewId'>;
   readonly isEtcdRunning: () => boolean;
   /** Returns false while this replica is joining or its data is waiting to be replaced. */
@@ -93,7 +96,12 @@ export const createGenerationMonitor = async (context: GenerationMonitorContext)
     { dataDir: context.paths.dataDir, clock: systemClock },
     { clusterId, generation },
   );
-  const evidence = await openGenerationEvidence(context, quorumHistory);
+  // Like the fence, a report is not canceled by the history of a standby that has lost the quorum.
+  const isHistoryValid = (): boolean => quorumHistory.hasQuorum() || !isStandby(context);
+  const evidence = await openGenerationEvidence(context, {
+    hadQuorumAt: (atMs) => isHistoryValid() && quorumHistory.hadQuorumAt(atMs),
+    outlived: () => (isHistoryValid() ? quorumHistory.outlived() : []),
+  });
   const state: MonitorState = { quorumHistory, evidence, announced: new Map() };
   let checkLoop: Loop | null = null;
   const seenRivals = new Map<string, { readonly name: string; readonly generation: number; readonly atMs: number }>();
@@ -106,9 +114,10 @@ export const createGenerationMonitor = async (context: GenerationMonitorContext)
     if (evidence.get().report !== before) checkLoop?.wake();
   };
   const assertNotFenced = async (signal: AbortSignal): Promise<GenerationCheckResult> => {
+    await abandonRolledBackRestore(context, state);
     const deps = await createFenceDeps(context, state);
     const onFenced = async (newer: PeerResponse): Promise<void> => {
-      if (!(await reportRecovery(context, state, newer))) return;
+      if (!(await reportGeneration(state, newer))) return;
       // This cannot wait for the next check, because the replica may rejoin before then.
       await Promise.all(deps.urls.map((url) => fetchGeneration({ ...deps, evidence: evidence.get() }, url, signal)));
     };
@@ -173,12 +182,16 @@ export const createGenerationMonitor = async (context: GenerationMonitorContext)
   };
 };
 
+const isStandby = ({ cachedMembers, observer, self }: GenerationMonitorContext): boolean =>
+  [...observer.members(), ...cachedMembers].find(({ name }) => name === self().name)?.role === 'standby';
+
 const describeSelf = (
   context: GenerationMonitorContext,
   { evidence, quorumHistory }: MonitorState,
 ): GenerationResponse => {
   const { clusterId, generation, generationSinceMs } = context;
   const list = context.revokedCertificates.list();
+  const restore = context.journal.current();
   return {
     clusterId,
     generation,
@@ -186,6 +199,7 @@ const describeSelf = (
     sinceMs: generationSinceMs,
     ageMs: generationSinceMs === null ? null : Math.max(0, systemClock.now() - generationSinceMs),
     hasQuorum: quorumHistory.hasQuorum(),
+    isFinal: restore === null || restore.operation.toGeneration !== generation || !isRestoreInProgress(restore),
     outlived: [...quorumHistory.outlived()],
     undoReviewId: context.undoGate.getOwnReviewId(),
     awaitedUndo: context.undoGate.getAwaitedUndo(),
@@ -197,8 +211,8 @@ const describeSelf = (
 
 /** Announces this generation in the background to the members from before a recovery that have not rejoined. */
 const announceToFormerMembers = (context: GenerationMonitorContext, state: MonitorState, signal: AbortSignal): void => {
-  const { formerUrls = [], hasQuorum, sinceMs, ageMs } = describeSelf(context, state);
-  if (!hasQuorum) return;
+  const { formerUrls = [], hasQuorum, isFinal, sinceMs, ageMs } = describeSelf(context, state);
+  if (!hasQuorum || !isFinal) return;
   const announcement = { url: context.self().replicaUrl, sinceMs, ageMs };
   const memberUrls = [announcement.url, ...context.otherReplicaUrls([])];
   const deps = { client: context.client(), clusterId: context.clusterId, announcement };
@@ -207,31 +221,44 @@ const announceToFormerMembers = (context: GenerationMonitorContext, state: Monit
 
 /**
  * Adds the generation that has fenced this replica to the evidence for the other old replicas. Returns true if the
- * evidence has changed. Only a quorum recovery that has served counts, because its undo cancels the report. The undo or
- * rollback of a restore would not.
+ * evidence has changed. A restore that can still be rolled back is not reported.
  */
-const reportRecovery = async (
-  context: GenerationMonitorContext,
+const reportGeneration = async (
   { evidence }: MonitorState,
-  { url, generation, sinceMs, hasQuorum, formerUrls = [] }: PeerResponse,
+  { url, generation, sinceMs, isFinal }: PeerResponse,
 ): Promise<boolean> => {
-  if (!hasQuorum || sinceMs === null || !formerUrls.includes(context.self().replicaUrl)) return false;
+  if (isFinal !== true || sinceMs === null) return false;
   const before = evidence.get().report;
   await evidence.merge({ report: { holder: url, generation, issuedAtMs: sinceMs } });
   return evidence.get().report !== before;
 };
 
+/**
+ * Cancels the report of a restore that a majority has rolled back. This happens if the only replica that has finished
+ * the restore is unreachable while the others fail to start with the restored data.
+ */
+const abandonRolledBackRestore = async (
+  { journal }: GenerationMonitorContext,
+  { evidence, quorumHistory }: MonitorState,
+): Promise<void> => {
+  const restore = journal.current();
+  if (restore?.phase !== 'aborted' || !quorumHistory.hasQuorum()) return;
+  const { toGeneration, startedAtMs } = restore.operation;
+  const { report } = evidence.get();
+  if (report?.generation === toGeneration && report.issuedAtMs === startedAtMs)
+    await evidence.merge({ abandoned: toGeneration });
+};
+
 /** Keeps the announcement of a newer generation for the next check. Returns false if there is none to keep. */
 const noteAnnouncement = (
-  { clusterId, generation: ownGeneration, self }: GenerationMonitorContext,
+  { clusterId, generation: ownGeneration }: GenerationMonitorContext,
   { announced, evidence }: MonitorState,
   { announcement, generation }: GenerationCaller,
 ): boolean => {
   if (announcement === undefined || generation <= Math.max(ownGeneration, evidence.get().abandoned)) return false;
   const response = { ...announcement, clusterId, generation, isEtcdRunning: true, hasQuorum: true, outlived: [] };
-  // Only former members receive an announcement.
-  const formerUrls = [self().replicaUrl];
-  announced.set(announcement.url, { response: { ...response, formerUrls }, atMs: systemClock.monotonic() });
+  // Only a final generation is announced.
+  announced.set(announcement.url, { response: { ...response, isFinal: true }, atMs: systemClock.monotonic() });
   return true;
 };
 

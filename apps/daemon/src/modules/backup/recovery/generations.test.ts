@@ -1,0 +1,160 @@
+// Tests which generations a fenced replica reports, and what cancels a report. The monitors call each other directly.
+
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { GenerationQuerySchema } from '@quorate/core/recovery/generation';
+import type { RestorePhase } from '@quorate/core/restore/operation';
+import { silentLogger } from '@quorate/kit/logger';
+import { expect, it, onTestFinished } from 'vitest';
+import { writeIdentity } from '../../cluster/supervisor/identity';
+import { createGenerationMonitor, type GenerationMonitor } from './generations';
+import { recoveryDirPath, writeRecoveryState } from './recovery-state';
+
+const CLUSTER_ID = '0123456789abcdef';
+const RESTORED_AT_MS = Date.now() - 60_000;
+const REPORT = { holder: 'restored', generation: 2, issuedAtMs: RESTORED_AT_MS };
+
+type ReplicaOptions = {
+  readonly dataDir?: string;
+  readonly generation?: number;
+  readonly sinceMs?: number;
+  readonly role?: 'voter' | 'standby';
+  /** The replica's phase in the restore to generation 2. */
+  readonly phase?: RestorePhase;
+  readonly hasQuorum?: boolean;
+  readonly peers?: Readonly<Record<string, GenerationMonitor>>;
+};
+
+/** Creates a data directory. With `hadQuorum`, its replica had quorum when the restore started. */
+const createDataDir = async ({ hadQuorum = false } = {}): Promise<string> => {
+  const dataDir = await mkdtemp(join(tmpdir(), 'quorate-generations-'));
+  onTestFinished(() => rm(dataDir, { recursive: true, force: true, maxRetries: 5 }));
+  const spans = hadQuorum ? [{ fromMs: 0, toMs: RESTORED_AT_MS + 10_000 }] : [];
+  const history = { v: 1, clusterId: CLUSTER_ID, generation: 1, spans, outlived: [] };
+  await writeFile(join(dataDir, 'quorum-history.json'), JSON.stringify(history));
+  return dataDir;
+};
+
+const createReplica = async (options: ReplicaOptions = {}) => {
+  const { generation = 1, sinceMs = null, role = 'voter', phase, hasQuorum = false, peers = {} } = options;
+  const dataDir = options.dataDir ?? (await createDataDir());
+  const stopping = new AbortController();
+  onTestFinished(() => stopping.abort());
+  const status = { members: [], servedBy: { role }, quorum: { hasQuorum }, leaderId: '1' };
+  const call = async ({ url, path }: { readonly url: string; readonly path: string }) => {
+    const query = GenerationQuerySchema.parse(Object.fromEntries(new URLSearchParams(path.split('?')[1])));
+    return peers[url]?.describe({ ...query, name: 'caller', generation });
+  };
+  const operation = { toGeneration: 2, startedAtMs: RESTORED_AT_MS };
+  const monitor = await createGenerationMonitor({
+    access: { blockCredentials: () => () => undefined },
+    cachedMembers: [{ name: 'self', role, replicaUrl: null }],
+    client: () => ({ call }),
+    clusterId: CLUSTER_ID,
+    generation,
+    generationSinceMs: sinceMs,
+    isEtcdRunning: () => true,
+    isMember: async () => true,
+    journal: { current: () => (phase === undefined ? null : { phase, operation }) },
+    logger: silentLogger,
+    observer: { feed: { get: () => status, watch: () => [status] }, members: () => [], rebuildStatus: () => undefined },
+    otherReplicaUrls: () => Object.keys(peers),
+    paths: { dataDir },
+    revokedCertificates: { list: () => null },
+    self: () => ({ name: 'self', replicaUrl: 'self' }),
+    signal: stopping.signal,
+    undoGate: { getOwnReviewId: () => undefined, getAwaitedUndo: () => undefined },
+  } as unknown as Parameters<typeof createGenerationMonitor>[0]);
+  if (hasQuorum) {
+    monitor.untilFenced().catch(() => undefined);
+    await expect.poll(() => monitor.describe({ name: 'caller', generation, isCompeting: false }).hasQuorum).toBe(true);
+  }
+  return { ...monitor, check: () => monitor.assertNotFenced(stopping.signal) };
+};
+
+/** Fences a replica that reaches both `other` and a restored replica in the given phase. */
+const fenceNextTo = async (other: GenerationMonitor, phase: RestorePhase, options?: ReplicaOptions): Promise<void> => {
+  const restored = await createReplica({ generation: 2, sinceMs: RESTORED_AT_MS, phase });
+  const fenced = await createReplica({ ...options, peers: { restored, other } });
+  await expect(fenced.check()).rejects.toMatchObject({ code: 'GENERATION_FENCED' });
+  expect(restored.reportedGeneration()).toBeNull();
+};
+
+it('reports a finished restore to the other old replicas', async () => {
+  const other = await createReplica();
+  await fenceNextTo(other, 'done');
+  expect(other.reportedGeneration()).toEqual({ holder: 'restored', newerGeneration: 2, isBlocking: true });
+});
+
+it.each(['switched', 'failed', 'returning'] as const)('does not report a restore in the phase %s', async (phase) => {
+  const other = await createReplica();
+  await fenceNextTo(other, phase);
+  expect(other.reportedGeneration()).toBeNull();
+});
+
+it('blocks a standby that was left out, although it had quorum when the restore started', async () => {
+  const other = await createReplica({ role: 'standby', dataDir: await createDataDir({ hadQuorum: true }) });
+  await fenceNextTo(other, 'done', { role: 'standby', dataDir: await createDataDir({ hadQuorum: true }) });
+  expect(other.reportedGeneration()).toMatchObject({ isBlocking: true });
+});
+
+it('does not block a voter that kept running next to a restored copy', async () => {
+  const other = await createReplica({ dataDir: await createDataDir({ hadQuorum: true }) });
+  await fenceNextTo(other, 'done');
+  expect(other.reportedGeneration()).toMatchObject({ isBlocking: false });
+});
+
+it('cancels the report of a restore only if a majority has rolled it back', async () => {
+  const standby = await createReplica({ role: 'standby' });
+  await fenceNextTo(standby, 'done');
+  const minority = await createReplica({ phase: 'aborted', peers: { standby } });
+  await minority.check();
+  await minority.check();
+  expect(standby.reportedGeneration()).not.toBeNull();
+  const majority = await createReplica({ phase: 'aborted', hasQuorum: true, peers: { standby } });
+  await majority.check();
+  await majority.check();
+  expect([majority.reportedGeneration(), standby.reportedGeneration()]).toEqual([null, null]);
+});
+
+it('keeps the report of a later restore that has the number of an aborted one', async () => {
+  const replica = await createReplica({ phase: 'aborted', hasQuorum: true });
+  replica.reportNewerGeneration({ ...REPORT, issuedAtMs: RESTORED_AT_MS + 1 });
+  await replica.check();
+  expect(replica.reportedGeneration()).toMatchObject({ isBlocking: true });
+});
+
+it.each([1, 2, 3])('drops the report after joining generation %i, which started later', async (generation) => {
+  const dataDir = await createDataDir();
+  const other = await createReplica();
+  await fenceNextTo(other, 'done');
+  await (await createReplica({ dataDir, peers: { other } })).check();
+  expect((await createReplica({ dataDir })).reportedGeneration()).not.toBeNull();
+  const rejoined = await createReplica({ dataDir, generation, sinceMs: RESTORED_AT_MS + 1, peers: { other } });
+  await rejoined.check();
+  expect(rejoined.reportedGeneration()).toBeNull();
+});
+
+it('cancels the report of a restore when the recovery before it is undone', async () => {
+  const dataDir = await createDataDir();
+  const folder = join(dataDir, 'set-aside', 'undone');
+  for (const dir of [folder, recoveryDirPath(dataDir)]) await mkdir(dir, { recursive: true });
+  const member = { v: 1, memberName: 'self', peerUrl: 'https://self:2380' } as const;
+  await writeIdentity(folder, { ...member, clusterId: CLUSTER_ID, generation: 3, joinId: null, hasServed: true });
+  await writeRecoveryState(dataDir, {
+    ...member,
+    phase: 'undone',
+    startedAtMs: 0,
+    fromGeneration: 1,
+    toGeneration: 2,
+    losses: [],
+    summary: null,
+    folder: null,
+    undoneFolder: 'undone',
+  });
+  const other = await createReplica();
+  other.reportNewerGeneration({ ...REPORT, generation: 3 });
+  await (await createReplica({ dataDir, peers: { other } })).check();
+  expect(other.reportedGeneration()).toBeNull();
+});
