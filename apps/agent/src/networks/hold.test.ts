@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { getEntryKey, PEERS_ID, type StateEntry } from '@quorate/core/compute/network-state';
+import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { openStateCopies } from '@quorate/network/state/copies';
 import { createSnapshot } from '@quorate/network/state/snapshot';
@@ -234,7 +235,8 @@ describe('openHold', () => {
     onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
     return async () => {
       const copies = await openStateCopies(join(dir, 'states'), silentLogger);
-      const receive = await openHold(copies, dir, silentLogger);
+      const deps = { clock: systemClock, logger: silentLogger, listPorts: () => [], fetchManagedVms: async () => [] };
+      const receive = await openHold(copies, dir, deps);
       const send = async (put: StateEntry[], at: Version, network = 'lab') => {
         const version = { ...at, clusterId: 'c1', nodeIndex: 1, digest: createSnapshot(put).digest };
         const { problem } = await receive({

@@ -15,7 +15,7 @@ import {
   type StateVersion,
 } from '@quorate/core/compute/network-state';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
-import { systemClock } from '@quorate/kit/clock';
+import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { shareNextRun } from '@quorate/kit/mutex';
 import type { StateCopies } from '@quorate/network/state/copies';
@@ -24,6 +24,7 @@ import { createSnapshot } from '@quorate/network/state/snapshot';
 import { z } from 'zod';
 import { mergeKeptFilters } from './kept-filters';
 import { createUnadoptedNics, type UnadoptedNics } from './unadopted-nics';
+import { keepUnmanagedNics, openUnconfirmedVms, type UnmanagedDeps } from './unmanaged-nics';
 
 const KeptSchema = z.object({
   v: z.literal(1),
@@ -33,6 +34,7 @@ const KeptSchema = z.object({
   networks: z.array(z.tuple([z.string(), z.array(StateEntrySchema)])).nullable(),
 });
 type Kept = z.infer<typeof KeptSchema>;
+type HoldDeps = UnmanagedDeps & { readonly clock: Pick<Clock, 'monotonic'> };
 /** `problem` is set if the node enforces other filters than the restored ones. */
 type Receipt = { readonly isBaseKnown: boolean; readonly problem: EnforcementProblem | null };
 
@@ -51,8 +53,10 @@ const readKept = async (file: string, logger: Pick<Logger, 'warn'>): Promise<Kep
 };
 
 /** Loads the kept filters, and returns the function that applies a replica's update to the copies. */
-export const openHold = async (copies: StateCopies, dir: string, logger: Pick<Logger, 'warn'>) => {
+export const openHold = async (copies: StateCopies, dir: string, deps: HoldDeps) => {
+  const { clock, logger } = deps;
   const file = join(dir, 'kept-filters.json');
+  const listUnconfirmedPorts = await openUnconfirmedVms(dir, deps);
   const restoredCopies = new Map<string, StateCopy>();
   let kept = await readKept(file, logger);
   let newest: StateVersion | null = null;
@@ -75,22 +79,25 @@ export const openHold = async (copies: StateCopies, dir: string, logger: Pick<Lo
     const networks = [...copies.all].map(([id, { entries }]): [string, StateEntry[]] => [id, [...entries.values()]]);
     restoredCopies.clear();
     if (isOtherGeneration)
-      adoption = { untilMs: systemClock.monotonic() + ADOPTION_MS, addNics: createUnadoptedNics(networks) };
+      adoption = { untilMs: clock.monotonic() + ADOPTION_MS, addNics: createUnadoptedNics(networks) };
     if (version.hold === kept?.id) return;
     kept = version.hold === undefined ? null : { v: 1, id: version.hold, networks: wasInCluster ? networks : null };
     saved = save();
   };
 
+  /** Nothing would restrict a state whose hold or generation has ended. The replica sends its newer state instead. */
+  const isOutdated = ({ hold, generation }: StateVersion): boolean =>
+    (hold !== undefined && hold !== kept?.id) || generation !== newest?.generation;
+
   return async (update: StateUpdate): Promise<Receipt> => {
     const { network } = update;
     observe(update.version);
+    const ports = await listUnconfirmedPorts(update);
     await saved;
     const copy = copies.open(network);
-    // The hold has ended, so nothing would restrict this outdated state. The replica sends its newer state instead.
-    if (network !== PEERS_ID && update.version.hold !== undefined && update.version.hold !== kept?.id)
-      return { isBaseKnown: false, problem: null };
-    if (adoption !== null && systemClock.monotonic() > adoption.untilMs) adoption = null;
-    if (network === PEERS_ID || (!kept?.networks && adoption === null)) {
+    if (network !== PEERS_ID && isOutdated(update.version)) return { isBaseKnown: false, problem: null };
+    if (adoption !== null && clock.monotonic() > adoption.untilMs) adoption = null;
+    if (network === PEERS_ID || (!kept?.networks && adoption === null && ports.length === 0)) {
       restoredCopies.delete(network);
       return { isBaseKnown: copy.receive(update), problem: null };
     }
@@ -106,9 +113,13 @@ export const openHold = async (copies: StateCopies, dir: string, logger: Pick<Lo
     const isSame =
       merged.length === entries.length &&
       merged.every((entry) => isDeepStrictEqual(entry, restored.entries.get(getEntryKey(entry))));
-    const put = [...merged, ...(adoption?.addNics(network, merged) ?? [])];
+    const withUnadopted = [...merged, ...(adoption?.addNics(network, merged) ?? [])];
+    const input = { network, nodeIndex: version.nodeIndex, ports, state: merged, entries: withUnadopted };
+    const { entries: all, problem } = keepUnmanagedNics(copies, input);
+    const put = [...new Map(all.map((entry) => [getEntryKey(entry), entry])).values()];
+    const isAsSent = isSame && problem === null && put.length === merged.length;
     // Another digest makes the replicas send the state again with each report, which ends the wait for an adoption.
-    const digest = isSame && put.length === merged.length ? version.digest : createSnapshot(put).digest;
+    const digest = isAsSent ? version.digest : createSnapshot(put).digest;
     copy.receive({
       network,
       sender: '@hold',
@@ -118,7 +129,8 @@ export const openHold = async (copies: StateCopies, dir: string, logger: Pick<Lo
       remove: [],
       isLast: true,
     });
+    if (isSame) return { isBaseKnown, problem };
     const message = `keeps other filters from before a restore until an administrator runs "quorate restore accept ${kept?.id}"`;
-    return { isBaseKnown, problem: isSame ? null : { reason: RESTORE_PENDING, message, affectsAllRules: true } };
+    return { isBaseKnown, problem: { reason: RESTORE_PENDING, message, affectsAllRules: true } };
   };
 };

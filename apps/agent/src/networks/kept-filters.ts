@@ -17,7 +17,8 @@ type States = {
  */
 type MergedMember = { readonly entry: Entry<'member'>; readonly origin: 'kept' | 'restored' | 'suspect' };
 
-const select = <Type extends StateEntry['type']>(entries: readonly StateEntry[], type: Type) =>
+/** Returns the entries of one type. */
+export const select = <Type extends StateEntry['type']>(entries: readonly StateEntry[], type: Type) =>
   entries.filter((entry): entry is Entry<Type> => entry.type === type);
 const listPeerSelectors = ({ inbound, outbound }: ResolvedGroup): string[] =>
   [...(inbound ?? []), ...(outbound ?? [])].flatMap(({ selector }) => selector ?? []);
@@ -85,7 +86,9 @@ const mergeMembers = ({ kept, restored, isReleased }: States): MergedMember[] =>
   );
   return select(restored, 'member').map((entry): MergedMember => {
     const old = byMac.get(entry.mac);
-    const withSelectors = (selectors: readonly string[]) => ({ ...entry, selectors: [...new Set(selectors)].sort() });
+    const { shortId, keptGroups } = old ?? byVm.get(entry.vm) ?? {};
+    const own = keptGroups !== undefined && shortId === entry.shortId ? { ...entry, keptGroups } : entry;
+    const withSelectors = (selectors: readonly string[]) => ({ ...own, selectors: [...new Set(selectors)].sort() });
     if (isReleased('vm', entry.vm)) {
       // The cluster cannot evaluate the selector of a group that it has lost.
       const lost = old?.selectors.filter((selector) => !evaluated.has(selector)) ?? [];
@@ -107,7 +110,10 @@ const mergeGroups = ({ kept, restored, isReleased }: States, members: readonly M
   const keptGroups = select(kept, 'group');
   const keptIds = new Set(keptGroups.map(({ id }) => id));
   const keptMembers = members.flatMap(({ entry, origin }) => (origin === 'kept' ? entry : []));
-  const ofKeptMembers = collectSelectors([...select(kept, 'member'), ...keptMembers]);
+  // The node may lack the groups that select an unmanaged VM, because that VM has its own.
+  const ofKeptMembers = collectSelectors(
+    [...select(kept, 'member'), ...keptMembers].filter((member) => member.keptGroups === undefined),
+  );
   const others = select(restored, 'group').filter(
     ({ id, selector }) => isReleased('group', id) || (!keptIds.has(id) && !ofKeptMembers.has(selector)),
   );

@@ -5,7 +5,7 @@ import { BalancerReportSchema } from './load-balancer';
 import { EnforcementProblemSchema, NetworkReportSchema } from './network-report';
 import { ProtectionSchema } from './network-rules';
 import { NetworkIdSchema, StateUpdateSchema, StateVersionSchema } from './network-state';
-import { ForwardSchema } from './vm';
+import { ForwardSchema, VmIdSchema } from './vm';
 
 /**
  * One replica's input for a node's packet filter. `members` lists all replicas, and the node discards the reports of
@@ -67,4 +67,10 @@ export const networkCalls = {
 export const networkRequests = {
   /** Resolves after the replica has sent states of these networks that include every acknowledged change. */
   refresh: agentRequest('network.refresh', z.object({ networks: z.array(NetworkIdSchema).max(16) }), z.object({})),
+  /** Lists the VMs whose records are confirmed on the calling node, and have not changed since `revision`. */
+  managedVms: agentRequest(
+    'network.managed-vms',
+    StateVersionSchema.pick({ revision: true }),
+    z.object({ ids: z.array(VmIdSchema) }),
+  ),
 };

@@ -77,6 +77,8 @@ const MemberSchema = z.object({
   address: z.ipv4().nullable(),
   /** The selectors of security groups and their rules that match the VM. */
   selectors: z.array(SelectorIdSchema),
+  /** Set only by the agent, for its own unmanaged VM. These groups apply instead of those that select the NIC. */
+  keptGroups: z.array(ResolvedGroupSchema).optional(),
 });
 export type Member = z.infer<typeof MemberSchema>;
 

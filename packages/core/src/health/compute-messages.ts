@@ -207,7 +207,7 @@ export const computeMessages = {
     severity: 'warning',
     title: `Unmanaged VMs were found on ${nodes.length === 1 ? `node ${nodes[0]?.node}` : `${nodes.length} nodes`}.`,
     impact:
-      "The cluster does not adopt these VMs automatically, for example because it has not signed them. They use the node's resources, but belong to no project and have no backups and no overlay network.",
+      "The cluster does not adopt these VMs automatically, for example because it has not signed them. They use the node's resources, but belong to no project and have no backups. A VM that ran during a restore keeps its last security groups, but may not reach other nodes in an overlay network, and is blocked if another VM gets its address. Other unmanaged VMs have no overlay network.",
     evidence: describeFirst(nodes, ({ node, count }) => `${node}: ${pluralize(count, 'VM')}`),
     remedy:
       'Run "quorate vm unmanaged list", and adopt or discard each VM. If you do not know where a VM came from, check whether its node is compromised.',

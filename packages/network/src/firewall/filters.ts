@@ -103,16 +103,23 @@ export const createFilters = (options: FilterOptions) => {
 /**
  * A port that no replica has listed yet belongs to a group that allows nothing, because its real groups are unknown.
  */
-const listLocalGroups = (model: NetworkModel, ports: readonly LocalPort[]): LocalGroup[] => {
+export const listLocalGroups = (model: NetworkModel, ports: readonly LocalPort[]): LocalGroup[] => {
   const local = ports.map((port) => {
     const members = model.findPortMembers(port);
-    return { port, isKnown: members.length > 0, selectors: new Set(members.flatMap(({ selectors }) => selectors)) };
+    const selectors = new Set(members.flatMap((member) => (member.keptGroups === undefined ? member.selectors : [])));
+    return {
+      port,
+      isKnown: members.length > 0,
+      selectors,
+      kept: members.flatMap(({ keptGroups }) => keptGroups ?? []),
+    };
   });
   const select = (test: (entry: (typeof local)[number]) => boolean) => local.filter(test).map(({ port }) => port);
   return [
     ...model
       .getGroups()
       .map((group) => ({ ...group, ports: select(({ selectors }) => selectors.has(group.selector)) })),
+    ...local.flatMap(({ port, kept }) => kept.map((group) => ({ ...group, ports: [port] }))),
     { inbound: [], outbound: [], ports: select(({ isKnown }) => !isKnown), isUnlisted: true },
   ].filter((group) => group.ports.length > 0);
 };

@@ -6,7 +6,7 @@ import { createLinks } from '@quorate/agent/client/links';
 import { type Enforcement, openClusterState } from '@quorate/agent/networks/cluster-state';
 import { linkInMemory } from '@quorate/agent/testing/link-in-memory';
 import { DEFAULT_NETWORK, getDefaultNetwork, numberToIpv4, parseCidr } from '@quorate/core/compute/network';
-import { networkCalls } from '@quorate/core/compute/network-calls';
+import { networkCalls, networkRequests } from '@quorate/core/compute/network-calls';
 import { PEERS_ID, type StateEntry } from '@quorate/core/compute/network-state';
 import { UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/compute/project';
 import { parseSecurityRule } from '@quorate/core/compute/security-rules';
@@ -92,7 +92,7 @@ const startNode = async (name: string, to = replica, key = name) => {
   closers.push(link.close);
   const identity = { publicKey: Buffer.alloc(32, key).toString('base64'), endpoint: { host: '192.0.2.1', port: 1 } };
   const enforce = vi.fn(async (_network: string) => ENFORCED);
-  const state = await openClusterState(link.context, { dir: link.context.dir, enforce });
+  const state = await openClusterState(link.context, { dir: link.context.dir, listPorts: () => [], enforce });
   link.context.handle(networkCalls.report, async () => ({
     mode: 'kernel' as const,
     identity,
@@ -517,6 +517,21 @@ it("sends the start of a VM's ID, so that nodes can distinguish VMs with the sam
   await write(...vms.remove('vm-41'));
 });
 
+it("lists the VMs that were confirmed on a node at the revision of the node's state", async () => {
+  const vms = createVmsStore(getResources());
+  const confirmed = buildVm(51, { generation: 1 });
+  const others = [buildVm(52, { generation: 1, node: 'c' }), buildVm(53, { generation: 0 })];
+  const { revision } = await write(...[confirmed, ...others].map((vm) => vms.put(vm)));
+  const own = [confirmed, ...others].map(({ spec }) => spec.id);
+  const list = async (at: bigint) => {
+    const { ids } = await a.context.callReplica(networkRequests.managedVms, { revision: String(at) }, signal);
+    return ids.filter((id) => own.includes(id));
+  };
+  expect(await list(revision)).toEqual([confirmed.spec.id]);
+  expect(await list(revision - 1n)).toEqual([]);
+  await write(...['vm-51', 'vm-52', 'vm-53'].flatMap((name) => vms.remove(name)));
+});
+
 it('names the old VM in the entries of its successor until the replacement is done', async () => {
   const vms = createVmsStore(getResources());
   const vm = buildVm(42);
@@ -610,7 +625,11 @@ it('keeps a silent node as a peer, unless it was registered in the cluster that 
 
 it('loads the stored state after a restart of the agent, and then receives differences again', async () => {
   await a.refresh('default');
-  const restarted = await openClusterState(a.context, { dir: a.context.dir, enforce: async () => ENFORCED });
+  const restarted = await openClusterState(a.context, {
+    dir: a.context.dir,
+    listPorts: () => [],
+    enforce: async () => ENFORCED,
+  });
   expect(restarted.copies.open('default').entries).toEqual(a.copies.open('default').entries);
   await write(putVm(4));
   await expect

@@ -9,6 +9,7 @@ import { runLoop } from '@quorate/kit/loop';
 import { createMutex } from '@quorate/kit/mutex';
 import type { ServiceContext } from '../../../platform/context';
 import { commit } from '../../../platform/store/txn';
+import { createVmsStore } from '../definitions/vm';
 import { planRegistrations, planVnis } from './assignments';
 import { createEnforcement } from './enforcement';
 import type { NetworkReports } from './reports';
@@ -25,6 +26,18 @@ const RETRY_MS = 2_000;
 const IDLE_MS = 3_600_000;
 /** etcd limits the number of comparisons in a transaction. */
 const NODES_PER_TRANSACTION = 60;
+
+/** A record that is newer than the node's state does not count, because that state can still lack the VM. */
+const serveManagedVms = ({ generation, resources }: StateUpdatesContext, links: Links): void => {
+  const vms = createVmsStore(resources);
+  links.handle(networkRequests.managedVms, async ({ revision }, { node, signal }) => {
+    const managed = (await vms.read(signal))
+      .find('node', node)
+      .filter(({ value }) => value.node === node && value.generation === generation)
+      .filter(({ modRevision }) => modRevision <= BigInt(revision));
+    return { ids: managed.map(({ value }) => value.spec.id) };
+  });
+};
 
 /** Starts the updates. They read nothing until a node has reported. Returns the queries about their enforcement. */
 export const startStateUpdates = (context: StateUpdatesContext, links: Links, reports: NetworkReports) => {
@@ -105,5 +118,6 @@ export const startStateUpdates = (context: StateUpdatesContext, links: Links, re
     await sender.sendNow(caller.node, networks);
     return {};
   });
+  serveManagedVms(context, links);
   return enforcement;
 };
