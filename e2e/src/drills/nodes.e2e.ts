@@ -117,7 +117,7 @@ describe.runIf(hasQemu())('agent-only nodes', { timeout: 180_000 }, () => {
     await expect
       .poll(() => readNodeFile('late'), POLL)
       .toMatchObject({ generation: 3, replicaUrls: [survivor.replicaUrl] });
-    await expect.poll(() => new X509Certificate(readNodeFile('late').certPem).subject, POLL).toContain('node-g3');
+    await expect.poll(() => new X509Certificate(readNodeFile('late').certPem).subject, POLL).toMatch(/node-g3-t\d{13}/);
     await expect
       .poll(() => survivor.query('nodes.get', { name: 'late' }), POLL)
       .toMatchObject({ status: { state: 'ready', freeDiskBytes: expect.any(Number) } });

@@ -96,7 +96,7 @@ export const getSubjectAltHosts = (subject: Pick<LeafSubject, 'kind' | 'hosts'>)
 const buildSubject = (subject: LeafSubject): CertificateSpec['subject'] => [
   { name: 'commonName', value: buildCommonName(subject) },
   { name: 'organizationName', value: formatOrganization(subject.clusterId) },
-  { name: 'organizationalUnitName', value: formatOrganizationalUnit(subject.kind, subject.generation) },
+  { name: 'organizationalUnitName', value: formatOrganizationalUnit(subject) },
   ...(subject.kind === 'peer' || subject.kind === 'node'
     ? [{ name: 'userId' as const, value: subject.memberName }]
     : []),

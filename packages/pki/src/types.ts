@@ -28,6 +28,8 @@ export type LeafSubject = {
   readonly kind: LeafKind;
   readonly clusterId: string;
   readonly generation: number;
+  /** The start of the generation, in Unix milliseconds. Only the certificates of nodes contain it. */
+  readonly generationSinceMs?: number | undefined;
   readonly memberName: string;
   /** DNS names and IP addresses. Peer certificates always include 127.0.0.1, ::1 and localhost as well. */
   readonly hosts: readonly string[];
@@ -38,6 +40,8 @@ export type PeerIdentity = {
   readonly kind: LeafKind;
   readonly clusterId: string;
   readonly generation: number;
+  /** See `LeafSubject`. */
+  readonly generationSinceMs?: number | undefined;
   readonly memberName: string;
   /** The SHA-256 hash of the DER SubjectPublicKeyInfo, in hexadecimal. */
   readonly publicKeySha256: string;

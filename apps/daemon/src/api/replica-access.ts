@@ -200,7 +200,8 @@ export const readNodeReport = (request: FastifyRequest, check: AccessCheckDeps):
   if (certificate === null || identity?.kind !== 'node' || identity.clusterId !== check.clusterId) return null;
   if (identity.generation <= check.generation || check.revokedAt(certificate) !== null) return null;
   const issuedAtMs = Date.parse(certificate.validFrom) + BACKDATE_MS;
-  return { holder: identity.memberName, generation: identity.generation, issuedAtMs };
+  const { memberName: holder, generation, generationSinceMs: sinceMs = issuedAtMs } = identity;
+  return { holder, generation, sinceMs, issuedAtMs };
 };
 
 const describeMismatch = (

@@ -2,7 +2,7 @@
 // and a node's membership use real certificates. The tests run in order and share the cluster.
 
 // @module-tag extended
-import { mkdir, readFile, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createNodeMembership } from '@quorate/agent/node-membership';
 import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
@@ -19,6 +19,7 @@ import { pinnedTlsOptions } from '@quorate/pki/pinned-tls';
 import type { ClusterCa, KeyAndCert } from '@quorate/pki/types';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { runInProcess } from '../cli/testing/run-in-process';
+import { readIdentity } from '../modules/cluster/supervisor/identity';
 import { createLocalReplica, type LocalReplica, type Run, runEtcdctl } from './testing/local-replica';
 
 const ADDRESSES = ['127.0.108.161', '127.0.108.162', '127.0.108.163'] as const;
@@ -65,8 +66,16 @@ const probe = async ({ address }: LocalReplica, { plaintext }: { readonly plaint
   return response?.status ?? 0;
 };
 
-const createNodeLeaf = (issuer: ClusterCa, generation: number, nowMs: number) =>
-  createLeaf(issuer, { kind: 'node', clusterId: issuer.clusterId, generation, memberName: 'node-1', hosts: [], nowMs });
+const createNodeLeaf = (issuer: ClusterCa, generation: number, generationSinceMs: number) =>
+  createLeaf(issuer, {
+    kind: 'node',
+    clusterId: issuer.clusterId,
+    generation,
+    generationSinceMs,
+    memberName: 'node-1',
+    hosts: [],
+    nowMs: Date.now(),
+  });
 
 const present = async (replica: LocalReplica, { certPem: cert, keyPem: key }: KeyAndCert): Promise<void> => {
   const client = createReplicaClient({ ...pinnedTlsOptions(ca.certPem), cert, key });
@@ -112,15 +121,15 @@ afterAll(async () => {
 it('rejects credentials on all old replicas once a node of the new generation reaches one', TEST, async () => {
   await expect.poll(() => probe(second, valid), POLL).toBe(200);
   await recover(2);
-  const outageAtMs = Date.now();
-  nodeLeaf = await createNodeLeaf(ca, 2, outageAtMs);
+  const sinceMs = (await readIdentity(recovered.dataDir))?.generationSinceMs ?? 0;
+  nodeLeaf = await createNodeLeaf(ca, 2, sinceMs);
   await recovered.call('mutation', 'access.tokens.revoke', { id: revoked.token.id });
   await recovered.call('mutation', 'recovery.undo', { confirm: 'n0-g2' });
   expect(await runs.get(recovered)?.end).toBe('restart');
   await clearQuorumHistory();
   await serve(first, second);
-  await present(first, await createNodeLeaf(await createClusterCa({ now: Date.now }), 2, outageAtMs));
-  await present(first, await createNodeLeaf(ca, 1, outageAtMs));
+  await present(first, await createNodeLeaf(await createClusterCa({ now: Date.now }), 2, sinceMs));
+  await present(first, await createNodeLeaf(ca, 1, sinceMs));
   expect([await probe(first, revoked), await isReported(first)]).toEqual([200, false]);
 
   const stopping = new AbortController();
@@ -197,7 +206,7 @@ it('audits the dismissal once', TEST, async () => {
   expect(await first.call('query', 'audit.list', { action: 'recovery.dismiss' })).toMatchObject({ entries: [entry] });
 });
 
-it("ignores a higher generation whose certificate is older than the replica's own generation", TEST, async () => {
+it("ignores a higher generation that started before the replica's own generation", TEST, async () => {
   await recover(4);
   await present(recovered, await createNodeLeaf(ca, 5, startedAtMs));
   expect([await probe(recovered, valid), await isReported(recovered)]).toEqual([200, false]);
@@ -256,8 +265,10 @@ it('rejects credentials on an old replica whose only path to a restore is a fenc
   const etcd = { name: 'n0', peer_url: `https://${address}:2380`, client_url: `https://${address}:2379` };
   await writeFile(configFile, JSON.stringify({ data_dir: dataDir, etcd }));
   const restored = await runInProcess('restore', '--from', snapshot, '--force', '--take-over', '--config', configFile);
-  // The backup is of generation 1, but the old replicas ignore reports up to the undone generation 5.
+  // The backup is of generation 1, but the number of the undone generation 5 is not reused.
   expect(restored).toMatchObject({ code: 0, stdout: expect.stringContaining('restored: generation 6') });
+  // Like a new host, the restored host does not know the old replicas.
+  await rm(join(dataDir, 'generation-evidence.json'));
   runs.set(recovered, await recovered.serve(hiddenConfig, options));
   await Promise.all([serve(first), serveMoved()]);
   expect(await probe(second, valid)).toBe(200);

@@ -31,6 +31,8 @@ const GenerationReportSchema = z.object({
   /** The name of the node, or the URL of the replica, that presented the certificate. */
   holder: z.string().max(256),
   generation: z.number().int().positive(),
+  /** See `GenerationMark`. */
+  sinceMs: z.number().int(),
   /** When the node's certificate was issued, or when the replica's generation started. */
   issuedAtMs: z.number().int(),
   /** True if any replica of the older generation had quorum at that time. Only replicas set this field. */
@@ -38,13 +40,46 @@ const GenerationReportSchema = z.object({
 });
 export type GenerationReport = z.output<typeof GenerationReportSchema>;
 
+/**
+ * The generations that were undone, rolled back or dismissed together: those that started from `fromMs` to `toMs`,
+ * inclusive, and whose number is at most `generation`.
+ */
+const AbandonedGenerationsSchema = z.object({
+  generation: z.number().int().positive(),
+  fromMs: z.number().int(),
+  toMs: z.number().int(),
+});
+export type AbandonedGenerations = z.output<typeof AbandonedGenerationsSchema>;
+
+/** These limits keep the evidence within the size limit of a request's URL. */
+export const MAX_REPORTS = 8;
+export const MAX_ABANDONED = 32;
+
 /** What the replicas of one generation know about newer generations. They pass it on in both directions. */
 export const GenerationEvidenceSchema = z.object({
-  report: GenerationReportSchema.nullable(),
-  /** The highest generation that was undone, rolled back or dismissed, or 0. Evidence up to it is ignored. */
-  abandoned: z.number().int().nonnegative(),
+  /** One report for each generation that is not abandoned. */
+  reports: z.array(GenerationReportSchema).max(MAX_REPORTS),
+  abandoned: z.array(AbandonedGenerationsSchema).max(MAX_ABANDONED),
 });
 export type GenerationEvidence = z.output<typeof GenerationEvidenceSchema>;
+
+/** Returns true if the reports and announcements of a generation must be ignored. */
+export const isAbandoned = (
+  { generation, sinceMs }: GenerationMark,
+  abandoned: readonly AbandonedGenerations[],
+): boolean =>
+  sinceMs !== null &&
+  abandoned.some((range) => generation <= range.generation && range.fromMs <= sinceMs && sinceMs <= range.toMs);
+
+/** Returns the entry that abandons only the given generation. */
+export const toAbandoned = ({
+  generation,
+  sinceMs,
+}: Pick<GenerationReport, 'generation' | 'sinceMs'>): AbandonedGenerations => ({
+  generation,
+  fromMs: sinceMs,
+  toMs: sinceMs,
+});
 
 /** What a replica with quorum sends to former members, which may be unable to request it. `url` is its own URL. */
 const AnnouncementSchema = z.object({
@@ -71,7 +106,10 @@ export const GenerationResponseSchema = z.object({
   ageMs: z.number().int().nonnegative().nullable(),
   /** Whether the responder sees a leader and a majority of the voters. */
   hasQuorum: z.boolean(),
-  /** False while the cluster restore that started this generation can still be rolled back. */
+  /**
+   * False while the cluster restore that started this generation can still be rolled back, and while the cluster may be
+   * a suspended copy, such as a restore with `--drill`.
+   */
   isFinal: z.boolean().optional(),
   /** The revoked certificates that the responder knows, as a base64 list signed by the cluster CA. */
   revocationList: z.string().max(1_000_000).optional(),
@@ -82,7 +120,7 @@ export const GenerationResponseSchema = z.object({
   /** Another replica's undo for which the responder waits. */
   awaitedUndo: PeerUndoSchema.optional(),
   evidence: GenerationEvidenceSchema.optional(),
-  /** The replica URLs of the members from before a quorum recovery. */
+  /** The replica URLs of the members of earlier generations. */
   formerUrls: z.array(z.string().max(256)).max(MAX_FORMER_URLS).optional(),
   /** The newer generations that started while the responder's cluster had quorum. */
   outlived: z.array(GenerationMarkSchema).max(64),

@@ -53,6 +53,8 @@ export const RestoreOperationSchema = z.object({
   /** The etcd cluster token of the restored cluster. It keeps old and restored members from accepting each other. */
   clusterToken: z.string().max(255),
   fromGeneration: z.number().int().positive(),
+  /** The start of `fromGeneration` in Unix milliseconds, for a rollback. The first generation has no start time. */
+  fromGenerationSinceMs: z.number().int().nullish(),
   toGeneration: z.number().int().positive(),
   /**
    * The highest revision that the cluster is known to have reached. The restored data starts far above it. It can be

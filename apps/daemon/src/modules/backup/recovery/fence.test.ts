@@ -70,12 +70,14 @@ const check = (
 const files = () => readdir(dataDir);
 
 describe('the announcement of a newer generation', () => {
-  const announced = [{ ...RESPONSE, generation: 2, hasQuorum: true, url: 'https://added:8443' }];
+  const announced = [{ ...RESPONSE, generation: 2, sinceMs: 5, hasQuorum: true, url: 'https://added:8443' }];
 
   it('fences the replica until that generation is abandoned, although the sender is unreachable', async () => {
     await expect(check({}, { announced })).rejects.toMatchObject({ code: 'GENERATION_FENCED' });
     await expect(check({})).rejects.toMatchObject({ code: 'GENERATION_FENCED' });
-    await check({}, { evidence: { report: null, abandoned: 2 } });
+    const abandon = (atMs: number) => ({ reports: [], abandoned: [{ generation: 2, fromMs: atMs, toMs: atMs }] });
+    await expect(check({}, { evidence: abandon(4) })).rejects.toMatchObject({ code: 'GENERATION_FENCED' });
+    await check({}, { evidence: abandon(5) });
     expect(await files()).toEqual([]);
   });
 

@@ -15,6 +15,7 @@ import {
   type GenerationResponse,
   GenerationResponseSchema,
   hasOutlived,
+  isAbandoned,
   isSameGeneration,
   type PeerUndo,
 } from '@quorate/core/recovery/generation';
@@ -151,8 +152,8 @@ export const checkGeneration = async (deps: FenceDeps, signal: AbortSignal): Pro
   const fencingPeerGeneration = received.find(({ url }) => url === savedFence.url)?.generation ?? null;
   // The fence is obsolete if the newer generation was undone (`quorated recover undo`), if this replica has joined it,
   // or if this replica's quorum outlived it. A replica that was added to the undone generation never responds again.
-  const isAbandoned = savedFence.generation <= (deps.evidence?.abandoned ?? 0) && !deps.urls.includes(savedFence.url);
-  const isObsolete = savedFence.generation <= deps.generation || fencingPeerGeneration !== null || isAbandoned;
+  const isUndone = isAbandoned(savedFence, deps.evidence?.abandoned ?? []) && !deps.urls.includes(savedFence.url);
+  const isObsolete = savedFence.generation <= deps.generation || fencingPeerGeneration !== null || isUndone;
   const { generation, sinceMs, startedAtMs = savedFence.metAtMs } = savedFence;
   const savedGeneration = { generation, sinceMs, ageMs: Math.max(0, Math.round(evidence.nowMs - startedAtMs)) };
   if (isObsolete || hasOutlived(savedGeneration, evidence)) {

@@ -3,13 +3,20 @@
  * a report shows that this replica's cluster has missed a newer generation. See DESIGN.md.
  */
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { AppError } from '@quorate/core/errors/app-error';
 import {
+  type AbandonedGenerations,
   describeNewerGenerationRemedy,
   type GenerationEvidence,
   GenerationEvidenceSchema,
   type GenerationReport,
+  isAbandoned,
+  isSameGeneration,
+  MAX_ABANDONED,
   MAX_FORMER_URLS,
+  MAX_REPORTS,
+  toAbandoned,
 } from '@quorate/core/recovery/generation';
 import { tryParseJson } from '@quorate/core/text/json';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
@@ -17,7 +24,6 @@ import { systemClock } from '@quorate/kit/clock';
 import { z } from 'zod';
 import type { ServiceContext } from '../../../platform/context';
 import type { AccessService } from '../../access/access';
-import { readMemberCache } from '../../cluster/health/member-cache';
 import { readIdentity } from '../../cluster/supervisor/identity';
 import { recordDismissal } from './audit-recovery';
 import { type QuorumHistory, readLatestOutlivedGeneration } from './quorum-history';
@@ -27,6 +33,8 @@ const StoredSchema = GenerationEvidenceSchema.extend({
   v: z.literal(1),
   clusterId: z.string(),
   generation: z.number().int().positive(),
+  /** The replica URLs of the other members of this generation. They become former URLs in the next generation. */
+  memberUrls: z.array(z.string()),
   formerUrls: z.array(z.string()),
 });
 type Stored = z.output<typeof StoredSchema>;
@@ -37,7 +45,10 @@ type EvidenceContext = Pick<
 > & {
   readonly access: Pick<AccessService, 'blockCredentials'>;
 };
-type EvidenceUpdate = Partial<GenerationEvidence> & { readonly formerUrls?: readonly string[] | undefined };
+type EvidenceUpdate = Partial<GenerationEvidence> & {
+  readonly memberUrls?: readonly string[];
+  readonly formerUrls?: readonly string[] | undefined;
+};
 
 const evidenceFile = (dataDir: string): string => join(dataDir, 'generation-evidence.json');
 /** An invalid file is ignored, because the other replicas and the nodes repeat their reports. */
@@ -46,39 +57,49 @@ const readStored = async (dataDir: string): Promise<Stored | null> =>
 const writeStored = (dataDir: string, stored: Stored): Promise<void> =>
   writeFileAtomic(evidenceFile(dataDir), `${JSON.stringify(stored)}\n`);
 
-const findOpenReport = ({ report, abandoned }: GenerationEvidence): GenerationReport | null =>
-  report !== null && report.generation > abandoned ? report : null;
+const outlivedRank = ({ isOutlived }: GenerationReport): number => (isOutlived === true ? 1 : 0);
 
 /**
- * Prefers the earliest certificate of a generation, so that no node can lift a block with a later certificate.
- * `isOutlived` applies only to the time for which a replica has set it.
+ * Keeps one report for each generation, with the reports that can block first. The earliest certificate of a generation
+ * counts, so that no node can lift a block with a later one. `isOutlived` applies only to the time for which a replica
+ * has set it.
  */
-const supersedes = (report: GenerationReport, known: GenerationReport | null): boolean => {
-  if (known === null) return true;
-  if (report.generation !== known.generation) return report.generation > known.generation;
-  if (report.issuedAtMs !== known.issuedAtMs) return report.issuedAtMs < known.issuedAtMs;
-  return report.isOutlived === true && known.isOutlived !== true;
+const selectReports = (reports: readonly GenerationReport[]): GenerationReport[] =>
+  reports
+    .toSorted((a, b) => a.issuedAtMs - b.issuedAtMs || outlivedRank(b) - outlivedRank(a))
+    .filter((report, index, sorted) => sorted.findIndex((other) => isSameGeneration(other, report)) === index)
+    .toSorted((a, b) => outlivedRank(a) - outlivedRank(b) || b.sinceMs - a.sinceMs || b.generation - a.generation)
+    .slice(0, MAX_REPORTS);
+
+const selectAbandoned = (ranges: readonly AbandonedGenerations[]): AbandonedGenerations[] =>
+  [...new Map(ranges.map((range) => [`${range.generation} ${range.fromMs} ${range.toMs}`, range])).values()]
+    .toSorted((a, b) => b.toMs - a.toMs || b.fromMs - a.fromMs || b.generation - a.generation)
+    .slice(0, MAX_ABANDONED);
+
+/** `ownSinceMs` is the start of this replica's generation, which has replaced all generations that started earlier. */
+const mergeEvidence = (stored: Stored, update: EvidenceUpdate, ownSinceMs = 0): Stored => {
+  const abandoned = selectAbandoned([...stored.abandoned, ...(update.abandoned ?? [])]);
+  const isOpen = (report: GenerationReport): boolean =>
+    report.generation > stored.generation && report.sinceMs >= ownSinceMs && !isAbandoned(report, abandoned);
+  const formerUrls = new Set([...stored.formerUrls, ...(update.formerUrls ?? [])]);
+  return {
+    ...stored,
+    reports: selectReports([...stored.reports, ...(update.reports ?? [])].filter(isOpen)),
+    abandoned,
+    memberUrls: update.memberUrls?.toSorted() ?? stored.memberUrls,
+    formerUrls: [...formerUrls].toSorted().slice(0, MAX_FORMER_URLS),
+  };
 };
 
-const mergeEvidence = (stored: Stored, { report, abandoned = 0, formerUrls = [] }: EvidenceUpdate): Stored => ({
-  ...stored,
-  report: report && report.generation > stored.generation && supersedes(report, stored.report) ? report : stored.report,
-  abandoned: Math.max(stored.abandoned, abandoned),
-  formerUrls: [...new Set([...stored.formerUrls, ...formerUrls])].toSorted().slice(0, MAX_FORMER_URLS),
-});
-
-/** Returns what this host's own recovery contributes: the generation that it undid, or the members that it left. */
-const readOwnRecovery = async (dataDir: string, generation: number): Promise<EvidenceUpdate> => {
+/** Returns the generations that the undo of this host's own recovery has abandoned. */
+const readOwnUndo = async (dataDir: string, generation: number): Promise<AbandonedGenerations[]> => {
   const state = await readRecoveryState(dataDir);
-  if (state?.phase === 'undone' && state.fromGeneration === generation) {
-    // The undo also discards the generations of any restores that followed the recovery.
-    const folder = state.undoneFolder === null ? null : join(dataDir, 'set-aside', state.undoneFolder);
-    const undone = folder === null ? null : await readIdentity(folder).catch(() => null);
-    return { abandoned: Math.max(state.toGeneration, undone?.generation ?? 0) };
-  }
-  if (state?.phase !== 'done' || state.toGeneration !== generation || state.folder === null) return {};
-  const members = await readMemberCache(join(dataDir, 'set-aside', state.folder));
-  return { formerUrls: members.flatMap(({ replicaUrl }) => replicaUrl ?? []) };
+  if (state?.phase !== 'undone' || state.fromGeneration !== generation || state.undoneFolder === null) return [];
+  const undone = await readIdentity(join(dataDir, 'set-aside', state.undoneFolder)).catch(() => null);
+  if (undone === null || undone.generationSinceMs === null) return [];
+  // The undo also discards the generations of any restores that followed the recovery.
+  const toMs = undone.generationSinceMs;
+  return [{ generation: undone.generation, fromMs: Math.min(state.startedAtMs, toMs), toMs }];
 };
 
 /** Loads the evidence, and blocks all credentials if an earlier run did. Throws like `readRecoveryState`. */
@@ -86,16 +107,11 @@ export const openGenerationEvidence = async (
   { access, clusterId, generation, generationSinceMs, logger, observer, paths: { dataDir } }: EvidenceContext,
   quorumHistory: Pick<QuorumHistory, 'hadQuorumAt' | 'outlived'>,
 ) => {
-  const previous = await readStored(dataDir);
-  let stored: Stored = { v: 1, clusterId, generation, report: null, abandoned: 0, formerUrls: [] };
-  if (previous?.clusterId === clusterId)
-    stored = previous.generation === generation ? previous : { ...stored, formerUrls: previous.formerUrls };
-  /** After a restore of an old backup, reports can name a higher generation that this one has replaced. */
-  const isReplaced = (report?: GenerationReport | null): boolean =>
-    (report?.issuedAtMs ?? 0) < (generationSinceMs ?? 0);
-  // This host may have joined a restored cluster that has the same generation number as its previous cluster.
-  if (isReplaced(stored.report)) stored = { ...stored, report: null };
-  let saved = JSON.stringify(previous?.clusterId === clusterId ? previous : stored);
+  const empty: Stored = { v: 1, clusterId, generation, reports: [], abandoned: [], memberUrls: [], formerUrls: [] };
+  const found = await readStored(dataDir);
+  const previous = found?.clusterId === clusterId ? found : empty;
+  let stored: Stored = { ...previous, generation };
+  let saved = JSON.stringify(previous);
   let lastWrite = Promise.resolve();
   let unblock: (() => void) | null = null;
 
@@ -103,22 +119,25 @@ export const openGenerationEvidence = async (
   const wasMissed = (report: GenerationReport): boolean =>
     report.isOutlived !== true &&
     !quorumHistory.hadQuorumAt(report.issuedAtMs) &&
-    quorumHistory.outlived().every((mark) => mark.generation !== report.generation);
+    !quorumHistory.outlived().some((mark) => isSameGeneration(mark, report));
   /** Shares the decision with replicas that were down or not yet members at the time. A future time is not known. */
   const markOutlived = (): void => {
-    const report = findOpenReport(stored);
-    if (report !== null && !wasMissed(report) && report.issuedAtMs <= systemClock.now())
-      stored = mergeEvidence(stored, { report: { ...report, isOutlived: true } });
+    const outlived = stored.reports.filter((report) => !wasMissed(report) && report.issuedAtMs <= systemClock.now());
+    stored = mergeEvidence(stored, { reports: outlived.map((report) => ({ ...report, isOutlived: true })) });
   };
   const updateBlock = (): void => {
-    const report = findOpenReport(stored);
-    if (report === null || !wasMissed(report)) {
+    const report = stored.reports.find(wasMissed);
+    if (report === undefined) {
       unblock?.();
       unblock = null;
       return;
     }
     const message = `this replica rejects all credentials, because the cluster has moved to generation ${report.generation} without it`;
     unblock ??= access.blockCredentials(new AppError('STARTING', { message, hint: describeNewerGenerationRemedy() }));
+  };
+  const describe = () => {
+    const report = stored.reports.find(wasMissed) ?? stored.reports[0];
+    return report ? { holder: report.holder, newerGeneration: report.generation, isBlocking: unblock !== null } : null;
   };
   const write = async (): Promise<void> => {
     const text = JSON.stringify(stored);
@@ -127,49 +146,50 @@ export const openGenerationEvidence = async (
     saved = text;
   };
   const merge = (update: EvidenceUpdate): Promise<void> => {
-    const before = { report: findOpenReport(stored), unblock };
-    stored = mergeEvidence(stored, isReplaced(update.report) ? { ...update, report: null } : update);
+    const before = describe();
+    stored = mergeEvidence(stored, update, generationSinceMs ?? 0);
     markOutlived();
     updateBlock();
-    if (before.report !== findOpenReport(stored) || before.unblock !== unblock) observer.rebuildStatus();
+    if (!isDeepStrictEqual(before, describe())) observer.rebuildStatus();
     lastWrite = lastWrite
       .then(write)
       .catch((error: unknown) => logger.warn({ err: error }, 'failed to save the evidence of other generations'));
     return lastWrite;
   };
-  await merge(await readOwnRecovery(dataDir, generation));
+  await merge({
+    abandoned: await readOwnUndo(dataDir, generation),
+    formerUrls: previous.generation === generation ? [] : previous.memberUrls,
+  });
   return {
     /** Adds evidence, which applies immediately. Resolves when it is saved. The next call retries a failed write. */
     merge,
-    get: (): GenerationEvidence => ({ report: stored.report, abandoned: stored.abandoned }),
-    /** Returns the replica URLs of the members from before a quorum recovery. Some may be members again. */
+    get: (): GenerationEvidence => ({ reports: stored.reports, abandoned: stored.abandoned }),
+    /** Returns the replica URLs of the members of earlier generations. Some may be members again. */
     formerUrls: (): readonly string[] => stored.formerUrls,
-    /** Returns the facts for the health check, or null if no report is open. */
-    describe: () => {
-      const report = findOpenReport(stored);
-      return report && { holder: report.holder, newerGeneration: report.generation, isBlocking: unblock !== null };
-    },
+    /** Returns the facts for the health check, or null if no generation is reported. */
+    describe,
   };
 };
 export type GenerationEvidenceStore = Awaited<ReturnType<typeof openGenerationEvidence>>;
 
 /**
- * Marks the reported generation as abandoned, and returns its number. The caller must hold the data directory's lock.
+ * Marks all reported generations as abandoned, and returns the highest number. The caller must hold the data
+ * directory's lock.
  *
- * @throws AppError `NOT_FOUND` if no report is open.
+ * @throws AppError `NOT_FOUND` if no generation is reported.
  */
 export const dismissNewerGeneration = async (dataDir: string): Promise<number> => {
   const stored = await readStored(dataDir);
-  const report = stored && findOpenReport(stored);
-  if (stored === null || report === null)
+  if (stored === null || stored.reports.length === 0)
     throw new AppError('NOT_FOUND', {
       message: 'no newer generation has been reported to this replica',
       hint: 'There is nothing to dismiss.',
     });
   // This comes first, so that a crash cannot leave a dismissal without an audit entry.
-  await recordDismissal(dataDir, { generation: report.generation, holder: report.holder, atMs: systemClock.now() });
-  await writeStored(dataDir, { ...stored, abandoned: report.generation });
-  return report.generation;
+  for (const { generation, holder } of stored.reports)
+    await recordDismissal(dataDir, { generation, holder, atMs: systemClock.now() });
+  await writeStored(dataDir, mergeEvidence(stored, { abandoned: stored.reports.map(toAbandoned) }));
+  return Math.max(...stored.reports.map(({ generation }) => generation));
 };
 
 /**
@@ -177,6 +197,7 @@ export const dismissNewerGeneration = async (dataDir: string): Promise<number> =
  * host must not reuse it.
  */
 export const readLatestOtherGeneration = async (dataDir: string): Promise<number> => {
-  const stored = await readStored(dataDir);
-  return Math.max(await readLatestOutlivedGeneration(dataDir), stored?.abandoned ?? 0, stored?.report?.generation ?? 0);
+  const { reports = [], abandoned = [] } = (await readStored(dataDir)) ?? {};
+  const known = [...reports, ...abandoned].map(({ generation }) => generation);
+  return Math.max(await readLatestOutlivedGeneration(dataDir), ...known);
 };

@@ -3,17 +3,21 @@
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { isAppError } from '@quorate/core/errors/app-error';
 import { GenerationQuerySchema } from '@quorate/core/recovery/generation';
 import type { RestorePhase } from '@quorate/core/restore/operation';
 import { silentLogger } from '@quorate/kit/logger';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { writeIdentity } from '../../cluster/supervisor/identity';
+import { dismissNewerGeneration } from './generation-evidence';
 import { createGenerationMonitor, type GenerationMonitor } from './generations';
 import { recoveryDirPath, writeRecoveryState } from './recovery-state';
 
 const CLUSTER_ID = '0123456789abcdef';
 const RESTORED_AT_MS = Date.now() - 60_000;
-const REPORT = { holder: 'restored', generation: 2, issuedAtMs: RESTORED_AT_MS };
+const REPORT = { holder: 'restored', generation: 2, sinceMs: RESTORED_AT_MS, issuedAtMs: RESTORED_AT_MS };
+/** Another generation with the same number, which started after the old replicas had lost their quorum. */
+const LATER = { ...REPORT, holder: 'later', sinceMs: RESTORED_AT_MS + 30_000, issuedAtMs: RESTORED_AT_MS + 30_000 };
 
 type ReplicaOptions = {
   readonly dataDir?: string;
@@ -23,7 +27,10 @@ type ReplicaOptions = {
   /** The replica's phase in the restore to generation 2. */
   readonly phase?: RestorePhase;
   readonly hasQuorum?: boolean;
+  readonly isSuspended?: boolean;
   readonly peers?: Readonly<Record<string, GenerationMonitor>>;
+  /** The replicas that this replica can reach, but that are not members of its cluster. */
+  readonly others?: Readonly<Record<string, GenerationMonitor>>;
 };
 
 /** Creates a data directory. With `hadQuorum`, its replica had quorum when the restore started. */
@@ -44,7 +51,7 @@ const createReplica = async (options: ReplicaOptions = {}) => {
   const status = { members: [], servedBy: { role }, quorum: { hasQuorum }, leaderId: '1' };
   const call = async ({ url, path }: { readonly url: string; readonly path: string }) => {
     const query = GenerationQuerySchema.parse(Object.fromEntries(new URLSearchParams(path.split('?')[1])));
-    return peers[url]?.describe({ ...query, name: 'caller', generation });
+    return (peers[url] ?? options.others?.[url])?.describe({ ...query, name: 'caller', generation });
   };
   const operation = { toGeneration: 2, startedAtMs: RESTORED_AT_MS };
   const monitor = await createGenerationMonitor({
@@ -52,6 +59,7 @@ const createReplica = async (options: ReplicaOptions = {}) => {
     cachedMembers: [{ name: 'self', role, replicaUrl: null }],
     client: () => ({ call }),
     clusterId: CLUSTER_ID,
+    gate: { isOpen: () => options.isSuspended !== true },
     generation,
     generationSinceMs: sinceMs,
     isEtcdRunning: () => true,
@@ -120,7 +128,7 @@ it('cancels the report of a restore only if a majority has rolled it back', asyn
 
 it('keeps the report of a later restore that has the number of an aborted one', async () => {
   const replica = await createReplica({ phase: 'aborted', hasQuorum: true });
-  replica.reportNewerGeneration({ ...REPORT, issuedAtMs: RESTORED_AT_MS + 1 });
+  replica.reportNewerGeneration(LATER);
   await replica.check();
   expect(replica.reportedGeneration()).toMatchObject({ isBlocking: true });
 });
@@ -141,7 +149,8 @@ it('cancels the report of a restore when the recovery before it is undone', asyn
   const folder = join(dataDir, 'set-aside', 'undone');
   for (const dir of [folder, recoveryDirPath(dataDir)]) await mkdir(dir, { recursive: true });
   const member = { v: 1, memberName: 'self', peerUrl: 'https://self:2380' } as const;
-  await writeIdentity(folder, { ...member, clusterId: CLUSTER_ID, generation: 3, joinId: null, hasServed: true });
+  const undone = { clusterId: CLUSTER_ID, generation: 3, generationSinceMs: RESTORED_AT_MS };
+  await writeIdentity(folder, { ...member, ...undone, joinId: null, hasServed: true });
   await writeRecoveryState(dataDir, {
     ...member,
     phase: 'undone',
@@ -154,7 +163,84 @@ it('cancels the report of a restore when the recovery before it is undone', asyn
     undoneFolder: 'undone',
   });
   const other = await createReplica();
+  other.reportNewerGeneration({ ...REPORT, sinceMs: RESTORED_AT_MS - 1_000 });
   other.reportNewerGeneration({ ...REPORT, generation: 3 });
   await (await createReplica({ dataDir, peers: { other } })).check();
   expect(other.reportedGeneration()).toBeNull();
+  other.reportNewerGeneration(LATER);
+  expect(other.reportedGeneration()).toMatchObject({ holder: 'later', isBlocking: true });
+});
+
+it('does not report a suspended copy', async () => {
+  const other = await createReplica();
+  const copy = await createReplica({ generation: 2, sinceMs: RESTORED_AT_MS, isSuspended: true });
+  await expect((await createReplica({ peers: { copy, other } })).check()).rejects.toThrow();
+  expect(other.reportedGeneration()).toBeNull();
+});
+
+it('ignores a dismissed generation, but not a later one with the same number', async () => {
+  const dataDir = await createDataDir();
+  const other = await createReplica();
+  other.reportNewerGeneration(REPORT);
+  await (await createReplica({ dataDir, peers: { other } })).check();
+  expect(await dismissNewerGeneration(dataDir)).toBe(2);
+  await (await createReplica({ dataDir, peers: { other } })).check();
+  other.reportNewerGeneration({ ...REPORT, issuedAtMs: LATER.issuedAtMs });
+  expect(other.reportedGeneration()).toBeNull();
+  other.reportNewerGeneration(LATER);
+  expect(other.reportedGeneration()).toEqual({ holder: 'later', newerGeneration: 2, isBlocking: true });
+});
+
+it('blocks for a generation that has the number of a copy that it has outlived', async () => {
+  const copy = await createReplica({ generation: 2, sinceMs: RESTORED_AT_MS });
+  const replica = await createReplica({ dataDir: await createDataDir({ hadQuorum: true }), peers: { copy } });
+  expect((await replica.check()).competingReplica).not.toBeNull();
+  replica.reportNewerGeneration({ ...REPORT, issuedAtMs: LATER.issuedAtMs });
+  expect(replica.reportedGeneration()).toMatchObject({ isBlocking: false });
+  replica.reportNewerGeneration(LATER);
+  expect(replica.reportedGeneration()).toMatchObject({ holder: 'later', isBlocking: true });
+});
+
+it('keeps blocking when it outlives the generations that follow a missed one', async () => {
+  const replica = await createReplica({ hasQuorum: true });
+  replica.reportNewerGeneration(REPORT);
+  for (let generation = 3; generation < 20; generation += 1)
+    replica.reportNewerGeneration({ holder: 'node', generation, sinceMs: Date.now(), issuedAtMs: Date.now() });
+  expect(replica.reportedGeneration()).toEqual({ holder: 'restored', newerGeneration: 2, isBlocking: true });
+});
+
+it.each([
+  { isSuspended: false, isFenced: true },
+  { isSuspended: true, isFenced: false },
+])('announces itself to its former peers after a rejoin or a restore: %o', async ({ isSuspended, isFenced }) => {
+  const dataDir = await createDataDir();
+  const other = await createReplica();
+  await fenceNextTo(other, 'switched', { dataDir, role: 'standby' });
+  await other.check();
+  const restored = { generation: 2, sinceMs: RESTORED_AT_MS, hasQuorum: true, isSuspended };
+  const peer = await createReplica(restored);
+  const describe = vi.fn(peer.describe);
+  const rejoined = await createReplica({
+    ...restored,
+    dataDir,
+    peers: { peer: { ...peer, describe } },
+    others: { other },
+  });
+  // A new report starts a check, and the announcements of a check come before its requests.
+  describe.mockClear();
+  rejoined.reportNewerGeneration({ ...LATER, generation: 3 });
+  await expect.poll(() => describe.mock.calls.some(([{ evidence }]) => evidence?.reports.length === 1)).toBe(true);
+  expect(
+    await other.check().then(
+      () => false,
+      (error) => isAppError(error, 'GENERATION_FENCED'),
+    ),
+  ).toBe(isFenced);
+});
+
+it('ignores the announcement of a higher generation that it has replaced', async () => {
+  const restored = await createReplica({ generation: 2, sinceMs: RESTORED_AT_MS });
+  const announcement = { url: 'old', sinceMs: RESTORED_AT_MS - 1, ageMs: 60_001 };
+  restored.describe({ name: 'old', generation: 3, isCompeting: false, announcement });
+  expect((await restored.check()).competingReplica).toBeNull();
 });

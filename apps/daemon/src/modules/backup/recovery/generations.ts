@@ -3,14 +3,18 @@
  * competing replicas, which belong to another generation and run at the same time as this one.
  */
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { HealthView } from '@quorate/core/health/health-view';
 import type { KnownMember } from '@quorate/core/join/known-member';
-import type {
-  GenerationCaller,
-  GenerationEvidence,
-  GenerationReport,
-  GenerationResponse,
+import {
+  type GenerationCaller,
+  type GenerationEvidence,
+  type GenerationReport,
+  type GenerationResponse,
+  isAbandoned,
+  isSameGeneration,
+  toAbandoned,
 } from '@quorate/core/recovery/generation';
 import { isRestoreInProgress, type RestoreRecord } from '@quorate/core/restore/operation';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
@@ -39,6 +43,7 @@ type GenerationMonitorContext = Pick<
   ServiceContext,
   | 'client'
   | 'clusterId'
+  | 'gate'
   | 'generation'
   | 'generationSinceMs'
   | 'logger'
@@ -109,13 +114,14 @@ export const createGenerationMonitor = async (context: GenerationMonitorContext)
     seenRivals.set(name, { name, generation: rivalGeneration, atMs: systemClock.monotonic() });
   /** Passes a changed report on immediately, because the check loop pauses while the cluster is idle. */
   const mergeAndPassOn = (update: Partial<GenerationEvidence>): void => {
-    const before = evidence.get().report;
+    const before = evidence.get().reports;
     void evidence.merge(update);
-    if (evidence.get().report !== before) checkLoop?.wake();
+    if (!isDeepStrictEqual(evidence.get().reports, before)) checkLoop?.wake();
   };
   const assertNotFenced = async (signal: AbortSignal): Promise<GenerationCheckResult> => {
     await abandonRolledBackRestore(context, state);
     const deps = await createFenceDeps(context, state);
+    await evidence.merge({ memberUrls: deps.urls });
     const onFenced = async (newer: PeerResponse): Promise<void> => {
       if (!(await reportGeneration(state, newer))) return;
       // This cannot wait for the next check, because the replica may rejoin before then.
@@ -173,7 +179,7 @@ export const createGenerationMonitor = async (context: GenerationMonitorContext)
       if (noteAnnouncement(context, state, caller)) checkLoop?.wake();
       return describeSelf(context, state);
     },
-    reportNewerGeneration: (report) => mergeAndPassOn({ report }),
+    reportNewerGeneration: (report) => mergeAndPassOn({ reports: [report] }),
     reportedGeneration: evidence.describe,
     competingReplicas: () =>
       [...seenRivals.values()]
@@ -192,6 +198,7 @@ const describeSelf = (
   const { clusterId, generation, generationSinceMs } = context;
   const list = context.revokedCertificates.list();
   const restore = context.journal.current();
+  const canRollBack = restore?.operation.toGeneration === generation && isRestoreInProgress(restore);
   return {
     clusterId,
     generation,
@@ -199,7 +206,7 @@ const describeSelf = (
     sinceMs: generationSinceMs,
     ageMs: generationSinceMs === null ? null : Math.max(0, systemClock.now() - generationSinceMs),
     hasQuorum: quorumHistory.hasQuorum(),
-    isFinal: restore === null || restore.operation.toGeneration !== generation || !isRestoreInProgress(restore),
+    isFinal: !canRollBack && context.gate.isOpen(),
     outlived: [...quorumHistory.outlived()],
     undoReviewId: context.undoGate.getOwnReviewId(),
     awaitedUndo: context.undoGate.getAwaitedUndo(),
@@ -209,7 +216,7 @@ const describeSelf = (
   };
 };
 
-/** Announces this generation in the background to the members from before a recovery that have not rejoined. */
+/** Announces this generation in the background to the members of earlier generations that have not rejoined. */
 const announceToFormerMembers = (context: GenerationMonitorContext, state: MonitorState, signal: AbortSignal): void => {
   const { formerUrls = [], hasQuorum, isFinal, sinceMs, ageMs } = describeSelf(context, state);
   if (!hasQuorum || !isFinal) return;
@@ -221,16 +228,16 @@ const announceToFormerMembers = (context: GenerationMonitorContext, state: Monit
 
 /**
  * Adds the generation that has fenced this replica to the evidence for the other old replicas. Returns true if the
- * evidence has changed. A restore that can still be rolled back is not reported.
+ * evidence has changed. A suspended copy and a restore that can still be rolled back are not reported.
  */
 const reportGeneration = async (
   { evidence }: MonitorState,
   { url, generation, sinceMs, isFinal }: PeerResponse,
 ): Promise<boolean> => {
   if (isFinal !== true || sinceMs === null) return false;
-  const before = evidence.get().report;
-  await evidence.merge({ report: { holder: url, generation, issuedAtMs: sinceMs } });
-  return evidence.get().report !== before;
+  const before = evidence.get().reports;
+  await evidence.merge({ reports: [{ holder: url, generation, sinceMs, issuedAtMs: sinceMs }] });
+  return !isDeepStrictEqual(evidence.get().reports, before);
 };
 
 /**
@@ -243,19 +250,21 @@ const abandonRolledBackRestore = async (
 ): Promise<void> => {
   const restore = journal.current();
   if (restore?.phase !== 'aborted' || !quorumHistory.hasQuorum()) return;
-  const { toGeneration, startedAtMs } = restore.operation;
-  const { report } = evidence.get();
-  if (report?.generation === toGeneration && report.issuedAtMs === startedAtMs)
-    await evidence.merge({ abandoned: toGeneration });
+  const rolledBack = { generation: restore.operation.toGeneration, sinceMs: restore.operation.startedAtMs };
+  if (evidence.get().reports.some((report) => isSameGeneration(report, rolledBack)))
+    await evidence.merge({ abandoned: [toAbandoned(rolledBack)] });
 };
 
 /** Keeps the announcement of a newer generation for the next check. Returns false if there is none to keep. */
 const noteAnnouncement = (
-  { clusterId, generation: ownGeneration }: GenerationMonitorContext,
+  { clusterId, generation: ownGeneration, generationSinceMs }: GenerationMonitorContext,
   { announced, evidence }: MonitorState,
   { announcement, generation }: GenerationCaller,
 ): boolean => {
-  if (announcement === undefined || generation <= Math.max(ownGeneration, evidence.get().abandoned)) return false;
+  if (announcement === undefined || generation <= ownGeneration) return false;
+  // This replica may have been restored from an old backup, and have replaced a generation with a higher number.
+  if ((announcement.sinceMs ?? 0) < (generationSinceMs ?? 0)) return false;
+  if (isAbandoned({ generation, sinceMs: announcement.sinceMs }, evidence.get().abandoned)) return false;
   const response = { ...announcement, clusterId, generation, isEtcdRunning: true, hasQuorum: true, outlived: [] };
   // Only a final generation is announced.
   announced.set(announcement.url, { response: { ...response, isFinal: true }, atMs: systemClock.monotonic() });

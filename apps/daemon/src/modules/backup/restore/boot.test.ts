@@ -42,6 +42,7 @@ const operation = (overrides: Partial<RestoreOperation> = {}): RestoreOperation 
   })),
   clusterToken: 'token',
   fromGeneration: 1,
+  fromGenerationSinceMs: 7,
   toGeneration: 2,
   ...overrides,
 });
@@ -62,9 +63,13 @@ const writeJournalInPhase = async (phase: RestorePhase, overrides: Partial<Resto
   await journal.advance(overrides.id ?? ID, phase, { text: phase });
 };
 
+/** The start time that the last startup gave to its generation. */
+let sinceMs: number | null;
+
 /** Simulates one startup of the replica. If `crashAt` names a failpoint, the startup crashes there. */
 const boot = async (selfName: string, crashAt: string | null = null) => {
   let generation: number | null = null;
+  sinceMs = null;
   const journal = await open(crashAt);
   await resumeRestoreAtBoot({
     journal,
@@ -73,8 +78,9 @@ const boot = async (selfName: string, crashAt: string | null = null) => {
     failpoint: (name) => {
       if (name === crashAt) throw new SimulatedCrash(name);
     },
-    setGeneration: async (next) => {
+    setGeneration: async (next, nextSinceMs) => {
       generation = next;
+      sinceMs = nextSinceMs;
     },
     report: () => undefined,
   });
@@ -119,6 +125,7 @@ describe('resumeRestoreAtBoot', () => {
     await boot('n1');
     await writeJournalInPhase('returning');
     expect(await boot('n1')).toEqual({ phase: 'aborted', generation: 1 });
+    expect(sinceMs).toBe(7);
     expect(await readActiveData()).toBe('live');
     expect(await readFile(join(etcdDir, `restored-${ID}`, 'member', 'db'), 'utf8')).toBe('restored');
   });

@@ -60,7 +60,7 @@ const switchToRestoredData = async (deps: BootDeps, { operation }: RestoreRecord
 
 const rollBack = async (deps: BootDeps, { operation }: RestoreRecord): Promise<void> => {
   await swapBack(deps.etcdDir, operation);
-  await deps.setGeneration(operation.fromGeneration, null);
+  await deps.setGeneration(operation.fromGeneration, operation.fromGenerationSinceMs ?? null);
   await deps.journal.advance(operation.id, 'aborted', { text: 'rolled back to the previous data' });
   deps.report(`${operation.kind} ${operation.id} was aborted by the other replicas; rolled back to the previous data`);
 };

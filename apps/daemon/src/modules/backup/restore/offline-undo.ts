@@ -52,6 +52,7 @@ export const planOfflineUndo = async (
     startedAtMs: options.nowMs,
     source: null,
     fromGeneration: operation.toGeneration,
+    fromGenerationSinceMs: operation.startedAtMs,
     toGeneration: operation.toGeneration + 1,
     isAccepted: options.isAccepted,
     undoesUnreviewed: phase === 'prepared' || phase === 'committed' || isUnreviewed(record),

@@ -16,6 +16,8 @@ export type RestoreServiceDeps = ParticipantDeps &
   Pick<FollowerDeps, 'register' | 'getEtcdFailure'> & {
     /** The etcd cluster token of the current data. The token of the restored cluster is derived from it. */
     readonly clusterToken: string;
+    /** The start of this replica's generation, in Unix milliseconds. */
+    readonly generationSinceMs?: number | null;
     /** Returns this replica's readiness report, without the fields that come from the journal. */
     readonly host: () => Promise<Omit<RestoreReadiness, 'inProgress' | 'undoable'>>;
     /**

@@ -78,6 +78,7 @@ type RestoreModuleContext = Pick<
   | 'events'
   | 'failpoint'
   | 'generation'
+  | 'generationSinceMs'
   | 'logger'
   | 'observer'
   | 'paths'
@@ -117,6 +118,7 @@ export const startRestoreService = (context: RestoreModuleContext, options: Rest
     etcdDir: paths.etcdDataDir,
     selfName: config.etcd.name,
     generation: context.generation,
+    generationSinceMs: context.generationSinceMs,
     clusterToken: config.etcd.cluster_token,
     failpoint: context.failpoint,
     logger,

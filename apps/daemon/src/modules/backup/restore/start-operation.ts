@@ -139,6 +139,7 @@ const startOperation = async (
       requester: by,
       startedAtMs,
       fromGeneration: generation,
+      fromGenerationSinceMs: context.generationSinceMs,
       toGeneration,
       isAccepted,
     };

@@ -51,6 +51,7 @@ const rejoins = (overrides: Partial<RejoinsDeps> = {}) =>
     clock: { now: () => NOW },
     logger: silentLogger,
     policy: 'approval',
+    gate: { isOpen: () => true },
     events: async (subject) => events.filter((event) => subject === null || event.subject === subject),
     isInContact: () => false,
     removeMember: async () => undefined,
@@ -125,6 +126,11 @@ describe('rejoin policy', () => {
     expect((await requestRejoin(automatic)).verdict).toBe('waiting');
     events = [];
     expect((await requestRejoin(automatic, peer({ memberName: `${name}x` }))).verdict).toBe('waiting');
+  });
+
+  it('automatic waits for an approval while the cluster is suspended', async () => {
+    const suspended = rejoins({ policy: 'automatic', gate: { isOpen: () => false } });
+    expect((await requestRejoin(suspended)).verdict).toBe('waiting');
   });
 
   it('automatic measures the time from the recovery or restore for a fenced replica', async () => {

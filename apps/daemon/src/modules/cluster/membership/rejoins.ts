@@ -17,6 +17,7 @@ import {
 } from '@quorate/core/join/rejoin';
 import type { EtcdClient, EtcdMember } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
+import type { ExternalGate } from '@quorate/kit/external-gate';
 import type { Logger } from '@quorate/kit/logger';
 import type { PeerIdentity } from '@quorate/pki/types';
 import type { RejoinsStore } from './rejoins-store';
@@ -27,6 +28,7 @@ export type RejoinsDeps = {
   readonly clock: Pick<Clock, 'now'>;
   readonly logger: Pick<Logger, 'info'>;
   readonly policy: RejoinPolicy;
+  readonly gate: Pick<ExternalGate, 'isOpen'>;
   /** Returns the newest events about one subject, or about all subjects if `subject` is null. */
   readonly events: (subject: string | null, signal: AbortSignal) => Promise<readonly QuorateEvent[]>;
   /** Returns the standby entry for a replica that is or will become a standby, or null if there is none. */
@@ -66,7 +68,8 @@ export const createRejoins = (deps: RejoinsDeps) => {
         signal,
       );
       const decision = decideRejoin({
-        policy: deps.policy,
+        // A suspended cluster may be a test copy, which must not take over the replicas of the original by itself.
+        policy: deps.policy === 'automatic' && !deps.gate.isOpen() ? 'approval' : deps.policy,
         reason,
         nowMs: clock.now(),
         leftAtMs,

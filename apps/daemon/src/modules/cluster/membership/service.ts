@@ -33,7 +33,17 @@ const TRANSFER_TIMEOUT_MS = 5_000;
 type MembershipContext = StandbysContext &
   Pick<
     ServiceContext,
-    'client' | 'clock' | 'config' | 'etcd' | 'events' | 'failpoint' | 'logger' | 'observer' | 'replicaUrls' | 'signal'
+    | 'client'
+    | 'clock'
+    | 'config'
+    | 'etcd'
+    | 'events'
+    | 'failpoint'
+    | 'gate'
+    | 'logger'
+    | 'observer'
+    | 'replicaUrls'
+    | 'signal'
   > &
   WithClusterStores;
 
@@ -211,6 +221,7 @@ const createRejoinService = (context: MembershipContext, { createToken, removeMe
     clock: context.clock,
     logger: context.logger.child({ component: 'membership' }),
     policy: context.config.membership.rejoin,
+    gate: context.gate,
     events: async (subject, signal) =>
       (await context.events.list({ limit: EVENT_SEARCH_LIMIT, ...(subject === null ? {} : { subject }) }, signal))
         .events,

@@ -380,11 +380,11 @@ describe('restoring over existing data', () => {
     expect((await readRestoredKeys()).keys).toHaveLength(11);
   });
 
-  it('forgets the former members, so that a drill does not announce itself to the original cluster', async () => {
+  it('keeps the addresses of the former members, which the cluster notifies after a takeover', async () => {
     await createExistingReplica();
     await writeFile(join(paths.dataDir, 'generation-evidence.json'), '{}');
     await restoreFresh(deps(), restoreOptions({ replacesData: true }), signal);
-    expect(await readdir(paths.dataDir)).not.toContain('generation-evidence.json');
+    expect(await readdir(paths.dataDir)).toContain('generation-evidence.json');
   });
 
   it('increments the generation of the local replica if it is higher than the one in the snapshot', async () => {

@@ -248,7 +248,6 @@ const listOldReplicaFiles = ({ dataDir, etcdDir, pkiDir }: RestorePaths): string
   pkiDir,
   join(dataDir, 'join'),
   join(dataDir, 'members.json'),
-  join(dataDir, 'generation-evidence.json'),
   join(dataDir, 'access-cache.json'),
   join(dataDir, 'setup-secret'),
 ];

@@ -107,7 +107,8 @@ export const createAdmission = (
   const { clock, clusterId, etcd, generation } = context;
   const issueCertificate = async (name: string, publicKeyPem: string): Promise<{ certPem: string }> => {
     const issue = await createIssuer(context.ca(), { memberName: context.self().name, nowMs: Date.now() });
-    return { certPem: await issue({ kind: 'node', clusterId, generation, memberName: name, hosts: [] }, publicKeyPem) };
+    const issuedBy = { clusterId, generation, generationSinceMs: context.generationSinceMs ?? undefined };
+    return { certPem: await issue({ ...issuedBy, kind: 'node', memberName: name, hosts: [] }, publicKeyPem) };
   };
 
   const requireJoinable = (name: string, publicKeyPem: string, record: NodeRecord | null): void => {
