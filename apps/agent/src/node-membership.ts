@@ -3,8 +3,9 @@
  * key, certificate, trusted CAs and replica URLs are stored in one file, `node.json`, which is replaced atomically.
  */
 import { join } from 'node:path';
-import { renewsAtMs } from '@quorate/core/cluster/certificate-lifetime';
+import { BACKDATE_MS, renewsAtMs } from '@quorate/core/cluster/certificate-lifetime';
 import {
+  type ClusterInfo,
   MAX_REVOKED_SERIALS,
   NODE_GENERATION_PATH,
   NODE_JOIN_PATH,
@@ -194,6 +195,20 @@ const contactFormerReplicas = async (identity: NodeIdentity, signal: AbortSignal
   client.close();
 };
 
+type CertificateIssuer = Pick<ClusterInfo, 'caPem' | 'generationSinceMs'>;
+
+/**
+ * Returns true if the certificate is from the current CA and generation. A restore on another host can reuse the number
+ * of a generation. Replicas can differ slightly in the start time, so a certificate that was issued later also counts.
+ */
+const hasCurrentCertificate = (identity: NodeIdentity, { caPem, generationSinceMs }: CertificateIssuer): boolean => {
+  const chain = parseChain(identity.certPem);
+  const subject = identifyPeer(chain, caPem);
+  if (chain[0] === undefined || subject?.generation !== identity.generation) return false;
+  const issuedAtMs = Date.parse(chain[0].validFrom) + BACKDATE_MS;
+  return Math.max(subject.generationSinceMs ?? 0, issuedAtMs) >= (generationSinceMs ?? 0);
+};
+
 /**
  * Creates the membership of a standalone agent, which saves the cluster information that replicas send. The certificate
  * is renewed when it is due, or when it does not match the latest known CA and generation.
@@ -203,7 +218,7 @@ export const createNodeMembership = (
   initial: NodeIdentity,
 ): Membership => {
   let identity = initial;
-  let caPem = '';
+  let cluster: CertificateIssuer = { caPem: '' };
   let renewalLoop: Loop | null = null;
   const withLock = createMutex();
   const update = (getChanges: () => Partial<NodeIdentity>): Promise<void> =>
@@ -214,7 +229,7 @@ export const createNodeMembership = (
     }, context.signal);
   const renew = async (callReplica: AgentContext['callReplica'], signal: AbortSignal): Promise<void> => {
     const chain = parseChain(identity.certPem);
-    const isCurrent = () => identifyPeer(parseChain(identity.certPem), caPem)?.generation === identity.generation;
+    const isCurrent = () => hasCurrentCertificate(identity, cluster);
     if (
       chain[0] !== undefined &&
       isCurrent() &&
@@ -255,7 +270,7 @@ export const createNodeMembership = (
         revokedSerials: mergeRevokedSerials(),
       }));
       followFormerReplicas();
-      ({ caPem } = clusterInfo);
+      cluster = clusterInfo;
       renewalLoop?.wake();
       renewalLoop ??= runLoop({
         ...context,

@@ -50,6 +50,8 @@ export const ClusterInfoSchema = z.object({
   trustPem: PemSchema,
   /** The certificate of the CA that currently signs. */
   caPem: PemSchema,
+  /** The start of the replica's generation, in Unix milliseconds. The first generation has no start time. */
+  generationSinceMs: z.number().int().nullish(),
   /** The serial numbers of the revoked certificates of removed members. */
   revokedSerials: z.array(z.string().max(64)).max(MAX_REVOKED_SERIALS).default([]),
 });

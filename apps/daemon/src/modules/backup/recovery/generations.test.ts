@@ -6,9 +6,11 @@ import { join } from 'node:path';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { GenerationQuerySchema } from '@quorate/core/recovery/generation';
 import type { RestorePhase } from '@quorate/core/restore/operation';
+import { ORIGINAL_CLUSTER } from '@quorate/core/suspension/lineage';
 import { silentLogger } from '@quorate/kit/logger';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { writeIdentity } from '../../cluster/supervisor/identity';
+import { createLocalStateFile } from '../../cluster/suspension/local-state';
 import { dismissNewerGeneration } from './generation-evidence';
 import { createGenerationMonitor, type GenerationMonitor } from './generations';
 import { recoveryDirPath, writeRecoveryState } from './recovery-state';
@@ -28,6 +30,8 @@ type ReplicaOptions = {
   readonly phase?: RestorePhase;
   readonly hasQuorum?: boolean;
   readonly isSuspended?: boolean;
+  /** True if the replica has not read the suspension record from etcd yet. */
+  readonly isStarting?: boolean;
   readonly peers?: Readonly<Record<string, GenerationMonitor>>;
   /** The replicas that this replica can reach, but that are not members of its cluster. */
   readonly others?: Readonly<Record<string, GenerationMonitor>>;
@@ -59,7 +63,7 @@ const createReplica = async (options: ReplicaOptions = {}) => {
     cachedMembers: [{ name: 'self', role, replicaUrl: null }],
     client: () => ({ call }),
     clusterId: CLUSTER_ID,
-    gate: { isOpen: () => options.isSuspended !== true },
+    gate: { isOpen: () => !options.isSuspended && !options.isStarting, isKnown: () => !options.isStarting },
     generation,
     generationSinceMs: sinceMs,
     isEtcdRunning: () => true,
@@ -176,6 +180,20 @@ it('does not report a suspended copy', async () => {
   const copy = await createReplica({ generation: 2, sinceMs: RESTORED_AT_MS, isSuspended: true });
   await expect((await createReplica({ peers: { copy, other } })).check()).rejects.toThrow();
   expect(other.reportedGeneration()).toBeNull();
+});
+
+it('reports a replica that is still starting only if its cluster was not suspended before', async () => {
+  const other = await createReplica();
+  const options = { dataDir: await createDataDir(), generation: 2, sinceMs: RESTORED_AT_MS, isStarting: true };
+  const fence = async () => {
+    const restored = await createReplica(options);
+    await expect((await createReplica({ peers: { restored, other } })).check()).rejects.toThrow();
+  };
+  await fence();
+  expect(other.reportedGeneration()).toBeNull();
+  await createLocalStateFile(options.dataDir, CLUSTER_ID).update({ row: ORIGINAL_CLUSTER });
+  await fence();
+  expect(other.reportedGeneration()).toMatchObject({ isBlocking: true });
 });
 
 it('ignores a dismissed generation, but not a later one with the same number', async () => {

@@ -23,6 +23,7 @@ import { type Loop, runLoop } from '@quorate/kit/loop';
 import { z } from 'zod';
 import type { ServiceContext } from '../../../platform/context';
 import type { AccessService } from '../../access/access';
+import { createLocalStateFile } from '../../cluster/suspension/local-state';
 import {
   checkGeneration,
   type FenceDeps,
@@ -90,6 +91,8 @@ export type GenerationMonitor = {
 type MonitorState = {
   readonly quorumHistory: QuorumHistory;
   readonly evidence: GenerationEvidenceStore;
+  /** True if the cluster was not suspended when this replica last knew. Without a quorum, it cannot read that again. */
+  readonly wasActive: boolean;
   /** The announcements that the next check will evaluate, by URL, each with the monotonic time of its arrival. */
   readonly announced: Map<string, { readonly response: PeerResponse; readonly atMs: number }>;
 };
@@ -107,7 +110,8 @@ export const createGenerationMonitor = async (context: GenerationMonitorContext)
     hadQuorumAt: (atMs) => isHistoryValid() && quorumHistory.hadQuorumAt(atMs),
     outlived: () => (isHistoryValid() ? quorumHistory.outlived() : []),
   });
-  const state: MonitorState = { quorumHistory, evidence, announced: new Map() };
+  const wasActive = (await createLocalStateFile(context.paths.dataDir, clusterId).read())?.row?.hold === null;
+  const state: MonitorState = { quorumHistory, evidence, wasActive, announced: new Map() };
   let checkLoop: Loop | null = null;
   const seenRivals = new Map<string, { readonly name: string; readonly generation: number; readonly atMs: number }>();
   const recordCompetingReplica = (name: string, rivalGeneration: number) =>
@@ -193,7 +197,7 @@ const isStandby = ({ cachedMembers, observer, self }: GenerationMonitorContext):
 
 const describeSelf = (
   context: GenerationMonitorContext,
-  { evidence, quorumHistory }: MonitorState,
+  { evidence, quorumHistory, wasActive }: MonitorState,
 ): GenerationResponse => {
   const { clusterId, generation, generationSinceMs } = context;
   const list = context.revokedCertificates.list();
@@ -206,7 +210,7 @@ const describeSelf = (
     sinceMs: generationSinceMs,
     ageMs: generationSinceMs === null ? null : Math.max(0, systemClock.now() - generationSinceMs),
     hasQuorum: quorumHistory.hasQuorum(),
-    isFinal: !canRollBack && context.gate.isOpen(),
+    isFinal: !canRollBack && (context.gate.isKnown() ? context.gate.isOpen() : wasActive),
     outlived: [...quorumHistory.outlived()],
     undoReviewId: context.undoGate.getOwnReviewId(),
     awaitedUndo: context.undoGate.getAwaitedUndo(),

@@ -380,11 +380,13 @@ describe('restoring over existing data', () => {
     expect((await readRestoredKeys()).keys).toHaveLength(11);
   });
 
-  it('keeps the addresses of the former members, which the cluster notifies after a takeover', async () => {
+  it('keeps the addresses of the former members, but not the record that the original cluster was active', async () => {
     await createExistingReplica();
-    await writeFile(join(paths.dataDir, 'generation-evidence.json'), '{}');
+    for (const name of ['generation-evidence.json', 'suspension.json'])
+      await writeFile(join(paths.dataDir, name), '{}');
     await restoreFresh(deps(), restoreOptions({ replacesData: true }), signal);
     expect(await readdir(paths.dataDir)).toContain('generation-evidence.json');
+    expect(await readdir(paths.dataDir)).not.toContain('suspension.json');
   });
 
   it('increments the generation of the local replica if it is higher than the one in the snapshot', async () => {

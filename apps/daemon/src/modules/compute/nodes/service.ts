@@ -56,6 +56,7 @@ const createClusterInfoSender = (context: NodesContext, deps: NodesServiceDeps) 
         replicaUrls: context.replicaUrls(),
         trustPem,
         caPem: context.ca().certPem,
+        generationSinceMs: context.generationSinceMs,
         revokedSerials: context.revokedCertificates.serials().slice(-MAX_REVOKED_SERIALS),
       };
       await wire.request(
