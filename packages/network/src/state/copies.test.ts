@@ -86,3 +86,16 @@ it('appends changes to the stored state, and survives an interrupted write and a
   await send(3, toSnapshot()).then(copy.save);
   expect(statSync(file, { throwIfNoEntry: false })).toBeUndefined();
 });
+
+it('stores a new generation although no entry has changed', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'quorate-copies-'));
+  onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
+  const copy = (await openStateCopies(dir, silentLogger)).open('default');
+  const send = createReplica('first', copy.receive);
+  for (const generation of [1, 2]) {
+    await send(1, toSnapshot('a'), generation);
+    await copy.save();
+  }
+  const reopened = (await openStateCopies(dir, silentLogger)).open('default');
+  expect([reopened.getVersion()?.generation, readNames(reopened)]).toEqual([2, ['a']]);
+});

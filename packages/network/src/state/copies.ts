@@ -4,7 +4,12 @@
  */
 import { appendFile, mkdir, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { getEntryKey, type StateEntry, StateUpdateSchema } from '@quorate/core/compute/network-state';
+import {
+  getEntryKey,
+  type StateEntry,
+  StateUpdateSchema,
+  type StateVersion,
+} from '@quorate/core/compute/network-state';
 import { removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Logger } from '@quorate/kit/logger';
 import { shareNextRun } from '@quorate/kit/mutex';
@@ -66,16 +71,23 @@ const parseCopy = (text: string): StateCopy => {
   return createStateCopy({ version, entries });
 };
 
+/**
+ * Returns the fields of a version that are saved even if no entry has changed. With an outdated generation, a restarted
+ * agent would treat its first update as another restore.
+ */
+const formatOrigin = (version: StateVersion | null): string | null =>
+  version && `${version.clusterId}/${version.generation}/${version.nodeIndex}`;
+
 const createWriter = (file: string, copy: StateCopy, logger: Pick<Logger, 'warn'>) => {
   const takeChanges = copy.track();
   /** The bytes that may still be appended. The first write replaces the file, which may end in an interrupted line. */
   let appendableBytes = 0;
-  let savedNodeIndex = copy.getVersion()?.nodeIndex;
+  let savedOrigin = formatOrigin(copy.getVersion());
   const write = async (): Promise<void> => {
     const changes = takeChanges();
     const version = copy.getVersion();
-    if (changes.size === 0 && version?.nodeIndex === savedNodeIndex) return;
-    savedNodeIndex = version?.nodeIndex;
+    if (changes.size === 0 && formatOrigin(version) === savedOrigin) return;
+    savedOrigin = formatOrigin(version);
     if (version === null || copy.entries.size === 0) {
       appendableBytes = 0;
       return removeFile(file);
@@ -96,7 +108,7 @@ const createWriter = (file: string, copy: StateCopy, logger: Pick<Logger, 'warn'
     write().catch(async (err: unknown) => {
       logger.warn({ file, err }, 'failed to store the state of a network');
       appendableBytes = 0;
-      savedNodeIndex = undefined;
+      savedOrigin = null;
       // A restart would otherwise restore outdated rules.
       await removeFile(file).catch(() => undefined);
     }),
