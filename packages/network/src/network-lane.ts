@@ -1,12 +1,13 @@
 /** Runs the passes over one network. The lanes of different networks run concurrently, and fail independently. */
 import { createHash } from 'node:crypto';
 import { isBridgeId, type Overlay } from '@quorate/core/compute/network-state';
+import { memoizeLast } from '@quorate/kit/memoize';
 import { createFilters } from './firewall/filters';
 import { FILTER_TABLE, type PortsInput, renderHostBridgeTables } from './firewall/tables';
 import { createLane } from './lane';
 import { createNetworkModel, type NetworkModel } from './model';
 import type { NodeState } from './node-state';
-import { createOverlayNetwork, type OverlayNetwork, removeOverlayNetwork } from './overlay-network';
+import { createOverlayNetwork, type OverlayNetwork, removeOverlayNetwork, withoutDisplaced } from './overlay-network';
 import type { Failure } from './protocol';
 import type { StateCopy } from './state/copy';
 import { startPass } from './steps';
@@ -61,10 +62,17 @@ const createBridgeDriver = (node: NodeState, { network, model, onDrift }: Driver
   const { host, rulesets } = node;
   const prefix = getBridgeTableName(network);
   const applyFilters = createFilters({ host, rulesets, model, namespace: 'host', prefix, onDrift, ipv6Cidr: null });
-  const render = (input: PortsInput) => renderHostBridgeTables(prefix, input);
+  // The filters are rendered again for each new function, so the function changes only with the displaced devices.
+  const getRender = memoizeLast(
+    (displacedTaps: string) => (input: PortsInput) => renderHostBridgeTables(prefix, input, displacedTaps.split(' ')),
+  );
   return {
-    apply: ({ isRepair }: PassOptions): Promise<Failure[]> =>
-      applyFilters({ ports: node.getPorts(network), tracking: node.getTracking(), isRepair, render }),
+    apply: ({ isRepair }: PassOptions): Promise<Failure[]> => {
+      const ports = node.getPorts(network);
+      const connected = new Set(withoutDisplaced(ports, model));
+      const render = getRender(ports.flatMap((port) => (connected.has(port) ? [] : port.tap)).join(' '));
+      return applyFilters({ ports, tracking: node.getTracking(), isRepair, render });
+    },
     getOverlayNetwork: (): OverlayNetwork | undefined => undefined,
   };
 };

@@ -116,10 +116,10 @@ export const createOverlayNetwork = (node: NodeState, { model, overlay: first, o
  */
 export const withoutDisplaced = (ports: readonly LocalPort[], model: NetworkModel): readonly LocalPort[] => {
   const isDisplaced = ({ vmId, mac, address }: LocalPort): boolean =>
-    address !== null &&
     model.findPortMembers({ vmId, mac }).length === 0 &&
     (model.findMembers('mac', mac).length > 0 ||
-      model.findMembers('address', address).some((member) => member.predecessorShortId !== toShortVmId(vmId)) ||
+      (address !== null &&
+        model.findMembers('address', address).some((member) => member.predecessorShortId !== toShortVmId(vmId))) ||
       model.getBalancers().some((balancer) => balancer.address === address));
   // The filters are rendered again for each new list.
   return ports.some(isDisplaced) ? ports.filter((port) => !isDisplaced(port)) : ports;

@@ -28,9 +28,18 @@ export type PortsInput = {
   readonly tracking: Tracking;
 };
 
-/** Returns the tables for one project's filtered NICs on a host bridge. There are no tables without such NICs. */
-export const renderHostBridgeTables = (name: string, { ports, groups, tracking }: PortsInput): Table[] => {
+/**
+ * Returns the tables for one project's filtered NICs on a host bridge. There are no tables without such NICs.
+ *
+ * @param displacedTaps - The devices whose addresses have another owner. They neither send nor receive any frame.
+ */
+export const renderHostBridgeTables = (
+  name: string,
+  { ports, groups, tracking }: PortsInput,
+  displacedTaps: readonly string[],
+): Table[] => {
   if (ports.length === 0) return [];
+  const displaced = ports.filter(({ tap }) => displacedTaps.includes(tap)).map(quoteTap);
   const checked = ports.filter(({ antiSpoofing }) => antiSpoofing);
   const stateful = ports.filter(({ securityGroups }) => securityGroups);
   const chains: Chain[] = [
@@ -38,8 +47,12 @@ export const renderHostBridgeTables = (name: string, { ports, groups, tracking }
     {
       name: 'from_port',
       hook: ANTI_SPOOFING_HOOK,
-      rules: matchAny('iifname', checked.map(quoteTap), 'goto anti_spoofing'),
+      rules: [
+        ...matchAny('iifname', displaced, 'drop'),
+        ...matchAny('iifname', checked.map(quoteTap), 'goto anti_spoofing'),
+      ],
     },
+    { name: 'to_port', hook: filterHook('postrouting', -30), rules: matchAny('oifname', displaced, 'drop') },
     {
       name: 'to_bridge',
       hook: filterHook('input', 0),
