@@ -37,6 +37,8 @@ const GenerationReportSchema = z.object({
   issuedAtMs: z.number().int(),
   /** True if any replica of the older generation had quorum at that time. Only replicas set this field. */
   isOutlived: z.boolean().optional(),
+  /** The start of the reporter's own generation. It is set if the newer generation does not have a higher number. */
+  replacedSinceMs: z.number().int().optional(),
 });
 export type GenerationReport = z.output<typeof GenerationReportSchema>;
 
@@ -111,6 +113,8 @@ export const GenerationResponseSchema = z.object({
    * a suspended copy, such as a restore with `--drill`.
    */
   isFinal: z.boolean().optional(),
+  /** The name of the responder's lineage, which changes when a backup is restored on a host. */
+  lineage: z.string().max(256).optional(),
   /** The revoked certificates that the responder knows, as a base64 list signed by the cluster CA. */
   revocationList: z.string().max(1_000_000).optional(),
   /** True if the caller's certificate is revoked, which means that its member was removed. */

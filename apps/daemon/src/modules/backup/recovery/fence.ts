@@ -74,8 +74,8 @@ export type FenceDeps = {
   readonly onAwaitedUndo: (undo: PeerUndo) => Promise<void>;
   /** What this replica knows about newer generations. */
   readonly evidence?: GenerationEvidence | undefined;
-  /** Receives each response of this generation, after the undos in all responses. */
-  readonly onPeerResponse?: (response: GenerationResponse) => Promise<void>;
+  /** Receives each response, after the undos in all responses. */
+  readonly onPeerResponse?: (response: PeerResponse) => Promise<void>;
   /** The newer replicas that have announced themselves since the last check. They count like responses. */
   readonly announced?: readonly PeerResponse[];
   /** Receives the response that has fenced this replica, after the fence file is written. */
@@ -171,7 +171,7 @@ const passOnReports = async (deps: FenceDeps, received: readonly PeerResponse[])
     if (undoReviewId !== undefined) await deps.onUnreviewedUndo(url, undoReviewId);
     if (awaitedUndo !== undefined) await deps.onAwaitedUndo(awaitedUndo);
   }
-  for (const response of received) if (response.generation === deps.generation) await deps.onPeerResponse?.(response);
+  for (const response of received) await deps.onPeerResponse?.(response);
 };
 
 /**

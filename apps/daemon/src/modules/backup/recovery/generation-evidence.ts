@@ -45,7 +45,7 @@ type EvidenceContext = Pick<
 > & {
   readonly access: Pick<AccessService, 'blockCredentials'>;
 };
-type EvidenceUpdate = Partial<GenerationEvidence> & {
+export type EvidenceUpdate = Partial<GenerationEvidence> & {
   readonly memberUrls?: readonly string[];
   readonly formerUrls?: readonly string[] | undefined;
 };
@@ -80,7 +80,9 @@ const selectAbandoned = (ranges: readonly AbandonedGenerations[]): AbandonedGene
 const mergeEvidence = (stored: Stored, update: EvidenceUpdate, ownSinceMs = 0): Stored => {
   const abandoned = selectAbandoned([...stored.abandoned, ...(update.abandoned ?? [])]);
   const isOpen = (report: GenerationReport): boolean =>
-    report.generation > stored.generation && report.sinceMs >= ownSinceMs && !isAbandoned(report, abandoned);
+    (report.generation > stored.generation || ownSinceMs <= (report.replacedSinceMs ?? -1)) &&
+    report.sinceMs >= ownSinceMs &&
+    !isAbandoned(report, abandoned);
   const formerUrls = new Set([...stored.formerUrls, ...(update.formerUrls ?? [])]);
   return {
     ...stored,

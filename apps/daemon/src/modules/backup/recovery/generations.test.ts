@@ -76,6 +76,7 @@ const createReplica = async (options: ReplicaOptions = {}) => {
     revokedCertificates: { list: () => null },
     self: () => ({ name: 'self', replicaUrl: 'self' }),
     signal: stopping.signal,
+    suspension: { record: () => null },
     undoGate: { getOwnReviewId: () => undefined, getAwaitedUndo: () => undefined },
   } as unknown as Parameters<typeof createGenerationMonitor>[0]);
   if (hasQuorum) {
@@ -254,6 +255,35 @@ it.each([
       (error) => isAppError(error, 'GENERATION_FENCED'),
     ),
   ).toBe(isFenced);
+});
+
+/** Creates a replica whose last known suspension record names the lineage. */
+const createInLineage = async (lineage: string, options: ReplicaOptions) => {
+  const dataDir = options.dataDir ?? (await createDataDir());
+  await createLocalStateFile(dataDir, CLUSTER_ID).update({ row: { ...ORIGINAL_CLUSTER, lineage } });
+  return createReplica({ ...options, dataDir });
+};
+
+it.each([2, 3])('blocks generation %i after a later restore to generation 2, until it rejoins', async (generation) => {
+  const restoredOptions = { generation: 2, sinceMs: RESTORED_AT_MS };
+  const oldOptions = { generation, sinceMs: RESTORED_AT_MS - 60_000 };
+  const restored = await createInLineage('g2-0a0a0a', restoredOptions);
+  const dataDir = await createDataDir();
+  const old = await createInLineage('', { ...oldOptions, dataDir, peers: { restored } });
+  await old.check();
+  const other = await createInLineage('', { ...oldOptions, peers: { old } });
+  await other.check();
+  const report = { holder: 'restored', newerGeneration: 2, isBlocking: true };
+  expect([old, other, restored].map((replica) => replica.reportedGeneration())).toEqual([report, report, null]);
+  const rejoined = await createInLineage('g2-0a0a0a', { ...restoredOptions, dataDir });
+  expect(rejoined.reportedGeneration()).toBeNull();
+});
+
+it('does not report a peer that has undone a restore a little later', async () => {
+  const peer = await createInLineage('', { generation: 3, sinceMs: RESTORED_AT_MS + 5_000 });
+  const replica = await createInLineage('', { generation: 3, sinceMs: RESTORED_AT_MS, peers: { peer } });
+  await replica.check();
+  expect(replica.reportedGeneration()).toBeNull();
 });
 
 it('ignores the announcement of a higher generation that it has replaced', async () => {

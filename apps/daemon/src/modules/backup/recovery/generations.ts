@@ -17,6 +17,7 @@ import {
   toAbandoned,
 } from '@quorate/core/recovery/generation';
 import { isRestoreInProgress, type RestoreRecord } from '@quorate/core/restore/operation';
+import type { SuspensionRecord } from '@quorate/core/suspension/lineage';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { systemClock } from '@quorate/kit/clock';
 import { type Loop, runLoop } from '@quorate/kit/loop';
@@ -24,6 +25,7 @@ import { z } from 'zod';
 import type { ServiceContext } from '../../../platform/context';
 import type { AccessService } from '../../access/access';
 import { createLocalStateFile } from '../../cluster/suspension/local-state';
+import type { SuspensionService } from '../../cluster/suspension/suspension';
 import {
   checkGeneration,
   type FenceDeps,
@@ -31,7 +33,7 @@ import {
   type GenerationCheckResult,
   type PeerResponse,
 } from './fence';
-import { type GenerationEvidenceStore, openGenerationEvidence } from './generation-evidence';
+import { type EvidenceUpdate, type GenerationEvidenceStore, openGenerationEvidence } from './generation-evidence';
 import { openQuorumHistory, type QuorumHistory } from './quorum-history';
 import type { UndoGate } from './undo-gate';
 
@@ -59,6 +61,7 @@ type GenerationMonitorContext = Pick<
   /** The journal of this host's latest cluster restore. */
   readonly journal: { readonly current: () => RestoreRecord | null };
   readonly undoGate: Pick<UndoGate, 'awaitPeer' | 'awaitRelayed' | 'getAwaitedUndo' | 'getOwnReviewId'>;
+  readonly suspension: Pick<SuspensionService, 'record'>;
   readonly isEtcdRunning: () => boolean;
   /** Returns false while this replica is joining or its data is waiting to be replaced. */
   readonly isMember: () => Promise<boolean>;
@@ -91,8 +94,8 @@ export type GenerationMonitor = {
 type MonitorState = {
   readonly quorumHistory: QuorumHistory;
   readonly evidence: GenerationEvidenceStore;
-  /** True if the cluster was not suspended when this replica last knew. Without a quorum, it cannot read that again. */
-  readonly wasActive: boolean;
+  /** Returns the last known suspension record. Without a quorum, the replica cannot read the current one. */
+  readonly getSuspension: () => SuspensionRecord | null;
   /** The announcements that the next check will evaluate, by URL, each with the monotonic time of its arrival. */
   readonly announced: Map<string, { readonly response: PeerResponse; readonly atMs: number }>;
 };
@@ -110,8 +113,9 @@ export const createGenerationMonitor = async (context: GenerationMonitorContext)
     hadQuorumAt: (atMs) => isHistoryValid() && quorumHistory.hadQuorumAt(atMs),
     outlived: () => (isHistoryValid() ? quorumHistory.outlived() : []),
   });
-  const wasActive = (await createLocalStateFile(context.paths.dataDir, clusterId).read())?.row?.hold === null;
-  const state: MonitorState = { quorumHistory, evidence, wasActive, announced: new Map() };
+  const saved = await createLocalStateFile(context.paths.dataDir, clusterId).read();
+  const getSuspension = () => context.suspension.record() ?? saved?.row ?? null;
+  const state: MonitorState = { quorumHistory, evidence, getSuspension, announced: new Map() };
   let checkLoop: Loop | null = null;
   const seenRivals = new Map<string, { readonly name: string; readonly generation: number; readonly atMs: number }>();
   const recordCompetingReplica = (name: string, rivalGeneration: number) =>
@@ -197,11 +201,12 @@ const isStandby = ({ cachedMembers, observer, self }: GenerationMonitorContext):
 
 const describeSelf = (
   context: GenerationMonitorContext,
-  { evidence, quorumHistory, wasActive }: MonitorState,
+  { evidence, quorumHistory, getSuspension }: MonitorState,
 ): GenerationResponse => {
   const { clusterId, generation, generationSinceMs } = context;
   const list = context.revokedCertificates.list();
   const restore = context.journal.current();
+  const suspension = getSuspension();
   const canRollBack = restore?.operation.toGeneration === generation && isRestoreInProgress(restore);
   return {
     clusterId,
@@ -210,7 +215,8 @@ const describeSelf = (
     sinceMs: generationSinceMs,
     ageMs: generationSinceMs === null ? null : Math.max(0, systemClock.now() - generationSinceMs),
     hasQuorum: quorumHistory.hasQuorum(),
-    isFinal: !canRollBack && (context.gate.isKnown() ? context.gate.isOpen() : wasActive),
+    isFinal: !canRollBack && (context.gate.isKnown() ? context.gate.isOpen() : suspension?.hold === null),
+    lineage: suspension?.lineage,
     outlived: [...quorumHistory.outlived()],
     undoReviewId: context.undoGate.getOwnReviewId(),
     awaitedUndo: context.undoGate.getAwaitedUndo(),
@@ -242,6 +248,24 @@ const reportGeneration = async (
   const before = evidence.get().reports;
   await evidence.merge({ reports: [{ holder: url, generation, sinceMs, issuedAtMs: sinceMs }] });
   return !isDeepStrictEqual(evidence.get().reports, before);
+};
+
+/**
+ * Returns the evidence in a response. A new host that has restored an old backup may have no higher number than this
+ * replica. Its lineage shows that it is another cluster, because the replicas of one generation can differ slightly in
+ * their start time.
+ */
+const toEvidenceUpdate = (
+  { generation: ownGeneration, generationSinceMs }: GenerationMonitorContext,
+  { getSuspension }: MonitorState,
+  { url, generation, sinceMs, isFinal, lineage, evidence, formerUrls }: PeerResponse,
+): EvidenceUpdate => {
+  const suspension = getSuspension();
+  const isOtherLineage = lineage !== undefined && suspension !== null && lineage !== suspension.lineage;
+  const isLater = sinceMs !== null && generationSinceMs !== null && sinceMs > generationSinceMs;
+  if (isFinal === true && isOtherLineage && isLater && generation <= ownGeneration)
+    return { reports: [{ holder: url, generation, sinceMs, issuedAtMs: sinceMs, replacedSinceMs: generationSinceMs }] };
+  return generation === ownGeneration ? { ...evidence, formerUrls } : {};
 };
 
 /**
@@ -330,7 +354,7 @@ const createFenceDeps = async (context: GenerationMonitorContext, state: Monitor
     awaitedUndo: context.undoGate.getAwaitedUndo(),
     onAwaitedUndo: context.undoGate.awaitRelayed,
     evidence: evidence.get(),
-    onPeerResponse: (response) => evidence.merge({ ...response.evidence, formerUrls: response.formerUrls }),
+    onPeerResponse: (response) => evidence.merge(toEvidenceUpdate(context, state, response)),
     isMember: await context.isMember(),
     announced: takeAnnouncements(state),
   };

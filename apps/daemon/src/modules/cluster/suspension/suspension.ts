@@ -103,12 +103,13 @@ export const createSuspensionService = (deps: SuspensionDeps) => {
   };
 
   const reportCompetingCluster = async (other: CompetingCluster, signal: AbortSignal): Promise<void> => {
-    const sinceMs = clock.now();
-    await store.change((record) => withCompetingCluster(record, other, sinceMs), { signal });
+    await store.change((record) => withCompetingCluster(record, other, clock.now()), { signal });
   };
 
   return {
     status,
+    /** Returns the stored record, or null until this run has read it from etcd. */
+    record: (): SuspensionRecord | null => currentState()?.row ?? null,
     /** Records, before etcd starts, that another host responds with this replica's identity at its previous address. */
     reportDuplicate: (url: string): void => {
       duplicateUrl = url;
