@@ -286,6 +286,20 @@ it('does not report a peer that has undone a restore a little later', async () =
   expect(replica.reportedGeneration()).toBeNull();
 });
 
+it('withdraws the report of such a peer when both know the current lineage', async () => {
+  const peer = await createInLineage('g3-0a0a0a', { generation: 3, sinceMs: RESTORED_AT_MS + 5_000 });
+  const options = { dataDir: await createDataDir(), generation: 3, sinceMs: RESTORED_AT_MS, peers: { peer } };
+  const outdated = await createInLineage('', options);
+  await outdated.check();
+  const other = await createInLineage('g3-0a0a0a', { generation: 3, sinceMs: RESTORED_AT_MS, peers: { outdated } });
+  await other.check();
+  expect(other.reportedGeneration()).toMatchObject({ isBlocking: true });
+  const current = await createInLineage('g3-0a0a0a', { ...options, peers: { peer, other } });
+  await current.check();
+  await current.check();
+  expect([current.reportedGeneration(), other.reportedGeneration()]).toEqual([null, null]);
+});
+
 it('ignores the announcement of a higher generation that it has replaced', async () => {
   const restored = await createReplica({ generation: 2, sinceMs: RESTORED_AT_MS });
   const announcement = { url: 'old', sinceMs: RESTORED_AT_MS - 1, ageMs: 60_001 };

@@ -257,7 +257,7 @@ const reportGeneration = async (
  */
 const toEvidenceUpdate = (
   { generation: ownGeneration, generationSinceMs }: GenerationMonitorContext,
-  { getSuspension }: MonitorState,
+  { evidence: store, getSuspension }: MonitorState,
   { url, generation, sinceMs, isFinal, lineage, evidence, formerUrls }: PeerResponse,
 ): EvidenceUpdate => {
   const suspension = getSuspension();
@@ -265,7 +265,11 @@ const toEvidenceUpdate = (
   const isLater = sinceMs !== null && generationSinceMs !== null && sinceMs > generationSinceMs;
   if (isFinal === true && isOtherLineage && isLater && generation <= ownGeneration)
     return { reports: [{ holder: url, generation, sinceMs, issuedAtMs: sinceMs, replacedSinceMs: generationSinceMs }] };
-  return generation === ownGeneration ? { ...evidence, formerUrls } : {};
+  if (generation !== ownGeneration) return {};
+  // A peer was reported by mistake if one of the two replicas had not yet read the current lineage.
+  const isPeer = lineage !== undefined && lineage === suspension?.lineage;
+  const mistaken = store.get().reports.filter((report) => isPeer && isSameGeneration(report, { generation, sinceMs }));
+  return { ...evidence, formerUrls, abandoned: [...(evidence?.abandoned ?? []), ...mistaken.map(toAbandoned)] };
 };
 
 /**

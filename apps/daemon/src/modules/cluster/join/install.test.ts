@@ -31,6 +31,7 @@ const ITEMS = [
   'members.json',
   'access-cache.json',
   'setup-secret',
+  'suspension.json',
 ];
 
 let commitResponse: CommitResponse;

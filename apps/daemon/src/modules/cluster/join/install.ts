@@ -57,6 +57,7 @@ const listMemberFiles = (paths: InstallPaths): { dataDir: string; items: string[
       // Information about generations applies only to the old cluster.
       join(paths.dataDir, 'newer-generation.json'),
       join(paths.dataDir, 'recovery'),
+      join(paths.dataDir, 'suspension.json'),
       // The other replicas would copy the metrics of the old cluster.
       historyDir(paths),
     ]),

@@ -36,6 +36,7 @@ const OLD_FILES: Readonly<Record<string, string>> = {
   'ca/cluster.key': 'old cluster key',
   'members.json': '{"v":1,"members":[]}',
   'access-cache.json': 'old callers',
+  'suspension.json': 'old lineage',
   'setup-secret': 'old secret',
 };
 
