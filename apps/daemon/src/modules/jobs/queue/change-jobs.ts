@@ -11,7 +11,9 @@ import { jobNotFoundError } from '@quorate/core/jobs/job-access';
 import { parseJobId } from '@quorate/core/jobs/job-id';
 import { type JobPhase, PHASES_BY_JOB_ACTION } from '@quorate/core/jobs/phase';
 import { decideRestoredJob } from '@quorate/core/jobs/restored-jobs';
+import { isTransient } from '@quorate/etcd/errors';
 import type { Clock } from '@quorate/kit/clock';
+import type { Idempotency } from '../../../platform/store/txn';
 import { prepareCancellation } from '../lifecycle/cancel-inactive';
 import {
   cancelInactiveJob,
@@ -46,6 +48,17 @@ const MAX_TRIES = 20;
  */
 const CANCEL_TRIES = 3;
 
+/** The phases in which a repeated request finds a job that its earlier attempt has changed. */
+const PHASES_AFTER_ACTION: { readonly [Action in JobAction]?: readonly JobPhase[] } = {
+  cancel: ['cancelled'],
+  retry: ['scheduled', 'queued', 'running', 'succeeded'],
+};
+
+type JobAction = keyof typeof PHASES_BY_JOB_ACTION;
+type ChangeRequest = { readonly id: string; readonly action: JobAction; readonly signal: AbortSignal };
+/** With `isRetry`, an earlier attempt of the same request may have made the change, which then counts as a success. */
+export type ChangeOptions = Partial<Pick<Idempotency, 'isRetry'>>;
+
 /** Commits a write. Returns false if something has changed since the job was read. */
 type Write = (write: LaneWrite) => Promise<boolean>;
 
@@ -68,12 +81,13 @@ export const createChangeJobs = ({ etcd, clock, engine, replica }: ChangeDeps) =
    * lane, because the jobs of one page share their keys.
    */
   const change = async (
-    { id, action, signal }: { id: string; action: keyof typeof PHASES_BY_JOB_ACTION; signal: AbortSignal },
+    { id, action, signal, isRetry }: ChangeRequest & ChangeOptions,
     apply: (job: FoundJob, write: Write, tries: number) => Promise<boolean>,
   ): Promise<FoundJob> => {
     for (let tries = 0; tries < MAX_TRIES; tries += 1) {
       const changed = await withLane(async (lane) => {
         const job = await find(id, signal);
+        if (isRetry && PHASES_AFTER_ACTION[action]?.includes(job.phase)) return job;
         if (!(PHASES_BY_JOB_ACTION[action] as readonly JobPhase[]).includes(job.phase)) throw notAllowed(job, action);
         return (await apply(
           job,
@@ -96,8 +110,8 @@ export const createChangeJobs = ({ etcd, clock, engine, replica }: ChangeDeps) =
     await withLane((lane) => lane.write(write, { signal, retryUntilKnown: false }));
   };
 
-  const cancel = async (id: string, signal: AbortSignal): Promise<Job> => {
-    const before = await change({ id, action: 'cancel', signal }, (job, write, tries) =>
+  const cancel = async (id: string, signal: AbortSignal, { isRetry = false }: ChangeOptions = {}): Promise<Job> => {
+    const before = await change({ id, action: 'cancel', signal, isRetry }, (job, write, tries) =>
       write(planCancel(job, { nowMs: clock.now(), tries })),
     );
     if (hasCommitPoint(before.record.kind)) await cancelIfInactive(id, signal);
@@ -112,8 +126,8 @@ export const createChangeJobs = ({ etcd, clock, engine, replica }: ChangeDeps) =
     return toJob(current ?? before);
   };
 
-  const retry = async (id: string, signal: AbortSignal): Promise<Job> => {
-    const before = await change({ id, action: 'retry', signal }, async (job, write) => {
+  const retry = async (id: string, signal: AbortSignal, { isRetry = false }: ChangeOptions = {}): Promise<Job> => {
+    const before = await change({ id, action: 'retry', signal, isRetry }, async (job, write) => {
       requireRetryable(job, engine.generation);
       // A job that is waiting or quarantined is already part of the backlog.
       const problem = job.over === null ? null : await engine.backlog.check([job]);
@@ -132,7 +146,10 @@ export const createChangeJobs = ({ etcd, clock, engine, replica }: ChangeDeps) =
     const before = await change({ id, action: 'delete', signal }, async (job, write) =>
       write(joinWrites([await deleteInactiveJob(etcd, job, signal), await planLogDeletion(etcd, id, signal)])),
     );
-    await engine.dependents.updateNow(id, signal);
+    // A repeated request could not find the job, so the periodic sweep takes over after a temporary error.
+    await engine.dependents.updateNow(id, signal).catch((error: unknown) => {
+      if (!isTransient(error)) throw error;
+    });
     return toJob(before);
   };
 
@@ -171,7 +188,7 @@ const requireRetryable = ({ id, phase, record }: FoundJob, generation: number | 
   });
 };
 
-const notAllowed = (job: FoundJob, action: keyof typeof PHASES_BY_JOB_ACTION): AppError =>
+const notAllowed = (job: FoundJob, action: JobAction): AppError =>
   new AppError('JOB_NOT_ALLOWED', {
     message: `cannot ${action} job ${job.id} in the state ${job.phase}; allowed states: ${PHASES_BY_JOB_ACTION[action].join(', ')}`,
     data: { phase: job.phase },

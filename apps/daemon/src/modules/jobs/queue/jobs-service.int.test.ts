@@ -143,6 +143,16 @@ describe('canceling', () => {
     });
   });
 
+  it('succeeds if an earlier attempt of the same request has made the change', async () => {
+    const jobs = start('n1', null);
+    const id = (await jobs.enqueue([jobRequest(1)], caller()))[0]?.job.id ?? '';
+    await jobs.cancel(id, NEVER, { isRetry: true });
+    expect(await jobs.cancel(id, NEVER, { isRetry: true })).toMatchObject({ phase: 'cancelled' });
+    await jobs.retry(id, NEVER, { isRetry: true });
+    expect(await jobs.retry(id, NEVER, { isRetry: true })).toMatchObject({ phase: 'queued' });
+    await expect(jobs.retry(id, NEVER)).rejects.toMatchObject({ code: 'JOB_NOT_ALLOWED' });
+  });
+
   it('aborts the handler of a running job on another replica', async () => {
     const workerReplica = start('n1', (_, { signal }) => untilAborted(signal));
     const apiReplica = start('n2', null);

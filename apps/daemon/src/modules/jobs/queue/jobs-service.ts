@@ -17,7 +17,7 @@ import type { JobsEtcd } from '../store/worker-store';
 import { readJobLog, watchJobLog } from '../worker/job-log';
 import { type BatchCaller, type BatchItem, type BatchResult, createAcceptBatch } from './accept-batch';
 import { createAcceptJobs, type EnqueueCaller, type EnqueueResult } from './accept-jobs';
-import { createChangeJobs } from './change-jobs';
+import { type ChangeOptions, createChangeJobs } from './change-jobs';
 import type { JobsEngine } from './engine';
 import type { ItemResult } from './item-results';
 import { type ListInput, listJobs } from './list-jobs';
@@ -64,8 +64,8 @@ export type JobsService = {
   /** Returns the unfinished and recently failed jobs of the system queues. */
   readonly tasks: (filter: TaskFilter, signal: AbortSignal) => Promise<TaskJobs>;
   /** Cancels a job, which may still be stopping or being undone in the response. Throws `JOB_COMMITTED`. */
-  readonly cancel: (id: string, signal: AbortSignal) => Promise<Job>;
-  readonly retry: (id: string, signal: AbortSignal) => Promise<Job>;
+  readonly cancel: (id: string, signal: AbortSignal, options?: ChangeOptions) => Promise<Job>;
+  readonly retry: (id: string, signal: AbortSignal, options?: ChangeOptions) => Promise<Job>;
   readonly remove: (id: string, signal: AbortSignal) => Promise<Job>;
   readonly queues: (signal: AbortSignal) => Promise<readonly Queue[]>;
 };

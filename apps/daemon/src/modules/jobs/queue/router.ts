@@ -72,7 +72,7 @@ const cancelJob = operatorProcedure
     const job = await ctx.services.jobs.show(input.id, signal ?? ctx.closing);
     const withOwner = await createJobOwnerLookup(ctx, signal);
     requireCancelJob(ctx.actor, withOwner(job));
-    return ctx.services.jobs.cancel(input.id, signal ?? ctx.closing);
+    return ctx.services.jobs.cancel(input.id, signal ?? ctx.closing, ctx.idempotency);
   });
 
 const retryJob = operatorProcedure
@@ -83,7 +83,7 @@ const retryJob = operatorProcedure
   .output(JobSchema)
   .mutation(async ({ ctx, input, signal }) => {
     await requireChangeJob(ctx, input.id, signal);
-    return ctx.services.jobs.retry(input.id, signal ?? ctx.closing);
+    return ctx.services.jobs.retry(input.id, signal ?? ctx.closing, ctx.idempotency);
   });
 
 const removeJob = operatorProcedure
