@@ -14,6 +14,7 @@ import { createVirtualIpStore } from '../modules/cluster/virtual-ip/store';
 import { createEventsStore } from '../platform/events/store';
 import { t } from '../platform/rpc/init';
 import { auditAccessDenied, mutationMiddleware } from '../platform/rpc/mutation-middleware';
+import type { ApiServices } from '../platform/rpc/services';
 import { fromTrpcError } from '../platform/rpc/trpc-error';
 import { keys, keysForAudit } from '../platform/store/keys';
 import { createLossyEtcd } from '../platform/store/testing/lossy-etcd';
@@ -131,6 +132,26 @@ describe('a mutation whose replica crashes before recording the result', () => {
       { action: 'joinTokens.create', result: 'done', code: null, target: response.token.id, by: 'ada' },
     ]);
     expect(await survivor.log.verify(NEVER)).toMatchObject({ ok: true, entries: 1 });
+  });
+
+  it('gives a retry the receipt of the first attempt, which expires with the mutation', async () => {
+    const found: unknown[] = [];
+    const withReceipt = (options: Parameters<typeof createRecordingReplica>[1]) => {
+      const { run } = createMultiWriteReplica(server.client, options).services.mutations;
+      const runWithReceipt: typeof run = (mutation, handler) =>
+        run(mutation, async (scope) => {
+          const { receipts } = scope.idempotency;
+          found.push(await receipts?.find('a', NEVER));
+          await server.client.txn({ compares: [], then: receipts ? [receipts.put('a', { step: 1 })] : [] });
+          return handler(scope);
+        });
+      const services = ({ mutations }: ApiServices) => ({ mutations: { ...mutations, run: runWithReceipt } });
+      return createRecordingReplica(server.client, { services }).as('ada', 'click-1');
+    };
+    await expect(withReceipt({ failpoint: crash }).joinTokens.create({ kind: 'cluster' })).rejects.toThrow();
+    await withReceipt({}).joinTokens.create({ kind: 'cluster' });
+    expect(found).toEqual([undefined, { step: 1 }]);
+    expect((await server.client.get(keys.receipt('a')))?.lease).toBeGreaterThan(0n);
   });
 
   it('is audited as unknown by another replica after a minute, and a later retry still completes it', async () => {

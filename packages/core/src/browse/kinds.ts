@@ -129,6 +129,7 @@ const KINDS = {
   'denied-audit-anchor': { rejection: HISTORY_REASON, category: 'internal', restored: 'continues' },
   responses: { category: 'internal', secrets: ['ciphertext'] },
   'running-mutations': { category: 'internal' },
+  receipts: { category: 'internal' },
   'budget-charges': { category: 'internal' },
 
   'backups/policy': {

@@ -94,7 +94,9 @@ export const createMutationRunner = (deps: IdempotencyDeps) => {
     const owned = await acquire(deps, request);
     if ('response' in owned) return owned.response;
     const seed = createSeed(deps, request, owned.record.value.nonce);
-    const result = await run({ idempotency: { seed, isRetry: owned.isRetry } });
+    const { isRetry, record } = owned;
+    const receipts = owned.digest === null ? undefined : deps.store.openReceipts({ lease: record.lease, isRetry });
+    const result = await run({ idempotency: { seed, isRetry, receipts } });
     deps.failpoint('mutation:ran');
     const outcome = await settle(deps, { mutation: request.mutation, owned, ran: result }).catch((error: unknown) => {
       throw withUnknownOutcome(toAppError(error));

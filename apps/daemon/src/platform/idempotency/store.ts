@@ -13,6 +13,7 @@ import { createCodec, type ReadOptions, type RecordsEtcd, type Stored, tryDecode
 import { createSharedCommit } from '../store/shared-commit';
 import { type CommitOptions, commit, type Txn } from '../store/txn';
 import { notActiveError } from './not-active';
+import { createReceipts } from './receipts';
 import { createRecordLeases, getRecordKeyKind } from './retention';
 
 /** The audit fields that are known before the mutation runs. Secrets in `input` are already redacted. */
@@ -207,6 +208,7 @@ export const createIdempotencyStore = (
       await commit({ etcd }, { compares, then: [...then, ...write.charge] }, write);
     },
     settle,
+    openReceipts: (attempt: Parameters<typeof createReceipts>[1]) => createReceipts(etcd, attempt),
     /**
      * Commits a single-write mutation with its stored response. `id` is null if the mutation has no key. Resolves to
      * false, with nothing written, if the ID is already in use or the change's comparisons fail.

@@ -120,6 +120,8 @@ export const keys = {
   /** Mutations that have started and are not yet recorded in the audit log. */
   runningMutations: `${ROOT}/running-mutations/`,
   runningMutation: (id: string) => `${ROOT}/running-mutations/${id}`,
+  /** The results that mutations have stored with their writes. */
+  receipt: (id: string) => `${ROOT}/receipts/${id}`,
   /** Job schedules, by name. */
   schedules: `${ROOT}/schedules/`,
   schedule: (name: string) => `${ROOT}/schedules/${name}`,

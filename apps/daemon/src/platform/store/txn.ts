@@ -325,6 +325,18 @@ const confirmsReads = (
     () => false,
   );
 
+/**
+ * Stores the result of a write in the write's own transaction, for the later attempts of the same mutation. `id` must be
+ * derived from the mutation's seed, and a result must be JSON without secrets.
+ */
+export type Receipts = {
+  /** Returns the result that any attempt has stored, or undefined. Throws the errors of an etcd read. */
+  readonly find: (id: string, signal: AbortSignal) => Promise<unknown>;
+  /** Returns the comparison that the transaction must contain, so that only one attempt writes. */
+  readonly absent: (id: string) => Compare;
+  readonly put: (id: string, result: object) => Op;
+};
+
 /** The idempotency state of a mutation. See `platform/idempotency/DESIGN.md`. */
 export type Idempotency = {
   /**
@@ -334,6 +346,8 @@ export type Idempotency = {
   readonly seed: (label: string) => Buffer;
   /** True if an earlier attempt with the same key, on any replica, may already have made the change. */
   readonly isRetry: boolean;
+  /** Absent if the mutation has no key, or commits its response together with its change. */
+  readonly receipts?: Receipts | undefined;
   /**
    * For a mutation that declares `isOneWrite`: accepts its transaction, which is then committed with the audit entry.
    * If this field is absent, the mutation commits the transaction itself.

@@ -3,7 +3,7 @@
  * change becomes a job if it includes one-time work.
  */
 import { randomBytes } from 'node:crypto';
-import type { VmChange, VmTask } from '@quorate/core/api/vms';
+import { type VmChange, VmChangeSchema, type VmTask } from '@quorate/core/api/vms';
 import type { TaskKindName } from '@quorate/core/compute/task-kinds';
 import type { DesiredPower } from '@quorate/core/compute/vm';
 import type { Op } from '@quorate/etcd/api';
@@ -22,7 +22,7 @@ import {
   type Plan,
   requireAvailable,
 } from '../state/operation';
-import { findVm, getRequestId, type RequestContext, takeTurn } from '../state/tasks';
+import { findVm, getRequestId, hasStartedTask, openReceipt, type RequestContext, takeTurn } from '../state/tasks';
 
 /** A plan without `power` keeps the power state, or the start or stop that is still open. */
 export type ChangePlan = Plan & {
@@ -85,7 +85,10 @@ const writeChange = async <Input extends Named>(
     if (kind === 'vm.edit') context.audit?.change({ after: toAuditedVm(current) });
     return { name, node: current.node, generation: current.change.generation, jobId: null };
   }
-  if (current.task?.requestId === id) return null;
+  const receipt = openReceipt({ name, kind: `${kind} change`, schema: VmChangeSchema }, context);
+  const earlier = await receipt.find();
+  if (earlier !== undefined) return earlier;
+  if (current.task?.requestId === id || (await hasStartedTask({ name, kind }, context))) return null;
   if (!isConfirmed(deps, current)) {
     await confirmRecord(deps, found, signal);
     return 'retry';
@@ -104,7 +107,9 @@ const writeChange = async <Input extends Named>(
   const isForced = power?.state === 'stopped' && power.isForced;
   const task = isForced && (await outlastsForcedStop(deps, current, signal)) ? current.task : null;
   const put = store.put({ ...record, ...renewPlacement(deps, record), change, task });
-  const compares = [store.unchanged(name, modRevision), ...guard.compares];
-  if (!(await commit(deps, { compares, then: [put, ...ops, ...guard.then] }, { signal })).ok) return 'retry';
-  return { name, node: record.node, generation, jobId: null, ...(warnings?.length ? { warnings } : {}) };
+  const compares = [store.unchanged(name, modRevision), ...guard.compares, ...receipt.absent()];
+  const result = { name, node: record.node, generation, jobId: null };
+  const then = [put, ...ops, ...guard.then, ...receipt.put(result)];
+  if (!(await commit(deps, { compares, then }, { signal })).ok) return 'retry';
+  return { ...result, ...(warnings?.length ? { warnings } : {}) };
 };

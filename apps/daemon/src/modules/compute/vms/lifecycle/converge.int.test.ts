@@ -7,6 +7,7 @@ import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-e
 import { createLatch } from '@quorate/kit/abort';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { createEventsStore } from '../../../../platform/events/store';
+import { createReceipts } from '../../../../platform/idempotency/receipts';
 import { createResources } from '../../../../platform/resources/resource-store';
 import { createVmsStore, type VmRecord } from '../../definitions/vm';
 import { createClaimsStore } from '../leases/claims-store';
@@ -35,6 +36,12 @@ beforeEach(async () => {
 const request = (key: string = randomUUID()) => {
   const seed = (label: string) => createHash('sha256').update(`${key} ${label}`).digest();
   return { actor: { name: 'ada' }, signal, idempotency: { seed, isRetry: false } };
+};
+/** Returns an attempt of a request that has an idempotency key. */
+const attempt = (key: string, isRetry: boolean) => {
+  const { idempotency, ...context } = request(key);
+  const receipts = createReceipts(server.client, { lease: 0n, isRetry });
+  return { ...context, idempotency: { ...idempotency, isRetry, receipts } };
 };
 const store = () => createVmsStore(createResources({ etcd: server.client }));
 const readRecord = async () => (await store().get('web', signal))?.value;
@@ -101,6 +108,16 @@ describe('a change of the spec', () => {
     expect(await readEventTypes()).toEqual(['vm.started', 'vm.stopped']);
     expect(await readConverged(second)).toMatchObject({ status: 'true', reason: 'Applied' });
     await expect(waitFor(first, { ...WEB, generation: 99 })).rejects.toMatchObject({ code: 'INVALID_INPUT' });
+  });
+
+  it('is not applied again by a retry that arrives after a later change', async () => {
+    await recordVm('running');
+    const replica = start();
+    const stopped = await replica.vms.stop(FORCED, attempt('stop', false));
+    await waitFor(replica, stopped);
+    await waitFor(replica, await replica.vms.start(WEB, request()));
+    expect(await replica.vms.stop(FORCED, attempt('stop', true))).toEqual(stopped);
+    expect((await readRecord())?.desired).toBe('running');
   });
 
   it('blocks jobs while the node is offline, and is applied with a later edit when the node returns', async () => {
@@ -229,6 +246,17 @@ describe('an update or a deletion', () => {
     const deletion = { ...DELETION, resourceVersion: (await vms.get('web', signal)).metadata.resourceVersion };
     const task = await vms.delete(deletion, request('delete'));
     expect(await vms.delete(deletion, request('delete'))).toEqual(task);
+  });
+
+  it('does not delete a new VM of the same name when a deletion is retried', async () => {
+    await recordVm('stopped');
+    const { vms } = start();
+    await expect.poll(async () => (await vms.get('web', signal)).status.state, POLL_OPTIONS).toBe('stopped');
+    const task = await vms.delete(DELETION, attempt('delete', false));
+    await expect.poll(readRecord, POLL_OPTIONS).toBeUndefined();
+    await recordVm('stopped');
+    expect(await vms.delete(DELETION, attempt('delete', true))).toEqual(task);
+    expect(await readRecord()).toMatchObject({ task: null });
   });
 
   it('adds the labels, the description and the spec to the audit entry', async () => {

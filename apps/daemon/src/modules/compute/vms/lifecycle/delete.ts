@@ -25,7 +25,14 @@ import {
 } from '../state/restored-tasks';
 import { requireNotRunningElsewhere } from '../state/running-elsewhere';
 import { defineTaskHandler, type TaskHandler } from '../state/task-handler';
-import { createTaskContext, findVm, type RequestContext, supersededError, type TaskContext } from '../state/tasks';
+import {
+  createTaskContext,
+  findVm,
+  hasStartedTask,
+  type RequestContext,
+  supersededError,
+  type TaskContext,
+} from '../state/tasks';
 import { requireAbsentIfUnreported } from '../state/unreported-vms';
 import { removeRestoreVolumes } from './restore-cleanup';
 
@@ -53,7 +60,9 @@ export const createDeleteOperation = (deps: VmsDeps) => {
   });
   return {
     delete: async (input: DeleteVmInput, context: RequestContext) => {
-      await requireAbsentIfUnreported(deps, input.name, context.signal);
+      const { name } = input;
+      if (!(await hasStartedTask({ name, kind: 'vm.delete' }, context)))
+        await requireAbsentIfUnreported(deps, name, context.signal);
       return startDeletion(input, context);
     },
   };

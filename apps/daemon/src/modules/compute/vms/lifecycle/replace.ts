@@ -36,6 +36,7 @@ import {
 } from '../state/task-handler';
 import {
   createTaskContext,
+  hasStartedTask,
   markTaskDone,
   type RequestContext,
   startTask,
@@ -81,7 +82,8 @@ export const withReplacement = <Operations extends { readonly create: Create }>(
   const create: Create = async (input, context) => {
     if (input.replaces === undefined) return operations.create(input, context);
     const { name } = input.metadata;
-    await requireAbsentIfUnreported(deps, name, context.signal);
+    if (!(await hasStartedTask({ name, kind: KIND }, context)))
+      await requireAbsentIfUnreported(deps, name, context.signal);
     const plan = (found: VmResource | null) => planTask(deps, { vm: found ?? throwVmNotFound(name), input }, context);
     return startTask(deps, { name, kind: KIND, plan }, context);
   };

@@ -5,7 +5,7 @@
  * node uses fencing tokens to reject superseded attempts.
  */
 import type { Job } from '@quorate/core/api/jobs';
-import { type VmTask, vmKind } from '@quorate/core/api/vms';
+import { type VmTask, VmTaskSchema, vmKind } from '@quorate/core/api/vms';
 import type { Warning } from '@quorate/core/api/warnings';
 import { requireRestoreComplete } from '@quorate/core/compute/instant-restore';
 import type { NodeCall } from '@quorate/core/compute/link';
@@ -167,6 +167,27 @@ export const getRequestId = (name: string, { idempotency }: RequestContext): str
   idempotency?.seed(`task of ${name}`).toString('hex', 0, 8) ?? '';
 
 /**
+ * Returns the receipt of a request, which identifies a retry after the VM's record no longer names the request. A
+ * request without an idempotency key has no receipt, and the lists are then empty.
+ */
+export const openReceipt = <Result extends object>(
+  { name, kind, schema }: { readonly name: string; readonly kind: string; readonly schema: z.ZodType<Result> },
+  { idempotency, signal }: RequestContext,
+) => {
+  const { receipts } = idempotency ?? {};
+  const id = idempotency?.seed(`receipt of ${kind} for ${name}`).toString('hex', 0, 16) ?? '';
+  return {
+    find: async (): Promise<Result | undefined> => schema.optional().parse(await receipts?.find(id, signal)),
+    absent: () => (receipts ? [receipts.absent(id)] : []),
+    put: (result: Result) => (receipts ? [receipts.put(id, result)] : []),
+  };
+};
+
+/** Returns true if an earlier attempt of this request has started the task. Throws the errors of an etcd read. */
+export const hasStartedTask = async (task: Omit<TaskRequest, 'plan'>, context: RequestContext): Promise<boolean> =>
+  (await openReceipt({ ...task, schema: VmTaskSchema }, context).find()) !== undefined;
+
+/**
  * Runs `write`, which plans and commits a request once, until it no longer returns `retry`. A request that uses the
  * allocation guard waits for its turn before each attempt. Retries outside the queue would cause further conflicts.
  */
@@ -199,6 +220,9 @@ const writeTask = async (
     if (kind === 'vm.delete') context.audit?.change({ after: null });
     return { name, node: found.value.node, jobId: found.value.task.jobId };
   }
+  const receipt = openReceipt({ name, kind, schema: VmTaskSchema }, context);
+  const earlier = await receipt.find();
+  if (earlier !== undefined) return earlier;
   if (found !== null && !isConfirmed(deps, found.value)) {
     await confirmRecord(deps, found, signal);
     return 'retry';
@@ -224,14 +248,14 @@ const writeTask = async (
   const previous = found === null ? undefined : describePrevious(found.value, record);
   const jobId = await enqueue({
     ignoresBudget: idempotency === undefined,
-    compares: [...unchanged, ...guard.compares],
+    compares: [...unchanged, ...guard.compares, ...receipt.absent()],
     ops: (id) => {
       const task = { jobId: id, kind, isDone: false, requestId, generation, ...reserved, targetNode };
       const puts = [record, ...locked.map(({ value }) => value)].map((value) =>
         store.put({ ...value, ...renewPlacement(deps, value), generation, task: { ...task, before: previous } }),
       );
       const firstStep = progress ? [store.operations.write({ vmId: record.spec.id, jobId: id }, progress)] : [];
-      return [...puts, ...firstStep, ...guard.then];
+      return [...puts, ...firstStep, ...guard.then, ...receipt.put({ name, node: after.node, jobId: id })];
     },
   });
   if (jobId === null) return 'retry';
