@@ -152,7 +152,9 @@ const setUp = (found: readonly FoundSnapshot[], replicas = reachableReplicas('n1
     store: {
       list: async () => records,
       readCached: async () => records,
-      states: async () => [state('n2')],
+      states: async () => [
+        { ...state('n2'), offSite: { place: 's3:b', lastSuccessAtMs: null, lastFailure: null, failuresInRow: 0 } },
+      ],
       requestDeletion: async ({ replica, name: deletedName }) => {
         deletionRequests.push(replica);
         // Reachable replicas execute the deletion immediately.
@@ -173,7 +175,11 @@ const setUp = (found: readonly FoundSnapshot[], replicas = reachableReplicas('n1
     replicas: () => replicas,
     enqueue: async (enqueued, { idempotencyKey }) => {
       jobs.push({ job: enqueued, key: idempotencyKey });
-      return { job: { id: 'jobone01' } };
+      return { job: { id: `job${jobs.length - 1}` } };
+    },
+    findEnqueued: async ({ idempotencyKey }) => {
+      const index = jobs.findIndex(({ key }) => key === idempotencyKey);
+      return index === -1 ? null : { id: `job${index}` };
     },
   };
   return { backups: createBackups(deps), jobs, wishes: deletionRequests };
@@ -221,6 +227,22 @@ describe('createBackups', () => {
     await expect(backups.verify({ name: name(9), replica: null }, mutation)).rejects.toMatchObject({
       code: 'NOT_FOUND',
     });
+  });
+
+  it('returns the first job to a retry, although the chosen replica has been removed', async () => {
+    const replicas = reachableReplicas('n1', 'n2');
+    const { backups, jobs } = setUp([found('n2', 1), found('s3:b', 1)], replicas);
+    const input = { name: name(1), replica: null };
+    // The first call also counts as a retry, of an attempt that failed before it enqueued the job.
+    const retry = { ...mutation, idempotency: { ...mutation.idempotency, isRetry: true } };
+    const send = async () => [
+      await backups.create(input, retry),
+      await backups.verify(input, retry),
+      await backups.fetch(input, retry),
+    ];
+    const first = await send();
+    replicas.pop();
+    expect([await send(), jobs.length]).toEqual([first, 3]);
   });
 
   it('deletes on all replicas without waiting for unreachable ones', async () => {

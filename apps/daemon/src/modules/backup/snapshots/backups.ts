@@ -23,6 +23,7 @@ import type { Clock } from '@quorate/kit/clock';
 import { memoizeLast } from '@quorate/kit/memoize';
 import type { z } from 'zod';
 import type { MutationContext } from '../../../platform/store/txn';
+import { findRetriedJob, type JobFactory, toEnqueueOptions } from '../../jobs/queue/job-factory';
 import { type BackupReplica, chooseFetchReplica, chooseSnapshotReplica, chooseVerifyReplica } from './choose-replica';
 import type { BackupsStore, FoundSnapshot } from './store';
 
@@ -37,6 +38,7 @@ export type BackupsDeps = {
     job: EnqueueJob,
     options: { readonly by: string; readonly idempotencyKey: string; readonly signal: AbortSignal },
   ) => Promise<{ readonly job: Pick<Job, 'id'> }>;
+  readonly findEnqueued: (...args: Parameters<JobFactory['findEnqueued']>) => Promise<Pick<Job, 'id'> | null>;
 };
 type ListInput = z.output<typeof ListSnapshotsInputSchema>;
 type DeleteInput = { readonly name: string; readonly replica: string | null; readonly force: boolean };
@@ -56,15 +58,12 @@ export const createBackups = (deps: BackupsDeps) => ({
     { replica }: { readonly replica: string | null },
     mutation: MutationContext,
   ): Promise<{ jobId: string }> => {
-    const snapshotReplica = chooseSnapshotReplica(await deps.store.states(mutation.signal), {
-      replicas: deps.replicas(),
-      requested: replica,
-    });
-    return enqueue(
-      deps,
-      { kind: 'backup.snapshot', payload: { origin: 'on-demand' }, replica: snapshotReplica },
-      mutation,
-    );
+    const chooseReplica = async () =>
+      chooseSnapshotReplica(await deps.store.states(mutation.signal), {
+        replicas: deps.replicas(),
+        requested: replica,
+      });
+    return enqueue(deps, { kind: 'backup.snapshot', payload: { origin: 'on-demand' }, chooseReplica }, mutation);
   },
   /**
    * Enqueues a verification job.
@@ -74,8 +73,8 @@ export const createBackups = (deps: BackupsDeps) => ({
     { name, replica }: { readonly name: string; readonly replica: string | null },
     mutation: MutationContext,
   ): Promise<{ jobId: string }> => {
-    const verifyReplica = chooseVerifyReplica(await requireSnapshot(deps, name, mutation.signal), replica);
-    return enqueue(deps, { kind: 'backup.verify', payload: { name }, replica: verifyReplica }, mutation);
+    const chooseReplica = async () => chooseVerifyReplica(await requireSnapshot(deps, name, mutation.signal), replica);
+    return enqueue(deps, { kind: 'backup.verify', payload: { name }, chooseReplica }, mutation);
   },
   /**
    * Enqueues a job that downloads a snapshot from the object store.
@@ -85,13 +84,13 @@ export const createBackups = (deps: BackupsDeps) => ({
     { name, replica }: { readonly name: string; readonly replica: string | null },
     mutation: MutationContext,
   ): Promise<{ jobId: string }> => {
-    const snapshot = await requireSnapshot(deps, name, mutation.signal);
-    const fetchReplica = chooseFetchReplica(snapshot, {
-      states: await deps.store.states(mutation.signal),
-      replicas: deps.replicas(),
-      requested: replica,
-    });
-    return enqueue(deps, { kind: 'backup.fetch', payload: { name }, replica: fetchReplica }, mutation);
+    const chooseReplica = async () =>
+      chooseFetchReplica(await requireSnapshot(deps, name, mutation.signal), {
+        states: await deps.store.states(mutation.signal),
+        replicas: deps.replicas(),
+        requested: replica,
+      });
+    return enqueue(deps, { kind: 'backup.fetch', payload: { name }, chooseReplica }, mutation);
   },
   /**
    * Requests the deletion of a snapshot, and waits briefly for the reachable replicas.
@@ -249,15 +248,17 @@ const requireSnapshot = async (deps: BackupsDeps, name: string, signal: AbortSig
   });
 };
 
+/** Enqueues a job for the chosen replica. A retry does not choose again, because the result could differ. */
 const enqueue = async (
   deps: BackupsDeps,
-  job: Pick<EnqueueJob, 'kind' | 'payload'> & { readonly replica: string },
-  { actor, idempotency, signal }: MutationContext,
+  { chooseReplica, ...job }: Pick<EnqueueJob, 'kind' | 'payload'> & { readonly chooseReplica: () => Promise<string> },
+  mutation: MutationContext,
 ): Promise<{ jobId: string }> => {
-  const idempotencyKey = idempotency.seed(job.kind).toString('hex');
+  const earlier = await findRetriedJob(deps, job.kind, mutation);
+  if (earlier !== null) return { jobId: earlier.id };
   const enqueued = await deps.enqueue(
-    { ...job, queue: 'backup', priority: 5, after: [] },
-    { by: actor.name, idempotencyKey, signal },
+    { ...job, replica: await chooseReplica(), queue: 'backup', priority: 5, after: [] },
+    toEnqueueOptions(job.kind, mutation),
   );
   return { jobId: enqueued.job.id };
 };

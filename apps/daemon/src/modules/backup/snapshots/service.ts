@@ -16,7 +16,7 @@ import { isSameFileSystem } from '@quorate/host/disk';
 import { systemClock } from '@quorate/kit/clock';
 import { type Loop, runLoop } from '@quorate/kit/loop';
 import { createTransferTickets } from '@quorate/kit/transfer-tickets';
-import type { EnqueueOne, JobQueue } from '../../jobs/service';
+import type { JobQueue } from '../../jobs/service';
 import { createBackups, createSnapshotReader, createStatusCalculator, readBackupStates } from './backups';
 import { fetchFromReplica, startCatalogLoops } from './catalog-loops';
 import { buildVerifyJob, getBackupReplicas, getLineage, removeOpenedSnapshots, type SnapshotContext } from './context';
@@ -56,7 +56,7 @@ const RESTORE_POLL_MS = 500;
 /** Creates the snapshot service and starts its periodic work. */
 export const startSnapshotService = (
   context: SnapshotContext,
-  queue: Pick<JobQueue, 'enqueueFor' | 'enqueueInternal'>,
+  queue: Pick<JobQueue, 'enqueueFor' | 'enqueueInternal' | 'jobFactory'>,
   bucketUsers: BucketUsers,
 ) => {
   const { backupPolicy: policy, clock } = context;
@@ -131,7 +131,7 @@ export const startSnapshotService = (
   return {
     jobKinds,
     vmBackupSettings,
-    backups: createBackupsApi(context, queue.enqueueFor, deletedFiles),
+    backups: createBackupsApi(context, queue, deletedFiles),
     backupPolicy: createPolicyApi(context, policies, bucketUsers),
   };
 };
@@ -141,7 +141,11 @@ export type BackupsApi = ReturnType<typeof createBackupsApi>;
 const openDeletedFiles = ({ backupPolicy: { file, explicitKeys }, paths, clock }: SnapshotContext) =>
   createDeletedFiles({ file, isRetentionExplicit: 'retention' in explicitKeys, dataDir: paths.dataDir, clock });
 
-const createBackupsApi = (context: SnapshotContext, enqueue: EnqueueOne, deletedFiles: DeletedFiles) => {
+const createBackupsApi = (
+  context: SnapshotContext,
+  { enqueueFor: enqueue, jobFactory }: Pick<JobQueue, 'enqueueFor' | 'jobFactory'>,
+  deletedFiles: DeletedFiles,
+) => {
   const { clock } = context;
   const store = context.stores.backups;
   const replica = context.self().name;
@@ -152,6 +156,7 @@ const createBackupsApi = (context: SnapshotContext, enqueue: EnqueueOne, deleted
     replicas: () => getBackupReplicas(context),
     clock,
     enqueue: (job, options) => enqueue(job, { identity: options.by, ...options }),
+    findEnqueued: jobFactory.findEnqueued,
   });
   const transfers = createTransfers({
     store,

@@ -18,6 +18,7 @@ import { vmKind } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Actor } from '../../../platform/rpc/actor';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
+import { findRetriedJob, toEnqueueOptions } from '../../jobs/queue/job-factory';
 import { type BackupLocation, hasSnapshot, type StoredVmBackup, type VmBackupRecord } from '../definitions/vm-backup';
 import { type BackupOwner, toSeries } from '../definitions/vm-backup-index';
 import { notFoundError } from '../resources/writer';
@@ -34,14 +35,8 @@ import { getPassword, getRepository, isWritable } from './repositories';
 import { listDisks } from './restore';
 import { getRetainedUntil } from './retention';
 
-const enqueueJob = async (
-  { queue }: BackupsDeps,
-  job: EnqueueJob,
-  { actor, idempotency, signal }: AuditedMutationContext,
-): Promise<string> => {
-  const idempotencyKey = idempotency.seed(job.kind).toString('hex');
-  return (await queue.jobFactory.enqueue(job, { by: actor.name, idempotencyKey, signal })).job.id;
-};
+const enqueueJob = async ({ queue }: BackupsDeps, job: EnqueueJob, mutation: AuditedMutationContext): Promise<string> =>
+  (await queue.jobFactory.enqueue(job, toEnqueueOptions(job.kind, mutation))).job.id;
 
 /** Returns the payload fields that assign a job about a backup to the backup's VM and project. */
 const getJobSubject = async (deps: BackupsDeps, record: VmBackupRecord, signal: AbortSignal) => ({
@@ -77,6 +72,12 @@ export const createVmBackups = (deps: BackupsDeps) => ({
   /** Enqueues a backup job. Throws `NOT_FOUND`, `QUOTA_EXCEEDED` and the errors of `chooseLocation`. */
   create: async (request: TakeVmBackupInput, mutation: AuditedMutationContext): Promise<VmBackupTask> => {
     const { signal } = mutation;
+    const earlier = await findRetriedJob(deps.queue.jobFactory, VM_BACKUP_KIND, mutation);
+    if (earlier !== null) {
+      const { vmId, project } = earlier.payload as ReturnType<typeof toSeries>;
+      mutation.audit.change({ target: request.vm, subject: { id: vmId, project, jobId: earlier.id } });
+      return { id: earlier.id, jobId: earlier.id };
+    }
     const vm = (await deps.vms.get(request.vm, signal))?.value;
     if (vm === undefined) throw notFoundError(vmKind, request.vm);
     const { project, disks } = vm.spec;
@@ -90,6 +91,12 @@ export const createVmBackups = (deps: BackupsDeps) => ({
   },
   /** Enqueues a copy job, and returns the ID of the copy. Throws the errors of `planCopy`. */
   copy: async (request: CopyVmBackupInput, mutation: AuditedMutationContext): Promise<VmBackupTask> => {
+    const earlier = await findRetriedJob(deps.queue.jobFactory, 'vm.backup-copy', mutation);
+    if (earlier !== null) {
+      const { to, node, pool } = earlier.payload as Omit<CopyVmBackupInput, 'id'>;
+      mutation.audit.change({ target: request.id, after: to === undefined ? { node, pool } : { to } });
+      return { id: earlier.id, jobId: earlier.id };
+    }
     const { record, target, copyOf } = await planCopy(deps, request, mutation.signal);
     const { place } = target;
     const bytes = sumSizes(record.content.files);

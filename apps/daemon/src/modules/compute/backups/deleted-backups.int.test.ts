@@ -185,6 +185,14 @@ it('lets root remove a deleted backup early, but not a listed one', async () => 
   await expect(undeleteBackup(deps, id, mutation)).rejects.toMatchObject({ code: 'NOT_FOUND' });
 });
 
+it('schedules the prune in the retry of an interrupted purge', async () => {
+  const { id, deps } = await setUp();
+  const enqueue = vi.spyOn(deps.queue.jobFactory, 'enqueue').mockRejectedValueOnce(new Error('interrupted'));
+  await expect(purgeBackup(deps, id, mutation)).rejects.toThrow('interrupted');
+  expect(await purgeBackup(deps, id, mutation)).toEqual({ id, repository: REPOSITORY });
+  expect(enqueue).toHaveBeenCalledTimes(2);
+});
+
 it('lists a complete backup even if the Object Locks of its repository cannot be extended', async () => {
   const { id, deps, bucket, write } = await setUp();
   await write({ phase: 'creating' });

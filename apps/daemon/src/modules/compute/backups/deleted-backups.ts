@@ -70,10 +70,20 @@ const setDeadline = async (
   return (await updateBackupRecord(deps, { record, change }, signal)) !== undefined;
 };
 
-/** The deadline 0 is stored first, so that no undelete can succeed while the data is removed. */
-const removeDeleted = async (deps: BackupsDeps, record: StoredVmBackup, signal: AbortSignal): Promise<boolean> => {
+/**
+ * The deadline 0 is stored first, so that no undelete can succeed while the data is removed. The record is deleted
+ * last, because a retry needs it to finish the other steps.
+ */
+const removeDeleted = async (
+  deps: BackupsDeps,
+  { record, needsPrune }: { readonly record: StoredVmBackup; readonly needsPrune: boolean },
+  signal: AbortSignal,
+): Promise<boolean> => {
   if (!(await setDeadline(deps, { record, untilMs: 0 }, signal))) return false;
-  if (await ownsData(deps, record, signal)) await removeSnapshot(deps, record, signal);
+  if (await ownsData(deps, record, signal)) {
+    await removeSnapshot(deps, record, signal);
+    if (needsPrune) await schedulePrune(deps, record.repository, signal);
+  }
   await updateBackupRecord(deps, { record, change: () => null }, signal);
   return true;
 };
@@ -93,7 +103,8 @@ export const removeExpiredBackups = async (deps: BackupsDeps, repository: string
     const isInUse = (await findBackupUse(deps, record, signal)) !== null;
     const untilMs = Math.max(markedUntilMs, isInUse ? deps.clock.now() + IN_USE_EXTENSION_MS : 0);
     if (untilMs <= deps.clock.now()) {
-      if (await removeDeleted(deps, record, signal)) log(`the recovery period of VM backup ${id} has ended`, 'note');
+      if (await removeDeleted(deps, { record, needsPrune: false }, signal))
+        log(`the recovery period of VM backup ${id} has ended`, 'note');
       continue;
     }
     // A marker that was just written must not stay on a backup that has been undeleted in the meantime.
@@ -113,10 +124,8 @@ export const purgeBackup = async (deps: BackupsDeps, id: string, { audit, signal
   const use = await findBackupUse(deps, record, signal);
   if (use !== null) throw use;
   const { name } = await findOwner(deps, record, signal);
-  if (!(await removeDeleted(deps, record, signal))) throw notDeletedError(id);
-  const { repository } = record;
-  if (await ownsData(deps, record, signal)) await schedulePrune(deps, repository, signal);
+  if (!(await removeDeleted(deps, { record, needsPrune: true }, signal))) throw notDeletedError(id);
   const detail = `Root removed the deleted VM backup ${id} before its recovery period ended`;
   deps.events.record({ type: 'vm.backup-purged', ...toVmSubject({ ...record.vm, name }), detail });
-  return { id, repository };
+  return { id, repository: record.repository };
 };

@@ -22,6 +22,7 @@ import { getLocalName } from '@quorate/core/resources/names';
 import type { Resource, ResourceWrite } from '../../../platform/resources/resource-store';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
+import { findRetriedJob, toEnqueueOptions } from '../../jobs/queue/job-factory';
 import type { JobRequest } from '../../jobs/queue/new-job';
 import { admitToProject, requireAllowedPool } from '../admission/admission';
 import { requirePoolShare } from '../admission/pool-shares';
@@ -157,8 +158,14 @@ const chooseImagePool = async (
 const copy = async (
   deps: PoolsDeps,
   { name, node, pool: requestedPool }: CopyImageInput,
-  { actor, audit, signal }: AuditedMutationContext,
+  mutation: AuditedMutationContext,
 ): Promise<ImageTask> => {
+  const { audit, signal } = mutation;
+  const earlier = await findRetriedJob(deps.queue.jobFactory, 'image.copy', mutation);
+  if (earlier !== null) {
+    audit.change({ target: name, after: { node, pool: (earlier.payload as { pool: string }).pool } });
+    return { name, jobId: earlier.id };
+  }
   await findReadyImage(deps, name, signal);
   const image = (await deps.store.images.get(name, signal))?.value ?? { name, project: DEFAULT_PROJECT };
   const pool = await chooseImagePool(deps, { ...image, pool: requestedPool }, signal);
@@ -172,10 +179,8 @@ const copy = async (
     await requirePoolShare(deps, { project: image.project, added: [{ pool: place, node, bytes: 0 }] }, signal);
   audit.change({ target: name, after: { node, pool } });
   const job = buildVmJob('image.copy', { name, project: image.project, node, pool });
-  const { enqueue } = await deps.queue.jobFactory.prepare(job, actor.name);
-  const jobId = await enqueue({ compares: [], ops: () => [] });
-  if (jobId === null) throw new AppError('INTERNAL', { message: 'the job queue rejected a job without conditions' });
-  return { name, jobId };
+  const enqueued = await deps.queue.jobFactory.enqueue(job, toEnqueueOptions(job.kind, mutation));
+  return { name, jobId: enqueued.job.id };
 };
 
 type Commit = NonNullable<ResourceWrite<ImageRecord>['commit']>;
@@ -208,16 +213,17 @@ const create = async (
   const existsError = alreadyExistsError(imageKind, name);
   if (getLocalName(name, 'image') === TINY_IMAGE) throw existsError;
   if (isPublic) requirePublishable({ name, project });
-  // An image of a VM is stored in the VM's pool.
-  const pool = spec.vm === undefined ? await chooseImagePool(deps, { ...request, project }, signal) : spec.pool;
-  const source = await resolveSource(deps, { ...request, pool }, signal);
   // The URL is a secret, because it may contain credentials that give access to more than this file.
   const job = createJobCommit(
     deps,
     { ...buildVmJob('image.import', { name, url, format }), secrets: ['url'] },
     actor.name,
   );
+  // The plan does not run if an earlier attempt has created the image, so a retry does not need the source.
   const saved = await deps.writer.create(metadata, mutation, async (fields, current) => {
+    // An image of a VM is stored in the VM's pool.
+    const pool = spec.vm === undefined ? await chooseImagePool(deps, { ...request, project }, signal) : spec.pool;
+    const source = await resolveSource(deps, { ...request, pool }, signal);
     if (current !== null) {
       const { phase, jobId } = current.value;
       if (!hasSameSource(current.value, source) || (phase === 'ready' && !idempotency.isRetry)) throw existsError;

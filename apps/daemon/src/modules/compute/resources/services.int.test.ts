@@ -1,17 +1,28 @@
 // Tests the statuses of resources, and how label updates interact with other operations, against real etcd.
 
-import { randomBytes, randomUUID } from 'node:crypto';
+import { hash, randomBytes, randomUUID } from 'node:crypto';
+import { setMaxListeners } from 'node:events';
+import { imageKind } from '@quorate/core/api/images';
 import type { Pool } from '@quorate/core/api/pools';
+import { type RestoreSiteInput, SITE_RESTORE_CONFIRMATION } from '@quorate/core/api/site';
 import { vmKind } from '@quorate/core/api/vms';
 import type { Compare, Op } from '@quorate/etcd/api';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { systemClock as clock } from '@quorate/kit/clock';
+import { silentLogger as logger } from '@quorate/kit/logger';
 import { tinyGuestImage } from '@quorate/qemu/tiny-guest';
-import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { z } from 'zod';
 import { createResources } from '../../../platform/resources/resource-store';
 import { keysForResource } from '../../../platform/store/keys';
-import type { JobRun } from '../../jobs/job-kind';
+import { defineJobKind, type JobRun } from '../../jobs/job-kind';
+import { createJobsEngine } from '../../jobs/queue/engine';
+import { createJobFactory, toEnqueueOptions } from '../../jobs/queue/job-factory';
+import { createJobsService } from '../../jobs/queue/jobs-service';
 import { admitToProject } from '../admission/admission';
 import { prepareRedactPool } from '../admission/shared-resources';
+import { createVmBackups } from '../backups/api';
+import type { BackupsDeps } from '../backups/deps';
 import { buildNodeRecord, createNodesStore, type NodeRecord } from '../definitions/node';
 import { createPoolsStore } from '../definitions/pool';
 import { createVmsStore } from '../definitions/vm';
@@ -22,8 +33,13 @@ import { importImage } from '../pools/image-jobs';
 import { createImages } from '../pools/images';
 import { createPools } from '../pools/pools';
 import { createProjectsService } from '../projects/service';
+import type { SiteDeps } from '../site/deps';
+import { startSiteService } from '../site/service';
+import { buildVmJob } from '../vm-job';
 import { readKnownOrder } from '../vms/state/record-order';
 import { fakeNode, startReplica } from '../vms/testing/fake-nodes';
+
+vi.mock('../site/upload', async (original) => ({ ...(await original<object>()), startUploadLoop: () => undefined }));
 
 const { signal } = new AbortController();
 const actor = { name: 'ada' };
@@ -190,6 +206,82 @@ describe('the deletion of an image', () => {
     const task = { name: 'disk', jobId: 'deletion' };
     expect([await attempt(false), await attempt(true), enqueue.mock.calls.length]).toEqual([task, task, 1]);
     await expect(images.delete(input, mutation)).rejects.toMatchObject({ code: 'CONFLICT' });
+  });
+});
+
+describe('a retry whose checks would now fail', () => {
+  const seed = (label: string) => hash('sha256', label, 'buffer');
+  const first = { ...mutation, idempotency: { seed, isRetry: false } };
+  const retry = { ...mutation, idempotency: { seed, isRetry: true } };
+  /** Returns a queue without a worker. */
+  const openQueue = (kind: string) => {
+    const etcd = server.client;
+    const stopping = new AbortController();
+    setMaxListeners(0, stopping.signal);
+    onTestFinished(() => stopping.abort());
+    const kinds = [defineJobKind({ kind, schema: z.unknown(), run: () => null, undo: null })];
+    const engine = createJobsEngine(
+      { etcd, clock, logger, random: Math.random, signal: stopping.signal },
+      { replica: 'n1', concurrency: 1, ttlSeconds: 60, kinds },
+    );
+    const service = createJobsService({ etcd, clock, engine, replica: 'n1' });
+    return { jobFactory: createJobFactory({ engine, service, etcd, clock }) };
+  };
+  /** Enqueues a job as the first attempt does. */
+  const enqueueFirst = async (kind: Parameters<typeof buildVmJob>[0], payload: Record<string, string>) => {
+    const queue = openQueue(kind);
+    const { job } = await queue.jobFactory.enqueue(buildVmJob(kind, payload), toEnqueueOptions(kind, first));
+    return { queue, jobId: job.id };
+  };
+
+  it('returns the backup job of a deleted VM, and audits that VM', async () => {
+    const { queue, jobId } = await enqueueFirst('vm.backup', { vm: 'web', vmId: 'id', project: 'default' });
+    const backups = createVmBackups({ ...open().context, queue } as unknown as BackupsDeps);
+    const input = { vm: 'web' } as Parameters<typeof backups.create>[0];
+    const change = vi.fn();
+    await expect(backups.create(input, first)).rejects.toMatchObject({ code: 'NOT_FOUND' });
+    expect(await backups.create(input, { ...retry, audit: { change } })).toEqual({ id: jobId, jobId });
+    expect(change).toHaveBeenCalledWith({ target: 'web', subject: { id: 'id', project: 'default', jobId } });
+  });
+
+  it('returns the copy job of a deleted VM backup', async () => {
+    const input = { id: 'backup000001', node: 'n1', pool: 'local' };
+    const { queue, jobId } = await enqueueFirst('vm.backup-copy', input);
+    const backups = createVmBackups({ store: { get: async () => null }, queue } as unknown as BackupsDeps);
+    await expect(backups.copy(input, first)).rejects.toMatchObject({ code: 'NOT_FOUND' });
+    expect(await backups.copy(input, retry)).toEqual({ id: jobId, jobId });
+  });
+
+  it('returns the site restore whose fallback pool was deleted', async () => {
+    const { queue, jobId } = await enqueueFirst('backup.site-restore', { fallbackPool: 'fast' });
+    const deps = { generation: 2, pools: { known: async () => [] }, queue } as unknown as SiteDeps;
+    const { api } = startSiteService(deps, { ...deps, reportMissing: () => undefined });
+    const input = { confirm: SITE_RESTORE_CONFIRMATION, fallbackPool: 'fast' } as RestoreSiteInput;
+    await expect(api.restore(input, first)).rejects.toMatchObject({ code: 'NOT_FOUND' });
+    expect(await api.restore(input, retry)).toEqual({ jobId });
+  });
+
+  it('returns the copy job of an image whose node was removed', async () => {
+    const nodes = [{ name: 'n1' }];
+    const deps = { ...open().context, queue: openQueue('image.copy'), nodes: async () => nodes };
+    const images = createImages(deps as unknown as PoolsDeps);
+    const input = { name: 'tiny', node: 'n1' };
+    const task = await images.copy(input, first);
+    nodes.pop();
+    expect(await images.copy(input, retry)).toEqual(task);
+  });
+
+  it('returns the import job of an image whose source was deleted', async () => {
+    const find = vi.fn().mockResolvedValue({ isComplete: true, sha256: IMPORTING.sha256 });
+    const enqueue = async ({ compares, ops }: { compares: Compare[]; ops: (jobId: string) => Op[] }) =>
+      server.client.txn({ compares, then: ops('import') }).then(() => 'import');
+    const queue = { jobFactory: { prepare: async () => ({ enqueue }) } };
+    const deps = { ...open().context, queue, files: { find }, nodes: async () => [] };
+    const images = createImages(deps as unknown as PoolsDeps);
+    const input = imageKind.createSchema.parse({ metadata: { name: 'disk' }, spec: { file: 'disk.raw' } });
+    const task = await images.create(input, first);
+    find.mockResolvedValue(null);
+    expect(await images.create(input, retry)).toEqual(task);
   });
 });
 

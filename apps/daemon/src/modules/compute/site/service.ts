@@ -6,6 +6,7 @@ import { type RestoreSiteInput, SITE_RESTORE_CONFIRMATION, SiteRestoreOptionsSch
 import { AppError } from '@quorate/core/errors/app-error';
 import { z } from 'zod';
 import type { MutationContext } from '../../../platform/store/txn';
+import { findRetriedJob, toEnqueueOptions } from '../../jobs/queue/job-factory';
 import { notFoundError } from '../resources/writer';
 import { buildVmJob, defineVmJobKind, failOnFinalError } from '../vm-job';
 import { withContentBucket } from './content';
@@ -23,11 +24,10 @@ export const startSiteService = (
 ) => {
   const deps: SiteDeps = { ...context, ...services };
   startUploadLoop(deps, services.reportMissing);
-  const enqueue = async (job: EnqueueJob, { actor, idempotency, signal }: MutationContext) => {
+  const enqueue = async (job: EnqueueJob, mutation: MutationContext) => {
     // A suspended cluster or an unusable object store fails the request instead of the job.
-    await withContentBucket(deps, deps.gate.pass(signal), async () => undefined);
-    const options = { by: actor.name, idempotencyKey: idempotency.seed(job.kind).toString('hex'), signal };
-    return { jobId: (await deps.queue.jobFactory.enqueue(job, options)).job.id };
+    await withContentBucket(deps, deps.gate.pass(mutation.signal), async () => undefined);
+    return { jobId: (await deps.queue.jobFactory.enqueue(job, toEnqueueOptions(job.kind, mutation))).job.id };
   };
   return {
     api: {
@@ -40,6 +40,8 @@ export const startSiteService = (
        * @throws AppError `CONFLICT`, `CLONE_SUSPENDED`, `CONFIRMATION_REQUIRED` or `NOT_FOUND`.
        */
       restore: async (input: RestoreSiteInput, mutation: MutationContext) => {
+        const earlier = await findRetriedJob(deps.queue.jobFactory, 'backup.site-restore', mutation);
+        if (earlier !== null) return { jobId: earlier.id };
         await validateRestore(deps, input, mutation.signal);
         const { confirm: _, fallbackPool, ...options } = input;
         const payload = { ...options, ...(fallbackPool && { fallbackPool }), by: mutation.actor.name };

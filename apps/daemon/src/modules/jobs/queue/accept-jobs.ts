@@ -47,14 +47,17 @@ export const createAcceptJobs = (deps: AcceptDeps) => {
     return accepted.map(({ id, created }) => {
       const job = views.get(id);
       if (job !== undefined) return { job, isNew: created !== null };
-      throw new AppError('NOT_FOUND', {
-        message: `this request was already accepted as job ${id}, which has been deleted since`,
-        hint: 'No second job was created. To run the job again, use a new idempotency key.',
-        data: { id, isAccepted: true },
-      });
+      throw acceptedJobDeletedError(id);
     });
   };
 };
+
+export const acceptedJobDeletedError = (id: string): AppError =>
+  new AppError('NOT_FOUND', {
+    message: `this request was already accepted as job ${id}, which has been deleted since`,
+    hint: 'No second job was created. To run the job again, use a new idempotency key.',
+    data: { id, isAccepted: true },
+  });
 
 /** Splits the jobs that the request's idempotency key covers into transactions, with one record for each. */
 export const groupByTransaction = (

@@ -2,6 +2,7 @@
  * Lets other features, such as schedules and VMs, create jobs. It validates a job and writes it in one transaction with
  * the caller's own conditions and operations.
  */
+import type { Job } from '@quorate/core/api/jobs';
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { BuiltInKind } from '@quorate/core/jobs/built-in-kinds';
@@ -9,13 +10,15 @@ import { getChargedProject } from '@quorate/core/jobs/job-access';
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import type { Compare, Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
+import type { MutationContext } from '../../../platform/store/txn';
 import type { Guard as BatchGuard } from '../lifecycle/enqueue';
 import { findIdempotencyRecord, findUnique } from '../store/changes-store';
 import type { StoredPayload } from '../store/payload-vault';
 import { findJob } from '../store/read-store';
 import type { JobsEtcd } from '../store/worker-store';
-import { toIdempotencyRecordName } from './accept-jobs';
+import { acceptedJobDeletedError, toIdempotencyRecordName } from './accept-jobs';
 import type { JobsEngine } from './engine';
+import { toJob } from './job-view';
 import type { JobsService } from './jobs-service';
 import { buildNewJob, type JobRequest } from './new-job';
 import { createWaitingBudget } from './waiting-budget';
@@ -56,10 +59,36 @@ const RELEASING_KINDS: readonly string[] = [
   'image.delete',
 ] satisfies BuiltInKind[];
 
+/** Returns the options that enqueue one job for all attempts of a mutation. `label` is the label of the key's seed. */
+export const toEnqueueOptions = (label: string, { actor, idempotency, signal }: MutationContext): EnqueueOptions => ({
+  by: actor.name,
+  idempotencyKey: idempotency.seed(label).toString('hex'),
+  signal,
+});
+
+/**
+ * Returns the job that an earlier attempt of a mutation enqueued with `toEnqueueOptions(label, mutation)`, or null.
+ * Call this before any check or choice that depends on the cluster's state, which may have changed since that attempt.
+ */
+export const findRetriedJob = async <T>(
+  jobs: { readonly findEnqueued: (options: EnqueueOptions) => Promise<T | null> },
+  label: string,
+  mutation: MutationContext,
+): Promise<T | null> => (mutation.idempotency.isRetry ? jobs.findEnqueued(toEnqueueOptions(label, mutation)) : null);
+
 /** Creates the operations that write one job, within the budget of the job's project. */
 const createJobWrites = ({ admitJob, engine, service, etcd, clock }: JobFactoryDeps) => {
   const withinBudget = createWaitingBudget(etcd, engine.findProject);
+  /** Returns the job that was enqueued with an idempotency key, or null. Throws `NOT_FOUND` if the job was deleted. */
+  const findEnqueued = async ({ by, idempotencyKey, signal }: EnqueueOptions): Promise<Job | null> => {
+    const id = (await findIdempotencyRecord(etcd, toIdempotencyRecordName(by, idempotencyKey), signal))?.ids[0];
+    if (id === undefined) return null;
+    const found = await findJob(etcd, id, signal);
+    if (found === null) throw acceptedJobDeletedError(id);
+    return toJob(found);
+  };
   return {
+    findEnqueued,
     /**
      * Validates a job, and throws the same errors as enqueueing. The returned `enqueue` writes the job and returns its
      * ID, or null if the guard failed and nothing was written. It throws `QUOTA_EXCEEDED` if the job's project has too
@@ -87,7 +116,7 @@ const createJobWrites = ({ admitJob, engine, service, etcd, clock }: JobFactoryD
     enqueue: async (input: JobRequest, { by: actorName, idempotencyKey, reserve, signal }: EnqueueOptions) => {
       const write = () => service.enqueue([input], { by: actorName, identity: actorName, idempotencyKey, signal });
       const exists = async (): Promise<boolean> =>
-        (await findIdempotencyRecord(etcd, toIdempotencyRecordName(actorName, idempotencyKey), signal)) !== null ||
+        (await findEnqueued({ by: actorName, idempotencyKey, signal })) !== null ||
         (input.uniqueKey !== undefined && (await findUnique(etcd, input, signal)) !== null);
       const [accepted] = await withinBudget(getChargedProject(input), write, reserve).catch(async (error: unknown) => {
         // A request for a job that already exists adds nothing.

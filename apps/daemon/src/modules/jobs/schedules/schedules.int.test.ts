@@ -294,6 +294,18 @@ describe('a schedule', () => {
     expect((await schedules.run('a', createMutation())).job.id).not.toBe(first.job.id);
     expect((await allJobs(service)).map(({ createdBy }) => createdBy)).toEqual(Array(2).fill('schedule:a/manual'));
   });
+
+  it('returns the job of a manual run to a retry after an edit or a deletion', async () => {
+    const { schedules } = startReplica('n1');
+    await schedules.put(scheduleRequest('a'), createMutation());
+    const request = createMutation({ isRetry: true });
+    const { job } = await schedules.run('a', request);
+    await schedules.put(scheduleRequest('a', { job: { kind: 'http.request', payload: { n: 2 } } }), createMutation());
+    expect((await schedules.run('a', request)).job.id).toBe(job.id);
+    await schedules.remove({ name: 'a' }, createMutation());
+    expect((await schedules.run('a', request)).job.id).toBe(job.id);
+    expect(await getErrorCode(() => schedules.run('a', createMutation({ isRetry: true })))).toBe('NOT_FOUND');
+  });
 });
 
 describe('missed ticks', () => {

@@ -20,14 +20,17 @@ import { memoizeByObject } from '@quorate/kit/memoize';
 import type { z } from 'zod';
 import type { Stored } from '../../../platform/store/records';
 import type { MutationContext } from '../../../platform/store/txn';
-import type { JobFactory } from '../queue/job-factory';
+import { findRetriedJob, type JobFactory, toEnqueueOptions } from '../queue/job-factory';
 import { formatScheduleCreator, type RequireReplica, toScheduledJob } from './ports';
 import { toSchedule } from './schedule-view';
 import type { FoundSchedule, ScheduleRecord, SchedulesStore } from './store';
 
 type SchedulesDeps = {
   readonly store: Pick<SchedulesStore, 'all' | 'find' | 'put' | 'remove' | 'count'>;
-  readonly jobs: Pick<JobFactory, 'prepare' | 'enqueue' | 'isSamePayload' | 'bind' | 'refresh' | 'unbind'>;
+  readonly jobs: Pick<
+    JobFactory,
+    'prepare' | 'enqueue' | 'findEnqueued' | 'isSamePayload' | 'bind' | 'refresh' | 'unbind'
+  >;
   readonly requireReplica: RequireReplica;
   readonly clock: Pick<Clock, 'now'>;
 };
@@ -90,18 +93,16 @@ export const createSchedules = (deps: SchedulesDeps) => ({
    */
   remove: (input: ChangeSchedule, mutation: MutationContext<JobCaller>) => removeSchedule(deps, input, mutation),
   /** Enqueues the schedule's job now, even if the schedule is paused. The ticks are not affected. */
-  run: async (
-    name: string,
-    { actor, idempotency, signal }: MutationContext<JobCaller>,
-  ): Promise<{ job: Job; isNew: boolean }> => {
+  run: async (name: string, mutation: MutationContext<JobCaller>): Promise<{ job: Job; isNew: boolean }> => {
+    const { actor, signal } = mutation;
+    // The retention of VM backups counts each creator separately, so a manual run displaces no scheduled backup.
+    const asSchedule = { ...mutation, actor: { name: `${formatScheduleCreator(name)}/manual` } };
+    const earlier = await findRetriedJob(deps.jobs, 'run schedule', asSchedule);
+    if (earlier !== null) return { job: earlier, isNew: false };
     const { value } = await requireSchedule(deps, name, signal);
     requireCreateJob(actor, value.job);
-    return deps.jobs.enqueue(await deps.jobs.refresh(toScheduledJob(value), signal), {
-      // The retention of VM backups counts each creator separately, so a manual run displaces no scheduled backup.
-      by: `${formatScheduleCreator(name)}/manual`,
-      idempotencyKey: idempotency.seed('run schedule').toString('hex'),
-      signal,
-    });
+    const job = await deps.jobs.refresh(toScheduledJob(value), signal);
+    return deps.jobs.enqueue(job, toEnqueueOptions('run schedule', asSchedule));
   },
 });
 
