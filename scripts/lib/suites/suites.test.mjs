@@ -98,7 +98,8 @@ describe('a resumed run', () => {
     });
   });
 
-  it('repeats a file that passed on unknown code', { tags: ['extended'] }, async () => {
+  // This parses every source file, which takes long while the static checks use the CPUs.
+  it('repeats a file that passed on unknown code', { tags: ['extended'], timeout: 180_000 }, async () => {
     const stages = [{ name: 'int', files: [ciDrills[0]] }];
     const results = [toResult(ciDrills[0])];
     expect(await selectRemaining(stages, { results, tree: 'two' })).toMatchObject({ stages, kept: [] });
