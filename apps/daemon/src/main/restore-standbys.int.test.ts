@@ -4,6 +4,7 @@
 import { execFileSync } from 'node:child_process';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
 import { ListSnapshotsOutputSchema } from '@quorate/core/api/backups';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
 import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
@@ -40,6 +41,9 @@ it.runIf(supportsStandbys)(
     const far = await createReplica('127.0.108.173', 'far');
     const config = { workers: { backup: { dir: join(voter.poolsDir, 'backups') } } };
     const voterRun = await voter.serve(config);
+    await voter.call('mutation', 'access.init', { userName: 'ada', password: 'correct horse battery staple' });
+    const token = await voter.call('mutation', 'access.tokens.create', { name: 'monitoring', role: 'viewer' });
+    const headers = { authorization: `Bearer ${CreateApiTokenOutputSchema.parse(token).plaintext}` };
     const nearRun = await joinAsStandby(near, voter);
     await joinAsStandby(far, voter);
     const evidenceFile = join(voter.dataDir, 'generation-evidence.json');
@@ -64,6 +68,7 @@ it.runIf(supportsStandbys)(
     const findReport = async () =>
       (await getStatus(far)).healthChecks.find(({ code }) => code === 'NEWER_GENERATION_REPORTED');
     await expect.poll(findReport, POLL).toMatchObject({ impact: expect.stringContaining('rejects API tokens') });
-    expect(await (await fetch(`http://${far.address}:8080/readyz`)).text()).toContain('rejects all credentials');
+    const response = await fetch(`http://${far.address}:8080/v1/recovery`, { headers });
+    expect([response.status, await response.text()]).toEqual([503, expect.stringContaining('rejects all credentials')]);
   },
 );
