@@ -9,7 +9,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import { createServer as createTlsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import S3rver from 's3rver';
 import { isSignedWith } from './check-signature';
 
@@ -49,6 +49,7 @@ export const startTestStore = async ({ address, bucket, tls }: Options): Promise
   });
   await store.configureBuckets();
   const serve = store.callback();
+  const waitForTurn = createDirectoryTurns();
   const requests: string[] = [];
   let writeError: { readonly status: number; readonly code: string } | null = null;
   let dropAfterBytes: number | null = null;
@@ -62,8 +63,10 @@ export const startTestStore = async ({ address, bucket, tls }: Options): Promise
       respondWithError(request, response, { status: 403, code: 'SignatureDoesNotMatch' });
       return;
     }
-    if (dropAfterBytes !== null) dropConnectionAfter(request, dropAfterBytes);
-    serve(request, response);
+    void waitForTurn(request, response).then(() => {
+      if (dropAfterBytes !== null) dropConnectionAfter(request, dropAfterBytes);
+      serve(request, response);
+    });
   };
   const server =
     tls === undefined
@@ -88,6 +91,23 @@ export const startTestStore = async ({ address, bucket, tls }: Options): Promise
       await new Promise((done) => server.close(done));
       await rm(directory, { recursive: true, force: true });
     },
+  };
+};
+
+/**
+ * Returns a function that keeps a PUT and a DELETE in the same directory from running at once. s3rver 3.7.1 removes a
+ * directory with its last object, and a concurrent upload into that directory then ends the process.
+ */
+const createDirectoryTurns = () => {
+  const running = new Set<{ readonly method: string; readonly directory: string; readonly closed: Promise<void> }>();
+  return async ({ method, url = '' }: IncomingMessage, response: ServerResponse): Promise<void> => {
+    if (method !== 'PUT' && method !== 'DELETE') return;
+    const directory = dirname(url.split('?')[0] ?? '');
+    const earlier = [...running].filter((other) => other.method !== method && other.directory === directory);
+    const turn = { method, directory, closed: new Promise<void>((resolve) => response.once('close', resolve)) };
+    running.add(turn);
+    void turn.closed.then(() => running.delete(turn));
+    await Promise.all(earlier.map(({ closed }) => closed));
   };
 };
 

@@ -39,8 +39,6 @@ import { buildVmJob } from '../vm-job';
 import { readKnownOrder } from '../vms/state/record-order';
 import { fakeNode, startReplica } from '../vms/testing/fake-nodes';
 
-vi.mock('../site/upload', async (original) => ({ ...(await original<object>()), startUploadLoop: () => undefined }));
-
 const { signal } = new AbortController();
 const actor = { name: 'ada' };
 const idempotency = { seed: () => randomBytes(32), isRetry: false };
@@ -254,7 +252,9 @@ describe('a retry whose checks would now fail', () => {
 
   it('returns the site restore whose fallback pool was deleted', async () => {
     const { queue, jobId } = await enqueueFirst('backup.site-restore', { fallbackPool: 'fast' });
-    const deps = { generation: 2, pools: { known: async () => [] }, queue } as unknown as SiteDeps;
+    // The aborted signal keeps the upload loop from running.
+    const background = { logger, signal: AbortSignal.abort() };
+    const deps = { ...background, generation: 2, pools: { known: async () => [] }, queue } as unknown as SiteDeps;
     const { api } = startSiteService(deps, { ...deps, reportMissing: () => undefined });
     const input = { confirm: SITE_RESTORE_CONFIRMATION, fallbackPool: 'fast' } as RestoreSiteInput;
     await expect(api.restore(input, first)).rejects.toMatchObject({ code: 'NOT_FOUND' });
