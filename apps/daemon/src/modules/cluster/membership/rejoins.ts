@@ -68,7 +68,7 @@ export const createRejoins = (deps: RejoinsDeps) => {
         signal,
       );
       const decision = decideRejoin({
-        // A suspended cluster may be a test copy, which must not take over the replicas of the original by itself.
+        // A suspended cluster may be a test copy, so it must not admit the original cluster's replicas automatically.
         policy: deps.policy === 'automatic' && !deps.gate.isOpen() ? 'approval' : deps.policy,
         reason,
         nowMs: clock.now(),
