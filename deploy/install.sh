@@ -70,6 +70,7 @@ install -d -m 0755 /etc/quorate
 [ -e /etc/quorate/quorate.yaml ] || install -m 0600 /dev/null /etc/quorate/quorate.yaml
 systemctl daemon-reload
 systemctl try-restart quorate-network
+systemctl try-restart quorate-host 2> /dev/null || true
 
 if [ -n "$as_node" ]; then
   quorated agent "$@"

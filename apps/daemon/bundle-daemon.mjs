@@ -6,8 +6,8 @@ import { bundleOptions } from './bundle-options.mjs';
 const source = (file) => join(import.meta.dirname, 'src/cli', file);
 
 /**
- * Bundles `quorated` into the small executable `quorated.mjs`, the program `quorated-program.js` and the network
- * service `quorated-network.js`.
+ * Bundles `quorated` into the small executable `quorated.mjs`, the program `quorated-program.js`, and the services
+ * `quorated-network.js` and `quorated-host.js`.
  *
  * The first two file names are fixed, because running replicas reject an upgrade package that lacks either file.
  *
@@ -27,6 +27,7 @@ export async function bundleDaemon(directory, more = {}) {
       entryPoints: [source('network-service.ts')],
       outfile: resolve(directory, 'quorated-network.js'),
     }),
+    build({ ...options, entryPoints: [source('host-service.ts')], outfile: resolve(directory, 'quorated-host.js') }),
   ]);
   // This file makes Node.js load the program as an ES module wherever it is installed.
   await writeFile(resolve(directory, 'package.json'), '{ "type": "module" }\n');

@@ -96,6 +96,13 @@ groups:
         annotations:
           summary: "A node runs highly available VMs but cannot arm its watchdog device"
           description: 'Run "quorate status" to see the nodes and the reasons. Fix the device, or remove node.watchdog_device.'
+      - alert: QuorateHostServiceFailed
+        expr: max(quorate_health_check_status{code="HOST_SERVICE_FAILED"}) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The host service does not work on a host"
+          description: 'Run "quorate status" to see the hosts and the reasons, and check "journalctl -u quorate-host" there.'
       - alert: QuorateVmUnmanaged
         expr: max(quorate_health_check_status{code="VM_UNMANAGED"}) == 1
         for: 5m

@@ -27,6 +27,7 @@ const WORKSPACES = {
       'modules/data',
       'modules/backup',
       'modules/compute',
+      'modules/hosts',
       'modules/manifests',
       'api',
       'main',

@@ -14,7 +14,9 @@ import { join } from 'node:path';
 import { etcdPrograms } from './etcd-programs.mjs';
 import { root } from './paths.mjs';
 
-const units = ['quorated.service', 'quorate-agent.service', 'quorate-install.service', 'quorate-network.service'];
+const units = ['quorated', 'quorate-agent', 'quorate-host', 'quorate-install', 'quorate-network'].map(
+  (name) => `${name}.service`,
+);
 
 /**
  * Copies the built programs, the dashboard and the systemd units into `dir`.

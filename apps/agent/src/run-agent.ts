@@ -7,9 +7,11 @@ import { MAX_NODE_ADDRESSES, type NodeFacts } from '@quorate/core/compute/node';
 import { nodeCalls, nodeRequests } from '@quorate/core/compute/node-wire';
 import type { Config } from '@quorate/core/config/schema';
 import { toAppError } from '@quorate/core/errors/app-error';
+import { hostRelayCall } from '@quorate/core/hosts/protocol';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { freeBytes } from '@quorate/host/disk';
 import { localIpv4Networks } from '@quorate/host/local-addresses';
+import { callHostService } from '@quorate/host/service/socket';
 import { runLoop } from '@quorate/kit/loop';
 import { DIRECT, type ProxySettings } from '@quorate/kit/proxy-settings';
 import type { AgentStatus } from './agent-status';
@@ -35,6 +37,8 @@ export const getHostFacts = (): NodeFacts => ({
 type AgentOptions = {
   readonly config: Config['node'];
   readonly membership: Membership;
+  /** The run directory of the host service. Default: the agent does not manage its host. */
+  readonly hostServiceDir?: string | null;
   /** The proxies for image downloads. Default: none. */
   readonly proxySettings?: ProxySettings;
   /** Reads the log of this process for `nodeLogCall`. Default: the log is empty. */
@@ -51,7 +55,7 @@ type AgentOptions = {
  */
 export const startAgent = async (
   context: BaseContext,
-  { config, membership, proxySettings = DIRECT, readLog, onHeartbeat }: AgentOptions,
+  { config, membership, hostServiceDir = null, proxySettings = DIRECT, readLog, onHeartbeat }: AgentOptions,
 ): Promise<(urls: readonly string[]) => void> => {
   const { clock, dir, logger, signal } = context;
   const { handle, serve, dispatch } = createDispatcher(context);
@@ -60,6 +64,9 @@ export const startAgent = async (
   const channels = createChannelService({ handle, serve, dispatch }, { getHost, ports: config.transfer_ports });
   handle(nodeCalls.free, async () => ({ diskBytes: await freeBytes(dir), memoryBytes: freemem() }));
   handle(nodeLogCall, async (query) => readLog?.(query) ?? { lines: [], cursor: '', hasGap: false });
+  handle(hostRelayCall, async (request, call) => ({
+    output: await callHostService(hostServiceDir, request, call.signal),
+  }));
   const hostFacts = getHostFacts();
   const getServiceFacts = await startServices(
     { ...context, handle, serve, callReplica, channels, getHost, isRemoved },

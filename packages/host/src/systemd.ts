@@ -8,6 +8,8 @@ export const DAEMON_UNIT = 'quorated.service';
 export const AGENT_UNIT = 'quorate-agent.service';
 /** The unit that configures a node's overlay networks, firewall and load balancers. */
 export const NETWORK_UNIT = 'quorate-network.service';
+/** The unit that manages the host's operating system. */
+export const HOST_UNIT = 'quorate-host.service';
 /** The unit that installs a new Quorate release, which the daemon is not permitted to do itself. */
 export const INSTALL_UNIT = 'quorate-install.service';
 

@@ -10,7 +10,7 @@ const globalFiles =
   /^(package-lock\.json|\.node-version|tsconfig\.base\.json|vitest\.config\.ts|scripts\/lib\/etcd-release\.mjs)$|\/package\.json$/;
 
 const executables =
-  /^apps\/(daemon\/src\/cli\/(main|program|network-service)\.ts|cli\/src\/main\.ts|(daemon|cli)\/[^/]+\.mjs)$/;
+  /^apps\/(daemon\/src\/cli\/(main|program|\w+-service)\.ts|cli\/src\/main\.ts|(daemon|cli)\/[^/]+\.mjs)$/;
 
 /** The dependencies that imports do not show: files that run a built program, or that read a whole directory. */
 const runtimeDependencies = [

@@ -6,9 +6,10 @@ import type { AddressesService } from '../modules/cluster/addresses/service';
 import type { ClusterReplicaApi } from '../modules/cluster/module';
 import type { NodesService } from '../modules/compute/nodes/service';
 import type { DataReplicaApi } from '../modules/data/module';
+import type { HostsReplicaApi } from '../modules/hosts/module';
 
 /** The operations that joining hosts and other replicas call on the replica listener. */
-export type ReplicaPort = ClusterReplicaApi & DataReplicaApi & BackupReplicaApi;
+export type ReplicaPort = ClusterReplicaApi & DataReplicaApi & BackupReplicaApi & HostsReplicaApi;
 /** The operations that nodes call on the replica listener. */
 export type NodesPort = NodesService['endpoints'];
 /** The operations that replicas call on each other during a cluster restore. */

@@ -67,6 +67,7 @@ afterEach(async () => {
 /** The requests that reached the fake services. */
 const received: unknown[] = [];
 const fakePort = (overrides: Partial<ReplicaPort> = {}): ReplicaPort => ({
+  relayHostCall: async () => ({ output: null }),
   readUploadedPackage: async () => Buffer.alloc(0),
   log: () => ({ lines: [], cursor: '', hasGap: false }),
   history: async () => ({ steps: [] }),

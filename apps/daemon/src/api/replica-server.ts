@@ -26,6 +26,7 @@ import {
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { FitnessSchema, SafetySchema } from '@quorate/core/health/safety';
 import { HistoryRequestSchema } from '@quorate/core/history/wire';
+import { HOST_RELAY_PATH, HostRelayRequestSchema } from '@quorate/core/hosts/protocol';
 import { PeerViewSchema } from '@quorate/core/join/join-record';
 import {
   CaKeyResponseSchema,
@@ -281,6 +282,10 @@ const addMaintenanceRoutes = (fastify: FastifyInstance, deps: RouteDeps): void =
         await getReplicaPort(deps).restart(RestartRequestSchema.parse(request.body), peer, requestSignal(reply)),
       ),
     );
+  });
+  fastify.post(HOST_RELAY_PATH, FOR_VOTERS, async (request, reply) => {
+    const call = { ...HostRelayRequestSchema.parse(request.body), caller: authenticatePeer(request, deps).memberName };
+    return getReplicaPort(deps).relayHostCall(call, requestSignal(reply));
   });
   fastify.post('/v1/replica/rebuild', FOR_VOTERS, async (request, reply) => {
     const peer = authenticatePeer(request, deps);

@@ -8,6 +8,7 @@ import { backupRoutes } from '../modules/backup/routes';
 import { clusterRoutes } from '../modules/cluster/routes';
 import { computeRoutes } from '../modules/compute/routes';
 import { dataRoutes } from '../modules/data/routes';
+import { hostsRoutes } from '../modules/hosts/routes';
 import { jobsRoutes } from '../modules/jobs/routes';
 import { manifestsRoutes } from '../modules/manifests/routes';
 import { platformRoutes } from '../platform/routes';
@@ -22,6 +23,7 @@ const routes = {
   ...backupRoutes,
   ...dataRoutes,
   ...computeRoutes,
+  ...hostsRoutes,
   ...manifestsRoutes,
 };
 

@@ -6,6 +6,7 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { getAgentDir, lockAgentDir } from '@quorate/agent/agent-dir';
 import { clearAgentStatus, createAgentStatusWriter, waitForAgentConnection } from '@quorate/agent/agent-status';
+import { locateHostService } from '@quorate/agent/host-service';
 import { createNodeMembership, joinAsNode, type NodeIdentity, readNodeIdentity } from '@quorate/agent/node-membership';
 import { startAgent } from '@quorate/agent/run-agent';
 import { MemberNameSchema } from '@quorate/core/cluster/member';
@@ -93,6 +94,7 @@ export const runAgent = async (options: AgentOptions): Promise<void> => {
       const dial = await startAgent(context, {
         config: config.node,
         membership: createNodeMembership(context, joined),
+        hostServiceDir: await locateHostService(config.host),
         proxySettings: parseProxySettings(env),
         readLog: (query) => readLog(tail, query),
         onHeartbeat,

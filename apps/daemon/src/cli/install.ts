@@ -11,7 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { isLauncherDirectory, UPGRADES_DIR } from '@quorate/host/running-release';
-import { NETWORK_UNIT, restartUnit, systemctl, unitState } from '@quorate/host/systemd';
+import { HOST_UNIT, NETWORK_UNIT, restartUnit, systemctl, unitState } from '@quorate/host/systemd';
 import { syncDirectory } from '@quorate/kit/atomic-file';
 import { exec } from '@quorate/kit/exec';
 import { randomHex } from '@quorate/kit/ids';
@@ -122,7 +122,7 @@ const switchRelease = async (
     throw error;
   }
   // Networks keep working during the restart. The command fails on a host that does not have the unit.
-  await systemctl('try-restart', NETWORK_UNIT).catch(() => undefined);
+  for (const unit of [NETWORK_UNIT, HOST_UNIT]) await systemctl('try-restart', unit).catch(() => undefined);
   for (const entry of await readdir(UPGRADES_DIR))
     if (entry !== directory && entry !== 'current')
       await rm(join(UPGRADES_DIR, entry), { recursive: true, force: true });

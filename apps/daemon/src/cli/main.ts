@@ -6,8 +6,12 @@ process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code !== 'EPIPE') throw error;
 });
 
-// The network service has its own bundle, so that it does not keep the daemon's code in memory.
-const bundle = process.argv[2] === 'network-service' ? './quorated-network.js' : './quorated-program.js';
+// The services have their own bundles, so that they do not keep the daemon's code in memory.
+const SERVICE_BUNDLES = new Map([
+  ['network-service', './quorated-network.js'],
+  ['host-service', './quorated-host.js'],
+]);
+const bundle = SERVICE_BUNDLES.get(process.argv[2] ?? '') ?? './quorated-program.js';
 const programUrl = new URL(bundle, import.meta.url);
 const { runProgram }: typeof import('./program') = await import(programUrl.href);
 await runProgram(process.argv.slice(2));

@@ -24,6 +24,7 @@ import { backupRecoverBucketCommand } from './backup-recover-bucket';
 import { backupVerifyCommand } from './backup-verify';
 import { caCommand } from './ca';
 import { checkConfiguredPaths } from './check-paths';
+import { hostServiceCommand } from './host-service';
 import { initCommand } from './init';
 import { installCommand } from './install';
 import { withInterruptSignal } from './interrupt';
@@ -64,6 +65,7 @@ Examples:
   program.addCommand(agentCommand());
   program.addCommand(nodeCommand());
   program.addCommand(networkServiceCommand());
+  program.addCommand(hostServiceCommand());
   program.addCommand(initCommand());
   program.addCommand(userCommand());
   program.addCommand(caCommand());

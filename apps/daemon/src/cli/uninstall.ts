@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { rm, rmdir } from 'node:fs/promises';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { HOST_SERVICE_DIRS } from '@quorate/core/config/host-schema';
 import { NETWORK_SERVICE_DIRS } from '@quorate/core/config/node-network-schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import { isLauncherDirectory, UPGRADES_DIR } from '@quorate/host/running-release';
@@ -12,7 +13,7 @@ import { resolvePaths } from '../config/paths';
 import { type ConfigOptions, loadConfigFromOptions, withConfigOptions } from './options';
 import { runCommand } from './print-error';
 
-const UNITS = ['quorated', 'quorate-agent', 'quorate-install', 'quorate-network'];
+const UNITS = ['quorated', 'quorate-agent', 'quorate-host', 'quorate-install', 'quorate-network'];
 /** The files that `install.sh` writes, in addition to the release and runtime directories. */
 const FILES = [...UNITS.map((unit) => `/etc/systemd/system/${unit}.service`), '/usr/bin/quorated', '/usr/bin/quorate'];
 const PROGRAM_DIR = '/usr/lib/quorate';
@@ -78,7 +79,13 @@ const uninstall = async (options: UninstallOptions): Promise<void> => {
  * the data directory, and the configuration directory can all contain files that Quorate did not create.
  */
 const purge = async (): Promise<void> => {
-  const { stderr } = await run('rm', ['-rf', '--one-file-system', DEFAULT_DATA_DIR, NETWORK_SERVICE_DIRS.state]);
+  const { stderr } = await run('rm', [
+    '-rf',
+    '--one-file-system',
+    DEFAULT_DATA_DIR,
+    NETWORK_SERVICE_DIRS.state,
+    HOST_SERVICE_DIRS.state,
+  ]);
   process.stderr.write(stderr);
   for (const name of ['quorate.yaml', 'quorate.yaml.volume.json'])
     await rm(path.join(CONFIG_DIR, name), { force: true });

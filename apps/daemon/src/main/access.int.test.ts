@@ -188,6 +188,7 @@ describe('authorization on a running replica', { timeout: 180_000 }, () => {
 const BODIES: Readonly<Record<string, object>> = {
   'POST /v1/replica/hand-over': { to: null, reason: 'a test' },
   'POST /v1/replica/restart': { force: false, by: 'a test' },
+  'POST /v1/replica/host-service': { host: 'n0', name: 'observe', input: {} },
   'POST /v1/replica/rebuild': { ticket: null },
   'POST /v1/replica/defragment': { run: '0123456789abcdef' },
   'POST /v1/replica/rotation-key': { kind: 'cluster-key', keyId: '0123456789abcdef' },

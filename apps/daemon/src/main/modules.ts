@@ -19,6 +19,7 @@ import { imagesUsingFile } from '../modules/compute/definitions/pool';
 import { createProjectsStore } from '../modules/compute/definitions/project';
 import { startComputeModule } from '../modules/compute/module';
 import { openDataModule, startDataModule } from '../modules/data/module';
+import { createHostsReplicaApi, startHostsModule } from '../modules/hosts/module';
 import { startJobsModule } from '../modules/jobs/module';
 import { startManifestsModule } from '../modules/manifests/module';
 import { startPlatform } from '../platform/module';
@@ -97,6 +98,7 @@ export const createReplicaApi = (
   ...createClusterReplicaApi(context, cluster, addresses),
   ...data.replicaApi,
   ...backup.replicaApi,
+  ...createHostsReplicaApi(context),
 });
 
 const startParsing = ({ clock, resources, signal }: ReplicaContext): Parsing => {
@@ -152,6 +154,7 @@ export const startModules = (
       (await Promise.all([compute.metricsText(), platform.metricsText()])).join(''),
     listHostedVms: compute.listHostedVms,
   });
+  const hosts = startHostsModule(context, { compute, queue });
   const platform = startPlatform(context, {
     isFinalizingRestore: modules.backup.restore.isFinalizing,
     secrets: secretFieldsByProcedure(),
@@ -167,6 +170,7 @@ export const startModules = (
     ...data.services,
     ...backup.services,
     ...compute.services,
+    ...hosts.services,
     ...startManifestsModule(context, { queue, parsing }).services,
     parsing,
   };

@@ -5,6 +5,7 @@ import { backupRecords } from '../modules/backup/records';
 import { clusterRecords } from '../modules/cluster/records';
 import { computeRecords } from '../modules/compute/records';
 import { dataRecords } from '../modules/data/records';
+import { hostsRecords } from '../modules/hosts/records';
 import { jobsRecords } from '../modules/jobs/records';
 import { platformRecords } from '../platform/records';
 import { createRecordCheck } from '../platform/store/record-decoders';
@@ -21,4 +22,5 @@ export const validateRecord = createRecordCheck({
   ...dataRecords,
   ...backupRecords,
   ...computeRecords,
+  ...hostsRecords,
 });

@@ -5,7 +5,7 @@ import { LINK_CLASSES } from './compute-components';
 import { PageLink } from './page-link';
 
 /** Returns the path of a host's page. A host has the name of its replica and its node. */
-export const hostPagePath = (name: string, tab?: 'vms' | 'replica' | 'logs'): string =>
+export const hostPagePath = (name: string, tab?: string): string =>
   `/hosts?name=${encodeURIComponent(name)}${tab ? `&tab=${tab}` : ''}`;
 
 /** A host's name as a link to its page. A member, who cannot open that page, gets plain text. */

@@ -191,6 +191,9 @@ const KINDS = {
   'compute/claims-closed': { category: 'internal', restored: 'deleted' },
   'compute/nodes-alive': { category: 'internal', restored: 'deleted' },
 
+  'hosts/reports': { rejection: 'is a copy of what a host reports, and is updated automatically', category: 'status' },
+  'hosts/lock': { category: 'internal', restored: 'always-deleted' },
+
   schedules: { rejection: null },
   'jobs/queues': { rejection: null },
   'jobs/pages': { rejection: JOB_REASON },

@@ -11,6 +11,7 @@ import { BackupConfigSchema } from './backup-schema';
 import { EtcdConfigSchema } from './etcd-schema';
 import { FilesConfigSchema } from './files-schema';
 import { HistoryConfigSchema } from './history-schema';
+import { HostConfigSchema } from './host-schema';
 import { NodeNetworkConfigSchema } from './node-network-schema';
 import { OidcConfigSchema } from './oidc-schema';
 import { TRANSFER_KEYS } from './transfer-schema';
@@ -223,6 +224,7 @@ export const ConfigSchema = z.strictObject({
     })
     .prefault({}),
   files: FilesConfigSchema,
+  host: HostConfigSchema,
   node: z
     .strictObject({
       enabled: z

@@ -10,6 +10,7 @@
 import { clusterErrors } from './cluster-codes';
 import { computeErrors } from './compute-codes';
 import type { ErrorDefinition } from './error-definition';
+import { hostErrors } from './host-codes';
 
 export const errorTable = {
   // --- input and access
@@ -340,6 +341,7 @@ export const errorTable = {
   },
 
   ...computeErrors,
+  ...hostErrors,
 
   // --- availability and general failures
   DAEMON_UNREACHABLE: {

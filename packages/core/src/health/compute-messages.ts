@@ -38,8 +38,15 @@ export type NetworkFacts = {
   VM_NETWORK_RESTART_NEEDED: readonly { readonly vm: string; readonly node: string }[];
 };
 
+/** The facts of the checks in `host-messages.ts`. */
+export type HostFacts = {
+  HOST_SERVICE_FAILED: readonly { readonly host: string; readonly reason: string }[];
+};
+
 /** The facts of each check are a non-empty list in a stable order. */
-export type ComputeFacts = NetworkFacts & {
+export type ComputeFacts = NetworkFacts & HostFacts & VmFacts;
+
+type VmFacts = {
   VM_FAILED: readonly { readonly vm: string; readonly node: string; readonly state: keyof typeof FAILED_VM_STATES }[];
   VM_RESTORE_STALLED: readonly { readonly vm: string; readonly reason: string }[];
   VM_CHANGE_FAILING: readonly {
@@ -341,6 +348,4 @@ export const computeMessages = {
     remedy: `Run "quorate job list --kind vm.backup" to see whether the jobs fail or wait. To back up the VM now, run "quorate vm backup create ${toVmArgument(vms)}".`,
     subject: null,
   }),
-} satisfies {
-  [Code in Exclude<keyof ComputeFacts, keyof NetworkFacts>]: (facts: ComputeFacts[Code]) => Omit<HealthCheck, 'code'>;
-};
+} satisfies { [Code in keyof VmFacts]: (facts: VmFacts[Code]) => Omit<HealthCheck, 'code'> };

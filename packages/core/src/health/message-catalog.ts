@@ -17,6 +17,7 @@ import type { HealthCheckFacts } from './facts';
 import { formatList } from './format-list';
 import { formatCoarseDuration, formatTimeAgo } from './format-time';
 import type { HealthCheck } from './health-check';
+import { hostMessages } from './host-messages';
 import { networkMessages } from './network-messages';
 import { pendingMessages } from './pending-messages';
 import { describeLocalEtcdDown, describeNoQuorum, describeSlowReplicas } from './quorum-messages';
@@ -361,6 +362,7 @@ const catalog: { readonly [Code in HealthCheckCode]: Entry<Code> } = {
   ...backupMessages,
   ...computeMessages,
   ...networkMessages,
+  ...hostMessages,
   ...timeMessages,
   ...diskMessages,
   ...pendingMessages,

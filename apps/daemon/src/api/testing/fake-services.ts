@@ -20,6 +20,7 @@ import { fakeConsoles } from './fake-consoles';
 import { fakeDuties } from './fake-duties';
 import { fakeFiles } from './fake-files';
 import { fakeHistory } from './fake-history';
+import { fakeHostServices } from './fake-hosts';
 import { fakeDiagnostics, fakeKv } from './fake-kv-diagnostics';
 import { fakeLoadBalancers } from './fake-load-balancers';
 import { fakeManifests } from './fake-manifests';
@@ -200,6 +201,7 @@ const fakeFeatureServices = (record: RecordCall) =>
     sshKeys: fakeSshKeys(),
     consoles: fakeConsoles(),
     ...fakeStorage(),
+    ...fakeHostServices(),
     projects: fakeProjects(),
     safety: fakeSafety(),
     securityGroups: fakeSecurityGroups(),

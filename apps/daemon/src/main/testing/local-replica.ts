@@ -32,6 +32,7 @@ type ConfigOverrides = {
   readonly history?: object;
   readonly kv?: object;
   readonly files?: object;
+  readonly host?: object;
   readonly node?: object;
   readonly vms?: object;
 };

@@ -169,6 +169,7 @@ export const startComputeModule = (context: ComputeContext, deps: ComputeDeps) =
   const kinds = [pools, catalogs, backups, vms, site].flatMap((service) => service.kinds);
   return {
     nodeApi: nodes.endpoints,
+    forHosts: { links, listNodes: nodes.all, publishProblems: health.publish },
     listHostedVms: (host: string, signal: AbortSignal) =>
       nodes.last()?.length === 0 ? Promise.resolve([]) : vms.drains.listHostedVms(host, signal),
     metricsText: async () =>
@@ -202,6 +203,8 @@ export const startComputeModule = (context: ComputeContext, deps: ComputeDeps) =
     },
   };
 };
+
+export type ComputeModule = ReturnType<typeof startComputeModule>;
 
 type NodeOperationsDeps = {
   readonly nodes: NodesService;

@@ -98,6 +98,7 @@ export const restTags = {
   backups: 'backups',
   kv: 'kv',
   files: 'files',
+  hosts: 'cluster',
   nodes: 'vms',
   'storage pools': 'vms',
   images: 'vms',

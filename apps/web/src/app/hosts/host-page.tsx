@@ -2,8 +2,10 @@
 
 import { HostFailurePanel } from '../../components/host-failure';
 import { LoadingBoundary } from '../../components/lazy-dialog';
+import { usePageContext } from '../../components/page-context';
 import { ReplicaHostsPanel } from '../../features/diagnostics/hosts-panel';
 import { LogPanel } from '../../features/diagnostics/log-panel';
+import { SystemPanel } from '../../features/hosts/system-panel';
 import { LagSparkline } from '../../features/metrics/lag-sparkline';
 import { lazyHostCharts } from '../../features/metrics/lazy-host-charts';
 import { HostView } from '../../features/nodes/host-view';
@@ -12,9 +14,13 @@ import { RebootPanel } from '../../features/replicas/reboot-panel';
 import { HostVmsPanel } from '../../features/vms/host-vms-panel';
 import { usePreload } from '../../lib/lazy-component';
 
+/** Only administrators can use the host service. */
+const listSystemTabs = (name: string) => [{ tab: 'system', label: 'System', content: <SystemPanel name={name} /> }];
+
 /** Joins what the features know about one host: its node, replica, VMs, graphs and logs. */
 export const HostPage = ({ name }: { readonly name: string }) => {
   const replica = useReplicaMenu();
+  const isAdmin = usePageContext().currentUser.role === 'admin';
   usePreload(lazyHostCharts);
   return (
     <>
@@ -32,6 +38,7 @@ export const HostPage = ({ name }: { readonly name: string }) => {
           </>
         }
         vms={<HostVmsPanel node={name} />}
+        systemTabs={isAdmin ? listSystemTabs(name) : []}
         logs={<LogPanel host={name} />}
         renderReplica={(member) => (
           <>

@@ -31,11 +31,14 @@ type HostViewProps = {
   readonly summary: ReactNode;
   readonly vms: ReactNode;
   readonly logs: ReactNode;
+  /** The tabs that manage the operating system. */
+  readonly systemTabs: readonly { readonly tab: string; readonly label: string; readonly content: ReactNode }[];
   readonly renderReplica: (member: Member) => ReactNode;
 };
 
 /** The page of one host. `?tab=` selects the tab. A host without a replica or a node lacks the tab for it. */
-export const HostView = ({ name, getReplicaActions, notice, summary, vms, logs, renderReplica }: HostViewProps) => {
+export const HostView = (props: HostViewProps) => {
+  const { name, getReplicaActions, notice, summary, vms, logs, systemTabs, renderReplica } = props;
   const { hosts, nodesQuery, areNodesKnown, getLoad } = useHosts();
   const nodeActions = useNodeActions();
   const requestedTab = useSearchParams().get('tab');
@@ -44,6 +47,7 @@ export const HostView = ({ name, getReplicaActions, notice, summary, vms, logs, 
   const tabs = [
     ...(node || !areNodesKnown ? [{ tab: 'vms', label: 'VMs', content: vms } as const] : []),
     ...(member ? [{ tab: 'replica', label: 'Replica', content: renderReplica(member) } as const] : []),
+    ...systemTabs,
     { tab: 'logs', label: 'Logs', content: logs } as const,
   ];
   const current = tabs.find(({ tab }) => tab === requestedTab);

@@ -27,6 +27,7 @@ const FIX_LINKS: Partial<Record<HealthCheckCode, { readonly label: string; reado
   VM_HA_CAPACITY_LOW: { label: 'View nodes', href: '/hosts' },
   NODE_KVM_UNAVAILABLE: { label: 'View nodes', href: '/hosts' },
   VM_UNMANAGED: { label: 'View nodes', href: '/hosts' },
+  HOST_SERVICE_FAILED: { label: 'View hosts', href: '/hosts' },
   NODE_WATCHDOG_FAILED: { label: 'View nodes', href: '/hosts' },
   NETWORK_PEER_UNREACHABLE: { label: 'View networks', href: '/networks' },
   NETWORK_PATH_MTU_LOW: { label: 'View networks', href: '/networks' },

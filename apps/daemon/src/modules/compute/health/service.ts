@@ -51,6 +51,8 @@ const POOL_ROUND_INTERVAL_MS = 4_000;
 const OVERDUE_INTERVAL_MS = 30_000;
 const IMAGES_INTERVAL_MS = 60_000;
 
+const needsNoNodes = (code: string): boolean => code === 'SITE_BACKUP_INCOMPLETE' || code.startsWith('HOST_');
+
 /** Starts the background loops, which run until the replica stops. `publish` adds the facts of another service. */
 export const startComputeHealth = (context: HealthContext, deps: HealthDeps) => {
   const { links, listNodes, listPools } = deps;
@@ -95,7 +97,7 @@ export const startComputeHealth = (context: HealthContext, deps: HealthDeps) => 
     if (!hasNodes) {
       poolMonitor.setPools([]);
       lastInputs = [];
-      return replaceProblems({ SITE_BACKUP_INCOMPLETE: problems.SITE_BACKUP_INCOMPLETE ?? [] });
+      return replaceProblems(Object.fromEntries(Object.entries(problems).filter(([code]) => needsNoNodes(code))));
     }
     const [cache, pools] = await Promise.all([vms.read(runSignal), listPools(runSignal), groups.read(runSignal)]);
     const securityGroups = groups.definitions();

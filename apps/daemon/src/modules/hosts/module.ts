@@ -1,0 +1,39 @@
+/** The entry point of the hosts module, which manages the operating systems of replicas and nodes. See DESIGN.md. */
+import type { HostRelayRequest } from '@quorate/core/hosts/protocol';
+import type { ContextOf } from '../../platform/context';
+import type { ComputeModule } from '../compute/module';
+import type { JobsModule } from '../jobs/module';
+import { createHostCalls, relayHostCall } from './definitions/calls';
+import { joinHosts, type ListClusterHosts } from './definitions/cluster-hosts';
+import { createHostLock } from './definitions/lock';
+import { startInventory } from './inventory/service';
+
+type HostsContext = ContextOf<typeof createHostCalls | typeof createHostLock | typeof startInventory>;
+type HostsDeps = {
+  readonly compute: ComputeModule;
+  readonly queue: JobsModule['queue'];
+};
+
+/** Returns the handlers for the requests of other replicas, which must work without quorum. */
+export const createHostsReplicaApi = (context: HostsContext) => ({
+  relayHostCall: (request: HostRelayRequest & { readonly caller: string }, signal: AbortSignal) =>
+    relayHostCall(context, request, signal),
+});
+export type HostsReplicaApi = ReturnType<typeof createHostsReplicaApi>;
+
+/** Starts the module's background loops, and returns its API services. */
+export const startHostsModule = (context: HostsContext, { compute, queue }: HostsDeps) => {
+  const { links, listNodes, publishProblems } = compute.forHosts;
+  const calls = createHostCalls(context, links);
+  const lock = createHostLock(context, queue);
+  const listHosts: ListClusterHosts = async (signal) => {
+    const nodes = await listNodes(signal);
+    return joinHosts(context.observer.feed.get().members, nodes);
+  };
+  const inventory = startInventory(context, { calls, listHosts, lock, publishProblems });
+  return {
+    services: {
+      hosts: inventory.api,
+    },
+  };
+};

@@ -1,0 +1,6 @@
+import { hostsRouter } from './inventory/router';
+
+/** The hosts module's tRPC routers, keyed by their name in the API. */
+export const hostsRoutes = {
+  hosts: hostsRouter,
+};

@@ -1,0 +1,32 @@
+/** The API of host management. A host is the server of a replica, a node or both, and has their name. */
+import { z } from 'zod';
+import { MemberNameSchema } from '../cluster/member';
+import { HostReportSchema } from '../hosts/protocol';
+import { PackageUpdateSchema } from '../hosts/updates';
+
+export const NamedHostSchema = z.object({ name: MemberNameSchema });
+
+export const HostSchema = z.object({
+  name: z.string(),
+  isReplica: z.boolean(),
+  isNode: z.boolean(),
+  isOnline: z.boolean(),
+  problem: z.string().nullable().describe('Why Quorate cannot manage the host now, or null if it can.'),
+  report: HostReportSchema.nullable().describe('The last report of the host. It is outdated if `problem` is set.'),
+});
+export type Host = z.infer<typeof HostSchema>;
+
+/** The holder of the lock that lets only one host be down or changing at a time. */
+export const HostLockSchema = z.object({
+  id: z.string(),
+  purpose: z.string().describe('A noun phrase, such as "maintenance of n1".'),
+  by: z.string(),
+  since: z.string(),
+});
+export type HostLock = z.infer<typeof HostLockSchema>;
+
+export const ListHostsOutputSchema = z.object({ items: z.array(HostSchema), lock: HostLockSchema.nullable() });
+export type ListHostsOutput = z.infer<typeof ListHostsOutputSchema>;
+
+export const ListHostUpdatesOutputSchema = z.object({ name: z.string(), packages: z.array(PackageUpdateSchema) });
+export type ListHostUpdatesOutput = z.infer<typeof ListHostUpdatesOutputSchema>;

@@ -1,0 +1,30 @@
+/** The error codes of host management. They are part of the table in `codes.ts`. */
+import type { ErrorDefinition } from './error-definition';
+
+export const hostErrors = {
+  HOST_NOT_MANAGED: {
+    http: 409,
+    trpc: 'CONFLICT',
+    exit: 69,
+    remedy:
+      'Install Quorate as a package on a host with systemd, and check "systemctl status quorate-host" there. The lab and containers never manage their host.',
+  },
+  HOST_SERVICE_UNREACHABLE: {
+    http: 503,
+    trpc: 'SERVICE_UNAVAILABLE',
+    exit: 69,
+    remedy: 'Check that the host is running. Then run "systemctl status quorate-host" on the host.',
+  },
+  HOST_COMMAND_FAILED: {
+    http: 409,
+    trpc: 'CONFLICT',
+    exit: 69,
+    remedy: 'Fix the cause that the message names. For details, run "journalctl -u quorate-host" on the host.',
+  },
+  HOST_BUSY: {
+    http: 409,
+    trpc: 'CONFLICT',
+    exit: 75,
+    remedy: 'Only one host can be changed at a time. Run "quorate host list" to see the operation, and wait for it.',
+  },
+} as const satisfies Record<string, ErrorDefinition>;

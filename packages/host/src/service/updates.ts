@@ -1,0 +1,184 @@
+/** Lists and installs the updates of the operating system with apt. */
+import { existsSync } from 'node:fs';
+import { mkdir, readdir, rm, stat } from 'node:fs/promises';
+import { release } from 'node:os';
+import { join } from 'node:path';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import {
+  type HostUpdates,
+  MAX_LISTED_PACKAGES,
+  MAX_UPDATE_LOG_LENGTH,
+  type PackageUpdate,
+  type UpdateAction,
+  type UpdateRun,
+} from '@quorate/core/hosts/updates';
+import { compareNatural } from '@quorate/core/text/natural-order';
+import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { readFileStamp } from '@quorate/kit/file-stamp';
+import { runLoop } from '@quorate/kit/loop';
+import { createMutex, shareNextRun } from '@quorate/kit/mutex';
+import { type HostContext, type HostHandlers, runOrThrow } from './context';
+
+type Run = { readonly id: string; readonly action: UpdateAction };
+
+const UNIT = 'quorate-host-update.service';
+const APT_GET = '/usr/bin/apt-get';
+const NO_APT = 'the host has no apt, so its updates must be installed with its own package manager';
+/** `quorate upgrade` upgrades these packages, because it checks versions and creates a backup first. */
+const PREFERENCES = 'Package: quorate quorate-runtime\nPin: version *\nPin-Priority: -1\n\n';
+/** The result of a simulation changes only if one of these paths does. */
+const APT_STATE = ['/var/lib/dpkg/status', '/var/lib/apt/lists', '/etc/apt/preferences', '/etc/apt/preferences.d'];
+const HOUR_MS = 3_600_000;
+const REFRESH_AFTER_MS = 24 * HOUR_MS;
+const KEEP_LOGS_MS = 90 * 24 * HOUR_MS;
+
+/**
+ * The script of a run. Its arguments are the action and the path of the run's files, without a suffix. `upgrade` never
+ * removes a package, and `--with-new-pkgs` lets it install a new kernel. Changed configuration files are kept.
+ */
+const SCRIPT = `export DEBIAN_FRONTEND=noninteractive NEEDRESTART_MODE=l LC_ALL=C.UTF-8
+dir=$(dirname "$2")
+keep='--force-confdef --force-confold'
+apt() { apt-get -q -y -o DPkg::Lock::Timeout=600 -o "Dir::Etc::Preferences=$dir/preferences" "$@"; }
+refresh() { apt update --error-on=any && touch "$dir/refreshed"; }
+case "$1" in
+  refresh) refresh ;;
+  download) refresh && { [ -z "$(dpkg --audit)" ] || dpkg $keep --configure -a; } && apt upgrade --with-new-pkgs --download-only ;;
+  install) { [ -z "$(dpkg --audit)" ] || dpkg $keep --configure -a; } &&
+    apt upgrade --with-new-pkgs -o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold ;;
+esac >> "$2.log" 2>&1
+echo $? > "$2.new" && sync "$2.new" && mv "$2.new" "$2.exit"
+`;
+
+export const startUpdates = async (context: HostContext) => {
+  const dir = join(context.stateDir, 'updates');
+  await mkdir(dir, { recursive: true });
+  const listPending = createPendingReader(context, dir);
+  const mutex = createMutex();
+  const runUpdate = (run: Run): Promise<UpdateRun> => mutex(() => advanceRun(context, dir, run), context.signal);
+  const readRefreshedAt = async (): Promise<Date | null> =>
+    (await stat(join(dir, 'refreshed')).catch(() => null))?.mtime ?? null;
+  const firstRefreshAt = performance.now() + HOUR_MS / 2;
+  runLoop({
+    name: 'package-lists',
+    everyMs: HOUR_MS,
+    signal: context.signal,
+    logger: context.logger,
+    run: async () => {
+      // Directly after an installation, other programs need apt's lock.
+      if (!existsSync(APT_GET) || performance.now() < firstRefreshAt) return;
+      if (Date.now() - Number(await readRefreshedAt()) < REFRESH_AFTER_MS) return;
+      await runUpdate({ id: `daily-${new Date().toISOString().slice(0, 10)}`, action: 'refresh' });
+    },
+  });
+
+  const handlers: HostHandlers<'listUpdates' | 'runUpdate'> = {
+    listUpdates: async () => ({ packages: (await listPending()).slice(0, MAX_LISTED_PACKAGES) }),
+    runUpdate,
+  };
+  const observe = async (): Promise<HostUpdates> => {
+    const common = {
+      checkedAt: (await readRefreshedAt())?.toISOString() ?? null,
+      rebootReason: await findRebootReason(),
+    };
+    try {
+      const packages = await listPending();
+      const security = packages.filter(({ isSecurity }) => isSecurity).length;
+      return { ...common, readOnlyReason: null, pending: packages.length, security };
+    } catch (error) {
+      return { ...common, readOnlyReason: toAppError(error).message.slice(0, 256), pending: 0, security: 0 };
+    }
+  };
+  return { handlers, observe };
+};
+
+/** Parses the output of `apt-get --simulate`, whose lines have the form `Inst NAME [OLD] (NEW ORIGINS [ARCH])`. */
+export const parseSimulation = (output: string): PackageUpdate[] =>
+  [...output.matchAll(/^Inst (\S+) (?:\[(\S+)\] )?\((\S+) (.*)\)/gm)]
+    .map(([, name = '', installedVersion = null, newVersion = '', origins = '']) => ({
+      name,
+      installedVersion,
+      newVersion,
+      isSecurity: /security/i.test(origins),
+    }))
+    .sort((a, b) => compareNatural(a.name, b.name));
+
+/** Returns the newest installed kernel of the running flavor if it is newer than the running one, and otherwise null. */
+export const findNewerKernel = (running: string, bootFiles: readonly string[]): string | null => {
+  const getFlavor = (version: string): string => /-([a-z][a-z0-9-]*)$/.exec(version)?.[1] ?? '';
+  const installed = bootFiles.flatMap((file) => /^vmlinuz-(.+)$/.exec(file)?.[1] ?? []);
+  const newest = installed
+    .filter((version) => getFlavor(version) === getFlavor(running))
+    .sort(compareNatural)
+    .at(-1);
+  return newest !== undefined && compareNatural(newest, running) > 0 ? newest : null;
+};
+
+const findRebootReason = async (): Promise<string | null> => {
+  const kernel = findNewerKernel(release(), await readdir('/boot').catch(() => []));
+  if (kernel !== null) return `kernel ${kernel} is installed, but ${release()} is running`.slice(0, 256);
+  if (!existsSync('/run/reboot-required')) return null;
+  const packages = new Set((await readFileIfExists('/run/reboot-required.pkgs'))?.match(/\S+/g));
+  return `${[...packages].join(', ') || 'an updated package'} requested a reboot`.slice(-256);
+};
+
+const requireApt = (): void => {
+  if (!existsSync(APT_GET)) throw new AppError('UNSUPPORTED', { message: NO_APT });
+};
+
+/** apt reads only one main preferences file, so the administrator's own file is appended to Quorate's. */
+const writePreferences = async (dir: string): Promise<string> => {
+  const file = join(dir, 'preferences');
+  await writeFileAtomic(file, PREFERENCES + ((await readFileIfExists('/etc/apt/preferences')) ?? ''));
+  return file;
+};
+
+/** A simulation takes seconds, so its result is kept until the installed or the available packages change. */
+const createPendingReader = (context: HostContext, dir: string) => {
+  let cached: { readonly stamp: string; readonly packages: PackageUpdate[] } | null = null;
+  return shareNextRun(async (): Promise<PackageUpdate[]> => {
+    requireApt();
+    const stamp = (await Promise.all(APT_STATE.map(readFileStamp))).join();
+    if (cached?.stamp === stamp) return cached.packages;
+    const preferences = `Dir::Etc::Preferences=${await writePreferences(dir)}`;
+    const output = await runOrThrow(context, [APT_GET, '--simulate', '-o', preferences, 'upgrade', '--with-new-pkgs'], {
+      timeoutMs: 50_000,
+      maxBytes: 4 * 2 ** 20,
+    });
+    cached = { stamp, packages: parseSimulation(output) };
+    return cached.packages;
+  });
+};
+
+/** Starts a run unless it has a log, and returns its state. The log is created before the unit starts. */
+const advanceRun = async (context: HostContext, dir: string, { id, action }: Run): Promise<UpdateRun> => {
+  requireApt();
+  const base = join(dir, id);
+  // The unit is queried first, because it can finish between the two reads.
+  const description = `Quorate host update ${id}`;
+  const unit = await runOrThrow(context, ['systemctl', 'show', '--property=ActiveState,Description', UNIT]);
+  const isBusy = !/^ActiveState=(inactive|failed)$/m.test(unit);
+  const exitStatus = await readFileIfExists(`${base}.exit`);
+  const log = (await readFileIfExists(`${base}.log`))?.replaceAll('\r', '').slice(100 - MAX_UPDATE_LOG_LENGTH);
+  if (log !== undefined) {
+    if (exitStatus !== null) return { state: exitStatus.trim() === '0' ? 'succeeded' : 'failed', log };
+    if (isBusy && unit.split('\n').includes(`Description=${description}`)) return { state: 'running', log };
+    return { state: 'failed', log: `${log}\nThe run was interrupted, for example by a power failure.\n` };
+  }
+  if (isBusy) return { state: 'waiting', log: '' };
+  await removeOldRuns(dir);
+  await writePreferences(dir);
+  await writeFileAtomic(join(dir, 'run.sh'), SCRIPT);
+  await writeFileAtomic(`${base}.log`, '');
+  context.logger.info({ id, action }, 'starting apt');
+  const options = ['--quiet', '--collect', `--unit=${UNIT}`, `--description=${description}`];
+  await runOrThrow(context, ['systemd-run', ...options, '/bin/sh', join(dir, 'run.sh'), action, base]).catch(
+    (error: unknown) => rm(`${base}.log`).then(() => Promise.reject(error)),
+  );
+  return { state: 'running', log: '' };
+};
+
+const removeOldRuns = async (dir: string): Promise<void> => {
+  for (const name of (await readdir(dir)).filter((entry) => /\.(log|exit|new)$/.test(entry)))
+    if (Date.now() - (await stat(join(dir, name))).mtimeMs > KEEP_LOGS_MS) await rm(join(dir, name));
+};
