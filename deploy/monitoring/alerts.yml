@@ -103,6 +103,20 @@ groups:
         annotations:
           summary: "The host service does not work on a host"
           description: 'Run "quorate status" to see the hosts and the reasons, and check "journalctl -u quorate-host" there.'
+      - alert: QuorateHaSuspended
+        expr: max(quorate_health_check_status{code="HA_SUSPENDED"}) == 1
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "VM high availability has been suspended for an hour"
+          description: 'Run "quorate ha status" to see the reason. When the work is finished, run "quorate ha resume".'
+      - alert: QuorateHaNodeNotRearmed
+        expr: max(quorate_health_check_status{code="HA_NODE_NOT_REARMED"}) == 1
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "The VMs of a node cannot fail over, because the node has not re-armed"
+          description: 'Reconnect the node, or power it off and run "quorate ha confirm-off NODE".'
       - alert: QuorateVmUnmanaged
         expr: max(quorate_health_check_status{code="VM_UNMANAGED"}) == 1
         for: 5m

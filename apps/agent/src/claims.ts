@@ -7,46 +7,27 @@
  *
  * One request renews all claims of the node. A claim that this request does not renew is requested individually, which
  * is how claims are acquired again after a cluster restore.
+ *
+ * While HA is suspended, a process can be disarmed (`ha-suspension.ts`). It then has no deadline, and its claim is still
+ * renewed whenever that is possible.
  */
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { claimRequests, claimTimes, MAX_CLAIMS_PER_RENEWAL } from '@quorate/core/compute/claims';
 import type { VmSpec } from '@quorate/core/compute/vm';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
 import { isTimeout, raceAbort, withTimeout } from '@quorate/kit/abort';
-import { type Alarm, createAlarm } from '@quorate/kit/alarm';
+import { createAlarm } from '@quorate/kit/alarm';
 import { randomHex } from '@quorate/kit/ids';
 import { FILES } from '@quorate/qemu/arguments';
 import type { Launcher } from '@quorate/qemu/launcher';
-import { isAlive, type QemuProcess } from '@quorate/qemu/process';
+import { isAlive } from '@quorate/qemu/process';
+import { type ClaimFiles, NO_DEADLINE_MS, openClaimFiles } from './claim-files';
 import type { AgentContext } from './context';
+import { createArming, getTimeLeftMs, type HeldClaim, isDisarmed, noteFailure } from './held-claim';
 import type { ClaimedProcess, Claims } from './vms/deps';
-import { formatDeadline, parseDeadline, sinceBootMs, startWatchdog } from './watchdog';
+import { sinceBootMs, startWatchdog } from './watchdog';
 
 type ClaimsContext = Pick<AgentContext, 'callReplica' | 'clock' | 'dir' | 'logger' | 'signal'>;
-/** The claim of one QEMU process. */
-type HeldClaim = {
-  readonly spec: VmSpec;
-  readonly process: ClaimedProcess;
-  /** Aborted when the claim is released or replaced, or when the agent stops. */
-  readonly renewal: AbortController;
-  /** When the watchdog kills the process, in milliseconds since boot, or 0 if the claim has not been granted yet. */
-  deadlineMs: number;
-  watchdog: QemuProcess | null;
-  /** When the request that set the deadline was sent, in milliseconds since boot, or 0 for a resumed claim. */
-  requestedAtMs: number;
-  /** The renewal interval in milliseconds, which follows from the lease's TTL. */
-  renewEveryMs: number;
-  /** True if the watchdog was running at the last check. The node's renewal includes only such claims. */
-  isWatched: boolean;
-  /** True if the node's renewal did not renew the claim, so it must be requested individually. */
-  needsOwnRequest: boolean;
-  /** Why the last renewal failed, or null. */
-  failure: unknown;
-  /** Wakes the loop that supervises the claim. */
-  readonly alarm: Alarm;
-};
-type ClaimFiles = ReturnType<typeof openClaimFiles>;
 type Grant = { readonly requestedAtMs: number; readonly ttlSeconds: number };
 
 const ACQUIRE_TIMEOUT_MS = 10_000;
@@ -60,7 +41,6 @@ const RENEWAL_RETRY_MS = 500;
 /** The interval when the node has no claims. A new claim wakes the loop. */
 const IDLE_DELAY_MS = 3_600_000;
 const RELEASE_TIMEOUT_MS = 120_000;
-const LINE_CHARS = 255;
 
 /**
  * Creates the service that holds the claims of this node's HA VMs. `Claims` describes the methods and their errors.
@@ -70,7 +50,7 @@ export const createClaimService = (
   context: ClaimsContext,
   launcher: Launcher,
   ensureHostWatchdog: () => void = () => undefined,
-): Claims => {
+) => {
   const { callReplica, signal: agentSignal } = context;
   const files = openClaimFiles(join(context.dir, 'claims'));
   const claims = new Map<string, HeldClaim>();
@@ -88,6 +68,7 @@ export const createClaimService = (
     const renewal = new AbortController();
     const claim: HeldClaim = {
       ...stored,
+      id: spec.id,
       spec,
       process,
       renewal,
@@ -96,18 +77,23 @@ export const createClaimService = (
       isWatched: false,
       needsOwnRequest: false,
       failure: null,
+      isRearming: false,
+      deniedSinceMs: null,
       alarm: createAlarm(renewal.signal, context.clock),
     };
     claims.get(spec.id)?.renewal.abort();
     claims.set(spec.id, claim);
     return claim;
   };
-  return {
+  const findHeld = (id: string, run: string): HeldClaim | undefined => {
+    const claim = claims.get(id);
+    return claim?.process.name === run && claim.watchdog !== null ? claim : undefined;
+  };
+  const service = {
     hold: async (spec, process, signal) => {
-      const existing = claims.get(spec.id);
-      const hasWatchdog = existing?.process.name === process.name && existing.watchdog !== null;
-      if (hasWatchdog && existing.deadlineMs <= sinceBootMs()) throw leaseExpiredError();
-      if (hasWatchdog) return;
+      const existing = findHeld(spec.id, process.name);
+      if (existing !== undefined && existing.deadlineMs <= sinceBootMs()) throw leaseExpiredError();
+      if (existing !== undefined) return;
       const claim = trackClaim(spec, process, { deadlineMs: 0, watchdog: null });
       await acquire(claim, signal);
       void supervise(claim);
@@ -120,15 +106,15 @@ export const createClaimService = (
     resume: (spec, process) => {
       const stored = files.read(spec.id);
       // If this run has no claim file, it never held the claim, and its guest has not run.
-      if (stored?.run === process.name) void supervise(trackClaim(spec, process, stored));
+      if (stored?.process.name === process.name) void supervise(trackClaim(spec, process, stored));
     },
     hasExpired: (id, run) => {
       const stored = files.read(id);
-      return stored?.run === run && stored.deadlineMs <= sinceBootMs();
+      return stored?.process.name === run && stored.deadlineMs <= sinceBootMs();
     },
     release: ({ id }) => {
       const claim = claims.get(id);
-      const run = claim?.process.name ?? files.read(id)?.run;
+      const run = claim?.process.name ?? files.read(id)?.process.name;
       claim?.renewal.abort();
       claims.delete(id);
       files.remove(id);
@@ -138,8 +124,11 @@ export const createClaimService = (
           () => undefined,
         );
     },
-  };
+  } satisfies Claims;
+  const isHeld = (id: string, run: string): boolean => findHeld(id, run) !== undefined;
+  return { ...service, isHeld, ...createArming(context.logger, claims, files) };
 };
+export type ClaimService = ReturnType<typeof createClaimService>;
 
 /** Extends a claim's deadline after a replica has granted it. Throws if the claim was released or has expired. */
 const extendDeadline = (claim: HeldClaim, { requestedAtMs, ttlSeconds }: Grant, files: ClaimFiles): void => {
@@ -148,9 +137,13 @@ const extendDeadline = (claim: HeldClaim, { requestedAtMs, ttlSeconds }: Grant, 
   // The node's request and an individual request can overlap. The later one determines the deadline.
   if (requestedAtMs < claim.requestedAtMs) return;
   const { holdsMs, renewEveryMs } = claimTimes(ttlSeconds);
-  const deadlineMs = requestedAtMs + holdsMs;
+  // A late grant does not re-arm a process, because its watchdog could miss the deadline or kill it immediately.
+  const isFresh = sinceBootMs() - requestedAtMs < holdsMs / 2;
+  const staysDisarmed = isDisarmed(claim) && !(claim.isRearming && isFresh);
+  const deadlineMs = staysDisarmed ? NO_DEADLINE_MS : requestedAtMs + holdsMs;
   files.write({ ...claim, deadlineMs });
   Object.assign(claim, { deadlineMs, requestedAtMs, renewEveryMs, needsOwnRequest: false, failure: null });
+  claim.deniedSinceMs = null;
 };
 
 /** Renews all claims with one request per interval, until the agent stops. Returns a function that wakes the loop. */
@@ -163,7 +156,7 @@ const startNodeRenewal = (
     const processes = held
       .slice(0, MAX_CLAIMS_PER_RENEWAL)
       .map(({ spec, process }) => ({ id: spec.id, run: process.name }));
-    const timeoutMs = Math.max(...held.map(({ deadlineMs }) => deadlineMs)) - requestedAtMs;
+    const timeoutMs = Math.max(...held.map((claim) => getTimeLeftMs(claim, requestedAtMs)));
     let failure: unknown = null;
     const { renewed } = await callReplica(claimRequests.renew, { processes }, withTimeout(signal, timeoutMs)).catch(
       (error: unknown) => {
@@ -222,7 +215,7 @@ const createRenewer = ({ callReplica, clock, logger }: ClaimsContext, deps: Rene
     const { ttlSeconds } = await callReplica(
       claimRequests.hold,
       { id: spec.id, run: process.name, isHeld },
-      withTimeout(signal, isHeld ? deadlineMs - requestedAtMs : ACQUIRE_TIMEOUT_MS),
+      withTimeout(signal, isHeld ? getTimeLeftMs(claim, requestedAtMs) : ACQUIRE_TIMEOUT_MS),
     );
     extendDeadline(claim, { requestedAtMs, ttlSeconds }, files);
   };
@@ -276,9 +269,9 @@ const createRenewer = ({ callReplica, clock, logger }: ClaimsContext, deps: Rene
     const { spec, process, renewal } = claim;
     while (!renewal.signal.aborted && sinceBootMs() < claim.deadlineMs) {
       let delayMs = RENEWAL_RETRY_MS;
-      ensureHostWatchdog();
+      if (!isDisarmed(claim)) ensureHostWatchdog();
       try {
-        await raceAbort(ensureWatchdog(claim), withTimeout(renewal.signal, claim.deadlineMs - sinceBootMs()));
+        await raceAbort(ensureWatchdog(claim), withTimeout(renewal.signal, getTimeLeftMs(claim, sinceBootMs())));
         const wasWatched = claim.isWatched;
         claim.isWatched = true;
         if (!wasWatched) onWatched();
@@ -286,7 +279,7 @@ const createRenewer = ({ callReplica, clock, logger }: ClaimsContext, deps: Rene
         delayMs = claim.renewEveryMs;
       } catch (error) {
         // Retry even after a rejection: after a cluster restore, the VM's record reappears within moments.
-        claim.failure = error;
+        noteFailure(claim, error, files);
       }
       await claim.alarm.sleep(Math.max(0, Math.min(delayMs, claim.deadlineMs - sinceBootMs())));
     }
@@ -299,45 +292,6 @@ const createRenewer = ({ callReplica, clock, logger }: ClaimsContext, deps: Rene
         .catch((err: unknown) => logger.error({ vm: spec.name, err }, 'failed to kill the VM process'));
   };
   return { acquire, supervise };
-};
-
-/**
- * Stores one file per VM, with one line: the deadline, the run's name, and the PID and start time of the watchdog and
- * of QEMU. The files are not flushed, because after a reboot they serve only to name the run whose claim should be
- * released.
- */
-const openClaimFiles = (dir: string) => {
-  mkdirSync(dir, { recursive: true, mode: 0o700 });
-  const getPath = (id: string): string => join(dir, id);
-  return {
-    getPath,
-    write: ({ spec, process, deadlineMs, watchdog }: HeldClaim): void => {
-      const watchdogWords = `${watchdog?.pid ?? 0} ${watchdog?.startTime ?? '-'}`;
-      const line = `${formatDeadline(deadlineMs)} ${process.name} ${watchdogWords} ${process.pid} ${process.startTime}`;
-      // Overwrite the file in place, because a renewal must not need free space on a disk that guests can fill.
-      writeFileSync(getPath(spec.id), `${line.padEnd(LINE_CHARS)}\n`, {
-        mode: 0o600,
-        flag: existsSync(getPath(spec.id)) ? 'r+' : 'w',
-      });
-    },
-    read: (id: string) => {
-      try {
-        const [deadline = '', run = '', pid = '0', startTime = ''] = readFileSync(getPath(id), 'utf8')
-          .trim()
-          .split(' ');
-        return run === ''
-          ? null
-          : {
-              run,
-              deadlineMs: parseDeadline(deadline),
-              watchdog: pid === '0' ? null : { pid: Number(pid), startTime },
-            };
-      } catch {
-        return null;
-      }
-    },
-    remove: (id: string): void => rmSync(getPath(id), { force: true }),
-  };
 };
 
 const leaseExpiredError = (): AppError =>

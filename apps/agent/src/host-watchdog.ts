@@ -14,7 +14,9 @@ import { processStartTime } from '@quorate/kit/process-info';
 import type { Launcher } from '@quorate/qemu/launcher';
 import { isAlive } from '@quorate/qemu/process';
 import { z } from 'zod';
+import { NO_DEADLINE_MS } from './claim-files';
 import type { AgentContext } from './context';
+import { formatDeadline } from './watchdog';
 
 type HostWatchdogOptions = {
   readonly launcher: Pick<Launcher, 'helper'>;
@@ -32,6 +34,8 @@ type HostWatchdog = {
   readonly ensure: () => void;
   /** Returns why the device is not armed although HA VMs run, or null. */
   readonly getFailure: () => string | null;
+  /** Returns true while the feeder is starting or running. */
+  readonly isArmed: () => Promise<boolean>;
 };
 
 const FeederSchema = z.object({ pid: z.number().int().positive(), startTime: z.string(), device: z.string() });
@@ -46,7 +50,8 @@ const UNUSED_AFTER_MS = 180_000;
 /**
  * Every write is the magic character `V`, so the kernel disarms the device whenever the feeder exits, even after
  * SIGKILL. The script prints only errors. It reads the clock before the deadlines, so that a delay cannot make a renewed
- * claim look expired. A claim file counts only if two reads agree, because the file can change during a read.
+ * claim look expired. A claim file counts only if two reads agree, because the file can change during a read. The
+ * script ignores disarmed processes, so it exits while HA is suspended.
  */
 const SCRIPT = `device=$1 sysfs=$2 claims=$3 armed=
 fail() { echo "$device $1"; exit 1; }
@@ -60,6 +65,7 @@ while read -r up _ < /proc/uptime; do
   now=$((\${up%.*} * 100 + 1\${up#*.} - 100)) needed= fenced=1
   for file in "$claims"/*; do
     read -r due _ _ _ pid began _ < "$file" && read -r again _ < "$file" && runs || continue
+    [ "$due" != ${formatDeadline(NO_DEADLINE_MS)} ] || continue
     needed=1
     if [ "$due" = "$again" ] && [ "$due" -le "$now" ]; then kill -KILL "$pid" || fenced=; fi
   done 2> /dev/null
@@ -139,7 +145,8 @@ export const startHostWatchdog = async (
       },
     );
   };
-  return { ensure, getFailure: () => (clock.monotonic() - neededAtMs < UNUSED_AFTER_MS ? failure : null) };
+  const isArmed = async () => notBeforeMs === Number.POSITIVE_INFINITY || (feeder !== null && (await isAlive(feeder)));
+  return { ensure, isArmed, getFailure: () => (clock.monotonic() - neededAtMs < UNUSED_AFTER_MS ? failure : null) };
 };
 
 /** Returns the feeder that an earlier agent started, or null if the file is missing or invalid. */

@@ -24,6 +24,7 @@ import { startBackupService } from './backups/service';
 import { createClaimService } from './claims';
 import type { AgentContext } from './context';
 import { listFirmwareCapabilities } from './firmware/capabilities';
+import { startHaSuspension } from './ha-suspension';
 import { startHostWatchdog } from './host-watchdog';
 import { startNetworkService } from './networks/service';
 import { locateNetworkService, requestServiceInstallation } from './networks/service-location';
@@ -65,7 +66,10 @@ export const startServices = async (
   });
   const seeds = await startSeedService(context, { img: qemu?.img ?? null, pools });
   const hostWatchdog = await startHostWatchdog(context, { launcher, device: config.watchdog_device });
-  const claims = createClaimService(context, launcher, hostWatchdog.ensure);
+  const claims = await startHaSuspension(context, {
+    claims: createClaimService(context, launcher, hostWatchdog.ensure),
+    isDeviceArmed: hostWatchdog.isArmed,
+  });
   const recorder = startMetricsRecorder(context);
   context.handle(historyCalls.recent, async ({ minutes }) => recorder.recent(minutes));
   const vms: VmService = await startVmService(context, {

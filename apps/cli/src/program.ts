@@ -25,6 +25,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, CommandLoader>>>> 
   'Compute:': {
     vm: async () => (await import('./commands/vm')).vmCommand,
     node: async () => (await import('./commands/node')).nodeCommand,
+    ha: async () => (await import('./commands/ha')).haCommand,
     image: async () => (await import('./commands/image')).imageCommand,
     pool: async () => (await import('./commands/pool')).poolCommand,
     network: async () => (await import('./commands/network')).networkCommand,

@@ -5,6 +5,7 @@
 import { Duplex } from 'node:stream';
 import { countValues } from '@quorate/core/api/depth';
 import { claimRequests } from '@quorate/core/compute/claims';
+import { fencingSyncRequest } from '@quorate/core/compute/ha-suspension';
 import type { AgentRequest, NodeCall, NodeStream, Progress } from '@quorate/core/compute/link';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { openWire, parseMessage, type Wire } from '@quorate/kit/wire';
@@ -86,6 +87,7 @@ const MAX_CONCURRENT_REQUESTS = 256;
 const DEFAULT_RATE_LIMIT = { burst: 200, perSecond: 5 };
 const RATE_LIMITS: Readonly<Record<string, typeof DEFAULT_RATE_LIMIT>> = {
   'claim.hold': { burst: 1_000, perSecond: 250 },
+  'fencing.sync': { burst: 1_000, perSecond: 20 },
   'node.renew': { burst: 5, perSecond: 0.2 },
 };
 
@@ -153,7 +155,7 @@ export const createLinks = (
   const attach = (node: string, socket: Duplex, checkAccess: () => AppError | null = () => null): Wire => {
     const wire = openWire(socket, {
       isInitiator: false,
-      largeRequests: [claimRequests.renew.name],
+      largeRequests: [claimRequests.renew.name, fencingSyncRequest.name],
       toConnectionError: (cause) => nodeUnreachableError(node, 'lost its connection to this replica', cause),
       serve: async ({ name, input }, { signal }) => {
         const handler = handlers.get(name);

@@ -26,8 +26,8 @@ const VERBS: Readonly<Record<Impact, string>> = {
   changes: `accept add adopt approve attach clone console copy cordon create enable enqueue fetch grant import label login logout mute password port-forward promote
     prune put recovery-codes rename resize resume retry run scan set set-rules ssh start test transfer trust uncordon undelete unlock unmute upload use`,
   interrupts: `abort cancel defrag demote deny detach disable drain migrate move pause rebalance reboot
-    change-password reset-password restart rotate shutdown stop take-over unlink untrust`,
-  forces: `poweroff reset`,
+    change-password reset-password restart rotate shutdown stop suspend take-over unlink untrust`,
+  forces: `confirm-off poweroff reset`,
   destroys: `apply delete discard rebuild remove restore restore-records revert revoke undo undo-records`,
 };
 

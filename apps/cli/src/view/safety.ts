@@ -68,6 +68,7 @@ const formatList = (title: string, entries: readonly string[], total: number): s
 
 const getFix = ({ name, reason }: StrandedVm, hasSharedPool: boolean): string => {
   if (reason === 'no-quorum') return 'add a replica, or repair the voters that are down';
+  if (reason === 'ha-suspended') return 'check quorate ha status';
   if (reason === 'no-target') return `add a node, or check quorate vm explain ${name}`;
   const enableHa = `stop the VM and run quorate vm set ${name} --ha`;
   if (reason === 'ha-disabled') return enableHa;

@@ -20,7 +20,7 @@ import { ClusterFailure } from './shell/cluster-failure';
 import { toDocumentTitle } from './shell/document-title';
 import { PageHeader, useCurrentView } from './shell/page-header';
 import { PageSkeleton } from './shell/page-skeleton';
-import { QuorumBanner, ReadOnlyBanner, RestoreBanner, SlowBanner, StaleBanner } from './shell/status-banner';
+import { HaBanner, QuorumBanner, ReadOnlyBanner, RestoreBanner, SlowBanner, StaleBanner } from './shell/status-banner';
 import { useFault } from './shell/use-fault';
 
 type AppFrameProps = {
@@ -72,6 +72,7 @@ export const AppFrame = ({ title, description, actions, ownHeading, isDetail = f
       {fault === 'quorum' && (currentUser.role === 'member' ? <ReadOnlyBanner /> : <QuorumBanner status={status} />)}
       {fault === null && <SlowBanner status={status} />}
       {fault === null && <SuspendedBanner healthChecks={status.healthChecks} />}
+      <HaBanner status={status} />
       <UnconfirmedChangesBanner />
       <RequestWarningsBanner />
       {!ownHeading && (

@@ -157,6 +157,7 @@ export const useRefreshCompute = (): (() => void) => {
       trpc.vmBackupPolicies.pathFilter(),
       trpc.vmBackupRepositories.pathFilter(),
       trpc.nodes.pathFilter(),
+      trpc.ha.pathFilter(),
       trpc.pools.pathFilter(),
       trpc.images.pathFilter(),
       trpc.imageCatalogs.pathFilter(),

@@ -10,7 +10,7 @@ export const SafetyInputSchema = z.object({
 export type SafetyInput = z.output<typeof SafetyInputSchema>;
 
 const DownReasonSchema = z
-  .enum(['ha-disabled', 'local-disks', 'no-target', 'no-quorum'])
+  .enum(['ha-disabled', 'local-disks', 'no-target', 'no-quorum', 'ha-suspended'])
   .describe(
     '`local-disks` means that HA is disabled and requires a shared pool. `no-target` means that no other node can run the HA VM.',
   );

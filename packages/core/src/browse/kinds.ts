@@ -189,6 +189,10 @@ const KINDS = {
   'compute/node-leases': { category: 'internal', restored: 'deleted' },
   'compute/claims-open': { category: 'internal', restored: 'deleted' },
   'compute/claims-closed': { category: 'internal', restored: 'deleted' },
+  // The review of a restore copies these two kinds from the replaced data.
+  'compute/ha-suspension': { category: 'internal' },
+  'compute/ha-permits': { category: 'internal' },
+  'compute/ha-reports': { category: 'internal', restored: 'deleted' },
   'compute/nodes-alive': { category: 'internal', restored: 'deleted' },
 
   'hosts/reports': { rejection: 'is a copy of what a host reports, and is updated automatically', category: 'status' },

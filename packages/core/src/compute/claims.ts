@@ -9,7 +9,7 @@ import { hasTaskTrait } from './task-kinds';
 import { hasProcess, type ProcessState, VmIdSchema } from './vm';
 
 /** Identifies a QEMU process: `id` is the VM's ID, and `run` is unique to one process of that VM. */
-const ProcessRefSchema = z.object({ id: VmIdSchema, run: z.string().regex(/^[\w-]{1,80}$/) });
+export const ProcessRefSchema = z.object({ id: VmIdSchema, run: z.string().regex(/^[\w-]{1,80}$/) });
 export type ProcessRef = z.infer<typeof ProcessRefSchema>;
 
 /** The most claims in one `claim.renew` request, which must fit in one etcd transaction of 1,024 operations. */

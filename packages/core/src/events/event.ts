@@ -94,6 +94,11 @@ export const EVENT_TYPES = [
   'node.untrusted',
   'node.drained',
   'node.removed',
+  'node.disarmed',
+  'node.rearmed',
+  'node.confirmed-off',
+  'ha.suspended',
+  'ha.released',
 ] as const;
 export const EventTypeSchema = z.enum(EVENT_TYPES);
 export type EventType = z.infer<typeof EventTypeSchema>;

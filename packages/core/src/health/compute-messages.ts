@@ -5,6 +5,7 @@
 
 import { NFS_MOUNT_OPTIONS } from '../compute/pool-file-system';
 import { formatBytes, formatTime, pluralize } from '../text/format';
+import { HA_STATE_TEXTS } from '../text/ha-states';
 import type { HealthCheck } from './health-check';
 
 /** The VM states that need an operator, with their descriptions. */
@@ -61,6 +62,10 @@ type VmFacts = {
   VM_HA_CAPACITY_LOW: readonly { readonly node: string; readonly vms: readonly string[] }[];
   NODE_KVM_UNAVAILABLE: readonly { readonly node: string; readonly reason: string }[];
   NODE_WATCHDOG_FAILED: readonly { readonly node: string; readonly reason: string }[];
+  /** One entry for each hold. `isActive` means that every node has disarmed. */
+  HA_SUSPENDED: readonly { readonly reason: string; readonly by: string; readonly isActive: boolean }[];
+  /** `blocksAllVms` means that the node has not reported its VMs since a cluster restore. */
+  HA_NODE_NOT_REARMED: readonly { readonly node: string; readonly isAlive: boolean; readonly blocksAllVms: boolean }[];
   VM_UNMANAGED: readonly { readonly node: string; readonly count: number }[];
   VM_FIREWALL_NOT_ENFORCED: readonly { readonly vm: string; readonly reason: string }[];
   /** `isFull` means that writes can fail at any moment. */
@@ -198,6 +203,25 @@ export const computeMessages = {
     evidence: describeFirst(nodes, ({ node, reason }) => `${node}: ${reason}`),
     remedy:
       "Enable hardware virtualization in the host's firmware or hypervisor, and load the module kvm_intel or kvm_amd. The node repeats its test automatically. Then stop and start the emulated VMs. To accept emulation, set node.accel to tcg and restart the node's daemon.",
+    subject: null,
+  }),
+  HA_SUSPENDED: (holds) => ({
+    severity: 'warning',
+    title: holds[0]?.isActive ? 'High availability is suspended.' : 'High availability is being suspended.',
+    impact: HA_STATE_TEXTS[holds[0]?.isActive ? 'suspended' : 'suspending'],
+    evidence: describeFirst(holds, ({ reason, by }) => `${by}: ${reason}`),
+    remedy: 'Run "quorate ha status" to see the nodes. When the work is finished, run "quorate ha resume".',
+    subject: null,
+  }),
+  HA_NODE_NOT_REARMED: (nodes) => ({
+    severity: nodes.some(({ isAlive }) => !isAlive) ? 'critical' : 'warning',
+    title: `${nodes.length === 1 ? `Node ${nodes[0]?.node} has` : `${nodes.length} nodes have`} not re-armed after a suspension of HA.`,
+    impact: nodes.some(({ blocksAllVms }) => blocksAllVms)
+      ? 'The cluster was restored, so a disarmed node may be running any HA VM. No HA VM can start or fail over.'
+      : 'A disarmed node may still be running its HA VMs, so those VMs do not fail over.',
+    evidence: describeFirst(nodes, ({ node, isAlive }) => `${node} is ${isAlive ? 'connected' : 'unreachable'}`),
+    remedy:
+      'Reconnect the node, which then re-arms automatically. Otherwise, power off its host and run "quorate ha confirm-off NODE".',
     subject: null,
   }),
   NODE_WATCHDOG_FAILED: (nodes) => ({

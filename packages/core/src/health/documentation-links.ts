@@ -49,6 +49,8 @@ export const healthCheckDocumentationLinks = {
   VM_UNMANAGED: 'guides/virtual-machines#unmanaged-vms',
   HOST_SERVICE_FAILED: 'guides/hosts#the-host-service',
   NODE_WATCHDOG_FAILED: 'guides/vm-high-availability#use-a-watchdog-device',
+  HA_SUSPENDED: 'guides/suspend-ha',
+  HA_NODE_NOT_REARMED: 'guides/suspend-ha#confirm-that-a-node-is-off',
   POOL_MOUNT_UNSAFE: 'guides/nfs#high-availability',
   POOL_NEARLY_FULL: 'guides/storage-and-images#health-checks',
   NETWORK_PEER_UNREACHABLE: 'guides/vm-networking#health-checks',

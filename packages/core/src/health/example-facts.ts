@@ -135,6 +135,8 @@ export const exampleFacts: { readonly [Code in HealthCheckCode]: HealthCheckFact
   VM_UNMANAGED: [{ node: 'host-4', count: 2 }],
   HOST_SERVICE_FAILED: [{ host: 'host-4', reason: 'the host service does not respond' }],
   NODE_WATCHDOG_FAILED: [{ node: 'host-4', reason: '/dev/watchdog0 has a timeout of less than 5 seconds' }],
+  HA_SUSPENDED: [{ reason: 'replacing the core switch', by: 'ada', isActive: true }],
+  HA_NODE_NOT_REARMED: [{ node: 'host-4', isAlive: false, blocksAllVms: false }],
   POOL_MOUNT_UNSAFE: [
     { pool: 'nas', node: 'host-4', reason: "NFS 3 may accept a failed node's delayed writes after a failover" },
   ],

@@ -20,6 +20,7 @@ export type PredictedVm = {
   readonly failover?:
     | { readonly kind: 'restart'; readonly node: string | null }
     | { readonly kind: 'no-target'; readonly problem: string | null }
+    | { readonly kind: 'suspended'; readonly isDisarmed: boolean }
     | undefined;
 };
 
@@ -106,6 +107,7 @@ const listHosts = ({ status, nodes }: SafetyFacts): Host[] => {
 
 const toStrandedVm = ({ name, ha, hasSharedDisks, failover }: PredictedVm, losesQuorum: boolean): StrandedVm | null => {
   if (!ha) return { name, reason: hasSharedDisks ? 'ha-disabled' : 'local-disks', detail: null };
+  if (failover?.kind === 'suspended') return { name, reason: 'ha-suspended', detail: null };
   if (losesQuorum) return { name, reason: 'no-quorum', detail: null };
   return failover?.kind === 'restart' ? null : { name, reason: 'no-target', detail: failover?.problem ?? null };
 };
@@ -113,7 +115,8 @@ const toStrandedVm = ({ name, ha, hasSharedDisks, failover }: PredictedVm, loses
 const describeFailures = (hosts: readonly Host[], running: readonly PredictedVm[], only?: string): HostFailure[] => {
   const vmsByHost = new Map(hosts.map(({ name }) => [name, [] as PredictedVm[]]));
   for (const vm of running) vmsByHost.get(vm.node)?.push(vm);
-  const haCount = running.filter(({ ha }) => ha).length;
+  const isArmed = ({ ha, failover }: PredictedVm) => ha && !(failover?.kind === 'suspended' && failover.isDisarmed);
+  const haCount = running.filter(isArmed).length;
   const describe = (host: Host): HostFailure => {
     const vms = vmsByHost.get(host.name) ?? [];
     const losesQuorum = host.quorum === 'lost';
@@ -123,7 +126,7 @@ const describeFailures = (hosts: readonly Host[], running: readonly PredictedVm[
     const restarts = vms.flatMap(({ name, ha, failover }) =>
       ha && !losesQuorum && failover?.kind === 'restart' ? [{ name, on: failover.node }] : [],
     );
-    const fencedCount = losesQuorum ? haCount - vms.filter(({ ha }) => ha).length : 0;
+    const fencedCount = losesQuorum ? haCount - vms.filter(isArmed).length : 0;
     return { ...host, restartCount: restarts.length, restarts, downCount: staysDown.length, staysDown, fencedCount };
   };
   const limit = only === undefined ? MAX_VMS_PER_LIST.allHosts : MAX_VMS_PER_LIST.oneHost;

@@ -17,6 +17,7 @@ export const DOWN_REASONS = {
   'local-disks': 'HA is disabled, and the disks are not in a shared pool',
   'no-target': 'no other host can run the VM',
   'no-quorum': 'HA requires quorum',
+  'ha-suspended': 'HA is suspended',
 } as const satisfies Record<DownReason, string>;
 
 export const BACKUP_GAPS = {

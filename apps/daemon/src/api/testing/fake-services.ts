@@ -19,6 +19,7 @@ import { fakeImageCatalogs } from './fake-catalogs';
 import { fakeConsoles } from './fake-consoles';
 import { fakeDuties } from './fake-duties';
 import { fakeFiles } from './fake-files';
+import { fakeHa } from './fake-ha';
 import { fakeHistory } from './fake-history';
 import { fakeHostServices } from './fake-hosts';
 import { fakeDiagnostics, fakeKv } from './fake-kv-diagnostics';
@@ -192,6 +193,7 @@ const fakeFeatureServices = (record: RecordCall) =>
     alerts: fakeAlerts(),
     diagnostics: fakeDiagnostics(clusterStatus),
     history: fakeHistory(clusterStatus, fakeVms()),
+    ha: fakeHa(),
     kv: fakeKv(),
     files: fakeFiles(),
     loadBalancers: fakeLoadBalancers(),

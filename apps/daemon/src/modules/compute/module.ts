@@ -14,6 +14,7 @@ import { createVmBackupsService } from './backups/service';
 import { createCatalogsService } from './catalogs/service';
 import { createConsolesService } from './consoles/service';
 import { createProjectsStore } from './definitions/project';
+import { startHaSuspensionService } from './ha-suspension/service';
 import { startReadinessChecks } from './health/readiness';
 import { startComputeHealth } from './health/service';
 import { startComputeHistory } from './history/service';
@@ -118,14 +119,20 @@ const startVmServices = (
     reportUnmanaged: (facts) => health.publish({ VM_UNMANAGED: facts }),
     queue,
   });
-  return { nodes, pools, catalogs, health, networks, backups, sshKeys, vms, trustedLinks };
+  const ha = startHaSuspensionService(context, {
+    links,
+    nodes: nodes.all,
+    listCachedNodes: listNodes,
+    publishProblems: health.publish,
+  });
+  return { nodes, pools, catalogs, health, networks, backups, sshKeys, vms, trustedLinks, ha };
 };
 
 /** Creates and connects the compute services, and starts their background loops. */
 export const startComputeModule = (context: ComputeContext, deps: ComputeDeps) => {
   const { cluster, data, snapshots } = deps;
   const { queue } = deps.jobs;
-  const { nodes, pools, catalogs, health, networks, backups, sshKeys, vms, trustedLinks } = startVmServices(
+  const { nodes, pools, catalogs, health, networks, backups, sshKeys, vms, trustedLinks, ha } = startVmServices(
     context,
     deps,
   );
@@ -170,10 +177,11 @@ export const startComputeModule = (context: ComputeContext, deps: ComputeDeps) =
   return {
     nodeApi: nodes.endpoints,
     forHosts: { links, listNodes: nodes.all, publishProblems: health.publish },
+    haSuspension: ha.operations,
     listHostedVms: (host: string, signal: AbortSignal) =>
       nodes.last()?.length === 0 ? Promise.resolve([]) : vms.drains.listHostedVms(host, signal),
     metricsText: async () =>
-      (await renderMetrics(nodes, [vms, backups, networks, loadBalancers, projectMetrics])) +
+      (await renderMetrics(nodes, [vms, backups, networks, loadBalancers, projectMetrics, ha])) +
       (await history.metricsText()),
     jobKinds: withVmBindings(
       context,
@@ -183,6 +191,7 @@ export const startComputeModule = (context: ComputeContext, deps: ComputeDeps) =
     services: {
       budgets,
       consoles: createConsolesService(context, links),
+      ha: ha.operations,
       history: history.api,
       imageCatalogs: catalogs.api,
       images: pools.images,

@@ -1,6 +1,7 @@
 import type { KnownKind } from '@quorate/core/api/resource-kinds';
 import { createDecoder, type RecordDecoders } from '../../platform/store/record-decoders';
 import { catalogCodec } from './definitions/catalog';
+import { haPermitCodec, haReportCodec, haStateCodec } from './definitions/ha-suspension';
 import { RESOURCE_DEFINITIONS } from './definitions/resources';
 import { sshKeysCodec } from './definitions/ssh-key';
 import { repositoryCodec, vmBackupCodec } from './definitions/vm-backup';
@@ -18,6 +19,9 @@ export const computeRecords = {
   'compute/vm-backups': vmBackupCodec.decode,
   'compute/backup-repositories': repositoryCodec.decode,
   'compute/catalogs': catalogCodec.decode,
+  'compute/ha-suspension': haStateCodec.decode,
+  'compute/ha-permits': haPermitCodec.decode,
+  'compute/ha-reports': haReportCodec.decode,
   'compute/operations': operationCodec.decode,
   'compute/project-deletions': projectDeletionCodec.decode,
   'compute/ssh-keys': sshKeysCodec.decode,

@@ -3,6 +3,7 @@ import { vmBackupPoliciesRouter } from './backup-policies/router';
 import { fileRestoreRouter } from './backups/file-restore-router';
 import { vmBackupRepositoriesRouter, vmBackupsRouter } from './backups/router';
 import { imageCatalogsRouter } from './catalogs/router';
+import { haRouter } from './ha-suspension/router';
 import { historyRouter } from './history/router';
 import { loadBalancersRouter } from './load-balancers/router';
 import { networksRouter } from './networks/router';
@@ -26,6 +27,7 @@ export const computeRoutes = {
   vmBackups: t.mergeRouters(vmBackupsRouter, fileRestoreRouter, restoreInPlaceRouter),
   vmBackupRepositories: vmBackupRepositoriesRouter,
   nodes: nodesRouter,
+  ha: haRouter,
   loadBalancers: loadBalancersRouter,
   networks: networksRouter,
   safety: safetyRouter,

@@ -76,6 +76,22 @@ export const SlowBanner = ({ status }: { readonly status: ClusterStatus }) => {
   );
 };
 
+/** Reminds the user that HA VMs do not fail over, because HA is suspended or a node has not re-armed. */
+export const HaBanner = ({ status }: { readonly status: ClusterStatus }) => {
+  const healthCheck = status.healthChecks.find(({ code }) => code === 'HA_SUSPENDED' || code === 'HA_NODE_NOT_REARMED');
+  if (healthCheck === undefined) return null;
+  return (
+    <StatusMessage topic="cluster" tone="warning" role="status" title={healthCheck.title}>
+      <p>
+        {healthCheck.impact}{' '}
+        <PageLink href="/hosts" className="font-medium text-accent underline underline-offset-4">
+          View hosts
+        </PageLink>
+      </p>
+    </StatusMessage>
+  );
+};
+
 type StaleBannerProps = { readonly status: ClusterStatus; readonly failure: ApiFailure | null };
 
 /** Warns that the displayed data is stale, with the time of the last update, the cause and links to other replicas. */

@@ -15,6 +15,7 @@ import { ActionMenu, type MenuAction } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { type Column, DataTable } from '../../ui/data-table';
 import { Panel } from '../../ui/panel';
+import { HaPanel } from './ha-panel';
 import { CpuUsage, FreeDisk, MemoryUsage, Networking, NodeState, ReplicaState, Virtualization } from './host-facts';
 import { describeHost, type Host } from './join-hosts';
 import { AddNodeDialog } from './node-dialogs';
@@ -90,6 +91,7 @@ export const HostsPanel = ({ getReplicaActions, onEvict }: HostsPanelProps) => {
           actions={renderActions}
         />
       </Panel>
+      {nodes.length > 0 && <HaPanel />}
       {currentUser.role === 'admin' && nodes.some((node) => node.status.unmanagedVms) && <UnmanagedVmsPanel />}
       {isAdding && <AddNodeDialog onClose={() => setIsAdding(false)} />}
       {isRebalancing && <RebalanceDialog onClose={() => setIsRebalancing(false)} />}

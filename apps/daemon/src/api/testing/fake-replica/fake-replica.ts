@@ -14,6 +14,7 @@ import { fakeAlerts } from '../fake-alerts';
 import { fakeConsoles } from '../fake-consoles';
 import { fakeDuties } from '../fake-duties';
 import { fakeFiles } from '../fake-files';
+import { fakeHa } from '../fake-ha';
 import { fakeHistory } from '../fake-history';
 import { fakeDiagnostics, fakeKv } from '../fake-kv-diagnostics';
 import { fakeLoadBalancers } from '../fake-load-balancers';
@@ -123,6 +124,7 @@ export const startFakeReplica = async (options: FakeReplicaOptions): Promise<Fak
     cluster: { ...base.cluster, ...cluster.port },
     alerts: fakeAlerts(hasSampleData),
     diagnostics: fakeDiagnostics(status),
+    ha: fakeHa(hasSampleData ? 'rack-4' : undefined),
     history: fakeHistory(status, vms),
     kv: fakeKv(hasSampleData, cluster.requireQuorum),
     files: fakeFiles(hasSampleData),

@@ -167,6 +167,7 @@ const writeReview = async (
 ): Promise<ReviewRecord> => {
   const { etcd, signal } = context;
   const { id } = options;
+  if (previous?.data) await writeInBatches(context, keepHaSuspension(previous.data, previous.only), null);
   const target = await readLiveData(etcd, signal, describedAt);
   const sinceReview = existing === null ? [] : [{ from: existing.modRevision, to: MAX_REVISION }];
   const plan = planReview({
@@ -214,6 +215,19 @@ const writeReview = async (
   );
   return review;
 };
+
+/**
+ * Copies the suspension of HA from the replaced data, because a restore does not re-arm a node. A later voter adds only
+ * permits, because an administrator may have changed the suspension by then.
+ */
+const keepHaSuspension = (previous: DataSet, only: Previous['only']): RecordWrite[] =>
+  [...previous.values()]
+    .filter(({ key }) =>
+      key.startsWith(keysForKind('compute/ha-permits').prefix)
+        ? (only?.has(key) ?? true)
+        : only === null && key.startsWith(keysForKind('compute/ha-suspension').prefix),
+    )
+    .map(({ key, value }) => ({ key, value }));
 
 const decideState = (
   existing: ReviewRecord | null,

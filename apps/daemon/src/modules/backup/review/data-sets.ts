@@ -36,6 +36,8 @@ const LIST_KINDS: readonly StoredKind[] = [
   'access/used-nonces',
   'access/users',
   'alerts/channels',
+  'compute/ha-permits',
+  'compute/ha-suspension',
   'compute/images',
   'compute/load-balancers',
   'compute/networks',

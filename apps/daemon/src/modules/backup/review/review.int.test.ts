@@ -210,3 +210,16 @@ it('adds a revocation that only a later replica knows, even to a used token, and
   );
   expect(await restored.client.get(keys.user('new'))).not.toBeNull();
 });
+
+it('keeps the suspension of HA, and every node that either data lists as disarmed', async () => {
+  const state = 'compute/ha-suspension/state';
+  await write(previous, { [state]: { holds: ['current'] }, 'compute/ha-permits/n1': {} });
+  await write(restored, { [state]: { holds: [] }, 'compute/ha-permits/n2': {} });
+  await review({ previousDatabase: await saveDatabase(previous) });
+  const { kvs } = await restored.client.range({ prefix: `${keys.root}compute/ha-` });
+  expect(kvs.map(({ key, value }) => `${keyToPath(key)} ${Buffer.from(value)}`)).toEqual([
+    'compute/ha-permits/n1 {}',
+    'compute/ha-permits/n2 {}',
+    `${state} {"holds":["current"]}`,
+  ]);
+});

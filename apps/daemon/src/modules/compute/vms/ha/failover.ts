@@ -13,6 +13,7 @@ import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
 import type { Txn } from '../../../../platform/store/txn';
+import { createHaSuspensionStore, isFailoverSuspended } from '../../definitions/ha-suspension';
 import type { VmRecord, VmResource } from '../../definitions/vm';
 import { getRequirements, type PlacementState, readPlacementState } from '../placement/placement-state';
 import { getOpenChange } from '../state/change-state';
@@ -109,16 +110,21 @@ const checkUnclaimedVms = async (
     unclaimed.list().filter(({ value }) => !view.isAlive(value.node)),
     signal,
   );
+  const { getNode } = await createHaSuspensionStore(deps.etcd).readCluster(signal);
+  const isSuspended = ({ value: { node } }: VmResource): boolean =>
+    !view.isAlive(node) && isFailoverSuspended(getNode(node), deps.generation);
   // The claim of a VM on a lost node is about to expire, so later VMs wait for that VM.
   const expiring = nodes
     .flatMap(({ name, isAlive }) => (isAlive ? [] : cache.find('node', name)))
-    .filter(({ name, value }) => needsClaim(value) && !view.isAlive(value.node) && !unclaimed.has(name));
+    .filter(({ name, value }) => needsClaim(value) && !view.isAlive(value.node) && !unclaimed.has(name))
+    .filter((vm) => !isSuspended(vm));
   const maxStartOrders = new Map<string, number>();
   const getMaxStartOrder = (project: string) => maxStartOrders.get(project) ?? Number.POSITIVE_INFINITY;
   const holdLaterVms = ({ value: { spec } }: VmResource) =>
     maxStartOrders.set(spec.project, Math.min(spec.startOrder, getMaxStartOrder(spec.project)));
   for (const vm of expiring) holdLaterVms(vm);
   const check = async (vm: VmResource): Promise<CheckResult> => {
+    if (isSuspended(vm)) return { nextCheckMs: LONG_DELAY_MS };
     const waitMs = (retryAtMs.get(vm) ?? 0) - deps.clock.monotonic();
     return waitMs > 0 ? { nextCheckMs: waitMs } : checkVm(deps, { stored: vm, view, confirming }, signal);
   };

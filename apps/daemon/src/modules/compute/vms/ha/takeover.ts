@@ -2,6 +2,7 @@
 import { poolCalls } from '@quorate/core/compute/pool-calls';
 import type { PoolLocation } from '@quorate/core/compute/vm';
 import { withTimeout } from '@quorate/kit/abort';
+import { createHaSuspensionStore, isFailoverSuspended } from '../../definitions/ha-suspension';
 import type { Requester } from '../leases/node-lease';
 import { getRestartRequirements, readPlacementState } from '../placement/placement-state';
 import type { VmsDeps } from '../state/deps';
@@ -18,6 +19,8 @@ const HEALTH_TIMEOUT_MS = 15_000;
 export const checkTakeover = async (deps: VmsDeps, ids: readonly string[], { node, signal }: Requester) => {
   const response = { ids: [] as string[], waitMs: WAIT_LEASES * deps.config.node.lease };
   if (!deps.gate.isOpen()) return response;
+  if (isFailoverSuspended(await createHaSuspensionStore(deps.etcd).readNode(node, signal), deps.generation))
+    return response;
   const cluster = await readPlacementState(deps, signal, { isFailover: true });
   const lostPools = cluster.nodes.find(({ name }) => name === node)?.lostPools ?? [];
   const checks = new Map<string, Promise<boolean>>();

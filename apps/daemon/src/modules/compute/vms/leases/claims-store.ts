@@ -2,14 +2,17 @@
  * Stores HA claims in etcd. A claim allows one QEMU process on one node to run a high-availability VM. Claims are keyed
  * by VM ID, and each starts with its own etcd lease. `node-lease.ts` renews them and moves them to a shared lease.
  * A rival claim has the key `<id>/<node>` and keeps its own lease. See "Rival claims" in DESIGN.md.
+ * A pin has the key `<id>/<node>/pin` and no lease. It protects a disarmed process while HA is suspended.
  */
 import { randomUUID } from 'node:crypto';
+import type { ProcessRef } from '@quorate/core/compute/claims';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { confirmedRead } from '../../../../platform/store/confirmed-read';
 import { keysForKind } from '../../../../platform/store/keys';
-import { createCodec, createRecords, type RecordsEtcd } from '../../../../platform/store/records';
+import { createCodec, createRecords, type RecordsEtcd, tryDecode } from '../../../../platform/store/records';
 import { commit, grantLease } from '../../../../platform/store/txn';
+import { HA_REPORTS } from '../../definitions/ha-suspension';
 
 export const CLAIMS = keysForKind('compute/claims');
 const OPEN = keysForKind('compute/claims-open');
@@ -28,12 +31,26 @@ export type ClaimRequest = {
   readonly isHeld?: boolean;
   readonly isRival?: boolean;
 };
-/** A VM's claim or one of its rival claims. */
-export type StoredClaim = z.infer<typeof ClaimSchema> & { readonly kv: KeyValue; readonly isRival: boolean };
+/** A VM's claim, one of its rival claims, or a pin. `isRival` is also true for a pin. */
+export type StoredClaim = z.infer<typeof ClaimSchema> & {
+  readonly kv: KeyValue;
+  readonly isRival: boolean;
+  readonly isPin: boolean;
+};
 type ClaimList = { readonly ids: Set<string>; readonly keys: readonly string[]; readonly revision: bigint };
 
 const isRivalKey = (key: string): boolean => key.includes('/', CLAIMS.prefix.length);
 const toVmId = (key: string): string => key.slice(CLAIMS.prefix.length).split('/')[0] ?? '';
+
+const getPinKey = (node: string, id: string): string => CLAIMS.getKey(`${id}/${node}/pin`);
+
+/** Returns the write of a pin, which counts as a claim of the process until it is removed. */
+export const putPin = (node: string, { id, run }: ProcessRef): Op => ({
+  kind: 'put',
+  key: getPinKey(node, id),
+  value: claimCodec.encode({ v: 1, node, run, by: randomUUID() }),
+});
+export const removePin = (node: string, id: string): Op => ({ kind: 'delete', key: getPinKey(node, id) });
 
 /** A VM can have a claim and rival claims, so the deletion of one key does not mean that the VM is unclaimed. */
 const trackClaimKeys = (initialKeys: readonly string[]) => {
@@ -56,13 +73,27 @@ export const createClaimsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
   const unclaimed = (id: string): Compare => ({ kind: 'none-created-after', prefix: CLAIMS.getKey(id), revision: 0n });
   const getAll = async (id: string, signal: AbortSignal): Promise<StoredClaim[]> => {
     const { kvs } = await confirmedRead(etcd, () => etcd.range({ prefix: CLAIMS.getKey(id) }, { signal }));
-    return kvs.map((kv) => ({ ...claimCodec.decode(kv).value, kv, isRival: isRivalKey(kv.key) }));
+    return kvs.map((kv) => {
+      const { value } = claimCodec.decode(kv);
+      return { ...value, kv, isRival: isRivalKey(kv.key), isPin: kv.key === getPinKey(value.node, id) };
+    });
   };
   return {
     /** Reads a VM's claim and its rival claims with a linearizable read. */
     getAll,
     /** Reads a VM's claim with a linearizable read. */
     get: (id: string, signal: AbortSignal) => records.get(id, { signal }),
+    /** Returns those of a node's processes that hold the claim of their VM. */
+    filterClaimed: async (
+      processes: readonly ProcessRef[],
+      { node, signal }: { readonly node: string; readonly signal: AbortSignal },
+    ): Promise<ProcessRef[]> => {
+      if (processes.length === 0) return [];
+      const then = processes.map(({ id }): Op => ({ kind: 'get', key: CLAIMS.getKey(id) }));
+      const { gets } = await confirmedRead(etcd, () => etcd.txn({ compares: [], then }, { signal }));
+      const holders = gets.map((kv) => kv && tryDecode(claimCodec, kv));
+      return processes.filter(({ run }, index) => holders[index]?.node === node && holders[index].run === run);
+    },
     /** Returns the IDs of the VMs that have a claim or a rival claim, the keys, and the revision of the read. */
     list: async (signal: AbortSignal): Promise<ClaimList> => {
       const { kvs, revision } = await confirmedRead(etcd, () =>
@@ -128,6 +159,8 @@ export const createClaimsStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGra
         { kind: 'put', key: CLOSED, value, lease },
         // VM IDs are ASCII, so they sort before this character.
         { kind: 'delete', key: CLAIMS.prefix, through: `${CLAIMS.prefix}\uffff` },
+        // Without their pins, disarmed nodes must report again.
+        { kind: 'delete', key: HA_REPORTS.prefix, through: `${HA_REPORTS.prefix}\uffff` },
       ];
       for (let isClosed = false; !isClosed; ) {
         const equals = (await confirmedRead(etcd, () => etcd.get(CLOSED, { signal })))?.modRevision ?? 0n;

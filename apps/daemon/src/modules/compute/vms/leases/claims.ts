@@ -7,6 +7,7 @@ import type { ProcessRef } from '@quorate/core/compute/claims';
 import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import type { ServiceContext } from '../../../../platform/context';
+import { createHaSuspensionStore } from '../../definitions/ha-suspension';
 import type { VmRecord, VmsStore } from '../../definitions/vm';
 import { type ClaimRequest, createClaimsStore, type StoredClaim } from './claims-store';
 import { createNodeLeases, type Requester } from './node-lease';
@@ -24,43 +25,18 @@ type StoreDeps = Deps & {
   readonly claims: ReturnType<typeof createClaimsStore>;
   readonly nodeLeases: ReturnType<typeof createNodeLeases>;
 };
+type HoldRequest = ProcessRef & { readonly isHeld: boolean };
 /** The requester's own claim, and all claims of the VM. */
 type HeldClaim = { readonly id: string; readonly own: StoredClaim; readonly all: readonly StoredClaim[] };
 
 export const createClaims = (deps: Deps) => {
-  const { clock, config, etcd, gate, generation, signal: serviceSignal, store } = deps;
+  const { config, etcd, store } = deps;
   const nodeLeases = createNodeLeases(deps);
   const claims = createClaimsStore(etcd);
   const storeDeps = { ...deps, claims, nodeLeases };
   const ttlSeconds = config.node.lease / 1_000;
-  let gateOpenedAtMs = Number.POSITIVE_INFINITY;
-  let isOpen = generation === 1;
-  gate.opened(serviceSignal).then(
-    () => {
-      gateOpenedAtMs = clock.monotonic();
-    },
-    () => undefined,
-  );
-
-  /**
-   * Returns true while the processes of an earlier generation may still request their claims. Restored or recovered
-   * data does not list the claim holders, or even all nodes, so this lasts one full lease period, once per generation.
-   */
-  const isReclaimPeriod = async (signal: AbortSignal): Promise<boolean> => {
-    // An undone recovery returns to a generation that has already waited, so it blocks claims with a separate key.
-    if (await claims.isClosed(signal)) return true;
-    isOpen ||= await claims.isOpen(generation, signal);
-    if (isOpen || clock.monotonic() - gateOpenedAtMs < config.node.lease) return !isOpen;
-    await claims.open(generation, signal);
-    isOpen = true;
-    return false;
-  };
-  /** The guard is asked first, because it passes as soon as the recovered replica has blocked new claims. */
-  const havePreviousClaimsExpired = async (signal: AbortSignal): Promise<boolean> =>
-    (await deps.mayGrantClaims(signal)) && !(await isReclaimPeriod(signal));
-  const requirePreviousClaimsExpired = async (name: string, signal: AbortSignal): Promise<void> => {
-    if (!(await havePreviousClaimsExpired(signal))) throw previousClaimsError(name, ttlSeconds);
-  };
+  const previous = trackPreviousClaims(storeDeps);
+  const { requirePreviousClaimsExpired } = previous;
 
   /** Returns the conditions for `take`, or null if the node may not acquire the VM's claim. */
   const checkAssigned = async ({ id, isHeld }: { id: string; isHeld: boolean }, { node, signal }: Requester) => {
@@ -77,16 +53,15 @@ export const createClaims = (deps: Deps) => {
   };
 
   /** Acquires or renews one claim. */
-  const hold = async (
-    { id, run, isHeld }: ProcessRef & { readonly isHeld: boolean },
-    requester: Requester,
-  ): Promise<{ ttlSeconds: number }> => {
+  const hold = async (process: HoldRequest, requester: Requester): Promise<{ ttlSeconds: number }> => {
+    const { id, run } = process;
     const { node, signal } = requester;
     for (;;) {
-      const all = await claims.getAll(id, signal);
+      const stored = await claims.getAll(id, signal);
+      const all = stored.filter(({ isPin }) => !isPin);
       const own = all.find((claim) => claim.node === node);
       if (own?.run === run) return renewClaim(storeDeps, { id, own, all }, requester);
-      const [holder] = all;
+      const { isHeld, holder } = findHolder(stored, process, node);
       if (holder !== undefined && (!isHeld || own !== undefined)) throw heldByError(holder.node);
       const conditions = await checkAssigned({ id, isHeld }, requester);
       if (conditions === null) throw holder === undefined ? notAssignedError(node) : heldByError(holder.node);
@@ -108,7 +83,10 @@ export const createClaims = (deps: Deps) => {
     { exceptNode, signal }: { readonly exceptNode: string | null; readonly signal: AbortSignal },
   ): Promise<void> => {
     await requirePreviousClaimsExpired(spec.name, signal);
-    const holder = (await claims.getAll(spec.id, signal)).find(({ node }) => node !== exceptNode)?.node;
+    const others = (await claims.getAll(spec.id, signal)).filter(({ node }) => node !== exceptNode);
+    const pin = others.find(({ isPin }) => isPin);
+    if (pin !== undefined) throw disarmedError(spec.name, pin.node);
+    const holder = others[0]?.node;
     if (holder !== undefined)
       throw vmBusyError(
         `VM ${spec.name} may still be running on node ${holder}, whose HA lease expires within ${ttlSeconds} s unless it is renewed`,
@@ -119,9 +97,7 @@ export const createClaims = (deps: Deps) => {
     renew: nodeLeases.renewAll,
     release: (process: ProcessRef, requester: Requester) => releaseClaim(claims, process, requester),
     demoteFormerNode: (id: string, signal: AbortSignal) => demoteFormerNode(storeDeps, id, signal),
-    isReclaimPeriod,
-    havePreviousClaimsExpired,
-    requirePreviousClaimsExpired,
+    ...previous,
     requireUnclaimed,
     list: claims.list,
     unclaimed: claims.unclaimed,
@@ -134,6 +110,57 @@ export const createClaims = (deps: Deps) => {
   };
 };
 export type Claims = ReturnType<typeof createClaims>;
+
+/** Creates the checks for HA processes that an earlier generation has started, and that may have no claim here. */
+const trackPreviousClaims = (deps: StoreDeps) => {
+  const { claims, clock, config, gate, generation, signal: serviceSignal } = deps;
+  const suspension = createHaSuspensionStore(deps.etcd);
+  let gateOpenedAtMs = Number.POSITIVE_INFINITY;
+  let isOpen = generation === 1;
+  gate.opened(serviceSignal).then(
+    () => {
+      gateOpenedAtMs = clock.monotonic();
+    },
+    () => undefined,
+  );
+
+  /**
+   * Returns true while the processes of an earlier generation may still request their claims. Restored or recovered
+   * data does not list the claim holders, or even all nodes, so this lasts one full lease period, once per generation.
+   * A disarmed process has no deadline, so the period also lasts until every node that may be disarmed has reported.
+   */
+  const isReclaimPeriod = async (signal: AbortSignal): Promise<boolean> => {
+    // An undone recovery returns to a generation that has already waited, so it blocks claims with a separate key.
+    if (await claims.isClosed(signal)) return true;
+    // The review is read first, because it stores the permits of disarmed nodes before it ends.
+    if (await suspension.isReviewRunning(clock.now(), signal)) return true;
+    if ((await suspension.listUnknownNodes(generation, signal)).length > 0) return true;
+    isOpen ||= await claims.isOpen(generation, signal);
+    if (isOpen || clock.monotonic() - gateOpenedAtMs < config.node.lease) return !isOpen;
+    await claims.open(generation, signal);
+    isOpen = true;
+    return false;
+  };
+  /** The guard is asked first, because it passes as soon as the recovered replica has blocked new claims. */
+  const havePreviousClaimsExpired = async (signal: AbortSignal): Promise<boolean> =>
+    (await deps.mayGrantClaims(signal)) && !(await isReclaimPeriod(signal));
+  const requirePreviousClaimsExpired = async (name: string, signal: AbortSignal): Promise<void> => {
+    if (await havePreviousClaimsExpired(signal)) return;
+    const [unknownNode] = await suspension.listUnknownNodes(generation, signal);
+    throw unknownNode === undefined
+      ? previousClaimsError(name, config.node.lease / 1_000)
+      : disarmedError(name, unknownNode);
+  };
+
+  return { isReclaimPeriod, havePreviousClaimsExpired, requirePreviousClaimsExpired };
+};
+
+/** A pinned process is running, even if its agent no longer knows that. Pins exclude only new processes. */
+const findHolder = (stored: readonly StoredClaim[], process: HoldRequest, node: string) => {
+  const isHeld =
+    process.isHeld || stored.some((claim) => claim.isPin && claim.node === node && claim.run === process.run);
+  return { isHeld, holder: stored.find(({ isPin }) => !isHeld || !isPin) };
+};
 
 const renewClaim = async (deps: StoreDeps, held: HeldClaim, requester: Requester): Promise<{ ttlSeconds: number }> => {
   const renewedSeconds = held.own.isRival
@@ -210,6 +237,13 @@ const previousClaimsError = (name: string, ttlSeconds: number): AppError =>
   vmBusyError(
     `the cluster was restored, recovered or unavailable, so VM ${name} may still be running on another node for up to ${ttlSeconds} s`,
   );
+
+const disarmedError = (name: string, node: string): AppError =>
+  new AppError('VM_BUSY', {
+    message: `VM ${name} may still be running on node ${node}, which has not re-armed since HA was suspended`,
+    hint: `Reconnect the node, or power it off and run "quorate ha confirm-off ${node}".`,
+    data: { isFinal: false },
+  });
 
 const heldByError = (node: string): AppError => vmBusyError(`node ${node} holds the HA lease of this VM`);
 

@@ -5,6 +5,7 @@ import { compareRestartOrder, simulateNodeFailure } from '@quorate/core/compute/
 import { getAllDisks } from '@quorate/core/compute/vm-disks';
 import type { FailoverFacts, PredictedVm } from '@quorate/core/safety/assess-safety';
 import { findOutage } from '@quorate/core/safety/outage';
+import { createHaSuspensionStore, isFailoverSuspended } from '../../definitions/ha-suspension';
 import type { VmRecord } from '../../definitions/vm';
 import type { VmsDeps } from '../state/deps';
 import { getVmState } from '../state/queries';
@@ -37,7 +38,14 @@ export const predictFailovers = async (
   const findUnplaced = createFailoverEstimator(cluster);
   const isSmall = haVms.length * state.nodes.length <= MAX_EXACT_EVALUATIONS;
   const failovers = new Map<string, PredictedVm['failover']>();
+  const { getNode } = await createHaSuspensionStore(deps.etcd).readCluster(signal);
   for (const [node, hosted] of haVmsByNode) {
+    const fencing = getNode(node);
+    if (isFailoverSuspended(fencing, deps.generation)) {
+      const isDisarmed = fencing.report?.isDisarmed === true;
+      for (const { spec } of hosted) failovers.set(spec.name, { kind: 'suspended', isDisarmed });
+      continue;
+    }
     // Yield after each node, so that a large cluster does not delay lease renewals.
     await setImmediate(undefined, { signal });
     if (isSmall || node === exactNode) {

@@ -1,0 +1,106 @@
+// Tests disarming and re-arming with real watchdogs. A `sleep` process stands in for QEMU, and a file for the device.
+
+import { spawn } from 'node:child_process';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { claimRequests } from '@quorate/core/compute/claims';
+import { type FencingReport, fencingSyncRequest, fencingWakeCall } from '@quorate/core/compute/ha-suspension';
+import type { VmSpec } from '@quorate/core/compute/vm';
+import { AppError } from '@quorate/core/errors/app-error';
+import { processStartTime } from '@quorate/kit/process-info';
+import { detachedLauncher } from '@quorate/qemu/launcher';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { createClaimService } from './claims';
+import { startHaSuspension } from './ha-suspension';
+import { startHostWatchdog } from './host-watchdog';
+import { linkInMemory } from './testing/link-in-memory';
+
+const POLL_OPTIONS = { timeout: 30_000 };
+const toSpec = (n: number) => ({ id: `00000000-0000-0000-0000-00000000000${n}`, name: `vm${n}` }) as VmSpec;
+
+/** Starts an agent's HA services, and a replica that pins only the first VM. */
+const startNode = async () => {
+  const { context, links, node, close } = linkInMemory();
+  onTestFinished(close);
+  const replica = { action: 'rearm' as 'rearm' | 'disarm' | 'power-off', grants: true, reports: [] as FencingReport[] };
+  const requireGrants = (): void => {
+    if (!replica.grants) throw new AppError('NO_QUORUM', { message: 'the quorum is lost' });
+  };
+  links.handle(claimRequests.hold, async () => {
+    requireGrants();
+    return { ttlSeconds: 6 };
+  });
+  links.handle(fencingSyncRequest, async (report) => {
+    replica.reports.push(report);
+    if (replica.action !== 'disarm') return { action: replica.action, token: null };
+    return { action: replica.action, token: null, suspensionId: 'first', pinnedIds: [toSpec(1).id] };
+  });
+  const sysfsDir = join(context.dir, 'sysfs');
+  const device = join(context.dir, 'watchdog0');
+  mkdirSync(join(sysfsDir, 'watchdog0'), { recursive: true });
+  writeFileSync(join(sysfsDir, 'watchdog0/nowayout'), '0\n');
+  writeFileSync(join(sysfsDir, 'watchdog0/timeout'), '60\n');
+  writeFileSync(device, '');
+  const launcher = detachedLauncher(context.searchPath);
+  const startAgent = async () => {
+    const stopping = new AbortController();
+    const agentContext = { ...context, signal: AbortSignal.any([context.signal, stopping.signal]) };
+    const { ensure, isArmed } = await startHostWatchdog(agentContext, { launcher, device, sysfsDir });
+    const deps = { claims: createClaimService(agentContext, launcher, ensure), isDeviceArmed: isArmed };
+    return { claims: await startHaSuspension(agentContext, deps), isArmed, stop: () => stopping.abort() };
+  };
+  const agent = await startAgent();
+  const runVm = async (n: number) => {
+    const child = spawn('sleep', ['600']);
+    onTestFinished(() => void child.kill());
+    const pid = child.pid ?? Number.NaN;
+    const process = { pid, startTime: (await processStartTime(pid)) ?? '', name: 'run', dir: context.dir };
+    await agent.claims.hold(toSpec(n), process, context.signal);
+    return { child, process };
+  };
+  const order = async (action: typeof replica.action): Promise<void> => {
+    replica.action = action;
+    await links.call({ node, call: fencingWakeCall }, {}, { signal: context.signal });
+  };
+  const expectReport = () => expect.poll(() => replica.reports.at(-1), POLL_OPTIONS);
+  return { replica, agent, startAgent, runVm, order, expectReport };
+};
+
+describe.runIf(process.platform === 'linux')('a node', { timeout: 90_000 }, () => {
+  it('keeps only a pinned process without quorum, and re-arms it only with a new lease', async () => {
+    const { replica, agent, startAgent, runVm, order, expectReport } = await startNode();
+    const pinned = await runVm(1);
+    const unpinned = await runVm(2);
+    await order('disarm');
+    await expectReport().toMatchObject({ isDisarmed: false, processes: [{ isDisarmed: true }, { isDisarmed: false }] });
+    expect(await agent.isArmed()).toBe(true);
+
+    replica.grants = false;
+    await expect.poll(() => unpinned.child.signalCode, POLL_OPTIONS).toBe('SIGKILL');
+    await expectReport().toMatchObject({ suspensionId: 'first', isDisarmed: true });
+    expect([pinned.child.signalCode, await agent.isArmed()]).toEqual([null, false]);
+
+    agent.stop();
+    replica.action = 'rearm';
+    replica.reports.length = 0;
+    const next = await startAgent();
+    next.claims.resume(toSpec(1), pinned.process);
+    await expect.poll(() => replica.reports.length, POLL_OPTIONS).toBeGreaterThan(2);
+    expect(replica.reports.at(-1)).toMatchObject({ suspensionId: 'first', processes: [{ isDisarmed: true }] });
+
+    replica.grants = true;
+    await expectReport().toMatchObject({ processes: [{ isDisarmed: false }] });
+    await expect.poll(next.isArmed, POLL_OPTIONS).toBe(true);
+    next.stop();
+    await expect.poll(() => pinned.child.signalCode, POLL_OPTIONS).toBe('SIGKILL');
+  });
+
+  it('kills its disarmed processes if it was confirmed to be off', async () => {
+    const { runVm, order, expectReport } = await startNode();
+    const { child } = await runVm(1);
+    await order('disarm');
+    await expectReport().toMatchObject({ isDisarmed: true });
+    await order('power-off');
+    await expect.poll(() => child.signalCode, POLL_OPTIONS).toBe('SIGKILL');
+  });
+});

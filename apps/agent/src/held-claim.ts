@@ -1,0 +1,108 @@
+/** The state of one HA process's claim, and how a suspension of HA changes its deadline. `claims.ts` renews it. */
+import type { ProcessRef } from '@quorate/core/compute/claims';
+import type { FencingReport } from '@quorate/core/compute/ha-suspension';
+import type { VmSpec } from '@quorate/core/compute/vm';
+import { isAppError } from '@quorate/core/errors/app-error';
+import type { Alarm } from '@quorate/kit/alarm';
+import type { Logger } from '@quorate/kit/logger';
+import { isAlive, type QemuProcess } from '@quorate/qemu/process';
+import { type ClaimFile, type ClaimFiles, NO_DEADLINE_MS } from './claim-files';
+import type { ClaimedProcess } from './vms/deps';
+import { sinceBootMs } from './watchdog';
+
+/** The claim of one QEMU process. */
+export type HeldClaim = {
+  readonly id: string;
+  readonly spec: VmSpec;
+  readonly process: ClaimedProcess;
+  /** Aborted when the claim is released or replaced, or when the agent stops. */
+  readonly renewal: AbortController;
+  /** When the watchdog kills the process, in milliseconds since boot, or 0 if the claim has not been granted yet. */
+  deadlineMs: number;
+  watchdog: QemuProcess | null;
+  /** When the request that set the deadline was sent, in milliseconds since boot, or 0 for a resumed claim. */
+  requestedAtMs: number;
+  /** The renewal interval in milliseconds, which follows from the lease's TTL. */
+  renewEveryMs: number;
+  /** True if the watchdog was running at the last check. The node's renewal includes only such claims. */
+  isWatched: boolean;
+  /** True if the node's renewal did not renew the claim, so it must be requested individually. */
+  needsOwnRequest: boolean;
+  /** Why the last renewal failed, or null. */
+  failure: unknown;
+  /** True if a disarmed process gets a deadline from its next grant. */
+  isRearming: boolean;
+  /** Since when every individual request was denied, in milliseconds since boot, or null. */
+  deniedSinceMs: number | null;
+  /** Wakes the loop that supervises the claim. */
+  readonly alarm: Alarm;
+};
+
+const DISARMED_TIMEOUT_MS = 10_000;
+/** After a cluster restore, a claim can be denied for a moment, until the VM's record has reappeared. */
+const MAX_DENIAL_MS = 30_000;
+
+/** The operations with which `ha-suspension.ts` disarms and re-arms the processes. */
+export const createArming = (logger: Logger, claims: ReadonlyMap<string, HeldClaim>, files: ClaimFiles) => ({
+  /** Lists the live processes that have or had a claim. The files also name those that this agent does not renew. */
+  listProcesses: async (): Promise<FencingReport['processes']> => {
+    const stored = files.list();
+    const alive = await Promise.all(stored.map(({ process }) => isAlive(process)));
+    return stored
+      .filter((_, index) => alive[index])
+      .map((file) => ({ id: file.id, run: file.process.name, isDisarmed: isDisarmed(file) }));
+  },
+  hasDisarmedProcess: (): boolean => files.list().some(isDisarmed),
+  /** Removes the deadlines of processes that a replica has pinned, and cancels `rearm`. */
+  disarm: (pinned: readonly ProcessRef[]): void => {
+    for (const claim of claims.values()) claim.isRearming = false;
+    for (const { id, run } of pinned) {
+      const claim = claims.get(id);
+      if (claim?.process.name !== run || claim.deadlineMs <= sinceBootMs()) continue;
+      files.write({ ...claim, deadlineMs: NO_DEADLINE_MS });
+      claim.deadlineMs = NO_DEADLINE_MS;
+    }
+  },
+  /** Gives each disarmed process a deadline when its claim is next granted. */
+  rearm: (): void => {
+    for (const claim of claims.values()) {
+      if (!isDisarmed(claim) || claim.isRearming) continue;
+      Object.assign(claim, { isRearming: true, needsOwnRequest: true });
+      claim.alarm.ring();
+    }
+  },
+  killDisarmed: (reason: string): void => {
+    for (const file of files.list().filter(isDisarmed)) {
+      logger.warn({ id: file.id, reason }, 'powering off a disarmed HA VM');
+      const claim = claims.get(file.id);
+      if (claim?.process.name === file.process.name) expire(claim, files);
+      else files.write({ ...file, deadlineMs: sinceBootMs() });
+    }
+  },
+});
+
+export const isDisarmed = ({ deadlineMs }: Pick<ClaimFile, 'deadlineMs'>): boolean => deadlineMs === NO_DEADLINE_MS;
+
+/** Returns how long an operation for the claim may take, in milliseconds. */
+export const getTimeLeftMs = (claim: HeldClaim, nowMs: number): number =>
+  isDisarmed(claim) ? DISARMED_TIMEOUT_MS : claim.deadlineMs - nowMs;
+
+/** Sets the deadline to now, so that the watchdog or the agent kills the process. */
+const expire = (claim: HeldClaim, files: ClaimFiles): void => {
+  claim.deadlineMs = sinceBootMs();
+  claim.alarm.ring();
+  try {
+    files.write(claim);
+  } catch {
+    // The agent kills the process without the watchdog.
+  }
+};
+
+/** A disarmed process outlasts any outage, but not replicas that keep denying its claim. */
+export const noteFailure = (claim: HeldClaim, error: unknown, files: ClaimFiles): void => {
+  const isDenied = isAppError(error, 'JOB_LEASE_LOST') || isAppError(error, 'VM_BUSY');
+  claim.failure = error;
+  claim.deniedSinceMs = isDenied ? (claim.deniedSinceMs ?? sinceBootMs()) : null;
+  const deniedForMs = sinceBootMs() - (claim.deniedSinceMs ?? Number.POSITIVE_INFINITY);
+  if (isDisarmed(claim) && !claim.renewal.signal.aborted && deniedForMs >= MAX_DENIAL_MS) expire(claim, files);
+};
