@@ -96,6 +96,13 @@ groups:
         annotations:
           summary: "A node runs highly available VMs but cannot arm its watchdog device"
           description: 'Run "quorate status" to see the nodes and the reasons. Fix the device, or remove node.watchdog_device.'
+      - alert: QuorateHostOperationFailed
+        expr: max(quorate_health_check_status{code="HOST_OPERATION_FAILED"}) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The maintenance, reboot or update of a host has stopped"
+          description: 'Run "quorate host status" to see the error and the log. Then resume or cancel the operation.'
       - alert: QuorateHostServiceFailed
         expr: max(quorate_health_check_status{code="HOST_SERVICE_FAILED"}) == 1
         for: 5m

@@ -348,6 +348,19 @@ const upgrades: readonly Step[] = [
   }),
 ];
 
+/** `host-updates.e2e.ts` covers real updates and reboots. These hosts have no package sources. */
+const hostOperations: readonly Step[] = [
+  ...threeReplicas,
+  ...[0, 1, 2].map((host) => setUp(host, ': > /etc/apt/sources.list')),
+  run(0, 'quorate host maintenance start', { expectedOutput: /can be shut down/ }),
+  run(0, ['quorate host maintenance end', 'quorate host check-updates', 'quorate host updates']),
+  run(0, ['quorate host reboot', 'quorate host install-updates --all', 'quorate host status'], {
+    expectedOutput: /up to date/,
+  }),
+  run(0, 'quorate host resume', { outcome: 'refused', expectedOutput: /NOT_FOUND/ }),
+  run(0, 'quorate host cancel', { before: 'quorate host maintenance start quorate-2 --yes' }),
+];
+
 /** All scenarios. Each one is a test in `installation/documents.e2e.ts`. */
 export const SCENARIOS: readonly Scenario[] = Object.entries({
   install,
@@ -359,4 +372,5 @@ export const SCENARIOS: readonly Scenario[] = Object.entries({
   'lost-quorum': lostQuorum,
   keys: keyRotation,
   upgrades,
+  'host-operations': hostOperations,
 }).map(([name, steps]) => ({ name, steps }));

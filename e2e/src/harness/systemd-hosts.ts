@@ -14,6 +14,8 @@ import { waitFor } from './wait-for';
 export type SystemdHost = {
   readonly name: string;
   readonly address: string;
+  /** The path of the host's network namespace, in which a test can run its own programs. */
+  readonly networkNamespace: string;
   /** Runs a shell command on the host as root. */
   readonly run: (
     command: string,
@@ -29,6 +31,8 @@ export type SystemdHost = {
   /** Boots the host. With `cable: false`, its interface has no address until `plugIn` is called. */
   readonly boot: (options?: { readonly cable?: boolean }) => Promise<void>;
   readonly plugIn: () => Promise<void>;
+  /** Returns false once the host has powered off. */
+  readonly isOn: () => Promise<boolean>;
 };
 
 export type SystemdHosts = { readonly hosts: readonly SystemdHost[]; readonly close: () => Promise<void> };
@@ -161,6 +165,7 @@ const createHost = async ({
   const plugIn = async () => {
     await runOrThrow(['ip', '-n', name, 'addr', 'replace', `${address}/24`, 'dev', 'eth0']);
   };
+  const isOn = async () => (await runOrThrow(podman('inspect', '-f', '{{.State.Running}}', name))).trim() !== 'false';
   const waitForBoot = () =>
     waitFor(async () => /running|degraded/.test((await runOnHost('systemctl is-system-running')).stdout), {
       timeoutMs: BOOT_TIMEOUT_MS,
@@ -208,6 +213,7 @@ const createHost = async ({
   return {
     name: `host-${number}`,
     address,
+    networkNamespace: `/run/netns/${name}`,
     run: runOnHost,
     runOrThrow: async (text, options) =>
       expectSuccess(`${text} on host-${number}`, await runOnHost(text, options)).stdout,
@@ -218,13 +224,7 @@ const createHost = async ({
     },
     powerCut: async () => {
       await runOrThrow(podman('kill', '--signal', 'KILL', name));
-      await waitFor(
-        async () => (await runOrThrow(podman('inspect', '-f', '{{.State.Running}}', name))).trim() === 'false',
-        {
-          timeoutMs: 15_000,
-          description: `${name} to power off`,
-        },
-      );
+      await waitFor(async () => !(await isOn()), { timeoutMs: 15_000, description: `${name} to power off` });
     },
     reboot: async () => {
       await runOrThrow(podman('restart', '-t', '90', name), { timeoutMs: 2 * BOOT_TIMEOUT_MS });
@@ -236,6 +236,7 @@ const createHost = async ({
       await waitForBoot();
     },
     plugIn,
+    isOn,
   };
 };
 

@@ -60,6 +60,7 @@ const DIALOGS: readonly DialogSpec[] = [
     menu: ['quorate-0', 'Drain…'],
     expectedText: 'Leadership is transferred to another voter.',
   },
+  { name: 'host-update', path: '/hosts', button: 'Update all hosts…', expectedText: 'Accept the downtime of 1 VM' },
   { name: 'ha-suspend', path: '/hosts', button: 'Suspend HA…', expectedText: 'Losing quorum stops no VM' },
   { name: 'alert-channel', path: '/alerts', button: 'Edit pager…', expectedText: 'Quiet hours' },
   { name: 'key', path: '/keys', button: 'Edit app/settings…', expectedText: 'Do not store secrets here' },

@@ -109,6 +109,7 @@ const filesByNeed = {
   guestfs: /file-restore\.drill/,
   openTofu: /opentofu\.e2e/,
   seaweedFs: /object-lock\.e2e/,
+  chromium: /installation\/host-updates/,
   docker: /installation\/compose/,
   etcdVersions:
     /(etcd-upgrade|etcd-versions|snapshot-version|\/upgrades?|standbys?|multiple-learners|drills\/restore|documents)\.(e2e|drill)/,

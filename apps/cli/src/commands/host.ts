@@ -6,6 +6,7 @@ import { formatTimestamp } from '../view/format';
 import { formatKeyValues, formatTable, sanitizeLine } from '../view/table';
 import { defineCommandGroup } from './command';
 import { defineListCommand, defineShowCommand, WATCH_OPTION } from './declared-commands';
+import { hostOperationCommands } from './host-operations';
 
 const formatRoles = ({ isReplica, isNode }: Host): string =>
   [...(isReplica ? ['replica'] : []), ...(isNode ? ['node'] : [])].join(', ');
@@ -59,6 +60,7 @@ const showCommand = defineShowCommand({
       ['Failed units', system?.failedUnits.join(', ') || null],
       ['Updates', updates ? (updates.readOnlyReason ?? describeUpdates(updates)) : null],
       ['Last check', updates?.checkedAt ? formatTimestamp(updates.checkedAt, Date.now()) : null],
+      ['Last check failed', updates?.checkError ?? null],
       ['Reboot required', updates?.rebootReason ?? null],
     ]);
   },
@@ -67,4 +69,5 @@ const showCommand = defineShowCommand({
 export const hostCommand = defineCommandGroup('host', 'Manage the operating systems of replicas and nodes.', [
   listCommand,
   showCommand,
+  ...hostOperationCommands,
 ]);

@@ -154,7 +154,7 @@ export const startModules = (
       (await Promise.all([compute.metricsText(), platform.metricsText()])).join(''),
     listHostedVms: compute.listHostedVms,
   });
-  const hosts = startHostsModule(context, { compute, queue });
+  const hosts = startHostsModule(context, { cluster: modules.cluster, compute, queue });
   const platform = startPlatform(context, {
     isFinalizingRestore: modules.backup.restore.isFinalizing,
     secrets: secretFieldsByProcedure(),

@@ -196,6 +196,8 @@ const KINDS = {
   'compute/nodes-alive': { category: 'internal', restored: 'deleted' },
 
   'hosts/reports': { rejection: 'is a copy of what a host reports, and is updated automatically', category: 'status' },
+  // A restored operation would reboot hosts again.
+  'hosts/operation': { category: 'internal', restored: 'always-deleted' },
   'hosts/lock': { category: 'internal', restored: 'always-deleted' },
 
   schedules: { rejection: null },

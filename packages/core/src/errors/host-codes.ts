@@ -21,6 +21,12 @@ export const hostErrors = {
     exit: 69,
     remedy: 'Fix the cause that the message names. For details, run "journalctl -u quorate-host" on the host.',
   },
+  HOST_OPERATION_FAILED: {
+    http: 409,
+    trpc: 'CONFLICT',
+    exit: 69,
+    remedy: 'Fix the cause and run "quorate host resume", or run "quorate host cancel" to return the host to service.',
+  },
   HOST_BUSY: {
     http: 409,
     trpc: 'CONFLICT',

@@ -41,6 +41,7 @@ export type NetworkFacts = {
 
 /** The facts of the checks in `host-messages.ts`. */
 export type HostFacts = {
+  HOST_OPERATION_FAILED: readonly Readonly<Record<'host' | 'step' | 'reason', string>>[];
   HOST_SERVICE_FAILED: readonly { readonly host: string; readonly reason: string }[];
 };
 

@@ -47,6 +47,7 @@ export const healthCheckDocumentationLinks = {
   VM_FIREWALL_NOT_ENFORCED: 'guides/security-groups#nodes-that-cannot-enforce-rules',
   NODE_KVM_UNAVAILABLE: 'guides/nodes#kvm-and-emulation',
   VM_UNMANAGED: 'guides/virtual-machines#unmanaged-vms',
+  HOST_OPERATION_FAILED: 'guides/hosts#if-an-operation-fails',
   HOST_SERVICE_FAILED: 'guides/hosts#the-host-service',
   NODE_WATCHDOG_FAILED: 'guides/vm-high-availability#use-a-watchdog-device',
   HA_SUSPENDED: 'guides/suspend-ha',

@@ -133,6 +133,7 @@ export const exampleFacts: { readonly [Code in HealthCheckCode]: HealthCheckFact
   VM_FIREWALL_NOT_ENFORCED: [{ vm: 'db1', reason: "Node host-4 cannot enforce the VM's rules." }],
   NODE_KVM_UNAVAILABLE: [{ node: 'host-4', reason: '/dev/kvm does not exist' }],
   VM_UNMANAGED: [{ node: 'host-4', count: 2 }],
+  HOST_OPERATION_FAILED: [{ host: 'host-4', step: 'installing updates', reason: 'apt failed to install the updates' }],
   HOST_SERVICE_FAILED: [{ host: 'host-4', reason: 'the host service does not respond' }],
   NODE_WATCHDOG_FAILED: [{ node: 'host-4', reason: '/dev/watchdog0 has a timeout of less than 5 seconds' }],
   HA_SUSPENDED: [{ reason: 'replacing the core switch', by: 'ada', isActive: true }],

@@ -8,6 +8,15 @@ const nameHosts = (items: readonly { readonly host: string }[]): string => {
 };
 
 export const hostMessages = {
+  HOST_OPERATION_FAILED: (hosts) => ({
+    severity: 'warning',
+    title: `The maintenance, reboot or update of ${nameHosts(hosts)} has stopped.`,
+    impact: 'The host may be down or drained, and no other host can be changed until the operation has ended.',
+    evidence: describeFirst(hosts, ({ step, reason }) => `Failed while ${step}: ${reason}`),
+    remedy:
+      'Run "quorate host status" to see the error and the log. Fix the cause and run "quorate host resume", or run "quorate host cancel" to return the host to service.',
+    subject: null,
+  }),
   HOST_SERVICE_FAILED: (hosts) => ({
     severity: 'warning',
     title: `The host service does not work on ${nameHosts(hosts)}.`,

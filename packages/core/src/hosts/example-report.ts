@@ -11,5 +11,13 @@ export const exampleHostReport = (name: string): HostReport => ({
     bootedAt: '2026-01-01T03:04:05.000Z',
     failedUnits: [],
   },
-  updates: { readOnlyReason: null, checkedAt: '2026-01-02T01:04:05.000Z', pending: 0, security: 0, rebootReason: null },
+  updates: {
+    readOnlyReason: null,
+    checkedAt: '2026-01-02T01:04:05.000Z',
+    checkError: null,
+    isBusy: false,
+    pending: 0,
+    security: 0,
+    rebootReason: null,
+  },
 });

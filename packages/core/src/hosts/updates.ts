@@ -8,6 +8,8 @@ export const MAX_UPDATE_LOG_LENGTH = 16_384;
 export const HostUpdatesSchema = z.object({
   readOnlyReason: HostTextSchema.nullable().describe('Why Quorate cannot update this host, or null if it can.'),
   checkedAt: z.iso.datetime().nullable().describe('When Quorate last refreshed the package lists.'),
+  checkError: HostTextSchema.nullable().describe('Why the latest refresh of the package lists has failed, or null.'),
+  isBusy: z.boolean().describe('True while Quorate runs apt on the host.'),
   pending: z.number().int().min(0),
   security: z.number().int().min(0).describe('How many of the pending updates come from a security repository.'),
   rebootReason: HostTextSchema.nullable().describe('Why the host requires a reboot, or null if it does not.'),
@@ -48,15 +50,11 @@ export const updateCalls = {
 };
 
 /** Summarizes a host's updates for a table, such as "12 pending (3 security), reboot required". */
-export const describeUpdates = ({
-  readOnlyReason,
-  checkedAt,
-  pending,
-  security,
-  rebootReason,
-}: HostUpdates): string => {
-  const reboot = rebootReason === null ? '' : ', reboot required';
-  if (readOnlyReason !== null) return `unknown${reboot}`;
-  if (pending > 0) return `${pending} pending${security > 0 ? ` (${security} security)` : ''}${reboot}`;
-  return `${checkedAt === null ? 'not checked yet' : 'up to date'}${reboot}`;
+export const describeUpdates = (updates: HostUpdates): string => {
+  const { pending, security } = updates;
+  const problems = `${updates.checkError ? ', last check failed' : ''}${updates.rebootReason ? ', reboot required' : ''}`;
+  if (updates.isBusy) return 'apt is running';
+  if (pending > 0) return `${pending} pending${security > 0 ? ` (${security} security)` : ''}${problems}`;
+  if (updates.readOnlyReason !== null || updates.checkError !== null) return `unknown${problems}`;
+  return `${updates.checkedAt === null ? 'not checked yet' : 'up to date'}${problems}`;
 };

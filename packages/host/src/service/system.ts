@@ -13,11 +13,14 @@ const START_TIME_INDEX = 19;
 
 export const createSystem = async (context: HostContext) => {
   const { bootId, bootedAt } = await readBoot();
+  let startedAction: string | null = null;
   const handlers: HostHandlers<'power'> = {
     power: async ({ action, bootId: expected }) => {
       if (expected !== bootId) return { isStarted: false };
+      if (startedAction === action) return { isStarted: true };
       context.logger.info({ action }, 'the host is shutting down');
       await runOrThrow(context, ['systemctl', '--no-block', action]);
+      startedAction = action;
       return { isStarted: true };
     },
   };

@@ -16,6 +16,10 @@ Conf tzdata (2025b-0+deb12u2 Debian:12.12/oldstable [all])`;
   });
 });
 
+it('counts a package that a failed installation has left unconfigured', () => {
+  expect(parseSimulation('Conf demo (3 localhost [all])')).toMatchObject([{ name: 'demo', installedVersion: '3' }]);
+});
+
 describe('findNewerKernel', () => {
   it.each([
     ['6.1.0-9-amd64', ['vmlinuz-6.1.0-9-amd64', 'vmlinuz-6.1.0-40-amd64', 'config-6.2.0-1-amd64'], '6.1.0-40-amd64'],

@@ -38,14 +38,21 @@ const KEEP_LOGS_MS = 90 * 24 * HOUR_MS;
  */
 const SCRIPT = `export DEBIAN_FRONTEND=noninteractive NEEDRESTART_MODE=l LC_ALL=C.UTF-8
 dir=$(dirname "$2")
-keep='--force-confdef --force-confold'
-apt() { apt-get -q -y -o DPkg::Lock::Timeout=600 -o "Dir::Etc::Preferences=$dir/preferences" "$@"; }
-refresh() { apt update --error-on=any && touch "$dir/refreshed"; }
+apt() { apt-get -q -y -o DPkg::Lock::Timeout=600 -o DPkg::Use-Pty=0 -o "Dir::Etc::Preferences=$dir/preferences" "$@"; }
+refresh() {
+  apt update --error-on=any 2> "$2.errors" && rm -f "$2.errors" "$dir/refresh-errors" && touch "$dir/refreshed" && return
+  cat "$2.errors"; mv "$2.errors" "$dir/refresh-errors"; return 1
+}
+upgrade() {
+  apt upgrade --with-new-pkgs -o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold "$@"
+}
+# apt does nothing after an interrupted dpkg. Only "install" may repair that, because only then is the host drained.
+# A package that fails again may be fixed by its update.
+is_clean() { [ -z "$(dpkg --audit)" ]; }
 case "$1" in
-  refresh) refresh ;;
-  download) refresh && { [ -z "$(dpkg --audit)" ] || dpkg $keep --configure -a; } && apt upgrade --with-new-pkgs --download-only ;;
-  install) { [ -z "$(dpkg --audit)" ] || dpkg $keep --configure -a; } &&
-    apt upgrade --with-new-pkgs -o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold ;;
+  refresh) refresh "$@" ;;
+  download) refresh "$@" && if is_clean; then upgrade --download-only; fi ;;
+  install) is_clean || dpkg --force-confdef --force-confold --configure -a; upgrade ;;
 esac >> "$2.log" 2>&1
 echo $? > "$2.new" && sync "$2.new" && mv "$2.new" "$2.exit"
 `;
@@ -77,8 +84,11 @@ export const startUpdates = async (context: HostContext) => {
     runUpdate,
   };
   const observe = async (): Promise<HostUpdates> => {
+    const errors = await readFileIfExists(join(dir, 'refresh-errors'));
     const common = {
       checkedAt: (await readRefreshedAt())?.toISOString() ?? null,
+      checkError: errors === null ? null : (/^E: (.+)/m.exec(errors)?.[1] ?? 'apt-get update failed').slice(0, 256),
+      isBusy: (await readUnit(context)).isBusy,
       rebootReason: await findRebootReason(),
     };
     try {
@@ -92,16 +102,20 @@ export const startUpdates = async (context: HostContext) => {
   return { handlers, observe };
 };
 
-/** Parses the output of `apt-get --simulate`, whose lines have the form `Inst NAME [OLD] (NEW ORIGINS [ARCH])`. */
-export const parseSimulation = (output: string): PackageUpdate[] =>
-  [...output.matchAll(/^Inst (\S+) (?:\[(\S+)\] )?\((\S+) (.*)\)/gm)]
-    .map(([, name = '', installedVersion = null, newVersion = '', origins = '']) => ({
-      name,
-      installedVersion,
-      newVersion,
-      isSecurity: /security/i.test(origins),
-    }))
-    .sort((a, b) => compareNatural(a.name, b.name));
+/**
+ * Parses the output of `apt-get --simulate`, whose lines have the form `Inst NAME [OLD] (NEW ORIGINS [ARCH])`. A package
+ * that has only a `Conf` line was left unconfigured by a failed installation, and is pending too.
+ */
+export const parseSimulation = (output: string): PackageUpdate[] => {
+  const packages = new Map<string, PackageUpdate>();
+  for (const match of output.matchAll(/^(Inst|Conf) (\S+) (?:\[(\S+)\] )?\((\S+) (.*)\)/gm)) {
+    const [, action, name = '', oldVersion = null, newVersion = '', origins = ''] = match;
+    if (action === 'Conf' && packages.has(name)) continue;
+    const installedVersion = action === 'Conf' ? newVersion : oldVersion;
+    packages.set(name, { name, installedVersion, newVersion, isSecurity: /security/i.test(origins) });
+  }
+  return [...packages.values()].sort((a, b) => compareNatural(a.name, b.name));
+};
 
 /** Returns the newest installed kernel of the running flavor if it is newer than the running one, and otherwise null. */
 export const findNewerKernel = (running: string, bootFiles: readonly string[]): string | null => {
@@ -150,19 +164,29 @@ const createPendingReader = (context: HostContext, dir: string) => {
   });
 };
 
+const readUnit = async (context: HostContext) => {
+  // systemd does not respond while an update restarts it, which must not count as a failed run.
+  const unit = await runOrThrow(context, ['systemctl', 'show', '--property=ActiveState,Description', UNIT]).catch(
+    (cause: unknown) =>
+      Promise.reject(new AppError('HOST_SERVICE_UNREACHABLE', { message: 'systemd does not respond', cause })),
+  );
+  return { isBusy: !/^ActiveState=(inactive|failed)$/m.test(unit), description: /^Description=(.*)/m.exec(unit)?.[1] };
+};
+
 /** Starts a run unless it has a log, and returns its state. The log is created before the unit starts. */
 const advanceRun = async (context: HostContext, dir: string, { id, action }: Run): Promise<UpdateRun> => {
   requireApt();
   const base = join(dir, id);
   // The unit is queried first, because it can finish between the two reads.
+  const { isBusy, description: running } = await readUnit(context);
   const description = `Quorate host update ${id}`;
-  const unit = await runOrThrow(context, ['systemctl', 'show', '--property=ActiveState,Description', UNIT]);
-  const isBusy = !/^ActiveState=(inactive|failed)$/m.test(unit);
   const exitStatus = await readFileIfExists(`${base}.exit`);
-  const log = (await readFileIfExists(`${base}.log`))?.replaceAll('\r', '').slice(100 - MAX_UPDATE_LOG_LENGTH);
+  const log = (await readFileIfExists(`${base}.log`))
+    ?.replaceAll(/.*\r(?!\n)|\r/g, '')
+    .slice(100 - MAX_UPDATE_LOG_LENGTH);
   if (log !== undefined) {
     if (exitStatus !== null) return { state: exitStatus.trim() === '0' ? 'succeeded' : 'failed', log };
-    if (isBusy && unit.split('\n').includes(`Description=${description}`)) return { state: 'running', log };
+    if (isBusy && running === description) return { state: 'running', log };
     return { state: 'failed', log: `${log}\nThe run was interrupted, for example by a power failure.\n` };
   }
   if (isBusy) return { state: 'waiting', log: '' };
@@ -179,6 +203,6 @@ const advanceRun = async (context: HostContext, dir: string, { id, action }: Run
 };
 
 const removeOldRuns = async (dir: string): Promise<void> => {
-  for (const name of (await readdir(dir)).filter((entry) => /\.(log|exit|new)$/.test(entry)))
+  for (const name of (await readdir(dir)).filter((entry) => /\.(log|exit|new|errors)$/.test(entry)))
     if (Date.now() - (await stat(join(dir, name))).mtimeMs > KEEP_LOGS_MS) await rm(join(dir, name));
 };

@@ -1,5 +1,7 @@
-/** Fake services of the hosts module, for a cluster whose hosts n1 and n2 have pending updates. */
+/** Fake services of the hosts module, for a cluster whose hosts, except quorate-2, have pending updates. */
+import type { HostOperation } from '@quorate/core/api/host-operations';
 import type { Host } from '@quorate/core/api/hosts';
+import { downtimeError, listUnconfirmed } from '@quorate/core/compute/downtime';
 import { AppError } from '@quorate/core/errors/app-error';
 import { exampleHostReport } from '@quorate/core/hosts/example-report';
 import type { PackageUpdate } from '@quorate/core/hosts/updates';
@@ -11,16 +13,69 @@ const PACKAGES: PackageUpdate[] = [
 ];
 
 const getHost = (name: string): Host => {
-  if (!['n1', 'n2', 'n3'].includes(name)) throw new AppError('NOT_FOUND', { message: `host ${name} does not exist` });
   const report = exampleHostReport(name);
-  if (name !== 'n3') Object.assign(report.updates, { pending: PACKAGES.length, security: 1 });
+  if (name !== 'quorate-2') Object.assign(report.updates, { pending: PACKAGES.length, security: 1 });
   return { name, isReplica: true, isNode: false, isOnline: true, problem: null, report };
+};
+
+/** An operation stays at its first host. A maintenance holds immediately, and an update of quorate-1 alone fails. */
+const fakeHostOperations = (): ApiServices['hostOperations'] => {
+  let operation: HostOperation | null = null;
+  const change = async (changes: Partial<HostOperation>) => {
+    if (operation === null) throw new AppError('NOT_FOUND', { message: 'there is no host operation' });
+    operation = { ...operation, ...changes };
+    return { operation };
+  };
+  const finish = (state: 'done' | 'canceled') => {
+    const hosts = operation?.hosts.map((host) => ({ ...host, state })) ?? [];
+    return change({ state, hosts, step: null, detail: null, failure: null, endedAt: new Date().toISOString() });
+  };
+  const plan: ApiServices['hostOperations']['plan'] = async ({ kind, name }) => ({
+    kind,
+    hosts: (name === undefined ? ['quorate-1', 'quorate-2', 'quorate-0'] : [name]).map((host) => ({
+      ...{ name: host, skipReason: null, blockers: [], losesQuorum: false },
+      vms:
+        host === 'quorate-1'
+          ? [{ name: 'db', from: host, to: null, method: 'stop', reason: 'no node has enough memory' }]
+          : [],
+      updates: getHost(host).report?.updates ?? null,
+    })),
+  });
+  return {
+    plan,
+    get: async () => ({ operation }),
+    start: async (input, { actor, signal }) => {
+      const { hosts } = await plan(input, signal);
+      const unconfirmed = listUnconfirmed(
+        hosts.flatMap(({ vms }) => vms),
+        input.confirmed,
+      );
+      if (unconfirmed.length > 0) throw downtimeError(unconfirmed);
+      operation = {
+        ...{ id: '0123456789abcdef', kind: input.kind, state: 'running', step: 'drain', failure: null },
+        ...{ detail: 'waiting for 1 VM to leave the host', isCanceling: false, reason: input.reason ?? null },
+        ...{ startedBy: actor.name, startedAt: new Date().toISOString(), endedAt: null },
+        hosts: hosts.map(({ name }, index) => ({ name, state: index === 0 ? 'current' : 'pending', notes: [] })),
+      };
+      if (input.kind === 'maintenance') return change({ state: 'holding', step: 'hold', detail: null });
+      if (input.kind !== 'update' || input.name !== 'quorate-1') return { operation };
+      const failure = { message: 'apt failed to install the updates', log: 'dpkg: error: No space left on device' };
+      return change({ state: 'failed', step: 'install', detail: null, failure });
+    },
+    end: () => finish('done'),
+    resume: () => finish('done'),
+    cancel: () => finish('canceled'),
+    checkUpdates: async ({ name }) => ({
+      hosts: name === undefined ? ['quorate-0', 'quorate-1', 'quorate-2'] : [name],
+    }),
+  };
 };
 
 export const fakeHostServices = () =>
   ({
+    hostOperations: fakeHostOperations(),
     hosts: {
-      list: async () => ({ items: ['n1', 'n2', 'n3'].map(getHost), lock: null }),
+      list: async () => ({ items: ['quorate-0', 'quorate-1', 'quorate-2'].map(getHost), lock: null }),
       get: async (name) => getHost(name),
       listUpdates: async (name) => ({ name, packages: getHost(name).report?.updates.pending ? PACKAGES : [] }),
     },

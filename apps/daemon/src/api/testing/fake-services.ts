@@ -2,9 +2,7 @@
 
 import type { AdoptState } from '@quorate/core/api/adopt';
 import type { ClusterStatus } from '@quorate/core/api/cluster';
-import type { DatabaseUsage } from '@quorate/core/api/database';
 import type { JoinToken } from '@quorate/core/api/join-tokens';
-import type { DefragmentStatus } from '@quorate/core/cluster/defragmentation';
 import { previewLeadership } from '@quorate/core/cluster/leadership';
 import type { Member } from '@quorate/core/cluster/member';
 import type { QuorumReport } from '@quorate/core/cluster/reports';
@@ -17,6 +15,7 @@ import { fakeAlerts } from './fake-alerts';
 import { fakeKeys } from './fake-ca';
 import { fakeImageCatalogs } from './fake-catalogs';
 import { fakeConsoles } from './fake-consoles';
+import { fakeDatabase } from './fake-database';
 import { fakeDuties } from './fake-duties';
 import { fakeFiles } from './fake-files';
 import { fakeHa } from './fake-ha';
@@ -118,52 +117,6 @@ const adoptState = (overrides: Partial<AdoptState>): AdoptState => ({
   join: null,
   error: null,
   startedAt: '2026-01-02T03:04:05.000Z',
-  ...overrides,
-});
-
-const databaseUsage: DatabaseUsage = {
-  replica: 'n1',
-  quotaBytes: 2_147_483_648,
-  members: [{ id: member('n1').id, name: 'n1', sizeBytes: 1_900_000_000 }],
-  inUseBytes: 400_000_000,
-  oldRevisionBytes: 99_996_000,
-  freePageBytes: 1_500_000_000,
-  reservedBytes: 644_245_094,
-  budgets: [
-    {
-      name: 'jobHistory',
-      limitBytes: 536_870_912,
-      usedBytes: 300_000_000,
-      count: 40_000,
-      oldestAt: '2026-01-01T03:04:05.000Z',
-    },
-  ],
-  fullInMs: 200_000_000,
-  isFull: false,
-  families: [
-    { name: 'jobs/log', keys: 40_000, bytes: 300_000_000 },
-    { name: 'events', keys: 12, bytes: 4_000 },
-  ],
-  isComplete: true,
-  countedAgoMs: 0,
-};
-
-const defragmentState = (overrides: Partial<DefragmentStatus>): DefragmentStatus => ({
-  phase: 'none',
-  replica: 'n1',
-  startedAt: '2026-01-02T03:04:05.000Z',
-  endedAt: null,
-  steps: [
-    {
-      action: 'defragment',
-      member: 'n1',
-      phase: 'done',
-      message: 'took 9 ms',
-      bytesBefore: 1_900_000_000,
-      bytesAfter: 400_000_000,
-    },
-  ],
-  error: null,
   ...overrides,
 });
 
@@ -292,12 +245,7 @@ export const fakeServices = (overrides: Partial<ApiServices> = {}): FakeServices
       health = next instanceof Error ? next : { ...(health instanceof Error ? HEALTHY : health), ...next };
     },
     cluster: fakeClusterService(record, listeners),
-    database: {
-      usage: async () => databaseUsage,
-      startDefragmentation: (request) => record('reclaim', [request], defragmentState({ phase: 'running' })),
-      defragmentationState: () => defragmentState({ phase: 'done', endedAt: '2026-01-02T03:04:09.000Z' }),
-      waitForSpace: async () => false,
-    },
+    database: fakeDatabase(record),
     tokens: {
       create: async (input, { actor }) =>
         record('create', [input, actor], {

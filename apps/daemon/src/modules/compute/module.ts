@@ -176,8 +176,14 @@ export const startComputeModule = (context: ComputeContext, deps: ComputeDeps) =
   const kinds = [pools, catalogs, backups, vms, site].flatMap((service) => service.kinds);
   return {
     nodeApi: nodes.endpoints,
-    forHosts: { links, listNodes: nodes.all, publishProblems: health.publish },
     haSuspension: ha.operations,
+    forHosts: {
+      links,
+      listNodes: nodes.all,
+      publishProblems: health.publish,
+      listPools: pools.known,
+      isVmBusy: vms.drains.isBusy,
+    },
     listHostedVms: (host: string, signal: AbortSignal) =>
       nodes.last()?.length === 0 ? Promise.resolve([]) : vms.drains.listHostedVms(host, signal),
     metricsText: async () =>

@@ -1,15 +1,20 @@
 /** The entry point of the hosts module, which manages the operating systems of replicas and nodes. See DESIGN.md. */
 import type { HostRelayRequest } from '@quorate/core/hosts/protocol';
 import type { ContextOf } from '../../platform/context';
+import type { ClusterModule } from '../cluster/module';
 import type { ComputeModule } from '../compute/module';
 import type { JobsModule } from '../jobs/module';
 import { createHostCalls, relayHostCall } from './definitions/calls';
 import { joinHosts, type ListClusterHosts } from './definitions/cluster-hosts';
 import { createHostLock } from './definitions/lock';
 import { startInventory } from './inventory/service';
+import type { OperationsContext } from './operations/deps';
+import { startHostOperations } from './operations/service';
 
-type HostsContext = ContextOf<typeof createHostCalls | typeof createHostLock | typeof startInventory>;
+type HostsContext = ContextOf<typeof createHostCalls | typeof createHostLock | typeof startInventory> &
+  OperationsContext;
 type HostsDeps = {
+  readonly cluster: ClusterModule;
   readonly compute: ComputeModule;
   readonly queue: JobsModule['queue'];
 };
@@ -22,7 +27,7 @@ export const createHostsReplicaApi = (context: HostsContext) => ({
 export type HostsReplicaApi = ReturnType<typeof createHostsReplicaApi>;
 
 /** Starts the module's background loops, and returns its API services. */
-export const startHostsModule = (context: HostsContext, { compute, queue }: HostsDeps) => {
+export const startHostsModule = (context: HostsContext, { cluster, compute, queue }: HostsDeps) => {
   const { links, listNodes, publishProblems } = compute.forHosts;
   const calls = createHostCalls(context, links);
   const lock = createHostLock(context, queue);
@@ -31,9 +36,11 @@ export const startHostsModule = (context: HostsContext, { compute, queue }: Host
     return joinHosts(context.observer.feed.get().members, nodes);
   };
   const inventory = startInventory(context, { calls, listHosts, lock, publishProblems });
+  const operationsDeps = { ...context, calls, compute, duties: cluster.duties, inventory, listHosts, lock };
   return {
     services: {
       hosts: inventory.api,
+      hostOperations: startHostOperations(operationsDeps),
     },
   };
 };

@@ -1,6 +1,8 @@
 import { hostsRouter } from './inventory/router';
+import { hostOperationsRouter } from './operations/router';
 
 /** The hosts module's tRPC routers, keyed by their name in the API. */
 export const hostsRoutes = {
   hosts: hostsRouter,
+  hostOperations: hostOperationsRouter,
 };

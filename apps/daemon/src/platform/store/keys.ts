@@ -74,6 +74,8 @@ export const keys = {
   upgrade: `${ROOT}/upgrade`,
   /** The Quorate package that was uploaded for the next upgrade. The archive is on the replicas' disks. */
   uploadedPackage: `${ROOT}/upgrade-package`,
+  /** The latest maintenance, reboot or update of hosts. */
+  hostOperation: `${ROOT}/hosts/operation`,
   /** Exists while a host is in maintenance or is being changed. */
   hostLock: `${ROOT}/hosts/lock`,
   /** The latest rotation of the cluster key. */

@@ -5,7 +5,9 @@ import { LoadingBoundary } from '../../components/lazy-dialog';
 import { usePageContext } from '../../components/page-context';
 import { ReplicaHostsPanel } from '../../features/diagnostics/hosts-panel';
 import { LogPanel } from '../../features/diagnostics/log-panel';
+import { OperationPanel } from '../../features/hosts/operation-panel';
 import { SystemPanel } from '../../features/hosts/system-panel';
+import { useHostActions } from '../../features/hosts/use-host-actions';
 import { LagSparkline } from '../../features/metrics/lag-sparkline';
 import { lazyHostCharts } from '../../features/metrics/lazy-host-charts';
 import { HostView } from '../../features/nodes/host-view';
@@ -20,6 +22,7 @@ const listSystemTabs = (name: string) => [{ tab: 'system', label: 'System', cont
 /** Joins what the features know about one host: its node, replica, VMs, graphs and logs. */
 export const HostPage = ({ name }: { readonly name: string }) => {
   const replica = useReplicaMenu();
+  const host = useHostActions();
   const isAdmin = usePageContext().currentUser.role === 'admin';
   usePreload(lazyHostCharts);
   return (
@@ -27,7 +30,13 @@ export const HostPage = ({ name }: { readonly name: string }) => {
       <HostView
         name={name}
         getReplicaActions={replica.getActions}
-        notice={replica.notice}
+        hostActions={host.getActions(name)}
+        notice={
+          <>
+            {replica.notice}
+            <OperationPanel host={name} />
+          </>
+        }
         summary={
           <>
             <HostFailurePanel name={name} />
@@ -51,6 +60,7 @@ export const HostPage = ({ name }: { readonly name: string }) => {
           </>
         )}
       />
+      {host.dialog}
       {replica.dialog}
     </>
   );

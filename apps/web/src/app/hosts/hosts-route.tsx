@@ -1,6 +1,10 @@
 'use client';
 
 import { useSearchParams } from 'next/navigation';
+import { usePageContext } from '../../components/page-context';
+import { OperationPanel } from '../../features/hosts/operation-panel';
+import { UpdatesPanel } from '../../features/hosts/updates-panel';
+import { useHostActions } from '../../features/hosts/use-host-actions';
 import { HostsPanel } from '../../features/nodes/hosts-panel';
 import { useReplicaMenu } from '../../features/replicas/host-replica';
 import { AppFrame } from '../app-frame';
@@ -22,10 +26,19 @@ export const HostsRoute = () => {
 
 const HostList = () => {
   const replica = useReplicaMenu();
+  const host = useHostActions();
+  const isAdmin = usePageContext().currentUser.role === 'admin';
   return (
     <>
       {replica.notice}
-      <HostsPanel getReplicaActions={replica.getActions} onEvict={(learner) => replica.onAction('evict', learner)} />
+      <OperationPanel />
+      <HostsPanel
+        getHostActions={host.getActions}
+        getReplicaActions={replica.getActions}
+        onEvict={(learner) => replica.onAction('evict', learner)}
+      />
+      {isAdmin && <UpdatesPanel />}
+      {host.dialog}
       {replica.dialog}
     </>
   );

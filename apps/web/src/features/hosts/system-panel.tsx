@@ -49,6 +49,7 @@ const SystemFacts = ({ system, updates }: HostReport) => (
       </Fact>
       <Fact name="Updates">
         {updates.readOnlyReason ? capitalizeSentence(updates.readOnlyReason) : capitalize(describeUpdates(updates))}
+        {updates.checkError && <span className="block text-xs text-soft">{updates.checkError}</span>}
         {updates.rebootReason && (
           <span className="block text-xs text-soft">{capitalizeSentence(updates.rebootReason)}</span>
         )}

@@ -25,6 +25,7 @@ import { useNodeActions } from './use-node-actions';
 type HostViewProps = {
   readonly name: string;
   readonly getReplicaActions: (member: Member) => readonly MenuAction[];
+  readonly hostActions: readonly MenuAction[];
   /** The result of the last action on the replica. */
   readonly notice: ReactNode;
   /** The content that other features provide. `summary` follows the host's facts on the first tab. */
@@ -55,7 +56,11 @@ export const HostView = (props: HostViewProps) => {
     { href: hostPagePath(name), label: 'Summary', isCurrent: current === undefined },
     ...tabs.map(({ tab, label }) => ({ href: hostPagePath(name, tab), label, isCurrent: tab === current?.tab })),
   ];
-  const actions = [...(node ? nodeActions.getActions(node) : []), ...(member ? getReplicaActions(member) : [])];
+  const actions = [
+    ...props.hostActions,
+    ...(node ? nodeActions.getActions(node) : []),
+    ...(member ? getReplicaActions(member) : []),
+  ];
   return (
     <>
       <div className="flex flex-col gap-1">

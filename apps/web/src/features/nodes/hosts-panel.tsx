@@ -26,11 +26,12 @@ import { useNodeActions } from './use-node-actions';
 
 type HostsPanelProps = {
   readonly getReplicaActions: (member: Member) => readonly MenuAction[];
+  readonly getHostActions: (name: string) => readonly MenuAction[];
   readonly onEvict: (learner: Member) => void;
 };
 
 /** Lists every host with its replica, its node, its VMs and its measured load. `?new=1` adds a node. */
-export const HostsPanel = ({ getReplicaActions, onEvict }: HostsPanelProps) => {
+export const HostsPanel = ({ getReplicaActions, getHostActions, onEvict }: HostsPanelProps) => {
   const { disabledReasonFor, currentUser, status } = usePageContext();
   const model = useHosts();
   const { hosts, nodesQuery, areNodesKnown } = model;
@@ -72,7 +73,11 @@ export const HostsPanel = ({ getReplicaActions, onEvict }: HostsPanelProps) => {
       )}
       <ActionMenu
         name={name}
-        actions={[...(node ? nodeActions.getActions(node) : []), ...(member ? getReplicaActions(member) : [])]}
+        actions={[
+          ...(member?.role === 'learner' ? [] : getHostActions(name)),
+          ...(node ? nodeActions.getActions(node) : []),
+          ...(member ? getReplicaActions(member) : []),
+        ]}
       />
     </>
   );

@@ -27,6 +27,7 @@ const FIX_LINKS: Partial<Record<HealthCheckCode, { readonly label: string; reado
   VM_HA_CAPACITY_LOW: { label: 'View nodes', href: '/hosts' },
   NODE_KVM_UNAVAILABLE: { label: 'View nodes', href: '/hosts' },
   VM_UNMANAGED: { label: 'View nodes', href: '/hosts' },
+  HOST_OPERATION_FAILED: { label: 'View hosts', href: '/hosts' },
   HOST_SERVICE_FAILED: { label: 'View hosts', href: '/hosts' },
   HA_SUSPENDED: { label: 'View hosts', href: '/hosts' },
   HA_NODE_NOT_REARMED: { label: 'View hosts', href: '/hosts' },

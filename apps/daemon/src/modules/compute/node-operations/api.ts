@@ -4,7 +4,6 @@ import type { NodeLinks } from '@quorate/agent/client/links';
 import type { LogQuery, ReadLogOutput } from '@quorate/core/api/diagnostics';
 import { nodeLogCall } from '@quorate/core/api/diagnostics';
 import {
-  type DrainNodeInput,
   type DrainNodeOutput,
   type DrainPlan,
   type Node,
@@ -34,6 +33,7 @@ import { createNodeQueryCache } from '../nodes/query-cache';
 import type { PoolsService } from '../pools/service';
 import { createBasicResourceService, type Description } from '../resources/service';
 import { notFoundError, type ResourceWriter, requireReadable } from '../resources/writer';
+import type { DrainRequest } from '../vms/migration/drain';
 import type { VmsService } from '../vms/service';
 
 type OtherServices = Pick<VmsService, 'countUnmanagedVms'> &
@@ -98,7 +98,7 @@ export const createNodesApi = (deps: Deps) => {
       return deps.links.call({ node, call: nodeLogCall }, query, { signal: withTimeout(signal, LOG_TIMEOUT_MS) });
     },
     /** Puts a node into maintenance mode and moves its VMs. Throws `DOWNTIME_NOT_ALLOWED` before anything changes. */
-    drain: async (input: DrainNodeInput, mutation: AuditedMutationContext): Promise<DrainNodeOutput> => {
+    drain: async (input: DrainRequest, mutation: AuditedMutationContext): Promise<DrainNodeOutput> => {
       await deps.requireDrainConsent(input, mutation.signal);
       await setScheduling(input.name, markDrained, mutation);
       const started = await deps.drain(input, mutation);

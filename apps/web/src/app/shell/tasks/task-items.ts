@@ -1,6 +1,7 @@
 // Converts jobs, VM changes and cluster operations to the rows of the task list.
 
 import type { CaRotationStatus } from '@quorate/core/api/ca-rotation';
+import { describeHostOperation, describeHostProgress, type HostOperation } from '@quorate/core/api/host-operations';
 import type { RestoreStatus } from '@quorate/core/api/restore';
 import type { Task } from '@quorate/core/api/tasks';
 import type { UpgradeStatus } from '@quorate/core/api/upgrade';
@@ -136,6 +137,26 @@ export const toUpgradeItems = (upgrade?: UpgradeStatus | null): TaskItem[] => {
   const title = { running: 'Upgrading', paused: 'The upgrade is paused', stopped: 'The upgrade has stopped' }[state];
   const key = `upgrade/${id}/${upgrade.replicas.filter(({ isStepComplete }) => isStepComplete).length}`;
   return [{ key, title, isFailed: state === 'stopped', subject: REPLICAS, detail: now, at: startedAt }];
+};
+
+/** Returns the row of an unfinished maintenance, reboot or update of hosts. */
+export const toHostItems = (operation?: HostOperation | null): TaskItem[] => {
+  const host = operation?.hosts.find(({ state }) => state === 'current');
+  if (!operation || host === undefined) return [];
+  const { id, state, step, failure, startedAt } = operation;
+  const title = describeHostOperation(operation).replace(/\.$/, '');
+  const subject = { name: host.name, href: '/hosts' };
+  const detail = failure?.message ?? describeHostProgress(operation, host);
+  return [
+    {
+      key: `hosts/${id}/${host.name}/${failure && step}`,
+      title,
+      isFailed: state === 'failed',
+      subject,
+      detail,
+      at: startedAt,
+    },
+  ];
 };
 
 /** Returns the row of an unfinished rotation of the CA or the cluster key. */

@@ -6,8 +6,10 @@ import { useTRPC } from '../../../lib/api-context';
 import { useLive } from '../../../lib/live/live-context';
 import { createTextPreference, usePreference } from '../../../lib/preference';
 import { useIsMember, useProjectOptions } from '../../../lib/project-context';
+import { useCurrentUser } from '../../../lib/session/session-context';
 import {
   type TaskItem,
+  toHostItems,
   toJobItem,
   toJoinItems,
   toRestoreItems,
@@ -77,6 +79,7 @@ const useClusterTasks = (hasQuorum: boolean) => {
   const trpc = useTRPC();
   const { status } = useLive();
   const isMember = useIsMember();
+  const isAdmin = useCurrentUser().role === 'admin';
   const enabled = hasQuorum && !isMember;
   const getInterval = (isBusy: unknown) => (isBusy ? POLL_MS.busy : POLL_MS.idleCluster);
   const upgrade = useQuery(
@@ -104,11 +107,18 @@ const useClusterTasks = (hasQuorum: boolean) => {
       refetchInterval: ({ state }) => getInterval(state.data?.restore && !isRestoreFinished(state.data.restore)),
     }),
   );
-  const queries = [upgrade, ca, key, restore];
+  const hosts = useQuery(
+    trpc.hostOperations.get.queryOptions(undefined, {
+      enabled: enabled && isAdmin,
+      refetchInterval: ({ state }) => getInterval(state.data?.operation?.state === 'running'),
+    }),
+  );
+  const queries = [upgrade, ca, key, restore, ...(isAdmin ? [hosts] : [])];
   return {
     items: [
       ...toRestoreItems(getCurrent(restore)?.restore, restore.dataUpdatedAt),
       ...toUpgradeItems(getCurrent(upgrade)?.upgrade),
+      ...toHostItems(getCurrent(hosts)?.operation),
       ...toRotationItems('Rotating the CA', getCurrent(ca)?.rotation),
       ...toRotationItems('Rotating the cluster key', getCurrent(key)?.rotation),
       ...(status?.joins ?? []).flatMap(toJoinItems),

@@ -6,7 +6,7 @@ import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
 import { hasProcess } from '@quorate/core/compute/vm';
 import { isAppError } from '@quorate/core/errors/app-error';
 import type { HostedVm } from '@quorate/core/health/safety';
-import type { VmResource } from '../../definitions/vm';
+import type { VmRecord, VmResource } from '../../definitions/vm';
 import { createStopJobOperation } from '../lifecycle/power';
 import { getOpenChange } from '../state/change-state';
 import type { VmsDeps } from '../state/deps';
@@ -16,6 +16,9 @@ import { type MigrationPlanner, openMigrationPlanner, startMigration } from './p
 
 /** `task` is the job that is already moving the VM off the node. */
 type Step = { readonly vm: DrainedVm; readonly task?: VmTask };
+
+/** `runningOnly` leaves stopped VMs on the node, for a host that is back soon. */
+export type DrainRequest = DrainNodeInput & { readonly runningOnly?: boolean };
 
 const PLACEMENT_ERROR_CODES = ['NODE_UNSCHEDULABLE', 'NODE_UNREACHABLE', 'QEMU_MISSING', 'POOL_FULL', 'POOL_UNUSABLE'];
 /** The errors that concern one VM. A drain reports them, and continues with the other VMs. */
@@ -57,8 +60,8 @@ export const createDrainOperations = (deps: VmsDeps) => {
       if (unconfirmed.length > 0) throw downtimeError(unconfirmed);
     },
     /** Starts the jobs for a node that is marked as drained. A VM whose downtime is not accepted stays on the node. */
-    drain: async ({ name, allowDowntime, confirmed = [] }: DrainNodeInput, context: RequestContext) => {
-      const planned = await planSteps(deps, name, context.signal);
+    drain: async ({ name, allowDowntime, confirmed = [], runningOnly }: DrainRequest, context: RequestContext) => {
+      const planned = (await planSteps(deps, name, context.signal)).filter(({ vm }) => vm.isRunning || !runningOnly);
       const vms = planned.map(({ vm }) => vm);
       const unconfirmed = new Set(listUnconfirmed(vms, allowDowntime ? listDowntime(vms) : confirmed));
       const steps: Step[] = [];
@@ -69,6 +72,9 @@ export const createDrainOperations = (deps: VmsDeps) => {
       }
       return { vms: steps.map(({ vm }) => vm), tasks: steps.flatMap(({ task }) => task ?? []) };
     },
+    /** Returns true if a job is working on the VM, or if its node has not tried its latest change yet. */
+    isBusy: async (record: VmRecord, signal: AbortSignal): Promise<boolean> =>
+      getOpenChange(record)?.state === 'pending' || isJobActive(await getPendingJob(deps, record, signal)),
     /** Lists the VMs that run on a node or may be running there, including those that are migrating to the node. */
     listHostedVms: async (node: string, signal: AbortSignal): Promise<HostedVm[]> => {
       const [vms] = await Promise.all([listVms(deps, node, signal), deps.nodeRecords.read(signal)]);

@@ -1,0 +1,292 @@
+// Implements the commands of `quorate host` that take hosts out of service: maintenance, reboot and update.
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import {
+  CheckHostUpdatesOutputSchema,
+  HOST_STEPS,
+  type HostOperation,
+  type HostOperationKind,
+  HostOperationOutputSchema,
+  type HostOperationPlan,
+  HostOperationPlanSchema,
+  isHostOperationOpen,
+  nameHostOperation,
+  PlanHostOperationInputSchema,
+} from '@quorate/core/api/host-operations';
+import { ListHostsOutputSchema, ListHostUpdatesOutputSchema, NamedHostSchema } from '@quorate/core/api/hosts';
+import { listDowntime } from '@quorate/core/compute/downtime';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { describeUpdates, type PackageUpdate } from '@quorate/core/hosts/updates';
+import type { Command } from 'commander';
+import type { Api, CallOptions } from '../client';
+import type { Session } from '../session';
+import { formatHostOperation, formatHostPlan } from '../view/host-operations';
+import { formatTable, sanitizeLine } from '../view/table';
+import {
+  type CommandFactory,
+  confirm,
+  defineCommand,
+  defineCommandGroup,
+  isRetryableQueryError,
+  printResult,
+  validateInput,
+} from './command';
+import { defineQueryCommand, WATCH_OPTION } from './declared-commands';
+
+type Options = Partial<Record<'yes' | 'allowDowntime' | 'dryRun' | 'all' | 'wait', boolean>> & { reason?: string };
+
+const POLL_MS = 1_000;
+const NO_WAIT = ['--no-wait', 'exit without waiting for the operation'] as const;
+const ALLOW_DOWNTIME = [
+  '--allow-downtime',
+  'accept the plan without a prompt, including its downtime of VMs and of a cluster with fewer than three voters',
+] as const;
+
+const request = async (session: Session, call: (api: Api, options: CallOptions) => Promise<unknown>) =>
+  (await (await session.connect()).request(HostOperationOutputSchema, call)).operation;
+const readOperation = (session: Session) =>
+  request(session, (api, call) => api.hostOperations.get.query(undefined, call));
+
+const requireOpenOperation = async (session: Session): Promise<HostOperation> => {
+  const operation = await readOperation(session);
+  if (operation !== null && isHostOperationOpen(operation)) return operation;
+  throw new AppError('NOT_FOUND', {
+    message: 'no host is in maintenance, rebooting or being updated',
+    hint: 'Run "quorate host status" to see the latest operation.',
+  });
+};
+
+const readPlan = async (session: Session, input: { kind: HostOperationKind; name?: string | undefined }) =>
+  (await session.connect()).request(HostOperationPlanSchema, (api, call) => api.hostOperations.plan.query(input, call));
+
+const toConsent = ({ hosts }: HostOperationPlan) => ({
+  confirmed: listDowntime(hosts.flatMap(({ vms }) => vms)),
+  allowQuorumLoss: hosts.some(({ losesQuorum }) => losesQuorum),
+});
+
+/**
+ * Prints the progress until the operation holds, fails or ends. The replicas reboot in the meantime, so retryable errors
+ * are ignored.
+ *
+ * @throws AppError `HOST_OPERATION_FAILED`.
+ */
+const follow = async (session: Session, first: HostOperation | null, { wait }: Options): Promise<void> => {
+  let operation = first;
+  let lastLine = '';
+  while (
+    wait &&
+    operation !== null &&
+    (operation.state === 'running' || (operation.isCanceling && !operation.failure))
+  ) {
+    const { id, hosts, step, detail } = operation;
+    const index = hosts.findIndex(({ state }) => state === 'current');
+    const line = `[${index + 1}/${hosts.length}] ${hosts[index]?.name}: ${step && HOST_STEPS[step]}${detail ? ` (${detail})` : ''}`;
+    if (!session.isJson && line !== lastLine) session.terminal.err(`${sanitizeLine(line)}\n`);
+    lastLine = line;
+    await sleep(POLL_MS, undefined, { signal: session.signal });
+    const latest: HostOperation | null | undefined = await readOperation(session).catch((error: unknown) =>
+      isRetryableQueryError(toAppError(error)) ? undefined : Promise.reject(error),
+    );
+    if (latest !== undefined && latest?.id !== id)
+      throw new AppError('NOT_FOUND', { message: 'the operation was replaced by another one, or ended by a restore' });
+    operation = latest ?? operation;
+  }
+  printResult(session, { operation }, () => formatHostOperation(operation, session.terminal));
+  if (operation?.failure)
+    throw new AppError('HOST_OPERATION_FAILED', {
+      message: sanitizeLine(`the ${nameHostOperation(operation)} stopped: ${operation.failure.message}`),
+    });
+};
+
+const start =
+  (kind: HostOperationKind) =>
+  async (session: Session, options: Options, [name]: readonly string[]) => {
+    if (kind === 'update' && (name === undefined) !== (options.all === true))
+      throw new AppError('INVALID_INPUT', { message: 'specify either the name of a host or --all' });
+    const target = validateInput(PlanHostOperationInputSchema, { kind, name }, 'host');
+    const plan = await readPlan(session, target);
+    const text = formatHostPlan(plan, session.terminal);
+    if (options.dryRun) return printResult(session, plan, () => text);
+    // The server rejects a plan that is not possible, and names the reason.
+    const isPossible = plan.hosts.some((host) => !host.skipReason) && plan.hosts.every((host) => !host.blockers.length);
+    const asks = isPossible && !options.yes && !options.allowDowntime;
+    if (asks || !session.isJson) session.terminal[session.isJson ? 'err' : 'out'](text);
+    const consent = toConsent(plan);
+    const hasDowntime = consent.confirmed.length > 0 || consent.allowQuorumLoss;
+    if (asks)
+      await confirm(session, {
+        expected: name ?? 'all',
+        operation: `the ${nameHostOperation(plan)}`,
+        action: `start the ${kind}${hasDowntime ? ', with the downtime above' : ''}`,
+        pastParticiple: 'changed',
+        flag: hasDowntime ? '--allow-downtime' : '--yes',
+      });
+    const input = { ...target, ...((asks || options.allowDowntime) && consent), reason: options.reason };
+    await follow(session, await request(session, (api, call) => api.hostOperations.start.mutate(input, call)), options);
+  };
+
+const withStartOptions = (command: Command): Command =>
+  command
+    .option('--dry-run', 'show the safety check and the plan without changing anything')
+    .option('--reason <text>', 'reason that other administrators see')
+    .option(...ALLOW_DOWNTIME)
+    .option(...NO_WAIT)
+    .option('--yes', 'skip the confirmation prompt, without accepting downtime');
+
+const startMaintenanceCommand: CommandFactory = (run) =>
+  withStartOptions(
+    defineCommand(
+      'start',
+      'Check that a host can be taken out of service, move its VMs away, and lock out other hosts.',
+      ['quorate host maintenance start n2 --reason "replace a fan"'],
+    ).argument('<host>', 'name of the host'),
+  ).action(run(start('maintenance')));
+
+const endMaintenanceCommand: CommandFactory = (run) =>
+  defineCommand('end', 'Wait until the host in maintenance is healthy, and return its VMs.', [
+    'quorate host maintenance end',
+  ])
+    .option(...NO_WAIT)
+    .action(
+      run(async (session, options: Options) => {
+        const { id } = await requireOpenOperation(session);
+        await follow(
+          session,
+          await request(session, (api, call) => api.hostOperations.end.mutate({ id }, call)),
+          options,
+        );
+      }),
+    );
+
+const rebootCommand: CommandFactory = (run) =>
+  withStartOptions(
+    defineCommand('reboot', 'Move the VMs of a host away, reboot it, verify it and return its VMs.', [
+      'quorate host reboot n2',
+    ]).argument('<host>', 'name of the host'),
+  ).action(run(start('reboot')));
+
+const updateCommand: CommandFactory = (run) =>
+  withStartOptions(
+    defineCommand(
+      'install-updates',
+      'Install the updates of the operating system. One host at a time is drained, updated, rebooted and verified. The first failure stops the operation.',
+      [
+        'quorate host install-updates --all --dry-run',
+        'quorate host install-updates --all',
+        'quorate host install-updates n2',
+      ],
+    )
+      .argument('[host]', 'name of the host')
+      .option('--all', 'update all hosts'),
+  ).action(run(start('update')));
+
+const resumeCommand: CommandFactory = (run) =>
+  defineCommand('resume', 'Repeat the step at which a maintenance, reboot or update has failed, and continue.', [
+    'quorate host resume',
+  ])
+    .option('--allow-downtime', 'also accept the downtime that the current host requires now')
+    .option(...NO_WAIT)
+    .action(
+      run(async (session, options: Options) => {
+        const { id, hosts } = await requireOpenOperation(session);
+        const name = hosts.find(({ state }) => state === 'current')?.name;
+        const consent = options.allowDowntime ? toConsent(await readPlan(session, { kind: 'maintenance', name })) : {};
+        const resumed = await request(session, (api, call) =>
+          api.hostOperations.resume.mutate({ id, ...consent }, call),
+        );
+        await follow(session, resumed, options);
+      }),
+    );
+
+const cancelCommand: CommandFactory = (run) =>
+  defineCommand(
+    'cancel',
+    'Cancel a maintenance, reboot or update, and return the current host to service. A host that is installing updates or rebooting finishes first.',
+    ['quorate host cancel'],
+  )
+    .option(...NO_WAIT)
+    .action(
+      run(async (session, options: Options) => {
+        const { id } = await requireOpenOperation(session);
+        const canceled = await request(session, (api, call) => api.hostOperations.cancel.mutate({ id }, call));
+        await follow(session, canceled, options);
+      }),
+    );
+
+const statusCommand = defineQueryCommand('status')({
+  description: 'Show the latest maintenance, reboot or update, with the log of a failure.',
+  examples: ['quorate host status --watch'],
+  options: [WATCH_OPTION],
+  output: HostOperationOutputSchema,
+  call: (api, _, call) => api.hostOperations.get.query(undefined, call),
+  format: ({ operation }, { terminal }) => formatHostOperation(operation, terminal),
+});
+
+const updatesCommand = defineQueryCommand('updates')({
+  description: 'List the pending updates of a host.',
+  examples: ['quorate host updates n2'],
+  argument: ['<host>', 'name of the host'],
+  nameSchema: NamedHostSchema,
+  output: ListHostUpdatesOutputSchema,
+  call: (api, { name }, call) => api.hosts.listUpdates.query({ name }, call),
+  format: ({ name, packages }, { terminal }) =>
+    packages.length === 0
+      ? `No updates are known for ${name}. Run "quorate host check-updates" to refresh the package lists.\n`
+      : formatTable<PackageUpdate>(
+          [
+            { title: 'PACKAGE', cell: (update) => update.name },
+            { title: 'INSTALLED', cell: ({ installedVersion }) => installedVersion ?? '-' },
+            { title: 'AVAILABLE', cell: ({ newVersion }) => newVersion },
+            { title: 'SECURITY', cell: ({ isSecurity }) => (isSecurity ? 'yes' : 'no') },
+          ],
+          packages,
+          terminal,
+        ),
+});
+
+const checkUpdates = async (session: Session, _: object, [name]: readonly string[]): Promise<void> => {
+  if (name !== undefined) validateInput(NamedHostSchema, { name }, 'host check-updates');
+  const client = await session.connect();
+  const { hosts } = await client.request(CheckHostUpdatesOutputSchema, (api, call) =>
+    api.hostOperations.checkUpdates.mutate({ name }, call),
+  );
+  for (;;) {
+    const list = await client.request(ListHostsOutputSchema, (api, call) => api.hosts.list.query(undefined, call));
+    const items = list.items.filter((host) => hosts.includes(host.name));
+    if (items.some(({ problem, report }) => problem === null && report?.updates.isBusy)) {
+      await sleep(POLL_MS, undefined, { signal: session.signal });
+      continue;
+    }
+    const lines = items.map(
+      (host) => `${host.name}: ${host.problem ?? (host.report && describeUpdates(host.report.updates))}`,
+    );
+    printResult(session, { ...list, items }, () => `${lines.map(sanitizeLine).join('\n')}\n`);
+    const failed = items.find(({ report }) => report?.updates.checkError);
+    if (failed === undefined) return;
+    throw new AppError('HOST_COMMAND_FAILED', {
+      message: sanitizeLine(`${failed.name} could not refresh its package lists: ${failed.report?.updates.checkError}`),
+      hint: "Check the host's connection to its package mirror, and its apt sources.",
+    });
+  }
+};
+
+const checkUpdatesCommand: CommandFactory = (run) =>
+  defineCommand('check-updates', 'Refresh the package lists of one host or of all hosts.', [
+    'quorate host check-updates',
+  ])
+    .argument('[host]', 'name of the host (default: all hosts)')
+    .action(run(checkUpdates));
+
+export const hostOperationCommands: readonly CommandFactory[] = [
+  checkUpdatesCommand,
+  updatesCommand,
+  updateCommand,
+  rebootCommand,
+  defineCommandGroup('maintenance', 'Take a host out of service, and return it.', [
+    startMaintenanceCommand,
+    endMaintenanceCommand,
+  ]),
+  statusCommand,
+  resumeCommand,
+  cancelCommand,
+];

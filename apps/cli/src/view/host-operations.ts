@@ -1,0 +1,54 @@
+/** Formats the plan and the progress of a maintenance, a reboot or an update of hosts. */
+import {
+  describeHostOperation,
+  describeHostProgress,
+  type HostOperation,
+  type HostOperationPlan,
+  type HostProgress,
+  type PlannedHost,
+} from '@quorate/core/api/host-operations';
+import { describeUpdates } from '@quorate/core/hosts/updates';
+import { formatMigrationPlan } from './placement';
+import { type DisplayOptions, formatTable, sanitizeLine } from './table';
+
+const toLines = (lines: readonly string[]): string => lines.map((line) => `${sanitizeLine(line)}\n`).join('');
+
+const formatPlannedHost = (host: PlannedHost, { kind }: HostOperationPlan, display: DisplayOptions): string => {
+  const { name, skipReason, blockers, losesQuorum, vms, updates } = host;
+  if (skipReason !== null) return toLines([`${name} is skipped: ${skipReason}`]);
+  const lines = [
+    `${name}: ${blockers.length === 0 ? 'the safety check passed' : 'not safe'}`,
+    ...blockers.map((blocker) => `  ${blocker}`),
+    ...(kind === 'update' && updates ? [`  Updates at the last check: ${describeUpdates(updates)}`] : []),
+    ...(losesQuorum
+      ? ['  The cluster has no quorum while this host is down. The API is unavailable until it is back.']
+      : []),
+    ...(vms.length === 0 ? ['  No VMs run on this host.'] : []),
+  ];
+  return toLines(lines) + (vms.length === 0 ? '' : formatMigrationPlan(vms, display).replaceAll(/^(?=.)/gm, '  '));
+};
+
+export const formatHostPlan = (plan: HostOperationPlan, display: DisplayOptions): string =>
+  plan.hosts.map((host) => formatPlannedHost(host, plan, display).concat('\n')).join('');
+
+export const formatHostOperation = (operation: HostOperation | null, display: DisplayOptions): string => {
+  if (operation === null) return 'No host has been in maintenance, rebooted or updated yet.\n';
+  const { hosts, state, failure } = operation;
+  const table = formatTable<HostProgress>(
+    [
+      { title: 'HOST', cell: ({ name }) => name },
+      { title: 'STATE', cell: (host) => describeHostProgress(operation, host) },
+    ],
+    hosts,
+    display,
+  );
+  return [
+    toLines([describeHostOperation(operation)]),
+    table,
+    toLines(hosts.flatMap(({ name, notes }) => notes.map((note) => `${name}: ${note}`))),
+    failure ? toLines([...(failure.log ? failure.log.trimEnd().split('\n') : []), `Error: ${failure.message}`]) : '',
+    state === 'holding' ? 'To return the host to service, run "quorate host maintenance end".\n' : '',
+  ]
+    .filter((part) => part !== '')
+    .join('\n');
+};

@@ -1,0 +1,188 @@
+// Tests the maintenance and the update of hosts with a real replica, a real agent and QEMU. The host services are fake.
+
+import { setMaxListeners } from 'node:events';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { createNodeMembership, joinAsNode } from '@quorate/agent/node-membership';
+import { startAgent } from '@quorate/agent/run-agent';
+import { ClusterStatusSchema } from '@quorate/core/api/cluster';
+import { type HostOperation, HostOperationOutputSchema } from '@quorate/core/api/host-operations';
+import { HostSchema, ListHostsOutputSchema } from '@quorate/core/api/hosts';
+import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
+import { ConfigSchema } from '@quorate/core/config/schema';
+import { parseInvitation } from '@quorate/core/join/invitation';
+import { testPath } from '@quorate/etcd/testing/etcd-binary';
+import { type FakeHost, startFakeHost } from '@quorate/host/testing/fake-host';
+import { systemClock } from '@quorate/kit/clock';
+import { createCloser } from '@quorate/kit/closer';
+import { silentLogger } from '@quorate/kit/logger';
+import { installedQemu } from '@quorate/qemu/testing/installed';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { createApiHelpers, POLL_OPTIONS, toCreateInput } from './testing/api-helpers';
+import { createLocalReplica, type LocalReplica, type Run } from './testing/local-replica';
+
+const NODE = { enabled: true, accel: 'tcg', heartbeat: '2s', allow_shared_user: true };
+const stopAgent = new AbortController();
+const closer = createCloser();
+/** What the hosts were asked to do, in order. */
+const actions: string[] = [];
+let replica: LocalReplica;
+let run: Run;
+let hosts: Record<'r0' | 'n1', FakeHost>;
+
+const { query, mutate, getVm, listNodes, expectJobSucceeds, waitForReadyNodes } = createApiHelpers(() => replica);
+const serve = async () => {
+  run = await replica.serve({ node: NODE, host: { service_dir: hosts.r0.dir } });
+};
+const getOperation = async () => (await query(HostOperationOutputSchema, 'hostOperations.get')).operation;
+const waitForOperation = (expected: Partial<HostOperation>) =>
+  vi.waitFor(async () => {
+    const operation = await getOperation();
+    expect(operation).toMatchObject(expected);
+    return operation as HostOperation;
+  }, POLL_OPTIONS);
+const getNodeStates = async () =>
+  Object.fromEntries((await listNodes()).map(({ metadata, status }) => [metadata.name, status.state]));
+const listHealthChecks = async () =>
+  (await query(ClusterStatusSchema, 'cluster.status')).healthChecks.map(({ code }) => code);
+
+const startHost = async (name: string): Promise<FakeHost> => {
+  const host = await startFakeHost(name);
+  const { system, updates } = host.report;
+  const finished = new Set<string>();
+  host.handlers.runUpdate = async ({ id, action }) => {
+    if (action === 'install' && !finished.has(id)) {
+      finished.add(id);
+      actions.push(`install ${name}`);
+      updates.pending = 0;
+    }
+    return { state: 'succeeded', log: '' };
+  };
+  host.handlers.power = async ({ bootId }) => {
+    if (bootId !== system.bootId) return { isStarted: false };
+    actions.push(`reboot ${name} while web is ${await describeVm()}`);
+    system.bootId += '+';
+    return { isStarted: true };
+  };
+  closer.push(name, host.close);
+  return host;
+};
+const describeVm = async (): Promise<string> => {
+  const { state, node } = (await getVm('web')).status;
+  return `${state} on ${node}`;
+};
+
+describe.skipIf(installedQemu === null)('host operations', { timeout: 120_000 }, () => {
+  beforeAll(async () => {
+    hosts = { r0: await startHost('r0'), n1: await startHost('n1') };
+    replica = await createLocalReplica('127.0.166.1', 'r0');
+    await serve();
+    const dir = await mkdtemp(join(tmpdir(), 'quorate-node-'));
+    closer.push('node directory', () => rm(dir, { recursive: true, force: true, maxRetries: 3 }));
+    const token = CreateJoinTokenOutputSchema.parse(await mutate('joinTokens.create', { kind: 'node' }));
+    const { signal } = stopAgent;
+    setMaxListeners(0, signal);
+    const joined = await joinAsNode({ dir, name: 'n1', invitation: parseInvitation(token.invitation) }, signal);
+    const context = { dir, searchPath: testPath(), logger: silentLogger, clock: systemClock, closer, signal };
+    const config = ConfigSchema.parse({ node: NODE }).node;
+    const membership = createNodeMembership(context, joined);
+    (await startAgent(context, { config, membership, hostServiceDir: hosts.n1.dir }))(joined.replicaUrls);
+    await waitForReadyNodes(2);
+    await expectJobSucceeds(
+      'vms.create',
+      toCreateInput('web', { image: 'tiny', memory: '16MiB', node: 'n1', nics: [] }),
+    );
+  }, 120_000);
+  afterAll(async () => {
+    await expectJobSucceeds('vms.delete', { name: 'web', confirm: 'web', force: true }).catch(() => undefined);
+    stopAgent.abort();
+    await closer.close();
+    await replica.remove();
+  }, 120_000);
+
+  it("reaches a replica's own host, and a node's host through its agent", async () => {
+    for (const name of ['r0', 'n1'])
+      expect(await query(HostSchema, 'hosts.get', { name })).toMatchObject({
+        problem: null,
+        report: { system: { hostname: name } },
+      });
+  });
+
+  it('moves the VMs away for a maintenance, locks out other hosts, and restores the previous state', async () => {
+    await mutate('nodes.cordon', { name: 'n1' });
+    await mutate('hostOperations.start', { kind: 'maintenance', name: 'n1' });
+    await expect(mutate('hostOperations.start', { kind: 'maintenance', name: 'r0' })).rejects.toThrow('HOST_BUSY');
+    const { id } = await waitForOperation({ state: 'holding' });
+    expect(await describeVm()).toBe('running on r0');
+    await mutate('hostOperations.end', { id });
+    await waitForOperation({ state: 'done' });
+    expect(await describeVm()).toBe('running on n1');
+    expect(await getNodeStates()).toEqual({ n1: 'cordoned', r0: 'ready' });
+    expect((await query(ListHostsOutputSchema, 'hosts.list')).lock).toBeNull();
+    await mutate('nodes.uncordon', { name: 'n1' });
+  });
+
+  it('stops an update at the first failure, and continues after a resume and a restart of the replica', async () => {
+    for (const host of Object.values(hosts)) host.report.updates.pending = 1;
+    const { runUpdate } = hosts.n1.handlers;
+    hosts.n1.handlers.runUpdate = async ({ action }) =>
+      action === 'install' ? { state: 'failed', log: 'dpkg: error' } : { state: 'succeeded', log: '' };
+    await expect(mutate('hostOperations.start', { kind: 'update' })).rejects.toThrow('no quorum without r0');
+    await mutate('hostOperations.start', { kind: 'update', allowQuorumLoss: true });
+    const failure = { message: 'apt failed to install the updates', log: 'dpkg: error' };
+    const { id } = await waitForOperation({ state: 'failed', failure });
+    await expect.poll(listHealthChecks, POLL_OPTIONS).toContain('HOST_OPERATION_FAILED');
+    expect(actions).toEqual([]);
+
+    hosts.n1.handlers.runUpdate = runUpdate;
+    const { power } = hosts.r0.handlers;
+    const rebooted = new Promise<void>((resolve) => {
+      hosts.r0.handlers.power = async (input) => (await power?.(input).finally(resolve)) ?? { isStarted: false };
+    });
+    await mutate('hostOperations.resume', { id });
+    await rebooted;
+    await run.stop();
+    await serve();
+    await waitForOperation({ state: 'done' });
+    expect(actions.splice(0)).toEqual([
+      'install n1',
+      'reboot n1 while web is running on r0',
+      'install r0',
+      'reboot r0 while web is running on n1',
+    ]);
+    expect(await getNodeStates()).toEqual({ n1: 'ready', r0: 'ready' });
+    expect(await listHealthChecks()).not.toContain('HOST_OPERATION_FAILED');
+  });
+
+  it('stops a VM that fits nowhere only with consent, and starts it again', { tags: ['extended'] }, async () => {
+    await mutate('nodes.cordon', { name: 'r0' });
+    const input = { kind: 'reboot', name: 'n1' };
+    await expect(mutate('hostOperations.start', input)).rejects.toThrow('DOWNTIME_NOT_ALLOWED');
+    await mutate('hostOperations.start', { ...input, confirmed: [{ name: 'web', method: 'stop' }] });
+    await waitForOperation({ kind: 'reboot', state: 'done' });
+    expect(actions.splice(0)).toEqual(['reboot n1 while web is stopped on n1']);
+    expect(await describeVm()).toBe('running on n1');
+    await mutate('nodes.uncordon', { name: 'r0' });
+  });
+
+  it('reports a host that is in use again, returns its VMs after a cancellation, and skips a host without updates', {
+    tags: ['extended'],
+  }, async () => {
+    await mutate('hostOperations.start', { kind: 'maintenance', name: 'n1' });
+    const { id } = await waitForOperation({ state: 'holding' });
+    await mutate('nodes.uncordon', { name: 'n1' });
+    await expectJobSucceeds('vms.migrate', { name: 'web', node: 'n1' });
+    await waitForOperation({ state: 'holding', detail: 'These VMs run on the host: web.' });
+    await expectJobSucceeds('vms.migrate', { name: 'web', node: 'r0' });
+    await mutate('hostOperations.cancel', { id });
+    await waitForOperation({ state: 'canceled' });
+    expect(await describeVm()).toBe('running on n1');
+    await mutate('hostOperations.start', { kind: 'update', name: 'n1' });
+    await waitForOperation({
+      state: 'done',
+      hosts: [{ name: 'n1', state: 'skipped', notes: ['The host is up to date.'] }],
+    });
+    expect(actions).toEqual([]);
+  });
+});

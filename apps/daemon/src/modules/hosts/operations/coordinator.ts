@@ -1,0 +1,152 @@
+/** Advances the host operation. Only the leader runs steps, and it stores every outcome by compare-and-swap. */
+import { isDeepStrictEqual } from 'node:util';
+import { HOST_STEPS, type HostStep, nameHostOperation } from '@quorate/core/api/host-operations';
+import { isAppError, toAppError } from '@quorate/core/errors/app-error';
+import type { NewEvent } from '@quorate/core/events/event';
+import { formatDuration } from '@quorate/core/text/duration';
+import { runLoop } from '@quorate/kit/loop';
+import { keys } from '../../../platform/store/keys';
+import type { Stored } from '../../../platform/store/records';
+import { commit, type Txn } from '../../../platform/store/txn';
+import { watchForWakeUps } from '../../../platform/store/wake-watch';
+import type { OperationsDeps } from './deps';
+import type { StepInput, StepOutcome } from './step';
+import { getHaHolder, STEPS } from './steps';
+import {
+  createOperationStore,
+  describeOperation,
+  getCurrentHost,
+  type OperationRecord,
+  toNextHost,
+  type Visit,
+} from './store';
+
+const ACTIVE_INTERVAL_MS = 1_000;
+const IDLE_INTERVAL_MS = 10_000;
+const MAX_MESSAGE_LENGTH = 2_000;
+/** A cancellation takes effect immediately in these steps. In the others, the host must first complete its reboot. */
+const CANCELABLE_STEPS: readonly HostStep[] = ['download', 'check', 'drain', 'prepare', 'hold'];
+
+type Change = { readonly record: OperationRecord; readonly event?: NewEvent | undefined; readonly also?: Txn };
+
+/** Writes the record, unless it has changed since `expected`. The end of an operation also releases the lock. */
+export const writeOperation = async (
+  deps: OperationsDeps,
+  { record, event, also, expected }: Change & { readonly expected: bigint },
+  signal: AbortSignal,
+): Promise<boolean> => {
+  const key = keys.hostOperation;
+  const lock = record.visit === null ? await deps.lock.planRelease(record.id, signal) : also;
+  const txn: Txn = {
+    compares: [{ kind: 'mod-revision', key, equals: expected }, ...(lock?.compares ?? [])],
+    then: [
+      { kind: 'put', key, value: createOperationStore(deps.etcd).codec.encode(record) },
+      ...(lock?.then ?? []),
+      ...(event ? [await deps.events.toPut(event, signal)] : []),
+    ],
+  };
+  return (await commit(deps, txn, { signal })).ok;
+};
+
+/** Starts the loop. `onRecord` receives the record on every replica. */
+export const startCoordinator = (deps: OperationsDeps, onRecord: (record: OperationRecord | null) => void) => {
+  const { logger, observer } = deps;
+  const store = createOperationStore(deps.etcd);
+  let isActive = false;
+  runLoop({
+    name: 'host-operation',
+    everyMs: () => (isActive ? ACTIVE_INTERVAL_MS : IDLE_INTERVAL_MS),
+    idleMarker: () => (isActive ? null : observer.idleMarker()),
+    backoff: { baseMs: 1_000, maxMs: 5_000 },
+    wake: watchForWakeUps(deps.etcd, { prefix: keys.hostOperation, signal: deps.signal }),
+    signal: deps.signal,
+    logger,
+    run: async (signal) => {
+      await deps.untilServing(signal);
+      const found = await store.get('', { signal });
+      onRecord(found?.value ?? null);
+      isActive = found !== null && describeOperation(found.value).state === 'running';
+      const isLeader = observer.feed.get().members.some((member) => member.isSelf && member.isLeader);
+      if (found?.value.failure !== null || !isLeader || !deps.gate.isOpen()) return;
+      await advance(deps, found, signal);
+    },
+  });
+};
+
+/** Runs the current step once, and stores its outcome. The write wakes the loop again. */
+const advance = async (deps: OperationsDeps, found: Stored<OperationRecord>, signal: AbortSignal): Promise<void> => {
+  const { value: record, modRevision: expected } = found;
+  const { visit } = record;
+  if (visit === null) return;
+  const name = getCurrentHost(record);
+  const host = (await deps.listHosts(signal)).find((candidate) => candidate.name === name);
+  if (host === undefined) await deps.compute.haSuspension.resume({ holder: getHaHolder(record) }, { signal });
+  const outcome: StepOutcome = host
+    ? await runStep(deps, { record, visit, host, signal })
+    : { kind: 'finish', state: 'skipped', notes: ['The host has left the cluster.'] };
+  const change = applyOutcome(record, { visit, outcome, nowMs: deps.clock.now() });
+  if (isDeepStrictEqual(change.record, record)) return;
+  await writeOperation(deps, { ...change, expected }, signal);
+  // A changing detail must not make the loop spin.
+  if (outcome.kind === 'wait') await deps.clock.sleep(ACTIVE_INTERVAL_MS / 2, signal);
+};
+
+const runStep = async (deps: OperationsDeps, input: StepInput): Promise<StepOutcome> => {
+  const { record, visit, signal } = input;
+  const isWaitingForHost = visit.step === 'verify' && record.kind === 'maintenance';
+  if (record.isCanceled && (CANCELABLE_STEPS.includes(visit.step) || isWaitingForHost))
+    return { kind: 'continue', step: 'return' };
+  const { run, timeoutMs } = STEPS[visit.step];
+  const outcome = await run(deps, input).catch((error: unknown): StepOutcome => {
+    signal.throwIfAborted();
+    const { message } = toAppError(error);
+    const isFinal = isAppError(error, 'HOST_COMMAND_FAILED') || isAppError(error, 'UNSUPPORTED');
+    return isFinal ? { kind: 'fail', message } : { kind: 'wait', detail: message };
+  });
+  if (outcome.kind !== 'wait' || deps.clock.now() - visit.stepAtMs < timeoutMs) return outcome;
+  return { ...outcome, kind: 'fail', message: `no result after ${formatDuration(timeoutMs)}: ${outcome.detail}` };
+};
+
+const applyOutcome = (
+  before: OperationRecord,
+  { outcome, nowMs, ...input }: { readonly visit: Visit; readonly outcome: StepOutcome; readonly nowMs: number },
+): Change => {
+  const subject = getCurrentHost(before);
+  const visit = { ...input.visit, ...outcome.changes };
+  const hosts = before.hosts.map((host) =>
+    host.name === subject ? { ...host, notes: [...host.notes, ...(outcome.notes ?? [])] } : host,
+  );
+  const record = { ...before, hosts, visit };
+  switch (outcome.kind) {
+    case 'wait':
+      return {
+        record: { ...record, visit: { ...visit, detail: outcome.detail.slice(0, MAX_MESSAGE_LENGTH) || null } },
+      };
+    case 'continue': {
+      const detail = `Requested by ${record.startedBy}`;
+      const event = outcome.step === 'reboot' ? ({ type: 'host.reboot-started', subject, detail } as const) : undefined;
+      return { record: { ...record, visit: { ...visit, step: outcome.step, stepAtMs: nowMs, detail: null } }, event };
+    }
+    case 'fail': {
+      const message = outcome.message.slice(0, MAX_MESSAGE_LENGTH);
+      const detail = `The ${nameHostOperation(record)} stopped while ${HOST_STEPS[visit.step]}: ${message}`;
+      return {
+        record: { ...record, visit: { ...visit, detail: null }, failure: { message, log: outcome.log ?? '' } },
+        event: { type: 'host.operation-failed', subject, detail },
+      };
+    }
+    case 'finish': {
+      // A cancellation during the reboot lets the host finish.
+      const state = record.isCanceled && !visit.isVerified ? ('canceled' as const) : outcome.state;
+      const next = toNextHost(
+        { ...record, hosts: hosts.map((host) => (host.name === subject ? { ...host, state } : host)) },
+        nowMs,
+      );
+      const detail = `The ${nameHostOperation(record)} ${record.isCanceled ? 'was canceled' : 'is complete'}`;
+      return {
+        record: next,
+        event: next.visit === null ? { type: 'host.operation-ended', subject, detail } : undefined,
+      };
+    }
+  }
+};

@@ -1,0 +1,132 @@
+/** Collects what the safety check needs, and plans an operation. */
+import type { HostOperationPlan, PlanHostOperationInput, PlannedHost } from '@quorate/core/api/host-operations';
+import type { DrainedVm } from '@quorate/core/api/nodes';
+import { getAllDisks } from '@quorate/core/compute/vm-disks';
+import { AppError } from '@quorate/core/errors/app-error';
+import { evaluateHostSafety, type HostSafety, listHostAddresses } from '@quorate/core/hosts/safety';
+import { poolResource } from '../../compute/definitions/pool';
+import { createVmsStore } from '../../compute/definitions/vm';
+import { planPoolEndpoints } from '../../compute/networks/protected-endpoints';
+import { type ClusterHost, findHost } from '../definitions/cluster-hosts';
+import type { HostRecord } from '../definitions/reports';
+import type { OperationsDeps } from './deps';
+
+/** Lists the VMs that keep a host in use. A drain leaves stopped VMs where they are, because a copy would gain nothing. */
+export const planDrain = async (
+  { compute }: OperationsDeps,
+  { name, node }: ClusterHost,
+  signal: AbortSignal,
+): Promise<DrainedVm[]> =>
+  node === null
+    ? []
+    : (await compute.services.nodes.planDrain(name, signal)).vms.filter((vm) => vm.isRunning || vm.isBusy);
+
+/** Checks whether a host can be taken out of service now. Throws the errors of etcd reads. */
+export const checkHost = async (
+  deps: OperationsDeps,
+  host: ClusterHost,
+  signal: AbortSignal,
+): Promise<HostSafety & { readonly drain: DrainedVm[] }> => {
+  const { compute, duties, observer } = deps;
+  const [quorum, nodes, drain, vms, pools] = await Promise.all([
+    host.member && duties.checkRestart({ id: host.member.id, wait: 2_000 }, signal),
+    compute.forHosts.listNodes(signal),
+    planDrain(deps, host, signal),
+    createVmsStore(deps.resources).read(signal),
+    compute.forHosts.listPools(signal),
+  ]);
+  const shared = new Set(pools.filter(({ isShared }) => isShared).map(({ place }) => place.name));
+  const running = vms
+    .all()
+    .filter(({ value }) => value.desired === 'running' && value.lost === undefined)
+    .map(({ name, value: { spec } }) => ({
+      name,
+      usesSharedPool: getAllDisks(spec).some(({ volume }) => shared.has(volume.pool.name)),
+      isRestoring: spec.restore !== undefined,
+    }));
+  const { members, healthChecks } = observer.feed.get();
+  const view = {
+    name: host.name,
+    isOnline: host.isOnline || host.node?.isAlive === true,
+    members,
+    healthChecks,
+    quorum,
+    nodes,
+    drain,
+    vms: running,
+  };
+  return { ...evaluateHostSafety(view), drain };
+};
+
+/**
+ * Plans an operation. Every host is checked against the current state of the cluster, because the VMs of each host
+ * return before the next host is drained.
+ *
+ * @throws AppError `NOT_FOUND`, or `INVALID_INPUT` if the host is missing.
+ */
+export const planOperation = async (
+  deps: OperationsDeps,
+  { kind, name }: PlanHostOperationInput,
+  signal: AbortSignal,
+): Promise<HostOperationPlan> => {
+  if (name === undefined && kind !== 'update')
+    throw new AppError('INVALID_INPUT', { message: `a ${kind} requires the name of a host` });
+  const all = await deps.listHosts(signal);
+  const selected = name === undefined ? all.toSorted((a, b) => getRank(a) - getRank(b)) : [findHost(all, name)];
+  const records = await deps.inventory.readRecords(signal);
+  const hosts: PlannedHost[] = [];
+  for (const host of selected) {
+    const stored = records.get(host.name);
+    // A host that has just joined or recovered has no current report.
+    const needsReport = kind !== 'maintenance' && host.isOnline && stored?.problem !== null;
+    const observed = needsReport ? await deps.inventory.refresh(host.name, signal) : stored;
+    const updates = observed?.report?.updates ?? null;
+    const problem = kind === 'maintenance' ? null : findProblem(host, observed, kind === 'update');
+    const common = { name: host.name, skipReason: null, blockers: [], losesQuorum: false, vms: [], updates };
+    if (problem === null) {
+      const { drain, ...safety } = await checkHost(deps, host, signal);
+      const isStranded = host.node?.state === 'maintenance' && drain.some(({ method }) => method === 'stop');
+      const stranded = 'The node is drained, so a stopped VM could not start there again. Uncordon the node first.';
+      hosts.push({
+        ...common,
+        ...safety,
+        blockers: [...safety.blockers, ...(isStranded ? [stranded] : [])],
+        vms: drain,
+      });
+    } else if (name === undefined) hosts.push({ ...common, skipReason: problem });
+    else hosts.push({ ...common, blockers: [`Quorate cannot ${kind} ${host.name}: ${problem}.`] });
+  }
+  const included = selected.filter((_, index) => hosts[index]?.skipReason === null);
+  const servers = await findStorageServers(deps, included, signal);
+  for (const host of servers.length > 1 ? hosts.filter((planned) => servers.includes(planned.name)) : [])
+    host.blockers.push(
+      `${servers.join(', ')} run daemons of a storage pool, and Quorate cannot tell when that storage has recovered. Update these hosts one by one, and check the storage in between.`,
+    );
+  return { kind, hosts };
+};
+
+/** Returns the names of the hosts that serve a storage pool, such as the monitors and OSDs of Ceph. */
+const findStorageServers = async (
+  { resources }: OperationsDeps,
+  hosts: readonly ClusterHost[],
+  signal: AbortSignal,
+) => {
+  const pools = (await resources.of(poolResource).read(signal)).all().map(({ value }) => value);
+  const addresses = new Set(planPoolEndpoints(pools).flatMap((endpoints) => endpoints.hosts));
+  return hosts
+    .filter(({ node, member }) => listHostAddresses(node, member).some((address) => addresses.has(address)))
+    .map(({ name }) => name);
+};
+
+/** A faulty update shows on a host without a vote first. The leader is last, so that leadership changes only once. */
+const getRank = ({ member }: ClusterHost): number =>
+  Number(member?.role === 'voter') + Number(member?.isLeader ?? false);
+
+const findProblem = (
+  { isOnline }: ClusterHost,
+  observed: Pick<HostRecord, 'problem' | 'report'> | undefined,
+  needsApt: boolean,
+): string | null => {
+  if (!isOnline) return 'the host is offline';
+  return observed?.problem?.message ?? (needsApt ? (observed?.report?.updates.readOnlyReason ?? null) : null);
+};

@@ -1,0 +1,181 @@
+'use client';
+
+// The dialogs that start, resume and cancel the maintenance, the reboot or the update of hosts.
+
+import {
+  type HostOperation,
+  type HostOperationKind,
+  nameHostOperation,
+  type PlannedHost,
+} from '@quorate/core/api/host-operations';
+import { type DowntimeConsent, listDowntime, listUnconfirmed } from '@quorate/core/compute/downtime';
+import { describeUpdates } from '@quorate/core/hosts/updates';
+import { useQuery } from '@tanstack/react-query';
+import { useState } from 'react';
+import { ConfirmDialog } from '../../components/confirm-dialog';
+import { FailureNotice } from '../../components/failure-notice';
+import { MigrationPlan } from '../../components/migration-plan';
+import { type Trpc, useTRPC } from '../../lib/api-context';
+import { toApiFailure } from '../../lib/api-failure';
+import { capitalizeSentence, formatList, formatPlural } from '../../lib/format';
+import { Checkbox } from '../../ui/checkbox';
+import { Skeleton } from '../../ui/skeleton';
+import { StatusLabel } from '../../ui/status-label';
+
+/** Without a name, an update applies to all hosts. */
+export type OperationTarget = { readonly kind: HostOperationKind; readonly name?: string | undefined };
+
+/** A plan queries every voter, and the nodes about every VM. */
+const PLAN_POLL_MS = 10_000;
+const TEXTS = {
+  maintenance: {
+    verb: 'Start maintenance',
+    effect: 'The VMs leave the host, and return when you end the maintenance. No other host can be changed until then.',
+  },
+  reboot: { verb: 'Reboot', effect: 'The VMs leave the host, and return after it has rebooted and is healthy.' },
+  update: {
+    verb: 'Update',
+    effect:
+      'One host at a time is drained, updated, rebooted and verified, and its VMs then return. A host without updates is skipped. The first failure stops the update.',
+  },
+} as const;
+
+const refreshHosts = (trpc: Trpc) => [trpc.hostOperations.get.pathFilter(), trpc.hosts.pathFilter()];
+
+/** Loads the plan, and asks for consent to its downtime. More downtime in a later plan clears the checkbox. */
+const usePlan = (target: OperationTarget) => {
+  const plan = useQuery(
+    useTRPC().hostOperations.plan.queryOptions(target, { refetchInterval: PLAN_POLL_MS, gcTime: 0 }),
+  );
+  const [consent, setConsent] = useState({ confirmed: [] as DowntimeConsent[], allowQuorumLoss: false });
+  const hosts = plan.data?.hosts ?? [];
+  const vms = hosts.flatMap((host) => host.vms);
+  const needed = { confirmed: listDowntime(vms), allowQuorumLoss: hosts.some(({ losesQuorum }) => losesQuorum) };
+  const isAccepted =
+    listUnconfirmed(vms, consent.confirmed).length === 0 && (consent.allowQuorumLoss || !needed.allowQuorumLoss);
+  const subjects = [
+    ...(needed.confirmed.length > 0 ? [formatPlural(needed.confirmed.length, 'VM')] : []),
+    ...(needed.allowQuorumLoss ? ['the API and the dashboard'] : []),
+  ];
+  const content = (
+    <>
+      {plan.isPending && <Skeleton className="h-16 w-full" />}
+      {plan.error && <FailureNotice failure={toApiFailure(plan.error)} errorTitle="The safety check failed" />}
+      {hosts.map((host) => (
+        <HostPlan key={host.name} host={host} showsUpdates={target.kind === 'update'} />
+      ))}
+      {subjects.length > 0 && (
+        <Checkbox
+          checked={isAccepted}
+          onChange={(checked) => setConsent(checked ? needed : { confirmed: [], allowQuorumLoss: false })}
+        >
+          <span className="font-medium">Accept the downtime of {formatList(subjects)}</span>
+        </Checkbox>
+      )}
+    </>
+  );
+  return { hosts, isLoaded: plan.isSuccess, consent, isAccepted, content };
+};
+
+const HostPlan = ({ host, showsUpdates }: { readonly host: PlannedHost; readonly showsUpdates: boolean }) => {
+  const { name, skipReason, blockers, losesQuorum, vms, updates } = host;
+  const lines = [
+    ...(skipReason === null ? blockers : [capitalizeSentence(skipReason)]),
+    ...(losesQuorum ? ['The cluster has no quorum while this host is down.'] : []),
+    ...(showsUpdates && updates && skipReason === null
+      ? [`Updates at the last check: ${describeUpdates(updates)}.`]
+      : []),
+    ...(skipReason === null && blockers.length === 0 && vms.length === 0 ? ['No VMs run on this host.'] : []),
+  ];
+  const verdict = blockers.length === 0 ? (['ok', 'Safety check passed'] as const) : (['warning', 'Not safe'] as const);
+  const [tone, label] = skipReason === null ? verdict : (['neutral', 'Skipped'] as const);
+  return (
+    <section aria-label={name} className="flex flex-col gap-1.5 rounded-md border border-line p-3 wrap-anywhere">
+      <div className="flex flex-wrap items-center justify-between gap-x-3">
+        <span className="font-medium">{name}</span>
+        <StatusLabel tone={tone}>{label}</StatusLabel>
+      </div>
+      {lines.map((line) => (
+        <p key={line} className="text-soft">
+          {line}
+        </p>
+      ))}
+      {vms.length > 0 && <MigrationPlan vms={vms} />}
+    </section>
+  );
+};
+
+type StartProps = { readonly target: OperationTarget; readonly onClose: () => void };
+
+/** Shows the safety check and the plan of an operation, and starts it with one confirmation. */
+export const StartOperationDialog = ({ target, onClose }: StartProps) => {
+  const { hosts, isLoaded, consent, isAccepted, content } = usePlan(target);
+  const { verb, effect } = TEXTS[target.kind];
+  const getDisabledReason = (): string | null => {
+    if (!isLoaded) return 'The safety check has no result yet.';
+    if (hosts.some(({ blockers }) => blockers.length > 0)) return 'The safety check has not passed.';
+    if (hosts.every(({ skipReason }) => skipReason !== null)) return 'No host can be updated.';
+    return isAccepted ? null : 'Accept the downtime first.';
+  };
+  return (
+    <ConfirmDialog
+      title={`${verb}${target.kind === 'maintenance' ? ' of' : ''} ${target.name ?? 'all hosts'}?`}
+      verb={verb}
+      variant="primary"
+      rule="admin"
+      disabledReason={getDisabledReason()}
+      request={(api) => api.hostOperations.start.mutate}
+      input={{ ...target, ...consent }}
+      refresh={refreshHosts}
+      errorTitle="Failed to start the operation"
+      onClose={onClose}
+    >
+      <p>{effect}</p>
+      {content}
+    </ConfirmDialog>
+  );
+};
+
+type OperationProps = { readonly operation: HostOperation; readonly onClose: () => void };
+
+export const ResumeOperationDialog = ({ operation, onClose }: OperationProps) => {
+  const name = operation.hosts.find(({ state }) => state === 'current')?.name;
+  const { consent, content } = usePlan({ kind: 'maintenance', name });
+  return (
+    <ConfirmDialog
+      title={`Resume the ${nameHostOperation(operation)}?`}
+      verb="Resume"
+      variant="primary"
+      rule="admin"
+      request={(api) => api.hostOperations.resume.mutate}
+      input={{ id: operation.id, ...consent }}
+      refresh={refreshHosts}
+      errorTitle="Failed to resume the operation"
+      onClose={onClose}
+    >
+      <p>The step that has failed is repeated. The downtime that was accepted at the start stays accepted.</p>
+      {content}
+    </ConfirmDialog>
+  );
+};
+
+export const CancelOperationDialog = ({ operation, onClose }: OperationProps) => (
+  <ConfirmDialog
+    title={`Cancel the ${nameHostOperation(operation)}?`}
+    verb="Cancel operation"
+    cancelLabel="Keep operation"
+    rule="admin"
+    request={(api) => api.hostOperations.cancel.mutate}
+    input={{ id: operation.id }}
+    refresh={refreshHosts}
+    errorTitle="Failed to cancel the operation"
+    onClose={onClose}
+  >
+    <p>
+      {operation.failure
+        ? 'The current host returns to service as it is, and its VMs return to it. A host that is offline stays drained.'
+        : 'The current host returns to service with its VMs. If it is installing updates or rebooting, it finishes first.'}{' '}
+      The remaining hosts are not changed.
+    </p>
+  </ConfirmDialog>
+);
