@@ -13,6 +13,8 @@ harness=qemu-guest-agent,socat,strace,nfs-kernel-server
 # "quorated node enable" would install these packages, but the hosts cannot reach a mirror.
 node=qemu-system-x86,qemu-utils,ovmf,swtpm,xz-utils,zstd,restic
 network=conntrack,dnsmasq-base,haproxy,iproute2,nftables,iputils-ping,wireguard-tools
+# The host service manages disks and the network with these packages. systemd-networkd is part of systemd.
+management=mdadm,smartmontools,xfsprogs,fdisk,systemd-resolved,systemd-timesyncd
 
 set -- --dpkgopt=force-unsafe-io
 for path in /usr/share/doc /usr/share/locale /usr/share/man; do
@@ -21,5 +23,5 @@ done
 for path in sound drivers/gpu drivers/media drivers/net/wireless drivers/staging drivers/iio; do
   set -- "$@" --dpkgopt="path-exclude=/usr/lib/modules/*/kernel/$path/*"
 done
-mmdebstrap --mode=root --variant=minbase --include="$system,$harness,$node,$network" "$@" \
+mmdebstrap --mode=root --variant=minbase --include="$system,$harness,$node,$network,$management" "$@" \
   "$suite" real-host "deb $mirror $suite main"

@@ -16,7 +16,7 @@ import { connectHostShell, type HostShell, STEP_TIMEOUT_MS } from './host-shell'
 export type HostOptions = {
   /** Defaults to 2 GiB. */
   readonly memoryBytes?: number;
-  /** The sizes of empty disks, which appear as /dev/vdb and so on. */
+  /** The sizes of empty disks, which appear as /dev/vdb and so on, with the serial numbers disk1 and so on. */
   readonly extraDiskBytes?: readonly number[];
   /** The number of additional NICs on the LAN, which appear unconfigured as eth1 and so on. */
   readonly extraNics?: number;
@@ -45,8 +45,8 @@ export type EmulatedHost = {
   readonly address: string;
   readonly dir: string;
   readonly run: HostShell;
-  /** Boots the host, and waits until it runs commands. */
-  readonly powerOn: () => Promise<void>;
+  /** Boots the host, and waits until it runs commands. `withoutDisks` lists the serial numbers of disks to leave out. */
+  readonly powerOn: (options?: { readonly withoutDisks?: readonly string[] }) => Promise<void>;
   /** Kills the emulator. The host loses its memory and keeps its disks. */
   readonly cutPower: () => Promise<void>;
   /** Silently drops all traffic of the host until `heal`. Its NICs keep their carrier. */
@@ -104,9 +104,10 @@ export const createEmulatedHost = async (group: ProcessGroup, spec: HostSpec): P
       if (!isOn || shell === undefined) throw new Error(`host ${name} is powered off`);
       return shell(script, options);
     },
-    powerOn: async () => {
+    powerOn: async ({ withoutDisks = [] } = {}) => {
+      const present = disks.filter((file) => !withoutDisks.includes(toSerial(file)));
       const child = group.start({
-        command: [...enterLan, ...buildEmulatorCommand(spec, { disks, taps, socketPath })],
+        command: [...enterLan, ...buildEmulatorCommand(spec, { disks: present, taps, socketPath })],
         env: childEnv(),
         logFile: path.join(dir, 'console.log'),
         deathSignal: 'SIGKILL',
@@ -136,6 +137,8 @@ export const createEmulatedHost = async (group: ProcessGroup, spec: HostSpec): P
   };
 };
 
+const toSerial = (file: string): string => path.basename(file, '.qcow2');
+
 const createDisks = async ({ dir, systemDir, extraDiskBytes = [] }: HostSpec): Promise<string[]> => {
   mkdirSync(dir);
   const overlay = ['-F', 'raw', '-b', path.join(systemDir, 'disk.raw')];
@@ -160,7 +163,10 @@ const buildEmulatorCommand = (
     ...['-M', 'q35', '-accel', 'tcg', '-cpu', 'EPYC,+svm,+npt', '-m', `${memoryBytes}B`],
     ...['-nodefaults', '-display', 'none', '-serial', 'stdio', ...qemuArgs],
     ...['-kernel', path.join(systemDir, 'vmlinuz'), '-initrd', path.join(systemDir, 'initrd'), '-append', commandLine],
-    ...disks.flatMap((file) => ['-drive', `file=${file},if=virtio,discard=unmap,cache=unsafe`]),
+    ...disks.flatMap((file) => [
+      ...['-drive', `file=${file},if=none,id=${toSerial(file)},discard=unmap,cache=unsafe`],
+      ...['-device', `virtio-blk-pci,drive=${toSerial(file)},serial=${toSerial(file)}`],
+    ]),
     ...taps.flatMap((tap, index) => [
       ...['-netdev', `tap,id=lan${index},ifname=${tap},script=no,downscript=no`],
       ...['-device', `virtio-net-pci,netdev=lan${index},mac=${macPrefix}:0${index},romfile=`],

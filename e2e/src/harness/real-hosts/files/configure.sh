@@ -2,7 +2,7 @@
 # Runs in the chroot of make-disk.sh. Installs the packages in /tmp, configures the system and creates /boot/initrd.
 set -eu
 dpkg --install /tmp/*.deb
-rm -f /tmp/*.deb /etc/hostname /var/lib/dbus/machine-id
+rm -f /tmp/*.deb /etc/hostname /etc/resolv.conf /var/lib/dbus/machine-id
 : >/etc/machine-id
 : >/etc/resolv.conf
 : >/etc/apt/sources.list
@@ -14,6 +14,9 @@ systemctl --quiet mask haproxy.service nfs-server.service nfs-blkmap.service fsi
   modprobe@.service dev-mqueue.mount sys-kernel-tracing.mount sys-kernel-config.mount sys-fs-fuse-connections.mount \
   systemd-random-seed.service systemd-sysusers.service systemd-update-done.service systemd-user-sessions.service \
   systemd-udev-load-credentials.service systemd-remount-fs.service systemd-tmpfiles-setup-dev.service
+# A drill that needs one of these services enables it.
+systemctl --quiet disable smartmontools.service systemd-networkd.service systemd-resolved.service \
+  systemd-timesyncd.service
 rm -f /usr/lib/systemd/system/multi-user.target.wants/systemd-logind.service
 find /usr/lib/systemd/system-generators -type f ! -name systemd-fstab-generator -delete
 cd /etc/systemd
