@@ -103,6 +103,27 @@ groups:
         annotations:
           summary: "The maintenance, reboot or update of a host has stopped"
           description: 'Run "quorate host status" to see the error and the log. Then resume or cancel the operation.'
+      - alert: QuorateHostDiskFailing
+        expr: max(quorate_health_check_status{code="HOST_DISK_FAILING"}) == 1
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "SMART reports a problem of a disk"
+          description: 'Run "quorate status" to see the disks, and replace them.'
+      - alert: QuorateHostMirrorDegraded
+        expr: max(quorate_health_check_status{code="HOST_MIRROR_DEGRADED"}) == 1
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "A mirror has no redundancy"
+          description: 'Run "quorate status" to see the mirror, and "quorate host disk replace" to repair it.'
+      - alert: QuorateHostNfsNotMounted
+        expr: max(quorate_health_check_status{code="HOST_NFS_NOT_MOUNTED"}) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "An NFS storage pool is missing on a node"
+          description: 'Run "quorate status" to see the nodes, and check the export on the server.'
       - alert: QuorateHostServiceFailed
         expr: max(quorate_health_check_status{code="HOST_SERVICE_FAILED"}) == 1
         for: 5m

@@ -6,6 +6,7 @@ import { formatTimestamp } from '../view/format';
 import { formatKeyValues, formatTable, sanitizeLine } from '../view/table';
 import { defineCommandGroup } from './command';
 import { defineListCommand, defineShowCommand, WATCH_OPTION } from './declared-commands';
+import { hostDiskCommand } from './host-disk';
 import { hostOperationCommands } from './host-operations';
 
 const formatRoles = ({ isReplica, isNode }: Host): string =>
@@ -70,4 +71,5 @@ export const hostCommand = defineCommandGroup('host', 'Manage the operating syst
   listCommand,
   showCommand,
   ...hostOperationCommands,
+  hostDiskCommand,
 ]);

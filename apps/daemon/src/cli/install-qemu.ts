@@ -6,6 +6,10 @@ import { findExecutable, probeQemu } from '@quorate/qemu/probe';
 
 /** The packages that only some features need. systemd needs D-Bus to run image imports in a sandbox. */
 const FEATURE_PACKAGES = [
+  { name: 'xfsprogs', feature: 'pools on local disks', programs: ['mkfs.xfs'] },
+  { name: 'mdadm', feature: 'mirrors', programs: ['mdadm'] },
+  { name: 'smartmontools', feature: 'alerts about failing disks', programs: ['smartctl'] },
+  { name: 'nfs-common', feature: 'NFS mounts', programs: ['mount.nfs'] },
   { name: 'ovmf', feature: 'UEFI guests', isInstalled: () => listUefiFirmware().length > 0 },
   { name: 'swtpm', feature: 'VMs with a TPM', programs: ['swtpm'] },
   { name: 'dbus', feature: 'image imports', programs: ['dbus-daemon', 'dbus-broker'] },

@@ -151,7 +151,7 @@ export const startModules = (
     queue,
     upgradeSnapshots: backup.upgradeSnapshots,
     moduleMetrics: async (): Promise<string> =>
-      (await Promise.all([compute.metricsText(), platform.metricsText()])).join(''),
+      (await Promise.all([compute.metricsText(), hosts.metricsText(), platform.metricsText()])).join(''),
     listHostedVms: compute.listHostedVms,
   });
   const hosts = startHostsModule(context, { cluster: modules.cluster, compute, queue });

@@ -105,6 +105,7 @@ export const EVENT_STYLES: Readonly<Record<EventType, EventStyle>> = {
   'cluster-key.rotated': { icon: KeyRound, before: 'The cluster key was rotated. The new key is', after: '' },
   'pool.created': { icon: HardDrive, before: 'Storage pool', after: 'was created' },
   'pool.changed': { icon: HardDrive, before: 'Storage pool', after: 'was assigned to different nodes' },
+  'pool.disk-replaced': { icon: HardDrive, before: 'Storage pool', after: 'received a replacement disk' },
   'pool.deleted': { icon: HardDrive, before: 'Storage pool', after: 'was deleted' },
   'pool.volumes-discovered': { icon: HardDrive, before: 'New volumes were found in storage pool', after: '' },
   'pool.volumes-missing': { icon: FileX, before: 'Volumes are missing from storage pool', after: '' },

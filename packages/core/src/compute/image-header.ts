@@ -17,7 +17,7 @@ const QCOW2 = {
   isCorrupt: 2n,
   hasDataFile: 4n,
 };
-const BASE_NAME = /^image-[a-z0-9._@-]+@[0-9a-f]{16}\.(qcow2|raw)$/;
+export const BASE_NAME = /^image-[a-z0-9._@-]+@[0-9a-f]{16}\.(qcow2|raw)$/;
 const MAX_BACKING_NAME_BYTES = 1_023;
 const DISK_MAX_BYTES = 64 * 2 ** 40;
 

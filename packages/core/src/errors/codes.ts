@@ -9,6 +9,7 @@
 
 import { clusterErrors } from './cluster-codes';
 import { computeErrors } from './compute-codes';
+import { diskErrors } from './disk-codes';
 import type { ErrorDefinition } from './error-definition';
 import { hostErrors } from './host-codes';
 
@@ -342,6 +343,7 @@ export const errorTable = {
 
   ...computeErrors,
   ...hostErrors,
+  ...diskErrors,
 
   // --- availability and general failures
   DAEMON_UNREACHABLE: {

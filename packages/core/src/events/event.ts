@@ -84,6 +84,7 @@ export const EVENT_TYPES = [
   'pool.created',
   'pool.changed',
   'pool.deleted',
+  'pool.disk-replaced',
   'pool.volumes-discovered',
   'pool.volumes-missing',
   'image.added',

@@ -42,6 +42,14 @@ export type NetworkFacts = {
 /** The facts of the checks in `host-messages.ts`. */
 export type HostFacts = {
   HOST_OPERATION_FAILED: readonly Readonly<Record<'host' | 'step' | 'reason', string>>[];
+  HOST_DISK_FAILING: readonly {
+    readonly host: string;
+    readonly disk: string;
+    readonly isFailing: boolean;
+    readonly reasons: readonly string[];
+  }[];
+  HOST_MIRROR_DEGRADED: readonly { readonly host: string; readonly pool: string; readonly state: string }[];
+  HOST_NFS_NOT_MOUNTED: readonly { readonly host: string; readonly pool: string; readonly source: string }[];
   HOST_SERVICE_FAILED: readonly { readonly host: string; readonly reason: string }[];
 };
 

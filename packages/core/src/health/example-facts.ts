@@ -134,6 +134,11 @@ export const exampleFacts: { readonly [Code in HealthCheckCode]: HealthCheckFact
   NODE_KVM_UNAVAILABLE: [{ node: 'host-4', reason: '/dev/kvm does not exist' }],
   VM_UNMANAGED: [{ node: 'host-4', count: 2 }],
   HOST_OPERATION_FAILED: [{ host: 'host-4', step: 'installing updates', reason: 'apt failed to install the updates' }],
+  HOST_DISK_FAILING: [
+    { host: 'host-4', disk: 'S4EW', isFailing: true, reasons: ['the overall SMART assessment failed'] },
+  ],
+  HOST_MIRROR_DEGRADED: [{ host: 'host-4', pool: 'fast', state: 'degraded' }],
+  HOST_NFS_NOT_MOUNTED: [{ host: 'host-4', pool: 'nas', source: 'nas:/srv/vms' }],
   HOST_SERVICE_FAILED: [{ host: 'host-4', reason: 'the host service does not respond' }],
   NODE_WATCHDOG_FAILED: [{ node: 'host-4', reason: '/dev/watchdog0 has a timeout of less than 5 seconds' }],
   HA_SUSPENDED: [{ reason: 'replacing the core switch', by: 'ada', isActive: true }],

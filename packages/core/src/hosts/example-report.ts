@@ -2,6 +2,7 @@ import type { HostReport } from './protocol';
 
 /** Builds the report of a healthy host that is up to date, for tests and fake services. */
 export const exampleHostReport = (name: string): HostReport => ({
+  disks: { problem: null, disks: [], mounts: [] },
   system: {
     hostname: name,
     operatingSystem: 'Debian GNU/Linux 13 (trixie)',

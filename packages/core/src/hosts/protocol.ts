@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { nodeCall } from '../compute/link';
 import { hostCall } from './call';
+import { DisksReportSchema, diskCalls } from './disks';
 import { HostSystemSchema, systemCalls } from './system';
 import { HostUpdatesSchema, updateCalls } from './updates';
 
@@ -10,6 +11,7 @@ import { HostUpdatesSchema, updateCalls } from './updates';
  * that change all the time, such as temperatures or counters.
  */
 export const HostReportSchema = z.object({
+  disks: DisksReportSchema,
   system: HostSystemSchema,
   updates: HostUpdatesSchema,
 });
@@ -17,6 +19,7 @@ export type HostReport = z.infer<typeof HostReportSchema>;
 
 export const HOST_CALLS = {
   observe: hostCall(z.strictObject({}), HostReportSchema, 60_000),
+  ...diskCalls,
   ...systemCalls,
   ...updateCalls,
 };

@@ -5,6 +5,7 @@ import { untilAborted } from '@quorate/kit/abort';
 import { exec } from '@quorate/kit/exec';
 import { acquireLock } from '@quorate/kit/file-lock';
 import type { HostContext, HostHandlers } from './context';
+import { createDisks } from './disks/service';
 import { serveHostCalls } from './socket';
 import { createSystem } from './system';
 import { startUpdates } from './updates';
@@ -34,13 +35,16 @@ export const runHostService = async ({ onListening, ...options }: ServiceOptions
 };
 
 const startTopics = async (context: HostContext): Promise<HostHandlers> => {
+  const disks = createDisks(context);
   const system = await createSystem(context);
   const updates = await startUpdates(context);
   return {
     observe: async () => ({
+      disks: await disks.observe(),
       system: await system.observe(),
       updates: await updates.observe(),
     }),
+    ...disks.handlers,
     ...system.handlers,
     ...updates.handlers,
   };

@@ -170,11 +170,15 @@ const SNAPSHOT = 'quorate-20260606T031500Z.db';
 const MANIFEST_BODY =
   '{"documents":[{"apiVersion":"quorate/v1","kind":"Network","metadata":{"name":"backend"},"spec":{}}]}';
 const VM_ID = '0b5e7c1a-3d2f-4a6b-8c9d-1e2f3a4b5c6d';
+const DISK_SELECTION = '{"id":"S4EWNX0R1","fingerprint":"6d0c1f4b9a2e47d3b85f0c7e1a9d2b64"}';
 const HEX_ID = '8e9e05c52164694d';
 
 /** Example request bodies by procedure, except those that `buildResourceBody` derives. */
 const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'cluster.simulate': '{"down":["quorate-1"],"links":["quorate-0-quorate-2"]}',
+  'hostDisks.createPool': `{"pool":"fast","disks":[${DISK_SELECTION}]}`,
+  'hostDisks.replace': `{"disk":${DISK_SELECTION}}`,
+  'hostDisks.mountNfs': '{"pool":"nas","source":"nas:/srv/vms"}',
   'vms.simulateFailure': '{"nodes":["n1"]}',
   'cluster.setMember': '{"leadership":"preferred"}',
   'cluster.beginMaintenance': '{"for":"2h","reason":"memory upgrade"}',
@@ -270,6 +274,7 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
 const EXAMPLE_QUERIES: Readonly<Record<string, string>> = {
   [`unmanaged-vms/${VM_ID}`]: `confirm=${VM_ID}`,
   'v1/network-explain': 'from=web1&to=db1&port=5432',
+  'disk-pools/fast': `uuid=${VM_ID}`,
   'ca/successor': 'of=sha256:…',
   'records/value': 'path=schedules/nightly',
   'records/last-seen': 'path=schedules/nightly',
@@ -284,6 +289,8 @@ const EXAMPLE_NAMES: Readonly<Record<string, string>> = {
   backups: SNAPSHOT,
   channels: 'on-call',
   disks: '1',
+  'disk-pools': 'fast',
+  'nfs-mounts': 'nas',
   files: 'debian.iso',
   'image-catalogs': 'debian',
   replicas: 'k3v7x2m4qd',

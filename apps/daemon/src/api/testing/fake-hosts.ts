@@ -6,6 +6,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { exampleHostReport } from '@quorate/core/hosts/example-report';
 import type { PackageUpdate } from '@quorate/core/hosts/updates';
 import type { ApiServices } from '../../platform/rpc/services';
+import { fakeHostDisks } from './fake-host-disks';
 
 const PACKAGES: PackageUpdate[] = [
   { name: 'linux-image-amd64', installedVersion: '6.12.48-1', newVersion: '6.12.57-1', isSecurity: true },
@@ -74,6 +75,7 @@ const fakeHostOperations = (): ApiServices['hostOperations'] => {
 export const fakeHostServices = () =>
   ({
     hostOperations: fakeHostOperations(),
+    hostDisks: fakeHostDisks(),
     hosts: {
       list: async () => ({ items: ['quorate-0', 'quorate-1', 'quorate-2'].map(getHost), lock: null }),
       get: async (name) => getHost(name),

@@ -179,6 +179,7 @@ export const startComputeModule = (context: ComputeContext, deps: ComputeDeps) =
     haSuspension: ha.operations,
     forHosts: {
       links,
+      pools,
       listNodes: nodes.all,
       publishProblems: health.publish,
       listPools: pools.known,

@@ -7,11 +7,14 @@ import type { JobsModule } from '../jobs/module';
 import { createHostCalls, relayHostCall } from './definitions/calls';
 import { joinHosts, type ListClusterHosts } from './definitions/cluster-hosts';
 import { createHostLock } from './definitions/lock';
+import { startHostDisks } from './disks/service';
 import { startInventory } from './inventory/service';
 import type { OperationsContext } from './operations/deps';
 import { startHostOperations } from './operations/service';
 
-type HostsContext = ContextOf<typeof createHostCalls | typeof createHostLock | typeof startInventory> &
+type HostsContext = ContextOf<
+  typeof createHostCalls | typeof createHostLock | typeof startHostDisks | typeof startInventory
+> &
   OperationsContext;
 type HostsDeps = {
   readonly cluster: ClusterModule;
@@ -28,7 +31,7 @@ export type HostsReplicaApi = ReturnType<typeof createHostsReplicaApi>;
 
 /** Starts the module's background loops, and returns its API services. */
 export const startHostsModule = (context: HostsContext, { cluster, compute, queue }: HostsDeps) => {
-  const { links, listNodes, publishProblems } = compute.forHosts;
+  const { links, listNodes, pools, publishProblems } = compute.forHosts;
   const calls = createHostCalls(context, links);
   const lock = createHostLock(context, queue);
   const listHosts: ListClusterHosts = async (signal) => {
@@ -37,8 +40,12 @@ export const startHostsModule = (context: HostsContext, { cluster, compute, queu
   };
   const inventory = startInventory(context, { calls, listHosts, lock, publishProblems });
   const operationsDeps = { ...context, calls, compute, duties: cluster.duties, inventory, listHosts, lock };
+  const { readRecords, refresh } = inventory;
+  const disks = startHostDisks(context, { calls, listHosts, pools, publishProblems, readRecords, refresh });
   return {
+    metricsText: disks.metricsText,
     services: {
+      hostDisks: disks.api,
       hosts: inventory.api,
       hostOperations: startHostOperations(operationsDeps),
     },

@@ -1,8 +1,10 @@
+import { hostDisksRouter } from './disks/router';
 import { hostsRouter } from './inventory/router';
 import { hostOperationsRouter } from './operations/router';
 
 /** The hosts module's tRPC routers, keyed by their name in the API. */
 export const hostsRoutes = {
+  hostDisks: hostDisksRouter,
   hosts: hostsRouter,
   hostOperations: hostOperationsRouter,
 };

@@ -5,6 +5,7 @@ import { LoadingBoundary } from '../../components/lazy-dialog';
 import { usePageContext } from '../../components/page-context';
 import { ReplicaHostsPanel } from '../../features/diagnostics/hosts-panel';
 import { LogPanel } from '../../features/diagnostics/log-panel';
+import { DisksPanel } from '../../features/hosts/disks-panel';
 import { OperationPanel } from '../../features/hosts/operation-panel';
 import { SystemPanel } from '../../features/hosts/system-panel';
 import { useHostActions } from '../../features/hosts/use-host-actions';
@@ -17,7 +18,10 @@ import { HostVmsPanel } from '../../features/vms/host-vms-panel';
 import { usePreload } from '../../lib/lazy-component';
 
 /** Only administrators can use the host service. */
-const listSystemTabs = (name: string) => [{ tab: 'system', label: 'System', content: <SystemPanel name={name} /> }];
+const listSystemTabs = (name: string) => [
+  { tab: 'system', label: 'System', content: <SystemPanel name={name} /> },
+  { tab: 'disks', label: 'Disks', content: <DisksPanel name={name} /> },
+];
 
 /** Joins what the features know about one host: its node, replica, VMs, graphs and logs. */
 export const HostPage = ({ name }: { readonly name: string }) => {

@@ -28,6 +28,8 @@ const PoolRecordSchema = ClusterRecordSchema.extend({
   nodes: z.array(z.string()),
   isShared: z.boolean(),
   supportsLocks: z.boolean().nullable(),
+  /** The NFS export that Quorate mounts at the pool's path on every node. Absent if the user mounts the directory. */
+  nfsSource: z.string().optional(),
   /** The Ceph cluster of an RBD pool. `fsid` is that cluster's ID. */
   ceph: z.object({ fsid: z.string(), monitors: z.array(z.string()), user: z.string() }).optional(),
   /** Where the daemons of an RBD pool's cluster listen. Guests must not reach these endpoints. */

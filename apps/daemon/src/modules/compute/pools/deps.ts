@@ -39,7 +39,7 @@ export type PoolsDeps = PoolsContext &
   PoolsServiceDeps & { readonly store: PoolsStore; readonly vms: VmsStore; readonly backups: VmBackupsStore };
 
 /** A pool that has a record, or the built-in local pool. */
-export type KnownPool = Pick<PoolRecord, 'place' | 'nodes' | 'isShared' | 'supportsLocks' | 'ceph'> &
+export type KnownPool = Pick<PoolRecord, 'place' | 'nodes' | 'isShared' | 'supportsLocks' | 'ceph' | 'nfsSource'> &
   Partial<Pick<PoolRecord, 'createdAt'>>;
 
 /** Returns the record of the built-in pool, which is not stored. `withCurrentNodes` adds its nodes. */

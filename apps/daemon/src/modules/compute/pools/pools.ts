@@ -38,6 +38,9 @@ import { readPoolContent } from './usage';
 
 type WriteDeps = PoolsDeps & { readonly writer: ResourceWriter<PoolRecord> };
 
+/** Set only by the hosts module, which mounts the pool's file system. */
+type ManagedMount = Pick<PoolRecord, 'nfsSource'>;
+
 type Removal = { readonly name: string; readonly nodes: readonly string[] | null; readonly keepsBackups?: boolean };
 
 const MAX_POOLS = 64;
@@ -104,8 +107,8 @@ export const createPools = (deps: PoolsDeps) => {
      * Creates a pool. Throws `CONFLICT`, `NOT_FOUND`, `QUOTA_EXCEEDED`, `BACKUP_LOCATION_UNTRUSTED`, and the errors of
      * its controller.
      */
-    create: (input: CreatePoolInput, mutation: AuditedMutationContext): Promise<Pool> =>
-      create(writeDeps, input, mutation).then(() => service.get(input.metadata.name, mutation.signal)),
+    create: (input: CreatePoolInput, mutation: AuditedMutationContext, mount: ManagedMount = {}): Promise<Pool> =>
+      create(writeDeps, { ...input, mount }, mutation).then(() => service.get(input.metadata.name, mutation.signal)),
     /**
      * Changes the nodes or Ceph settings of a pool. Throws `IN_USE`, `STALE_EDIT`, `BACKUP_LOCATION_UNTRUSTED`, and the
      * errors of the writer and of the pool's controller.
@@ -164,7 +167,11 @@ const requireNodes = async (deps: PoolsDeps, nodes: readonly string[], signal: A
     });
 };
 
-const create = async (deps: WriteDeps, { metadata, spec }: CreatePoolInput, mutation: AuditedMutationContext) => {
+const create = async (
+  deps: WriteDeps,
+  { metadata, spec, mount }: CreatePoolInput & { readonly mount: ManagedMount },
+  mutation: AuditedMutationContext,
+) => {
   const { name } = metadata;
   const { type, path, nodes, shared, ceph } = spec;
   const controller = POOL_CONTROLLERS[type];
@@ -176,7 +183,7 @@ const create = async (deps: WriteDeps, { metadata, spec }: CreatePoolInput, muta
     await requireNoNewExposure(deps, pool, mutation.signal);
     const tested = await controller.create(deps, { ...pool, settings: { ceph } }, mutation.signal);
     isNew = true;
-    return { record: { ...fields, ...pool, ...tested } };
+    return { record: { ...fields, ...pool, ...mount, ...tested } };
   });
   if (isNew) deps.events.record({ type: 'pool.created', subject: name, detail: controller.describe(value) });
 };

@@ -10,7 +10,7 @@ import { createPoolsStore } from '../definitions/pool';
 import { createVmsStore } from '../definitions/vm';
 import { createVmBackupsStore } from '../definitions/vm-backup';
 import { defineVmJobKind, failOnFinalError } from '../vm-job';
-import { warnAboutExposedBackups } from './backup-exposure';
+import { requireNoNewExposure, warnAboutExposedBackups } from './backup-exposure';
 import { createImageProvider } from './base-images';
 import { POOL_CONTROLLERS } from './controllers';
 import { findPool, listPools, type PoolsContext, type PoolsServiceDeps } from './deps';
@@ -51,6 +51,7 @@ export const createPoolsService = (context: PoolsContext, services: PoolsService
     reconnect: reconnectPool.bind(null, deps),
     /** Warns about the backups that nodes can delete without being trusted. See `warnAboutExposedBackups`. */
     warnAboutExposedBackups: warnAboutExposedBackups.bind(null, deps),
+    requireNoNewExposure: requireNoNewExposure.bind(null, deps),
     ensureImage,
     /** Undoes the unfinished imports of a job. See `discardImports`. */
     discardImports: discardImports.bind(null, deps),

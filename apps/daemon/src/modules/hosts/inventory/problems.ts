@@ -3,7 +3,20 @@ import type { HostRecord } from '../definitions/reports';
 
 /** Derives the facts of the health checks from the records of the hosts that are online. */
 export const findHostProblems = (records: readonly HostRecord[]): Partial<HostFacts> => ({
-  HOST_SERVICE_FAILED: records.flatMap(({ name, problem }) =>
-    problem?.isFailure ? [{ host: name, reason: problem.message }] : [],
+  HOST_SERVICE_FAILED: records.flatMap(({ name, problem, report }) => {
+    if (problem !== null) return problem.isFailure ? [{ host: name, reason: problem.message }] : [];
+    return report?.disks.problem ? [{ host: name, reason: `cannot read the disks: ${report.disks.problem}` }] : [];
+  }),
+  HOST_DISK_FAILING: records.flatMap(({ name, report }) =>
+    (report?.disks.disks ?? []).flatMap(({ id, smart: { status, reasons } }) =>
+      reasons.length > 0 ? [{ host: name, disk: id, isFailing: status === 'failing', reasons }] : [],
+    ),
+  ),
+  HOST_MIRROR_DEGRADED: records.flatMap(({ name, report }) =>
+    (report?.disks.mounts ?? []).flatMap(({ pool, state, mirror }) =>
+      mirror === null || state === 'incomplete' || mirror.state === 'healthy' || mirror.state === 'syncing'
+        ? []
+        : [{ host: name, pool, state: mirror.state }],
+    ),
   ),
 });

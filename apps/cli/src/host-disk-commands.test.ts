@@ -1,0 +1,58 @@
+// Tests how `quorate host disk` confirms an erase, against the daemon's admin socket with a fake service.
+
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { createAdminSocket } from '@quorate/daemon/api/admin-socket';
+import { fakeHostDisks } from '@quorate/daemon/api/testing/fake-host-disks';
+import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
+import { silentLogger } from '@quorate/kit/logger';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { runCommand } from './testing/run-command';
+
+const run = async (command: string, answer?: string) => {
+  const directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
+  const erased: unknown[] = [];
+  const fake = fakeHostDisks();
+  const createPool: typeof fake.createPool = (input, mutation) => {
+    erased.push(...input.disks);
+    return fake.createPool(input, mutation);
+  };
+  const services = fakeServices({ hostDisks: { ...fake, createPool } });
+  const local = { restart: () => undefined, state: () => ({}) as never };
+  const socket = await createAdminSocket({ services: () => services, local, logger: silentLogger });
+  onTestFinished(() => socket.close({ graceMs: 100 }).then(() => rm(directory, { recursive: true })));
+  await socket.listen(path.join(directory, 's'));
+  const args = ['--socket', path.join(directory, 's'), 'host', 'disk', ...command.split(' ')];
+  return { ...(await runCommand(args, answer === undefined ? {} : { answer })), erased };
+};
+
+describe('quorate host disk', () => {
+  it('lists the disks with their fingerprints, and the mirrors', async () => {
+    const { out } = await run('list n1');
+    expect(out).toMatch(/SERIAL-C .*available, fingerprint c{32}/);
+    expect(out).toMatch(/safe +mirror +mounted, mirror degraded/);
+    expect(out).toContain('Disk SERIAL-B: unreadable sectors: 8.');
+  });
+
+  it('shows the content of a disk, and erases that content after the user types the ID', async () => {
+    const { err, erased } = await run('create-pool n1 fast --disk SERIAL-C', 'SERIAL-C');
+    expect(err).toContain('ntfs "photos"');
+    expect(erased).toEqual([{ id: 'SERIAL-C', fingerprint: 'c'.repeat(32) }]);
+  });
+
+  it('sends the fingerprint of a script instead of the current one', async () => {
+    const { erased } = await run(`create-pool n1 fast --disk SERIAL-C@${'0'.repeat(32)} --yes`);
+    expect(erased).toEqual([{ id: 'SERIAL-C', fingerprint: '0'.repeat(32) }]);
+  });
+
+  it.each([
+    ['--disk SERIAL-C --yes', undefined, 'CONFIRMATION_REQUIRED'],
+    ['--disk SERIAL-C --disk SERIAL-D', 'SERIAL-C', 'CONFIRMATION_REQUIRED'],
+    ['--disk SERIAL-A', 'SERIAL-A', 'DISK_IN_USE'],
+  ])('erases nothing with %s', async (options, answer, code) => {
+    const { err, erased } = await run(`create-pool n1 fast ${options}`, answer);
+    expect(err).toContain(code);
+    expect(erased).toEqual([]);
+  });
+});

@@ -1,0 +1,53 @@
+/** A fake service for a host with a system disk, a degraded mirror, an NFS mount and two available disks. */
+import { type Disk, getMountPoint } from '@quorate/core/hosts/disks';
+import type { ApiServices } from '../../platform/rpc/services';
+
+const UUID = '0f8fad5b-d9cb-469f-a165-70867728950e';
+const SMART = { reasons: [], reallocatedSectors: 0, wearPercent: 3, temperatureCelsius: 34, powerOnHours: 900 };
+
+const createDisk = (letter: string, fields: Partial<Disk>): Disk => ({
+  id: `SERIAL-${letter.toUpperCase()}`,
+  path: `/dev/sd${letter}`,
+  model: 'Example SSD',
+  sizeBytes: 2 ** 40,
+  isRotational: false,
+  contents: [],
+  use: null,
+  fingerprint: fields.use ? null : letter.repeat(32),
+  smart: { ...SMART, status: 'passed' },
+  ...fields,
+});
+
+const toOutput = async ({ name, pool }: { name: string; pool: string }) => ({ name, pool, path: getMountPoint(pool) });
+
+export const fakeHostDisks = (): ApiServices['hostDisks'] => ({
+  list: async (name) => ({
+    name,
+    disks: [
+      createDisk('a', { use: { kind: 'system', message: 'holds the operating system' }, contents: ['ext4'] }),
+      createDisk('b', {
+        use: { kind: 'pool', message: 'belongs to storage pool safe' },
+        smart: { ...SMART, status: 'warning', reasons: ['unreadable sectors: 8'] },
+      }),
+      createDisk('c', { contents: ['gpt partition table', 'ntfs "photos"'] }),
+      createDisk('d', {}),
+    ],
+    mounts: [
+      {
+        ...{ pool: 'safe', kind: 'mirror', state: 'mounted', source: UUID, disks: ['SERIAL-B'], isRegistered: true },
+        mirror: { state: 'degraded', members: [{ id: 'SERIAL-B', state: 'active' }], syncPercent: null },
+      },
+      { pool: 'nas', kind: 'nfs', state: 'mounted', source: 'nas:/vms', disks: [], mirror: null, isRegistered: true },
+    ],
+    missingPackages: [],
+  }),
+  createPool: toOutput,
+  replace: toOutput,
+  deletePool: toOutput,
+  mountNfs: async ({ pool }) => ({
+    pool,
+    path: getMountPoint(pool),
+    skipped: [{ node: 'n3', reason: 'the node is offline' }],
+  }),
+  unmountNfs: async (pool) => ({ pool, path: getMountPoint(pool), skipped: [] }),
+});

@@ -1,0 +1,81 @@
+// The routes for the disks of hosts and for NFS mounts.
+
+import {
+  CreateDiskPoolInputSchema,
+  DeleteDiskPoolInputSchema,
+  DiskPoolOutputSchema,
+  ListHostDisksOutputSchema,
+  MountNfsInputSchema,
+  NfsOutputSchema,
+  ReplaceDiskInputSchema,
+  UnmountNfsInputSchema,
+} from '@quorate/core/api/host-disks';
+import { NamedHostSchema } from '@quorate/core/api/hosts';
+import { t } from '../../../platform/rpc/init';
+import { adminProcedure, toMutationContext } from '../../../platform/rpc/procedures';
+import type { HostDisksService } from './service';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly hostDisks: HostDisksService['api'];
+  }
+}
+
+const rest = { method: 'POST', status: 200, tag: 'hosts' } as const;
+const POOLS = '/v1/hosts/{name}/disk-pools';
+
+export const hostDisksRouter = t.router({
+  list: adminProcedure
+    .meta({
+      rest: { ...rest, method: 'GET', path: '/v1/hosts/{name}/disks', summary: 'List the disks and mounts of a host' },
+    })
+    .input(NamedHostSchema)
+    .output(ListHostDisksOutputSchema)
+    .query(({ ctx, input, signal }) => ctx.services.hostDisks.list(input.name, signal ?? ctx.closing)),
+
+  createPool: adminProcedure
+    .meta({ rest: { ...rest, path: POOLS, summary: 'Erase one or two disks, and create a storage pool on them' } })
+    .input(CreateDiskPoolInputSchema)
+    .output(DiskPoolOutputSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.hostDisks.createPool(input, toMutationContext(ctx, signal))),
+
+  replace: adminProcedure
+    .meta({ rest: { ...rest, path: `${POOLS}/{pool}/replace`, summary: 'Erase a disk, and add it to a mirror' } })
+    .input(ReplaceDiskInputSchema)
+    .output(DiskPoolOutputSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.hostDisks.replace(input, toMutationContext(ctx, signal))),
+
+  deletePool: adminProcedure
+    .meta({
+      rest: {
+        ...rest,
+        method: 'DELETE',
+        path: `${POOLS}/{pool}`,
+        summary: 'Remove a host from an unused storage pool, and erase its disks',
+      },
+    })
+    .input(DeleteDiskPoolInputSchema)
+    .output(DiskPoolOutputSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.hostDisks.deletePool(input, toMutationContext(ctx, signal))),
+
+  mountNfs: adminProcedure
+    .meta({ rest: { ...rest, path: '/v1/nfs-mounts', summary: 'Mount an NFS export on all nodes as a storage pool' } })
+    .input(MountNfsInputSchema)
+    .output(NfsOutputSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.hostDisks.mountNfs(input, toMutationContext(ctx, signal))),
+
+  unmountNfs: adminProcedure
+    .meta({
+      rest: {
+        ...rest,
+        method: 'DELETE',
+        path: '/v1/nfs-mounts/{pool}',
+        summary: 'Delete an unused NFS storage pool, and unmount its export',
+      },
+    })
+    .input(UnmountNfsInputSchema)
+    .output(NfsOutputSchema)
+    .mutation(({ ctx, input, signal }) =>
+      ctx.services.hostDisks.unmountNfs(input.pool, toMutationContext(ctx, signal)),
+    ),
+});

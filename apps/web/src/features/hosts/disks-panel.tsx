@@ -1,0 +1,218 @@
+'use client';
+
+import type { ListHostDisksOutput } from '@quorate/core/api/host-disks';
+import { type Disk, describeMount, getMountPoint, type Smart } from '@quorate/core/hosts/disks';
+import { formatBytes } from '@quorate/core/text/format';
+import { useQuery } from '@tanstack/react-query';
+import { Network, Plus, Replace, Trash2, Unplug } from 'lucide-react';
+import { useState } from 'react';
+import { ClusterLink } from '../../components/compute-components';
+import { ReadFailure } from '../../components/failure-notice';
+import { usePageContext } from '../../components/page-context';
+import { useTRPC } from '../../lib/api-context';
+import { capitalize, formatList } from '../../lib/format';
+import { ActionMenu } from '../../ui/action-menu';
+import { Button } from '../../ui/button';
+import { type Column, DataTable } from '../../ui/data-table';
+import { Notice } from '../../ui/notice';
+import { Panel } from '../../ui/panel';
+import { Skeleton } from '../../ui/skeleton';
+import { StatusLabel } from '../../ui/status-label';
+import type { Tone } from '../../ui/tone';
+import { DiskDialog, type DiskDialogRequest, type NfsResult } from './disk-dialogs';
+import { ManagedHost } from './managed-host';
+
+type Mount = ListHostDisksOutput['mounts'][number];
+
+const POLL_MS = 15_000;
+const SMART_LABELS: Record<Smart['status'], readonly [Tone, string]> = {
+  passed: ['ok', 'Passed'],
+  warning: ['warning', 'Warning'],
+  failing: ['critical', 'Failing'],
+  unknown: ['neutral', 'Not reported'],
+};
+const MOUNT_KINDS: Record<Mount['kind'], string> = { disk: 'One disk', mirror: 'Mirror', nfs: 'NFS' };
+
+const Detail = ({ children }: { readonly children: string }) => (
+  <span className="block text-xs font-normal wrap-anywhere text-soft">{children}</span>
+);
+
+const describeSmart = ({ reasons, temperatureCelsius, wearPercent, reallocatedSectors }: Smart): string =>
+  [
+    ...reasons,
+    ...(temperatureCelsius === null ? [] : [`${temperatureCelsius} °C`]),
+    ...(wearPercent === null ? [] : [`${wearPercent}% worn`]),
+    ...(reallocatedSectors ? [`reallocated sectors: ${reallocatedSectors}`] : []),
+  ].join(', ');
+
+const DISK_COLUMNS: Column<Disk>[] = [
+  {
+    header: 'Disk',
+    cell: ({ id, path, model }) => (
+      <>
+        <span className="font-mono wrap-anywhere">{id}</span>
+        <Detail>{model === null ? path : `${path}, ${model}`}</Detail>
+      </>
+    ),
+    sortValue: ({ id }) => id,
+  },
+  {
+    header: 'Size',
+    align: 'right',
+    cell: ({ sizeBytes }) => formatBytes(sizeBytes),
+    sortValue: (disk) => disk.sizeBytes,
+  },
+  {
+    header: 'SMART',
+    cell: ({ smart }) => (
+      <>
+        <StatusLabel tone={SMART_LABELS[smart.status][0]}>{SMART_LABELS[smart.status][1]}</StatusLabel>
+        <Detail>{capitalize(describeSmart(smart))}</Detail>
+      </>
+    ),
+  },
+  {
+    header: 'Use',
+    cell: ({ use, contents }) => (
+      <>
+        {use === null ? 'Available' : capitalize(use.message)}
+        <Detail>{use?.kind === 'pool' ? '' : contents.join(', ')}</Detail>
+      </>
+    ),
+  },
+];
+
+const getMountTone = ({ state, mirror }: Mount): Tone => {
+  if (state !== 'mounted' || mirror?.state === 'degraded') return 'critical';
+  return { rebuilding: 'warning' as const, syncing: 'info' as const }[mirror?.state as string] ?? 'ok';
+};
+
+const describeStorage = ({ kind, source, disks, mirror }: Mount): string => {
+  if (kind === 'nfs') return source;
+  return (mirror?.members.map(({ id, state }) => `${id} (${state})`) ?? disks).join(', ') || 'No disk is present';
+};
+
+const MOUNT_COLUMNS: Column<Mount>[] = [
+  {
+    header: 'Storage pool',
+    cell: ({ pool, isRegistered }) => (
+      <>
+        {isRegistered ? <ClusterLink href={`/storage?name=${pool}`}>{pool}</ClusterLink> : `${pool} (not registered)`}
+        <Detail>{getMountPoint(pool)}</Detail>
+      </>
+    ),
+    sortValue: ({ pool }) => pool,
+  },
+  { header: 'Type', cell: ({ kind }) => MOUNT_KINDS[kind] },
+  {
+    header: 'State',
+    cell: (mount) => <StatusLabel tone={getMountTone(mount)}>{capitalize(describeMount(mount))}</StatusLabel>,
+  },
+  { header: 'Storage', cell: describeStorage },
+];
+
+/** The tab of a host that shows its disks, and the pools that Quorate has created or mounted on it. */
+export const DisksPanel = ({ name }: { readonly name: string }) => (
+  <ManagedHost name={name}>
+    {({ disks }, problem) =>
+      problem === null ? (
+        <CurrentDisks name={name} />
+      ) : (
+        <Panel title="Last known disks">
+          <p>{disks.disks.map(({ id, smart }) => `${id} (SMART ${smart.status})`).join(', ') || 'None'}</p>
+        </Panel>
+      )
+    }
+  </ManagedHost>
+);
+
+const CurrentDisks = ({ name }: { readonly name: string }) => {
+  const { data, error } = useQuery(useTRPC().hostDisks.list.queryOptions({ name }, { refetchInterval: POLL_MS }));
+  const disabledReason = usePageContext().disabledReasonFor('admin');
+  // The request keeps the list from the time of the click, so an erase applies only to the content that was shown.
+  const [request, setRequest] = useState<DiskDialogRequest | null>(null);
+  const [result, setResult] = useState<NfsResult | null>(null);
+  if (!data)
+    return error ? (
+      <ReadFailure error={error} subject="The disks" hasStaleData={false} />
+    ) : (
+      <Skeleton className="h-40" />
+    );
+  const available = data.disks.filter(({ use }) => use === null);
+  const eraseReason = disabledReason ?? (available.length === 0 ? 'The host has no available disk.' : null);
+  const listActions = (mount: Mount) => {
+    const open = (action: 'replace' | 'delete' | 'unmount') => () => setRequest({ action, name, available, mount });
+    const replace = { label: 'Replace a disk…', icon: Replace, disabledReason: eraseReason, onSelect: open('replace') };
+    const erase = {
+      label: 'Delete and erase…',
+      icon: Trash2,
+      isDanger: true,
+      disabledReason,
+      onSelect: open('delete'),
+    };
+    const unmount = { label: 'Unmount on all nodes…', icon: Unplug, disabledReason, onSelect: open('unmount') };
+    return { disk: [erase], mirror: [replace, erase], nfs: [unmount] }[mount.kind];
+  };
+  const buttons = (
+    <>
+      <Button
+        size="small"
+        icon={Network}
+        disabledReason={disabledReason}
+        onClick={() => setRequest({ action: 'mount' })}
+      >
+        Mount NFS export
+      </Button>
+      <Button
+        size="small"
+        variant="primary"
+        icon={Plus}
+        disabledReason={eraseReason}
+        onClick={() => setRequest({ action: 'create', name, available })}
+      >
+        Create pool on disks
+      </Button>
+    </>
+  );
+  return (
+    <>
+      <ReadFailure error={error} subject="The disks" hasStaleData />
+      {data.missingPackages.length > 0 && (
+        <Notice tone="warning" title="Some disk features are not available">
+          The host lacks these packages: {formatList(data.missingPackages)}.
+        </Notice>
+      )}
+      {result && <SkippedNodes {...result} />}
+      <Panel title="Physical disks" flush>
+        {data.disks.length === 0 ? (
+          <p className="p-4 text-soft">The host reports no disks.</p>
+        ) : (
+          <DataTable label="Physical disks" rows={data.disks} getRowId={({ id }) => id} columns={DISK_COLUMNS} isWide />
+        )}
+      </Panel>
+      <Panel title="Mounted storage" actions={buttons} flush>
+        {data.mounts.length === 0 ? (
+          <p className="p-4 text-soft">Create a pool on one disk or a mirror, or mount an NFS export on all nodes.</p>
+        ) : (
+          <DataTable
+            label="Mounted storage"
+            rows={data.mounts}
+            getRowId={({ pool }) => pool}
+            columns={MOUNT_COLUMNS}
+            actions={(mount) => <ActionMenu name={mount.pool} actions={listActions(mount)} />}
+          />
+        )}
+      </Panel>
+      {request && <DiskDialog request={request} onNfsResult={setResult} onClose={() => setRequest(null)} />}
+    </>
+  );
+};
+
+const SkippedNodes = ({ action, pool, skipped }: NfsResult) =>
+  skipped.length > 0 && (
+    <Notice tone="warning" role="status" title={`Storage pool ${pool} was not ${action}ed on some nodes`}>
+      {skipped.map(({ node, reason }) => (
+        <p key={node}>{`${node}: ${reason}`}</p>
+      ))}
+    </Notice>
+  );

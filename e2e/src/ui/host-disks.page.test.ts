@@ -1,0 +1,54 @@
+/** Tests the Disks tab of a host, against a fake replica. */
+
+import { expect, type Page } from '@playwright/test';
+import { selectAction } from '../pages/action-menu';
+import { resetAndGoTo } from '../pages/all-pages';
+import { expectAccessibleAndResponsive } from '../pages/page-assertions';
+import { test } from './testing/page-fixtures';
+
+const TAB = '/hosts?name=quorate-0&tab=disks';
+
+/** Clicks the button of the open dialog, and returns the body of its request. */
+const submit = async (page: Page, button: string): Promise<string | null> => {
+  const sent = page.waitForRequest(
+    (request) => request.method() === 'POST' && /hostDisks\.(?!list)/.test(request.url()),
+  );
+  await page.getByRole('button', { name: button }).click();
+  return (await sent).postData();
+};
+
+test.describe('the disks of a host', () => {
+  test('are erased only after their IDs are typed', async ({ page }) => {
+    await resetAndGoTo(page, TAB);
+    await expect(page.getByRole('row', { name: /^SERIAL-B/ })).toContainText('Unreadable sectors: 8');
+    await expectAccessibleAndResponsive(page, 'host-disks');
+    await page.getByRole('button', { name: 'Create pool on disks' }).click();
+    const dialog = page.getByRole('dialog');
+    await expect(dialog.getByRole('checkbox')).toHaveCount(2);
+    await dialog.getByLabel('Name').fill('fast');
+    for (const name of [/SERIAL-C/, /SERIAL-D/]) await dialog.getByRole('checkbox', { name }).check();
+    await expect(dialog).toContainText('ntfs "photos"');
+    await dialog.getByLabel(/Type the ID/).fill('SERIAL-C');
+    await expect(dialog.getByRole('button', { name: 'Erase and create' })).toBeDisabled();
+    await dialog.getByLabel(/Type the ID/).fill('SERIAL-D SERIAL-C');
+    await expectAccessibleAndResponsive(page, 'host-disks-create');
+    expect(await submit(page, 'Erase and create')).toContain(`{"id":"SERIAL-D","fingerprint":"${'d'.repeat(32)}"}`);
+    await expect(dialog).toBeHidden();
+  });
+
+  test('can replace the missing disk of a mirror', async ({ page }) => {
+    await resetAndGoTo(page, TAB);
+    await selectAction(page, 'safe', 'Replace a disk…');
+    await page.getByLabel(/Type the ID/).fill('SERIAL-C');
+    expect(await submit(page, 'Erase and replace')).toContain('"pool":"safe","disk":{"id":"SERIAL-C"');
+  });
+
+  test('show the nodes that have not mounted an NFS export', async ({ page }) => {
+    await resetAndGoTo(page, TAB);
+    await page.getByRole('button', { name: 'Mount NFS export' }).click();
+    await page.getByRole('dialog').getByLabel('Name').fill('vms');
+    await page.getByRole('textbox', { name: 'Export' }).fill('nas:/srv/vms');
+    await submit(page, 'Mount and create');
+    await expect(page.getByText('n3: the node is offline')).toBeVisible();
+  });
+});

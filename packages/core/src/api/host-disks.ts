@@ -1,0 +1,61 @@
+/** The API for the disks of hosts, and for the storage pools that Quorate creates on them or mounts over NFS. */
+import { z } from 'zod';
+import { MemberNameSchema } from '../cluster/member';
+import { ComputeNameSchema } from '../compute/vm';
+import {
+  DiskSelectionSchema,
+  DiskSelectionsSchema,
+  HostDisksSchema,
+  HostMountSchema,
+  NfsSourceSchema,
+} from '../hosts/disks';
+
+export const ListHostDisksOutputSchema = HostDisksSchema.extend({
+  name: z.string(),
+  mounts: z.array(
+    HostMountSchema.extend({
+      isRegistered: z.boolean().describe('False if no storage pool uses the file system on this host.'),
+    }),
+  ),
+});
+export type ListHostDisksOutput = z.infer<typeof ListHostDisksOutputSchema>;
+
+const HostPoolSchema = z.strictObject({
+  name: MemberNameSchema.describe('The name of the host.'),
+  pool: ComputeNameSchema.describe('The name of the storage pool.'),
+});
+
+export const CreateDiskPoolInputSchema = HostPoolSchema.extend({
+  disks: DiskSelectionsSchema.describe('One disk, or two for a mirror. All data on them is erased.'),
+});
+export type CreateDiskPoolInput = z.infer<typeof CreateDiskPoolInputSchema>;
+
+export const ReplaceDiskInputSchema = HostPoolSchema.extend({
+  disk: DiskSelectionSchema.describe('The new disk. All data on it is erased.'),
+  old: DiskSelectionSchema.shape.id.optional().describe('The disk to replace. Required if both disks still work.'),
+});
+export type ReplaceDiskInput = z.infer<typeof ReplaceDiskInputSchema>;
+
+export const DeleteDiskPoolInputSchema = HostPoolSchema.extend({
+  uuid: z.uuid().describe('The UUID of the file system, which the list of disks shows as `source`.'),
+  eraseFiles: z.boolean().default(false).describe('Also erase files that belong to no VM. Backups are never erased.'),
+});
+export type DeleteDiskPoolInput = z.infer<typeof DeleteDiskPoolInputSchema>;
+
+export const DiskPoolOutputSchema = z.object({ name: z.string(), pool: z.string(), path: z.string() });
+export type DiskPoolOutput = z.infer<typeof DiskPoolOutputSchema>;
+
+export const UnmountNfsInputSchema = HostPoolSchema.pick({ pool: true });
+export const MountNfsInputSchema = UnmountNfsInputSchema.extend({
+  source: NfsSourceSchema.describe('The export, such as nas:/srv/vms.'),
+});
+export type MountNfsInput = z.infer<typeof MountNfsInputSchema>;
+
+export const NfsOutputSchema = z.object({
+  pool: z.string(),
+  path: z.string(),
+  skipped: z
+    .array(z.object({ node: z.string(), reason: z.string() }))
+    .describe('The nodes on which the export was not mounted, or not unmounted.'),
+});
+export type NfsOutput = z.infer<typeof NfsOutputSchema>;

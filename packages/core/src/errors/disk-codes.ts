@@ -1,0 +1,20 @@
+/** The error codes for the disks and mounts of hosts. `codes.ts` merges them into the full error table. */
+import type { ErrorDefinition } from './error-definition';
+
+const conflict = { http: 409, trpc: 'CONFLICT', exit: 65 } as const;
+
+export const diskErrors = {
+  DISK_IN_USE: {
+    ...conflict,
+    remedy: 'Choose a disk that "quorate host disk list" shows as available. Quorate never erases a disk in use.',
+  },
+  DISK_CHANGED: {
+    ...conflict,
+    remedy: 'List the disks again, check that you have chosen the right disk, and repeat the request.',
+  },
+  DISK_HAS_BACKUPS: {
+    ...conflict,
+    remedy:
+      'Delete the backups and wait until their recovery period ends. Only root on the host can erase them earlier, with "wipefs --all".',
+  },
+} as const satisfies Record<string, ErrorDefinition>;

@@ -1,0 +1,165 @@
+/**
+ * The host service's operations on disks, mirrors and NFS mounts. See packages/host/src/service/disks/DESIGN.md for the
+ * rules that protect data.
+ */
+import { z } from 'zod';
+import { ComputeNameSchema } from '../compute/vm';
+import { HostTextSchema, hostCall } from './call';
+
+/** The units of the daemon and the agent can write below /mnt. */
+const MOUNT_ROOT = '/mnt/quorate';
+export const MIN_DISK_BYTES = 2 ** 30;
+export const MAX_DISKS = 256;
+export const MAX_HOST_POOLS = 64;
+
+/** Returns the directory at which hosts mount the file system of a storage pool. */
+export const getMountPoint = (pool: string): string => `${MOUNT_ROOT}/${pool}`;
+
+/** A disk's serial number. It is the WWN if the serial number is missing or shared, and otherwise the kernel's name. */
+const DiskIdSchema = z.string().min(1).max(256);
+
+/** Names a disk that may be erased, together with the content that the user has seen. */
+export const DiskSelectionSchema = z.strictObject({
+  id: DiskIdSchema.describe('The ID of the disk, which is usually its serial number.'),
+  fingerprint: z
+    .string()
+    .regex(/^[0-9a-f]{32}$/)
+    .describe('The fingerprint from the list of disks. If the disk has changed since then, it is not erased.'),
+});
+export type DiskSelection = z.infer<typeof DiskSelectionSchema>;
+
+export const DiskSelectionsSchema = z
+  .array(DiskSelectionSchema)
+  .min(1)
+  .max(2)
+  .refine(([first, second]) => first?.id !== second?.id, 'a mirror requires two different disks');
+
+/** The pattern also keeps the value from changing the meaning of a unit file or a command line. */
+export const NfsSourceSchema = z
+  .string()
+  .max(256)
+  .regex(
+    /^([A-Za-z0-9][A-Za-z0-9.-]*|\[[0-9A-Fa-f:]+\]):\/[\w./+@=-]*$/,
+    'must be SERVER:/PATH, such as nas:/srv/vms, and the path may contain only letters, digits and . _ / + @ = -',
+  );
+
+const SmartSchema = z.object({
+  /** `warning` means that the disk passes its own assessment, but has unreadable sectors or is worn out. */
+  status: z.enum(['passed', 'warning', 'failing', 'unknown']),
+  /** The reasons for a status other than `passed`. */
+  reasons: z.array(HostTextSchema).max(16),
+  reallocatedSectors: z.number().nullable(),
+  /** The used share of an SSD's rated endurance. It can exceed 100. */
+  wearPercent: z.number().nullable(),
+  temperatureCelsius: z.number().nullable(),
+  powerOnHours: z.number().nullable(),
+});
+export type Smart = z.infer<typeof SmartSchema>;
+
+const DiskUseSchema = z.object({
+  kind: z.enum(['system', 'pool', 'mounted', 'swap', 'member', 'open', 'unusable']),
+  /** A clause that follows the disk's name, such as "is mounted at /srv". */
+  message: HostTextSchema,
+});
+export type DiskUse = z.infer<typeof DiskUseSchema>;
+
+export const DiskSchema = z.object({
+  id: DiskIdSchema,
+  /** The device path, which can change at every boot. */
+  path: HostTextSchema,
+  model: HostTextSchema.nullable(),
+  sizeBytes: z.number(),
+  isRotational: z.boolean(),
+  /** The partition table, file systems and other signatures, such as `gpt` or `ext4 "data"`. */
+  contents: z.array(HostTextSchema).max(16),
+  /** Why the disk cannot be erased, or null if it is available. */
+  use: DiskUseSchema.nullable(),
+  /** A digest of the disk's identity and content. Null unless the disk is available. */
+  fingerprint: z.string().max(32).nullable(),
+  smart: SmartSchema,
+});
+export type Disk = z.infer<typeof DiskSchema>;
+
+const MirrorSchema = z.object({
+  /**
+   * `syncing` is the first copy of a new mirror, a repair after a power failure, or the replacement of a working disk.
+   * A `degraded` or `rebuilding` mirror has only one complete copy. An `inactive` mirror is not running.
+   */
+  state: z.enum(['healthy', 'syncing', 'rebuilding', 'degraded', 'inactive']),
+  members: z.array(z.object({ id: DiskIdSchema, state: z.enum(['active', 'rebuilding', 'failed']) })).max(16),
+  syncPercent: z.number().nullable(),
+});
+export type Mirror = z.infer<typeof MirrorSchema>;
+
+/** A file system that the host service has created or mounted for a storage pool. */
+export const HostMountSchema = z.object({
+  pool: ComputeNameSchema,
+  kind: z.enum(['disk', 'mirror', 'nfs']),
+  /** `incomplete` means that the creation was interrupted. */
+  state: z.enum(['mounted', 'unmounted', 'incomplete']),
+  /** The UUID of the XFS file system, or the NFS export. */
+  source: HostTextSchema,
+  /** The IDs of the disks that are present. */
+  disks: z.array(DiskIdSchema).max(16),
+  mirror: MirrorSchema.nullable(),
+});
+export type HostMount = z.infer<typeof HostMountSchema>;
+
+export const HostDisksSchema = z.object({
+  disks: z.array(DiskSchema).max(MAX_DISKS),
+  mounts: z.array(HostMountSchema).max(MAX_HOST_POOLS),
+  /** The Debian packages that are missing for SMART, local pools, mirrors or NFS. */
+  missingPackages: z.array(z.string().max(32)).max(8),
+});
+export type HostDisks = z.infer<typeof HostDisksSchema>;
+
+/** The part of a host's report about disks. It omits values that change often, because each change is an etcd write. */
+export const DisksReportSchema = z.object({
+  /** Why the disks could not be read, in which case both lists are empty. */
+  problem: HostTextSchema.nullable(),
+  disks: z
+    .array(
+      DiskSchema.pick({ id: true, path: true, model: true }).extend({
+        smart: SmartSchema.omit({ temperatureCelsius: true, powerOnHours: true }),
+      }),
+    )
+    .max(MAX_DISKS),
+  mounts: z
+    .array(HostMountSchema.extend({ mirror: MirrorSchema.omit({ syncPercent: true }).nullable() }))
+    .max(MAX_HOST_POOLS),
+});
+export type DisksReport = z.infer<typeof DisksReportSchema>;
+
+/** Returns the state of a mount for people, such as "mounted, mirror rebuilding (40%)". */
+export const describeMount = ({ state, mirror }: HostMount): string => {
+  const mountState = { mounted: 'mounted', unmounted: 'not mounted', incomplete: 'creation was interrupted' }[state];
+  if (mirror === null) return mountState;
+  return `${mountState}, mirror ${mirror.state}${mirror.syncPercent === null ? '' : ` (${mirror.syncPercent}%)`}`;
+};
+
+const PoolInputSchema = z.strictObject({ pool: ComputeNameSchema });
+const DoneSchema = z.object({});
+const PresenceSchema = z.object({ wasPresent: z.boolean() });
+const TIMEOUT_MS = 180_000;
+
+export const diskCalls = {
+  listDisks: hostCall(z.strictObject({}), HostDisksSchema, 60_000),
+  /** Erases the disks, and mounts a new XFS file system. A repeated call only mounts it. */
+  createDiskPool: hostCall(PoolInputSchema.extend({ disks: DiskSelectionsSchema }), DoneSchema, TIMEOUT_MS),
+  /** Erases a disk and adds it to a mirror. `old` is required if both of the mirror's disks still work. */
+  replaceMirrorDisk: hostCall(
+    PoolInputSchema.extend({ disk: DiskSelectionSchema, old: DiskIdSchema.optional() }),
+    DoneSchema,
+    TIMEOUT_MS,
+  ),
+  /** Unmounts the file system with this UUID, and erases its disks. With `dryRun`, only the checks run. */
+  deleteDiskPool: hostCall(
+    PoolInputSchema.extend({ uuid: z.uuid(), eraseFiles: z.boolean(), dryRun: z.boolean() }),
+    PresenceSchema,
+    TIMEOUT_MS,
+  ),
+  /** `isNew` is false if the host already had a mount unit for the export. */
+  mountNfs: hostCall(PoolInputSchema.extend({ source: NfsSourceSchema }), z.object({ isNew: z.boolean() }), TIMEOUT_MS),
+  unmountNfs: hostCall(PoolInputSchema, PresenceSchema, TIMEOUT_MS),
+};
+export type DiskCallInput<Name extends keyof typeof diskCalls> = z.output<(typeof diskCalls)[Name]['input']>;

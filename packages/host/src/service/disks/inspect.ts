@@ -1,0 +1,131 @@
+/** Decides whether a disk may be erased, and computes its fingerprint. The list and the erase use the same checks. */
+import { createHash } from 'node:crypto';
+import { constants } from 'node:fs';
+import { type FileHandle, open, readdir, readFile, readlink } from 'node:fs/promises';
+import type { DiskUse } from '@quorate/core/hosts/disks';
+import { exec } from '@quorate/kit/exec';
+import { z } from 'zod';
+import { type BlockDisk, findListedUse, findMemberUse, getDevicePaths } from './block-devices';
+import { PROGRAM_ENV, run } from './programs';
+
+const SignatureSchema = z.object({
+  device: z.string(),
+  type: z.string(),
+  uuid: z.string().nullable(),
+  usage: z.string().nullable(),
+});
+export type Signature = z.infer<typeof SignatureSchema>;
+
+/** The file systems and mirrors that the host service has created. */
+export type OwnedStorage = readonly {
+  readonly pool: string;
+  /** The UUID of the file system, which is also that of its mirror. */
+  readonly uuid: string;
+  readonly isMirrorRunning: boolean;
+}[];
+
+/** An available disk. No one can mount it, or add it to an array, until `claim` is closed. */
+export type ClaimedDisk = {
+  readonly disk: BlockDisk;
+  readonly claim: FileHandle;
+  readonly signatures: readonly Signature[];
+  readonly fingerprint: string;
+};
+
+const SAMPLE_BYTES = 2 ** 20;
+const READ_TIMEOUT_MS = 15_000;
+/** These programs open every disk for a moment. */
+const PROBING_PROGRAM = /^(\(udev-worker\)|systemd-udevd|smartd|smartctl|lsblk|blkid)$/;
+
+/** Claims a disk, or returns its use. A disk that cannot be read is `unusable`. The caller must close the claim. */
+export const claimDisk = async (
+  disk: BlockDisk,
+  owned: OwnedStorage,
+  otherUses: ReadonlyMap<string, DiskUse>,
+): Promise<ClaimedDisk | DiskUse> => {
+  const listedUse = findListedUse(disk);
+  if (listedUse !== null) return listedUse;
+  let claim: FileHandle | undefined;
+  try {
+    // The kernel rejects O_EXCL while the disk or a partition is in use, also in another mount namespace.
+    claim = await open(disk.kname, constants.O_RDONLY | constants.O_EXCL);
+    const signatures = await readSignatures(getDevicePaths(disk));
+    const [otherUse = null] = getDevicePaths(disk).flatMap((path) => otherUses.get(path) ?? []);
+    const use = (await findSignatureUse(disk, signatures, owned)) ?? otherUse;
+    if (use === null) return { disk, claim, signatures, fingerprint: await readFingerprint(disk, signatures) };
+    await claim.close();
+    return use;
+  } catch (error) {
+    await claim?.close();
+    const { code, message } = error as NodeJS.ErrnoException;
+    if (code === 'EBUSY') return { kind: 'open', message: 'is opened exclusively by the kernel or a program' };
+    return { kind: 'unusable', message: `cannot be read (${message.slice(0, 200)})` };
+  }
+};
+
+/** Reads the signatures from the devices, because `lsblk` reports udev's cached values. */
+export const readSignatures = async (paths: readonly string[]): Promise<Signature[]> => {
+  const args = ['--no-act', '--json', '--output', 'DEVICE,TYPE,UUID,USAGE', ...paths];
+  const output = await run('wipefs', args, { timeoutMs: READ_TIMEOUT_MS });
+  if (output.trim() === '') return [];
+  const { signatures } = z.object({ signatures: z.array(SignatureSchema) }).parse(JSON.parse(output));
+  return signatures.map((signature) => ({ ...signature, device: `/dev/${signature.device}` }));
+};
+
+const findSignatureUse = async (disk: BlockDisk, signatures: readonly Signature[], owned: OwnedStorage) => {
+  const owner = owned.find(({ uuid }) => signatures.some((signature) => signature.uuid === uuid));
+  if (owner === undefined) return findMemberUse(signatures.map(({ type }) => type));
+  if (owner.isMirrorRunning && (await isOutdatedCopy(disk.kname))) return null;
+  return { kind: 'pool', message: `belongs to storage pool ${owner.pool}` } as const;
+};
+
+/**
+ * Returns true if a disk that has left a running mirror last saw that mirror complete. Otherwise the disk has run alone,
+ * and may have data that the mirror lacks.
+ */
+const isOutdatedCopy = async (path: string): Promise<boolean> =>
+  /^\s*Array State : [AR]{2} /m.test(await run('mdadm', ['--examine', path], { timeoutMs: READ_TIMEOUT_MS }));
+
+/** Finds the uses of devices that need no exclusive claim, by device path. QEMU, for example, opens a disk without one. */
+export const findOtherUses = async (): Promise<ReadonlyMap<string, DiskUse>> => {
+  const uses = new Map<string, DiskUse>();
+  for (const pid of (await readdir('/proc')).filter((entry) => /^\d+$/.test(entry) && entry !== `${process.pid}`)) {
+    const descriptors = await readdir(`/proc/${pid}/fd`).catch(() => []);
+    const files = await Promise.all(descriptors.map((fd) => readlink(`/proc/${pid}/fd/${fd}`).catch(() => '')));
+    const devices = files.filter((file) => file.startsWith('/dev/'));
+    const program = devices.length === 0 ? '' : (await readFile(`/proc/${pid}/comm`, 'utf8').catch(() => '')).trim();
+    if (program === '' || PROBING_PROGRAM.test(program)) continue;
+    for (const path of devices) uses.set(path, { kind: 'open', message: `is opened by ${program} (process ${pid})` });
+  }
+  for (const name of (await readdir('/sys/block')).filter((entry) => entry.startsWith('loop'))) {
+    const backingFile = await readFile(`/sys/block/${name}/loop/backing_file`, 'utf8').catch(() => '');
+    uses.set(backingFile.trim(), { kind: 'member', message: `is part of /dev/${name} (loop)` });
+  }
+  // The exit status is ignored, because findmnt fails if the file has no entries.
+  const args = ['--fstab', '--evaluate', '--noheadings', '--output', 'SOURCE'];
+  for (const source of (await exec('findmnt', args, { env: PROGRAM_ENV })).stdout.split('\n'))
+    uses.set(source.trim(), { kind: 'system', message: 'is listed in /etc/fstab' });
+  return uses;
+};
+
+/**
+ * Hashes the disk's identity, its signatures, the start of the disk and of each partition, and the end of the disk.
+ * These areas have the partition tables and the superblocks.
+ */
+const readFingerprint = async (disk: BlockDisk, signatures: readonly Signature[]): Promise<string> => {
+  const { id, serial, wwn, model, size } = disk;
+  const hash = createHash('sha256');
+  hash.update(JSON.stringify([id, serial, wwn, model, size, signatures.map(({ type, uuid }) => [type, uuid])]));
+  const samples = [
+    ...getDevicePaths(disk).map((path) => ({ path, offset: 0 })),
+    { path: disk.kname, offset: (size ?? SAMPLE_BYTES) - SAMPLE_BYTES },
+  ];
+  // A child process does the reads, because a failing disk can block them for minutes.
+  for (const { path, offset } of samples)
+    await run('dd', [`if=${path}`, `bs=${SAMPLE_BYTES}`, 'count=1', `skip=${offset}`, 'iflag=direct,skip_bytes'], {
+      timeoutMs: READ_TIMEOUT_MS,
+      maxBytes: 1_024,
+      onOutput: (stream, chunk) => void (stream === 'out' && hash.update(chunk)),
+    });
+  return hash.digest('hex').slice(0, 32);
+};

@@ -1,0 +1,45 @@
+/** Runs the programs that inspect and change disks. */
+import { access } from 'node:fs/promises';
+import { AppError } from '@quorate/core/errors/app-error';
+import { type ExecOptions, exec } from '@quorate/kit/exec';
+import { runOrThrow } from '../context';
+
+const DIRECTORIES = ['/usr/sbin', '/usr/bin', '/sbin', '/bin'];
+/** The fixed locale keeps the output parseable. */
+export const PROGRAM_ENV = { PATH: DIRECTORIES.join(':'), LC_ALL: 'C' };
+const PROGRAM_BY_PACKAGE = {
+  mdadm: 'mdadm',
+  'nfs-common': 'mount.nfs',
+  smartmontools: 'smartctl',
+  xfsprogs: 'mkfs.xfs',
+} as const;
+type Package = keyof typeof PROGRAM_BY_PACKAGE;
+
+/** Runs a program and returns its standard output. Throws like `runOrThrow`. */
+export const run = (file: string, args: readonly string[], options: ExecOptions = {}): Promise<string> =>
+  runOrThrow({ run: exec }, [file, ...args], { env: PROGRAM_ENV, timeoutMs: 120_000, maxBytes: 2 ** 22, ...options });
+
+export const exists = (path: string): Promise<boolean> =>
+  access(path).then(
+    () => true,
+    () => false,
+  );
+
+export const listMissingPackages = async (): Promise<string[]> => {
+  const missing: string[] = [];
+  for (const [name, program] of Object.entries(PROGRAM_BY_PACKAGE)) {
+    const found = await Promise.all(DIRECTORIES.map((directory) => exists(`${directory}/${program}`)));
+    if (!found.includes(true)) missing.push(name);
+  }
+  return missing;
+};
+
+/** Throws `UNSUPPORTED` unless the Debian packages are installed. */
+export const requirePackages = async (...names: readonly Package[]): Promise<void> => {
+  const missing = (await listMissingPackages()).filter((name) => names.includes(name as Package));
+  if (missing.length === 0) return;
+  throw new AppError('UNSUPPORTED', {
+    message: `this operation requires ${missing.join(' and ')}, which the host does not have`,
+    hint: `Run "sudo apt-get install --no-install-recommends ${missing.join(' ')}" on the host.`,
+  });
+};

@@ -1,0 +1,151 @@
+/** The host service's operations on disks and mounts. See DESIGN.md. */
+import { join } from 'node:path';
+import { AppError } from '@quorate/core/errors/app-error';
+import {
+  type Disk,
+  type DiskCallInput,
+  type DisksReport,
+  DisksReportSchema,
+  type DiskUse,
+  type diskCalls,
+  getMountPoint,
+  type HostDisks,
+  type HostMount,
+} from '@quorate/core/hosts/disks';
+import { createMutex, shareNextRun } from '@quorate/kit/mutex';
+import type { HostContext, HostHandlers } from '../context';
+import { type BlockDisk, describeContents, listBlockDisks } from './block-devices';
+import { claimDisk, findOtherUses, type OwnedStorage } from './inspect';
+import { createLocalPool, deleteLocalPool, listOwnedStorage, replaceMirrorDisk } from './local-pools';
+import { listArrays } from './mirrors';
+import {
+  createMountStore,
+  listMountPoints,
+  type MountRecord,
+  type MountStore,
+  removeMount,
+  requireFreeMountPoint,
+  startMount,
+  stopMount,
+} from './mounts';
+import { listMissingPackages, requirePackages } from './programs';
+import { createSmartReader } from './smart';
+
+type KnownUses = {
+  readonly mounts: readonly HostMount[];
+  readonly owned: OwnedStorage;
+  readonly otherUses: ReadonlyMap<string, DiskUse>;
+};
+
+/** The age of the SMART data that a user sees. Reports accept older data. */
+const LIST_SMART_AGE_MS = 30_000;
+
+export const createDisks = ({ stateDir, signal }: Pick<HostContext, 'stateDir' | 'signal'>) => {
+  const store = createMountStore(join(stateDir, 'disks'));
+  const readSmart = createSmartReader();
+  // A list also needs the lock, because it claims the available disks for a moment.
+  const exclusively = createMutex();
+
+  const list = async (): Promise<HostDisks> => {
+    const blockDisks = await listBlockDisks();
+    const mounts = await describeMounts(store, blockDisks);
+    const owned = await listOwnedStorage(store);
+    await Promise.all(blockDisks.map((disk) => readSmart(disk, LIST_SMART_AGE_MS)));
+    const otherUses = await findOtherUses();
+    const disks: Disk[] = [];
+    for (const disk of blockDisks)
+      disks.push({
+        ...toIdentity(disk),
+        sizeBytes: disk.size ?? 0,
+        isRotational: disk.rota,
+        contents: describeContents(disk),
+        ...(await describeUse(disk, { mounts, owned, otherUses })),
+        smart: await readSmart(disk),
+      });
+    return { disks, mounts, missingPackages: await listMissingPackages() };
+  };
+
+  const observe = async (): Promise<DisksReport> => {
+    const blockDisks = await listBlockDisks();
+    const disks = await Promise.all(
+      blockDisks.map(async (disk) => ({ ...toIdentity(disk), smart: await readSmart(disk) })),
+    );
+    // The schema removes the values that change often.
+    return DisksReportSchema.parse({ problem: null, disks, mounts: await describeMounts(store, blockDisks) });
+  };
+  const handlers: HostHandlers<keyof typeof diskCalls> = {
+    listDisks: shareNextRun(() => exclusively(list, signal)),
+    createDiskPool: (input) => exclusively(() => createLocalPool(store, input), signal).then(() => ({})),
+    replaceMirrorDisk: (input) => exclusively(() => replaceMirrorDisk(store, input), signal).then(() => ({})),
+    deleteDiskPool: (input) => exclusively(() => deleteLocalPool(store, input), signal),
+    mountNfs: (input) => exclusively(() => mountNfs(store, input), signal),
+    unmountNfs: ({ pool }) => exclusively(() => unmountNfs(store, pool), signal),
+  };
+  return {
+    handlers,
+    /** Never throws, so that a failing disk does not hide the other topics of the report. */
+    observe: (): Promise<DisksReport> =>
+      observe().catch((error: Error) => ({ problem: error.message.slice(0, 200), disks: [], mounts: [] })),
+  };
+};
+
+const toIdentity = ({ id, kname, model }: BlockDisk) => ({ id, path: kname, model });
+
+const describeUse = async (
+  disk: BlockDisk,
+  { mounts, owned, otherUses }: KnownUses,
+): Promise<Pick<Disk, 'use' | 'fingerprint'>> => {
+  const pool = mounts.find(({ disks }) => disks.includes(disk.id))?.pool;
+  if (pool !== undefined)
+    return { use: { kind: 'pool', message: `belongs to storage pool ${pool}` }, fingerprint: null };
+  const result = await claimDisk(disk, owned, otherUses);
+  if ('kind' in result) return { use: result, fingerprint: null };
+  await result.claim.close();
+  return { use: null, fingerprint: result.fingerprint };
+};
+
+const describeMounts = async (store: MountStore, disks: readonly BlockDisk[]): Promise<HostMount[]> => {
+  const [records, arrays, mountPoints] = await Promise.all([store.list(), listArrays(), listMountPoints()]);
+  const toId = (path: string) => disks.find(({ kname }) => kname === path)?.id ?? path.replace('/dev/', '');
+  return records.map(({ pool, kind, source, isComplete }) => {
+    const array = arrays.find(({ uuid }) => uuid === source);
+    const members = array?.members.map(({ path, state }) => ({ id: toId(path), state })) ?? [];
+    const mirror = { state: array?.state ?? 'inactive', members, syncPercent: array?.syncPercent ?? null } as const;
+    const ids = (kind === 'mirror' ? members : disks.filter(({ uuid }) => uuid === source)).map(({ id }) => id);
+    // The mount of a disk that was pulled stays in the table while it is busy.
+    const hasStorage = { nfs: true, disk: ids.length > 0, mirror: mirror.state !== 'inactive' }[kind];
+    const mountState = hasStorage && mountPoints.includes(getMountPoint(pool)) ? 'mounted' : 'unmounted';
+    const state = isComplete ? mountState : 'incomplete';
+    return { pool, kind, source, state, disks: ids, mirror: kind === 'mirror' ? mirror : null };
+  });
+};
+
+/** A new mount that fails is removed again, so that it does not delay the next boot. */
+const mountNfs = async (store: MountStore, { pool, source }: DiskCallInput<'mountNfs'>) => {
+  const existing = await store.find(pool);
+  if (existing !== undefined && existing.source !== source)
+    throw new AppError('CONFLICT', {
+      message: `the host already has another file system for storage pool ${pool}`,
+      hint: 'Choose another name, or remove the other file system first.',
+    });
+  await requirePackages('nfs-common');
+  if (existing !== undefined) return startMount(existing).then(() => ({ isNew: false }));
+  await requireFreeMountPoint(pool);
+  const record: MountRecord = { v: 1, pool, kind: 'nfs', source, isComplete: true, fingerprints: [] };
+  await store.save(record);
+  try {
+    await startMount(record);
+  } catch (error) {
+    await unmountNfs(store, pool);
+    throw error;
+  }
+  return { isNew: true };
+};
+
+const unmountNfs = async (store: MountStore, pool: string) => {
+  if ((await store.find(pool))?.kind !== 'nfs') return { wasPresent: false };
+  await stopMount(pool);
+  await removeMount(pool);
+  await store.remove(pool);
+  return { wasPresent: true };
+};
