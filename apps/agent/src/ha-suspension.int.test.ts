@@ -16,6 +16,7 @@ import { startHostWatchdog } from './host-watchdog';
 import { linkInMemory } from './testing/link-in-memory';
 
 const POLL_OPTIONS = { timeout: 30_000 };
+const ROSTER = { clusterId: 'cluster', nodes: [{ name: 'n4', agentId: 'other' }] };
 const toSpec = (n: number) => ({ id: `00000000-0000-0000-0000-00000000000${n}`, name: `vm${n}` }) as VmSpec;
 
 /** Starts an agent's HA services, and a replica that pins only the first VM. */
@@ -23,17 +24,19 @@ const startNode = async () => {
   const { context, links, node, close } = linkInMemory();
   onTestFinished(close);
   const replica = { action: 'rearm' as 'rearm' | 'disarm' | 'power-off', grants: true, reports: [] as FencingReport[] };
+  const reportsAtGrants: (FencingReport | undefined)[] = [];
   const requireGrants = (): void => {
     if (!replica.grants) throw new AppError('NO_QUORUM', { message: 'the quorum is lost' });
   };
   links.handle(claimRequests.hold, async () => {
     requireGrants();
+    reportsAtGrants.push(replica.reports.at(-1));
     return { ttlSeconds: 6 };
   });
   links.handle(fencingSyncRequest, async (report) => {
     replica.reports.push(report);
     if (replica.action !== 'disarm') return { action: replica.action, token: null };
-    return { action: replica.action, token: null, suspensionId: 'first', pinnedIds: [toSpec(1).id] };
+    return { action: replica.action, token: null, suspensionId: 'first', pinnedIds: [toSpec(1).id], roster: ROSTER };
   });
   const sysfsDir = join(context.dir, 'sysfs');
   const device = join(context.dir, 'watchdog0');
@@ -63,7 +66,7 @@ const startNode = async () => {
     await links.call({ node, call: fencingWakeCall }, {}, { signal: context.signal });
   };
   const expectReport = () => expect.poll(() => replica.reports.at(-1), POLL_OPTIONS);
-  return { replica, agent, startAgent, runVm, order, expectReport };
+  return { replica, reportsAtGrants, agent, startAgent, runVm, order, expectReport };
 };
 
 describe.runIf(process.platform === 'linux')('a node', { timeout: 90_000 }, () => {
@@ -80,6 +83,7 @@ describe.runIf(process.platform === 'linux')('a node', { timeout: 90_000 }, () =
     await expectReport().toMatchObject({ suspensionId: 'first', isDisarmed: true });
     expect([pinned.child.signalCode, await agent.isArmed()]).toEqual([null, false]);
 
+    const agentId = replica.reports.at(-1)?.agentId;
     agent.stop();
     replica.action = 'rearm';
     replica.reports.length = 0;
@@ -87,12 +91,22 @@ describe.runIf(process.platform === 'linux')('a node', { timeout: 90_000 }, () =
     next.claims.resume(toSpec(1), pinned.process);
     await expect.poll(() => replica.reports.length, POLL_OPTIONS).toBeGreaterThan(2);
     expect(replica.reports.at(-1)).toMatchObject({ suspensionId: 'first', processes: [{ isDisarmed: true }] });
+    expect(replica.reports.at(-1)).toMatchObject({ agentId, roster: ROSTER });
 
     replica.grants = true;
     await expectReport().toMatchObject({ processes: [{ isDisarmed: false }] });
     await expect.poll(next.isArmed, POLL_OPTIONS).toBe(true);
     next.stop();
     await expect.poll(() => pinned.child.signalCode, POLL_OPTIONS).toBe('SIGKILL');
+  });
+
+  it('withdraws its confirmation before a new process gets a deadline', async () => {
+    const { reportsAtGrants, runVm, order, expectReport } = await startNode();
+    await order('disarm');
+    await expectReport().toMatchObject({ suspensionId: 'first', isDisarmed: true });
+    await runVm(1);
+    expect(reportsAtGrants[0]).toMatchObject({ isDisarmed: false, processes: [] });
+    await expectReport().toMatchObject({ isDisarmed: true, processes: [{ isDisarmed: true }] });
   });
 
   it('kills its disarmed processes if it was confirmed to be off', async () => {

@@ -3,24 +3,32 @@
  * to a replica and applies the response, one request at a time. The protocol is described in
  * apps/daemon/src/modules/compute/ha-suspension/DESIGN.md.
  */
+import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { MAX_CLAIMS_PER_RENEWAL } from '@quorate/core/compute/claims';
 import {
   type FencingOrder,
   type FencingReport,
   fencingSyncRequest,
   fencingWakeCall,
+  RosterSchema,
 } from '@quorate/core/compute/ha-suspension';
+import { tryParseJson } from '@quorate/core/text/json';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { runLoop } from '@quorate/kit/loop';
 import { createMutex } from '@quorate/kit/mutex';
+import { z } from 'zod';
 import type { ClaimService } from './claims';
 import type { AgentContext } from './context';
 import type { Claims } from './vms/deps';
 
 type Context = Pick<AgentContext, 'callReplica' | 'clock' | 'dir' | 'handle' | 'isRemoved' | 'logger' | 'signal'>;
 type Deps = { readonly claims: ClaimService; readonly isDeviceArmed: () => Promise<boolean> };
+
+const SuspensionSchema = z.object({ id: z.string().regex(/^[\w-]{1,64}$/), roster: RosterSchema.nullable() });
+type Suspension = z.infer<typeof SuspensionSchema>;
 
 const REQUEST_TIMEOUT_MS = 10_000;
 const UNSETTLED_DELAY_MS = 500;
@@ -29,14 +37,14 @@ const SUSPENDED_DELAY_MS = 15_000;
 const IDLE_DELAY_MS = 3_600_000;
 /** How long a new process waits to be disarmed before its guest runs. */
 const DISARM_WAIT_MS = 2_000;
-/** The ID that the node reports if it has disarmed processes and could not store the ID of their suspension. */
-const UNKNOWN_SUSPENSION = 'unknown';
+/** What the node reports if it has disarmed processes and could not store their suspension. */
+const UNKNOWN_SUSPENSION: Suspension = { id: 'unknown', roster: null };
 
 /** Starts following the suspension. Returns the claims for the VM service, which keep the replicas informed. */
 export const startHaSuspension = async (context: Context, deps: Deps): Promise<Claims> => {
   const { clock, logger, signal } = context;
   const { claims } = deps;
-  const { sync, isInvolved } = await createSync(context, deps);
+  const { sync, isInvolved, whileAcquiring } = await createSync(context, deps);
   // A node that is armed has nothing to report until a replica has connected.
   let isNeeded = isInvolved();
   let isSettled = true;
@@ -68,11 +76,14 @@ export const startHaSuspension = async (context: Context, deps: Deps): Promise<C
     hasExpired: claims.hasExpired,
     verify: (spec, startSignal) => reportFirst(startSignal).then(() => claims.verify(spec, startSignal)),
     hold: async (spec, process, startSignal) => {
-      if (!claims.isHeld(spec.id, process.name)) await reportFirst(startSignal);
-      await claims.hold(spec, process, startSignal);
-      if (!isInvolved()) return;
-      await sync(withTimeout(startSignal, DISARM_WAIT_MS)).catch(() => undefined);
-      loop.wake();
+      if (claims.isHeld(spec.id, process.name)) return claims.hold(spec, process, startSignal);
+      try {
+        // A new process has a deadline at first, so the report withdraws the node's confirmation before the grant.
+        await whileAcquiring(() => reportFirst(startSignal).then(() => claims.hold(spec, process, startSignal)));
+        if (isInvolved()) await sync(withTimeout(startSignal, DISARM_WAIT_MS)).catch(() => undefined);
+      } finally {
+        if (isInvolved()) loop.wake();
+      }
     },
     release: (spec) => {
       claims.release(spec);
@@ -85,29 +96,40 @@ const createSync = async (context: Context, { claims, isDeviceArmed }: Deps) => 
   const { callReplica, logger } = context;
   const path = join(context.dir, 'ha-suspension');
   const mutex = createMutex();
+  const agentId = await loadAgentId(context);
   let token: FencingReport['token'] = null;
-  let suspensionId = (await readFileIfExists(path))?.match(/^[\w-]{1,64}$/)?.[0] ?? null;
-  if (claims.hasDisarmedProcess()) suspensionId ??= UNKNOWN_SUSPENSION;
+  let acquisitions = 0;
+  let suspension = SuspensionSchema.safeParse(tryParseJson((await readFileIfExists(path)) ?? '')).data ?? null;
+  if (claims.hasDisarmedProcess()) suspension ??= UNKNOWN_SUSPENSION;
 
-  const storeSuspension = async (id: string | null): Promise<void> => {
-    if (id === suspensionId) return;
-    logger.info({ suspensionId: id }, id === null ? 'self-fencing is armed' : 'HA is suspended; disarming this node');
-    suspensionId = id;
-    await (id === null ? removeFile(path) : writeFileAtomic(path, id)).catch((err: unknown) =>
+  const storeSuspension = async (next: Suspension | null): Promise<void> => {
+    if (isDeepStrictEqual(next, suspension)) return;
+    if (next?.id !== suspension?.id)
+      logger.info({ suspensionId: next?.id }, next ? 'HA is suspended; disarming this node' : 'self-fencing is armed');
+    suspension = next;
+    await (next === null ? removeFile(path) : writeFileAtomic(path, JSON.stringify(next))).catch((err: unknown) =>
       logger.warn({ err }, 'failed to store the HA suspension'),
     );
   };
   const buildReport = async (): Promise<FencingReport> => {
+    // This is read first, because an acquisition can end after the processes were listed.
+    const isAcquiring = acquisitions > 0;
     const all = await claims.listProcesses();
-    const processes = all.toSorted((a, b) => Number(b.isDisarmed) - Number(a.isDisarmed));
-    const isDisarmed = all.every((process) => process.isDisarmed) && !(await isDeviceArmed());
-    return { token, suspensionId, isDisarmed, processes: processes.slice(0, MAX_CLAIMS_PER_RENEWAL) };
+    const sorted = all.toSorted((a, b) => Number(b.isDisarmed) - Number(a.isDisarmed));
+    return {
+      agentId,
+      token,
+      suspensionId: suspension?.id ?? null,
+      roster: suspension?.roster ?? null,
+      isDisarmed: !isAcquiring && all.every((process) => process.isDisarmed) && !(await isDeviceArmed()),
+      processes: sorted.slice(0, MAX_CLAIMS_PER_RENEWAL),
+    };
   };
   /** Returns true if the report showed the state that the order requires. */
   const apply = async (order: FencingOrder, report: FencingReport): Promise<boolean> => {
     if (order.action === 'power-off') claims.killDisarmed('an administrator has confirmed that this node is off');
     if (order.action === 'disarm') {
-      await storeSuspension(order.suspensionId);
+      await storeSuspension({ id: order.suspensionId, roster: order.roster });
       const pinnedIds = new Set(order.pinnedIds);
       claims.disarm(report.processes.filter(({ id, isDisarmed }) => !isDisarmed && pinnedIds.has(id)));
       const isPinned = report.processes.every(({ id }) => pinnedIds.has(id));
@@ -138,6 +160,23 @@ const createSync = async (context: Context, { claims, isDeviceArmed }: Deps) => 
       );
     },
     /** Returns true from the first order to disarm until every process has a deadline again. */
-    isInvolved: (): boolean => suspensionId !== null,
+    isInvolved: (): boolean => suspension !== null,
+    /** Runs `acquire`. Until it ends, no report says that the node is disarmed. */
+    whileAcquiring: (acquire: () => Promise<void>): Promise<void> => {
+      acquisitions += 1;
+      return acquire().finally(() => {
+        acquisitions -= 1;
+      });
+    },
   };
+};
+
+/** Returns the ID of this agent's directory, and creates it if necessary. A full disk must not keep the agent down. */
+const loadAgentId = async ({ dir, logger }: Context): Promise<string> => {
+  const path = join(dir, 'agent-id');
+  const stored = (await readFileIfExists(path))?.match(/^[\w-]{1,64}$/)?.[0];
+  if (stored !== undefined) return stored;
+  const id = randomUUID();
+  await writeFileAtomic(path, id).catch((err: unknown) => logger.warn({ err }, 'failed to store the ID of the agent'));
+  return id;
 };

@@ -5,7 +5,8 @@ import type { VmSpec } from '@quorate/core/compute/vm';
 import { isAppError } from '@quorate/core/errors/app-error';
 import type { Alarm } from '@quorate/kit/alarm';
 import type { Logger } from '@quorate/kit/logger';
-import { isAlive, type QemuProcess } from '@quorate/qemu/process';
+import { readProcessStartTime } from '@quorate/kit/process-info';
+import type { QemuProcess } from '@quorate/qemu/process';
 import { type ClaimFile, type ClaimFiles, NO_DEADLINE_MS } from './claim-files';
 import type { ClaimedProcess } from './vms/deps';
 import { sinceBootMs } from './watchdog';
@@ -44,12 +45,15 @@ const MAX_DENIAL_MS = 30_000;
 
 /** The operations with which `ha-suspension.ts` disarms and re-arms the processes. */
 export const createArming = (logger: Logger, claims: ReadonlyMap<string, HeldClaim>, files: ClaimFiles) => ({
-  /** Lists the live processes that have or had a claim. The files also name those that this agent does not renew. */
-  listProcesses: async (): Promise<FencingReport['processes']> => {
+  /**
+   * Lists the live processes that have or had a claim. The files also name those that this agent does not renew. Throws
+   * if /proc cannot be read, because a process that is missing from the list loses its pin.
+   */
+  listProcesses: async (procDir?: string): Promise<FencingReport['processes']> => {
     const stored = files.list();
-    const alive = await Promise.all(stored.map(({ process }) => isAlive(process)));
+    const startTimes = await Promise.all(stored.map(({ process }) => readProcessStartTime(process.pid, procDir)));
     return stored
-      .filter((_, index) => alive[index])
+      .filter(({ process }, index) => startTimes[index] === process.startTime)
       .map((file) => ({ id: file.id, run: file.process.name, isDisarmed: isDisarmed(file) }));
   },
   hasDisarmedProcess: (): boolean => files.list().some(isDisarmed),

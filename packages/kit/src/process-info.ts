@@ -7,19 +7,26 @@ import { readFile } from 'node:fs/promises';
  * ticks since boot (field 22 of /proc/<pid>/stat). Returns null if the process has exited or is a zombie, or if the
  * system has no /proc.
  */
-export const processStartTime = async (pid: number): Promise<string | null> => {
-  try {
-    const [stat, bootId] = await Promise.all([
-      readFile(`/proc/${pid}/stat`, 'utf8'),
-      readFile('/proc/sys/kernel/random/boot_id', 'utf8'),
-    ]);
-    // The command name, in parentheses, can contain spaces and parentheses. The first field after it is the state.
-    const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-    if (fields[0] === 'Z' || fields[0] === 'X') return null;
-    return `${bootId.trim()}:${fields[19]}`;
-  } catch {
-    return null;
-  }
+export const processStartTime = (pid: number): Promise<string | null> => readProcessStartTime(pid).catch(() => null);
+
+/**
+ * Like `processStartTime`, but returns null only if the process has certainly exited.
+ *
+ * @throws The file system's error, such as `EMFILE`, if /proc cannot be read.
+ */
+export const readProcessStartTime = async (pid: number, procDir = '/proc'): Promise<string | null> => {
+  const [stat, bootId] = await Promise.all([
+    readFile(`${procDir}/${pid}/stat`, 'utf8').catch((error: NodeJS.ErrnoException) => {
+      if (error.code === 'ENOENT' || error.code === 'ESRCH') return null;
+      throw error;
+    }),
+    readFile(`${procDir}/sys/kernel/random/boot_id`, 'utf8'),
+  ]);
+  if (stat === null) return null;
+  // The command name, in parentheses, can contain spaces and parentheses. The first field after it is the state.
+  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  if (fields[0] === 'Z' || fields[0] === 'X') return null;
+  return `${bootId.trim()}:${fields[19]}`;
 };
 
 /**

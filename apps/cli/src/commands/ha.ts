@@ -13,7 +13,7 @@ import {
   SuspendHaInputSchema,
 } from '@quorate/core/api/ha';
 import { AppError } from '@quorate/core/errors/app-error';
-import { HA_NODE_STATE_TEXTS, HA_STATE_TEXTS } from '@quorate/core/text/ha-states';
+import { describeHaReachability, HA_NODE_STATE_TEXTS, HA_STATE_TEXTS } from '@quorate/core/text/ha-states';
 import type { Session } from '../session';
 import { formatTimestamp } from '../view/format';
 import { formatTable } from '../view/table';
@@ -50,7 +50,7 @@ const formatStatus = ({ state, holds, nodes }: HaStatus, { terminal }: Session):
   const nodesTable = formatTable<HaNode>(
     [
       { title: 'NODE', cell: ({ name }) => name },
-      { title: 'REACHABLE', cell: ({ isAlive }) => (isAlive ? 'yes' : 'no') },
+      { title: 'REACHABLE', cell: describeHaReachability },
       { title: 'SELF-FENCING', cell: (node) => HA_NODE_STATE_TEXTS[node.state] },
     ],
     nodes,

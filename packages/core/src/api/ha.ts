@@ -22,6 +22,12 @@ const HaNodeSchema = z.object({
       '`disarming` and `rearming` mean that the node has not confirmed the change. `unknown` means that the node may be disarmed and has not reported since a cluster restore. `off` means that an administrator has confirmed that the node is off.',
     ),
   isAlive: z.boolean().describe('Whether the node sends heartbeats.'),
+  isReplaced: z
+    .boolean()
+    .optional()
+    .describe(
+      'Whether another host has taken the name of a host that may be disarmed. `state` describes the former host.',
+    ),
 });
 export type HaNode = z.infer<typeof HaNodeSchema>;
 

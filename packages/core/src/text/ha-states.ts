@@ -1,4 +1,5 @@
 /** The descriptions of the states of `HaStatus`, for the CLI, the dashboard and the health checks. */
+import type { HaNode } from '../api/ha';
 
 export const HA_STATE_TEXTS = {
   armed: 'HA VMs fail over, and a node that loses quorum powers off its HA VMs.',
@@ -14,4 +15,10 @@ export const HA_NODE_STATE_TEXTS = {
   rearming: 'not re-armed yet',
   unknown: 'unknown since a restore',
   off: 'confirmed to be off',
+};
+
+/** Returns whether the host that a node's state describes is reachable. */
+export const describeHaReachability = ({ isAlive, isReplaced }: HaNode): string => {
+  if (isReplaced) return 'no (another host has its name)';
+  return isAlive ? 'yes' : 'no';
 };

@@ -122,6 +122,7 @@ const startVmServices = (
   const ha = startHaSuspensionService(context, {
     links,
     nodes: nodes.all,
+    nodeStore: nodes.store,
     listCachedNodes: listNodes,
     publishProblems: health.publish,
   });

@@ -3,7 +3,7 @@
 // The panel of the Hosts page that suspends and resumes VM high availability, with its dialogs.
 
 import { ADMINISTRATOR_HOLDER, type HaNode, type HaStatus, SuspendHaInputSchema } from '@quorate/core/api/ha';
-import { HA_NODE_STATE_TEXTS, HA_STATE_TEXTS } from '@quorate/core/text/ha-states';
+import { describeHaReachability, HA_NODE_STATE_TEXTS, HA_STATE_TEXTS } from '@quorate/core/text/ha-states';
 import { useQuery } from '@tanstack/react-query';
 import { PowerOff, ShieldCheck, ShieldOff } from 'lucide-react';
 import { useState } from 'react';
@@ -61,8 +61,8 @@ export const HaPanel = () => {
       {isHeld ? 'Resume HA…' : 'Suspend HA…'}
     </Button>
   );
-  const renderNodeAction = ({ name, state, isAlive }: HaNode) =>
-    !isAlive &&
+  const renderNodeAction = ({ name, state, isAlive, isReplaced }: HaNode) =>
+    (!isAlive || isReplaced === true) &&
     state !== 'off' &&
     state !== 'armed' && (
       <RowButton
@@ -117,7 +117,7 @@ export const HaPanel = () => {
               cell: ({ state }) => HA_NODE_STATE_TEXTS[state],
               sortValue: ({ state }) => state,
             },
-            { header: 'Reachable', cell: ({ isAlive }) => (isAlive ? 'yes' : 'no') },
+            { header: 'Reachable', cell: describeHaReachability },
           ]}
           actions={renderNodeAction}
         />

@@ -16,6 +16,7 @@ import { keyToPath } from '../../../platform/store/walk-records';
 import { countChanges } from './change-list';
 import { type DataSet, readChangedKeys, readFileData, readLiveData } from './data-sets';
 import { ABSENT_RECORD } from './held-filters';
+import { keepHaSuspension } from './keep-ha-suspension';
 import type { RecordWrite } from './keep-revocations';
 import { planReview, type ReviewInput } from './plan-review';
 import {
@@ -167,7 +168,11 @@ const writeReview = async (
 ): Promise<ReviewRecord> => {
   const { etcd, signal } = context;
   const { id } = options;
-  if (previous?.data) await writeInBatches(context, keepHaSuspension(previous.data, previous.only), null);
+  if (previous?.data) {
+    const input = { previous: previous.data, only: previous.only, newerRevisions: options.newerRevisions ?? [] };
+    const { writes, newer } = await keepHaSuspension(etcd, input, signal);
+    await writeInBatches(context, writes, newer);
+  }
   const target = await readLiveData(etcd, signal, describedAt);
   const sinceReview = existing === null ? [] : [{ from: existing.modRevision, to: MAX_REVISION }];
   const plan = planReview({
@@ -215,19 +220,6 @@ const writeReview = async (
   );
   return review;
 };
-
-/**
- * Copies the suspension of HA from the replaced data, because a restore does not re-arm a node. A later voter adds only
- * permits, because an administrator may have changed the suspension by then.
- */
-const keepHaSuspension = (previous: DataSet, only: Previous['only']): RecordWrite[] =>
-  [...previous.values()]
-    .filter(({ key }) =>
-      key.startsWith(keysForKind('compute/ha-permits').prefix)
-        ? (only?.has(key) ?? true)
-        : only === null && key.startsWith(keysForKind('compute/ha-suspension').prefix),
-    )
-    .map(({ key, value }) => ({ key, value }));
 
 const decideState = (
   existing: ReviewRecord | null,

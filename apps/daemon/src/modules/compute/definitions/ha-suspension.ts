@@ -17,11 +17,21 @@ export const HA_PREFIX = HA_PERMITS.prefix.replace(/permits\/$/, '');
 /** `id` changes with the first hold of each suspension. `by` distinguishes one write from another. */
 const StateSchema = z.object({ v: z.literal(1), id: z.string(), holds: z.array(HaHoldSchema), by: z.string() });
 /** The node may be disarmed, unless an administrator has confirmed that it is off. */
-const PermitSchema = z.object({ v: z.literal(1), offInGeneration: z.number().int().nullable(), by: z.string() });
+const PermitSchema = z.object({
+  v: z.literal(1),
+  offInGeneration: z.number().int().nullable(),
+  /** The agent that may be disarmed, or null if it is not known. */
+  agentId: z.string().nullable(),
+  /** True if another agent has reported under the node's name. */
+  isReplaced: z.boolean(),
+  by: z.string(),
+});
 const ReportSchema = z.object({
   v: z.literal(1),
   /** Changes with every write. The node's next report must contain it. */
   token: z.string(),
+  /** The agent that sent the report, or null if an administrator's confirmation replaced the report. */
+  agentId: z.string().nullable(),
   generation: z.number().int(),
   /** True if every disarmed process of the node has a pin. */
   isComplete: z.boolean(),
@@ -57,9 +67,24 @@ export const mayBeDisarmed = ({ permit }: Pick<NodeFencing, 'permit'>): boolean 
 export const isConfirmedOff = ({ permit }: Pick<NodeFencing, 'permit'>, generation: number): boolean =>
   permit?.offInGeneration === generation;
 
+/** Returns true if the host that may be disarmed is not the host that uses the node's name now. */
+export const isReplaced = (node: Pick<NodeFencing, 'permit'>): boolean =>
+  mayBeDisarmed(node) && node.permit?.isReplaced === true;
+
+/** Returns true if the node has a report of this generation. Unless `agentId` is null, that agent must have sent it. */
+export const hasReported = (
+  { report }: Pick<NodeFencing, 'report'>,
+  generation: number,
+  agentId: string | null,
+): boolean => report?.generation === generation && (agentId === null || report.agentId === agentId);
+
 /** Returns true if the node may run HA VMs that have neither a claim nor a pin in this data. */
 export const mayRunUnpinned = (node: Pick<NodeFencing, 'permit' | 'report'>, generation: number): boolean =>
-  mayBeDisarmed(node) && !(node.report?.generation === generation && node.report.isComplete);
+  mayBeDisarmed(node) && !(hasReported(node, generation, node.permit?.agentId ?? null) && node.report?.isComplete);
+
+/** An unreadable permit must still block failover. */
+const decodePermit = (kv: KeyValue): HaPermit =>
+  tryDecode(haPermitCodec, kv) ?? { v: 1, offInGeneration: null, agentId: null, isReplaced: false, by: '' };
 
 const toFencing = (node: string, [state, permit, report]: readonly (KeyValue | null | undefined)[]): NodeFencing => {
   const compare = (key: string, kv?: KeyValue | null): Compare => ({
@@ -69,8 +94,7 @@ const toFencing = (node: string, [state, permit, report]: readonly (KeyValue | n
   });
   return {
     state: state ? tryDecode(haStateCodec, state) : null,
-    // An unreadable permit must still block failover.
-    permit: permit ? (tryDecode(haPermitCodec, permit) ?? { v: 1, offInGeneration: null, by: '' }) : null,
+    permit: permit ? decodePermit(permit) : null,
     report: report ? tryDecode(haReportCodec, report) : null,
     unchanged: [
       compare(HA_STATE_KEY, state),
@@ -103,6 +127,11 @@ export const createHaSuspensionStore = (etcd: RecordsEtcd) => {
         (key): Op => ({ kind: 'get', key }),
       );
       return toFencing(node, (await confirmedRead(etcd, () => etcd.txn({ compares: [], then }, { signal }))).gets);
+    },
+    /** Returns the permits by node name, as the local member has them. */
+    listPermits: async (signal: AbortSignal): Promise<ReadonlyMap<string, HaPermit>> => {
+      const kvs = await readAll(etcd, { prefix: HA_PERMITS.prefix, pageSize: 1_000, serializable: true, signal });
+      return new Map(kvs.map((kv) => [kv.key.slice(HA_PERMITS.prefix.length), decodePermit(kv)]));
     },
     /** Returns the nodes that may run any HA VM without this cluster knowing it. */
     listUnknownNodes: async (generation: number, signal: AbortSignal): Promise<string[]> => {

@@ -37,6 +37,8 @@ const NodeRecordSchema = ClusterRecordSchema.extend({
   /** The cluster generation in which an administrator trusted the node. A restore must not return revoked trust. */
   trustedInGeneration: z.number().int().optional(),
   joinedAtMs: z.number().int(),
+  /** The cluster generation in which a join token created this record. */
+  joinedInGeneration: z.number().int().optional(),
   /** The node's index and WireGuard identity, and the cluster generation in which the node last reported them. */
   overlay: NetworkReportSchema.pick({ identity: true })
     .extend({ index: NodeIndexSchema, generation: z.number().int() })

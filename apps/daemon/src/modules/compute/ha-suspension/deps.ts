@@ -2,11 +2,13 @@
 import { randomUUID } from 'node:crypto';
 import type { NodeInfo } from '@quorate/core/compute/node';
 import type { Op } from '@quorate/etcd/api';
+import type { Clock } from '@quorate/kit/clock';
 import type { ServiceContext } from '../../../platform/context';
 import {
   HA_PERMITS,
   HA_REPORTS,
   HA_STATE_KEY,
+  type HaPermit,
   type HaReport,
   type HaState,
   type HaSuspensionStore,
@@ -15,13 +17,19 @@ import {
   haStateCodec,
 } from '../definitions/ha-suspension';
 
-export type HaContext = Pick<ServiceContext, 'clock' | 'etcd' | 'generation' | 'logger' | 'signal' | 'untilServing'> & {
+export type HaContext = Pick<
+  ServiceContext,
+  'clusterId' | 'etcd' | 'generation' | 'logger' | 'signal' | 'untilServing'
+> & {
+  readonly clock: Clock;
   readonly events: Pick<ServiceContext['events'], 'toPut'>;
 };
 export type HaDeps = HaContext & {
   readonly store: HaSuspensionStore;
   /** Returns all nodes. The result includes every acknowledged write. */
   readonly nodes: (signal: AbortSignal) => Promise<readonly Pick<NodeInfo, 'name' | 'isAlive'>[]>;
+  /** Returns the names of the nodes that a join token has admitted in this generation. */
+  readonly listNewNodes: (signal: AbortSignal) => Promise<readonly string[]>;
 };
 
 export const putState = ({ id, holds }: Pick<HaState, 'id' | 'holds'>): Op => ({
@@ -30,10 +38,17 @@ export const putState = ({ id, holds }: Pick<HaState, 'id' | 'holds'>): Op => ({
   value: haStateCodec.encode({ v: 1, id, holds, by: randomUUID() }),
 });
 
-export const putPermit = (node: string, offInGeneration: number | null = null): Op => ({
+export const putPermit = (node: string, fields: Partial<Omit<HaPermit, 'v' | 'by'>>): Op => ({
   kind: 'put',
   key: HA_PERMITS.getKey(node),
-  value: haPermitCodec.encode({ v: 1, offInGeneration, by: randomUUID() }),
+  value: haPermitCodec.encode({
+    v: 1,
+    offInGeneration: null,
+    agentId: null,
+    isReplaced: false,
+    ...fields,
+    by: randomUUID(),
+  }),
 });
 
 export const removePermit = (node: string): Op => ({ kind: 'delete', key: HA_PERMITS.getKey(node) });

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { type HaStatus, listAwaitedNodes, MAX_HA_REASON_LENGTH } from '@quorate/core/api/ha';
 import { AppError } from '@quorate/core/errors/app-error';
 import { commit, type Idempotency, type Txn } from '../../../platform/store/txn';
-import { getSuspensionId, isConfirmedOff, mayBeDisarmed } from '../definitions/ha-suspension';
+import { getSuspensionId, isConfirmedOff, isReplaced, mayBeDisarmed } from '../definitions/ha-suspension';
 import { removePin } from '../vms/leases/claims-store';
 import { type HaDeps, putPermit, putReport, putState } from './deps';
 import { describeHa } from './status';
@@ -111,7 +111,7 @@ export const createHaOperations = (deps: HaDeps) => {
     },
     /**
      * Records that a node is powered off, so that its HA VMs can fail over. It changes nothing if the node is armed and
-     * HA is not suspended.
+     * HA is not suspended. If another host has reported under the node's name, the confirmation is about the former host.
      *
      * @throws AppError `CONFIRMATION_REQUIRED` unless `confirm` is the name, `NOT_FOUND`, or `CONFLICT` for a live node.
      */
@@ -140,18 +140,27 @@ const planConfirmation = async (deps: HaDeps, name: string, caller: Caller): Pro
       message: `node ${name} does not exist`,
       hint: 'Run "quorate ha status" to list the nodes.',
     });
-  if (node?.isAlive)
+  if (node?.isAlive && !isReplaced(stored))
     throw new AppError('CONFLICT', {
       message: `node ${name} is not off, because it still sends heartbeats`,
       hint: 'Power off the host, and wait until the node is not ready.',
     });
-  if (!mayBeDisarmed(stored) && getSuspensionId(stored.state) === null) return null;
-  const report = { token: randomUUID(), generation, isComplete: true, confirmedId: null, isDisarmed: false, pins: [] };
+  const pins = stored.report?.pins ?? [];
+  if (!mayBeDisarmed(stored) && pins.length === 0 && getSuspensionId(stored.state) === null) return null;
+  const report = {
+    token: randomUUID(),
+    agentId: null,
+    generation,
+    isComplete: true,
+    confirmedId: null,
+    isDisarmed: false,
+    pins: [],
+  };
   const event = { type: 'node.confirmed-off', subject: name, detail: `Confirmed by ${getName(caller)}` } as const;
   const then = [
-    putPermit(name, generation),
+    putPermit(name, { offInGeneration: generation }),
     putReport(name, report),
-    ...(stored.report?.pins ?? []).map(({ id }) => removePin(name, id)),
+    ...pins.map(({ id }) => removePin(name, id)),
     await events.toPut(event, signal),
   ];
   return { compares: stored.unchanged, then };

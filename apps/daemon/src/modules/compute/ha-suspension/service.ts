@@ -6,12 +6,14 @@ import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
 import { commit } from '../../../platform/store/txn';
 import { createHaSuspensionStore, getSuspensionId, HA_PREFIX, HA_STATE_KEY } from '../definitions/ha-suspension';
+import type { NodesStore } from '../definitions/node';
 import { type HaContext, type HaDeps, removePermit } from './deps';
 import { createHaOperations } from './operations';
 import { describeHa, findHaProblems, type HaProblems, isHarmless, renderHaMetrics } from './status';
 import { syncFencing } from './sync';
 
 type ServiceDeps = Pick<HaDeps, 'nodes'> & {
+  readonly nodeStore: Pick<NodesStore, 'list'>;
   readonly links: NodeLinks;
   /** Returns the nodes from memory once they are loaded, so that it works without a quorum. */
   readonly listCachedNodes: HaDeps['nodes'];
@@ -28,8 +30,10 @@ const IDLE_DELAY_MS = 3_600_000;
 /** Starts the service, whose loops run until the replica stops. */
 export const startHaSuspensionService = (context: HaContext, services: ServiceDeps) => {
   const { etcd, generation, logger, signal } = context;
-  const { links, listCachedNodes, publishProblems } = services;
-  const deps: HaDeps = { ...context, nodes: services.nodes, store: createHaSuspensionStore(etcd) };
+  const { links, listCachedNodes, nodeStore, publishProblems } = services;
+  const listNewNodes: HaDeps['listNewNodes'] = async (readSignal) =>
+    (await nodeStore.list(readSignal)).filter((node) => node.joinedInGeneration === generation).map(({ name }) => name);
+  const deps: HaDeps = { ...context, nodes: services.nodes, listNewNodes, store: createHaSuspensionStore(etcd) };
   links.handle(fencingSyncRequest, (input, requester) => syncFencing(deps, input, requester));
 
   // If the call fails because the link is down, the node is woken again when it reconnects.

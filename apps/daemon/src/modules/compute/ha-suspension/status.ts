@@ -6,6 +6,7 @@ import {
   type ClusterFencing,
   getSuspensionId,
   isConfirmedOff,
+  isReplaced,
   mayBeDisarmed,
   mayRunUnpinned,
   type NodeFencing,
@@ -15,7 +16,9 @@ const getNodeState = (node: NodeFencing, generation: number): HaNode['state'] =>
   if (isConfirmedOff(node, generation)) return 'off';
   if (mayRunUnpinned(node, generation)) return 'unknown';
   const suspensionId = getSuspensionId(node.state);
-  if (suspensionId === null) return mayBeDisarmed(node) ? 'rearming' : 'armed';
+  if (suspensionId === null) return mayBeDisarmed(node) || node.report?.pins.length ? 'rearming' : 'armed';
+  // The new host stays armed.
+  if (isReplaced(node)) return 'disarming';
   const hasConfirmed = mayBeDisarmed(node) && node.report?.confirmedId === suspensionId && node.report.isDisarmed;
   return hasConfirmed ? 'disarmed' : 'disarming';
 };
@@ -38,6 +41,7 @@ export const describeHa = (
     name,
     state: getNodeState(cluster.getNode(name), generation),
     isAlive,
+    ...(isReplaced(cluster.getNode(name)) && { isReplaced: true }),
   }));
   const holds = cluster.state?.holds ?? [];
   const isWaiting = listAwaitedNodes({ nodes }).length > 0;
@@ -48,11 +52,12 @@ export const describeHa = (
 export type HaProblems = Pick<ComputeFacts, 'HA_SUSPENDED' | 'HA_NODE_NOT_REARMED'>;
 
 export const findHaProblems = (status: HaStatus): HaProblems => {
-  const awaited = listAwaitedNodes(status);
+  const awaited = listAwaitedNodes(status).map((node) => ({ ...node, isAlive: node.isAlive && !node.isReplaced }));
   return {
     HA_SUSPENDED: status.holds.map(({ reason, by }) => ({ reason, by, isActive: status.state === 'suspended' })),
     HA_NODE_NOT_REARMED: awaited
-      .filter(({ state, isAlive }) => state !== 'disarming' && !(state === 'unknown' && isAlive && status.holds.length))
+      .filter(({ state, isReplaced }) => state !== 'disarming' || isReplaced)
+      .filter(({ state, isAlive }) => !(state === 'unknown' && isAlive && status.holds.length))
       .map(({ name, state, isAlive }) => ({ node: name, isAlive, blocksAllVms: state === 'unknown' })),
   };
 };

@@ -12,9 +12,10 @@ import type { Receipts } from '../../../platform/store/txn';
 import { beginReview } from '../../backup/review/apply-review';
 import { createHaSuspensionStore } from '../definitions/ha-suspension';
 import { createVmsStore } from '../definitions/vm';
+import { createClaims } from '../vms/leases/claims';
 import { createClaimsStore } from '../vms/leases/claims-store';
 import { type FakeNode, fakeNode, LEASE_SECONDS, SHARED_POOL, startReplica } from '../vms/testing/fake-nodes';
-import type { HaDeps } from './deps';
+import { type HaDeps, putPermit } from './deps';
 import { createHaOperations } from './operations';
 import { findHaProblems } from './status';
 import { syncFencing } from './sync';
@@ -22,10 +23,12 @@ import { syncFencing } from './sync';
 const { signal } = new AbortController();
 const POLL_OPTIONS = { timeout: 45_000 };
 const ADMIN = { holder: 'administrator', reason: 'cabling' };
+const ARMED = { token: null, suspensionId: null, roster: null, isDisarmed: false, processes: [] };
 
 let server: TestEtcd;
 let n1: FakeNode;
 let nodes: FakeNode[];
+let newNodes: string[];
 beforeAll(async () => {
   server = await startTestEtcd({ address: '127.0.52.201' });
 });
@@ -34,6 +37,7 @@ beforeEach(async () => {
   await server.clear();
   n1 = fakeNode('n1');
   nodes = [n1, fakeNode('n2')];
+  newNodes = [];
 });
 
 const vms = () => createVmsStore(createResources({ etcd: server.client }));
@@ -43,19 +47,20 @@ const expireLease = async (id: string) => server.client.leaseRevoke((await claim
 
 const openCluster = (generation = 1) => {
   const deps: HaDeps = {
-    ...{ etcd: server.client, clock: systemClock, logger: silentLogger, generation, signal },
+    ...{ etcd: server.client, clock: systemClock, logger: silentLogger, generation, signal, clusterId: 'own' },
     events: {
       toPut: async () => ({ kind: 'put', key: keys.event(randomUUID()), value: Buffer.from('{}') }),
     },
     untilServing: async () => undefined,
     store: createHaSuspensionStore(server.client),
     nodes: async () => nodes,
+    listNewNodes: async () => newNodes,
   };
   const ha = createHaOperations(deps);
   const send = (node: string, report: FencingReport) => syncFencing(deps, report, { node, signal });
   /** Sends a report with the current token. */
   const sync = async (node: string, fields: Partial<FencingReport> = {}): Promise<FencingOrder> => {
-    const report = { token: null, suspensionId: null, isDisarmed: false, processes: [], ...fields };
+    const report = { ...ARMED, agentId: node, ...fields };
     const order = await send(node, report);
     return order.action === 'retry' ? sync(node, { ...report, token: order.token }) : order;
   };
@@ -97,6 +102,24 @@ const suspendWithVm = async () => {
   const cluster = openCluster();
   await cluster.ha.suspend(ADMIN, { signal });
   return { id, replica, ...cluster, confirmation: await cluster.disarm('n1', [id]) };
+};
+/** Runs the check that precedes a start, a deletion or a revert of `web` on its node. */
+const mayOpenDisks = async (node: string): Promise<void> => {
+  const config = { node: { lease: LEASE_SECONDS * 1_000 } };
+  const gate = { opened: async () => undefined };
+  const deps = {
+    etcd: server.client,
+    clock: systemClock,
+    config,
+    gate,
+    generation: 1,
+    signal,
+    mayGrantClaims: async () => true,
+  };
+  const stored = await vms().get('web', signal);
+  if (stored === null) throw new Error('the VM has no record');
+  const { requireUnclaimed } = createClaims(deps as unknown as Parameters<typeof createClaims>[0]);
+  await requireUnclaimed(stored.value, { exceptNode: node, signal });
 };
 const untilClaimedBy = (node: string, id: string) =>
   expect.poll(async () => (await claims().get(id, signal))?.value.node, POLL_OPTIONS).toBe(node);
@@ -188,7 +211,7 @@ it('removes a pin only after the process has a deadline again', async () => {
 it('ignores a report that was sent before the process was disarmed', async () => {
   const { id, ha, send, sync } = await suspendWithVm();
   // The node has re-armed the process, and HA is suspended again before its pin is removed.
-  const armed = { suspensionId: null, isDisarmed: false, processes: [{ id, run: 'first', isDisarmed: false }] };
+  const armed = { ...ARMED, agentId: 'n1', processes: [{ id, run: 'first', isDisarmed: false }] };
   const delayed = { ...armed, token: (await sync('n1', armed)).token };
   expect(await send('n1', delayed)).toMatchObject({ action: 'disarm', pinnedIds: [id] });
   await ha.resume(ADMIN, { signal });
@@ -236,4 +259,67 @@ it('starts no HA VM before the review of a restore has copied the permits', asyn
   const replica = startReplica(server.client, { nodes });
   await expect(replica.hold('n1', { id, run: 'first', isHeld: false })).rejects.toMatchObject({ code: 'VM_BUSY' });
   await replica.hold('n1', { id, run: 'first', isHeld: true });
+});
+
+it('keeps the pins of a host whose name a blank host has taken, until the former host is confirmed to be off', async () => {
+  const { id, replica, ha, sync, disarm, readStates } = await suspendWithVm();
+  await disarm('n2');
+  await expireLease(id);
+  await mayOpenDisks('n1');
+  expect(await sync('n1', { agentId: 'blank' })).toMatchObject({ action: 'rearm' });
+  expect(await readPins(id)).toHaveLength(1);
+  expect(await readStates()).toEqual(['suspending', 'disarming', 'disarmed']);
+  expect(findHaProblems(await ha.status(signal)).HA_NODE_NOT_REARMED).toMatchObject([{ node: 'n1', isAlive: false }]);
+  await expect(replica.hold('n1', { id, run: 'second', isHeld: false })).rejects.toMatchObject({ code: 'VM_BUSY' });
+  await expect(mayOpenDisks('n1')).rejects.toThrow('has not re-armed');
+
+  await ha.confirmOff({ name: 'n1', confirm: 'n1' }, { signal });
+  expect(await readPins(id)).toEqual([]);
+  expect(await sync('n1', { agentId: 'blank' })).toMatchObject({ action: 'disarm' });
+  await expect(ha.confirmOff({ name: 'n1', confirm: 'n1' }, { signal })).rejects.toMatchObject({ code: 'CONFLICT' });
+});
+
+it('keeps a node unknown after a restore if a new host joins under its name', async () => {
+  const { sync, readStates } = openCluster(2);
+  await sync('n2', { suspensionId: 'lost-in-the-restore', isDisarmed: true });
+  newNodes = ['n1'];
+  await sync('n1', { agentId: 'blank' });
+  expect(await readStates()).toEqual(['suspending', 'unknown', 'disarmed']);
+});
+
+it('removes the pins of a node whose confirmation is from another generation', async () => {
+  const { id, ha } = await suspendWithVm();
+  n1.isAlive = false;
+  await ha.resume(ADMIN, { signal });
+  await server.client.txn({ compares: [], then: [putPermit('n1', { offInGeneration: 2 })] });
+  const afterUndo = openCluster(3);
+  expect(await afterUndo.readStates()).toEqual(['resuming', 'rearming', 'armed']);
+  await afterUndo.ha.confirmOff({ name: 'n1', confirm: 'n1' }, { signal });
+  expect(await readPins(id)).toEqual([]);
+});
+
+it('learns from a roster which hosts may be disarmed, although the restored data lacks them', async () => {
+  const before = openCluster();
+  nodes.push(fakeNode('n4'));
+  await before.ha.suspend(ADMIN, { signal });
+  for (const { name } of nodes) await before.disarm(name);
+  const order = await before.sync('n1');
+  if (order.action !== 'disarm') throw new Error(`n1 was ordered to ${order.action}`);
+
+  await server.clear();
+  nodes.pop();
+  const { ha, sync } = openCluster(2);
+  await sync('n2', { agentId: 'blank' });
+  await sync('n1', { suspensionId: order.suspensionId, roster: order.roster, isDisarmed: true });
+  const states = (await ha.status(signal)).nodes.map(({ name, state }) => `${name} ${state}`);
+  expect(states).toEqual(['n1 disarmed', 'n2 unknown', 'n4 unknown']);
+});
+
+it('adopts no suspension from a node that has joined since the restore, or from another cluster', async () => {
+  const { sync, readStates } = openCluster(2);
+  newNodes = ['n1'];
+  const report = { suspensionId: 'foreign', isDisarmed: true };
+  expect(await sync('n1', report)).toMatchObject({ action: 'rearm' });
+  expect(await sync('n2', { ...report, roster: { clusterId: 'other', nodes: [] } })).toMatchObject({ action: 'rearm' });
+  expect(await readStates()).toEqual(['armed', 'armed', 'armed']);
 });

@@ -2,13 +2,20 @@
 import { randomUUID } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { ADMINISTRATOR_HOLDER } from '@quorate/core/api/ha';
-import type { FencingOrder, FencingReport } from '@quorate/core/compute/ha-suspension';
+import {
+  type FencingOrder,
+  type FencingReport,
+  MAX_ROSTER_NODES,
+  type Roster,
+} from '@quorate/core/compute/ha-suspension';
 import type { Op } from '@quorate/etcd/api';
 import { commit } from '../../../platform/store/txn';
 import {
   getSuspensionId,
   type HaReport,
+  hasReported,
   isConfirmedOff,
+  isReplaced,
   mayBeDisarmed,
   type NodeFencing,
 } from '../definitions/ha-suspension';
@@ -26,6 +33,13 @@ export const syncFencing = async (deps: HaDeps, input: FencingReport, requester:
   for (;;) {
     const stored = await deps.store.readNode(requester.node, requester.signal);
     const sync = { ...requester, input, stored };
+    if (await isAnotherHost(deps, sync)) {
+      // The records describe the former host until it is confirmed to be off, so the new host cannot be disarmed.
+      const then = [putPermit(requester.node, { agentId: stored.permit?.agentId ?? null, isReplaced: true })];
+      if (isReplaced(stored)) return { action: 'rearm', token: null };
+      await commit(deps, { compares: stored.unchanged, then }, { signal: requester.signal });
+      continue;
+    }
     const { report } = stored;
     if (report?.generation === deps.generation && report.token !== input.token)
       return { action: 'retry', token: report.token };
@@ -36,21 +50,47 @@ export const syncFencing = async (deps: HaDeps, input: FencingReport, requester:
   }
 };
 
+/** Returns true if the node's permit belongs to a former host of the same name. */
+const isAnotherHost = async (deps: HaDeps, { input, node, signal, stored }: Sync): Promise<boolean> => {
+  if (!mayBeDisarmed(stored)) return false;
+  const agentId = stored.permit?.agentId ?? null;
+  return agentId === null ? (await deps.listNewNodes(signal)).includes(node) : agentId !== input.agentId;
+};
+
+/** Returns true if the node may know a suspension that this cluster's data has lost. */
+const mayKnowLostSuspension = async (deps: HaDeps, { input: { roster }, node, signal }: Sync): Promise<boolean> => {
+  if (roster !== null && roster.clusterId !== deps.clusterId) return false;
+  // The undo of a recovery returns to the generation in which the node may have joined.
+  if (await deps.store.isReviewRunning(deps.clock.now(), signal)) return true;
+  return deps.generation > 1 && !(await deps.listNewNodes(signal)).includes(node);
+};
+
+/** Lists the nodes that have a permit, or that may get one before the next report. */
+const buildRoster = async (deps: HaDeps, signal: AbortSignal): Promise<Roster> => {
+  const permits = await deps.store.listPermits(signal);
+  const names = new Set([...permits.keys(), ...(await deps.nodes(signal)).map(({ name }) => name)]);
+  const nodes = [...names]
+    .toSorted()
+    .filter((name) => (permits.get(name)?.offInGeneration ?? null) === null)
+    .map((name) => ({ name, agentId: permits.get(name)?.agentId ?? null }));
+  return { clusterId: deps.clusterId, nodes: nodes.slice(0, MAX_ROSTER_NODES) };
+};
+
 /**
  * Handles the first report of a generation. Without a token, the age of the report is unknown, so it can only make the
  * cluster more cautious. Returns null after a conflict.
  */
 const issueFirstToken = async (deps: HaDeps, sync: Sync): Promise<FencingOrder | null> => {
-  const { clock, generation, store } = deps;
+  const { generation } = deps;
   const { input, node, signal, stored } = sync;
-  if (input.suspensionId !== null && (generation > 1 || (await store.isReviewRunning(clock.now(), signal)))) {
+  if (input.suspensionId !== null && (await mayKnowLostSuspension(deps, sync))) {
     if (await adoptSuspension(deps, sync, input.suspensionId)) return null;
   } else if (generation === 1 && getSuspensionId(stored.state) === null && stored.permit === null) {
     return { action: 'rearm', token: null };
   }
   const token = randomUUID();
   const report = { token, generation, confirmedId: null, isDisarmed: false, pins: stored.report?.pins ?? [] };
-  const then = [putReport(node, { ...report, isComplete: !mayBeDisarmed(stored) })];
+  const then = [putReport(node, { ...report, agentId: input.agentId, isComplete: !mayBeDisarmed(stored) })];
   return (await commit(deps, { compares: stored.unchanged, then }, { signal })).ok ? { action: 'retry', token } : null;
 };
 
@@ -58,17 +98,23 @@ const issueFirstToken = async (deps: HaDeps, sync: Sync): Promise<FencingOrder |
  * Restores a suspension that only the nodes may know. Every node that has not reported yet may be disarmed too. Returns
  * false if there was nothing left to write.
  */
-const adoptSuspension = async (deps: HaDeps, { node, signal, stored }: Sync, id: string): Promise<boolean> => {
+const adoptSuspension = async (deps: HaDeps, { input, node, signal, stored }: Sync, id: string): Promise<boolean> => {
   const { clock, events, generation, store } = deps;
   const cluster = await store.readCluster(signal);
-  const names = new Set([node, ...(await deps.nodes(signal)).map(({ name }) => name)]);
-  const missing = [...names]
-    .map((name) => ({ name, ...cluster.getNode(name) }))
-    .filter((other) => other.report?.generation !== generation)
+  const newNames = new Set(await deps.listNewNodes(signal));
+  const restored = (await deps.nodes(signal)).filter(({ name }) => !newNames.has(name));
+  const agentIds = new Map<string, string | null>([
+    ...restored.map(({ name }) => [name, null] as const),
+    ...(input.roster?.nodes ?? []).map(({ name, agentId }) => [name, agentId] as const),
+    [node, input.agentId],
+  ]);
+  const missing = [...agentIds]
+    .map(([name, agentId]) => ({ name, agentId, ...cluster.getNode(name) }))
+    .filter((other) => !hasReported(other, generation, other.agentId))
     .filter((other) => !mayBeDisarmed(other) && !isConfirmedOff(other, generation))
     .slice(0, BATCH_SIZE);
   if (missing.length === 0) return stored.permit === null;
-  const then = missing.map(({ name }) => putPermit(name));
+  const then = missing.map(({ name, agentId }) => putPermit(name, { agentId }));
   // Data that has a permit of this node knows the suspension, and may show that it has ended.
   if (getSuspensionId(cluster.state) === null && cluster.getNode(node).permit === null) {
     const reason = `node ${node} reported that HA was suspended before the cluster was restored`;
@@ -111,10 +157,12 @@ const applyReport = async (deps: HaDeps, sync: Sync, before: HaReport): Promise<
 
   const suspensionId = getSuspensionId(stored.state);
   const { pins, pinnedIds, ops, hasMore } = await planPins(deps, sync, before);
-  const isComplete = before.isComplete || disarmed.every(({ id }) => pinnedIds.has(id));
+  const { agentId } = input;
+  const isComplete = (before.isComplete && before.agentId === agentId) || disarmed.every(({ id }) => pinnedIds.has(id));
   const isDisarmed = suspensionId !== null && input.suspensionId === suspensionId && input.isDisarmed && isComplete;
   const after = {
     ...before,
+    agentId,
     isComplete,
     isDisarmed,
     confirmedId: isDisarmed ? suspensionId : before.confirmedId,
@@ -122,7 +170,8 @@ const applyReport = async (deps: HaDeps, sync: Sync, before: HaReport): Promise<
   };
   const needsPermit = suspensionId !== null || pins.length > 0 || (mayBeDisarmed(stored) && disarmed.length > 0);
   const then: Op[] = [...ops];
-  if (needsPermit && !mayBeDisarmed(stored)) then.push(putPermit(node));
+  const hasPermit = mayBeDisarmed(stored) && !isReplaced(stored) && stored.permit?.agentId === agentId;
+  if (needsPermit && !hasPermit) then.push(putPermit(node, { agentId }));
   if (!needsPermit && stored.permit !== null) {
     const event = { type: 'node.rearmed', subject: node, detail: 'Its HA VMs can fail over again' } as const;
     then.push(removePermit(node), await events.toPut(event, signal));
@@ -141,5 +190,5 @@ const applyReport = async (deps: HaDeps, sync: Sync, before: HaReport): Promise<
   }
   if (hasMore) return { action: 'retry', token };
   if (suspensionId === null) return { action: 'rearm', token };
-  return { action: 'disarm', token, suspensionId, pinnedIds: [...pinnedIds] };
+  return { action: 'disarm', token, suspensionId, pinnedIds: [...pinnedIds], roster: await buildRoster(deps, signal) };
 };

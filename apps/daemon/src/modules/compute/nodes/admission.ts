@@ -136,7 +136,7 @@ export const createAdmission = (
       const certificate = await issueCertificate(name, publicKeyPem);
       if (isRetry) return certificate;
       const atMs = clock.now();
-      const record = buildNodeRecord({ name, publicKeyPem, facts }, atMs);
+      const record = { ...buildNodeRecord({ name, publicKeyPem, facts }, atMs), joinedInGeneration: generation };
       const event = await context.events.toPut(
         { type: 'node.joined', subject: name, detail: `Joined from ${from} with join token ${token.value.id}` },
         signal,

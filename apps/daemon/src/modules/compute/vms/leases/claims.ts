@@ -7,7 +7,7 @@ import type { ProcessRef } from '@quorate/core/compute/claims';
 import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import type { ServiceContext } from '../../../../platform/context';
-import { createHaSuspensionStore } from '../../definitions/ha-suspension';
+import { createHaSuspensionStore, isReplaced } from '../../definitions/ha-suspension';
 import type { VmRecord, VmsStore } from '../../definitions/vm';
 import { type ClaimRequest, createClaimsStore, type StoredClaim } from './claims-store';
 import { createNodeLeases, type Requester } from './node-lease';
@@ -83,10 +83,11 @@ export const createClaims = (deps: Deps) => {
     { exceptNode, signal }: { readonly exceptNode: string | null; readonly signal: AbortSignal },
   ): Promise<void> => {
     await requirePreviousClaimsExpired(spec.name, signal);
-    const others = (await claims.getAll(spec.id, signal)).filter(({ node }) => node !== exceptNode);
-    const pin = others.find(({ isPin }) => isPin);
-    if (pin !== undefined) throw disarmedError(spec.name, pin.node);
-    const holder = others[0]?.node;
+    const all = await claims.getAll(spec.id, signal);
+    for (const { node } of all.filter(({ isPin }) => isPin))
+      if (node !== exceptNode || isReplaced(await createHaSuspensionStore(etcd).readNode(node, signal)))
+        throw disarmedError(spec.name, node);
+    const holder = all.find(({ node }) => node !== exceptNode)?.node;
     if (holder !== undefined)
       throw vmBusyError(
         `VM ${spec.name} may still be running on node ${holder}, whose HA lease expires within ${ttlSeconds} s unless it is renewed`,
