@@ -1,11 +1,12 @@
 /**
- * Tests that no HA VM stops or runs twice while HA is suspended, and that failover works again afterward. A VM without
- * a suspension is the control experiment: the drill `vm-ha` shows that each of these faults kills it.
+ * Tests that no HA VM stops or runs twice while HA is suspended, and that failover works again afterward. The drill
+ * `vm-ha` is the control experiment: without a suspension, a frozen agent or a loss of quorum kills the VM.
  */
 import { mkdirSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HaStatusSchema } from '@quorate/core/api/ha';
+import { RestoreStartedOutputSchema } from '@quorate/core/api/restore';
 import { afterAll, describe, expect, it } from 'vitest';
 import { createNodeHosts, createVmHelpers, type NodeHost } from '../harness/node-host';
 import { isAlive } from '../harness/processes';
@@ -29,6 +30,7 @@ describe.runIf(hasQemu())('a suspension of HA', { timeout: 240_000 }, () => {
   let b: NodeHost;
   let pid = 0;
   let backup = '';
+  let restoreId = '';
 
   const replica = () => getCluster().replica(0);
   const vmApi = () => createVmHelpers(replica());
@@ -93,11 +95,51 @@ describe.runIf(hasQemu())('a suspension of HA', { timeout: 240_000 }, () => {
   it('survives the restore of an earlier backup, which names another node, while no node is reachable', async () => {
     const cluster = getCluster();
     for (const host of [a, b]) host.agent().signal('SIGSTOP');
-    await waitForRestoreOutcome(cluster.replicas, await startRestore(cluster, backup), 120_000);
+    restoreId = await startRestore(cluster, backup);
+    await waitForRestoreOutcome(cluster.replicas, restoreId, 120_000);
     await expectStates().toBe('suspending unknown unknown');
     await acceptRestore(replica());
     // The restored record names host-b, which does not run the VM.
     b.agent().signal('SIGCONT');
+    await expectStates().toBe('suspending unknown disarmed');
+    await outlastLease();
+    expect(b.watchdogPids()).toEqual([]);
+    a.agent().signal('SIGCONT');
+    await expectStates().toBe('suspended disarmed disarmed');
+    await expectUndisturbed(a.name);
+  });
+
+  it('survives the undo of the restore', async () => {
+    a.agent().signal('SIGSTOP');
+    const started = await replica().mutate('restore.undo', { id: restoreId, confirm: restoreId });
+    await waitForRestoreOutcome(getCluster().replicas, RestoreStartedOutputSchema.parse(started).id, 120_000);
+    await expectStates().toBe('suspending unknown disarmed');
+    a.agent().signal('SIGCONT');
+    await expectStates().toBe('suspended disarmed disarmed');
+    await expectUndisturbed(a.name);
+  });
+
+  it('survives a quorum recovery, and its undo although only the recovered cluster was suspended', async () => {
+    const others = getCluster().replicas.slice(1);
+    const recover = async (verb: string): Promise<void> => {
+      await replica().stop();
+      const args = ['recover', verb, '--confirm', 'quorate-0-g4', '--config', replica().configFile];
+      expectSuccess(`quorated recover ${verb}`, await replica().quorated(args, { timeoutMs: 60_000 }));
+      replica().start();
+    };
+    // The frozen agents stay disarmed, so the VM survives although the old data has no hold.
+    for (const host of [a, b]) host.agent().signal('SIGSTOP');
+    await quorate('ha', 'resume', '--no-wait');
+    await Promise.all(others.map((other) => other.killAll()));
+    await recover('apply');
+    await expectStates().toBe('resuming unknown unknown');
+    await quorate('ha', 'suspend', '--no-wait');
+    for (const host of [a, b]) host.agent().signal('SIGCONT');
+    await expectStates().toBe('suspended disarmed disarmed');
+
+    a.agent().signal('SIGSTOP');
+    await recover('undo');
+    for (const other of others) other.start();
     await expectStates().toBe('suspending unknown disarmed');
     await outlastLease();
     expect(b.watchdogPids()).toEqual([]);
