@@ -21,6 +21,7 @@ import { ensureRealHostImage } from './real-host.mjs';
 import { ensureRestic, ensureResticVersions } from './restic.mjs';
 import { installPrograms } from './system-packages.mjs';
 import {
+  acmePrograms,
   agePrograms,
   dockerPrograms,
   extendedPrograms,
@@ -51,6 +52,7 @@ const tools = [
   { need: 'restic', ensure: ensureRestic, skips: 'VM backups' },
   { need: 'shells', ensure: programs(shellPrograms), skips: 'Some tests of shell completion' },
   { need: 'age', ensure: programs(agePrograms), skips: 'Tests with stock age' },
+  { need: 'acme', ensure: programs(acmePrograms), skips: 'ACME tests' },
   { need: 'extended', ensure: programs(extendedPrograms), skips: 'Some extended tests and drills' },
   { need: 'ceph', ensure: ensureCeph, skips: 'Ceph tests' },
   { need: 'debianGuest', ensure: ensureDebianGuest, skips: 'Tests with a Debian guest' },

@@ -51,6 +51,15 @@ export const extendedPrograms = {
   zstd: 'zstd',
 };
 
+/** The ACME client with a DNS plugin, an ACME server and a name server. */
+export const acmePrograms = {
+  '/usr/lib/python3/dist-packages/certbot_dns_rfc2136': 'python3-certbot-dns-rfc2136',
+  certbot: 'certbot',
+  knotd: 'knot',
+  openssl: 'openssl',
+  pebble: 'pebble',
+};
+
 /** The programs that run Debian hosts with systemd as containers. */
 export const podmanPrograms = { debootstrap: 'debootstrap', ip: 'iproute2', podman: 'podman', runc: 'runc' };
 

@@ -24,8 +24,20 @@ it('every documented command is run in the lab or by a step of the installation 
   const nfsCommand = findCommand(commands, 'quorate pool create nas');
   // The drill `opentofu` installs the provider with this command.
   const goCommand = findCommand(commands, 'go build');
+  // The drill `acme` runs these commands with the names and the directory URL of its test CA.
+  const acmeCommands = commands
+    .map(({ text }) => text)
+    .filter((text) => text.startsWith('quorate certificate acme set'));
   const covered = new Set(
-    [goCommand, cephCommand, nfsCommand, ...COVERED_ELSEWHERE, ...labCommands, ...scenarioCommands].map(withoutSudo),
+    [
+      goCommand,
+      cephCommand,
+      nfsCommand,
+      ...acmeCommands,
+      ...COVERED_ELSEWHERE,
+      ...labCommands,
+      ...scenarioCommands,
+    ].map(withoutSudo),
   );
   expect(
     commands

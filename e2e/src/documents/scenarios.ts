@@ -44,9 +44,12 @@ const joinReplica = (host: number): Step =>
 const threeReplicas = [oneReplica, joinReplica(1), joinReplica(2), setUp(0, 'voters 3')];
 const waitForRejoinRequest = (name: string) => `soon 'quorate cluster rejoin list | grep ${name}'`;
 
+/** The hosts have no package mirror, so apt cannot download the recommended packages. */
+const NO_RECOMMENDS = `echo 'APT::Install-Recommends "false";' > /etc/apt/apt.conf.d/99offline`;
+
 const install: readonly Step[] = [
   run(0, ['apt-get install ./.quorate', START, STATUS], {
-    before: 'mkdir .quorate; ln -s /packages .quorate/; cp /packages/*.{deb,tar.gz} .',
+    before: `${NO_RECOMMENDS}; mkdir .quorate; ln -s /packages .quorate/; cp /packages/*.{deb,tar.gz} .`,
     expectedOutput: /1 of 1 voter/,
   }),
   run(
@@ -57,7 +60,7 @@ const install: readonly Step[] = [
   // These hosts have neither QEMU nor a package mirror. `installation/nodes.e2e.ts` covers a host with QEMU.
   run(0, 'quorated node enable', { outcome: 'refused', expectedOutput: /QEMU_MISSING/ }),
   run(0, 'ss -ltnp', { expectedOutput: /LISTEN/ }),
-  run(1, ['apt-get install ./quorate-runtime', START, 'nc -vz']),
+  run(1, ['apt-get install ./quorate-runtime', START, 'nc -vz'], { before: NO_RECOMMENDS }),
   run(1, 'quorated join --invite qri_… --check-only', { expectedOutput: /pass +dial-peer/ }),
   run(1, 'quorated join --invite qri_… --name quorate-1', { expectedOutput: JOINED_AS_VOTER }),
   setUp(2, `dpkg -i quorate-runtime*.deb; ln -s ${RUNTIME}/* /usr/local/bin/`),

@@ -16,6 +16,8 @@ export type ReplicaConfig = {
   readonly advertiseUrl?: string;
   /** Makes the replica serve TLS at its own address, as an installed replica does. */
   readonly hasTls?: boolean;
+  /** The port for HTTP-01 challenges. */
+  readonly acmePort?: number;
   /** Makes the replica detect its address from the host and listen on all addresses. */
   readonly hasDynamicAddress?: boolean;
   readonly clusterToken?: string;
@@ -74,6 +76,7 @@ export const renderConfig = (config: ReplicaConfig): string => {
         tls: config.hasTls || config.advertiseUrl !== undefined ? undefined : 'off',
         behind_proxy: config.behindProxy || config.advertiseUrl !== undefined || undefined,
         advertise_url: config.advertiseUrl,
+        acme_port: config.acmePort,
       },
       replica: { address: `${listenHost}:${address.replicaPort}` },
       admin_socket: { path: config.socketPath },

@@ -38,6 +38,7 @@ export type ReplicaSpec = {
     | 'behindProxy'
     | 'advertiseUrl'
     | 'hasTls'
+    | 'acmePort'
     | 'clusterToken'
     | 'evictAfter'
     | 'rotateEvery'

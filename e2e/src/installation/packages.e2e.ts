@@ -58,7 +58,7 @@ const testInstallation = async (hosts: Hosts): Promise<void> => {
   const [first, second, third] = hosts;
   await step('install both packages on the first host and start the service', async () => {
     const summary = await first.runOrThrow(
-      'apt-get install --simulate /packages/quorate*.deb | grep "newly installed"',
+      'apt-get install --simulate --no-install-recommends /packages/quorate*.deb | grep "newly installed"',
       {
         timeoutMs: WAIT_MS,
       },

@@ -18,6 +18,7 @@ export type TlsOptions = {
   /** A context created from `ca`, `cert` and `key`, which many connections can share. */
   readonly secureContext?: SecureContext;
   readonly servername?: string;
+  readonly ALPNProtocols?: string[];
   readonly minVersion?: 'TLSv1.2' | 'TLSv1.3';
   /**
    * False disables certificate verification. Use it only if the request has no secret and the response is not trusted.

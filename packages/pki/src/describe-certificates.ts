@@ -43,7 +43,11 @@ export const describeCertificates = async ({
   );
 };
 
-const describeCertificate = (pem: string | null, rest: Pick<Certificate, 'use' | 'isRenewed'>): Certificate | null => {
+/** Describes the first certificate in a PEM text, or returns null if there is none. */
+export const describeCertificate = (
+  pem: string | null,
+  rest: Pick<Certificate, 'use' | 'isRenewed'>,
+): Certificate | null => {
   const certificate = toCertificate(pem);
   if (certificate === null) return null;
   return {

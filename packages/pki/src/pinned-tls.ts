@@ -25,6 +25,12 @@ import { findPathToCa, identifyPeer, isSignedBy, validityAt } from './chain';
 import { fingerprintOfDer, fingerprintsEqual, normalizeFingerprint } from './fingerprint';
 import { parseOrganizationalUnit } from './names';
 
+/**
+ * A client offers this name with ALPN to get a certificate from the cluster CA instead of the ACME certificate. The
+ * server never selects it.
+ */
+export const CLUSTER_CA_PROTOCOL = 'quorate-cluster-ca';
+const PINNED_PROTOCOLS = ['http/1.1', CLUSTER_CA_PROTOCOL];
 const DEFAULT_TIMEOUT_MS = 5_000;
 const TIME_QUERY_TIMEOUT_MS = 2_000;
 
@@ -82,8 +88,9 @@ export const fetchPinnedCa = async (request: PinRequest): Promise<PinnedCa> => {
  */
 export const pinnedTlsOptions = (
   caCertPem: string,
-): Required<Pick<TlsOptions, 'ca' | 'minVersion' | 'checkServerIdentity'>> => ({
+): Required<Pick<TlsOptions, 'ALPNProtocols' | 'ca' | 'minVersion' | 'checkServerIdentity'>> => ({
   ca: caCertPem,
+  ALPNProtocols: PINNED_PROTOCOLS,
   minVersion: 'TLSv1.3',
   checkServerIdentity: (host, certificate) => {
     const unit: unknown = certificate.subject.OU;
@@ -103,6 +110,7 @@ const fetchPresentedChain = (request: PinRequest): Promise<{ chain: X509Certific
     const socket = tls.connect({
       host: request.host,
       port: request.port,
+      ALPNProtocols: PINNED_PROTOCOLS,
       minVersion: 'TLSv1.3',
       // The CA is not known yet. The caller verifies the chain against the fingerprint after the handshake.
       rejectUnauthorized: false,

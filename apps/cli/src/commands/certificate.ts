@@ -1,8 +1,9 @@
-// Implements `quorate certificate`, which lists the TLS certificates of all replicas and their expiration dates.
+// Implements `quorate certificate`, which lists the TLS certificates of all replicas and manages the ACME one.
 
 import { ListCertificatesOutputSchema } from '@quorate/core/api/certificates';
 import { formatCertificates } from '../view/certificates';
-import { type CommandFactory, defineCommand } from './command';
+import { acmeCommand } from './certificate-acme';
+import { defineCommandGroup } from './command';
 import { defineListCommand, WATCH_OPTION } from './declared-commands';
 
 const certificateListCommand = defineListCommand({
@@ -17,5 +18,8 @@ const certificateListCommand = defineListCommand({
   format: (list) => formatCertificates(list),
 });
 
-export const certificateCommand: CommandFactory = (run) =>
-  defineCommand('certificate', 'Inspect the TLS certificates of the cluster.').addCommand(certificateListCommand(run));
+export const certificateCommand = defineCommandGroup(
+  'certificate',
+  'Inspect TLS certificates, and order one with ACME.',
+  [certificateListCommand, acmeCommand],
+);

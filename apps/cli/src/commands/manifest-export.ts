@@ -24,6 +24,7 @@ const SETTING_NOUNS: Readonly<Record<Exclude<ManifestKind, KnownKind['kind']>, s
   ImageCatalog: 'image catalog',
   SSHKey: 'ssh-key',
   AlertChannel: 'alert channel',
+  AcmeCertificate: 'certificate acme',
   Schedule: 'schedule',
 };
 const NOUNS = {

@@ -1,10 +1,13 @@
 // Decides how the CLI verifies the TLS certificates of replicas.
 
+import { X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { checkServerIdentity, type PeerCertificate } from 'node:tls';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { TlsOptions } from '@quorate/kit/http-json';
+import { splitPemCertificates } from '@quorate/pki/chain';
 import { normalizeFingerprint } from '@quorate/pki/fingerprint';
+import { CA_COMMON_NAME, parseSubject } from '@quorate/pki/names';
 import { fetchPinnedCa, pinnedTlsOptions } from '@quorate/pki/pinned-tls';
 
 /** The CA that the user specified, if any. */
@@ -45,6 +48,8 @@ export const createTlsOptionsResolver = (choice: TrustChoice): TlsOptionsResolve
     if (pins.length === 1) cachedCa = Promise.resolve(ca);
     return {
       ...pinnedTlsOptions(ca),
+      // A client that trusts only another CA, such as a private ACME CA, must not ask for the cluster's certificate.
+      ...(!splitPemCertificates(ca).some(isClusterCa) && { ALPNProtocols: ['http/1.1'] }),
       checkServerIdentity: (host, certificate) => checkHostOrReplicaIdentity(ca, host, certificate),
     };
   };
@@ -56,6 +61,14 @@ export const splitPins = (text: string): readonly string[] =>
     .split(',')
     .filter((part) => part.trim() !== '')
     .map(normalizeFingerprint);
+
+const isClusterCa = (pem: string): boolean => {
+  try {
+    return parseSubject(new X509Certificate(pem))['CN'] === CA_COMMON_NAME;
+  } catch {
+    return false;
+  }
+};
 
 const fetchAnyPinnedCa = async (
   url: URL,

@@ -25,6 +25,7 @@ import { registerDownloads } from './http/downloads';
 import { classifySite, getBaseUrl, registerOrigins, type Site } from './http/origins';
 import { prioritizeHealthChecks } from './http/prioritize-health-checks';
 import { type RateLimits, registerRateLimits } from './http/rate-limits';
+import { type SelectCertificate, toSelectionOptions } from './http/select-certificate';
 import { createSessionCookie, registerSessionCookie } from './http/session-cookie';
 import { collectRoutes, createTcpServer, type TcpServer } from './http/tcp-server';
 import { parseIdempotencyKey, parseProjectHeader, registerTrpc, releaseIdempotencyKeys } from './http/trpc-plugin';
@@ -63,6 +64,8 @@ export type PublicServerDeps = {
   readonly stopping?: AbortSignal;
   /** Returns the current TLS certificate. If this is null, the listener uses plain HTTP. */
   readonly certificate: (() => ServerCertificate) | null;
+  /** Returns the certificate that replaces `certificate` for a TLS server name. By default, there is none. */
+  readonly selectCertificate?: SelectCertificate;
   /** The directory of the exported dashboard. No dashboard is served if this is null or the directory is missing. */
   readonly dashboardDir: string | null;
   /** The directory of the CLI and the client package, which the listener offers for download. The default is none. */
@@ -77,7 +80,8 @@ export type PublicServerDeps = {
 
 /** Creates the public listener. Call `listen` to start it. */
 export const createPublicServer = async (deps: PublicServerDeps): Promise<TcpServer> => {
-  const tls = deps.certificate === null ? null : { certificate: deps.certificate, minVersion: 'TLSv1.2' as const };
+  const options = toSelectionOptions(deps.selectCertificate ?? (() => null));
+  const tls = deps.certificate && { certificate: deps.certificate, minVersion: 'TLSv1.2' as const, options };
   const { logger, behindProxy, proxies, stopping } = deps;
   const app = createApp({
     logger,

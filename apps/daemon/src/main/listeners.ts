@@ -8,7 +8,7 @@ import { identifyPeerWithTrustBundle } from '@quorate/pki/ca-trust';
 import type { ClusterCa } from '@quorate/pki/types';
 import { createAdminSocket } from '../api/admin-socket';
 import type { TcpServer } from '../api/http/tcp-server';
-import { createPublicServer } from '../api/http-server';
+import { createPublicServer, type PublicServerDeps } from '../api/http-server';
 import type { LocalPort, NodesPort, RecoveryReplicaPort, ReplicaPort, RestoreReplicaPort } from '../api/ports';
 import type { PeerCheck } from '../api/replica-access';
 import type { LifecyclePorts } from '../api/replica-lifecycle-routes';
@@ -70,7 +70,11 @@ export const openListeners = async (
   deps: ListenerDeps,
   { publicTls, prepared, context, ...recoveryHandlers }: NetworkListenerOptions,
 ): Promise<readonly TcpServer[]> => {
-  const publicServer = await openPublicListener(deps, { tls: publicTls, publicUrls: context.publicUrls });
+  const publicServer = await openPublicListener(deps, {
+    tls: publicTls,
+    selectCertificate: context.acmeCertificate.select,
+    publicUrls: context.publicUrls,
+  });
   publicTls.follow(context.signal, () => publicServer.reloadTls());
   const replicaServer = await openReplicaListener(deps, {
     ...recoveryHandlers,
@@ -97,7 +101,9 @@ export const arePortsFree = async ({ listeners }: RunOptions['config']): Promise
 /** Opens the public listener. With TLS it needs the server certificate, so it opens after the member is prepared. */
 const openPublicListener = async (
   { options, handlers, closer, signal }: ListenerDeps,
-  publicOptions: { readonly tls: Pick<PublicTls, 'certificate'>; readonly publicUrls: () => readonly string[] },
+  publicOptions: { readonly tls: Pick<PublicTls, 'certificate'> } & Required<
+    Pick<PublicServerDeps, 'publicUrls' | 'selectCertificate'>
+  >,
 ): Promise<TcpServer> => {
   const { public: listener } = options.config.listeners;
   const server = await createPublicServer({
@@ -105,6 +111,7 @@ const openPublicListener = async (
     logger: options.logger.child({ component: 'public-listener' }),
     stopping: signal,
     certificate: publicOptions.tls.certificate,
+    selectCertificate: publicOptions.selectCertificate,
     dashboardDir: options.dashboardDir,
     downloadsDir: options.downloadsDir,
     behindProxy: listener.behind_proxy,

@@ -1,14 +1,15 @@
 // Tests that a real public listener reloads the certificate files that an administrator supplies.
 
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { request } from 'node:https';
+import { type RequestOptions, request } from 'node:https';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import type { TLSSocket } from 'node:tls';
+import { createSecureContext, type TLSSocket } from 'node:tls';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { silentLogger } from '@quorate/kit/logger';
 import { createClusterCa } from '@quorate/pki/ca';
 import { createLeaf } from '@quorate/pki/leaf';
+import { pinnedTlsOptions } from '@quorate/pki/pinned-tls';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { createPublicServer } from '../api/http-server';
 import { loadPublicTls } from '../modules/cluster/certificates/public-tls';
@@ -42,9 +43,9 @@ const writeKeyPair = async (
   await writeFile(path.join(dir, names[1]), pair.keyPem);
 };
 /** Opens a new connection. Resolves to the common name of the server's certificate and the HTTP status. */
-const connect = (url: string): Promise<{ name: string; status: number }> =>
+const connect = (url: string, options: RequestOptions = {}): Promise<{ name: string; status: number }> =>
   new Promise((resolve, reject) => {
-    const call = request(`${url}/healthz`, { rejectUnauthorized: false, agent: false }, (response) => {
+    const call = request(`${url}/healthz`, { rejectUnauthorized: false, agent: false, ...options }, (response) => {
       const name = String((response.socket as TLSSocket).getPeerCertificate().subject.CN);
       response.resume().on('end', () => resolve({ name, status: response.statusCode ?? 0 }));
     });
@@ -94,4 +95,31 @@ it('serves the cluster certificate until custom files exist, then reloads each n
   stop.abort();
   await traffic;
   expect([...statuses]).toEqual([200]);
+});
+
+it('presents the ACME certificate for its names, except to clients that pin the cluster CA', async () => {
+  const own = await createKeyPair('cluster');
+  const acme = await createKeyPair('acme');
+  const acmeContext = createSecureContext({ cert: acme.certPem, key: acme.keyPem });
+  const server = await createPublicServer({
+    services: () => null,
+    logger: silentLogger,
+    certificate: () => own,
+    selectCertificate: (name) => (name === 'quorate.example.net' ? acmeContext : null),
+    dashboardDir: null,
+    behindProxy: false,
+  });
+  cleanups.push(server.close);
+  const { url } = await server.listen({ host: '127.0.33.2', port: 0 });
+  const { ALPNProtocols } = pinnedTlsOptions('');
+  const servername = 'quorate.example.net';
+  const clients = [
+    { servername },
+    { servername, maxVersion: 'TLSv1.2' as const, ALPNProtocols: ['h2', 'http/1.1'] },
+    { servername, ALPNProtocols },
+    { servername: 'other.example.net' },
+    {},
+  ];
+  const responses = await Promise.all(clients.map((options) => connect(url, options)));
+  expect(responses.map(({ name }) => name)).toEqual(['acme', 'acme', 'cluster', 'cluster', 'cluster']);
 });

@@ -22,6 +22,7 @@ import {
 import { createBackupMonitor, createCorruptSnapshotCache } from '../modules/backup/snapshots/backup-monitor';
 import { createSnapshotAccess } from '../modules/backup/snapshots/context';
 import { type BackupMemory, createReplicaBackupPolicy } from '../modules/backup/snapshots/effective-policy';
+import { loadServedCertificate } from '../modules/cluster/certificates/acme/served-certificate';
 import { createKeyring, type Keyring } from '../modules/cluster/certificates/keyring';
 import type { PublicTls } from '../modules/cluster/certificates/public-tls';
 import { createRevocations } from '../modules/cluster/certificates/revocations';
@@ -186,6 +187,7 @@ const createBaseContext = (options: RunOptions, deps: ReplicaContextDeps, source
   const base = {
     ...options,
     ...keyring,
+    acmeCertificate: loadServedCertificate(keyring),
     clock,
     closer,
     clusterId,
@@ -311,6 +313,7 @@ const createReplicaObserver = (
       externalFacts: () => ({
         self: self(),
         ...getKeyFacts(base, publicTls),
+        acme: base.acmeCertificate.health(),
         generation,
         ...getLimits(config),
         fullInMs: recorder.fullInMs(),

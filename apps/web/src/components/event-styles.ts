@@ -40,6 +40,7 @@ export const EVENT_STYLES: Readonly<Record<EventType, EventStyle>> = {
   'join.rolled-back': { icon: Undo2, before: 'The join of', after: 'was rolled back' },
   'member.standby-ready': { icon: ArrowUpFromLine, after: 'became a standby' },
   'certificates.rotated': { icon: KeyRound, after: 'has a new issuing CA' },
+  'certificates.acme-issued': { icon: KeyRound, after: 'has a new ACME certificate' },
   'member.promoted': { icon: ArrowUpFromLine, after: 'was promoted to voter' },
   'member.removed': { icon: UserMinus, after: 'was removed' },
   'member.lost': { icon: UserX, after: 'became unreachable' },

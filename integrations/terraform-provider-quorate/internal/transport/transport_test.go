@@ -12,6 +12,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -146,5 +147,16 @@ func TestFingerprintVerification(t *testing.T) {
 		if err := trust.verify(test.host, test.chain); (err == nil) != test.isTrusted {
 			t.Errorf("%s: got %v", name, err)
 		}
+	}
+}
+
+func TestOnlyAClientOfTheClusterCAAsksForItsCertificate(t *testing.T) {
+	pinned := must(LoadTrust("", strings.Repeat("ab", 32)))
+	otherCA := Trust{roots: x509.NewCertPool()}
+	asks := func(trust Trust) bool {
+		return slices.Contains(trust.tlsConfig("quorate.example.net").NextProtos, "quorate-cluster-ca")
+	}
+	if !asks(pinned) || asks(otherCA) || asks(Trust{}) {
+		t.Errorf("pinned: %t, another CA: %t, the host's CAs: %t", asks(pinned), asks(otherCA), asks(Trust{}))
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"os"
@@ -23,6 +24,7 @@ var (
 type Trust struct {
 	roots        *x509.CertPool
 	fingerprints []string
+	isClusterCA  bool
 }
 
 // LoadTrust reads a PEM file. If caFile is empty, it parses comma-separated SHA-256 fingerprints instead.
@@ -30,10 +32,11 @@ func LoadTrust(caFile, fingerprints string) (Trust, error) {
 	if caFile == "" && fingerprints == "" {
 		return Trust{}, nil
 	}
-	trust := Trust{roots: x509.NewCertPool()}
+	trust := Trust{roots: x509.NewCertPool(), isClusterCA: true}
 	if caFile != "" {
-		pem, err := os.ReadFile(caFile)
-		if err == nil && !trust.roots.AppendCertsFromPEM(pem) {
+		text, err := os.ReadFile(caFile)
+		trust.isClusterCA = containsClusterCA(text)
+		if err == nil && !trust.roots.AppendCertsFromPEM(text) {
 			err = fmt.Errorf("the CA file %s does not contain a PEM certificate", caFile)
 		}
 		return trust, err
@@ -48,11 +51,27 @@ func LoadTrust(caFile, fingerprints string) (Trust, error) {
 	return trust, nil
 }
 
+func containsClusterCA(text []byte) bool {
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		certificate, err := x509.ParseCertificate(block.Bytes)
+		if err == nil && certificate.Subject.CommonName == "Quorate cluster CA" {
+			return true
+		}
+	}
+	return false
+}
+
 func (t Trust) tlsConfig(host string) *tls.Config {
 	if t.roots == nil {
 		return &tls.Config{}
 	}
+	protocols := []string{"http/1.1"}
+	if t.isClusterCA {
+		// The replica then presents its own certificate instead of the ACME one. See packages/pki/src/pinned-tls.ts.
+		protocols = append(protocols, "quorate-cluster-ca")
+	}
 	return &tls.Config{
+		NextProtos: protocols,
 		// VerifyConnection replaces the default verification, which cannot select a CA by its fingerprint.
 		InsecureSkipVerify: true,
 		VerifyConnection: func(state tls.ConnectionState) error {

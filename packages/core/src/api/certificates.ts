@@ -13,6 +13,7 @@ export const CERTIFICATE_USES = [
   'client-server',
   'client',
   'public',
+  'acme',
 ] as const;
 
 export const CertificateSchema = z.object({

@@ -1,4 +1,4 @@
-/** The kinds that a manifest can describe: all resources, and four kinds of settings that are not resources. */
+/** The kinds that a manifest can describe: all resources, and the kinds of settings that are not resources. */
 import { z } from 'zod';
 import { type KnownKind, RESOURCE_KINDS } from './resource-kinds';
 
@@ -12,6 +12,7 @@ export const MANIFEST_KINDS = [
   'ImageCatalog',
   'SSHKey',
   'AlertChannel',
+  'AcmeCertificate',
   ...PROJECT_KINDS,
   'Schedule',
 ] as const;

@@ -64,6 +64,16 @@ const KINDS = {
   'cluster-key-rotation-reports': { category: 'internal', restored: 'deleted' },
   'revoked-certificates': {},
   'recovery-kit': {},
+  'acme/settings': {
+    rejection: 'would order certificates again if restored; use "quorate certificate acme set" instead',
+    secrets: ['ciphertext'],
+  },
+  'acme/state': {
+    rejection: CLUSTER_STATE_REASON,
+    category: 'status',
+    secrets: ['account.ciphertext', 'certificate.ciphertext'],
+  },
+  'acme/lock': { category: 'internal', restored: 'deleted' },
   upgrade: { restored: 'deleted' },
   'upgrade-package': { restored: 'deleted' },
   restored: { rejection: CLUSTER_STATE_REASON },

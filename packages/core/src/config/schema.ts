@@ -107,6 +107,14 @@ export const ConfigSchema = z.strictObject({
           .min(1)
           .optional()
           .describe('Path of a PEM file with the private key for cert_file. Used when tls is "files".'),
+        acme_port: z
+          .int()
+          .min(1)
+          .max(65_535)
+          .default(80)
+          .describe(
+            'Port for the HTTP-01 challenges of an ACME CA, on the IP address of the public listener. The port is open only while HTTP-01 is configured. CAs always connect to port 80, so change it only if a router or proxy forwards that port.',
+          ),
         behind_proxy: z
           .boolean()
           .default(false)

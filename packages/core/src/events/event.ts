@@ -41,6 +41,7 @@ export const EVENT_TYPES = [
   'database.defragmented',
   'member.corrupt',
   'certificates.rotated',
+  'certificates.acme-issued',
   'ca.rotation-started',
   'ca.rotation-aborted',
   'ca.rotated',

@@ -35,6 +35,8 @@ export const healthCheckDocumentationLinks = {
   ETCD_ADVISORY: 'guides/upgrade#upgrade-etcd-across-several-minor-versions',
   CA_VALIDITY: 'guides/rotate-ca-and-keys#rotate-the-ca',
   CERTIFICATE_EXPIRING: 'guides/tls-certificates',
+  ACME_ORDER_FAILING: 'guides/acme-certificates#troubleshooting',
+  ACME_REPLICA_FAILING: 'guides/acme-certificates#troubleshooting',
   TLS_FILES_INVALID: 'guides/tls-certificates#use-a-custom-certificate',
   NODE_SHARED_USER: 'guides/virtual-machines#process-isolation',
   NODE_NOT_READY: 'guides/nodes#troubleshooting',

@@ -123,6 +123,11 @@ export const exampleFacts: { readonly [Code in HealthCheckCode]: HealthCheckFact
   ETCD_ADVISORY: { versions: ['3.5.1'], names: ['quorate-1'], stale: [] },
   CA_VALIDITY: { untilValidMs: 1, leftMs: 2, notBefore: 'a', notAfter: 'b' },
   CERTIFICATE_EXPIRING: { name: 'quorate-1', file: 'f', leftMs: 1, notAfter: 't', isRenewed: true },
+  ACME_ORDER_FAILING: { replica: 'quorate-1', reason: 'r', expiry: null },
+  ACME_REPLICA_FAILING: {
+    name: 'quorate-1',
+    problems: [{ message: 'certbot is not installed', hint: 'Run "apt install certbot" on every replica.' }],
+  },
   TLS_FILES_INVALID: { name: 'quorate-1', reason: 'r' },
   CA_ROTATION_RUNNING: { phase: 'issue', now: null, isHeld: false, sinceMs: 1 },
   NODE_SHARED_USER: { name: 'host-4' },

@@ -67,6 +67,8 @@ export type HealthView = {
   readonly certificates: readonly { readonly file: string; readonly notAfterMs: number; readonly isRenewed: boolean }[];
   /** The reason why the custom TLS files cannot be used, or null if they work or none are configured. */
   readonly tlsFilesProblem: string | null;
+  /** Null until this replica has read the ACME records. */
+  readonly acme?: AcmeHealth | null | undefined;
   /** Keys or data of this replica that other users can access. */
   readonly permissionProblems?: HealthCheckFacts['FILE_PERMISSIONS_UNSAFE']['problems'] | undefined;
   /** The Node.js version of this replica. It is undefined if the replica runs from a source checkout. */
@@ -121,3 +123,13 @@ export type HealthView = {
 
 /** Returns the name of a member for use in messages, or its ID if it has no name yet. */
 export const memberLabel = (member: Member): string => member.name || member.id;
+
+/** The state of the ACME certificate, as one replica sees it. */
+export type AcmeHealth = {
+  /** The last failed order of the cluster, or null if the last order succeeded. */
+  readonly failure: { readonly message: string; readonly replica: string } | null;
+  /** When the previous certificate expires, in ISO 8601 format. It is null without a failure or a certificate. */
+  readonly notAfter: string | null;
+  /** What this replica is unable to do. */
+  readonly problems: readonly { readonly message: string; readonly hint: string }[];
+};

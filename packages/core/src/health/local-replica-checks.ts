@@ -1,5 +1,7 @@
 // The health checks that a replica evaluates about itself, such as those for its address, etcd process, certificates
 // and keys. `evaluate.ts` combines them with the cluster-wide checks.
+
+import { evaluateAcme } from './acme-checks';
 import { evaluateCaDates } from './ca-checks';
 import type { HealthCheck } from './health-check';
 import { type HealthView, memberLabel } from './health-view';
@@ -61,6 +63,7 @@ export const evaluateLocalReplica = (view: HealthView): HealthCheck[] => {
   }
   if (view.tlsFilesProblem !== null)
     checks.push(buildHealthCheck('TLS_FILES_INVALID', { name, reason: view.tlsFilesProblem }));
+  checks.push(...evaluateAcme(view, name));
   if (view.permissionProblems?.length)
     checks.push(buildHealthCheck('FILE_PERMISSIONS_UNSAFE', { name, problems: view.permissionProblems }));
   checks.push(...evaluateRuntime(view, name));

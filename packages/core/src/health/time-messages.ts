@@ -31,6 +31,16 @@ export type TimeFacts = {
     /** False for a custom certificate of the public listener, which Quorate does not renew. */
     readonly isRenewed: boolean;
   };
+  /** `expiry` describes the previous certificate, and is null if there is none. */
+  ACME_ORDER_FAILING: {
+    readonly replica: string;
+    readonly reason: string;
+    readonly expiry: { readonly notAfter: string; readonly leftMs: number } | null;
+  };
+  ACME_REPLICA_FAILING: {
+    readonly name: string;
+    readonly problems: readonly { readonly message: string; readonly hint: string }[];
+  };
 };
 
 const DAY_MS = 86_400_000;
@@ -84,6 +94,26 @@ export const timeMessages = {
     remedy: isRenewed
       ? 'Quorate retries the renewal every hour and whenever the system clock changes. No restart is needed. If the problem persists, check that this replica has the CA key, and search its log for certificate renewal errors.'
       : 'Replace the files set in listeners.public.cert_file and key_file with a new certificate and key. They are reloaded within a minute, without a restart.',
+    subject: name,
+  }),
+  ACME_ORDER_FAILING: ({ replica, reason, expiry }) => ({
+    severity: expiry !== null && expiry.leftMs < CERTIFICATE_CRITICAL_MS ? 'critical' : 'warning',
+    title: `The ACME certificate cannot be ${expiry === null ? 'ordered' : 'renewed'}.`,
+    impact:
+      expiry === null
+        ? 'The replicas keep using their default certificates, which browsers may not trust.'
+        : `Browsers and API clients reject the current certificate after ${formatTime(expiry.notAfter)}.`,
+    evidence: `the last order on ${replica} failed: ${reason}`,
+    remedy:
+      'Check the DNS records, and either port 80 or the credentials of the DNS provider. Quorate retries automatically. To retry now, select Renew now on the Certificates page, or run "quorate certificate acme renew".',
+    subject: null,
+  }),
+  ACME_REPLICA_FAILING: ({ name, problems }) => ({
+    severity: 'warning',
+    title: `${name} cannot order, validate or load the ACME certificate.`,
+    impact: 'Renewals can fail, or this replica can present an outdated certificate.',
+    evidence: problems.map(({ message }) => message).join('; '),
+    remedy: problems.map(({ hint }) => hint).join(' '),
     subject: name,
   }),
 } satisfies { [Code in keyof TimeFacts]: (facts: TimeFacts[Code]) => Omit<HealthCheck, 'code'> };

@@ -3,6 +3,7 @@
  * defaults but must not change the type of a value.
  */
 import { z } from 'zod';
+import { ACME_CERTIFICATE_NAME, AcmeSettingsSchema } from '../api/acme';
 import { PutChannelInputSchema } from '../api/alerts';
 import { CreateSshKeyInputSchema } from '../api/cloud-init';
 import { SetCatalogInputSchema } from '../api/image-catalogs';
@@ -37,6 +38,11 @@ export const DOCUMENT_SCHEMAS = {
   ImageCatalog: defineDocument('ImageCatalog', SetCatalogInputSchema.shape.name, withoutName(SetCatalogInputSchema)),
   SSHKey: defineDocument('SSHKey', ComputeNameSchema, withoutName(CreateSshKeyInputSchema)),
   AlertChannel: defineDocument('AlertChannel', PutChannelInputSchema.shape.name, withoutName(PutChannelInputSchema)),
+  AcmeCertificate: defineDocument(
+    'AcmeCertificate',
+    z.string().regex(new RegExp(`^${ACME_CERTIFICATE_NAME}$`), `must be ${ACME_CERTIFICATE_NAME}`),
+    AcmeSettingsSchema,
+  ),
   Schedule: defineDocument('Schedule', PutScheduleInputSchema.shape.name, ScheduleManifestSpecSchema),
 } satisfies Record<ManifestKind, z.ZodType>;
 

@@ -28,6 +28,7 @@ export const CHANGE_KINDS = [
   'vm-backup-policy',
   'backup-policy',
   'alert-channel',
+  'acme-settings',
   'vm',
 ] as const;
 export const ChangeKindSchema = z.enum(CHANGE_KINDS);

@@ -230,6 +230,7 @@ export const startClusterModule = (context: ClusterContext, cluster: ClusterModu
     ],
     services: {
       active,
+      acme: certs.acme,
       alerts: cluster.alerts,
       ca: certs.ca,
       certificates: certs,

@@ -8,6 +8,7 @@ import { RejoinRecordSchema } from '@quorate/core/join/rejoin';
 import { SuspensionRecordSchema } from '@quorate/core/suspension/lineage';
 import { createDecoder, type RecordDecoders } from '../../platform/store/record-decoders';
 import { channelCodec } from './alerts/store';
+import { acmeSettingsCodec, acmeStateCodec } from './certificates/acme/store';
 import { CaRecordSchema } from './certificates/ca-store';
 import { ClusterKeyRecordSchema } from './certificates/cluster-key-store';
 import { RecoveryKitRecordSchema } from './certificates/recovery-kit-store';
@@ -24,6 +25,8 @@ export const clusterRecords = {
   'cluster-key-rotation': createDecoder(KeyRotationSchema),
   'revoked-certificates': createDecoder(RevocationSchema),
   'recovery-kit': createDecoder(RecoveryKitRecordSchema),
+  'acme/settings': acmeSettingsCodec.decode,
+  'acme/state': acmeStateCodec.decode,
   upgrade: createDecoder(UpgradeSchema),
   'upgrade-package': createDecoder(UploadedPackageSchema),
   'suspension/state': createDecoder(SuspensionRecordSchema),

@@ -1,4 +1,5 @@
 import { alertsRouter } from './alerts/router';
+import { acmeRouter } from './certificates/acme/router';
 import { caRouter, certificatesRouter } from './certificates/ca-router';
 import { clusterKeyRouter } from './certificates/cluster-key-router';
 import { recoveryKitRouter } from './certificates/recovery-kit-router';
@@ -26,6 +27,7 @@ export const clusterRoutes = {
   host: hostRouter,
   joinTokens: joinTokensRouter,
   certificates: certificatesRouter,
+  acme: acmeRouter,
   ca: caRouter,
   clusterKey: clusterKeyRouter,
   upgrade: upgradeRouter,

@@ -1,6 +1,7 @@
 import type { ManifestKind } from '@quorate/core/api/manifest-kinds';
 import { RESOURCE_DEFINITIONS } from '../compute/definitions/resources';
 import type { KindHandler } from './kind-handler';
+import { acmeCertificateHandler } from './kinds/acme-certificate';
 import { alertChannelHandler } from './kinds/alert-channel';
 import { backupPolicyHandler } from './kinds/backup-policy';
 import { imageHandler } from './kinds/image';
@@ -23,6 +24,7 @@ const HANDLERS: { readonly [Kind in ManifestKind]?: KindHandler<Kind> } = {
   ImageCatalog: imageCatalogHandler,
   SSHKey: sshKeyHandler,
   AlertChannel: alertChannelHandler,
+  AcmeCertificate: acmeCertificateHandler,
   Network: networkHandler,
   Image: imageHandler,
   VM: vmHandler,

@@ -18,11 +18,11 @@ import { CertificateList } from './certificate-list';
 import { certificatesQuery } from './certificates-query';
 import { getExpiryTone, listDistinctCas, sortByExpiry, splitByHorizon } from './describe-expiry';
 import { ExpiryAxis } from './expiry-axis';
-import { lazyRecoveryKitPanel, lazyRotationPanel } from './lazy-panels';
+import { lazyAcmePanel, lazyRecoveryKitPanel, lazyRotationPanel } from './lazy-panels';
 
 /**
- * The Certificates page. Shows the cluster CA, the recovery kit, the CA and key rotations, and the time until each
- * replica's certificates expire.
+ * The Certificates page. Shows the cluster CA, the ACME certificate, the recovery kit, the CA and key rotations, and
+ * the time until each replica's certificates expire.
  */
 export const CertificatesPage = () => {
   const { status } = usePageContext();
@@ -60,6 +60,7 @@ export const CertificatesPage = () => {
           ({ code }) =>
             code === 'CERTIFICATE_EXPIRING' ||
             code === 'TLS_FILES_INVALID' ||
+            code === 'ACME_REPLICA_FAILING' ||
             code === 'CA_KEY_MISSING' ||
             code === 'CA_ROTATION_RUNNING',
         )
@@ -86,6 +87,7 @@ export const CertificatesPage = () => {
         nowMs={nowMs}
       />
       <Suspense fallback={<Skeleton className="h-40" />}>
+        <lazyAcmePanel.Component />
         <lazyRecoveryKitPanel.Component />
         <lazyRotationPanel.Component />
       </Suspense>

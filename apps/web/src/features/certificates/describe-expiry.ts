@@ -42,6 +42,7 @@ export const CERTIFICATE_USAGES = {
   'client-server': { name: 'Client listener', purpose: 'Secures the etcd client port on the loopback interface.' },
   client: { name: 'Client', purpose: 'Authenticates quorated to the local etcd member.' },
   public: { name: 'Public listener', purpose: 'Custom certificate presented to browsers and API clients.' },
+  acme: { name: 'ACME', purpose: 'Presented to browsers and API clients that connect to one of its domain names.' },
 } as const satisfies Record<Certificate['use'], CertificateUsage>;
 
 /** A certificate with the name of the replica that reported it. */
@@ -109,6 +110,8 @@ export const getExpiryTone = (
   { use, isRenewed }: Pick<Certificate, 'use' | 'isRenewed'>,
   remainingMs: number,
 ): Tone => {
+  // An ACME certificate can have a lifetime of hours. A health check reports a failed renewal.
+  if (use === 'acme') return remainingMs <= 0 ? 'critical' : 'ok';
   if (remainingMs < CERTIFICATE_CRITICAL_MS) return 'critical';
   const leafWarnMs = isRenewed ? CERTIFICATE_WARN_MS : CUSTOM_CERTIFICATE_WARN_MS;
   const warnMs = use === 'cluster-ca' ? CA_WARN_MS : leafWarnMs;
@@ -131,6 +134,7 @@ export const getExpiryAdvice = (
     return tone === 'ok'
       ? 'The cluster CA is valid for ten years and is not renewed automatically. No action is required now.'
       : 'Rotate the cluster CA now. When it expires, the replicas stop trusting each other and all certificates must be reissued.';
+  if (certificate.use === 'acme') return 'The ACME certificate section of this page shows the state of the renewal.';
   if (!certificate.isRenewed)
     return tone === 'ok'
       ? 'Renew this certificate with its issuer. Quorate reloads the certificate file within a minute, without a restart.'

@@ -66,7 +66,7 @@ export const ExpiryAxis = ({ certificates, nowMs }: ExpiryAxisProps) => {
                   const endMs = Date.parse(certificate.notAfter);
                   return (
                     <g key={certificate.fingerprint + certificate.use}>
-                      {certificate.isRenewed && (
+                      {certificate.isRenewed && certificate.use !== 'acme' && (
                         <line
                           x1={x(Math.max(nowMs, renewsAtMs({ from: certificate.notBefore, to: certificate.notAfter })))}
                           x2={x(endMs)}

@@ -2,6 +2,7 @@
 
 import { createLazyComponent } from '../../lib/lazy-component';
 
+export const lazyAcmePanel = createLazyComponent(() => import('./acme-panel').then((file) => file.AcmePanel));
 export const lazyRecoveryKitPanel = createLazyComponent(() =>
   import('./recovery-kit-panel').then((file) => file.RecoveryKitPanel),
 );

@@ -40,6 +40,7 @@ const KIND_LABELS = {
   'vm-backup-policy': 'VM backup policy',
   'backup-policy': 'Backup policy of the',
   'alert-channel': 'Alert channel',
+  'acme-settings': 'ACME settings',
   vm: 'VM',
 } as const satisfies Record<RestoreChange['kind'], string>;
 

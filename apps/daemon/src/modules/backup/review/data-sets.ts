@@ -24,6 +24,7 @@ export type RecordVersions = {
 const SINGLE_KINDS: readonly StoredKind[] = [
   'access/admins',
   'access/setup',
+  'acme/settings',
   'backups/policy',
   'restore-review/gap',
   'restore-review/state',

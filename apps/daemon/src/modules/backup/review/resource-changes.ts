@@ -93,6 +93,7 @@ export const describeResources = (data: DataSets): RecordChange[] => [
   ...describeFieldNames(data, 'compute/images', 'image'),
   ...describeFieldNames(data, 'backups/policy', 'backup-policy'),
   ...describeFieldNames(data, 'alerts/channels', 'alert-channel'),
+  ...describeFieldNames(data, 'acme/settings', 'acme-settings'),
 ];
 
 /** Combines the differences of one record. */

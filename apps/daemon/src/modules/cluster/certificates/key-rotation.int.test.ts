@@ -129,6 +129,28 @@ const RECORDS_WITH_SECRETS: Record<string, (secret: (context: string) => string)
     updatedBy: 'ada',
     ciphertext: secret('alert channel/ops'),
   }),
+  [keys.acmeSettings]: (secret) => ({
+    v: 1,
+    edit: '1',
+    settings: { domains: ['example.com'], acceptTerms: true, directoryUrl: 'https://ca.example.com' },
+    ciphertext: secret('acme/settings'),
+    updatedBy: 'ada',
+  }),
+  [keys.acmeState]: (secret) => ({
+    v: 1,
+    account: { thumbprint: 't', ciphertext: secret('acme/account') },
+    certificate: {
+      certPem: 'c',
+      ciphertext: secret('acme/key'),
+      directoryUrl: 'u',
+      domains: [],
+      notBeforeMs: 1,
+      notAfterMs: 2,
+      orderedAtMs: 1,
+    },
+    failure: null,
+    renewal: null,
+  }),
   [keys.backupPolicy]: (secret) => ({
     v: 1,
     place: {

@@ -1,18 +1,23 @@
-// Assembles the certificates service from its parts: certificate listing, CA rotation, cluster key rotation and
-// recovery kits.
+// Assembles the certificates service from its parts: certificate listing, ACME, CA rotation, cluster key rotation
+// and recovery kits.
 
+import { join } from 'node:path';
 import { describeCertificates } from '@quorate/pki/describe-certificates';
 import type { ServiceContext } from '../../../platform/context';
 import type { WithClusterStores } from '../stores';
 import type { UpgradeService } from '../upgrade/service';
+import { createCertbot } from './acme/certbot';
+import type { AcmeLoopsContext } from './acme/loops';
+import { createAcmeService } from './acme/service';
 import { type CaRotationContext, createCaRotationService } from './ca-rotation-service';
 import { listCertificates } from './certificates';
 import { createKeyRotationService, type KeyRotationContext } from './key-rotation-service';
 import { createRecoveryKitService } from './recovery-kit';
 
 type CertificatesContext = CaRotationContext &
+  AcmeLoopsContext &
   KeyRotationContext &
-  Pick<ServiceContext, 'clusterKey' | 'config' | 'generation'> &
+  Pick<ServiceContext, 'generation' | 'proxySettings' | 'searchPath'> &
   WithClusterStores & { readonly pkiDir: string };
 
 type CertificatesServiceDeps = {
@@ -28,14 +33,18 @@ export const createCertificatesService = (context: CertificatesContext, activity
   const members = () => observer.feed.get().members;
   const clusterKey = createKeyRotationService(context);
   const caRotation = createCaRotationService(context, { ...activityChecks, getKeyLine: clusterKey.getKeyLine });
+  const acme = createAcmeService(context, createCertbot({ ...context, workDir: join(paths.dataDir, 'acme') }));
   /** Lists the certificates on this replica's disk. */
-  const listLocal = () =>
-    describeCertificates({
+  const listLocal = async () => {
+    const files = await describeCertificates({
       pkiDir: context.pkiDir,
       caCertFile: paths.caCertFile,
       publicCertFile: config.listeners.public.cert_file ?? null,
     });
+    return [...files, context.acmeCertificate.describe()].filter((certificate) => certificate !== null);
+  };
   return {
+    acme,
     ca: caRotation,
     clusterKey,
     listLocal,
@@ -64,6 +73,7 @@ export const createCertificatesService = (context: CertificatesContext, activity
     follow: (renewCertificates: () => Promise<void>): void => {
       caRotation.follow(renewCertificates);
       clusterKey.follow();
+      acme.follow();
     },
   };
 };

@@ -15,6 +15,7 @@ import { scheduleCodec } from '../../jobs/schedules/store';
 import { payloadContext } from '../../jobs/store/payload-vault';
 import { channelContext } from '../alerts/channels';
 import { CHANNELS, channelCodec } from '../alerts/store';
+import { ACME_CONTEXTS, acmeSettingsCodec, acmeStateCodec } from './acme/store';
 
 /** Returns the secret encrypted with the new key, or the same text if the secret is to be left as it is. */
 export type Reencrypt = (ciphertext: string, context: string) => string;
@@ -77,6 +78,18 @@ export const SECRET_KINDS: readonly SecretKind[] = [
     ...record,
     ciphertext: reencrypt(record.ciphertext, channelContext(record.name)),
   })),
+  defineKind(keys.acmeSettings, acmeSettingsCodec, (record, reencrypt) => ({
+    ...record,
+    ciphertext: reencrypt(record.ciphertext, ACME_CONTEXTS.settings),
+  })),
+  defineKind(keys.acmeState, acmeStateCodec, (record, reencrypt) => {
+    const { account, certificate } = record;
+    return {
+      ...record,
+      account: account && { ...account, ciphertext: reencrypt(account.ciphertext, ACME_CONTEXTS.account) },
+      certificate: certificate && { ...certificate, ciphertext: reencrypt(certificate.ciphertext, ACME_CONTEXTS.key) },
+    };
+  }),
   // The edit ID must not change, because a new one confirms a lower retention after a restore.
   defineKind(keys.backupPolicy, createCodec(BackupPolicyRecordSchema), (record, reencrypt) => {
     if (record.place === undefined) return record;

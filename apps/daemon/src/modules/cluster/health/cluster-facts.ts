@@ -97,6 +97,7 @@ export type ClusterFacts = {
   readonly certificates: readonly { readonly file: string; readonly notAfter: Date; readonly isRenewed: boolean }[];
   /** The reason why the operator's TLS files cannot be used, or null if they are usable or not configured. */
   readonly tlsFilesProblem: string | null;
+  readonly acme?: HealthView['acme'];
   readonly permissionProblems?: HealthView['permissionProblems'];
   readonly nodeVersion?: HealthView['nodeVersion'];
   readonly hasCaKey: boolean;

@@ -140,6 +140,7 @@ const toHealthView = (
     isRenewed,
   })),
   tlsFilesProblem: facts.tlsFilesProblem,
+  acme: facts.acme,
   permissionProblems: facts.permissionProblems,
   nodeVersion: facts.nodeVersion,
   hasCaKey: facts.hasCaKey,

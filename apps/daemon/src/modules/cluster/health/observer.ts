@@ -76,6 +76,7 @@ export type ObserverDeps = {
     | 'address'
     | 'certificates'
     | 'tlsFilesProblem'
+    | 'acme'
     | 'permissionProblems'
     | 'nodeVersion'
     | 'hasCaKey'

@@ -1,0 +1,105 @@
+// The two ACME loops of every replica: one applies the stored records to this replica, and one runs the orders.
+
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { runLoop } from '@quorate/kit/loop';
+import type { ServiceContext } from '../../../../platform/context';
+import { keys } from '../../../../platform/store/keys';
+import { watchForWakeUps } from '../../../../platform/store/wake-watch';
+import type { AcmeClient } from './certbot';
+import { createChallengeListener } from './challenge-listener';
+import { isOrderDue, type OrderContext, orderIfDue } from './order';
+import { describeAcmeCertificate, type ServedCertificate } from './served-certificate';
+import type { AcmeStore, StoredAcme } from './store';
+
+export type AcmeLoopsContext = OrderContext &
+  Pick<ServiceContext, 'config' | 'signal'> & {
+    readonly observer: Pick<ServiceContext['observer'], 'idleMarker'>;
+    readonly acmeCertificate: ServedCertificate;
+  };
+
+const INTERVAL_MS = 10_000;
+/** The check for certbot starts a Python process, so it is repeated only while it fails. */
+const RECHECK_CLIENT_MS = 60_000;
+
+/** Creates the loops and the challenge listener. Nothing runs until `start` is called. */
+export const createAcmeLoops = (
+  context: AcmeLoopsContext,
+  { store, acme }: { readonly store: AcmeStore; readonly acme: AcmeClient },
+) => {
+  const { acmeCertificate, clock, etcd, gate, signal } = context;
+  const logger = context.logger.child({ component: 'acme' });
+  let stored: StoredAcme | null = null;
+  const listener = createChallengeListener(
+    context.config.listeners.public,
+    () => stored?.state.account?.thumbprint ?? null,
+  );
+  /** What this replica is unable to do, by task. */
+  const problems = new Map<'records' | 'listener' | 'client', AppError>();
+  const publishHealth = (): void => {
+    const { failure = null, certificate = null } = stored?.state ?? {};
+    acmeCertificate.setHealth({
+      failure,
+      notAfter: failure && (describeAcmeCertificate(certificate?.certPem ?? null)?.notAfter ?? null),
+      problems: [...problems.values()].map(({ message, hint }) => ({ message, hint })),
+    });
+  };
+  const attempt = async (task: Parameters<typeof problems.get>[0], run: () => unknown): Promise<void> => {
+    try {
+      await run();
+      problems.delete(task);
+    } catch (error) {
+      signal.throwIfAborted();
+      if (!problems.has(task)) logger.warn({ err: error }, 'this replica cannot use ACME');
+      problems.set(task, toAppError(error));
+    }
+  };
+
+  const applyRecords = async (): Promise<void> => {
+    stored = await store.readLocal(signal);
+    const { config, isUnreadable, state } = stored;
+    await attempt('listener', () => (config && !config.settings.dns ? listener.open() : listener.close()));
+    await attempt('records', async () => {
+      await acmeCertificate.replace(state.certificate);
+      if (isUnreadable) throw unreadableSettingsError();
+    });
+    publishHealth();
+  };
+
+  let lastCheck: { readonly edit: string | undefined; readonly atMs: number } | null = null;
+  const order = async (): Promise<void> => {
+    if (stored === null) return;
+    const { config } = stored;
+    const isStale = problems.has('client') && clock.monotonic() - (lastCheck?.atMs ?? 0) > RECHECK_CLIENT_MS;
+    if (isStale || lastCheck?.edit !== config?.edit) {
+      await attempt('client', () => config && acme.requireInstalled(config.settings.dns?.provider, signal));
+      lastCheck = { edit: config?.edit, atMs: clock.monotonic() };
+      publishHealth();
+    }
+    // A replica without the client or the cluster key leaves the order to the others.
+    if (problems.has('client') || context.clusterKey() === null || !gate.isOpen()) return;
+    if (stored.isOrdering || !isOrderDue(stored, clock.now())) return;
+    await gate.during(signal, (pass) => orderIfDue({ ...context, logger, store, acme }, pass));
+  };
+
+  return {
+    requirePort: listener.requireAvailable,
+    start: (): void => {
+      const options = { everyMs: INTERVAL_MS, signal, logger, clock };
+      const orders = runLoop({ ...options, name: 'ACME orders', run: order });
+      const records = runLoop({
+        ...options,
+        name: 'ACME certificate',
+        idleMarker: context.observer.idleMarker,
+        wake: watchForWakeUps(etcd, { prefix: keys.acme, signal }),
+        run: () => applyRecords().then(orders.wake),
+      });
+      void records.done.then(listener.close);
+    },
+  };
+};
+
+const unreadableSettingsError = (): AppError =>
+  new AppError('RECORD_UNREADABLE', {
+    message: 'the stored ACME settings are unreadable',
+    hint: 'Save the settings again with "quorate certificate acme set".',
+  });

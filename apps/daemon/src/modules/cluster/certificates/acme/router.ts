@@ -1,0 +1,47 @@
+// Defines the API procedures for the ACME certificate.
+
+import { AcmeSettingsSchema, AcmeStatusSchema } from '@quorate/core/api/acme';
+import { t } from '../../../../platform/rpc/init';
+import { adminProcedure, toMutationContext, viewerProcedure } from '../../../../platform/rpc/procedures';
+import type { AcmeService } from './service';
+
+declare module '../../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly acme: Omit<AcmeService, 'follow'>;
+  }
+}
+
+const rest = { path: '/v1/acme', status: 200, tag: 'certificates' } as const;
+
+export const acmeRouter = t.router({
+  get: viewerProcedure
+    .meta({ rest: { ...rest, method: 'GET', summary: 'Get the ACME settings, the certificate and the last failure' } })
+    .output(AcmeStatusSchema)
+    .query(({ ctx, signal }) => ctx.services.acme.get(signal ?? ctx.closing)),
+
+  set: adminProcedure
+    .meta({
+      rest: { ...rest, method: 'PUT', summary: 'Replace the ACME settings, and order a certificate in the background' },
+    })
+    .input(AcmeSettingsSchema)
+    .output(AcmeStatusSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.acme.set(input, toMutationContext(ctx, signal))),
+
+  renew: adminProcedure
+    .meta({
+      rest: {
+        ...rest,
+        method: 'POST',
+        path: '/v1/acme/renew',
+        status: 202,
+        summary: 'Order a new ACME certificate now',
+      },
+    })
+    .output(AcmeStatusSchema)
+    .mutation(({ ctx, signal }) => ctx.services.acme.renew(toMutationContext(ctx, signal))),
+
+  delete: adminProcedure
+    .meta({ rest: { ...rest, method: 'DELETE', summary: 'Delete the ACME settings, account key and certificate' } })
+    .output(AcmeStatusSchema)
+    .mutation(({ ctx, signal }) => ctx.services.acme.delete(toMutationContext(ctx, signal))),
+});

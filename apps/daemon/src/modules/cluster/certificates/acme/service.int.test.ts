@@ -1,0 +1,184 @@
+// Tests the coordination of ACME orders with a real etcd and a fake client. The drill `acme` uses certbot.
+
+import { randomBytes } from 'node:crypto';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { AcmeSettingsSchema } from '@quorate/core/api/acme';
+import { ConfigSchema } from '@quorate/core/config/schema';
+import { AppError } from '@quorate/core/errors/app-error';
+import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { untilAborted } from '@quorate/kit/abort';
+import { systemClock } from '@quorate/kit/clock';
+import { createExternalGate } from '@quorate/kit/external-gate';
+import { silentLogger } from '@quorate/kit/logger';
+import { DIRECT } from '@quorate/kit/proxy-settings';
+import { createClusterCa } from '@quorate/pki/ca';
+import { createLeaf } from '@quorate/pki/leaf';
+import { createSecretCipher } from '@quorate/pki/secret-cipher';
+import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
+import { keys } from '../../../../platform/store/keys';
+import { type AcmeClient, createCertbot } from './certbot';
+import type { AcmeOrder } from './certbot-options';
+import type { AcmeLoopsContext } from './loops';
+import { loadServedCertificate } from './served-certificate';
+import { createAcmeService } from './service';
+
+const POLL = { timeout: 20_000 };
+const SECRET = 'the-dns-secret';
+const DNS = { provider: 'rfc2136', server: '192.0.2.53', keyName: 'acme' };
+const key = { keyId: 'k', cipher: createSecretCipher(randomBytes(32)), deriveKey: () => Buffer.alloc(32) };
+
+let server: TestEtcd;
+let dir: string;
+let stopped: AbortController;
+let orders: AcmeOrder[];
+beforeAll(async () => {
+  server = await startTestEtcd();
+  dir = await mkdtemp(join(tmpdir(), 'quorate-acme-'));
+});
+afterAll(() => Promise.all([server.stop(), rm(dir, { recursive: true, force: true })]));
+beforeEach(async () => {
+  stopped = new AbortController();
+  orders = [];
+  const then = [keys.acmeSettings, keys.acmeState, keys.acmeLock].map((name) => ({
+    kind: 'delete' as const,
+    key: name,
+  }));
+  await server.client.txn({ compares: [], then });
+});
+afterEach(() => stopped.abort());
+
+const issue: AcmeClient['issue'] = async (order) => {
+  orders.push(order);
+  const ca = await createClusterCa({ now: Date.now });
+  return createLeaf(ca, {
+    kind: 'server',
+    clusterId: ca.clusterId,
+    generation: 1,
+    memberName: 'n',
+    hosts: order.settings.domains,
+  });
+};
+
+/** Starts the service of one replica. Its loops tick a hundred times faster than usual. */
+const startReplica = async (client: Partial<AcmeClient> = {}, { isSuspended = false } = {}) => {
+  const gate = createExternalGate();
+  gate.set(!isSuspended);
+  const served = loadServedCertificate({ clusterKey: () => key, pkiDir: await mkdtemp(join(dir, 'pki-')) });
+  const sleep: typeof systemClock.sleep = (ms, signal) => systemClock.sleep(ms / 100, signal);
+  const context: AcmeLoopsContext = {
+    acmeCertificate: served,
+    clock: { ...systemClock, sleep } as AcmeLoopsContext['clock'],
+    clusterKey: () => key,
+    config: ConfigSchema.parse({}),
+    etcd: server.client,
+    events: { record: () => undefined },
+    gate,
+    logger: silentLogger,
+    observer: { idleMarker: () => null },
+    self: () => ({ memberId: '1', name: 'n1', replicaUrl: '', publicUrl: null }),
+    signal: stopped.signal,
+  };
+  const register = async () => ({ thumbprint: 't', data: 'account' });
+  const service = createAcmeService(context, { requireInstalled: async () => undefined, register, issue, ...client });
+  service.follow();
+  const set = (domain: string, dns: object = { ...DNS, secret: SECRET }) =>
+    service.set(AcmeSettingsSchema.parse({ domains: [domain], acceptTerms: true, dns }), mutation());
+  return { service, served, gate, set, getPhase: async () => (await service.get(stopped.signal)).phase };
+};
+
+const mutation = (seed = randomBytes(32)) => ({
+  actor: { name: 'ada' },
+  audit: { change: () => undefined },
+  idempotency: { seed: () => seed, isRetry: false },
+  signal: stopped.signal,
+});
+
+it('orders once for three replicas, and not again for a retried renewal', async () => {
+  const [first, ...others] = await Promise.all([startReplica(), startReplica(), startReplica()]);
+  await first.set('a.example.net');
+  for (const { served } of others) await expect.poll(() => served.select('a.example.net'), POLL).not.toBeNull();
+  expect(first.served.select('b.example.net')).toBeNull();
+  expect(orders).toHaveLength(1);
+  const renewal = mutation();
+  await first.service.renew(renewal);
+  await expect.poll(first.getPhase, POLL).toBe('valid');
+  expect((await first.service.renew(renewal)).phase).toBe('valid');
+  expect(orders).toHaveLength(2);
+});
+
+it('orders nothing while the cluster is suspended', async () => {
+  const replica = await startReplica({}, { isSuspended: true });
+  await replica.set('a.example.net');
+  await expect(replica.service.renew(mutation())).rejects.toMatchObject({ code: 'CLONE_SUSPENDED' });
+  const active = await startReplica(
+    { issue: (order, ...rest) => issue({ ...order, secrets: { dns: 'active', eab: null } }, ...rest) },
+    { isSuspended: true },
+  );
+  await expect.poll(active.served.health, POLL).not.toBeNull();
+  expect(await replica.getPhase()).toBe('suspended');
+  active.gate.set(true);
+  await expect.poll(replica.getPhase, POLL).toBe('valid');
+  expect(orders.map(({ secrets }) => secrets.dns)).toEqual(['active']);
+});
+
+it('stops an order when the settings change, and does not store its result', async () => {
+  const replica = await startReplica({
+    issue: async (order, account, pass) => {
+      const pair = await issue(order, account, pass);
+      if (order.settings.domains[0] === 'slow.example.net') await untilAborted(pass);
+      return pair;
+    },
+  });
+  await replica.set('slow.example.net');
+  await expect.poll(() => orders.length, POLL).toBe(1);
+  expect(await replica.getPhase()).toBe('ordering');
+  await replica.set('b.example.net');
+  await expect.poll(replica.getPhase, POLL).toBe('valid');
+  expect((await replica.service.get(stopped.signal)).certificate?.hosts).toEqual(['b.example.net']);
+});
+
+it('counts failed orders, and reports them until an order succeeds', async () => {
+  let isBroken = true;
+  const failure = new AppError('ACME_ORDER_FAILED', { message: 'no TXT record' });
+  const replica = await startReplica({ issue: (...args) => (isBroken ? Promise.reject(failure) : issue(...args)) });
+  await replica.set('a.example.net');
+  await expect.poll(replica.getPhase, POLL).toBe('failed');
+  await replica.service.renew(mutation());
+  await expect
+    .poll(() => replica.served.health()?.failure, POLL)
+    .toMatchObject({ message: 'no TXT record', attempts: 2 });
+  isBroken = false;
+  await replica.service.renew(mutation());
+  await expect.poll(() => replica.served.health()?.failure, POLL).toBeNull();
+});
+
+it('keeps an omitted secret only for the same name server', async () => {
+  const replica = await startReplica();
+  await replica.set('a.example.net');
+  await expect(replica.set('a.example.net', { ...DNS, server: '203.0.113.1' })).rejects.toThrow(/secret is required/);
+  await replica.set('b.example.net', DNS);
+  await expect.poll(replica.getPhase, POLL).toBe('valid');
+  expect(orders.at(-1)?.secrets.dns).toBe(SECRET);
+});
+
+it('leaves the order to another replica if certbot is missing, and reports that', async () => {
+  const { requireInstalled } = createCertbot({ workDir: join(dir, 'work'), searchPath: dir, proxySettings: DIRECT });
+  const without = await startReplica({ requireInstalled, issue: () => Promise.reject(new Error('not installed')) });
+  await expect(without.set('a.example.net')).rejects.toMatchObject({ code: 'ACME_CLIENT_MISSING' });
+  await (await startReplica()).set('a.example.net');
+  await expect.poll(() => without.served.select('a.example.net'), POLL).not.toBeNull();
+  await expect
+    .poll(() => without.served.health()?.problems, POLL)
+    .toMatchObject([{ message: 'certbot is not installed' }]);
+});
+
+it('reports unreadable settings, and keeps serving the certificate', async () => {
+  const replica = await startReplica();
+  await replica.set('a.example.net');
+  await expect.poll(replica.getPhase, POLL).toBe('valid');
+  await server.client.txn({ compares: [], then: [{ kind: 'put', key: keys.acmeSettings, value: Buffer.from('{') }] });
+  await expect.poll(() => replica.served.health()?.problems[0]?.message, POLL).toMatch(/unreadable/);
+  expect(replica.served.select('a.example.net')).not.toBeNull();
+});

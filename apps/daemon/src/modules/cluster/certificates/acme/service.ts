@@ -1,0 +1,122 @@
+/** The ACME service, which orders and renews the certificate of the public listener. See DESIGN.md in this directory. */
+
+import { planNextOrderMs } from '@quorate/core/acme/records';
+import { ACME_CERTIFICATE_NAME, type AcmeSettings, type AcmeStatus } from '@quorate/core/api/acme';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { AuditedMutationContext } from '../../../../platform/store/txn';
+import type { AcmeClient } from './certbot';
+import { type AcmeLoopsContext, createAcmeLoops } from './loops';
+import { describeAcmeCertificate } from './served-certificate';
+import { isSameAccount, requireCipher, resolveSettings } from './settings';
+import { ACME_CONTEXTS, createAcmeStore, type StoredAcme } from './store';
+
+/** Creates the service. Nothing is ordered or served until `follow` is called. */
+export const createAcmeService = (context: AcmeLoopsContext, acme: AcmeClient) => {
+  const store = createAcmeStore(context.etcd);
+  const loops = createAcmeLoops(context, { store, acme });
+  const get = async (signal: AbortSignal): Promise<AcmeStatus> => toStatus(await store.read(signal), context);
+  return {
+    follow: loops.start,
+    get,
+
+    /**
+     * Replaces the settings. A certificate is ordered in the background if the domains or the CA have changed, or if
+     * the last order failed.
+     *
+     * @throws AppError `INVALID_INPUT`, `ACME_CLIENT_MISSING`, `ACME_PORT_UNAVAILABLE` or `CLUSTER_KEY_MISSING`.
+     */
+    set: async (input: AcmeSettings, { actor, audit, idempotency, signal }: AuditedMutationContext) => {
+      const cipher = requireCipher(context);
+      resolveSettings(input, (await store.read(signal)).config, cipher);
+      if (context.config.listeners.public.tls === 'off') throw tlsOffError();
+      await acme.requireInstalled(input.dns?.provider, signal);
+      if (input.dns === undefined) await loops.requirePort();
+      await store.change(({ config: before, state }) => {
+        const { settings, secrets, isChanged } = resolveSettings(input, before, cipher);
+        audit.change({ target: ACME_CERTIFICATE_NAME, before: before?.settings, after: settings });
+        if (!isChanged) return null;
+        const config = {
+          ...(before ?? { createdBySet: actor.manifestSet }),
+          v: 1 as const,
+          edit: idempotency.seed('acme').toString('hex', 0, 8),
+          settings,
+          ciphertext: cipher.encrypt(JSON.stringify(secrets), ACME_CONTEXTS.settings),
+          updatedBy: actor.name,
+        };
+        const account = before !== null && isSameAccount(before.settings, settings) ? state.account : null;
+        return { config, state: { ...state, account, failure: null } };
+      }, signal);
+      return get(signal);
+    },
+
+    /**
+     * Requests an order now, even if the certificate is not due or a failed order is waiting for its retry.
+     *
+     * @throws AppError `NOT_FOUND` if ACME is not configured, or `CLONE_SUSPENDED`.
+     */
+    renew: async ({ audit, idempotency, signal }: AuditedMutationContext) => {
+      context.gate.pass(signal);
+      const id = idempotency.seed('acme').toString('hex', 0, 8);
+      await store.change(({ config, state }) => {
+        if (config === null) throw notConfiguredError();
+        if (state.renewal?.id === id) return null;
+        const failure = state.failure && { ...state.failure, retryAtMs: 0 };
+        return { state: { ...state, failure, renewal: { id, isPending: true } } };
+      }, signal);
+      audit.change({ target: ACME_CERTIFICATE_NAME });
+      return get(signal);
+    },
+
+    /**
+     * Deletes the settings, the account key and the certificate, without revoking it. A running order is stopped.
+     *
+     * @throws AppError `NOT_FOUND` if ACME is not configured and the request is not a retry.
+     */
+    delete: async ({ audit, idempotency, signal }: AuditedMutationContext) => {
+      const isDeleted = await store.change(({ config, isUnreadable }) => {
+        audit.change({ target: ACME_CERTIFICATE_NAME, before: config?.settings });
+        return config !== null || isUnreadable ? 'delete' : null;
+      }, signal);
+      if (!isDeleted && !idempotency.isRetry) throw notConfiguredError();
+      return get(signal);
+    },
+  };
+};
+export type AcmeService = ReturnType<typeof createAcmeService>;
+
+const toStatus = ({ config, state, isOrdering }: StoredAcme, { clock, gate }: AcmeLoopsContext): AcmeStatus => {
+  const certificate = describeAcmeCertificate(state.certificate?.certPem ?? null);
+  if (config === null) return { phase: 'off', settings: null, certificate, nextOrderAt: null, failure: null };
+  const { failure } = state;
+  const nextOrderMs = planNextOrderMs(config.settings, state, clock.now());
+  const isDue = nextOrderMs <= clock.now();
+  const getPhase = (): AcmeStatus['phase'] => {
+    if (!isDue) return failure === null ? 'valid' : 'failed';
+    if (isOrdering) return 'ordering';
+    return gate.isKnown() && !gate.isOpen() ? 'suspended' : 'pending';
+  };
+  return {
+    phase: getPhase(),
+    settings: config.settings,
+    certificate,
+    nextOrderAt: isDue ? null : new Date(nextOrderMs).toISOString(),
+    failure: failure && {
+      message: failure.message,
+      at: new Date(failure.atMs).toISOString(),
+      replica: failure.replica,
+      attempts: failure.attempts,
+    },
+  };
+};
+
+const notConfiguredError = (): AppError =>
+  new AppError('NOT_FOUND', {
+    message: 'ACME is not configured',
+    hint: 'Configure it with "quorate certificate acme set".',
+  });
+
+const tlsOffError = (): AppError =>
+  new AppError('INVALID_INPUT', {
+    message: 'this replica cannot serve an ACME certificate, because listeners.public.tls is off',
+    hint: 'Set listeners.public.tls to auto, or configure the certificate in the reverse proxy.',
+  });

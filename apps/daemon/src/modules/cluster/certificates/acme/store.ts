@@ -1,0 +1,81 @@
+// Stores the ACME settings and the results of orders in etcd, and holds the lock that allows one order at a time.
+
+import {
+  type AcmeSettingsRecord,
+  AcmeSettingsRecordSchema,
+  type AcmeStateRecord,
+  AcmeStateRecordSchema,
+  EMPTY_ACME_STATE,
+} from '@quorate/core/acme/records';
+import type { EtcdClient, Op } from '@quorate/etcd/api';
+import { confirmedRead } from '../../../../platform/store/confirmed-read';
+import { keys } from '../../../../platform/store/keys';
+import { createCodec, tryDecode } from '../../../../platform/store/records';
+import { commit } from '../../../../platform/store/txn';
+
+export const acmeSettingsCodec = createCodec(AcmeSettingsRecordSchema);
+export const acmeStateCodec = createCodec(AcmeStateRecordSchema);
+
+/** The encryption contexts of the secrets in the two records. */
+export const ACME_CONTEXTS = { settings: 'acme/settings', account: 'acme/account', key: 'acme/key' } as const;
+
+/** The ACME records at one revision. An unreadable state counts as empty, so the next order replaces it. */
+export type StoredAcme = {
+  /** Null if ACME is not configured, or if the record is unreadable. */
+  readonly config: AcmeSettingsRecord | null;
+  readonly isUnreadable: boolean;
+  readonly state: AcmeStateRecord;
+  readonly isOrdering: boolean;
+};
+
+/** `delete` removes both records. Otherwise, the state is written, and also the settings if they are present. */
+type Change = 'delete' | { readonly config?: AcmeSettingsRecord; readonly state: AcmeStateRecord };
+
+/** Creates the store. Its functions throw the errors of `confirmedRead` and `commit`. */
+export const createAcmeStore = (etcd: Pick<EtcdClient, 'get' | 'range' | 'status' | 'txn'>) => {
+  const load = async (signal: AbortSignal, serializable: boolean) => {
+    const { kvs } = await confirmedRead(etcd, () => etcd.range({ prefix: keys.acme, serializable }, { signal }));
+    const find = (key: string) => kvs.find((kv) => kv.key === key);
+    const configKv = find(keys.acmeSettings);
+    const stateKv = find(keys.acmeState);
+    const config = configKv === undefined ? null : tryDecode(acmeSettingsCodec, configKv);
+    const stored: StoredAcme = {
+      config,
+      isUnreadable: configKv !== undefined && config === null,
+      state: (stateKv && tryDecode(acmeStateCodec, stateKv)) ?? EMPTY_ACME_STATE,
+      isOrdering: find(keys.acmeLock) !== undefined,
+    };
+    const compares = [keys.acmeSettings, keys.acmeState].map((key) => ({
+      kind: 'mod-revision' as const,
+      key,
+      equals: find(key)?.modRevision ?? 0n,
+    }));
+    return { stored, compares };
+  };
+  return {
+    read: async (signal: AbortSignal): Promise<StoredAcme> => (await load(signal, false)).stored,
+    /** Reads from the local etcd member, which also works without quorum. */
+    readLocal: async (signal: AbortSignal): Promise<StoredAcme> => (await load(signal, true)).stored,
+    /**
+     * Writes the change that `decide` returns, and calls `decide` again after a conflict.
+     *
+     * @returns False if `decide` returned null.
+     */
+    change: async (decide: (stored: StoredAcme) => Change | null, signal: AbortSignal): Promise<boolean> => {
+      for (;;) {
+        const { stored, compares } = await load(signal, false);
+        const change = decide(stored);
+        if (change === null) return false;
+        if ((await commit({ etcd }, { compares, then: toOps(change) }, { signal })).ok) return true;
+      }
+    },
+  };
+};
+export type AcmeStore = ReturnType<typeof createAcmeStore>;
+
+const toOps = (change: Change): Op[] => {
+  if (change === 'delete') return [keys.acmeSettings, keys.acmeState].map((key) => ({ kind: 'delete', key }));
+  const putState: Op = { kind: 'put', key: keys.acmeState, value: acmeStateCodec.encode(change.state) };
+  if (change.config === undefined) return [putState];
+  return [{ kind: 'put', key: keys.acmeSettings, value: acmeSettingsCodec.encode(change.config) }, putState];
+};
