@@ -9,7 +9,7 @@ import {
   MAX_REVOKED_SERIALS,
   NODE_GENERATION_PATH,
   NODE_JOIN_PATH,
-  NodeCertificateSchema,
+  NodeJoinResponseSchema,
   nodeRequests,
 } from '@quorate/core/compute/node-wire';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
@@ -79,7 +79,12 @@ export const readNodeIdentity = async (dir: string): Promise<NodeIdentity | null
   }
 };
 
-type JoinOptions = { readonly dir: string; readonly name: string; readonly invitation: Invitation };
+type JoinOptions = {
+  readonly dir: string;
+  readonly name: string;
+  readonly invitation: Invitation;
+  readonly onWarning?: (warning: string) => void;
+};
 
 /**
  * Joins the cluster as a node, trying each replica in the invitation. A host that is already a node of this cluster
@@ -105,7 +110,7 @@ export const joinAsNode = async (options: JoinOptions, signal: AbortSignal): Pro
 
 const joinAt = async (
   url: string,
-  { dir, name, invitation }: JoinOptions,
+  { dir, name, invitation, onWarning }: JoinOptions,
   signal: AbortSignal,
 ): Promise<NodeIdentity> => {
   const { hostname, port } = new URL(url);
@@ -139,7 +144,7 @@ const joinAt = async (
         method: 'POST',
         path: NODE_JOIN_PATH,
         body,
-        schema: NodeCertificateSchema,
+        schema: NodeJoinResponseSchema,
         signal,
       })),
     };
@@ -154,13 +159,14 @@ const joinAt = async (
     });
     requireSupportedVersion(cluster.quorateVersion, { subject: `the replica at ${url} runs` });
     // The key of a removed node is revoked, so that node retries with a new key.
-    const { keyPem, certPem } = await requestCertificate(
+    const { keyPem, certPem, warning } = await requestCertificate(
       existing?.name === name ? existing.keyPem : await loadOrCreatePendingKey(),
     ).catch(async (error: unknown) => {
       if (!isAppError(error, 'CERTIFICATE_REVOKED')) throw error;
       if (existing?.name !== name) await removeFile(pendingFile);
       return requestCertificate(await loadOrCreatePendingKey());
     });
+    if (warning !== undefined) onWarning?.(warning);
     const generation = identifyPeer(parseChain(certPem), caCertPem)?.generation ?? 1;
     const identity: NodeIdentity = {
       v: 1,

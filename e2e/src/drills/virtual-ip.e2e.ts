@@ -5,8 +5,9 @@
 import { X509Certificate } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { afterAll, describe, expect, it } from 'vitest';
+import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { hasNamespaces } from '../harness/namespaces';
+import type { Replica } from '../harness/replica';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import {
@@ -75,6 +76,63 @@ describe.runIf(await hasNamespaces())('the virtual IP', () => {
     const command = `ip address add ${v4}/32 dev eth0 valid_lft 10 preferred_lft 10; ${process.execPath} --eval "${post}.then((answer) => answer.text()).then(console.log)"`;
     expect(await runOnHost(cluster, cluster.replicas.indexOf(drained), command)).toContain('NOT_ACTIVE');
     await expect.poll(() => holders?.seen.twoHolders).toBe(1);
+  });
+});
+
+describe.runIf(await hasNamespaces())('a virtual IP that is a cluster setting', () => {
+  const block = 166;
+  const getCluster = useCluster('virtual-ip-setting', { count: 3, founders: 3, block, isolated: true });
+  const first = virtualIpsForBlock(block).v4;
+  const second = `10.99.${block}.101`;
+
+  it('is assigned, changed, failed over and removed without a restart, and never has two holders', async () => {
+    const cluster = getCluster();
+    for (const item of cluster.replicas) {
+      const { address, configFile } = item;
+      item.ensureConfig();
+      const text = readFileSync(configFile, 'utf8');
+      writeFileSync(configFile, text.replace(`${address.host}:${address.publicPort}`, `0.0.0.0:${address.publicPort}`));
+    }
+    const holders = watchHolders(cluster, [first, second]);
+    onTestFinished(() => void holders.stop());
+    await cluster.bootstrap();
+    const [replica, other] = cluster.replicas as [Replica, Replica];
+    const set = (address: string) =>
+      replica.quorate(['settings', 'set', `virtual_ip.address=${address}`, 'virtual_ip.interface=auto']);
+    const listAssigned = async () => {
+      const outputs = await Promise.all(cluster.replicas.map((_, index) => runOnHost(cluster, index, 'ip -4 address')));
+      return [first, second].flatMap((address) =>
+        outputs.filter((text) => text.includes(`${address}/32`)).map(() => address),
+      );
+    };
+    const expectServedAt = async (address: string) => {
+      const writer = startWriter(cluster, address);
+      onTestFinished(() => void writer.stop());
+      await writer.longestGapMs(0);
+      await expect.poll(listAssigned).toEqual([address]);
+      return writer;
+    };
+
+    expect((await set(other.address.host)).stderr).toContain(`is the address of replica ${other.name}`);
+    await runOnHost(cluster, 'operator', `ip address add 10.99.${block}.102/24 dev br0`);
+    expect((await set(`10.99.${block}.102`)).stderr).toContain('a host responds');
+    expectSuccess('quorate settings set', await set(first));
+    (await expectServedAt(first)).stop();
+    expectSuccess('quorate settings set', await set(second));
+    const writer = await expectServedAt(second);
+    const holder = await findVirtualIpHolder(cluster.replicas);
+    expect(new X509Certificate(readFileSync(path.join(holder.dataDir, 'pki/server.crt'))).checkIP(second)).toBe(second);
+
+    process.kill(holder.pid() ?? Number.NaN, 'SIGKILL');
+    await holder.exited();
+    const released = await holder.quorated(['address', 'release', '--config', holder.configFile]);
+    expect(released.stdout).toContain('released the virtual IP');
+    await writer.longestGapMs(0);
+    const survivor = holder === replica ? other : replica;
+    expectSuccess('quorate settings unset', await survivor.quorate(['settings', 'unset', 'virtual_ip']));
+    await expect.poll(listAssigned, { timeout: 30_000 }).toEqual([]);
+    await expect.poll(async () => (await cluster.status(survivor)).virtualIp).toBeUndefined();
+    expect(holders.seen).toEqual({ acquisitions: expect.toSatisfy((count: number) => count >= 3), twoHolders: 0 });
   });
 });
 

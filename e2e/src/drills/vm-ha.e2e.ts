@@ -7,6 +7,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
+import { ClusterSettingsSchema } from '@quorate/core/api/cluster-settings';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { hasNamespaces } from '../harness/namespaces';
 import { createNodeHosts, createVmHelpers, type NodeHost } from '../harness/node-host';
@@ -349,3 +350,44 @@ describe.runIf(hasQemu())('three replicas that are also nodes', { timeout: 180_0
     );
   });
 });
+
+describe.runIf(hasQemu())(
+  'a change of the cluster setting node.lease',
+  { tags: ['extended'], timeout: 300_000 },
+  () => {
+    const config = { node: { enabled: true, accel: 'tcg' } };
+    const getCluster = useCluster('vm-ha-lease', { count: REPLICAS, founders: REPLICAS, block: 168, config });
+
+    it('moves the deadline of a running HA VM in both directions, and never stops the VM', async () => {
+      const cluster = getCluster();
+      await cluster.bootstrap();
+      const replica = cluster.replica(0);
+      const vmApi = createVmHelpers(replica);
+      const pool = path.join(cluster.dir, 'pool');
+      const nodes = cluster.replicas.map(({ name }) => name);
+      mkdirSync(pool);
+      await Promise.all(nodes.map((name) => vmApi.waitForNodeState(name, 'ready')));
+      await vmApi.createSharedPool('shared', { path: pool, nodes });
+      await vmApi.createVm('web', { ...TINY_GUEST, node: replica.name, nics: [], ha: true });
+      const { pid } = await vmApi.vmStatus('web');
+      const claims = path.join(replica.dataDir, 'node', 'claims');
+      // The watchdog's file starts with the deadline, in hundredths of a second since boot.
+      const readRemainingMs = () =>
+        Number.parseInt(readFileSync(path.join(claims, readdirSync(claims)[0] ?? ''), 'utf8'), 10) * 10 - uptimeMs();
+      const readLease = async () => ClusterSettingsSchema.parse(await replica.query('settings.list')).nodeLease;
+      const poll = { timeout: 120_000 };
+
+      await replica.mutate('settings.update', { set: { 'node.lease': '42s' } });
+      await expect.poll(readRemainingMs, poll).toBeGreaterThan(30_000);
+      await replica.mutate('settings.update', { set: { 'node.lease': '15s' } });
+      await expect.poll(readLease, poll).toEqual({ configuredMs: 15_000, grantedMs: 15_000, longestMs: 42_000 });
+      await expect.poll(readRemainingMs, poll).toBeLessThan(15_000);
+      await expect.poll(async () => (await readLease()).longestMs, poll).toBe(15_000);
+      // The VM must outlive the last deadline that it got before its claim moved to the shorter lease.
+      const untilMs = uptimeMs() + 30_000;
+      await expect.poll(() => uptimeMs() + readRemainingMs(), poll).toBeGreaterThan(untilMs);
+      expect([isAlive(pid ?? Number.NaN), (await vmApi.vmStatus('web')).pid]).toEqual([true, pid]);
+      await vmApi.task('delete', { name: 'web', confirm: 'web' });
+    });
+  },
+);

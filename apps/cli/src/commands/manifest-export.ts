@@ -26,6 +26,7 @@ const SETTING_NOUNS: Readonly<Record<Exclude<ManifestKind, KnownKind['kind']>, s
   AlertChannel: 'alert channel',
   AcmeCertificate: 'certificate acme',
   Schedule: 'schedule',
+  ClusterSettings: 'settings',
 };
 const NOUNS = {
   ...Object.fromEntries(Object.values(RESOURCE_KINDS).map(({ kind, command }) => [kind, command])),
@@ -58,7 +59,8 @@ export const findManifestAction = (command: Command): ((session: Session) => Pro
   if (!['show', 'list'].includes(command.name())) return null;
   const noun = commandPath(command).slice(1, -1).join(' ');
   const kind = MANIFEST_KINDS.find((candidate) => candidate in SETTING_NOUNS && NOUNS[candidate] === noun);
-  if (kind === undefined) return null;
+  // `settings show` describes one replica, not the cluster settings.
+  if (kind === undefined || (kind === 'ClusterSettings' && command.name() === 'show')) return null;
   const unsupported = command.options
     .filter((option) => command.getOptionValueSource(option.attributeName()) === 'cli')
     .find(({ long }) => long !== '--all');

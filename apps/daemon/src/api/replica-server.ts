@@ -19,9 +19,9 @@ import { AddressExchangeResponseSchema, ReplicaAddressesSchema } from '@quorate/
 import {
   NODE_GENERATION_PATH,
   NODE_JOIN_PATH,
-  NodeCertificateSchema,
   NodeGenerationSchema,
   NodeJoinRequestSchema,
+  NodeJoinResponseSchema,
 } from '@quorate/core/compute/node-wire';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { FitnessSchema, SafetySchema } from '@quorate/core/health/safety';
@@ -189,7 +189,7 @@ const addTokenRoutes = (fastify: FastifyInstance, deps: RouteDeps, failures: Fai
     const response = await withTokenLimit(request, failures, () =>
       getNodesPort(deps).join(body, request.ip, requestSignal(reply)),
     );
-    return reply.send(validateResponse(NodeCertificateSchema, response));
+    return reply.send(validateResponse(NodeJoinResponseSchema, response));
   });
   fastify.post('/v1/cluster/join', WITH_JOIN_TOKEN, async (request, reply) => {
     const port = getReplicaPort(deps);

@@ -82,7 +82,9 @@ export const runAgent = async (options: AgentOptions): Promise<void> => {
       await clearAgentStatus(dir);
       if (invitation !== null && unit !== 'absent') process.stdout.write(`joining the cluster as node ${name}\n`);
       const joined: NodeIdentity | null =
-        invitation === null ? await readNodeIdentity(dir) : await joinAsNode({ dir, name, invitation }, signal);
+        invitation === null
+          ? await readNodeIdentity(dir)
+          : await joinAsNode({ dir, name, invitation, onWarning }, signal);
       if (joined === null)
         throw new AppError('CONFIG_INVALID', {
           message: 'this host has not joined a cluster as a node',
@@ -137,3 +139,5 @@ const parseNodeName = (text: string): string => {
     hint: 'Specify a valid name with --name.',
   });
 };
+
+const onWarning = (warning: string): void => void process.stderr.write(`Warning: ${warning}\n`);

@@ -262,14 +262,13 @@ const RELEASE_MESSAGES: Readonly<Record<ReleaseOutcome, string>> = {
 
 const releaseVirtualIp = async (options: ConfigOptions): Promise<void> => {
   const { config } = await loadConfigFromOptions(options);
-  if (config.virtual_ip === undefined) return;
   const { releaseAddress } = await import('../main/release-virtual-ip');
   const outcome = await releaseAddress({
     config,
     paths: resolvePaths(config),
     searchPath: readEnvironment().PATH ?? '',
   });
-  process.stdout.write(`released the virtual IP; ${RELEASE_MESSAGES[outcome]}\n`);
+  if (outcome !== null) process.stdout.write(`released the virtual IP; ${RELEASE_MESSAGES[outcome]}\n`);
 };
 
 const setAddresses = async (

@@ -101,7 +101,7 @@ const unknownVariableProblem = (variable: string, candidates: readonly string[])
 };
 
 /** Converts a string to the key's type. An invalid string is returned unchanged, so that the schema reports it. */
-const parseText = (text: string, key: ConfigKey): unknown => {
+export const parseText = (text: string, key: ConfigKey): unknown => {
   if (key.type === 'number' && /^-?\d{1,15}$/.test(text)) return Number(text);
   if (key.isDecimal && /^\d{1,9}\.\d{1,6}$/.test(text)) return Number(text);
   if (key.type === 'boolean' && (text === 'true' || text === 'false')) return text === 'true';

@@ -105,6 +105,7 @@ export const completeStartup = async (deps: ServeDeps): Promise<void> => {
       context.auditLog.append(entry, undefined, { signal: context.signal }),
     );
   });
+  await retryOrDeferAlways('read the cluster settings', () => context.clusterSettings.start(context, signal));
 };
 
 /**

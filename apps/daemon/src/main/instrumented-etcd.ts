@@ -2,10 +2,14 @@
  * Creates a replica's etcd client together with the components that depend on its measurements: the dashboard's time
  * series, the Prometheus metrics and the write window (backpressure). Also creates the cluster clock.
  */
+
 import type { ClusterStatus } from '@quorate/core/api/cluster';
+import type { EtcdClient } from '@quorate/etcd/api';
 import { createClientWithTransport } from '@quorate/etcd/client';
 import { createGrpcTransport } from '@quorate/etcd/grpc-transport';
 import { createMetricsReader } from '@quorate/etcd/metrics';
+import { createSnapshotGate } from '@quorate/etcd/snapshot-gate';
+import { createSnapshotStream, type SnapshotSource } from '@quorate/etcd/snapshot-stream';
 import { createStandbyTransport } from '@quorate/etcd/standby-transport';
 import { systemClock } from '@quorate/kit/clock';
 import type { Closer } from '@quorate/kit/closer';
@@ -81,5 +85,15 @@ export const createInstrumentedEtcd = (
     readMetrics: metrics.read,
     writeWindow,
     recorder,
+  };
+};
+
+/** Wraps the etcd client and the snapshot stream so that defragmentation and snapshots never run at the same time. */
+export const withSnapshotGate = (etcd: EtcdClient, source: SnapshotSource) => {
+  const gate = createSnapshotGate();
+  return {
+    etcd: { ...etcd, defragment: gate.defragment(etcd.defragment) },
+    isSnapshotRunning: gate.isSnapshotRunning,
+    streamSnapshot: gate.snapshot(createSnapshotStream(source)),
   };
 };

@@ -197,6 +197,15 @@ describe('nodes of a running replica', { timeout: 60_000 }, () => {
     },
   );
 
+  it('warns a joining node whose CPU architecture no other node has', async () => {
+    const arch = vi.spyOn(process, 'arch', 'get').mockReturnValue('riscv64');
+    onTestFinished(() => arch.mockRestore());
+    const onWarning = vi.fn();
+    await joinAsNode({ dir: await newDir(), name: 'other-arch', invitation: await invite(), onWarning }, never);
+    expect(onWarning.mock.calls).toEqual([[expect.stringContaining('has the CPU architecture riscv64')]]);
+    await replica.call('mutation', 'nodes.delete', { name: 'other-arch', force: true, confirm: 'other-arch' });
+  });
+
   it("rejects a replica's join token, a name that is taken, and the reuse of a token by another host", async () => {
     const dir = await newDir();
     const invitation = await invite();

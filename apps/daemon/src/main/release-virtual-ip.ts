@@ -5,6 +5,7 @@
 import { join } from 'node:path';
 import { acquireLock } from '@quorate/kit/file-lock';
 import { z } from 'zod';
+import { readAssignment, resolveInterface } from '../modules/cluster/virtual-ip/assignment';
 import { createVirtualIpDriver } from '../modules/cluster/virtual-ip/driver';
 import { openFormerPeers, tryReadIdentity } from './rejoin-client';
 import type { RunOptions } from './run-options';
@@ -12,11 +13,11 @@ import type { RunOptions } from './run-options';
 /** This timeout is long enough for an election. After twice this time, the lease expires anyway. */
 const NOTIFY_TIMEOUT_MS = 3_000;
 
-/** `not-notified` means that no other replica responded, or that this host has no virtual IP to release. */
+/** `not-notified` means that no other replica responded. */
 export type ReleaseOutcome = 'was-active' | 'was-not-active' | 'not-notified';
 
 /**
- * Removes the virtual IP from this host and then notifies the other replicas.
+ * Removes the virtual IP from this host and then notifies the other replicas. Returns null if there is no virtual IP.
  *
  * @throws AppError `DATA_DIR_LOCKED` while the daemon runs, and any error from removing the address.
  */
@@ -24,13 +25,15 @@ export const releaseAddress = async ({
   config,
   paths,
   searchPath,
-}: Pick<RunOptions, 'config' | 'paths' | 'searchPath'>): Promise<ReleaseOutcome> => {
-  const identity = config.virtual_ip && (await tryReadIdentity(paths.dataDir));
-  if (!config.virtual_ip || !identity) return 'not-notified';
+}: Pick<RunOptions, 'config' | 'paths' | 'searchPath'>): Promise<ReleaseOutcome | null> => {
+  const assignment = (await readAssignment(paths.dataDir)) ?? resolveInterface(config.virtual_ip);
+  if (assignment === undefined) return null;
+  const identity = await tryReadIdentity(paths.dataDir);
+  if (!identity) return 'not-notified';
   const lock = await acquireLock(join(paths.dataDir, 'quorated.lock'));
   const peers = await openFormerPeers({ config, paths });
   try {
-    await createVirtualIpDriver(config.virtual_ip, { name: identity.memberName, searchPath }).drop();
+    await createVirtualIpDriver(assignment, { name: identity.memberName, searchPath }).drop();
     const request = {
       method: 'POST',
       path: '/v1/replica/release',

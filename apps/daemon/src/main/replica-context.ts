@@ -1,10 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import { WARN_LIVE_RATIO } from '@quorate/core/health/database-space';
 import { QUORATE_VERSION } from '@quorate/core/version';
-import type { EtcdClient } from '@quorate/etcd/api';
 import { connectToMember } from '@quorate/etcd/grpc-transport';
-import { createSnapshotGate } from '@quorate/etcd/snapshot-gate';
-import { createSnapshotStream, type SnapshotSource } from '@quorate/etcd/snapshot-stream';
 import { releaseNodeVersion } from '@quorate/host/release-node-version';
 import { createLatch } from '@quorate/kit/abort';
 import { systemClock } from '@quorate/kit/clock';
@@ -34,9 +31,12 @@ import type { CachedMember } from '../modules/cluster/health/member-cache';
 import { createObserver, type Observer } from '../modules/cluster/health/observer';
 import { createPendingWorkService } from '../modules/cluster/health/pending-work';
 import { withMemberNames } from '../modules/cluster/membership/member-names';
+import { withClusterSettings } from '../modules/cluster/settings/follower';
+import type { SavedSettings } from '../modules/cluster/settings/store';
 import type { SupervisorState } from '../modules/cluster/supervisor/etcd-supervisor';
 import type { PreparedMember } from '../modules/cluster/supervisor/prepare-member';
 import type { RunLog } from '../modules/cluster/supervisor/run-log';
+import { listVirtualUrls } from '../modules/cluster/supervisor/urls';
 import { createReplicaSuspension } from '../modules/cluster/suspension/service';
 import { createAuditLog } from '../platform/audit/audit-log';
 import { mapAuditClasses } from '../platform/audit/classes';
@@ -49,7 +49,7 @@ import { createResources } from '../platform/resources/resource-store';
 import { readSpareBytes } from '../platform/spare-space';
 import { createAuditIndex, createEventsIndex } from '../platform/store/log-indexes';
 import type { Host } from './host';
-import { createInstrumentedEtcd } from './instrumented-etcd';
+import { createInstrumentedEtcd, withSnapshotGate } from './instrumented-etcd';
 import { createReportedState } from './reported-state';
 import type { RunOptions } from './run-options';
 import { createStores } from './stores';
@@ -74,7 +74,11 @@ export const createReplicaContext = (options: RunOptions, deps: ReplicaContextDe
   let undoGate: UndoGate | null = null;
   const getAwaitedReplica = (): string | null => undoGate?.getAwaitedReplica() ?? null;
   const observer: Observer = createReplicaObserver(options, deps, { ...baseContext, monitors, getAwaitedReplica });
-  const serviceContext = { ...base, observer, ...createUrlGetters(observer, host) } satisfies ServiceContext;
+  const serviceContext = {
+    ...base,
+    observer,
+    ...createUrlGetters(observer, host, base.config),
+  } satisfies ServiceContext;
   const recovery = deps.recoveryJournal.current();
   const undoneAtMs = recovery?.kind === 'undo' ? (recovery.steps.at(-1)?.atMs ?? 0) : 0;
   const access = createAccessModule(serviceContext, {
@@ -139,6 +143,7 @@ type ReplicaContextDeps = {
   /** The member list that the previous run cached. */
   readonly cachedMembers: readonly CachedMember[];
   readonly backupMemory: BackupMemory | null;
+  readonly savedSettings: SavedSettings | null;
   /** The journals of this host's latest restore and latest recovery. */
   readonly journal: Journal;
   readonly recoveryJournal: RecoveryJournal;
@@ -184,7 +189,7 @@ const createBaseContext = (options: RunOptions, deps: ReplicaContextDeps, source
   closer.push('replica client', () => keyring.client().close());
   const reported = createReportedState(deps.cachedMembers.find((member) => member.name === memberName)?.id ?? '0');
   const served = createLatch<true>();
-  const base = {
+  const local = {
     ...options,
     ...keyring,
     acmeCertificate: loadServedCertificate(keyring),
@@ -224,6 +229,7 @@ const createBaseContext = (options: RunOptions, deps: ReplicaContextDeps, source
     resources: createResources({ etcd, clock, background: { signal, logger } }),
     untilServing: async (waitSignal: AbortSignal): Promise<void> => void (await served.wait(waitSignal)),
   };
+  const base = withClusterSettings(local, deps.savedSettings);
   const setServing = (): void => {
     runLog.setStage('serving');
     served.resolve(true);
@@ -293,7 +299,7 @@ const createReplicaObserver = (
     readonly getAwaitedReplica: UndoGate['getAwaitedReplica'];
   },
 ): Observer => {
-  const { config, paths } = options;
+  const { config, paths } = base;
   const { publicTls } = deps;
   const { clock, etcd, generation, self, stores } = base;
   const { recorder } = instrumented;
@@ -337,6 +343,7 @@ const createReplicaObserver = (
         restore: describeRunningRestore(deps.journal.current()),
         disks: disks.now(),
         permissionProblems: deps.permissionProblems(),
+        settings: base.clusterSettings.getProblems(),
         nodeVersion,
       }),
     },
@@ -369,30 +376,20 @@ const getKeyFacts = (
 });
 
 /** Returns getters for the currently known URLs of the cluster's replicas. */
-const createUrlGetters = ({ feed, formerUrls }: Observer, host: Host) => ({
+const createUrlGetters = ({ feed, formerUrls }: Observer, host: Host, config: RunOptions['config']) => ({
   /**
    * The origins from which the dashboard may call the API: the replicas' public URLs, the virtual IP's URLs, and URLs
    * that current or removed replicas used before.
    */
   publicUrls: (): readonly string[] => [
     ...feed.get().members.flatMap(({ publicUrl }) => (publicUrl === null ? [] : [publicUrl])),
-    ...host.urls.virtual,
+    ...listVirtualUrls(config),
     ...formerUrls(),
   ],
   replicaUrls: (): readonly string[] => feed.get().replicaUrls,
   otherReplicaUrls: (extra: readonly string[]): readonly string[] =>
     [...new Set([...feed.get().replicaUrls, ...extra])].filter((url) => url !== host.urls.replica),
 });
-
-/** Wraps the etcd client and the snapshot stream so that defragmentation and snapshots never run at the same time. */
-const withSnapshotGate = (etcd: EtcdClient, source: SnapshotSource) => {
-  const gate = createSnapshotGate();
-  return {
-    etcd: { ...etcd, defragment: gate.defragment(etcd.defragment) },
-    isSnapshotRunning: gate.isSnapshotRunning,
-    streamSnapshot: gate.snapshot(createSnapshotStream(source)),
-  };
-};
 
 const describeRestart = (state: SupervisorState | null): ClusterFacts['etcdRestarting'] =>
   state?.phase === 'restarting' ? { restarts: state.restarts, reason: state.reason, remedy: state.remedy } : null;

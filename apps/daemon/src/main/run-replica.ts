@@ -38,6 +38,7 @@ import { describeFence, type Fence, readFence } from '../modules/cluster/corrupt
 import { type CachedMember, readMemberCache } from '../modules/cluster/health/member-cache';
 import { createJoinFailureHandler, type JoinFailureHandler } from '../modules/cluster/join/failed-join';
 import { readJoinerState } from '../modules/cluster/join/joiner-state';
+import { readSavedSettings } from '../modules/cluster/settings/store';
 import { hasWriteAheadLog } from '../modules/cluster/supervisor/boot-facts';
 import type { EtcdSupervisor } from '../modules/cluster/supervisor/etcd-supervisor';
 import { readIdentity } from '../modules/cluster/supervisor/identity';
@@ -355,6 +356,7 @@ const createContext = async (
     prepared,
     cachedMembers,
     backupMemory: await readBackupMemory(paths.dataDir),
+    savedSettings: await readSavedSettings(paths.dataDir, prepared.identity.clusterId),
     journal: runState.journal,
     recoveryJournal: runState.recoveryJournal,
     unreviewedUndos: await readUnreviewedUndos(paths.dataDir, prepared.identity),

@@ -21,6 +21,7 @@ import { publishCertificateSerials, writeLocalReplicaRecord } from '../modules/c
 import { watchDepartures } from '../modules/cluster/membership/service';
 import type { EtcdSupervisor } from '../modules/cluster/supervisor/etcd-supervisor';
 import { transferLeadershipBeforeStop } from '../modules/cluster/supervisor/transfer-leadership';
+import { listVirtualUrls } from '../modules/cluster/supervisor/urls';
 import { awaitJoinOutcome, completeStartup } from './complete-startup';
 import { recordDataVolume } from './data-volume';
 import { watchEtcdVersions } from './installed-etcd';
@@ -225,7 +226,7 @@ const renewCertificates = async ({ prepared, context, host, servers }: ServeDeps
     host.urls.peer,
     host.urls.replica,
     host.urls.public,
-    ...host.urls.virtual,
+    ...listVirtualUrls(context.config),
     ...listedPeerUrls,
   ]);
   const { issued } = await ensureLeaves({

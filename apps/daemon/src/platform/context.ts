@@ -32,7 +32,20 @@ import type { PlatformStores } from './stores';
 
 /** The configuration, clients and cluster state that all services of a running replica share. */
 export type ServiceContext = {
+  /**
+   * The host's configuration with the cluster settings applied. A cluster setting can change at any time, so read it
+   * from this object at each use, and do not keep its value or its section.
+   */
   readonly config: Config;
+  readonly clusterSettings: {
+    /** Registers a listener that is called after a cluster setting has changed `config`. */
+    readonly subscribe: (listener: () => void) => void;
+    /**
+     * `longestMs` is the longest HA lease that a node may hold. It exceeds `config.node.lease` after that was lowered,
+     * and if another replica has a longer one. Until `isConfirmed`, it comes from the previous run.
+     */
+    readonly getLease: () => { readonly longestMs: number; readonly isConfirmed: boolean };
+  };
   readonly paths: ReplicaPaths;
   /** The value of PATH that is used to find etcd and its tools. */
   readonly searchPath: string;

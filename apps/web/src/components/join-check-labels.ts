@@ -9,6 +9,7 @@ export const JOIN_CHECK_LABELS = {
   'peer-url': 'Peer URL',
   voters: 'Voters',
   versions: 'Versions',
+  architecture: 'CPU architecture',
   timers: 'etcd timeouts',
   clock: 'Clock skew',
   'round-trip': 'Round-trip time',

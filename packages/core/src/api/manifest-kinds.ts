@@ -1,4 +1,4 @@
-/** The kinds that a manifest can describe: all resources, and the kinds of settings that are not resources. */
+/** The kinds that a manifest can describe: all resources, and thefive kinds of settings that are not resources. */
 import { z } from 'zod';
 import { type KnownKind, RESOURCE_KINDS } from './resource-kinds';
 
@@ -15,6 +15,7 @@ export const MANIFEST_KINDS = [
   'AcmeCertificate',
   ...PROJECT_KINDS,
   'Schedule',
+  'ClusterSettings',
 ] as const;
 export const ManifestKindSchema = z.enum(MANIFEST_KINDS);
 export type ManifestKind = z.infer<typeof ManifestKindSchema>;

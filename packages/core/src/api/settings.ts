@@ -1,6 +1,6 @@
 /**
- * API schemas for the effective configuration of the responding replica. The settings are read-only here: root changes
- * them in the host's configuration file.
+ * API schemas for the effective configuration of the responding replica, which includes the cluster settings.
+ * `cluster-settings.ts` has the schemas for changing those.
  */
 import { z } from 'zod';
 

@@ -82,6 +82,11 @@ const KINDS = {
   'restore-review/filters': { category: 'internal' },
   'restore-review/withheld': { category: 'internal' },
   'restore-review/gap': { category: 'internal' },
+  'settings/cluster': {
+    rejection: 'can change who may sign in and must be validated again; use "quorate settings set" instead',
+    secrets: ['secrets'],
+  },
+  'settings/reports': { category: 'internal', restored: 'deleted' },
   'suspension/state': { category: 'status' },
   'suspension/moved': { category: 'internal', restored: 'always-deleted' },
   'suspension/destination-marker': { category: 'internal', restored: 'always-deleted' },

@@ -61,6 +61,7 @@ export const CHECK_IDS = [
   'peer-url',
   'voters',
   'versions',
+  'architecture',
   'timers',
   'clock',
   'round-trip',

@@ -27,6 +27,9 @@ export const NodeJoinRequestSchema = z.object({
 });
 export type NodeJoinRequest = z.infer<typeof NodeJoinRequestSchema>;
 export const NodeCertificateSchema = z.object({ certPem: PemSchema });
+/** `warning` is for the user who joins the host. */
+export const NodeJoinResponseSchema = NodeCertificateSchema.extend({ warning: z.string().max(1_024).optional() });
+export type NodeJoinResponse = z.infer<typeof NodeJoinResponseSchema>;
 
 /**
  * A replica's generation. A node requests it from a replica whose generation is older than the one that the node has

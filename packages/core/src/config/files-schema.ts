@@ -7,21 +7,19 @@ export const FilesConfigSchema = z
       .boolean()
       .default(true)
       .describe(
-        'Upload encrypted copies of replicated files and VM images to the object store for cluster backups, if one is configured. Use the same value on all replicas.',
+        'Upload encrypted copies of replicated files and VM images to the object store for cluster backups, if one is configured.',
       ),
     quota_bytes: z
       .number()
       .int()
       .min(0)
       .default(34_359_738_368)
-      .describe(
-        'Maximum total size of replicated files on each replica, in bytes. Use the same value on all replicas.',
-      ),
+      .describe('Maximum total size of replicated files on each replica, in bytes.'),
     max_bytes: z
       .number()
       .int()
       .min(0)
       .default(17_179_869_184)
-      .describe('Maximum size of a single replicated file, in bytes. Use the same value on all replicas.'),
+      .describe('Maximum size of a single replicated file, in bytes.'),
   })
   .prefault({});

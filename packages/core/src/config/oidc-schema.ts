@@ -59,6 +59,15 @@ export const OidcConfigSchema = z.strictObject({
     .boolean()
     .default(false)
     .describe('Allow an issuer URL without TLS, for testing. The issuer must be on a loopback address.'),
+  ca_certificate: z
+    .string()
+    .max(16_384)
+    .regex(/^\s*-----BEGIN CERTIFICATE-----\s[^-]+-----END CERTIFICATE-----/, 'must be CA certificates in PEM format')
+    .refine((text) => !text.includes('PRIVATE KEY'), 'must not contain a private key')
+    .optional()
+    .describe(
+      "CA certificates in PEM format for verifying the OIDC provider's TLS certificate. Replaces the system trust store and ca_file.",
+    ),
   ca_file: z
     .string()
     .min(1)

@@ -173,7 +173,7 @@ export const ConfigSchema = z.strictObject({
         .enum(['admin', 'operator'])
         .default('admin')
         .describe(
-          'Minimum role required to create join tokens, add replicas and approve rejoin requests. Anyone who controls a replica effectively has administrator access, so "operator" grants that access to all operators. Use the same value on all replicas.',
+          'Minimum role required to create join tokens, add replicas and approve rejoin requests. Anyone who controls a replica effectively has administrator access, so "operator" grants that access to all operators.',
         ),
       rejoin: z
         .enum(REJOIN_POLICIES)
@@ -196,7 +196,7 @@ export const ConfigSchema = z.strictObject({
         .boolean()
         .default(true)
         .describe(
-          'Automatically compact the etcd database and defragment one member at a time when the database reaches 80% of its quota. Use the same value on all replicas.',
+          'Automatically compact the etcd database and defragment one member at a time when the database reaches 80% of its quota.',
         ),
       hash_interval: duration('10m').describe(
         'How often the leader compares database hashes between members to detect corruption. Each check reads the whole database on every member.',
@@ -206,7 +206,7 @@ export const ConfigSchema = z.strictObject({
   access: z
     .strictObject({
       oidc: OidcConfigSchema.optional().describe(
-        'Single sign-on (SSO) with an OpenID Connect (OIDC) provider, in addition to passwords. Use the same values on all replicas.',
+        'Single sign-on (SSO) with an OpenID Connect (OIDC) provider, in addition to passwords.',
       ),
       passkey_domain: z
         .string()
@@ -214,7 +214,7 @@ export const ConfigSchema = z.strictObject({
         .regex(/^(?:[a-z0-9-]+\.)+[a-z][a-z0-9-]*$/, 'must be a lowercase domain name, for example quorate.example.net')
         .optional()
         .describe(
-          'Parent domain of all replica hostnames, so that a passkey works on every replica. If not set, a passkey works only on the hostname where it was created. Use the same value on all replicas.',
+          'Parent domain of all replica hostnames, so that a passkey works on every replica. If not set, a passkey works only on the hostname where it was created.',
         ),
     })
     .prefault({}),
@@ -226,9 +226,7 @@ export const ConfigSchema = z.strictObject({
         .min(0)
         .max(67_108_864)
         .default(4_194_304)
-        .describe(
-          'Maximum total size of the keys and values in the key-value store, in bytes. Use the same value on all replicas.',
-        ),
+        .describe('Maximum total size of the keys and values in the key-value store, in bytes.'),
     })
     .prefault({}),
   files: FilesConfigSchema,
@@ -276,16 +274,14 @@ export const ConfigSchema = z.strictObject({
         ),
       heartbeat: duration('5s')
         .refine((ms) => ms >= 2_000 && ms <= 60_000, 'must be between 2s and 1m')
-        .describe(
-          'Interval between node heartbeats. A node that misses two heartbeats is marked as not ready. Use the same value on all replicas.',
-        ),
+        .describe('Interval between node heartbeats. A node that misses two heartbeats is marked as not ready.'),
       lease: duration('30s')
         .refine(
           (ms) => ms >= 6_000 && ms <= 600_000 && ms % 1_000 === 0,
           'must be a whole number of seconds between 6s and 10m',
         )
         .describe(
-          'How long a node can be unreachable before its HA VMs are restarted on another node. If the cluster has no quorum for half this time, nodes may power off their HA VMs (self-fencing). Use the same value on all replicas.',
+          'How long a node can be unreachable before its HA VMs are restarted on another node. If the cluster has no quorum for half this time, nodes may power off their HA VMs (self-fencing).',
         ),
     })
     .prefault({}),
@@ -296,7 +292,7 @@ export const ConfigSchema = z.strictObject({
         .int()
         .min(0)
         .default(20_000)
-        .describe('Maximum number of VMs in the cluster. 0 means no limit. Use the same value on all replicas.'),
+        .describe('Maximum number of VMs in the cluster. 0 means no limit.'),
       quota_cpus: z
         .number()
         .int()
@@ -320,17 +316,13 @@ export const ConfigSchema = z.strictObject({
         .min(0.1)
         .max(10)
         .default(1)
-        .describe(
-          "How many times a node's memory can be allocated to running VMs. 1 means no overcommitment. Use the same value on all replicas.",
-        ),
+        .describe("How many times a node's memory can be allocated to running VMs. 1 means no overcommitment."),
       cpu_overcommit_ratio: z
         .number()
         .min(0)
         .max(100)
         .default(0)
-        .describe(
-          'Maximum number of vCPUs of running VMs for each CPU of a node. 0 means no limit. Use the same value on all replicas.',
-        ),
+        .describe('Maximum number of vCPUs of running VMs for each CPU of a node. 0 means no limit.'),
     })
     .prefault({}),
   log: z
@@ -356,7 +348,7 @@ export const ConfigSchema = z.strictObject({
           'Maximum number of jobs that this replica runs concurrently. Long jobs, failovers, cluster backups and maintenance jobs each have this many additional slots.',
         ),
       lease: duration('5s').describe(
-        'How long a replica can miss heartbeats before its jobs are reassigned. Long jobs, such as VM backups, get six times as long. Must be a whole number of seconds, at least 2s.',
+        'How long a replica can miss heartbeats before its jobs are reassigned. Long jobs, such as VM backups, get six times as long. Must be a whole number of seconds, at least 2s. A change applies when a replica restarts.',
       ),
       commands: z
         .string()
@@ -382,7 +374,7 @@ export const ConfigSchema = z.strictObject({
         .max(1_024)
         .optional()
         .describe(
-          'Key for signing the requests of http.request jobs. The signature is sent in the Quorate-Signature header. Use the same value on all replicas.',
+          'Key for signing the requests of http.request jobs. The signature is sent in the Quorate-Signature header.',
         )
         .meta({ secret: true }),
       window_max: z

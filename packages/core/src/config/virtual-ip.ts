@@ -10,12 +10,15 @@ import {
 } from '../text/address';
 import type { RuleProblem } from './rule-problem';
 
+/** The value of `virtual_ip.interface` that selects the interface by its subnet. */
+export const AUTO_INTERFACE = 'auto';
+
 export const VirtualIpConfigSchema = z.strictObject({
   address: z
     .string()
     .max(128)
     .describe(
-      'The virtual IP, or one IPv4 and one IPv6 address separated by a comma. A prefix length such as /24 is accepted but ignored. Use the same value on all replicas.',
+      'The virtual IP, or one IPv4 and one IPv6 address separated by a comma. A prefix length such as /24 is accepted but ignored.',
     ),
   interface: z
     .string()
@@ -24,7 +27,9 @@ export const VirtualIpConfigSchema = z.strictObject({
       'must be an interface name of at most 15 letters, digits, ".", "_" or "-"',
     )
     .optional()
-    .describe('Network interface to which the active replica adds the virtual IP.'),
+    .describe(
+      'Network interface to which the active replica adds the virtual IP. "auto" selects the interface whose subnet contains the address, which can differ between hosts.',
+    ),
   script: z
     .string()
     .startsWith('/', 'must be the absolute path of an executable')

@@ -10,6 +10,7 @@ export const EVENT_TYPES = [
   'cluster.recovered',
   'cluster.recovery-undone',
   'cluster.taken-over',
+  'settings.changed',
   'token.created',
   'token.revoked',
   'join.admitted',

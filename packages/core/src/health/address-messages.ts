@@ -22,7 +22,7 @@ export const addressMessages = {
     title: `${name} cannot manage the virtual IP.`,
     impact: 'If no other replica can take over the virtual IP, clients that use it cannot reach the cluster.',
     evidence: reason,
-    remedy: `Compare virtual_ip.address, virtual_ip.interface and virtual_ip.script in the configuration of ${name} with the output of "ip address" on that host. The replica retries automatically.`,
+    remedy: `Compare virtual_ip.address, virtual_ip.interface and virtual_ip.script in the settings of ${name} with the output of "ip address" on that host. The replica retries automatically.`,
     subject: name,
   }),
   ADDRESS_CHANGED: ({ name, from, to, others }) => ({

@@ -19,6 +19,8 @@ export const healthCheckDocumentationLinks = {
   ADDRESS_CHANGED: 'guides/change-ip-addresses',
   ADDRESS_MISSING: 'guides/change-ip-addresses#automatic-address-detection',
   ADDRESS_REFUSED: 'guides/change-ip-addresses#troubleshooting',
+  SETTINGS_DIFFER: 'guides/cluster-settings#overrides',
+  SETTINGS_NOT_APPLIED: 'guides/cluster-settings#troubleshooting',
   VIRTUAL_IP_FAILING: 'guides/virtual-ip#troubleshooting',
   LEARNER_STALLED: 'troubleshooting/failed-join#stalled-or-dangling-learner',
   LEARNER_DANGLING: 'troubleshooting/failed-join#stalled-or-dangling-learner',

@@ -43,6 +43,17 @@ export const exampleFacts: { readonly [Code in HealthCheckCode]: HealthCheckFact
   ADDRESS_MISSING: { name: 'quorate-0', formerUrl: null, isAlone: false },
   ADDRESS_REFUSED: { name: 'quorate-0', url: 'https://10.0.0.2:2380', reason: 'n1 is running at that address' },
   ALERTS_FAILING: { channel: 'on-call', failure: 'hooks.example.net responded with status 404' },
+  SETTINGS_DIFFER: {
+    key: 'node.lease',
+    replicas: [
+      { name: 'quorate-0', value: '30s', source: null },
+      { name: 'quorate-1', value: '1m', source: '/etc/quorate/quorate.yaml:12' },
+    ],
+  },
+  SETTINGS_NOT_APPLIED: {
+    name: 'quorate-1',
+    problems: [{ key: 'virtual_ip.address', reason: 'requires listeners.public.address to listen on all addresses' }],
+  },
   VIRTUAL_IP_FAILING: { name: 'quorate-0', reason: 'interface eth1 is down or has no IP address' },
   REJOIN_WAITING: { name: 'quorate-1', reason: 'corrupt', agoMs: 0 },
   JOBS_FAILING: [{ kind: 'http.request', schedule: 'nightly', jobId: '01jobofnightly', reason: 'TIMEOUT' }],

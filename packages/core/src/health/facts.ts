@@ -8,12 +8,14 @@ import type { ComputeFacts } from './compute-messages';
 import type { DiskFacts } from './disk-messages';
 import type { PendingFacts } from './pending-messages';
 import type { NoQuorumFacts } from './quorum-messages';
+import type { SettingsFacts } from './settings-messages';
 import type { SuspensionFacts } from './suspension-messages';
 import type { TimeFacts } from './time-messages';
 import type { VersionFacts } from './version-messages';
 
 /** The facts that each health check's message needs, by code. Sizes are in bytes, and times in milliseconds. */
 export type HealthCheckFacts = AddressFacts &
+  SettingsFacts &
   VersionFacts &
   TimeFacts &
   PendingFacts &

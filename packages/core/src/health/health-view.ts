@@ -8,6 +8,7 @@ import type { QuorumReport } from '../cluster/reports';
 import type { BackupHealth } from './backup-health';
 import type { ComputeFacts } from './compute-messages';
 import type { HealthCheckFacts } from './facts';
+import type { SettingsProblems } from './settings-messages';
 import type { SuspensionHealth } from './suspension-messages';
 
 /** Everything that one replica knows when it evaluates the health checks. */
@@ -75,6 +76,7 @@ export type HealthView = {
   readonly nodeVersion?: string | undefined;
   /** The reason why this replica cannot hold the virtual IP, or null if it can or none is configured. */
   readonly virtualIpProblem: string | null;
+  readonly settings?: SettingsProblems | undefined;
   readonly hasCaKey: boolean;
   readonly hasClusterKey: boolean;
   /** The backup copies that failed verification. `hasOther` is true if another copy of the same backup is valid. */

@@ -41,6 +41,7 @@ export const evaluateLocalReplica = (view: HealthView): HealthCheck[] => {
   checks.push(...evaluateAddress(view, name));
   if (view.virtualIpProblem !== null)
     checks.push(buildHealthCheck('VIRTUAL_IP_FAILING', { name, reason: view.virtualIpProblem }));
+  checks.push(...evaluateSettings(view));
   if (view.etcdRestarting) checks.push(buildHealthCheck('ETCD_RESTARTING', { name, ...view.etcdRestarting }));
   if (view.incompatibleEtcd)
     checks.push(buildHealthCheck('ETCD_BINARY_INCOMPATIBLE', { name, ...view.incompatibleEtcd }));
@@ -75,6 +76,11 @@ export const evaluateLocalReplica = (view: HealthView): HealthCheck[] => {
   if (view.modeIgnored) checks.push(buildHealthCheck('MODE_IGNORED', { name }));
   return checks;
 };
+
+const evaluateSettings = ({ settings }: HealthView): HealthCheck[] => [
+  ...(settings?.SETTINGS_DIFFER ?? []).map((facts) => buildHealthCheck('SETTINGS_DIFFER', facts)),
+  ...(settings?.SETTINGS_NOT_APPLIED ?? []).map((facts) => buildHealthCheck('SETTINGS_NOT_APPLIED', facts)),
+];
 
 const evaluateAddress = ({ address, members }: HealthView, name: string): HealthCheck[] => {
   const others = members.filter(({ isSelf }) => !isSelf).map(memberLabel);

@@ -21,6 +21,7 @@ import { hostMessages } from './host-messages';
 import { networkMessages } from './network-messages';
 import { pendingMessages } from './pending-messages';
 import { describeLocalEtcdDown, describeNoQuorum, describeSlowReplicas } from './quorum-messages';
+import { settingsMessages } from './settings-messages';
 import { suspensionMessages } from './suspension-messages';
 import { timeMessages } from './time-messages';
 import { versionMessages } from './version-messages';
@@ -356,6 +357,7 @@ const catalog: { readonly [Code in HealthCheckCode]: Entry<Code> } = {
   ...quorumMessages,
   ...memberMessages,
   ...addressMessages,
+  ...settingsMessages,
   ...versionMessages,
   ...replicaMessages,
   ...restoreMessages,

@@ -65,6 +65,8 @@ export const PrepareRequestSchema = z.object({
   token: TokenSchema,
   joiner: JoinerSchema,
   dialBack: DialBackSchema,
+  /** The joiner's CPU architecture as Node.js names it. If it is absent, it is not checked. */
+  arch: z.string().max(32).optional(),
   /** The joiner's wall clock when it sent the request, in ISO 8601. */
   sentAt: z.string().max(40),
 });

@@ -6,6 +6,7 @@ import { z } from 'zod';
 import { ACME_CERTIFICATE_NAME, AcmeSettingsSchema } from '../api/acme';
 import { PutChannelInputSchema } from '../api/alerts';
 import { CreateSshKeyInputSchema } from '../api/cloud-init';
+import { SETTINGS_NAME, SettingValuesSchema } from '../api/cluster-settings';
 import { SetCatalogInputSchema } from '../api/image-catalogs';
 import type { ManifestKind } from '../api/manifest-kinds';
 import { type KnownKind, RESOURCE_KINDS } from '../api/resource-kinds';
@@ -28,6 +29,8 @@ const withoutName = <Shape extends z.ZodRawShape & { name: z.ZodType }>({ shape 
   return z.strictObject(fields);
 };
 
+const SettingsNameSchema = z.string().regex(new RegExp(`^${SETTINGS_NAME}$`), `must be "${SETTINGS_NAME}"`);
+
 const RESOURCE_DOCUMENTS = Object.fromEntries(
   Object.values(RESOURCE_KINDS).map(({ kind, documentSchema }) => [kind, documentSchema]),
 ) as { readonly [Kind in KnownKind as Kind['kind']]: Kind['documentSchema'] };
@@ -44,6 +47,7 @@ export const DOCUMENT_SCHEMAS = {
     AcmeSettingsSchema,
   ),
   Schedule: defineDocument('Schedule', PutScheduleInputSchema.shape.name, ScheduleManifestSpecSchema),
+  ClusterSettings: defineDocument('ClusterSettings', SettingsNameSchema, SettingValuesSchema),
 } satisfies Record<ManifestKind, z.ZodType>;
 
 /** The parsed spec of a kind. */

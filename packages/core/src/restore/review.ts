@@ -21,6 +21,7 @@ export const CHANGE_KINDS = [
   'network',
   'load-balancer',
   ...CREDENTIAL_CHANGE_KINDS,
+  'settings',
   'project',
   'node',
   'pool',
@@ -40,8 +41,9 @@ export const RestoreChangeSchema = z.object({
   /**
    * `added` exists only in the restored data, and `removed` only in the data that is replaced. `adopted` is a VM that
    * the restored data lacks, and that its node reports again. `revoked` is a revocation that stays in force.
+   * `kept` is a record that the restore does not roll back.
    */
-  action: z.enum(['added', 'changed', 'removed', 'adopted', 'revoked']),
+  action: z.enum(['added', 'changed', 'removed', 'adopted', 'revoked', 'kept']),
   /** What happens, one sentence each. The sentences never contain secrets. */
   details: z.array(z.string()),
   /** True if the change can allow traffic or access that was denied before the restore. */

@@ -14,6 +14,7 @@ import { type FakeAccess, fakeAccess } from './fake-access';
 import { fakeAlerts } from './fake-alerts';
 import { fakeKeys } from './fake-ca';
 import { fakeImageCatalogs } from './fake-catalogs';
+import { createFakeClusterSettings } from './fake-cluster-settings';
 import { fakeConsoles } from './fake-consoles';
 import { fakeDatabase } from './fake-database';
 import { fakeDuties } from './fake-duties';
@@ -285,6 +286,7 @@ export const fakeServices = (overrides: Partial<ApiServices> = {}): FakeServices
     rejoins: fakeRejoins(record),
     certificates: { list: async () => ({ replicas: [], now: clusterStatus().observedAt }) },
     settings: {
+      ...createFakeClusterSettings('n1'),
       show: () => ({
         replica: 'n1',
         configFile: null,

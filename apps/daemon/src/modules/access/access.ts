@@ -42,15 +42,15 @@ export type AccessDeps = {
   readonly memberName: string;
   /** Lists the replicas on which a client can continue its session. */
   readonly replicas: () => SessionResponse['replicas'];
-  /** The identity provider's configuration, or undefined if single sign-on is disabled. */
-  readonly oidc?: OidcConfig | undefined;
+  /** Returns the identity provider's configuration, or undefined if single sign-on is disabled. */
+  readonly oidc?: () => OidcConfig | undefined;
   /** The proxy settings for requests to the identity provider. */
   readonly proxySettings: ProxySettings;
   /**
-   * The domain on whose subdomains a passkey works. If undefined, a passkey works only on the host name where it was
+   * Returns the domain on whose subdomains a passkey works. If undefined, a passkey works only on the host name where it was
    * registered.
    */
-  readonly passkeyDomain?: string | undefined;
+  readonly passkeyDomain?: () => string | undefined;
   readonly recordEvent?: RecordEvent;
   /** Shows the setup secret to the operator who started the replica in a terminal. */
   readonly announceSetup: (notice: { readonly secret: string; readonly file: string }) => void;
@@ -154,8 +154,8 @@ export const createAccessService = (deps: AccessDeps) => {
 const toSignInDeps = ({
   hasher,
   accessTokenMs,
-  oidc,
-  passkeyDomain,
+  oidc = () => undefined,
+  passkeyDomain = () => undefined,
   proxySettings,
   replicas,
   recordEvent = () => undefined,
@@ -164,7 +164,7 @@ const toSignInDeps = ({
   hasher,
   accessTokenMs,
   oidc: {
-    config: oidc,
+    getConfig: oidc,
     proxySettings,
     recordEvent,
     publicUrls: () => replicas().flatMap(({ publicUrl }) => (publicUrl === null ? [] : [publicUrl])),

@@ -42,7 +42,7 @@ type UserServicesDeps = {
   readonly hasher?: PasswordHasher | undefined;
   readonly accessTokenMs?: number | undefined;
   readonly oidc: OidcOptions;
-  readonly passkeyDomain: string | undefined;
+  readonly passkeyDomain: () => string | undefined;
 };
 
 /** Creates the `session`, `account`, `users` and `sessions` services that the API routers call. */
@@ -64,14 +64,14 @@ export const createUserServices = (deps: UserServicesDeps) => {
     ...accountDeps,
     ...deps.oidc,
     sessionIssuer,
-    logger: logger.child({ issuer: deps.oidc.config?.issuer }),
+    logger,
     end,
   });
   const passkeyDeps = { ...accountDeps, domain: deps.passkeyDomain, publicUrls: deps.oidc.publicUrls };
   return {
     session: {
       /** Returns the available sign-in methods. Requires no authentication. */
-      options: () => ({ needsSetup: !view.hasAdmin(), oidc: singleSignOn.signInOption }),
+      options: () => ({ needsSetup: !view.hasAdmin(), oidc: singleSignOn.getSignInOption() }),
       setup: setup.setup,
       ...createSignIn({ ...passkeyDeps, sessionIssuer, lastUsed, logger }),
       ...createContinueSession({

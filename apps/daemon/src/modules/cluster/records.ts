@@ -3,6 +3,7 @@ import { DutiesSchema } from '@quorate/core/cluster/duties';
 import { KeyRotationSchema } from '@quorate/core/cluster/key-rotation';
 import { UploadedPackageSchema } from '@quorate/core/cluster/programs';
 import { UpgradeSchema } from '@quorate/core/cluster/upgrade';
+import { SettingsRecordSchema } from '@quorate/core/config/cluster-settings';
 import { JoinRecordSchema } from '@quorate/core/join/join-record';
 import { RejoinRecordSchema } from '@quorate/core/join/rejoin';
 import { SuspensionRecordSchema } from '@quorate/core/suspension/lineage';
@@ -29,6 +30,7 @@ export const clusterRecords = {
   'acme/state': acmeStateCodec.decode,
   upgrade: createDecoder(UpgradeSchema),
   'upgrade-package': createDecoder(UploadedPackageSchema),
+  'settings/cluster': createDecoder(SettingsRecordSchema),
   'suspension/state': createDecoder(SuspensionRecordSchema),
   replicas: createDecoder(ReplicaRecordSchema),
   duties: createDecoder(DutiesSchema),

@@ -251,7 +251,10 @@ const startNodeOperations = (context: ComputeContext, { nodes, pools, networks, 
 
 /** The guard starts when a node connects, so that a cluster without nodes does not follow its own status. */
 const guardUndoneRecoveries = (context: ComputeContext, links: NodesService['links']) => {
-  const options = { leaseMs: context.config.node.lease, hasUnsettledUndo: () => hasUnsettledUndo(context) };
+  const options = {
+    getLease: () => ({ ...context.clusterSettings.getLease(), grantedMs: context.config.node.lease }),
+    hasUnsettledUndo: () => hasUnsettledUndo(context),
+  };
   const getGuard = lazy(() => startUndoGuard(context, options));
   links.onConnected(() => void getGuard());
   return (signal: AbortSignal): Promise<boolean> => getGuard()(signal);

@@ -24,7 +24,7 @@ export const startJobsModule = (context: JobsContext) => {
       httpRequestKind({
         allowLocal: workers.http_allow_local,
         proxySettings,
-        secret: workers.http_secret ?? null,
+        getSecret: () => config.workers.http_secret ?? null,
         nowMs: clock.now,
         pass: gate.pass,
       }),

@@ -182,7 +182,10 @@ const createEngine = (context: JobQueueContext, deps: Pick<JobsEngine, 'findProj
     {
       replica: context.self().name,
       concurrency: config.workers.concurrency,
-      ttlSeconds: Math.max(LEASE_MIN_SECONDS, Math.ceil(config.workers.lease / 1_000)),
+      // A joining replica receives the cluster settings only after the engine was created.
+      get ttlSeconds() {
+        return Math.max(LEASE_MIN_SECONDS, Math.ceil(config.workers.lease / 1_000));
+      },
       kinds: [],
       commands: splitList(config.workers.commands),
     },

@@ -4,6 +4,7 @@ import type { KindHandler } from './kind-handler';
 import { acmeCertificateHandler } from './kinds/acme-certificate';
 import { alertChannelHandler } from './kinds/alert-channel';
 import { backupPolicyHandler } from './kinds/backup-policy';
+import { clusterSettingsHandler } from './kinds/cluster-settings';
 import { imageHandler } from './kinds/image';
 import { imageCatalogHandler } from './kinds/image-catalog';
 import { loadBalancerHandler } from './kinds/load-balancer';
@@ -31,6 +32,7 @@ const HANDLERS: { readonly [Kind in ManifestKind]?: KindHandler<Kind> } = {
   LoadBalancer: loadBalancerHandler,
   BackupPolicy: backupPolicyHandler,
   Schedule: scheduleHandler,
+  ClusterSettings: clusterSettingsHandler,
 };
 
 const STANDARD_HANDLERS = new Map(

@@ -139,6 +139,9 @@ export const keys = {
   /** Pending defragmentation requests, by member ID. A request exists while its caller waits. */
   defragmentRequests: `${ROOT}/maintenance/defragment-requests/`,
   defragmentRequest: (memberId: string) => `${ROOT}/maintenance/defragment-requests/${memberId}`,
+  /** The prefix of the cluster settings and of the replicas' reports about them. */
+  settings: `${ROOT}/settings/`,
+  clusterSettings: `${ROOT}/settings/cluster`,
   /** The prefix of all cluster backup records. */
   backups: `${ROOT}/backups/`,
   /** One record for each snapshot file on a replica's disk, by replica name and file name. */

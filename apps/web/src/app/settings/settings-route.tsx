@@ -3,11 +3,11 @@
 import { SettingsPage } from '../../features/settings/settings-page';
 import { AppFrame } from '../app-frame';
 
-/** The Settings page, with the serving replica's configuration, the cluster's identity and the display preferences. */
+/** The Settings page, with the cluster settings, the serving replica's configuration and the display preferences. */
 export const SettingsRoute = () => (
   <AppFrame
     title="Settings"
-    description="View this replica's configuration and the cluster's identity, and set your display preferences."
+    description="Edit the cluster settings, view this replica's configuration, and set your display preferences."
   >
     {() => <SettingsPage />}
   </AppFrame>

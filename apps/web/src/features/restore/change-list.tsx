@@ -33,6 +33,7 @@ const KIND_LABELS = {
   'join-token': 'Join token',
   'ssh-key': 'SSH keys of',
   certificate: 'Certificate',
+  settings: 'Settings of the',
   project: 'Project',
   node: 'Node',
   pool: 'Storage pool',
@@ -50,6 +51,7 @@ const ACTION_LABELS = {
   removed: 'Removed',
   adopted: 'Adopted again',
   revoked: 'Stays revoked',
+  kept: 'Kept',
 } as const satisfies Record<RestoreChange['action'], string>;
 
 /** Lists the VMs, rules and credentials that a restore or an undo changes. Those that open access come first. */

@@ -80,7 +80,7 @@ const SettingRow = ({ setting }: { readonly setting: Setting }) => (
   </div>
 );
 
-/** Explains how to change a setting. Settings can be changed only by root on the host, and never over the network. */
+/** Explains how to change a key that is not a cluster setting, which only root on the host can do. */
 const HowToChange = ({ config }: { readonly config: SettingsOutput }) => {
   const file = config.configFile ?? '/etc/quorate/quorate.yaml';
   const example =
@@ -90,9 +90,9 @@ const HowToChange = ({ config }: { readonly config: SettingsOutput }) => {
     <section aria-label="How to change a setting" className="flex flex-col gap-3 p-4">
       <h3 className="text-sm font-semibold">How to change a setting</h3>
       <p className="max-w-prose text-soft">
-        Edit the configuration file as root on the replica's host, validate the file, and restart the replica. Restart
-        one replica at a time, so that the cluster keeps quorum. Each dot in a key is one level of nesting in the YAML
-        file.
+        Keys that are not cluster settings belong to one host. Edit the configuration file as root on the replica's
+        host, validate the file, and restart the replica. Restart one replica at a time, so that the cluster keeps
+        quorum. Each dot in a key is one level of nesting in the YAML file.
       </p>
       <div className="grid grid-cols-1 gap-3">
         <CopyBlock

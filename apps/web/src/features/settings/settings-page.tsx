@@ -14,14 +14,15 @@ import { Panel } from '../../ui/panel';
 import { type Segment, Segmented } from '../../ui/segmented';
 import { Skeleton } from '../../ui/skeleton';
 import { ClusterIdentityPanel } from './cluster-identity-panel';
+import { ClusterSettingsPanel } from './cluster-settings-panel';
 import { MonitoringPanel } from './monitoring-panel';
 import { ReplicaPanel } from './replica-panel';
 import { SettingsList } from './settings-list';
 import { settingsQuery } from './settings-query';
 
 /**
- * The content of the Settings page: the serving replica's configuration, the cluster's identity and the display
- * preferences.
+ * The content of the Settings page: the cluster settings, the serving replica's configuration, the cluster's identity
+ * and the display preferences.
  */
 export const SettingsPage = () => {
   const { status } = usePageContext();
@@ -29,6 +30,7 @@ export const SettingsPage = () => {
   return (
     <div className="grid grid-cols-1 items-start gap-4 xl:grid-cols-[minmax(0,1fr)_26rem]">
       <div className="flex min-w-0 flex-col gap-4">
+        <ClusterSettingsPanel />
         {query.isError && (
           <FailureNotice
             tone="warning"

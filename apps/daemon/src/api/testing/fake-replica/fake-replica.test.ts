@@ -42,7 +42,9 @@ describe('fake replica', () => {
 
   it('reports a response that does not match its schema as a fault', async () => {
     const fake = await start({
-      services: (defaults) => ({ settings: { show: () => ({ ...defaults.settings.show(), dataDir: 7 as never }) } }),
+      services: (defaults) => ({
+        settings: { ...defaults.settings, show: () => ({ ...defaults.settings.show(), dataDir: 7 as never }) },
+      }),
     });
     expect(await fetchStatus(fake, '/v1/settings')).toBe(500);
     expect(fake.faults()).toEqual([expect.stringContaining('dataDir')]);

@@ -5,6 +5,7 @@ import { METRICS_STEPS, type MetricsPoint } from '@quorate/core/api/metrics';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { describeSettings } from '../../../config/describe-settings';
 import type { ApiServices } from '../../../platform/rpc/services';
+import { createFakeClusterSettings } from '../fake-cluster-settings';
 import { SELF } from './cluster';
 
 const DAY_MS = 86_400_000;
@@ -31,6 +32,7 @@ export const createFakeInstallation = (
       }),
     },
     settings: {
+      ...createFakeClusterSettings(SELF),
       show: () => ({
         replica: SELF,
         configFile: '/etc/quorate/config.yaml',

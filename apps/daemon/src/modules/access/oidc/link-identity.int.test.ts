@@ -2,6 +2,7 @@
 
 import { OidcConfigSchema } from '@quorate/core/config/oidc-schema';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { lazy } from '@quorate/kit/lazy';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { Actor } from '../../../platform/rpc/actor';
 import {
@@ -51,13 +52,15 @@ const start = (name: string, issuer = provider.issuer): Promise<TestReplica> =>
   replicas.start(name, {
     replicas: () =>
       PUBLIC_URLS.map((publicUrl, index) => ({ name: `n${index + 1}`, publicUrl, isSelf: name === `n${index + 1}` })),
-    oidc: OidcConfigSchema.parse({
-      ...CLIENT,
-      issuer,
-      allow_insecure_issuer: true,
-      label: 'Example ID',
-      role_map: { staff: 'operator' },
-    }),
+    oidc: lazy(() =>
+      OidcConfigSchema.parse({
+        ...CLIENT,
+        issuer,
+        allow_insecure_issuer: true,
+        label: 'Example ID',
+        role_map: { staff: 'operator' },
+      }),
+    ),
   });
 const startLink = (actor = ada, password = PASSWORD) =>
   replica1.service.account.beginIdentityLink({ password, callbackUrl: CALLBACK }, requestBy(actor));

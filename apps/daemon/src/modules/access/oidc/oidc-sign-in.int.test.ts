@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { OidcConfigSchema } from '@quorate/core/config/oidc-schema';
 import type { RecordEvent } from '@quorate/core/events/event';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
+import { lazy } from '@quorate/kit/lazy';
 import { createLogger, type Logger } from '@quorate/kit/logger';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { z } from 'zod';
@@ -78,14 +79,16 @@ const start = (name: string, overrides: OidcInput = {}): Promise<TestReplica> =>
     recordEvent: (event) => events.push(event),
     replicas: () =>
       PUBLIC_URLS.map((publicUrl, index) => ({ name: `n${index + 1}`, publicUrl, isSelf: name === `n${index + 1}` })),
-    oidc: OidcConfigSchema.parse({
-      ...CLIENT,
-      issuer: provider.issuer,
-      allow_insecure_issuer: true,
-      label: 'Example ID',
-      role_map: { staff: 'operator', admins: 'admin' },
-      ...overrides,
-    }),
+    oidc: lazy(() =>
+      OidcConfigSchema.parse({
+        ...CLIENT,
+        issuer: provider.issuer,
+        allow_insecure_issuer: true,
+        label: 'Example ID',
+        role_map: { staff: 'operator', admins: 'admin' },
+        ...overrides,
+      }),
+    ),
   });
 const startSignIn = (replica: TestReplica, returnTo = '/members') =>
   replica.service.session.oidcStart({ returnTo, callbackUrl: CALLBACK }, NEVER_ABORTED);

@@ -15,8 +15,8 @@ import type { AuthorizedIdentity, CallbackInput, OidcExchange } from './exchange
 import { type ProvisionDeps, type ProvisionResult, provisionUser } from './provision-user';
 
 type OidcSignInDeps = Omit<ProvisionDeps, 'label'> & {
-  /** The identity provider's configuration, or undefined if single sign-on is disabled. */
-  readonly config: OidcConfig | undefined;
+  /** Returns the identity provider's configuration, or undefined if single sign-on is disabled. */
+  readonly getConfig: () => OidcConfig | undefined;
   readonly exchange: Pick<OidcExchange, 'label' | 'start' | 'verifyResponse' | 'redeem'>;
   readonly sessionIssuer: Pick<SessionIssuer, 'startSession'>;
   readonly throttle: Pick<Throttle, 'countAttempt'>;
@@ -90,7 +90,7 @@ const startOidcSession = async (
   { authorized, origin }: { authorized: AuthorizedIdentity; origin: Origin },
   signal: AbortSignal,
 ): Promise<StartedSession> => {
-  const request = { ...authorized, syncsRole: deps.config?.role_map !== undefined };
+  const request = { ...authorized, syncsRole: deps.getConfig()?.role_map !== undefined };
   const sessionOptions = { method: 'oidc', idToken: authorized.identity.idToken, origin } as const;
   for (let conflicts = 0; conflicts < MAX_CONFLICTS; conflicts += 1) {
     const provisioned = await provisionUser({ ...deps, label: deps.exchange.label ?? '' }, request, signal);

@@ -192,7 +192,7 @@ const discover = async (
   // Loading openid-client costs 50 ms and several megabytes, so it is imported on first use.
   const [client, ca, secret] = await Promise.all([
     import('openid-client'),
-    readConfiguredFile(config.ca_file, 'ca_file'),
+    config.ca_certificate ?? readConfiguredFile(config.ca_file, 'ca_file'),
     readSecret(config),
   ]);
   const configuration = await client.discovery(new URL(config.issuer), config.client_id, undefined, client.None(), {

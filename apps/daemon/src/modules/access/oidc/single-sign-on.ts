@@ -4,6 +4,7 @@
  */
 import type { RecordEvent } from '@quorate/core/events/event';
 import { withTimeout } from '@quorate/kit/abort';
+import { memoizeLast } from '@quorate/kit/memoize';
 import type { Actor } from '../../../platform/rpc/actor';
 import type { AccessView } from '../authentication/access-view';
 import type { AccessKeyGetter } from '../authentication/signed-secrets';
@@ -14,21 +15,40 @@ import { createOidcSignIn } from './oidc-sign-in';
 
 type ExchangeDeps = Parameters<typeof createOidcExchange>[0];
 /** The settings and callbacks that the replica supplies for single sign-on. */
-export type OidcOptions = Pick<ExchangeDeps, 'config' | 'proxySettings' | 'publicUrls'> & {
+export type OidcOptions = Pick<ExchangeDeps, 'proxySettings' | 'publicUrls'> & {
+  readonly getConfig: () => ExchangeDeps['config'];
   readonly recordEvent: RecordEvent;
 };
 type SingleSignOnDeps = OidcOptions &
-  Omit<ExchangeDeps, 'sessions'> &
+  Omit<ExchangeDeps, 'config' | 'sessions'> &
   Omit<Parameters<typeof createIdentityLink>[0], 'exchange'> &
   Omit<Parameters<typeof createOidcSignIn>[0], 'exchange'> &
   Omit<Parameters<typeof createSignOut>[0], 'exchange'>;
 
 /** Creates the single sign-on methods, grouped by the service (`session` or `account`) that exposes them. */
 export const createSingleSignOn = (deps: SingleSignOnDeps) => {
-  const exchange = createOidcExchange({ ...deps, sessions: deps.store });
+  const getExchange = memoizeLast((config: ExchangeDeps['config']) =>
+    createOidcExchange({
+      ...deps,
+      config,
+      sessions: deps.store,
+      logger: deps.logger.child({ issuer: config?.issuer }),
+    }),
+  );
+  // The configuration is a cluster setting, so every step of a sign-in uses the current one.
+  const current = (): OidcExchange => getExchange(deps.getConfig());
+  const exchange: OidcExchange = {
+    get label() {
+      return current().label;
+    },
+    start: (...args) => current().start(...args),
+    verifyResponse: (...args) => current().verifyResponse(...args),
+    redeem: (...args) => current().redeem(...args),
+    signOutUrl: (...args) => current().signOutUrl(...args),
+  };
   return {
-    /** The single sign-on option that the sign-in page shows, or null if no provider is configured. */
-    signInOption: exchange.label === null ? null : { label: exchange.label },
+    /** Returns the single sign-on option that the sign-in page shows, or null if no provider is configured. */
+    getSignInOption: () => (exchange.label === null ? null : { label: exchange.label }),
     session: { ...createOidcSignIn({ ...deps, exchange }), end: createSignOut({ ...deps, exchange }) },
     account: createIdentityLink({ ...deps, exchange }),
   };

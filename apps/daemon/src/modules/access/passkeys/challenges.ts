@@ -15,8 +15,8 @@ export type ChallengeDeps = {
   readonly key: AccessKeyGetter;
   readonly clock: Pick<Clock, 'now'>;
   readonly store: Pick<SessionsStore, 'markUsed'>;
-  /** The value of `access.passkey_domain`. */
-  readonly domain: string | undefined;
+  /** Returns the value of `access.passkey_domain`. */
+  readonly domain: () => string | undefined;
 };
 /** The content of a ticket. It is trusted after decryption, because only replicas have the cluster key. */
 export type ChallengeTicket = {
@@ -42,7 +42,7 @@ export const createChallenge = (deps: ChallengeDeps, purpose: string, pageOrigin
     });
   const origin = new URL(pageOrigin).origin;
   const challenge = randomBytes(32).toString('base64url');
-  const rpId = getRelyingPartyId(origin, deps.domain);
+  const rpId = getRelyingPartyId(origin, deps.domain());
   const ticket: ChallengeTicket = { challenge, origin, rpId, expiresAtMs: deps.clock.now() + TICKET_MS };
   return { challenge, rpId, ticket: requireKey(deps.key).cipher.encrypt(JSON.stringify(ticket), `passkey/${purpose}`) };
 };

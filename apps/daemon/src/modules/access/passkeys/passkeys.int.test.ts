@@ -40,7 +40,7 @@ let replica2: TestReplica;
 let ada: Actor;
 beforeEach(async () => {
   const options = {
-    passkeyDomain: 'example.net',
+    passkeyDomain: () => 'example.net',
     replicas: () => [REPLICA1_URL, REPLICA2_URL].map((publicUrl) => ({ name: publicUrl, publicUrl, isSelf: false })),
   };
   replica1 = await replicas.start('n1', options);

@@ -28,6 +28,7 @@ const SINGLE_KINDS: readonly StoredKind[] = [
   'backups/policy',
   'restore-review/gap',
   'restore-review/state',
+  'settings/cluster',
 ];
 const LIST_KINDS: readonly StoredKind[] = [
   'access/api-tokens',

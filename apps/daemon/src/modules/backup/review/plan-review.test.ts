@@ -266,3 +266,21 @@ describe('the list of changes', () => {
     expect([changes.length, names.length, new Set(names).size]).toEqual([26, 25, 25]);
   });
 });
+
+describe('the cluster settings in a restore', () => {
+  const settings = (values: object) => ({
+    'settings/cluster': { v: 1, values, secrets: {}, edit: 'a', setBy: 'ada', setAtMs: 1 },
+  });
+  const backup = settings({ 'access.oidc.default_role': 'admin' });
+
+  it('keeps the current settings', () => {
+    const { read, lines } = restore(settings({ 'node.lease': '5m' }), backup);
+    expect([read('settings/cluster').values, lines]).toEqual([{ 'node.lease': '5m' }, ['settings cluster kept']]);
+    expect(restore({}, backup).read('settings/cluster')).toBeNull();
+  });
+
+  it('reports that restored sign-in settings can open access if the current ones are unknown', () => {
+    for (const current of [null, toDataSet({ 'settings/cluster': 'unreadable' })])
+      expect(switchData(current, toDataSet(backup)).lines).toEqual(['settings cluster changed!']);
+  });
+});

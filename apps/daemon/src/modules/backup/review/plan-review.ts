@@ -14,6 +14,7 @@ import { countChanges, type ListedChange, type RecordChange, sortChanges } from 
 import { type DataSet, type DataSets, isUnchanged, pairRecords, parseRecord } from './data-sets';
 import { type HeldFilters, toHeldRecords } from './held-filters';
 import { isInGap, keepRevocations, type RecordWrite, type RevisionGap } from './keep-revocations';
+import { describeUnverifiedSettings, keepSettings } from './keep-settings';
 import { describeResources } from './resource-changes';
 import { reviewCodec } from './store';
 import { describeVms, hasOtherFilterInputs, keepNodesRemoved } from './vm-changes';
@@ -58,12 +59,13 @@ export const planReview = (input: ReviewInput): ReviewPlan => {
   const gaps = [...(gap === null ? [] : [gap]), ...(input.newerRevisions ?? [])];
   const credentials = keepRevocations({ current, target, gaps, isSelected, endsNewerSessions });
   const nodes = keepNodesRemoved({ current, target, gaps, isSelected });
+  const settings = keepSettings({ current, target, gaps, isSelected });
   const pending = readPendingReview(current);
   const earlier: HeldFilters['records'] = pending === null ? new Map() : toHeldRecords(pending.id, current.values());
   const inForce = pending === null ? current : overlay(current, earlier);
   const held = [...listFiltersInForce({ current: inForce, target }), ...listOwners({ current, target }, earlier)];
   const resources = describeWithFiltersInForce({ current, target }, inForce).filter(({ key }) => isSelected(key));
-  const changes = sortChanges([...credentials.changes, ...nodes.changes, ...resources]);
+  const changes = sortChanges([...credentials.changes, ...nodes.changes, ...settings.changes, ...resources]);
   const states = [pending?.newerState, input.isPartial && 'partial', remainingGap?.from !== gap?.from && 'lost'];
   return {
     summary: {
@@ -75,6 +77,7 @@ export const planReview = (input: ReviewInput): ReviewPlan => {
     writes: [
       ...credentials.writes,
       ...nodes.writes,
+      ...settings.writes,
       ...(only ? [] : planGapWrite(target, remainingGap ?? lostRevisions)),
     ],
     held: new Map(held.filter(([key]) => isSelected(key))),
@@ -113,9 +116,10 @@ const listOwners = (data: DataSets, earlier: HeldFilters['records']): HeldFilter
 const planWithoutNewerState = (target: DataSet, lostRevisions: RevisionGap | null): ReviewPlan => {
   const admins = target.get(keys.admins);
   const hasAdministrator = admins !== undefined && tryDecode(adminsCodec, admins) !== null;
+  const changes = sortChanges(describeUnverifiedSettings(target));
   return {
-    summary: { newerState: 'lost', counts: countChanges([]), hasAdministrator },
-    changes: [],
+    summary: { newerState: 'lost', counts: countChanges(changes.map(({ change }) => change)), hasAdministrator },
+    changes,
     writes: planGapWrite(target, lostRevisions),
     held: new Map(),
   };

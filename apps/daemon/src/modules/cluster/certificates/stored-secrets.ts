@@ -5,6 +5,7 @@
 import { BackupPolicyRecordSchema, policySecretContext } from '@quorate/core/backup/catalog';
 import { cephSecretContext } from '@quorate/core/compute/rbd';
 import { repositoryPasswordContext, retainedBucketContext } from '@quorate/core/compute/repository-calls';
+import { settingSecretContext } from '@quorate/core/config/cluster-settings';
 import type { KeyValue } from '@quorate/etcd/api';
 import { z } from 'zod';
 import { keys, keysForKind } from '../../../platform/store/keys';
@@ -16,6 +17,7 @@ import { payloadContext } from '../../jobs/store/payload-vault';
 import { channelContext } from '../alerts/channels';
 import { CHANNELS, channelCodec } from '../alerts/store';
 import { ACME_CONTEXTS, acmeSettingsCodec, acmeStateCodec } from './acme/store';
+import { settingsCodec } from '../settings/store';
 
 /** Returns the secret encrypted with the new key, or the same text if the secret is to be left as it is. */
 export type Reencrypt = (ciphertext: string, context: string) => string;
@@ -90,6 +92,12 @@ export const SECRET_KINDS: readonly SecretKind[] = [
       certificate: certificate && { ...certificate, ciphertext: reencrypt(certificate.ciphertext, ACME_CONTEXTS.key) },
     };
   }),
+  defineKind(keys.clusterSettings, settingsCodec, (record, reencrypt) => ({
+    ...record,
+    secrets: Object.fromEntries(
+      Object.entries(record.secrets).map(([key, secret]) => [key, reencrypt(secret, settingSecretContext(key))]),
+    ),
+  })),
   // The edit ID must not change, because a new one confirms a lower retention after a restore.
   defineKind(keys.backupPolicy, createCodec(BackupPolicyRecordSchema), (record, reencrypt) => {
     if (record.place === undefined) return record;

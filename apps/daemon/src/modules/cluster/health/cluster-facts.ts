@@ -77,6 +77,7 @@ export type ClusterFacts = {
   readonly compute?: HealthView['compute'];
   readonly sharedUserNodes?: HealthView['sharedUserNodes'];
   readonly unresponsiveNodes?: HealthView['unresponsiveNodes'];
+  readonly settings?: HealthView['settings'];
   /** The state of the virtual IP, or null if this replica has no virtual IP configured. */
   readonly virtual: (NonNullable<ClusterStatus['virtualIp']> & { readonly problem: string | null }) | null;
   readonly recovered: HealthView['recovered'];

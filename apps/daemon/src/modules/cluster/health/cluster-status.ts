@@ -109,6 +109,7 @@ const toHealthView = (
   compute: facts.compute,
   sharedUserNodes: facts.sharedUserNodes,
   unresponsiveNodes: facts.unresponsiveNodes,
+  settings: facts.settings,
   virtualIpProblem: facts.virtual?.problem ?? null,
   recovered: facts.recovered,
   competingReplicas: facts.competingReplicas,

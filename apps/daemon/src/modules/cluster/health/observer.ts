@@ -63,6 +63,7 @@ export type ObserverDeps = {
     | 'compute'
     | 'sharedUserNodes'
     | 'unresponsiveNodes'
+    | 'settings'
     | 'virtual'
     | 'recovered'
     | 'competingReplicas'

@@ -5,6 +5,7 @@
 
 import { isJoinLive } from '@quorate/core/cluster/join-saga';
 import type { Timers } from '@quorate/core/cluster/timers';
+import { evaluateArchitecture } from '@quorate/core/join/architecture';
 import { passCheck } from '@quorate/core/join/check-result';
 import {
   type Dial,
@@ -69,6 +70,7 @@ export const createClusterChecks =
         down: voters.filter((voter) => !deps.isInContact(voter.id.toString(16))).map((voter) => voter.name),
       }),
       evaluateVersions({ joiner: joiner.versions, cluster: deps.versions() }),
+      ...(request.arch === undefined ? [] : [evaluateArchitecture(request.arch, [process.arch])]),
       evaluateTimers({ joiner: joiner.timers, cluster: deps.timers }),
       evaluateClockOfRequest({ sentMs: Date.parse(request.sentAt), nowMs: deps.clock.now() }),
       evaluateDial({ id: 'dial-back-peer', side: 'cluster', dials: [peer] }),

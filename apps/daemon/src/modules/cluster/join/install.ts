@@ -58,6 +58,7 @@ const listMemberFiles = (paths: InstallPaths): { dataDir: string; items: string[
       join(paths.dataDir, 'newer-generation.json'),
       join(paths.dataDir, 'recovery'),
       join(paths.dataDir, 'suspension.json'),
+      join(paths.dataDir, 'settings.json'),
       // The other replicas would copy the metrics of the old cluster.
       historyDir(paths),
     ]),

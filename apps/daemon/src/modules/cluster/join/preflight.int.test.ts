@@ -295,6 +295,11 @@ describe('preflight checks on the cluster', () => {
     ]);
   });
 
+  it('warns about another CPU architecture', async () => {
+    const checks = await withNonceListeners(() => check({ request: { arch: 'riscv64' } }));
+    expect(checks.filter(({ verdict }) => verdict !== 'pass')).toMatchObject([{ id: 'architecture', verdict: 'warn' }]);
+  });
+
   it('fails each incompatible setting with its error code', async () => {
     const incompatibleJoiner = {
       ...joiner(),

@@ -2,24 +2,25 @@ import type { SettingsOutput } from '@quorate/core/api/settings';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { describeSettings } from '../../../config/describe-settings';
 import type { ServiceContext } from '../../../platform/context';
+import { createSettingsEditor, type EditorContext } from './editor';
 
-export type SettingsService = { readonly show: () => SettingsOutput };
+export type SettingsService = ReturnType<typeof createSettingsEditor> & { readonly show: () => SettingsOutput };
 
-type SettingsContext = Pick<ServiceContext, 'clock' | 'config' | 'observer' | 'paths' | 'self'> &
-  Pick<SettingsOutput, 'configFile'>;
+type SettingsContext = EditorContext & Pick<ServiceContext, 'paths' | 'self'> & Pick<SettingsOutput, 'configFile'>;
 type Installation = Pick<SettingsOutput, 'timers'> & { readonly etcdVersion: string };
 
 /**
- * Creates the service that reports this replica's effective configuration, versions and start time, for the dashboard's
- * settings page.
+ * Creates the service that edits the cluster settings, and reports this replica's effective configuration, versions and
+ * start time.
  */
 export const createSettingsService = (
-  { clock, config, configFile, observer, paths, self }: SettingsContext,
+  context: SettingsContext,
   { etcdVersion, timers }: Installation,
 ): SettingsService => {
+  const { clock, config, configFile, observer, paths, self } = context;
   const startedAt = new Date(clock.now()).toISOString();
-  const settings = describeSettings(config);
   return {
+    ...createSettingsEditor(context),
     show: () => ({
       replica: self().name,
       configFile,
@@ -31,7 +32,7 @@ export const createSettingsService = (
       },
       timers,
       startedAt,
-      settings,
+      settings: describeSettings(config),
     }),
   };
 };

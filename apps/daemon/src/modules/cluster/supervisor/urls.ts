@@ -13,7 +13,7 @@ export type ReplicaUrls = {
   readonly client: string;
   readonly replica: string;
   readonly public: string | null;
-  /** The URLs of the public listener at the cluster's virtual IPs. */
+  /** The URLs of the public listener at the virtual IPs of the host's configuration. */
   readonly virtual: readonly string[];
 };
 
@@ -54,11 +54,16 @@ export const resolveUrls = (config: Config, host: HostAddresses): ReplicaUrls =>
       publicListener.advertise_url === 'auto'
         ? `${publicScheme}://${bracketIpv6(advertisedHost(publicListener.address, peerHost))}:${parsePort(publicListener.address)}`
         : publicListener.advertise_url,
-    virtual: getVirtualIpAddresses(config.virtual_ip).map(
-      (address) => `${publicScheme}://${bracketIpv6(address)}:${parsePort(publicListener.address)}`,
-    ),
+    virtual: listVirtualUrls(config),
   };
 };
+
+/** Returns the URLs of the public listener at the virtual IPs. */
+export const listVirtualUrls = ({ virtual_ip: virtualIp, listeners: { public: listener } }: Config): string[] =>
+  getVirtualIpAddresses(virtualIp).map(
+    (address) =>
+      `${listener.tls === 'off' ? 'http' : 'https'}://${bracketIpv6(address)}:${parsePort(listener.address)}`,
+  );
 
 /** Returns whether all listeners whose advertise URL is "auto" can also accept IPv6 connections. */
 export const listensOnIpv6 = ({ listeners }: Config): boolean =>

@@ -2,7 +2,7 @@
  * Selects how the virtual IP is assigned on this host: through the kernel, through an operator's script, or not at all
  * if a load balancer owns the address.
  */
-import { getVirtualIpAddresses, type VirtualIpConfig } from '@quorate/core/config/virtual-ip';
+import { AUTO_INTERFACE, getVirtualIpAddresses, type VirtualIpConfig } from '@quorate/core/config/virtual-ip';
 import { AppError } from '@quorate/core/errors/app-error';
 import { createKernelVirtualIpDriver, type VirtualIpDriver } from '@quorate/host/virtual-address';
 import { exec } from '@quorate/kit/exec';
@@ -18,7 +18,7 @@ const NO_OP_DRIVER: VirtualIpDriver = {
   getWarning: async () => null,
 };
 
-/** Creates the driver for the `virtual_ip` configuration. `name` is this replica's name. */
+/** Creates the driver for a result of `resolveInterface`. `name` is this replica's name. */
 export const createVirtualIpDriver = (
   config: VirtualIpConfig,
   { name, searchPath }: { readonly name: string; readonly searchPath: string },
@@ -26,6 +26,10 @@ export const createVirtualIpDriver = (
   const { interface: device, script } = config;
   if (device === undefined) return NO_OP_DRIVER;
   const addresses = getVirtualIpAddresses(config);
+  if (device === AUTO_INTERFACE) {
+    const message = `no interface of this host is in the subnet of ${addresses[0]}`;
+    return { ...NO_OP_DRIVER, arm: () => Promise.reject(new AppError('UNSUPPORTED', { message })) };
+  }
   if (script === undefined) return createKernelVirtualIpDriver({ addresses, device, searchPath }, name);
 
   const mutex = createMutex();

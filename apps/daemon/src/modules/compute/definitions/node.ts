@@ -114,9 +114,9 @@ export const createNodesStore = (
         yield known;
       }
     },
-    /** Renews a lease. Returns false if it has expired. */
-    keepAlive: async (lease: bigint, signal: AbortSignal): Promise<boolean> =>
-      (await etcd.leaseKeepAliveOnce(lease, { signal })).ttlSeconds > 0,
+    /** Renews a lease. Returns its TTL in seconds, or 0 if it has expired. */
+    keepAlive: async (lease: bigint, signal: AbortSignal): Promise<number> =>
+      (await etcd.leaseKeepAliveOnce(lease, { signal })).ttlSeconds,
 
     silent: (name: string): Compare => absent(ALIVE.getKey(name)),
     notRevoked: (serial: string): Compare => absent(keysForKind('revoked-certificates').getKey(serial)),

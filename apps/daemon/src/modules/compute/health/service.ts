@@ -57,7 +57,6 @@ const needsNoNodes = (code: string): boolean => code === 'SITE_BACKUP_INCOMPLETE
 export const startComputeHealth = (context: HealthContext, deps: HealthDeps) => {
   const { links, listNodes, listPools } = deps;
   const { clock, config, logger, observer, signal } = context;
-  const overcommit = { memory: config.vms.memory_overcommit_ratio, cpu: config.vms.cpu_overcommit_ratio };
   const vms = createVmsStore(context.resources);
   const groups = createSecurityGroupsStore(context.resources);
   const poolMonitor = createPoolMonitor({ links, clock });
@@ -115,6 +114,7 @@ export const startComputeHealth = (context: HealthContext, deps: HealthDeps) => 
       publishPools();
       checkPools();
       publish({ NODE_KVM_UNAVAILABLE: findKvmFailures(nodes), NODE_WATCHDOG_FAILED: findWatchdogFailures(nodes) });
+      const overcommit = { memory: config.vms.memory_overcommit_ratio, cpu: config.vms.cpu_overcommit_ratio };
       const cluster = { vms: resources, nodes, pools, overcommit, securityGroups };
       publish({ VM_HA_CAPACITY_LOW: await findCapacityProblems(cluster) });
     }

@@ -61,8 +61,11 @@ export const startLoadBalancersService = (context: Context, deps: Deps) => {
   const store = createLoadBalancersStore(context.resources);
   const vms = createVmsStore(context.resources);
   const monitor = createMonitor(context, deps.links);
-  const virtualIps = getVirtualIpAddresses(config.virtual_ip);
-  const getCluster = (): ClusterView => ({ vms: vms.cache.all(), nodes: deps.nodes(), virtualIps });
+  const getCluster = (): ClusterView => ({
+    vms: vms.cache.all(),
+    nodes: deps.nodes(),
+    virtualIps: getVirtualIpAddresses(config.virtual_ip),
+  });
   const describe = (balancer: Resource<LoadBalancerRecord>) =>
     describeLoadBalancer(balancer, store.cache.status(balancer.name).report, getCluster());
 

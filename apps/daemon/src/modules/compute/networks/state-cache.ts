@@ -27,6 +27,7 @@ import { createStatePlanner, getNetworkView, type PlannedNetwork, planPeers } fr
 import type { Subject } from './subjects';
 
 export type StateCacheContext = Pick<ServiceContext, 'clusterId' | 'config' | 'etcd' | 'generation' | 'resources'> & {
+  readonly clusterSettings: Pick<ServiceContext['clusterSettings'], 'subscribe'>;
   readonly revokedCertificates: { readonly serials: () => readonly string[] };
 };
 /** The desired state of the cluster's networks, which is current at `revision`. */
@@ -127,6 +128,7 @@ export const createStateCache = (context: StateCacheContext, { onChange, onWrite
   const vnis = createVniStore(resources, invalidate);
   const holds = createHoldStore(resources);
   holds.subscribe(invalidate);
+  context.clusterSettings.subscribe(invalidate);
   for (const store of [nodes, networks, projects, groups, balancers])
     store.subscribe(({ before, after }) => {
       if (before !== after || after === undefined) invalidate();

@@ -73,6 +73,7 @@ const startReplica = (name: string) => {
     clusterId: 'test',
     generation: 1,
     config: ConfigSchema.parse({}),
+    clusterSettings: { subscribe: () => undefined },
     etcd: server.client,
     resources: createResources({ etcd: { ...server.client, watch }, background }),
     revokedCertificates: { serials: () => revoked },

@@ -6,8 +6,9 @@
 
 import type { X509Certificate } from 'node:crypto';
 import { BACKDATE_MS } from '@quorate/core/cluster/certificate-lifetime';
-import type { NodeJoinRequest } from '@quorate/core/compute/node-wire';
+import type { NodeJoinRequest, NodeJoinResponse } from '@quorate/core/compute/node-wire';
 import { AppError } from '@quorate/core/errors/app-error';
+import { evaluateArchitecture } from '@quorate/core/join/architecture';
 import { suspensionUnknownError } from '@quorate/kit/external-gate';
 import { createMutex } from '@quorate/kit/mutex';
 import { publicKeySha256 } from '@quorate/pki/chain';
@@ -159,11 +160,17 @@ export const createAdmission = (
    * Registers a host as a node and returns its certificate. Throws `JOIN_TOKEN_INVALID`, `JOIN_TOKEN_EXHAUSTED`,
    * `CONFLICT` if the name is taken, or `CERTIFICATE_REVOKED` for the key of a removed node.
    */
-  const join = async (request: NodeJoinRequest, from: string, signal: AbortSignal): Promise<{ certPem: string }> => {
+  const join = async (request: NodeJoinRequest, from: string, signal: AbortSignal): Promise<NodeJoinResponse> => {
     const { publicKeyPem } = await readCsr(request.csrPem);
     // Joins take turns, because those with the same token all update its record. Only a valid token gets a turn.
     await verifyToken({ plaintext: request.token, joinId: serialForKey(publicKeyPem) }, signal);
-    return withLock(() => register({ ...request, publicKeyPem }, from, signal), signal);
+    const others = (await store.list(signal)).flatMap(({ name, facts }) => (name === request.name ? [] : [facts.arch]));
+    const { verdict, detail, fix } = evaluateArchitecture(
+      request.facts.arch,
+      others.length > 0 ? others : [process.arch],
+    );
+    const certificate = await withLock(() => register({ ...request, publicKeyPem }, from, signal), signal);
+    return verdict === 'pass' ? certificate : { ...certificate, warning: `${detail}. ${fix}` };
   };
   return { issueCertificate, join };
 };

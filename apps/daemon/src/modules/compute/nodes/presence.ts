@@ -43,10 +43,7 @@ const IDLE_DELAY_MS = 3_600_000;
  * heartbeat handler and access to the watch cache.
  */
 export const startPresence = (context: PresenceContext, { store, links, onChange }: PresenceDeps) => {
-  const { clock, etcd, events, logger, signal } = context;
-  const { heartbeat: everyMs } = context.config.node;
-  // Subtract a second from two heartbeat intervals, because etcd checks for expired leases only twice a second.
-  const ttlSeconds = Math.floor((2 * everyMs) / 1_000) - 1;
+  const { clock, config, etcd, events, logger, signal } = context;
   let knownNodes: KnownNodes | null = null;
   let watchingSinceMs = 0;
   let hasSuspects = false;
@@ -56,7 +53,7 @@ export const startPresence = (context: PresenceContext, { store, links, onChange
    * ready.
    */
   const isResponding = (node: string, runSignal: AbortSignal): Promise<boolean> =>
-    links.call({ node, call: nodeCalls.free }, {}, { signal: withTimeout(runSignal, everyMs) }).then(
+    links.call({ node, call: nodeCalls.free }, {}, { signal: withTimeout(runSignal, config.node.heartbeat) }).then(
       () => true,
       () => false,
     );
@@ -67,7 +64,7 @@ export const startPresence = (context: PresenceContext, { store, links, onChange
         ({ value }) => value.isAlive && !knownNodes?.leases.has(value.name),
       );
     // After a restore, no node has a lease, so give the nodes one TTL to connect.
-    const waitMs = watchingSinceMs + ttlSeconds * 1_000 - clock.monotonic();
+    const waitMs = watchingSinceMs + getTtlSeconds(config) * 1_000 - clock.monotonic();
     if (silent().length > 0 && waitMs > 0) await clock.sleep(waitMs, runSignal);
     const suspects = await Promise.all(
       silent().map(async (record) => ({ ...record, isAnswering: await isResponding(record.value.name, runSignal) })),
@@ -88,7 +85,7 @@ export const startPresence = (context: PresenceContext, { store, links, onChange
   };
   const notReadyLoop = runLoop({
     name: 'silent-nodes',
-    everyMs: () => (hasSuspects ? everyMs : IDLE_DELAY_MS),
+    everyMs: () => (hasSuspects ? config.node.heartbeat : IDLE_DELAY_MS),
     backoff: { baseMs: 1_000, maxMs: 30_000 },
     signal,
     logger,
@@ -115,18 +112,18 @@ export const startPresence = (context: PresenceContext, { store, links, onChange
   runLoop({ name: 'nodes', everyMs: RETRY_DELAY_MS, signal, logger, run: follow });
 
   const getKnown = (): KnownNodes | null => knownNodes;
-  return { heartbeat: createHeartbeatHandler(context, { store, ttlSeconds, getKnown }), getKnown };
+  return { heartbeat: createHeartbeatHandler(context, { store, getKnown }), getKnown };
 };
 
 type HeartbeatDeps = {
   readonly store: NodesStore;
-  readonly ttlSeconds: number;
   readonly getKnown: () => KnownNodes | null;
 };
 
-const createHeartbeatHandler = (context: PresenceContext, { store, ttlSeconds, getKnown }: HeartbeatDeps) => {
-  const { clock, etcd, events } = context;
-  const { heartbeat: everyMs } = context.config.node;
+const createHeartbeatHandler = (context: PresenceContext, { store, getKnown }: HeartbeatDeps) => {
+  const { clock, config, etcd, events } = context;
+  /** The TTL that this replica last requested for each node. etcd raises a TTL that is below its minimum. */
+  const requestedTtls = new Map<string, number>();
   const changedAtMs = new Map<string, number>();
 
   /** Renews the node's lease. Returns false if the record or the lease must be written instead. */
@@ -138,8 +135,12 @@ const createHeartbeatHandler = (context: PresenceContext, { store, ttlSeconds, g
     if (
       areFactsUnchanged(record.facts, facts) ||
       clock.monotonic() < (changedAtMs.get(name) ?? -FACTS_WRITE_INTERVAL_MS) + getWriteIntervalMs(record.facts, facts)
-    )
-      return store.keepAlive(lease, runSignal);
+    ) {
+      // The lease is replaced after a change of `node.heartbeat`.
+      const ttlSeconds = await store.keepAlive(lease, runSignal);
+      const desired = getTtlSeconds(config);
+      return ttlSeconds === desired || (ttlSeconds > desired && requestedTtls.get(name) === desired);
+    }
     changedAtMs.set(name, clock.monotonic());
     return false;
   };
@@ -158,6 +159,8 @@ const createHeartbeatHandler = (context: PresenceContext, { store, ttlSeconds, g
     facts: NodeFacts,
     runSignal: AbortSignal,
   ): Promise<{ everyMs: number }> => {
+    const everyMs = config.node.heartbeat;
+    const ttlSeconds = getTtlSeconds(config);
     if (await tryRenewLease(name, facts, runSignal)) return { everyMs };
     const found = await store.get(name, runSignal);
     // The node of a joining replica is created once the join can no longer be undone.
@@ -186,11 +189,15 @@ const createHeartbeatHandler = (context: PresenceContext, { store, ttlSeconds, g
       { compares: [...alive.compares, ...preconditions], then: [...alive.then, store.put(after), ...event] },
       { signal: runSignal },
     );
+    if (ok) requestedTtls.set(name, ttlSeconds);
     // If a concurrent write won, the node retries soon, and that heartbeat sees the new record.
     return { everyMs: ok ? everyMs : RETRY_DELAY_MS };
   };
   return heartbeat;
 };
+
+/** Subtracts a second from two heartbeat intervals, because etcd checks for expired leases only twice a second. */
+const getTtlSeconds = ({ node }: PresenceContext['config']): number => Math.floor((2 * node.heartbeat) / 1_000) - 1;
 
 const areFactsUnchanged = (recorded: NodeFacts, reported: NodeFacts): boolean =>
   Object.entries(reported).every(([key, value]) => isDeepStrictEqual(recorded[key as keyof NodeFacts], value));

@@ -29,7 +29,10 @@ const setUp = (peer: object | null) => {
       members: () => ['a', 'b'].map((id) => ({ id, role: 'voter', replicaUrl: `https://${id}` })),
     },
   } as unknown as Parameters<typeof startUndoGuard>[0];
-  const guard = startUndoGuard(context, { leaseMs: LEASE_MS, hasUnsettledUndo: async () => state.hasUnsettledUndo });
+  const guard = startUndoGuard(context, {
+    getLease: () => ({ grantedMs: LEASE_MS, longestMs: LEASE_MS }),
+    hasUnsettledUndo: async () => state.hasUnsettledUndo,
+  });
   const setQuorum = (hasQuorum: boolean) => new Promise<void>((done) => deliver({ hasQuorum, done }));
   const loseQuorumFor = async (ms: number): Promise<void> => {
     await setQuorum(false);

@@ -11,8 +11,8 @@ type GuardContext = Pick<ServiceContext, 'client' | 'generation' | 'self' | 'sig
   readonly observer: Pick<ServiceContext['observer'], 'feed' | 'members'>;
 };
 type GuardOptions = {
-  /** The TTL of an HA claim, in milliseconds. */
-  readonly leaseMs: number;
+  /** Returns the HA lease that this replica grants, and the longest one that a node may hold, in milliseconds. */
+  readonly getLease: () => { readonly grantedMs: number; readonly longestMs: number };
   /** Returns true until this replica has blocked new claims for its own undone recovery. */
   readonly hasUnsettledUndo: () => Promise<boolean>;
 };
@@ -24,12 +24,12 @@ const PEER_TIMEOUT_MS = 2_000;
  * other voter has confirmed that it has no unsettled undo, or one lease period after the outage. An outage is the start
  * of the guard, or a loss of the quorum that is long enough for a recovered cluster to grant a claim.
  */
-export const startUndoGuard = (context: GuardContext, { leaseMs, hasUnsettledUndo }: GuardOptions) => {
+export const startUndoGuard = (context: GuardContext, { getLease, hasUnsettledUndo }: GuardOptions) => {
   const { clock, observer } = context;
   let lostAtMs: number | null = Number.NEGATIVE_INFINITY;
   /** Null once the voters have confirmed the last outage. */
   let resumedAtMs: number | null = null;
-  const isInOutage = (): boolean => lostAtMs !== null && clock.monotonic() - lostAtMs >= leaseMs;
+  const isInOutage = (): boolean => lostAtMs !== null && clock.monotonic() - lostAtMs >= getLease().grantedMs;
   const noteQuorum = (hasQuorum: boolean): void => {
     if (hasQuorum && isInOutage()) resumedAtMs = clock.monotonic();
     lostAtMs = hasQuorum ? null : (lostAtMs ?? clock.monotonic());
@@ -54,7 +54,8 @@ export const startUndoGuard = (context: GuardContext, { leaseMs, hasUnsettledUnd
   return async (signal: AbortSignal): Promise<boolean> => {
     if (await hasUnsettledUndo()) return false;
     const checkedOutage = resumedAtMs;
-    if (!isInOutage() && (checkedOutage === null || clock.monotonic() - checkedOutage >= leaseMs)) return true;
+    if (!isInOutage() && (checkedOutage === null || clock.monotonic() - checkedOutage >= getLease().longestMs))
+      return true;
     const voters = observer.members().filter(({ id, role }) => role === 'voter' && id !== context.self().memberId);
     if ((await Promise.all(voters.map(({ replicaUrl }) => isSettled(replicaUrl, signal)))).includes(false))
       return false;

@@ -6,7 +6,7 @@ import type { ServiceContext } from '../../../platform/context';
 import type { RecoveryJournal } from '../../backup/recovery/journal';
 import { type RecoveryState, readRecoveryState } from '../../backup/recovery/recovery-state';
 
-export type UndoneRecoveryContext = Pick<ServiceContext, 'config' | 'etcd' | 'generation' | 'paths'> & {
+export type UndoneRecoveryContext = Pick<ServiceContext, 'clusterSettings' | 'etcd' | 'generation' | 'paths'> & {
   readonly recoveryJournal: RecoveryJournal;
 };
 

@@ -23,10 +23,10 @@ type KvContext = Pick<ServiceContext, 'clock' | 'config' | 'etcd' | 'observer' |
 
 export const createKvService = (context: KvContext) => {
   const { clock, etcd, historyId, maxAgeMs, observer } = context;
-  const { quota_bytes: quotaBytes } = context.config.kv;
+  const getQuotaBytes = (): number => context.config.kv.quota_bytes;
   const createStore = (consistency: Consistency) => createKvStore(withConsistency(etcd, consistency));
   const store = createStore('confirmed');
-  const submit = createKvWriter({ etcd, clock, quotaBytes, replica: context.self().name, signal: context.signal });
+  const submit = createKvWriter({ etcd, clock, getQuotaBytes, replica: context.self().name, signal: context.signal });
 
   /** Resolves to the response of the change, or to the stored response of an earlier attempt of the same request. */
   const write = async <Response>(
@@ -61,7 +61,7 @@ export const createKvService = (context: KvContext) => {
         search ? searchKeys(reader, { ...query, search }, signal) : reader.page(query, signal),
         reader.usedBytes(signal),
       ]);
-      return { ...page, usedBytes, quotaBytes };
+      return { ...page, usedBytes, quotaBytes: getQuotaBytes() };
     },
     /**
      * Sets a key, and returns its new version.

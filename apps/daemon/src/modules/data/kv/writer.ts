@@ -17,7 +17,7 @@ type WriterDeps = {
   readonly etcd: RecordsEtcd;
   readonly clock: Clock;
   readonly replica: string;
-  readonly quotaBytes: number;
+  readonly getQuotaBytes: () => number;
   /** Aborts at shutdown. */
   readonly signal: AbortSignal;
 };
@@ -108,8 +108,8 @@ export const createKvWriter = (deps: WriterDeps): ((request: Request) => Promise
 };
 
 /** Decides the changes that fit in one commit. The others keep their place at the front of the queue. */
-const planGroup = ({ clock, quotaBytes }: WriterDeps, state: KvState, group: readonly Pending[]) => {
-  const plan = createCommitPlan(state, { quotaBytes, nowMs: clock.now() });
+const planGroup = ({ clock, getQuotaBytes }: WriterDeps, state: KvState, group: readonly Pending[]) => {
+  const plan = createCommitPlan(state, { quotaBytes: getQuotaBytes(), nowMs: clock.now() });
   const decided: Decided[] = [];
   let bytes = 0;
   for (const pending of group) {

@@ -33,8 +33,8 @@ const HttpRequestSchema = z.strictObject({
 type HttpDeps = {
   readonly allowLocal: boolean;
   readonly proxySettings: ProxySettings;
-  /** The signing secret, or null to send unsigned requests. */
-  readonly secret: string | null;
+  /** Returns the signing secret, or null to send unsigned requests. */
+  readonly getSecret: () => string | null;
   readonly nowMs: () => number;
   readonly pass: ExternalGate['pass'];
   readonly send?: (request: OutgoingRequest) => Promise<OutgoingResponse>;
@@ -47,7 +47,7 @@ type HttpDeps = {
 export const httpRequestKind = ({
   allowLocal,
   proxySettings,
-  secret,
+  getSecret,
   nowMs,
   pass,
   send = sendOutgoing,
@@ -65,7 +65,7 @@ export const httpRequestKind = ({
         'quorate-job': id,
         'quorate-fence': fence,
         'quorate-attempt': String(attempt),
-        ...signatureHeader(secret, nowMs(), text ?? ''),
+        ...signatureHeader(getSecret(), nowMs(), text ?? ''),
       };
       const destination = describeDestination(new URL(url), proxySettings);
       const startedAt = performance.now();

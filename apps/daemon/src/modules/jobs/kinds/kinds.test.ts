@@ -18,7 +18,7 @@ const createHttpKind = (status: number, sent: OutgoingRequest[] = []) =>
   httpRequestKind({
     allowLocal: false,
     proxySettings: DIRECT,
-    secret: 's3cret',
+    getSecret: () => 's3cret',
     nowMs: () => 5_000,
     pass: createTestPass,
     send: async (request) => {

@@ -94,7 +94,7 @@ export const withDefaultBudgets = (name: string): BudgetedProject => ({ name, sp
  */
 const createSessionRunner = (
   deps: Omit<WorkerDeps, 'kinds' | 'capacities'> & Pick<EngineDeps, 'signal'>,
-  { replica, concurrency, ttlSeconds, commands }: EngineOptions,
+  options: EngineOptions,
   onSession: (id: string) => void,
 ) => {
   const { clock, logger, random, signal } = deps;
@@ -110,6 +110,7 @@ const createSessionRunner = (
       deps.metrics.running(count + (running.get(!isLong) ?? 0));
     };
     const sessionDeps = { ...deps, kinds, capacities, metrics: { ...deps.metrics, running: setRunning } };
+    const { replica, concurrency, ttlSeconds, commands } = options;
     const lease = { isLong, ttlSeconds: isLong ? LONG_LEASE_FACTOR * ttlSeconds : ttlSeconds };
     while (!stopSignal.aborted) {
       const startedAt = clock.monotonic();

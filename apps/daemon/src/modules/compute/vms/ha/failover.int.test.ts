@@ -233,10 +233,13 @@ describe('the lease of a VM', () => {
 
 describe('the lease of a node', () => {
   /** Starts a replica, and gives n1 the claims of two VMs. */
-  const runTwoVms = async (etcd = server.client) => {
+  const runTwoVms = async (
+    etcd = server.client,
+    lease = { grantedSeconds: LEASE_SECONDS, longestSeconds: LEASE_SECONDS },
+  ) => {
     const web = firstRun(await recordVm());
     const db = firstRun(await recordVm({}, { name: 'db' }));
-    const replica = startReplica(etcd, { nodes });
+    const replica = startReplica(etcd, { nodes, lease });
     for (const process of [web, db]) await replica.hold('n1', process);
     const renewUntilShared = () =>
       expect
@@ -293,14 +296,29 @@ describe('the lease of a node', () => {
     ]);
   });
 
-  it('never shortens the lease of a claim', async () => {
-    const { web, db, replica, renewUntilShared } = await runTwoVms();
+  it('follows a change of the setting, and is never shorter than what a node may hold', async () => {
+    const lease = { grantedSeconds: LEASE_SECONDS, longestSeconds: LEASE_SECONDS };
+    const { web, db, replica, renewUntilShared } = await runTwoVms(server.client, lease);
     await renewUntilShared();
-    const mail = firstRun(await recordVm({ desired: 'stopped' }, { name: 'mail' }));
-    const precondition = claims().unclaimed(mail.id);
-    await claims().take({ ...mail, node: 'n1', ttlSeconds: 2 * LEASE_SECONDS, precondition }, signal);
-    const renewAll = async () => (await replica.renew('n1', [web, db, mail])).renewed.map((one) => one.ttlSeconds);
-    await expect.poll(renewAll, POLL_OPTIONS).toEqual(Array(3).fill(2 * LEASE_SECONDS));
+    /** Returns the lease that the node gets, and the TTL that its claim had in etcd before the renewal. */
+    const renew = async () => {
+      const { ttlSeconds } = await server.client.leaseKeepAliveOnce(await readLease(web));
+      return [(await replica.renew('n1', [web, db])).renewed[0]?.ttlSeconds, ttlSeconds];
+    };
+    Object.assign(lease, { grantedSeconds: 300, longestSeconds: 300 });
+    expect(await renew()).toEqual([LEASE_SECONDS, LEASE_SECONDS]);
+    await expect.poll(renew, POLL_OPTIONS).toEqual([300, 300]);
+    const longLease = await readLease(web);
+    lease.grantedSeconds = LEASE_SECONDS;
+    // A new claim is moved after any replacement of the node lease.
+    const mail = firstRun(await recordVm({}, { name: 'mail' }));
+    await replica.hold('n1', mail);
+    await expect
+      .poll(() => replica.renew('n1', [web, db, mail]).then(() => readLease(mail)), POLL_OPTIONS)
+      .toBe(longLease);
+    expect(await renew()).toEqual([LEASE_SECONDS, 300]);
+    lease.longestSeconds = LEASE_SECONDS;
+    await expect.poll(renew, POLL_OPTIONS).toEqual([LEASE_SECONDS, LEASE_SECONDS]);
   });
 
   it('accepts a renewal of the largest size', async () => {
@@ -542,6 +560,18 @@ describe('after a restore of the cluster, which contains no leases', () => {
     });
     await replica.hold('n1', firstRun(spec, true));
     expect(await readClaimHolder(spec)).toBe('n1');
+  });
+
+  it('a new process waits for the longest lease that a node may hold', async () => {
+    const spec = await recordVm();
+    const lease = { grantedSeconds: LEASE_SECONDS, longestSeconds: 600 };
+    const replica = startReplica(server.client, { nodes, generation: 2, lease });
+    const hold = () => replica.hold('n1', { id: spec.id, run: 'new', isHeld: false });
+    await expect(hold()).rejects.toMatchObject({ code: 'VM_BUSY' });
+    replica.skipTime(LEASE_SECONDS * 1_000);
+    await expect(hold()).rejects.toMatchObject({ code: 'VM_BUSY' });
+    replica.skipTime(600_000);
+    expect(await hold()).toEqual({ ttlSeconds: LEASE_SECONDS });
   });
 
   it('the VM of a lost node is restarted only after a full lease period', async () => {

@@ -256,10 +256,10 @@ const leaveStopped = async (
  * Returns true if the job is a snapshot revert whose result the lost node never reported, so that only some of the
  * disks may be reverted. A node that outlived the job has reported such a VM as powered off.
  */
-const isInterruptedRevert = ({ config }: VmsDeps, job: Job | null, lostAtMs: number | undefined): boolean => {
+const isInterruptedRevert = ({ clusterSettings }: VmsDeps, job: Job | null, lostAtMs: number | undefined): boolean => {
   if (job?.kind !== 'vm.revert' || job.endedAt === null || lostAtMs === undefined) return false;
   const hasNoResult = ['NODE_UNREACHABLE', 'TIMEOUT'].includes(job.error?.code ?? '');
-  return hasNoResult && Date.parse(job.endedAt) >= lostAtMs - config.node.lease;
+  return hasNoResult && Date.parse(job.endedAt) >= lostAtMs - clusterSettings.getLease().longestMs;
 };
 
 /** A slow confirmation continues in the background, and its write wakes the loop. */

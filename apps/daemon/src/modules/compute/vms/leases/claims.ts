@@ -12,7 +12,10 @@ import type { VmRecord, VmsStore } from '../../definitions/vm';
 import { type ClaimRequest, createClaimsStore, type StoredClaim } from './claims-store';
 import { createNodeLeases, type Requester } from './node-lease';
 
-type Deps = Pick<ServiceContext, 'clock' | 'config' | 'etcd' | 'gate' | 'generation' | 'logger' | 'signal'> & {
+type Deps = Pick<
+  ServiceContext,
+  'clock' | 'clusterSettings' | 'config' | 'etcd' | 'gate' | 'generation' | 'logger' | 'signal'
+> & {
   readonly store: VmsStore;
   /** Returns false while the claims of an undone recovery may be in use without this cluster knowing it. */
   readonly mayGrantClaims: (signal: AbortSignal) => Promise<boolean>;
@@ -34,7 +37,6 @@ export const createClaims = (deps: Deps) => {
   const nodeLeases = createNodeLeases(deps);
   const claims = createClaimsStore(etcd);
   const storeDeps = { ...deps, claims, nodeLeases };
-  const ttlSeconds = config.node.lease / 1_000;
   const previous = trackPreviousClaims(storeDeps);
   const { requirePreviousClaimsExpired } = previous;
 
@@ -67,6 +69,7 @@ export const createClaims = (deps: Deps) => {
       if (conditions === null) throw holder === undefined ? notAssignedError(node) : heldByError(holder.node);
       // Only one honest process can be within its deadline, but the first one to ask need not be that process.
       const isRival = holder?.isRival === false;
+      const ttlSeconds = config.node.lease / 1_000;
       const request = { ...conditions, id, node, run, ttlSeconds, isHeld, isRival };
       if (!(await takeClaim(storeDeps, request, signal))) continue;
       if (isRival) deps.logger.warn({ id, nodes: [holder.node, node] }, 'two nodes report that they run one HA VM');
@@ -90,7 +93,7 @@ export const createClaims = (deps: Deps) => {
     const holder = all.find(({ node }) => node !== exceptNode)?.node;
     if (holder !== undefined)
       throw vmBusyError(
-        `VM ${spec.name} may still be running on node ${holder}, whose HA lease expires within ${ttlSeconds} s unless it is renewed`,
+        `VM ${spec.name} may still be running on node ${holder}, whose HA lease expires within ${getLongestMs(deps) / 1_000} s unless it is renewed`,
       );
   };
   return {
@@ -112,9 +115,12 @@ export const createClaims = (deps: Deps) => {
 };
 export type Claims = ReturnType<typeof createClaims>;
 
+/** Returns the longest lease that a node may hold, which can exceed the one that this replica grants. */
+const getLongestMs = ({ clusterSettings }: Deps): number => clusterSettings.getLease().longestMs;
+
 /** Creates the checks for HA processes that an earlier generation has started, and that may have no claim here. */
 const trackPreviousClaims = (deps: StoreDeps) => {
-  const { claims, clock, config, gate, generation, signal: serviceSignal } = deps;
+  const { claims, clock, gate, generation, signal: serviceSignal } = deps;
   const suspension = createHaSuspensionStore(deps.etcd);
   let gateOpenedAtMs = Number.POSITIVE_INFINITY;
   let isOpen = generation === 1;
@@ -137,7 +143,7 @@ const trackPreviousClaims = (deps: StoreDeps) => {
     if (await suspension.isReviewRunning(clock.now(), signal)) return true;
     if ((await suspension.listUnknownNodes(generation, signal)).length > 0) return true;
     isOpen ||= await claims.isOpen(generation, signal);
-    if (isOpen || clock.monotonic() - gateOpenedAtMs < config.node.lease) return !isOpen;
+    if (isOpen || clock.monotonic() - gateOpenedAtMs < getLongestMs(deps)) return !isOpen;
     await claims.open(generation, signal);
     isOpen = true;
     return false;
@@ -149,7 +155,7 @@ const trackPreviousClaims = (deps: StoreDeps) => {
     if (await havePreviousClaimsExpired(signal)) return;
     const [unknownNode] = await suspension.listUnknownNodes(generation, signal);
     throw unknownNode === undefined
-      ? previousClaimsError(name, config.node.lease / 1_000)
+      ? previousClaimsError(name, getLongestMs(deps) / 1_000)
       : disarmedError(name, unknownNode);
   };
 
@@ -195,12 +201,12 @@ const renewRival = async (deps: StoreDeps, { id, own, all }: HeldClaim, signal: 
 
 /** Makes the claim of a former node a rival claim, which then expires. The node lease would keep it alive. */
 const demoteFormerNode = async (deps: StoreDeps, id: string, signal: AbortSignal): Promise<void> => {
-  const { claims, config } = deps;
+  const { claims } = deps;
   for (;;) {
     const claim = (await claims.getAll(id, signal)).find(({ isRival }) => !isRival);
     if (claim === undefined || !(await deps.hasLeftNode(id, { node: claim.node, signal }))) return;
     // The node can renew its claim until the write commits, so the new lease lasts one lease period longer.
-    if (await claims.demote(claim, (2 * config.node.lease) / 1_000, signal)) return;
+    if (await claims.demote(claim, (2 * getLongestMs(deps)) / 1_000, signal)) return;
   }
 };
 

@@ -14,7 +14,7 @@ import { createCodec, tryDecode } from '../../../../platform/store/records';
 import { commit, grantLease } from '../../../../platform/store/txn';
 import { CLAIMS, claimCodec } from './claims-store';
 
-type Deps = Pick<ServiceContext, 'etcd' | 'logger' | 'signal'>;
+type Deps = Pick<ServiceContext, 'clusterSettings' | 'config' | 'etcd' | 'logger' | 'signal'>;
 /** The node that sent a request. */
 export type Requester = { readonly node: string; readonly signal: AbortSignal };
 type RenewedClaim = { readonly id: string; readonly kv: KeyValue; readonly ttlSeconds: number };
@@ -25,8 +25,13 @@ type Renewal = {
 };
 
 const NODE_LEASES = keysForKind('compute/node-leases');
-/** `ids` lists the VMs whose claims were moved to the lease. `by` distinguishes one write from another. */
-const nodeLeaseCodec = createCodec(z.object({ v: z.literal(1), ids: z.array(z.string()), by: z.string() }));
+/**
+ * `ids` lists the VMs whose claims were moved to the lease. `by` distinguishes one write from another. `ttlSeconds` is
+ * the requested TTL, which etcd raises if it is below etcd's minimum.
+ */
+const nodeLeaseCodec = createCodec(
+  z.object({ v: z.literal(1), ids: z.array(z.string()), by: z.string(), ttlSeconds: z.number() }),
+);
 
 /** Creates the renewal operations of one replica. */
 export const createNodeLeases = (deps: Deps) => {
@@ -58,7 +63,7 @@ export const createNodeLeases = (deps: Deps) => {
  * that the etcd leader that renews the leases has not been deposed.
  */
 const renewClaims = async (
-  { etcd }: Deps,
+  { config, etcd }: Deps,
   processes: readonly ProcessRef[],
   { node, signal }: Requester,
 ): Promise<Renewal> => {
@@ -82,25 +87,34 @@ const renewClaims = async (
   // The agent retries after this error, and the next read no longer finds the lease.
   if (nodeLease?.ttlSeconds === 0)
     throw new AppError('TIMEOUT', { message: `the HA lease of node ${node} expired during its renewal` });
-  const claims = held.map((claim) => ({ ...claim, ttlSeconds: ttls.get(claim.kv.lease) ?? 0 }));
+  // A node gets no more than this replica grants, and no more than the lease to which its claims may be moved.
+  const limitSeconds = Math.min(config.node.lease / 1_000, nodeLease?.ttlSeconds ?? Number.POSITIVE_INFINITY);
+  const claims = held.map((claim) => ({ ...claim, ttlSeconds: Math.min(ttls.get(claim.kv.lease) ?? 0, limitSeconds) }));
   return { claims: claims.filter(({ ttlSeconds }) => ttlSeconds > 0), nodeLease };
 };
 
 /**
- * Attaches the renewed claims to the node lease. The node lease is replaced first if its TTL is shorter than that of a
- * claim, or if it may hold a claim that the node no longer renews. Such a claim then expires with the old lease. After
+ * Attaches the renewed claims to the node lease. The node lease is replaced first if its TTL is not the longest lease that
+ * a node may hold, or if it may hold a claim that the node no longer renews. Such a claim then expires with the old lease. After
  * a conflict, the next renewal tries again.
  */
 const moveToNodeLease = async (
-  { etcd }: Deps,
+  { clusterSettings, etcd }: Deps,
   { claims, nodeLease }: Renewal,
   { node, signal }: Requester,
 ): Promise<void> => {
   const key = NODE_LEASES.getKey(node);
   const ids = new Set(claims.map(({ id }) => id));
-  const ttlSeconds = Math.max(...claims.map((claim) => claim.ttlSeconds));
+  const { longestMs, isConfirmed } = clusterSettings.getLease();
+  if (!isConfirmed) return;
+  const ttlSeconds = longestMs / 1_000;
   const putNodeLease = (lease: bigint, attachedIds: string[]): Op => {
-    return { kind: 'put', key, value: nodeLeaseCodec.encode({ v: 1, ids: attachedIds, by: randomUUID() }), lease };
+    return {
+      kind: 'put',
+      key,
+      value: nodeLeaseCodec.encode({ v: 1, ids: attachedIds, by: randomUUID(), ttlSeconds }),
+      lease,
+    };
   };
   const replaceNodeLease = async (): Promise<Pick<KeyValue, 'key' | 'lease' | 'modRevision'> | null> => {
     const lease = await grantLease({ etcd }, ttlSeconds, { signal });
@@ -111,13 +125,12 @@ const moveToNodeLease = async (
     return { key, lease, modRevision: result.revision };
   };
 
-  const isReusable =
-    nodeLease !== null &&
-    nodeLease.ttlSeconds >= ttlSeconds &&
-    tryDecode(nodeLeaseCodec, nodeLease.kv)?.ids.every((id) => ids.has(id)) === true;
+  const stored = nodeLease && tryDecode(nodeLeaseCodec, nodeLease.kv);
+  const isReusable = nodeLease !== null && stored?.ttlSeconds === ttlSeconds && stored.ids.every((id) => ids.has(id));
   const target = isReusable ? nodeLease.kv : await replaceNodeLease();
   const moved = claims.map(({ kv }) => kv).filter(({ lease }) => lease !== target?.lease);
-  if (target === null || moved.length === 0) return;
+  // If `node.lease` was raised before the target was published, the node may have received the longer lease.
+  if (target === null || moved.length === 0 || clusterSettings.getLease().longestMs > longestMs) return;
   const puts = moved.map((kv): Op => ({ kind: 'put', key: kv.key, value: kv.value, lease: target.lease }));
   await commit(
     { etcd },

@@ -29,7 +29,7 @@ type UndoneRecovery = {
 export const settleUndoneRecovery = async (context: UndoneRecoveryContext, signal: AbortSignal): Promise<void> => {
   const state = await readUnsettledRecovery(context);
   if (state === null) return;
-  const claimSeconds = Math.ceil(context.config.node.lease / 1_000);
+  const claimSeconds = Math.ceil(context.clusterSettings.getLease().longestMs / 1_000);
   await unconfirmVmRecords(
     context.etcd,
     { generation: context.generation, recoveredAtMs: state.startedAtMs, claimSeconds },

@@ -25,6 +25,7 @@ export type VmsContext = Pick<
   ServiceContext,
   | 'clock'
   | 'clusterKey'
+  | 'clusterSettings'
   | 'config'
   | 'etcd'
   | 'resources'

@@ -14,7 +14,6 @@ import { chooseSignedVm, type SignedVm } from '@quorate/core/compute/signed-vm';
 import { X86_CAPABILITIES } from '@quorate/core/compute/testing/placement-cluster';
 import type { ChangeResult, ProcessState, VmSpec, VmStatus } from '@quorate/core/compute/vm';
 import { type DesiredVm, vmCalls, vmRequests } from '@quorate/core/compute/vm-calls';
-import { ConfigSchema } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { systemClock } from '@quorate/kit/clock';
@@ -33,6 +32,7 @@ import { createProjectsService } from '../../projects/service';
 import { startVmsService } from '../service';
 import type { VmsContext, VmsServiceDeps } from '../state/deps';
 import { signVm } from '../state/vm-signature';
+import { createFakeSettings, type FakeLease } from './fake-settings';
 
 export const FAKE_CLUSTER_KEY = clusterKeyFromBytes(Buffer.alloc(32, 1));
 
@@ -114,6 +114,7 @@ type ReplicaOptions = {
   /** Runs after a task has been planned and before its transaction. */
   readonly beforeCommit?: () => Promise<unknown>;
   readonly backups?: object;
+  readonly lease?: FakeLease;
   /** The file store and the conversion of a disk, which an import uses. */
   readonly imports?: { readonly files: object; readonly importDisk: unknown };
   /** The failpoint at which the replica stops without releasing its jobs or its leases. */
@@ -153,7 +154,7 @@ const createFakeContext = (etcd: EtcdClient, options: ReplicaOptions, stopping: 
   const context = {
     ...{ etcd, clock, gate, generation, generationSinceMs, signal, clusterId: 'fake-cluster' },
     resources: createResources({ etcd, clock, background: { signal, logger: silentLogger } }),
-    config: ConfigSchema.parse({ node: { lease: `${LEASE_SECONDS}s` } }),
+    ...createFakeSettings(options.lease ?? { grantedSeconds: LEASE_SECONDS, longestSeconds: LEASE_SECONDS }),
     events: { toPut: createEventPut(etcd, name, clock.now), record: () => undefined },
     failpoint: createFailpoint(diesAt, stopping),
     logger: silentLogger,

@@ -1,0 +1,41 @@
+/**
+ * Decides how this host assigns the virtual IP, and records that in `virtual-ip.json` before the address is assigned.
+ * After a crash, the address is therefore removed even if the settings have changed in the meantime.
+ */
+import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
+import { join } from 'node:path';
+import { cidrContains } from '@quorate/core/compute/ip-ranges';
+import {
+  AUTO_INTERFACE,
+  getVirtualIpAddresses,
+  type VirtualIpConfig,
+  VirtualIpConfigSchema,
+} from '@quorate/core/config/virtual-ip';
+import { tryParseJson } from '@quorate/core/text/json';
+import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
+
+type Interfaces = Readonly<Record<string, readonly Pick<NetworkInterfaceInfo, 'address' | 'cidr'>[] | undefined>>;
+
+/** Replaces the interface `auto` with the one whose subnet contains the first address. Without one, it stays `auto`. */
+export const resolveInterface = (
+  config: VirtualIpConfig | undefined,
+  listInterfaces: () => Interfaces = networkInterfaces,
+): VirtualIpConfig | undefined => {
+  if (config?.interface !== AUTO_INTERFACE) return config;
+  const [virtualIp = ''] = getVirtualIpAddresses(config);
+  const found = Object.entries(listInterfaces()).find(([, entries = []]) =>
+    entries.some(({ address, cidr }) => address !== virtualIp && cidr !== null && cidrContains(cidr, virtualIp)),
+  );
+  return { ...config, interface: found?.[0] ?? AUTO_INTERFACE };
+};
+
+const getFile = (dataDir: string): string => join(dataDir, 'virtual-ip.json');
+
+/** Returns the assignment with which this host may have the virtual IP, or undefined if none is recorded. */
+export const readAssignment = async (dataDir: string): Promise<VirtualIpConfig | undefined> =>
+  VirtualIpConfigSchema.safeParse(tryParseJson((await readFileIfExists(getFile(dataDir))) ?? '')).data;
+
+export const writeAssignment = (dataDir: string, config: VirtualIpConfig | undefined): Promise<unknown> =>
+  config === undefined
+    ? removeFile(getFile(dataDir))
+    : writeFileAtomic(getFile(dataDir), `${JSON.stringify(config)}\n`);

@@ -1,0 +1,65 @@
+import { SETTINGS_NAME, type UpdateSettings } from '@quorate/core/api/cluster-settings';
+import {
+  getSettingUnit,
+  isSecretSetting,
+  isSettingKey,
+  SECRET_SETTING_KEYS,
+  SETTING_GROUPS,
+  SETTING_KEYS,
+  settingSecretContext,
+} from '@quorate/core/config/cluster-settings';
+import type { ManifestSpec } from '@quorate/core/manifests/documents';
+import { parseSettingValues } from '../../../config/apply-settings';
+import { planSettingsUpdate, type SettingsContent } from '../../cluster/settings/plan-update';
+import { createSettingsStore } from '../../cluster/settings/store';
+import type { Described, KindHandler, PlanContext } from '../kind-handler';
+
+type Spec = ManifestSpec<'ClusterSettings'>;
+
+const readSettings = async ({ etcd, signal }: Pick<PlanContext, 'etcd' | 'signal'>): Promise<SettingsContent> =>
+  (await createSettingsStore(etcd).read(signal)).record ?? { values: {}, secrets: {} };
+
+/** An omitted key returns to its default. An omitted secret is kept, unless its whole group is omitted. */
+const toUpdate = (spec: Spec): Pick<UpdateSettings, 'set' | 'unset'> => {
+  const units = Object.keys(spec).map(getSettingUnit);
+  const keys = SETTING_KEYS.filter((key) => spec[key] === undefined && !isSecretSetting(key));
+  return { set: spec, unset: [...keys, ...SETTING_GROUPS.filter((group) => !units.includes(group))] };
+};
+
+const updateSettings = ({ spec }: Described<'ClusterSettings'>) => [
+  { procedure: 'settings.update', input: toUpdate(spec) },
+];
+
+/** The manifest handler for the cluster settings, which always exist and are never deleted. */
+export const clusterSettingsHandler: KindHandler<'ClusterSettings'> = {
+  readProcedure: 'settings.list',
+  secretFields: SECRET_SETTING_KEYS,
+  list: async (context) => {
+    const spec = Object.fromEntries(
+      Object.entries((await readSettings(context)).values).filter(([key]) => isSettingKey(key)),
+    );
+    return [{ name: SETTINGS_NAME, labels: {}, description: '', spec, isImplicit: Object.keys(spec).length === 0 }];
+  },
+  resolve: async ({ name, spec }, context) => {
+    const given = parseSettingValues(spec);
+    // A comparison with the stored secrets would let other callers test guesses.
+    if (!(await context.isAllowed('settings.update', name))) return given;
+    const before = await readSettings(context);
+    planSettingsUpdate(context, before, toUpdate(given));
+    const issuerKey = 'access.oidc.issuer';
+    const isStored = (key: string, secret: unknown): boolean => {
+      const ciphertext = before.secrets[key];
+      const hasNewIssuer = getSettingUnit(key) === 'access.oidc' && given[issuerKey] !== before.values[issuerKey];
+      if (ciphertext === undefined || hasNewIssuer) return false;
+      try {
+        return context.clusterKey()?.cipher.decrypt(ciphertext, settingSecretContext(key)).toString() === secret;
+      } catch {
+        return false;
+      }
+    };
+    return Object.fromEntries(Object.entries(given).filter(([key, value]) => !isStored(key, value)));
+  },
+  create: updateSettings,
+  update: updateSettings,
+  remove: () => [],
+};

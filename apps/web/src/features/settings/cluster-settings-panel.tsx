@@ -1,0 +1,114 @@
+'use client';
+
+import type { ClusterSetting, ClusterSettings } from '@quorate/core/api/cluster-settings';
+import { SETTING_GROUPS, SETTING_SECTIONS } from '@quorate/core/config/cluster-settings';
+import { listSettingsNotes } from '@quorate/core/descriptions/cluster-settings';
+import { useQuery } from '@tanstack/react-query';
+import { Pencil } from 'lucide-react';
+import { useState } from 'react';
+import { FailureNotice } from '../../components/failure-notice';
+import { useRuleDisabledReason } from '../../components/page-context';
+import { RelativeTime } from '../../components/time-text';
+import { useTRPC } from '../../lib/api-context';
+import { toApiFailure } from '../../lib/api-failure';
+import { Button } from '../../ui/button';
+import { Notice } from '../../ui/notice';
+import { Panel } from '../../ui/panel';
+import { Skeleton } from '../../ui/skeleton';
+import { WarningText } from '../../ui/warning-text';
+import { type EditedSection, SettingsDialog } from './settings-dialog';
+import { clusterSettingsQuery } from './settings-query';
+
+/** Lists the settings that are stored in the cluster, with the replicas that override them, and edits one section. */
+export const ClusterSettingsPanel = () => {
+  const { data, error, isPending } = useQuery(clusterSettingsQuery(useTRPC()));
+  const [edited, setEdited] = useState<EditedSection | null>(null);
+  if (isPending) return <Skeleton className="h-96" />;
+  return (
+    <>
+      {error && (
+        <FailureNotice
+          tone="warning"
+          failure={toApiFailure(error)}
+          errorTitle="The cluster settings could not be loaded"
+        />
+      )}
+      {data && <SectionList data={data} onEdit={setEdited} />}
+      {edited && <SettingsDialog section={edited} onClose={() => setEdited(null)} />}
+    </>
+  );
+};
+
+type SectionListProps = { readonly data: ClusterSettings; readonly onEdit: (section: EditedSection) => void };
+
+const SectionList = ({ data, onEdit }: SectionListProps) => {
+  const disabledReason = useRuleDisabledReason('admin', null);
+  const notes = listSettingsNotes(data);
+  return (
+    <Panel title="Cluster settings" note="apply to all replicas and nodes" flush>
+      {notes.length > 0 && (
+        <div className="border-b border-line p-4">
+          <Notice tone="warning" title="Some settings are not in effect everywhere">
+            {notes.map((note) => (
+              <p key={note}>{note}</p>
+            ))}
+          </Notice>
+        </div>
+      )}
+      {SETTING_SECTIONS.map(({ title, keys }) => {
+        const settings = data.settings.filter(({ key }) => keys.some((own) => own === key));
+        const isOff = settings.every(({ value, overrides }) => value === null && overrides.length === 0);
+        const isGroup = SETTING_GROUPS.some((group) => keys[0].startsWith(`${group}.`));
+        return (
+          <section key={title} aria-label={title} className="flex flex-col gap-1 border-b border-line px-4 py-3">
+            <div className="flex items-center justify-between gap-4">
+              <h3 className="text-sm font-semibold">{title}</h3>
+              <Button
+                size="small"
+                icon={Pencil}
+                aria-label={`Edit ${title}`}
+                disabledReason={disabledReason}
+                onClick={() => onEdit({ title, settings, etag: data.etag })}
+              >
+                Edit
+              </Button>
+            </div>
+            {isGroup && isOff ? (
+              <p className="text-soft">Not configured.</p>
+            ) : (
+              <dl className="flex flex-col gap-1">
+                {settings.map((setting) => (
+                  <SettingRow key={setting.key} setting={setting} />
+                ))}
+              </dl>
+            )}
+          </section>
+        );
+      })}
+      <p className="px-4 py-3 text-xs text-soft">
+        {data.setAt !== null && (
+          <>
+            Last changed by {data.setBy} <RelativeTime at={data.setAt} />.{' '}
+          </>
+        )}
+        A value in a replica's configuration file, environment or flags overrides the cluster setting on that replica.
+      </p>
+    </Panel>
+  );
+};
+
+const SettingRow = ({ setting: { key, value, defaultValue, overrides } }: { readonly setting: ClusterSetting }) => (
+  <div className="grid grid-cols-1 gap-x-6 lg:grid-cols-[minmax(0,16rem)_minmax(0,1fr)]">
+    <dt className="font-mono text-xs leading-5 font-medium wrap-anywhere">{key}</dt>
+    <dd className="flex min-w-0 flex-col text-xs leading-5 wrap-anywhere">
+      <span className={`line-clamp-3 font-mono ${value === null ? 'text-soft' : ''}`}>
+        {value ?? (defaultValue === null ? 'not set' : `${defaultValue} (default)`)}
+      </span>
+      {overrides.map((override) => (
+        <WarningText key={override.replica}>
+          Overridden on {override.replica} by {override.source}: {override.value ?? 'not set'}
+        </WarningText>
+      ))}
+    </dd>
+  </div>
+);

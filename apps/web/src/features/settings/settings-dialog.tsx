@@ -1,0 +1,159 @@
+'use client';
+
+import { type ClusterSetting, UpdateSettingsInputSchema } from '@quorate/core/api/cluster-settings';
+import { getSettingUnit, isSettingKey, SETTING_GROUPS } from '@quorate/core/config/cluster-settings';
+import { useQueryClient } from '@tanstack/react-query';
+import { type FieldProps, FormCheckbox, FormSelect, FormText, FormTextArea } from '../../components/form/fields';
+import { FormDialog } from '../../components/form/form-dialog';
+import { useApiForm } from '../../components/form/use-api-form';
+import { useApi, useTRPC } from '../../lib/api-context';
+import { useApiMutation } from '../../lib/use-api-mutation';
+import { Notice } from '../../ui/notice';
+
+/** The settings of one section, as they were when the dialog was opened. */
+export type EditedSection = {
+  readonly title: string;
+  readonly settings: readonly ClusterSetting[];
+  readonly etag: string;
+};
+/** `fields` has the order of the section's settings. `isEnabled` applies to a section that is a group. */
+type Draft = { isEnabled: boolean; fields: { text: string; isRemoved: boolean }[] };
+type Input = ReturnType<typeof toInput>;
+
+/** The effects that a user must know before saving, by key or group. */
+const EFFECTS: Readonly<Record<string, string>> = {
+  virtual_ip:
+    'The current virtual IP is released immediately. Clients and published load balancers that use it are disconnected.',
+  'node.lease':
+    'The new lease also applies to running HA VMs. With a shorter lease, a shorter outage of the cluster powers them off.',
+  'access.oidc': 'The change applies to new sign-ins. Existing sessions stay valid until you revoke them.',
+  'access.passkey_domain': 'Passkeys that were created for another domain stop working.',
+  'membership.admission_role': 'A user who can add a replica can gain administrator access.',
+};
+const EXAMPLES: Readonly<Record<string, string>> = {
+  'virtual_ip.address': '10.0.0.100',
+  'virtual_ip.interface': 'auto',
+  'access.oidc.issuer': 'https://id.example.com',
+  'access.oidc.role_map': '{"admins": "admin", "staff": "viewer"}',
+};
+
+const findGroup = ({ settings }: EditedSection) =>
+  SETTING_GROUPS.find((group) => group === getSettingUnit(settings[0]?.key ?? ''));
+
+/** Builds a request with only the changed values. An empty field removes a value, but keeps a secret. */
+const toInput = (section: EditedSection, { isEnabled, fields }: Draft) => {
+  const group = findGroup(section);
+  const ifMatch = section.etag;
+  if (group !== undefined && !isEnabled) return { set: {}, unset: [group], ifMatch };
+  const changes = section.settings.flatMap(({ key, value, isSecret }, index) => {
+    const text = fields[index]?.text.trim() ?? '';
+    if (isSecret && fields[index]?.isRemoved) return [{ key, text: '' }];
+    return text === (isSecret ? '' : (value?.trim() ?? '')) ? [] : [{ key, text }];
+  });
+  return {
+    set: Object.fromEntries(changes.filter(({ text }) => text !== '').map(({ key, text }) => [key, text])),
+    unset: changes.flatMap(({ key, text }) => (text === '' && isSettingKey(key) ? [key] : [])),
+    ifMatch,
+  };
+};
+
+/** Edits the cluster settings of one section. */
+export const SettingsDialog = ({
+  section,
+  onClose,
+}: {
+  readonly section: EditedSection;
+  readonly onClose: () => void;
+}) => {
+  const api = useApi();
+  const trpc = useTRPC();
+  const queryClient = useQueryClient();
+  const { title, settings } = section;
+  const defaultValues: Draft = {
+    isEnabled: true,
+    fields: settings.map(({ value, isSecret }) => ({ text: isSecret ? '' : (value ?? ''), isRemoved: false })),
+  };
+  const { form, control, values } = useApiForm({
+    schema: UpdateSettingsInputSchema,
+    defaultValues,
+    toInput: (draft: Draft) => toInput(section, draft),
+  });
+  const update = useApiMutation({
+    run: (input: Input, idempotency) => api.settings.update.mutate(input, idempotency),
+    onSuccess: onClose,
+    onSettled: () => queryClient.invalidateQueries(trpc.settings.pathFilter()),
+  });
+  const { set, unset } = toInput(section, values);
+  const changedUnits = new Set([...Object.keys(set), ...unset].map(getSettingUnit));
+  const isStored = settings.some(({ value }) => value !== null);
+  const isGroup = findGroup(section) !== undefined;
+  const effects = isGroup && !isStored ? [] : [...changedUnits].flatMap((unit) => EFFECTS[unit] ?? []);
+  return (
+    <FormDialog
+      form={form}
+      title={`Edit ${title}`}
+      description="The settings apply to all replicas. An empty field uses the default."
+      verb="Save"
+      rule="admin"
+      disabledReason={changedUnits.size === 0 ? 'No setting was changed.' : null}
+      mutation={update}
+      errorTitle="Failed to save the settings"
+      onSubmit={(input) => update.mutate(input)}
+      onClose={onClose}
+    >
+      {isGroup && isStored && (
+        <FormCheckbox control={control} name="isEnabled">
+          Enabled. Clear this box to remove all settings of this section.
+        </FormCheckbox>
+      )}
+      {values.isEnabled &&
+        settings.map((setting, index) => (
+          <SettingField key={setting.key} control={control} setting={setting} index={index} />
+        ))}
+      {effects.map((effect) => (
+        <Notice key={effect} tone="warning" title={effect} />
+      ))}
+    </FormDialog>
+  );
+};
+
+type SettingFieldProps = Pick<FieldProps<Draft, Input>, 'control'> & {
+  readonly setting: ClusterSetting;
+  readonly index: number;
+};
+
+const SettingField = ({ control, setting, index }: SettingFieldProps) => {
+  const { key, type, choices, description, defaultValue, isSecret, value, overrides } = setting;
+  const overridden = overrides.map(({ replica }) => replica).join(', ');
+  const hint = overridden === '' ? description : `${description} This value is overridden on ${overridden}.`;
+  const field = { control, name: `fields.${index}.text`, label: key, hint } as const;
+  if (type === 'boolean' || type === 'choice') {
+    const options = (type === 'choice' ? choices : ['true', 'false']).map((choice) => ({
+      value: choice,
+      label: choice,
+    }));
+    const unset = { value: '', label: defaultValue === null ? 'Not set' : `Default (${defaultValue})` };
+    return <FormSelect {...field} options={[unset, ...options]} />;
+  }
+  if (type === 'map' || key === 'access.oidc.ca_certificate')
+    return <FormTextArea {...field} rows={3} spellCheck={false} placeholder={EXAMPLES[key]} />;
+  if (!isSecret)
+    return (
+      <FormText {...field} mono autoComplete="off" spellCheck={false} placeholder={defaultValue ?? EXAMPLES[key]} />
+    );
+  return (
+    <>
+      <FormText
+        {...field}
+        type="password"
+        autoComplete="new-password"
+        placeholder={value === null ? undefined : 'Leave empty to keep the stored secret'}
+      />
+      {value !== null && (
+        <FormCheckbox control={control} name={`fields.${index}.isRemoved`}>
+          Remove the stored secret
+        </FormCheckbox>
+      )}
+    </>
+  );
+};

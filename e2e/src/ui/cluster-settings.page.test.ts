@@ -1,0 +1,46 @@
+/** Edits the cluster settings in Chromium against a fake replica, which validates them like a real one. */
+import { expect } from '@playwright/test';
+import { goTo } from '../pages/all-pages';
+import { expectAccessibleAndResponsive } from '../pages/page-assertions';
+import { test } from './testing/page-fixtures';
+
+test('shows an override, and saves a lease after it has explained an invalid one', async ({ page }) => {
+  await goTo(page, '/settings');
+  const leases = page.getByRole('region', { name: 'Leases and heartbeats' });
+  await expect(leases).toContainText('Overridden on quorate-0 by /etc/quorate/quorate.yaml:7: 2s');
+  await leases.getByRole('button', { name: 'Edit' }).click();
+  const dialog = page.getByRole('dialog');
+  await dialog.getByLabel('node.lease').fill('1s');
+  await expect(dialog).toContainText('also applies to running HA VMs');
+  await page.keyboard.press('Enter');
+  await expect(dialog).toContainText('between 6s and 10m');
+  await dialog.getByLabel('node.lease').fill('1m');
+  await dialog.getByRole('button', { name: 'Save' }).click();
+  await expect(leases.getByRole('definition').first()).toHaveText('1m');
+  await expectAccessibleAndResponsive(page, 'cluster-settings');
+});
+
+test('sets up single sign-on, keeps its secret in an edit, and removes it', { tag: '@extended' }, async ({ page }) => {
+  await goTo(page, '/settings');
+  const section = page.getByRole('region', { name: 'Single sign-on (OIDC)' });
+  const dialog = page.getByRole('dialog');
+  const edit = async (values: Record<string, string>): Promise<void> => {
+    await section.getByRole('button', { name: 'Edit' }).click();
+    for (const [key, value] of Object.entries(values)) await dialog.getByLabel(`access.oidc.${key}`).fill(value);
+  };
+  const save = async (): Promise<void> => {
+    await dialog.getByRole('button', { name: 'Save' }).click();
+    await expect(dialog).toBeHidden();
+  };
+  await edit({ issuer: 'https://id.example.com', client_id: 'q', client_secret: 'x', role_map: '{"a":"admin"}' });
+  await expectAccessibleAndResponsive(page, 'cluster-settings-oidc');
+  await save();
+  await expect(section).toContainText('(hidden)');
+  await edit({ label: 'Example ID' });
+  await save();
+  await expect(section).toContainText(/\(hidden\).*Example ID/);
+  await edit({});
+  await dialog.getByRole('checkbox', { name: /^Enabled/ }).uncheck();
+  await save();
+  await expect(section).toContainText('Not configured.');
+});

@@ -1,0 +1,18 @@
+/** Describes the state of the cluster settings in the same words for the CLI and the dashboard. */
+import type { ClusterSettings } from '../api/cluster-settings';
+import { formatDuration } from '../text/duration';
+
+/** Returns one sentence for each reason why the stored settings are not in effect everywhere. Overrides are omitted. */
+export const listSettingsNotes = ({ replicas, nodeLease }: ClusterSettings): string[] => {
+  const { configuredMs, grantedMs, longestMs } = nodeLease;
+  const pending = replicas.filter(({ isCurrent }) => !isCurrent).map(({ name }) => name);
+  const notes = replicas.flatMap(({ name, problems }) =>
+    problems.map(({ key, reason }) => `Replica ${name} cannot apply ${key}: ${reason}.`),
+  );
+  if (pending.length > 0) notes.push(`These replicas have not received the last change yet: ${pending.join(', ')}.`);
+  if (grantedMs < configuredMs)
+    notes.push(`The HA lease stays at ${formatDuration(grantedMs)} until every replica has stored the longer one.`);
+  if (longestMs > configuredMs)
+    notes.push(`A failover waits ${formatDuration(longestMs)} as long as a node can hold a lease of that length.`);
+  return notes;
+};
