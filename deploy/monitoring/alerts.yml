@@ -124,6 +124,12 @@ groups:
         annotations:
           summary: "An NFS storage pool is missing on a node"
           description: 'Run "quorate status" to see the nodes, and check the export on the server.'
+      - alert: QuorateHostClusterShutdown
+        expr: max(quorate_health_check_status{code="HOST_CLUSTER_SHUTDOWN"}) == 1
+        labels: { severity: critical }
+        annotations:
+          summary: "The cluster is shutting down"
+          description: 'Run "quorate cluster shutdown --show" to see the progress and who requested the shutdown.'
       - alert: QuorateHostServiceFailed
         expr: max(quorate_health_check_status{code="HOST_SERVICE_FAILED"}) == 1
         for: 5m

@@ -36,7 +36,7 @@ const WORKSPACES = {
   },
   'apps/cli': { imports: ['core', 'client', 'kit', 'pki'] },
   'apps/web': { imports: ['core', 'client'], layers: ['lib', 'ui', 'components', 'features', 'app'] },
-  e2e: { imports: ['core', 'client', 'kit', 'qemu', 'network', 'restic'] },
+  e2e: { imports: ['core', 'client', 'kit', 'host', 'qemu', 'network', 'restic'] },
 };
 
 /** The source directories of all workspaces, relative to the repository. */

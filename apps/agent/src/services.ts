@@ -87,6 +87,7 @@ export const startServices = async (
     poolWatch: pools.watch,
     updateSeed: seeds.update,
     recordMetrics: recorder.record,
+    powerOnWaitMs: config.power_on_wait,
     networks,
   });
   const repositories = createRepositoryService(context, { pools, proxySettings });

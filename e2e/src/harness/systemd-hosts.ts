@@ -61,6 +61,7 @@ const LIBGUESTFS_LAYER: Layer = {
     'dpkg-divert --local --no-rename --add $file && ln -s /bin/true $file; done && ' +
     `${APT_INSTALL} libguestfs0 linux-image-amd64 tiny-initramfs`,
 };
+const NUT_LAYER: Layer = { name: 'nut', install: `${APT_INSTALL} nut-client nut-server` };
 /** Only the network settings become writable, because the other kernel settings are shared with the real host. */
 const NODE_INIT =
   'mount --bind /proc/sys/net /proc/sys/net && mount -o remount,bind,rw /proc/sys/net && exec /sbin/init';
@@ -101,6 +102,8 @@ export type HostsOptions = {
   readonly areNodes?: boolean;
   /** Installs what file restore requires: libguestfs and a kernel package. */
   readonly hasLibguestfs?: boolean;
+  /** Installs Network UPS Tools. */
+  readonly hasNut?: boolean;
 };
 
 /** Creates and boots `count` hosts. Builds the image and the packages first if necessary. */
@@ -111,7 +114,8 @@ export const createSystemdHosts = async (
 ): Promise<SystemdHosts> => {
   const { areNodes = false } = options;
   const baseImage = await buildHostImage(log, options.suite);
-  const nodeImage = areNodes ? await addLayer(log, baseImage, QEMU_LAYER) : baseImage;
+  const qemuImage = areNodes ? await addLayer(log, baseImage, QEMU_LAYER) : baseImage;
+  const nodeImage = options.hasNut ? await addLayer(log, qemuImage, NUT_LAYER) : qemuImage;
   const image = options.hasLibguestfs ? await addLayer(log, nodeImage, LIBGUESTFS_LAYER) : nodeImage;
   const packages = options.packages ?? (await buildPackages(log));
   const prefix = `qs${randomBytes(2).toString('hex')}`;

@@ -46,6 +46,7 @@ const DIALOGS: readonly DialogSpec[] = [
     button: 'quorate-2',
     expectedText: 'Standby replicas require etcd 3.6 or newer',
   },
+  { name: 'cluster-shutdown', path: '/hosts', button: 'Shut down cluster…', expectedText: 'web1, web2' },
   {
     name: 'member-transfer',
     path: '/replicas',

@@ -15,7 +15,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { NodeCall } from '@quorate/core/compute/link';
 import type { VmSpec, VmStatus, Volume } from '@quorate/core/compute/vm';
-import { vmCalls, vmRequests, vmStreams } from '@quorate/core/compute/vm-calls';
+import { type StartTurns, vmCalls, vmRequests, vmStreams } from '@quorate/core/compute/vm-calls';
 import { NodeNetworkConfigSchema } from '@quorate/core/config/node-network-schema';
 import { detachedLauncher } from '@quorate/qemu/launcher';
 import { installedQemu } from '@quorate/qemu/testing/installed';
@@ -74,6 +74,8 @@ export const openTestNode = async (
   const getPath = ({ pool, name }: Volume): string => join(dir, pool.name, name);
   const reported: VmStatus[] = [];
   const announced = new Map<string, VmStatus>();
+  /** A test replaces the function to play a cluster that makes VMs wait, or that does not respond. */
+  const cluster: Reports['cluster'] = { getStartTurns: () => ({ isShuttingDown: false, waiting: [] }) };
   const progress: string[] = [];
   const connected = new Set<string>();
   const networks: VmDeps['networks'] = {
@@ -91,7 +93,7 @@ export const openTestNode = async (
   };
   const open = async () => {
     const link = linkInMemory({ dir, etcdDir });
-    collectReports(link, { reported, announced });
+    collectReports(link, { reported, announced, cluster });
     const vms = await startVmService(link.context, {
       qemu: installedQemu,
       getPath,
@@ -144,7 +146,7 @@ export const openTestNode = async (
     attachConsole(await link.links.open({ node: link.node, stream: vmStreams.serial }, { id }, signal));
 
   return {
-    ...{ dir, reported, announced, progress, connected, call, status, createVm, serial },
+    ...{ dir, cluster, reported, announced, progress, connected, call, status, createVm, serial },
     vnc: ({ id }: { readonly id: string }) =>
       link.links.open({ node: link.node, stream: vmStreams.vnc }, { id }, signal),
     /** Creates and starts a VM, and waits for the guest's greeting on the serial console. */
@@ -216,15 +218,22 @@ export const attachConsole = (stream: NodeJS.ReadWriteStream) => {
   return { waitFor, type, text: () => text };
 };
 
+type Reports = {
+  readonly reported: VmStatus[];
+  readonly announced: Map<string, VmStatus>;
+  readonly cluster: { getStartTurns: () => StartTurns };
+};
+
 /** Handles the node's reports as a replica does. `announced` receives each VM's status after an announcement, by ID. */
 const collectReports = (
   { links, node }: ReturnType<typeof linkInMemory>,
-  { reported, announced }: { readonly reported: VmStatus[]; readonly announced: Map<string, VmStatus> },
+  { reported, announced, cluster }: Reports,
 ): void => {
   links.handle(vmRequests.statusChanged, async ({ status }) => {
     reported.push(status);
     return {};
   });
+  links.handle(vmRequests.startTurns, async () => cluster.getStartTurns());
   links.handle(vmRequests.changed, async ({ ids }, { signal: requestSignal }) => {
     const { vms } = await links.call({ node, call: vmCalls.list }, { ids }, { signal: requestSignal });
     for (const status of vms) announced.set(status.id, status);

@@ -62,6 +62,8 @@ export type ActiveRun = {
   qmp: Qmp | null;
   /** Absent until the process has started. */
   guestAgent?: GuestAgent;
+  /** True while VMs with a higher start order wait for this guest. */
+  isBooting?: boolean;
   /** QEMU's reason for the latest disk error, such as "Permission denied". QEMU reports it only in an event. */
   diskErrorReason?: string;
   /** The size of QEMU's log when QEMU last responded. Null until then. */

@@ -69,6 +69,8 @@ export type VmDeps = {
   /** If this is missing, the VMs have no metrics history. */
   readonly recordMetrics?: MetricsRecorder['record'];
   readonly launcher: Launcher;
+  /** The setting `node.power_on_wait`, in milliseconds. Default: five minutes. */
+  readonly powerOnWaitMs?: number;
 };
 
 /**
@@ -85,6 +87,8 @@ export type VmContext = VmDeps &
     readonly onStatusChange: () => void;
     /** Called with a VM's ID whenever its guest is found to have panicked. */
     readonly onPanic: (id: string) => void;
+    /** Called when a guest has stopped for a cluster shutdown. */
+    readonly onStoppedForShutdown: () => void;
     /** Returns the current runs (QEMU processes) of all VMs. */
     readonly runs: () => readonly { readonly name: string; readonly startOrder: number }[];
   };

@@ -35,6 +35,9 @@ const MAX_REASON_LENGTH = 200;
 const STATE_EVENTS = new Set(['STOP', 'RESUME', 'SHUTDOWN', 'GUEST_PANICKED', 'SUSPEND', 'WAKEUP']);
 const StatusSchema = z.object({ status: z.string() });
 const NEVER_ABORTED = new AbortController().signal;
+/** A guest that powers off within this time is responding to the shutdown request, even after a cancellation. */
+const SHUTDOWN_RESPONSE_MS = 300_000;
+export const STOPPED_FOR_SHUTDOWN = 'the VM was stopped for a cluster shutdown, and starts again afterward';
 
 /** One VM on this node, whether or not it has a QEMU process. */
 export class ManagedVm {
@@ -91,6 +94,7 @@ export class ManagedVm {
       change: this.record.change,
       guestAgent: this.activeRun?.guestAgent?.getReport(),
       restore: this.restore.getReport(spec),
+      ...(this.activeRun?.isBooting && { isBooting: true }),
     };
   }
 
@@ -392,13 +396,18 @@ export class ManagedVm {
   }
 
   /**
-   * Records that the run has finished. A run that the host stopped while shutting down stays in the record, so that the
-   * VM starts again after the reboot.
+   * Records that the run has finished. A run that ended for a shutdown of the host or the cluster stays in the record,
+   * so that the VM starts again afterward.
    */
   async recordExit(observed: ObservedState): Promise<void> {
     if (existsSync(join(this.dir, FILES.hostShutdownMarker)))
       return this.setState({ state: 'stopped', detail: 'the VM was stopped because its node shut down' });
-    await this.setState(observed, { run: null });
+    const { run, shutdown } = this.record;
+    const isRequested = shutdown && this.context.clock.now() - shutdown.requestedAtMs < SHUTDOWN_RESPONSE_MS;
+    if (!isRequested || observed.state !== 'powered-off') return this.setState(observed, { run: null });
+    const changes = { run: run?.spec.ha ? null : run, shutdown: { ...shutdown, isComplete: true } };
+    await this.setState({ state: 'stopped', detail: STOPPED_FOR_SHUTDOWN }, changes);
+    this.context.onStoppedForShutdown();
   }
 
   /** Detaches from the VM when the agent stops. The QEMU process keeps running. */

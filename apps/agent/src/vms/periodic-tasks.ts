@@ -5,6 +5,8 @@
 
 import { join } from 'node:path';
 import { SAMPLE_EVERY_MS } from '@quorate/core/api/history-metrics';
+import { GUEST_AGENT_WAIT_MS, getMaxBootWaitMs } from '@quorate/core/compute/start-order';
+import { getVmSettings } from '@quorate/core/compute/vm-settings';
 import { FILES } from '@quorate/qemu/arguments';
 import { readDiskCounters } from '@quorate/qemu/disks';
 import { createGuestMetricsReader, type GuestMetricsReader } from '@quorate/qemu/guest-metrics';
@@ -18,6 +20,7 @@ import { getVmMetrics } from './samples';
 
 /** QEMU responds within milliseconds, unless it is frozen or is waiting for unresponsive storage. */
 const UNRESPONSIVE_AFTER_MS = 5_000;
+const BOOT_POLL_MS = 500;
 
 /** Samples the VM's current process in the background, until the process exits or the agent stops. */
 export const startSampling = (vm: ManagedVm): void => {
@@ -60,6 +63,24 @@ export const startSampling = (vm: ManagedVm): void => {
     }
   };
   void loop().catch(() => undefined);
+};
+
+/** Sets `isBooting` for a new process until the wait that its settings ask for is over. */
+export const trackBoot = ({ activeRun, context: { clock, onStatusChange } }: ManagedVm): void => {
+  if (activeRun === null || getMaxBootWaitMs(activeRun.run.spec) === 0) return;
+  const { startDelay, waitForGuestAgent } = getVmSettings(activeRun.run.spec);
+  const { signal } = activeRun.tracking;
+  const wait = async (): Promise<void> => {
+    const untilMs = clock.monotonic() + GUEST_AGENT_WAIT_MS;
+    while (waitForGuestAgent && activeRun.guestAgent?.getReport() === undefined && clock.monotonic() < untilMs)
+      await clock.sleep(BOOT_POLL_MS, signal);
+    await clock.sleep(startDelay * 1_000, signal);
+    activeRun.isBooting = false;
+    onStatusChange();
+  };
+  activeRun.isBooting = true;
+  // The promise rejects only when the process exits or the agent stops.
+  void wait().catch(() => undefined);
 };
 
 const takeSample = async (vm: ManagedVm, activeRun: ActiveRun, readGuestMetrics: GuestMetricsReader): Promise<void> => {

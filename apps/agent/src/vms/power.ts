@@ -27,7 +27,7 @@ import { DEVICES, getRequiredNetworkAccess, prepareDevices } from './devices/tab
 import { waitForDiskLocks } from './disk-locks';
 import { isPoolFull, poolFullError } from './full-pool';
 import type { ManagedVm } from './managed-vm';
-import { startSampling } from './periodic-tasks';
+import { startSampling, trackBoot } from './periodic-tasks';
 import { releaseRunResources } from './release-run';
 import { waitForRestoreSource } from './restore-disks';
 import { isWaitingForBackup, WAITING_FOR_BACKUP } from './restore-state';
@@ -104,7 +104,12 @@ export const launch = async (
   try {
     rmSync(join(dir, FILES.hostShutdownMarker), { force: true });
     // The record is flushed before QEMU starts, so that the next agent finds the process if this agent dies.
-    await vm.save({ spec, run, ...vm.stateFields({ state: isIncoming ? 'migrating' : 'running' }) });
+    await vm.save({
+      spec,
+      run,
+      shutdown: undefined,
+      ...vm.stateFields({ state: isIncoming ? 'migrating' : 'running' }),
+    });
     // The source of a migration still uses the volumes, and its clients stay recorded until it exits.
     await (isIncoming ? context.activation.activate(spec) : fencePreviousRuns(vm, spec, signal));
     if (spec.ha && !isIncoming) {
@@ -148,6 +153,7 @@ export const launch = async (
     await loadBitmaps?.(qmp);
     if (!startsImmediately) await (onStarted === undefined ? claimAndResume(vm, signal) : onStarted(qmp));
     startSampling(vm);
+    if (!isIncoming) trackBoot(vm);
   } catch (error) {
     // Before QEMU is launched, the log still belongs to the previous run.
     throw await rollBackLaunch(vm, spec, isLaunched ? await explainFailure(vm, run, error) : error);

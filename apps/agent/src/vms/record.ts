@@ -60,6 +60,11 @@ const RecordSchema = z.object({
   detail: z.string().nullable(),
   /** True if the state still has to be reported to a replica. */
   needsReport: z.boolean(),
+  /**
+   * Set from the request to stop the guest for a cluster shutdown until the VM's next start. `requestedAtMs` is in Unix
+   * milliseconds. `isComplete` means that the process has exited in response.
+   */
+  shutdown: z.object({ requestedAtMs: z.number(), isComplete: z.boolean() }).optional(),
   /** The ID of an instant restore whose copied data the kernel may have discarded. That restore never completes. */
   failedRestoreId: z.string().optional(),
   /**

@@ -19,6 +19,7 @@ import { connectSocket } from '@quorate/qemu/sockets';
 import type { AgentContext, CallContext } from '../context';
 import { type FirmwareService, startFirmwareService } from '../firmware/service';
 import type { RunningVm } from '../networks/hot-plug';
+import { stopForShutdown } from './cluster-shutdown';
 import { applyDesiredState, createConverger } from './converge';
 import type { VmContext, VmDeps } from './deps';
 import { createSnapshot, deleteSnapshot, resizeDisk } from './disk-operations';
@@ -29,12 +30,13 @@ import { pollMigrationVerdict, registerMigrationCalls, settleMigration } from '.
 import { registerTransferCalls } from './migration-transfer';
 import { restartAfterPanic } from './panic';
 import { interruptForForcedStop, pause, reset, resume, start, stop } from './power';
-import { reattach, restartAfterReboot } from './reattach';
+import { reattach } from './reattach';
 import { openRecordStore } from './record';
 import { createRestoreCopies } from './restore-copy';
 import { revertToSnapshot } from './revert';
 import { getBusyCpus } from './samples';
 import { createSpaceGuard } from './space-guard';
+import { startRestartLoop } from './start-order';
 import { createStatusReporter } from './status-reporter';
 import { acceptSigned, createVmTable, type Fenced, type MaybeFenced, type VmTable } from './table';
 
@@ -94,6 +96,7 @@ export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promi
   );
   const spaceGuard = createSpaceGuard(agent, deps, () => vms.values());
   const restores = createRestoreCopies(vms);
+  let wakeRestarts = (): void => undefined;
   const context: VmContext = {
     onStatusChange: () => {
       reporter.check();
@@ -101,6 +104,7 @@ export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promi
       restores.wake();
     },
     onPanic: (id) => restartAfterPanic(vms.get(id)),
+    onStoppedForShutdown: () => wakeRestarts(),
     ...deps,
     firmware: await startFirmwareService(agent, deps),
     ...{ logger, clock, signal, callReplica, records, spaceGuard, searchPath: agent.searchPath },
@@ -116,7 +120,7 @@ export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promi
   agent.closer.push('vms', () => Promise.all([...vms.values()].map((vm) => vm.detach())));
 
   const byStartOrder = [...vms.values()].sort((a, b) => a.record.spec.startOrder - b.record.spec.startOrder);
-  const needsRestart = await Promise.all(byStartOrder.map(reattach));
+  await Promise.all(byStartOrder.map(reattach));
   if (byStartOrder.length > 0)
     logger.info(
       { running: byStartOrder.filter(({ activeRun }) => activeRun !== null).length, total: byStartOrder.length },
@@ -125,10 +129,9 @@ export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promi
   spaceGuard.start();
   for (const vm of byStartOrder) vm.reportState();
   for (const vm of byStartOrder) pollMigrationVerdict(vm, 0);
-  const toRestart = byStartOrder.filter((_, index) => needsRestart[index]);
-  void restartAfterReboot(context, toRestart).catch(() => undefined);
 
   const table = createVmTable(context, vms, settleMigration);
+  wakeRestarts = startRestartLoop(context, table.list);
   startLostPoolFailover(context, table);
   const guarded = { ...agent, handle: guardVmCalls(agent, table) };
   registerChangeCalls(guarded, table);
@@ -136,6 +139,7 @@ export const startVmService = async (agent: ServiceContext, deps: VmDeps): Promi
   agent.handle(vmCalls.storeSigned, (input) => storeSignedRecords(table, input.vms));
   registerFirmwareCalls(guarded, context, table);
   agent.handle(vmCalls.converge, createConverger(context, table));
+  agent.handle(vmCalls.stopForShutdown, (input, call) => stopForShutdown(table, input, call.signal));
   agent.handle(vmCalls.list, async (input) => reporter.list(input));
   registerMigrationCalls(guarded, context, table);
   registerTransferCalls(guarded, table);

@@ -15,6 +15,7 @@ import { formatDatabaseUsage, formatDefragmentStep, formatDefragmentSummary } fr
 import { formatNodeFailure } from '../view/placement';
 import { formatSimulation } from '../view/quorum-change';
 import { formatClusterStatus } from '../view/status';
+import { clusterShutdownCommand } from './cluster-shutdown';
 import {
   type CommandFactory,
   confirm,
@@ -236,6 +237,7 @@ export const clusterCommand = defineCommandGroup(
     databaseCommand,
     defragCommand,
     eventsCommand,
+    clusterShutdownCommand,
     takeOverCommand,
   ],
 );

@@ -4,6 +4,7 @@ import { type Host, HostSchema, ListHostsOutputSchema, NamedHostSchema } from '@
 import { describeUpdates } from '@quorate/core/hosts/updates';
 import { formatTimestamp } from '../view/format';
 import { formatKeyValues, formatTable, sanitizeLine } from '../view/table';
+import { hostShutdownCommand } from './cluster-shutdown';
 import { defineCommandGroup } from './command';
 import { defineListCommand, defineShowCommand, WATCH_OPTION } from './declared-commands';
 import { hostDiskCommand } from './host-disk';
@@ -72,4 +73,5 @@ export const hostCommand = defineCommandGroup('host', 'Manage the operating syst
   showCommand,
   ...hostOperationCommands,
   hostDiskCommand,
+  hostShutdownCommand,
 ]);

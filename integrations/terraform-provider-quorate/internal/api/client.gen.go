@@ -636,13 +636,15 @@ type VmSpec struct {
 		RequiredAntiAffinity   *[]string `json:"requiredAntiAffinity,omitempty"`
 		RequiredNodeSelectors  *[]string `json:"requiredNodeSelectors,omitempty"`
 	} `json:"placement,omitempty"`
-	PowerState string    `json:"powerState"`
-	Profile    *string   `json:"profile,omitempty"`
-	SecondIso  *string   `json:"secondIso,omitempty"`
-	SecureBoot *bool     `json:"secureBoot,omitempty"`
-	Spread     *[]string `json:"spread,omitempty"`
-	StartOrder int64     `json:"startOrder"`
-	Tpm        *bool     `json:"tpm,omitempty"`
+	PowerState        string    `json:"powerState"`
+	Profile           *string   `json:"profile,omitempty"`
+	SecondIso         *string   `json:"secondIso,omitempty"`
+	SecureBoot        *bool     `json:"secureBoot,omitempty"`
+	Spread            *[]string `json:"spread,omitempty"`
+	StartDelay        *int64    `json:"startDelay,omitempty"`
+	StartOrder        int64     `json:"startOrder"`
+	Tpm               *bool     `json:"tpm,omitempty"`
+	WaitForGuestAgent *bool     `json:"waitForGuestAgent,omitempty"`
 }
 
 // VmSpecRequest defines model for VmSpecRequest.
@@ -674,8 +676,10 @@ type VmSpecRequest struct {
 	SecondIso          *string           `json:"secondIso,omitempty"`
 	SecureBoot         *bool             `json:"secureBoot,omitempty"`
 	Spread             *[]string         `json:"spread,omitempty"`
+	StartDelay         *int64            `json:"startDelay,omitempty"`
 	StartOrder         *int64            `json:"startOrder,omitempty"`
 	Tpm                *bool             `json:"tpm,omitempty"`
+	WaitForGuestAgent  *bool             `json:"waitForGuestAgent,omitempty"`
 }
 
 // VmSpecUpdate defines model for VmSpecUpdate.
@@ -699,8 +703,10 @@ type VmSpecUpdate struct {
 	SecondIso          nullable.Nullable[string] `json:"secondIso,omitempty"`
 	SecureBoot         *bool                     `json:"secureBoot,omitempty"`
 	Spread             *[]string                 `json:"spread,omitempty"`
+	StartDelay         *int64                    `json:"startDelay,omitempty"`
 	StartOrder         *int64                    `json:"startOrder,omitempty"`
 	Tpm                *bool                     `json:"tpm,omitempty"`
+	WaitForGuestAgent  *bool                     `json:"waitForGuestAgent,omitempty"`
 }
 
 // VmStatus defines model for VmStatus.
@@ -761,8 +767,10 @@ type VmStatus struct {
 		OnPanic            *string   `json:"onPanic,omitempty"`
 		Profile            *string   `json:"profile,omitempty"`
 		SecureBoot         *bool     `json:"secureBoot,omitempty"`
+		StartDelay         *int64    `json:"startDelay,omitempty"`
 		StartOrder         *int64    `json:"startOrder,omitempty"`
 		Tpm                *bool     `json:"tpm,omitempty"`
+		WaitForGuestAgent  *bool     `json:"waitForGuestAgent,omitempty"`
 	} `json:"running,omitempty"`
 	Since     nullable.Nullable[string] `json:"since"`
 	Snapshots []struct {
@@ -795,8 +803,10 @@ type VmStatus struct {
 				OnPanic            *string   `json:"onPanic,omitempty"`
 				Profile            *string   `json:"profile,omitempty"`
 				SecureBoot         *bool     `json:"secureBoot,omitempty"`
+				StartDelay         *int64    `json:"startDelay,omitempty"`
 				StartOrder         *int64    `json:"startOrder,omitempty"`
 				Tpm                *bool     `json:"tpm,omitempty"`
+				WaitForGuestAgent  *bool     `json:"waitForGuestAgent,omitempty"`
 			} `json:"settings"`
 			SizeBytes   int64  `json:"sizeBytes"`
 			StoredBytes int64  `json:"storedBytes"`

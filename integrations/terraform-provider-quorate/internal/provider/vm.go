@@ -47,6 +47,8 @@ func createVM(ctx context.Context, op *operation, planned vmModel) error {
 		Isolated:           planned.Isolated,
 		OnPanic:            planned.OnPanic,
 		StartOrder:         planned.StartOrder,
+		StartDelay:         planned.StartDelay,
+		WaitForGuestAgent:  planned.WaitForGuestAgent,
 		Node:               planned.Node,
 		Placement:          placementChange(nil, planned.Placement),
 		// The VM gets only the port forwards and SSH keys that the configuration lists.
@@ -127,6 +129,8 @@ func readVM(ctx context.Context, op *operation, prior vmModel) (vmModel, error) 
 	current.Isolated = new(deref(vm.Spec.Isolated))
 	current.OnPanic = vm.Spec.OnPanic
 	current.StartOrder = &vm.Spec.StartOrder
+	current.StartDelay = new(deref(vm.Spec.StartDelay))
+	current.WaitForGuestAgent = new(deref(vm.Spec.WaitForGuestAgent))
 	current.CurrentNode = &vm.Status.Node
 	current.RestartNeeded = &vm.Status.IsRestartNeeded
 	if prior.Node != nil {

@@ -21,6 +21,8 @@ type vmModel struct {
 	Isolated           *bool                `tfsdk:"isolated"`
 	OnPanic            *string              `tfsdk:"on_panic"`
 	StartOrder         *int64               `tfsdk:"start_order"`
+	StartDelay         *int64               `tfsdk:"start_delay"`
+	WaitForGuestAgent  *bool                `tfsdk:"wait_for_guest_agent"`
 	Node               *string              `tfsdk:"node"`
 	Placement          *placementModel      `tfsdk:"placement"`
 	AllowRestart       *bool                `tfsdk:"allow_restart"`
@@ -84,13 +86,15 @@ func vmAttributes() attributes {
 			"user_data":      optional.secret("User data in any text format of cloud-init."),
 			"network_config": optional.secret("Network configuration that replaces the generated configuration."),
 		}),
-		"power_state":         withDefault(running, optional.enum("Power state. A paused VM counts as running.", running, stopped)),
-		"ha":                  boolWithDefault(false, "Whether the VM restarts on another node if its node fails."),
-		"deletion_protection": automatic.bool("Whether Quorate rejects the deletion of the VM."),
-		"isolated":            automatic.bool("Whether the VM is kept out of load balancers and bridge networks."),
-		"on_panic":            automatic.enum("Action after a kernel panic in the guest.", "restart", "pause"),
-		"start_order":         automatic.int("VMs with lower numbers start first and stop last."),
-		"node":                optional.string("Node of the VM. An apply migrates the VM to this node. Omit it to allow any node."),
+		"power_state":          withDefault(running, optional.enum("Power state. A paused VM counts as running.", running, stopped)),
+		"ha":                   boolWithDefault(false, "Whether the VM restarts on another node if its node fails."),
+		"deletion_protection":  automatic.bool("Whether Quorate rejects the deletion of the VM."),
+		"isolated":             automatic.bool("Whether the VM is kept out of load balancers and bridge networks."),
+		"on_panic":             automatic.enum("Action after a kernel panic in the guest.", "restart", "pause"),
+		"start_order":          automatic.int("VMs with lower numbers start first and stop last."),
+		"start_delay":          automatic.int("Seconds that VMs with a higher start order wait after this VM has started."),
+		"wait_for_guest_agent": automatic.bool("Whether VMs with a higher start order wait for the guest agent of this VM."),
+		"node":                 optional.string("Node of the VM. An apply migrates the VM to this node. Omit it to allow any node."),
 		"placement": optional.object("Placement rules. A change does not migrate the VM.", attributes{
 			"required_node_selectors":  stringsOrEmpty("Label selectors that the node must match."),
 			"preferred_node_selectors": stringsOrEmpty("Label selectors that the node should match."),

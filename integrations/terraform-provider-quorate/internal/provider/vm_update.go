@@ -101,6 +101,8 @@ func (u vmUpdate) edit(ctx context.Context) error {
 		Isolated:           ifChanged(prior.Isolated, planned.Isolated),
 		OnPanic:            ifChanged(prior.OnPanic, planned.OnPanic),
 		StartOrder:         ifChanged(prior.StartOrder, planned.StartOrder),
+		StartDelay:         ifChanged(prior.StartDelay, planned.StartDelay),
+		WaitForGuestAgent:  ifChanged(prior.WaitForGuestAgent, planned.WaitForGuestAgent),
 		Placement:          placementChange(prior.Placement, planned.Placement),
 	}
 	if isZero(spec) {

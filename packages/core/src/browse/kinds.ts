@@ -199,6 +199,8 @@ const KINDS = {
   'compute/placement-key': { category: 'internal', secrets: ['secret'] },
   'compute/backup-scans': { category: 'internal' },
   'compute/allocation-guard': { category: 'internal' },
+  // Restored data must never power off a host.
+  'compute/shutdown': { category: 'internal', restored: 'always-deleted' },
   'compute/status': { category: 'internal', restored: 'deleted' },
   'compute/claims': { category: 'internal', restored: 'deleted' },
   'compute/node-leases': { category: 'internal', restored: 'deleted' },

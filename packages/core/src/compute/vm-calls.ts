@@ -55,6 +55,16 @@ const DesiredVmSchema = SpecInputSchema.extend({
 });
 export type DesiredVm = z.infer<typeof DesiredVmSchema>;
 
+/** The most VMs in one `vm.start-turns` request, which must fit in 16 KiB. */
+export const MAX_VMS_PER_TURN_REQUEST = 300;
+const StartTurnsSchema = z.object({
+  /** While this is true, no VM may start. */
+  isShuttingDown: z.boolean(),
+  /** The VMs that must wait, each with the start order of the VMs for which it waits. */
+  waiting: z.array(z.object({ id: VmIdSchema, startOrder: z.number().int() })),
+});
+export type StartTurns = z.infer<typeof StartTurnsSchema>;
+
 export const vmCalls = {
   /**
    * Gives the node the desired state of its VMs. The node applies it in the background, and reports each result in the
@@ -117,6 +127,15 @@ export const vmCalls = {
     FencedSchema.extend({ waitMs: z.number().int().min(0), isForced: z.boolean() }),
     VmStatusSchema,
   ),
+  /**
+   * Presses the power button of each guest once, or with `isForced` kills its process, and does not wait for the
+   * guests. A VM that stops in response starts again when the cluster shutdown is over. A busy VM is skipped.
+   */
+  stopForShutdown: nodeCall(
+    'vm.stop-for-shutdown',
+    z.object({ ids: VmIdsSchema, isForced: z.boolean() }),
+    z.object({}),
+  ),
   reset: nodeCall('vm.reset', FencedSchema, VmStatusSchema),
   pause: nodeCall('vm.pause', FencedSchema, VmStatusSchema),
   /**
@@ -173,6 +192,12 @@ export const vmStreams = {
 };
 
 export const vmRequests = {
+  /** Asks which of these VMs, which ran before a reboot or a cluster shutdown, must not start yet. */
+  startTurns: agentRequest(
+    'vm.start-turns',
+    z.object({ ids: z.array(VmIdSchema).max(MAX_VMS_PER_TURN_REQUEST) }),
+    StartTurnsSchema,
+  ),
   /**
    * Announces that the status of these VMs has changed. The replica reads the statuses with `vmCalls.list`, and
    * responds once they are stored.

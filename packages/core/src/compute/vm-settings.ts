@@ -127,6 +127,24 @@ export const VM_SETTINGS = {
     defaultText: '100',
     needsRestart: false,
   }),
+  startDelay: defineSetting({
+    schema: z.number().int().min(0).max(600),
+    fallback: 0,
+    label: 'Start delay',
+    description:
+      'The number of seconds that VMs with a higher start order wait after this VM has started, when Quorate starts them automatically.',
+    defaultText: '0',
+    needsRestart: false,
+  }),
+  waitForGuestAgent: defineSetting({
+    schema: z.boolean(),
+    fallback: false,
+    label: 'Wait for guest agent',
+    description:
+      'Let VMs with a higher start order wait up to five minutes until the QEMU guest agent of this VM responds. The start delay follows that wait.',
+    defaultText: 'off',
+    needsRestart: false,
+  }),
   isolated: defineSetting({
     schema: z.boolean(),
     fallback: false,

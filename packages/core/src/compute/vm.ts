@@ -416,6 +416,8 @@ export const VmStatusSchema = z.object({
   /** Absent unless the QEMU guest agent in the VM responds. */
   guestAgent: GuestAgentReportSchema.optional(),
   restore: RestoreReportSchema.optional(),
+  /** Present until the settings `waitForGuestAgent` and `startDelay` let later VMs start. */
+  isBooting: z.boolean().optional(),
 });
 export type VmStatus = z.infer<typeof VmStatusSchema>;
 

@@ -275,6 +275,11 @@ export const ConfigSchema = z.strictObject({
       heartbeat: duration('5s')
         .refine((ms) => ms >= 2_000 && ms <= 60_000, 'must be between 2s and 1m')
         .describe('Interval between node heartbeats. A node that misses two heartbeats is marked as not ready.'),
+      power_on_wait: duration('5m')
+        .refine((ms) => ms >= 5_000 && ms <= 3_600_000, 'must be between 5s and 1h')
+        .describe(
+          'How long VMs wait after a power-on for quorum, for a node that has not returned, and for an earlier VM that fails to start. After a cluster shutdown, the HA VMs of a missing node fail over after this time.',
+        ),
       lease: duration('30s')
         .refine(
           (ms) => ms >= 6_000 && ms <= 600_000 && ms % 1_000 === 0,

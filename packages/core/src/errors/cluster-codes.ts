@@ -325,6 +325,13 @@ export const clusterErrors = {
     remedy:
       'Jobs, schedules, alerts and S3 uploads are suspended in a cloned or restored cluster. If this cluster replaces the original, run "quorate cluster take-over".',
   },
+  CLUSTER_SHUTTING_DOWN: {
+    http: 409,
+    trpc: 'CONFLICT',
+    exit: 75,
+    remedy:
+      'Retry after the cluster has been powered on again, or cancel the shutdown with "quorate cluster shutdown --cancel".',
+  },
   RECOVERY_REFUSED: {
     http: 409,
     trpc: 'CONFLICT',

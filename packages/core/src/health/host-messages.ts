@@ -41,6 +41,18 @@ export const hostMessages = {
     remedy: `Run "quorate host disk mount-nfs ${mounts[0]?.pool} ${mounts[0]?.source}" to retry and to see the reason. Check that the server exports the directory to the node.`,
     subject: null,
   }),
+  HOST_CLUSTER_SHUTDOWN: (shutdowns) => ({
+    severity: 'critical',
+    title: 'The cluster is shutting down.',
+    impact: 'All VMs are stopped, and all hosts are then powered off.',
+    evidence: describeFirst(
+      shutdowns,
+      ({ requestedBy, isEmergency }) => `${requestedBy} requested ${isEmergency ? 'an emergency' : 'the'} shutdown`,
+    ),
+    remedy:
+      'Run "quorate cluster shutdown --show" to see the progress. While the guests stop, "quorate cluster shutdown --cancel" ends a shutdown that is not an emergency.',
+    subject: null,
+  }),
   HOST_SERVICE_FAILED: (hosts) => ({
     severity: 'warning',
     title: `The host service does not work on ${nameHosts(hosts)}.`,

@@ -6,6 +6,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { exampleHostReport } from '@quorate/core/hosts/example-report';
 import type { PackageUpdate } from '@quorate/core/hosts/updates';
 import type { ApiServices } from '../../platform/rpc/services';
+import { fakeClusterShutdown } from './fake-cluster-shutdown';
 import { fakeHostDisks } from './fake-host-disks';
 
 const PACKAGES: PackageUpdate[] = [
@@ -76,6 +77,7 @@ export const fakeHostServices = () =>
   ({
     hostOperations: fakeHostOperations(),
     hostDisks: fakeHostDisks(),
+    clusterShutdown: fakeClusterShutdown(),
     hosts: {
       list: async () => ({ items: ['quorate-0', 'quorate-1', 'quorate-2'].map(getHost), lock: null }),
       get: async (name) => getHost(name),

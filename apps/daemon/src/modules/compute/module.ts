@@ -186,6 +186,7 @@ export const startComputeModule = (context: ComputeContext, deps: ComputeDeps) =
       listPools: pools.known,
       isVmBusy: vms.drains.isBusy,
     },
+    guestShutdown: vms.guestShutdown,
     listHostedVms: (host: string, signal: AbortSignal) =>
       nodes.last()?.length === 0 ? Promise.resolve([]) : vms.drains.listHostedVms(host, signal),
     metricsText: async () =>

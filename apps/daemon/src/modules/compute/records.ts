@@ -3,6 +3,7 @@ import { createDecoder, type RecordDecoders } from '../../platform/store/record-
 import { catalogCodec } from './definitions/catalog';
 import { haPermitCodec, haReportCodec, haStateCodec } from './definitions/ha-suspension';
 import { RESOURCE_DEFINITIONS } from './definitions/resources';
+import { shutdownCodec } from './definitions/shutdown';
 import { sshKeysCodec } from './definitions/ssh-key';
 import { repositoryCodec, vmBackupCodec } from './definitions/vm-backup';
 import { operationCodec } from './definitions/vm-operation';
@@ -24,6 +25,7 @@ export const computeRecords = {
   'compute/ha-reports': haReportCodec.decode,
   'compute/operations': operationCodec.decode,
   'compute/project-deletions': projectDeletionCodec.decode,
+  'compute/shutdown': shutdownCodec.decode,
   'compute/ssh-keys': sshKeysCodec.decode,
   'compute/vnis': vnisCodec.decode,
 } satisfies RecordDecoders;

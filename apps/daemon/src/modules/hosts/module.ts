@@ -11,11 +11,14 @@ import { startHostDisks } from './disks/service';
 import { startInventory } from './inventory/service';
 import type { OperationsContext } from './operations/deps';
 import { startHostOperations } from './operations/service';
+import type { ShutdownContext } from './shutdown/deps';
+import { startShutdownService } from './shutdown/service';
 
 type HostsContext = ContextOf<
   typeof createHostCalls | typeof createHostLock | typeof startHostDisks | typeof startInventory
 > &
-  OperationsContext;
+  OperationsContext &
+  ShutdownContext;
 type HostsDeps = {
   readonly cluster: ClusterModule;
   readonly compute: ComputeModule;
@@ -48,6 +51,14 @@ export const startHostsModule = (context: HostsContext, { cluster, compute, queu
       hostDisks: disks.api,
       hosts: inventory.api,
       hostOperations: startHostOperations(operationsDeps),
+      clusterShutdown: startShutdownService(context, {
+        calls,
+        listHosts,
+        lock,
+        publishProblems,
+        guests: compute.guestShutdown,
+        readReports: inventory.readRecords,
+      }),
     },
   };
 };

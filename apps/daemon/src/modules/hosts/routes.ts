@@ -1,10 +1,12 @@
 import { hostDisksRouter } from './disks/router';
 import { hostsRouter } from './inventory/router';
 import { hostOperationsRouter } from './operations/router';
+import { clusterShutdownRouter } from './shutdown/router';
 
 /** The hosts module's tRPC routers, keyed by their name in the API. */
 export const hostsRoutes = {
   hostDisks: hostDisksRouter,
   hosts: hostsRouter,
   hostOperations: hostOperationsRouter,
+  clusterShutdown: clusterShutdownRouter,
 };

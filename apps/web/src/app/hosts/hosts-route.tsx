@@ -2,6 +2,7 @@
 
 import { useSearchParams } from 'next/navigation';
 import { usePageContext } from '../../components/page-context';
+import { ClusterShutdownAction } from '../../features/hosts/cluster-shutdown';
 import { OperationPanel } from '../../features/hosts/operation-panel';
 import { UpdatesPanel } from '../../features/hosts/updates-panel';
 import { useHostActions } from '../../features/hosts/use-host-actions';
@@ -18,7 +19,11 @@ export const HostsRoute = () => {
       {() => <HostPage key={name} name={name} />}
     </AppFrame>
   ) : (
-    <AppFrame title="Hosts" description="A host runs a replica of the control plane, a node for VMs, or both.">
+    <AppFrame
+      title="Hosts"
+      description="A host runs a replica of the control plane, a node for VMs, or both."
+      actions={() => <ClusterShutdownAction />}
+    >
       {() => <HostList />}
     </AppFrame>
   );

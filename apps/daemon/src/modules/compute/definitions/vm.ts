@@ -171,6 +171,8 @@ export const VmRecordSchema = z.object({
   lastMigration: z.object({ attempt: z.string(), report: MigrationReportSchema }).optional(),
   /** For an HA VM, the times of recent automatic restarts, in Unix milliseconds, oldest first. */
   restartsMs: z.array(z.number()).optional(),
+  /** For an HA VM, the latest attempt to start it after a cluster shutdown, which does not count as a restart. */
+  powerOn: z.object({ shutdownId: z.string(), atMs: z.number() }).optional(),
   /** True if the VM should be running, no node can take it, and an event has reported this. */
   isStranded: z.boolean().optional(),
   /** The size that the VM's process may still have after the spec was reduced. It counts toward the project's quota. */

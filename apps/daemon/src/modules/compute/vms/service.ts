@@ -25,6 +25,7 @@ import { startFailoverLoop } from './ha/failover';
 import { checkTakeover } from './ha/takeover';
 import { createClaims } from './leases/claims';
 import { createCloudInitHandler, createCloudInitOperation } from './lifecycle/cloud-init';
+import { createGuestShutdown } from './lifecycle/cluster-shutdown';
 import { startConverging } from './lifecycle/converge';
 import { createDeleteHandler, createDeleteOperation } from './lifecycle/delete';
 import { createDiskHandlers } from './lifecycle/disk-tasks';
@@ -67,6 +68,7 @@ import {
   signCurrentRecord,
   startRecordDelivery,
 } from './state/signed-records';
+import { getStartTurns } from './state/start-order';
 import { startVmStatuses } from './state/status';
 import { createVmSummary } from './state/summary';
 import type { TaskHandler } from './state/task-handler';
@@ -134,6 +136,7 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
     drains: createDrainOperations(deps),
     countUnmanagedVms: (node: string): number => unmanaged.listOn(node).length,
     isNeededByUnmanagedVm: unmanaged.needsBackup,
+    guestShutdown: createGuestShutdown(deps),
     lostVms: createLostVmOperations(deps),
     predictFailovers: (exactNode: string | undefined, signal: AbortSignal) => predictFailovers(deps, exactNode, signal),
     metricsText: () => renderVmMetrics(deps),
@@ -266,6 +269,7 @@ const registerNodeHandlers = (deps: VmsDeps, reconcile: (node: string) => void):
     const { node, signal } = requester;
     return { ...verdict, signed: await signCurrentRecord(deps, { id: request.id, node }, signal) };
   });
+  links.handle(vmRequests.startTurns, ({ ids }, requester) => getStartTurns(deps, ids, requester));
   links.handle(claimRequests.hold, claims.hold);
   links.handle(claimRequests.renew, claims.renew);
   links.handle(claimRequests.checkTakeover, ({ ids }, requester) => checkTakeover(deps, ids, requester));

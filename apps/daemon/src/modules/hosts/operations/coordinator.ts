@@ -3,12 +3,14 @@ import { isDeepStrictEqual } from 'node:util';
 import { HOST_STEPS, type HostStep, nameHostOperation } from '@quorate/core/api/host-operations';
 import { isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { NewEvent } from '@quorate/core/events/event';
+import { isShuttingDown } from '@quorate/core/hosts/shutdown';
 import { formatDuration } from '@quorate/core/text/duration';
 import { runLoop } from '@quorate/kit/loop';
 import { keys } from '../../../platform/store/keys';
 import type { Stored } from '../../../platform/store/records';
 import { commit, type Txn } from '../../../platform/store/txn';
 import { watchForWakeUps } from '../../../platform/store/wake-watch';
+import { createShutdownStore } from '../../compute/definitions/shutdown';
 import type { OperationsDeps } from './deps';
 import type { StepInput, StepOutcome } from './step';
 import { getHaHolder, STEPS } from './steps';
@@ -68,6 +70,8 @@ export const startCoordinator = (deps: OperationsDeps, onRecord: (record: Operat
       isActive = found !== null && describeOperation(found.value).state === 'running';
       const isLeader = observer.feed.get().members.some((member) => member.isSelf && member.isLeader);
       if (found?.value.failure !== null || !isLeader || !deps.gate.isOpen()) return;
+      // An emergency shutdown does not wait for the lock, and a host must not reboot or start apt on battery.
+      if (isActive && isShuttingDown((await createShutdownStore(deps).read(signal)).shutdown)) return;
       await advance(deps, found, signal);
     },
   });

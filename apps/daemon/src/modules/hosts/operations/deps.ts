@@ -11,7 +11,7 @@ import type { Inventory } from '../inventory/service';
 
 export type OperationsContext = Pick<
   ServiceContext,
-  'clock' | 'etcd' | 'events' | 'gate' | 'logger' | 'observer' | 'resources' | 'signal' | 'untilServing'
+  'clock' | 'etcd' | 'events' | 'gate' | 'generation' | 'logger' | 'observer' | 'resources' | 'signal' | 'untilServing'
 >;
 
 export type OperationsDeps = OperationsContext & {

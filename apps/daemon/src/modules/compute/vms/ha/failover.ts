@@ -3,13 +3,14 @@
  * the loop, woken by an etcd watch, and a transaction ensures that only one replica restarts a VM. Safety depends only
  * on the claims: this file just decides when and where to restart.
  */
+
 import type { Job } from '@quorate/core/api/jobs';
 import { decideRestart, RESTART_LIMIT, type UnclaimedVm } from '@quorate/core/compute/claims';
 import type { NodeInfo } from '@quorate/core/compute/node';
 import { compareRestartOrder } from '@quorate/core/compute/node-failure';
 import { hasTaskTrait } from '@quorate/core/compute/task-kinds';
 import { isAppError, toAppError } from '@quorate/core/errors/app-error';
-import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
+import { isShuttingDown } from '@quorate/core/hosts/shutdown';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
 import type { Txn } from '../../../../platform/store/txn';
@@ -23,6 +24,7 @@ import { isBootDiskMissing } from '../state/disk-use';
 import { withFailoverNode } from '../state/former-nodes';
 import { isUnknownProjectError } from '../state/move-marks';
 import { fetchVmStatuses } from '../state/queries';
+import { planStartOrder, readShutdown } from '../state/start-order';
 import { getPendingJob, isJobActive } from '../state/tasks';
 import { cancelWaitingTask, canYieldToRestart, isWaitingTask } from '../state/waiting-task';
 import { type Restart, restartVms, updateUnclaimedVm } from './restart-vms';
@@ -41,6 +43,8 @@ const LONG_DELAY_MS = 3_000;
 const IDLE_DELAY_MS = 3_600_000;
 /** How long other VMs wait for the confirmation of a restored record, which can depend on a slow pool. */
 const CONFIRMATION_WAIT_MS = 5_000;
+/** The interval between the attempts to start a VM after a cluster shutdown, for example while its pool is missing. */
+const POWER_ON_RETRY_MS = 15_000;
 const MAX_CONCURRENT_CHECKS = 50;
 const DOWN_STATES: readonly UnclaimedVm['state'][] = ['crashed', 'stopped', 'absent'];
 /** The reason for each decision that leaves a VM stopped. A start is refused only after an interrupted revert. */
@@ -61,7 +65,12 @@ type Failover = {
   /** The names of the VMs whose restored records are being confirmed. */
   readonly confirming: Set<string>;
 };
-type VmCheck = Pick<Failover, 'confirming'> & { readonly stored: VmResource; readonly view: NodeView };
+type VmCheck = Pick<Failover, 'confirming'> & {
+  readonly stored: VmResource;
+  readonly view: NodeView;
+  /** The ID of the cluster shutdown after which the VMs are being started, if any. */
+  readonly shutdownId: string | undefined;
+};
 /** What one iteration knows about the nodes. Each node is queried at most once. */
 type NodeView = {
   readonly isAlive: (node: string) => boolean;
@@ -102,6 +111,10 @@ const checkUnclaimedVms = async (
 ): Promise<number> => {
   if (unclaimed.list().length === 0) return IDLE_DELAY_MS;
   if (!(await deps.claims.havePreviousClaimsExpired(signal))) return SHORT_DELAY_MS;
+  // The shutdown is read first, so that a node that is no longer awaited is not seen in its state from before its return.
+  const shutdown = await readShutdown(deps, signal);
+  if (isShuttingDown(shutdown)) return LONG_DELAY_MS;
+  const powerOn = shutdown?.phase === 'starting-vms' ? shutdown : undefined;
   const nodes = await deps.nodes(signal);
   const cache = await deps.store.read(signal);
   const view = createNodeView(deps, nodes, signal);
@@ -118,21 +131,21 @@ const checkUnclaimedVms = async (
     .flatMap(({ name, isAlive }) => (isAlive ? [] : cache.find('node', name)))
     .filter(({ name, value }) => needsClaim(value) && !view.isAlive(value.node) && !unclaimed.has(name))
     .filter((vm) => !isSuspended(vm));
-  const maxStartOrders = new Map<string, number>();
-  const getMaxStartOrder = (project: string) => maxStartOrders.get(project) ?? Number.POSITIVE_INFINITY;
-  const holdLaterVms = ({ value: { spec } }: VmResource) =>
-    maxStartOrders.set(spec.project, Math.min(spec.startOrder, getMaxStartOrder(spec.project)));
+  const { barrier } = planStartOrder(deps, { shutdown, nodes, isFailover: true });
+  const holdLaterVms = ({ value: { spec } }: VmResource) => barrier.add(spec);
+  const isDue = ({ value: { node, spec } }: VmResource): boolean =>
+    barrier.findEarlier(spec) === null && !powerOn?.awaitedNodes.includes(node);
   for (const vm of expiring) holdLaterVms(vm);
   const check = async (vm: VmResource): Promise<CheckResult> => {
     if (isSuspended(vm)) return { nextCheckMs: LONG_DELAY_MS };
     const waitMs = (retryAtMs.get(vm) ?? 0) - deps.clock.monotonic();
-    return waitMs > 0 ? { nextCheckMs: waitMs } : checkVm(deps, { stored: vm, view, confirming }, signal);
+    if (waitMs > 0) return { nextCheckMs: waitMs };
+    return checkVm(deps, { stored: vm, view, confirming, shutdownId: powerOn?.id }, signal);
   };
 
   let nextCheckMs = IDLE_DELAY_MS;
-  for (const [startOrder, all] of groupByStartOrder(unclaimed.list())) {
-    if (startOrder > getMaxStartOrder(DEFAULT_PROJECT)) return SHORT_DELAY_MS;
-    const group = all.filter(({ value }) => startOrder <= getMaxStartOrder(value.spec.project));
+  for (const [, all] of groupByStartOrder(unclaimed.list())) {
+    const group = all.filter(isDue);
     const results: CheckResult[] = [];
     for (let offset = 0; offset < group.length; offset += MAX_CONCURRENT_CHECKS)
       results.push(...(await Promise.all(group.slice(offset, offset + MAX_CONCURRENT_CHECKS).map(check))));
@@ -211,9 +224,11 @@ const checkVm = async (deps: VmsDeps, check: VmCheck, signal: AbortSignal): Prom
   if (view.isAlive(record.node) && task?.job === 'alive')
     return { nextCheckMs: SHORT_DELAY_MS, blocksLaterVms: isRestarting };
   const state = await view.fetchState(record);
-  const restartsMs = (record.restartsMs ?? []).filter((atMs) => nowMs - atMs < RESTART_LIMIT.withinMs);
   const hasDisks = !(await isCreatingDisks(deps, record, signal));
-  const decision = decideRestart({ task, state, hasDisks, restartsMs, nowMs });
+  const powerOn = planPowerOn(check, state, nowMs);
+  if (powerOn === 'wait') return { nextCheckMs: LONG_DELAY_MS };
+  const { earlier, restartsMs } = countRestarts(record, { powerOn, nowMs });
+  const decision = decideRestart({ task, state, hasDisks, restartsMs: earlier, nowMs });
   if (decision === 'leave') return { nextCheckMs: IDLE_DELAY_MS };
   if (decision === 'wait') return { nextCheckMs: SHORT_DELAY_MS };
   // A start would define a VM that was deleted after the cluster backup, which would then look crashed, not missing.
@@ -224,9 +239,28 @@ const checkVm = async (deps: VmsDeps, check: VmCheck, signal: AbortSignal): Prom
   const committedJob = openTask?.isCommitted ? job : null;
   if (decision === 'start' && !isInterruptedRevert(deps, committedJob, view.getLostAtMs(record.node))) {
     const interrupted = openTask === null ? undefined : findInterruptedTask(openTask, job);
-    return { nextCheckMs: LONG_DELAY_MS, restart: { stored, state, restartsMs: [...restartsMs, nowMs], interrupted } };
+    return { nextCheckMs: LONG_DELAY_MS, restart: { stored, state, restartsMs, interrupted, powerOn } };
   }
   return leaveStopped(deps, { stored, givenUpReason: GIVEN_UP_REASONS[decision] }, signal);
+};
+
+/** Returns the restarts that count toward the limit, before and after the next start. A power-on resets the count. */
+const countRestarts = (record: VmRecord, { powerOn, nowMs }: Pick<Restart, 'powerOn'> & { readonly nowMs: number }) => {
+  if (powerOn !== undefined) return { earlier: [], restartsMs: [] };
+  const earlier = (record.restartsMs ?? []).filter((atMs) => nowMs - atMs < RESTART_LIMIT.withinMs);
+  return { earlier, restartsMs: [...earlier, nowMs] };
+};
+
+/** The first start after a cluster shutdown is not a restart, and neither is the repetition of a failed start. */
+const planPowerOn = (
+  { shutdownId, stored: { value } }: VmCheck,
+  state: UnclaimedVm['state'],
+  nowMs: number,
+): Restart['powerOn'] | 'wait' => {
+  if (shutdownId === undefined || state !== 'stopped') return undefined;
+  if (value.powerOn?.shutdownId !== shutdownId) return { shutdownId, atMs: nowMs };
+  if (value.task?.isDone !== false) return undefined;
+  return Math.abs(nowMs - value.powerOn.atMs) < POWER_ON_RETRY_MS ? 'wait' : { shutdownId, atMs: nowMs };
 };
 
 /** Returns the task that must finish or be undone after a restart. An earlier restart passes its task on. */

@@ -20,11 +20,13 @@ import { renewPlacement, withFailoverNode } from '../state/former-nodes';
 import { withLastFence } from '../state/record-order';
 import { reportStrandedVms } from './unclaimed-vms';
 
-/** A VM to restart. `restartsMs` includes the time of this restart. */
+/** A VM to restart. `restartsMs` includes the time of this restart, unless `powerOn` is set. */
 export type Restart = {
   readonly stored: StoredVm;
   readonly state: UnclaimedVm['state'];
   readonly restartsMs: number[];
+  /** Set if the VM starts after a cluster shutdown. */
+  readonly powerOn?: VmRecord['powerOn'];
   /** The task that gets the VM back after the restart. */
   readonly interrupted?: NonNullable<VmRecord['task']>['interrupted'];
 };
@@ -140,7 +142,7 @@ const planRestarts = async (cluster: PlacementState, restarts: readonly Restart[
   const placed: PlacedRestart[] = [];
   const stranded: { readonly stored: StoredVm; readonly message: string }[] = [];
   for (const restart of restarts) {
-    const { stored, restartsMs } = restart;
+    const { stored, restartsMs, powerOn } = restart;
     const { spec, node: previousNode } = stored.value;
     const request = getRestartRequirements(spec);
     const previous = cluster.nodes.find(({ name }) => name === previousNode);
@@ -150,12 +152,13 @@ const planRestarts = async (cluster: PlacementState, restarts: readonly Restart[
       continue;
     }
     // The first restart prefers the current node. After repeated failures, that node is the last choice.
-    const preference = restartsMs.length === 1 ? { node: previousNode } : { excludedNodes: [previousNode] };
+    const preference = powerOn || restartsMs.length === 1 ? { node: previousNode } : { excludedNodes: [previousNode] };
     try {
       const node = await cluster.place({ ...request, ...preference }).catch(() => cluster.place(request));
       const record = {
         ...withFailoverNode(stored.value, node),
         restartsMs,
+        powerOn: powerOn ?? stored.value.powerOn,
         isStranded: false,
         givenUpReason: undefined,
       };
@@ -179,8 +182,10 @@ const commitRestarts = async (
 ): Promise<boolean> => {
   const { allocationGuard } = cluster.inventory;
   const getNode = (node: string) => cluster.nodes.find(({ name }) => name === node);
+  // The job of a start after a cluster shutdown records `vm.started`.
+  const restarted = placed.filter(({ powerOn, record, stored }) => !powerOn || record.node !== stored.value.node);
   const eventPuts = await Promise.all(
-    placed.map(({ stored, state, record: { spec, node } }) => {
+    restarted.map(({ stored, state, record: { spec, node } }) => {
       const losesKvm = getNode(stored.value.node)?.accel === 'kvm' && getNode(node)?.accel === 'tcg';
       const note = losesKvm ? `. Node ${node} has no KVM, so the VM is emulated and much slower` : '';
       const lostPool = getRequirements(spec).pools.find(({ name }) =>

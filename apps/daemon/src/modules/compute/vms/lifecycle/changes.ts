@@ -22,6 +22,7 @@ import {
   type Plan,
   requireAvailable,
 } from '../state/operation';
+import { requireNoShutdown } from '../state/start-order';
 import { findVm, getRequestId, hasStartedTask, openReceipt, type RequestContext, takeTurn } from '../state/tasks';
 
 /** A plan without `power` keeps the power state, or the start or stop that is still open. */
@@ -89,6 +90,7 @@ const writeChange = async <Input extends Named>(
   const earlier = await receipt.find();
   if (earlier !== undefined) return earlier;
   if (current.task?.requestId === id || (await hasStartedTask({ name, kind }, context))) return null;
+  await requireNoShutdown(deps, kind, signal);
   if (!isConfirmed(deps, current)) {
     await confirmRecord(deps, found, signal);
     return 'retry';

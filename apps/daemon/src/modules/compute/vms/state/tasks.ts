@@ -36,6 +36,7 @@ import { toAuditedVm, toAuditSubject } from './describe';
 import { renewPlacement } from './former-nodes';
 import { requireNoLaterMove } from './move-marks';
 import { withSignedRecord } from './signed-records';
+import { requireNoShutdown } from './start-order';
 
 /** The tasks whose plans use the allocation guard. They take turns, because only one concurrent plan could commit. */
 const GUARDED_KINDS: readonly TaskKindName[] = [
@@ -223,6 +224,7 @@ const writeTask = async (
   const receipt = openReceipt({ name, kind, schema: VmTaskSchema }, context);
   const earlier = await receipt.find();
   if (earlier !== undefined) return earlier;
+  await requireNoShutdown(deps, kind, signal);
   if (found !== null && !isConfirmed(deps, found.value)) {
     await confirmRecord(deps, found, signal);
     return 'retry';

@@ -48,6 +48,7 @@ type FakeVm = {
   readonly spec: VmSpec;
   readonly fence: string;
   state: ProcessState;
+  isBooting?: boolean;
   change?: ChangeResult;
   signed?: SignedVm | undefined;
 };
@@ -232,6 +233,7 @@ export const startReplica = (etcd: EtcdClient, options: ReplicaOptions) => {
     /** Reports a state change that the guest or the watchdog has caused. */
     reportState: (node: string, status: VmStatus) =>
       getAgent(node).callReplica(vmRequests.statusChanged, { status }, signal),
+    getStartTurns: (node: string, ids: string[]) => getAgent(node).callReplica(vmRequests.startTurns, { ids }, signal),
     checkStatuses: (node: string) => agents.get(node)?.reporter.check(),
     announce: (node: string, ids: string[]) => getAgent(node).callReplica(vmRequests.changed, { ids }, signal),
     /** How many transactions that create a task this replica has tried, whether or not they were applied. */
@@ -298,7 +300,8 @@ const linkNode = (node: FakeNode, replica: ReturnType<typeof createLinks>) => {
   const requireAlive = (): void => {
     if (!node.isAlive) throw new AppError('NODE_UNREACHABLE', { message: `${node.name} is down` });
   };
-  const toStatus = ({ spec, state, change }: FakeVm) => ({
+  const toStatus = ({ spec, state, change, isBooting }: FakeVm) => ({
+    ...(isBooting && { isBooting }),
     id: spec.id,
     change,
     state,

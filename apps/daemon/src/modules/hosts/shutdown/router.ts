@@ -1,0 +1,47 @@
+// The routes that plan, start and cancel a cluster shutdown.
+
+import {
+  CancelShutdownInputSchema,
+  GetShutdownOutputSchema,
+  StartShutdownInputSchema,
+} from '@quorate/core/api/cluster-shutdown';
+import { ClusterShutdownSchema, ShutdownPlanSchema } from '@quorate/core/hosts/shutdown';
+import { t } from '../../../platform/rpc/init';
+import { adminProcedure, toMutationContext } from '../../../platform/rpc/procedures';
+import type { ShutdownService } from './service';
+
+declare module '../../../platform/rpc/services' {
+  interface ApiServices {
+    readonly clusterShutdown: ShutdownService;
+  }
+}
+
+const PATH = '/v1/cluster-shutdown';
+const get = { method: 'GET', status: 200, tag: 'hosts' } as const;
+const post = { ...get, method: 'POST' } as const;
+
+export const clusterShutdownRouter = t.router({
+  get: adminProcedure
+    .meta({ rest: { ...get, path: PATH, summary: 'Get the current or the last cluster shutdown' } })
+    .output(GetShutdownOutputSchema)
+    .query(({ ctx, signal }) => ctx.services.clusterShutdown.get(signal ?? ctx.closing)),
+
+  plan: adminProcedure
+    .meta({ rest: { ...get, path: `${PATH}/plan`, summary: 'Show what a cluster shutdown would stop' } })
+    .output(ShutdownPlanSchema)
+    .query(({ ctx, signal }) => ctx.services.clusterShutdown.plan(signal ?? ctx.closing)),
+
+  start: adminProcedure
+    .meta({ rest: { ...post, path: PATH, summary: 'Shut down all guests, and then power off all hosts' } })
+    .input(StartShutdownInputSchema)
+    .output(ClusterShutdownSchema)
+    .mutation(({ ctx, input, signal }) => ctx.services.clusterShutdown.start(input, toMutationContext(ctx, signal))),
+
+  cancel: adminProcedure
+    .meta({ rest: { ...post, path: `${PATH}/cancel`, summary: 'Cancel a cluster shutdown while the guests stop' } })
+    .input(CancelShutdownInputSchema)
+    .output(ClusterShutdownSchema)
+    .mutation(({ ctx, input, signal }) =>
+      ctx.services.clusterShutdown.cancel(input.id, toMutationContext(ctx, signal)),
+    ),
+});

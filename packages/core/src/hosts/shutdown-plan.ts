@@ -1,0 +1,139 @@
+/** The decisions of a cluster shutdown. See DESIGN.md in the daemon's `modules/hosts/shutdown`. */
+
+import type { ProcessState } from '../compute/vm';
+import { type ClusterShutdown, MAX_LISTED_VMS, type ShutdownPlan } from './shutdown';
+
+/** A VM that has a process. */
+export type RunningGuest = {
+  readonly id: string;
+  readonly name: string;
+  readonly node: string;
+  readonly startOrder: number;
+  readonly state: ProcessState;
+};
+
+/** How long a guest is powered off again and again before it counts as failed. */
+export const FORCE_STOP_MS = 15_000;
+/** A replica takes over when the coordinator has written nothing for this long. */
+const TAKE_OVER_MS = 8_000;
+/** After this time without a write, no replica is left that would take over. */
+const ABANDONED_MS = 20_000;
+/** A shutdown whose last write is older than this powers nothing off, because the hosts may have booted since. */
+const OUTDATED_MS = 120_000;
+
+type Progress = Pick<ClusterShutdown, 'phase'> & { readonly coordinator: string; readonly updatedAtMs: number };
+type Observer = {
+  readonly name: string;
+  /** True if this process was already running when the shutdown was requested. */
+  readonly isWitness: boolean;
+  /** How long this process has seen no write of the shutdown, by its monotonic clock. */
+  readonly quietMs: number;
+  readonly nowMs: number;
+};
+
+/** Returns true if the shutdown has not been written for so long that it must not continue. */
+export const isOutdated = ({ updatedAtMs }: Pick<Progress, 'updatedAtMs'>, nowMs: number): boolean =>
+  nowMs - updatedAtMs > OUTDATED_MS;
+
+/** Decides what a replica does about a shutdown in one of the `stopping` phases. `end` starts the VMs again. */
+export const decideShutdownRole = (
+  shutdown: Progress,
+  { name, isWitness, quietMs, nowMs }: Observer,
+): 'wait' | 'coordinate' | 'power-off' | 'end' => {
+  if (!isWitness || isOutdated(shutdown, nowMs) || quietMs > OUTDATED_MS)
+    return quietMs > ABANDONED_MS ? 'end' : 'wait';
+  if (shutdown.phase === 'stopping-replicas') return 'power-off';
+  return shutdown.coordinator === name || quietMs > TAKE_OVER_MS ? 'coordinate' : 'wait';
+};
+
+type GuestFields = Pick<ClusterShutdown, 'currentGroup' | 'deadline' | 'forcedVms'>;
+type GuestStep =
+  | { readonly kind: 'done'; readonly failedVms: string[] }
+  | {
+      readonly kind: 'stop';
+      readonly guests: readonly RunningGuest[];
+      readonly isForced: boolean;
+      readonly changes: Omit<GuestFields, 'deadline'>;
+    };
+
+/**
+ * Plans one round of the phase `stopping-vms`. The groups stop from the highest start order to the lowest. Each group
+ * gets an equal share of the remaining time, so a guest that hangs cannot use up the time of the later groups. The
+ * phase ends at most `FORCE_STOP_MS` after the shutdown's deadline.
+ */
+export const planGuestStep = (shutdown: GuestFields, running: readonly RunningGuest[], nowMs: number): GuestStep => {
+  const { currentGroup, forcedVms } = shutdown;
+  const deadlineMs = Date.parse(shutdown.deadline);
+  if (running.length === 0) {
+    // A VM that is just starting or rebooting has no process for a moment, so a second round confirms the result.
+    if (currentGroup === null) return { kind: 'done', failedVms: [] };
+    return { kind: 'stop', guests: [], isForced: false, changes: { currentGroup: null, forcedVms } };
+  }
+  if (nowMs > deadlineMs + FORCE_STOP_MS) return { kind: 'done', failedVms: listNames([], running) };
+  const group = chooseGroup({ currentGroup, deadlineMs }, running, nowMs);
+  const isOverdue = nowMs >= deadlineMs;
+  const guests = running.filter(({ startOrder }) => isOverdue || startOrder >= group.startOrder);
+  const isForced = isOverdue || nowMs >= Date.parse(group.deadline);
+  const changes = { currentGroup: group, forcedVms: isForced ? listNames(forcedVms, guests) : forcedVms };
+  return { kind: 'stop', guests, isForced, changes };
+};
+
+const chooseGroup = (
+  { currentGroup, deadlineMs }: Pick<GuestFields, 'currentGroup'> & { readonly deadlineMs: number },
+  running: readonly RunningGuest[],
+  nowMs: number,
+): NonNullable<GuestFields['currentGroup']> => {
+  const orders = [...new Set(running.map(({ startOrder }) => startOrder))];
+  const later = orders.filter((order) => currentGroup === null || order < currentGroup.startOrder);
+  if (currentGroup !== null) {
+    const hasTime = nowMs <= Date.parse(currentGroup.deadline) + FORCE_STOP_MS;
+    if (later.length === 0 || (hasTime && orders.includes(currentGroup.startOrder))) return currentGroup;
+  }
+  const shareMs = Math.max(0, deadlineMs - nowMs) / later.length;
+  return { startOrder: Math.max(...later), deadline: new Date(nowMs + shareMs).toISOString() };
+};
+
+const listNames = (names: readonly string[], guests: readonly RunningGuest[]): string[] =>
+  [...new Set([...names, ...guests.map(({ name }) => name)])].slice(0, MAX_LISTED_VMS);
+
+/** Lists the steps of a plan in their order, for the CLI and the dashboard. */
+export const listShutdownSteps = ({ groups, hosts }: ShutdownPlan): string[] => {
+  const guestSteps = groups.map(({ startOrder, count, vms }) => {
+    const more = count > vms.length ? ` and ${count - vms.length} more` : '';
+    return `Shut down the guests with start order ${startOrder}: ${vms.join(', ')}${more}`;
+  });
+  const hostSteps = [false, true].flatMap((isReplica) => {
+    const selected = hosts.filter((host) => host.isReplica === isReplica && host.isOnline && host.problem === null);
+    const names = selected.map(({ name }) => name).join(', ');
+    return names === '' ? [] : [`Power off the ${isReplica ? 'replicas' : 'nodes'}: ${names}`];
+  });
+  return [...guestSteps, ...hostSteps];
+};
+
+const OUTCOME_TEXTS = {
+  'powered-on': 'The cluster was powered on again.',
+  canceled: 'The shutdown was canceled.',
+  interrupted: 'The replicas stopped before the shutdown was complete.',
+  failed: 'The shutdown failed, because a guest or a replica could not be powered off.',
+} satisfies Record<NonNullable<ClusterShutdown['outcome']>, string>;
+
+/** Describes the progress of a shutdown in whole sentences, for the CLI, the dashboard and events. */
+export const describeShutdown = (shutdown: ClusterShutdown): string => {
+  const { phase, currentGroup, remainingVms, awaitedNodes, outcome } = shutdown;
+  if (phase === 'stopping-nodes') return 'Powering off the nodes.';
+  if (phase === 'stopping-replicas') return 'Powering off the replicas. The cluster stops responding now.';
+  if (outcome === null)
+    return currentGroup === null
+      ? 'Shutting down the guests.'
+      : `Shutting down the guests with start order ${currentGroup.startOrder}. VMs still running: ${remainingVms}.`;
+  if (phase === 'finished') return OUTCOME_TEXTS[outcome];
+  const waiting = awaitedNodes.length === 0 ? '' : ` Waiting for these nodes: ${awaitedNodes.join(', ')}.`;
+  return `${OUTCOME_TEXTS[outcome]} The VMs are starting in their order.${waiting}`;
+};
+
+/** Lists what has gone wrong in a shutdown, one sentence per item. */
+export const listShutdownProblems = ({ forcedVms, failedVms, failedHosts }: ClusterShutdown): string[] => [
+  ...(forcedVms.length === 0 ? [] : [`These guests did not shut down in time: ${forcedVms.join(', ')}.`]),
+  ...(failedVms.length === 0 ? [] : [`These VMs could not be powered off: ${failedVms.join(', ')}.`]),
+  ...failedHosts.map(({ name, error }) => `Host ${name} did not confirm its power-off: ${error}.`),
+];
