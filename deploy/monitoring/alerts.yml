@@ -130,6 +130,13 @@ groups:
         annotations:
           summary: "The cluster is shutting down"
           description: 'Run "quorate cluster shutdown --show" to see the progress and who requested the shutdown.'
+      - alert: QuorateHostNetworkDegraded
+        expr: max(quorate_health_check_status{code="HOST_NETWORK_DEGRADED"}) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A managed network interface of a host has no link or has other settings"
+          description: 'Run "quorate status" to see the hosts and the interfaces, and check the cables and the switch ports.'
       - alert: QuorateHostServiceFailed
         expr: max(quorate_health_check_status{code="HOST_SERVICE_FAILED"}) == 1
         for: 5m

@@ -14,9 +14,14 @@ import { join } from 'node:path';
 import { etcdPrograms } from './etcd-programs.mjs';
 import { root } from './paths.mjs';
 
-const units = ['quorated', 'quorate-agent', 'quorate-host', 'quorate-install', 'quorate-network'].map(
-  (name) => `${name}.service`,
-);
+const units = [
+  'quorated',
+  'quorate-agent',
+  'quorate-host',
+  'quorate-install',
+  'quorate-network',
+  'quorate-network-revert',
+].map((name) => `${name}.service`);
 
 /**
  * Copies the built programs, the dashboard and the systemd units into `dir`.

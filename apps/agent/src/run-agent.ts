@@ -7,6 +7,7 @@ import { MAX_NODE_ADDRESSES, type NodeFacts } from '@quorate/core/compute/node';
 import { nodeCalls, nodeRequests } from '@quorate/core/compute/node-wire';
 import type { Config } from '@quorate/core/config/schema';
 import { toAppError } from '@quorate/core/errors/app-error';
+import { nodeAddressCall } from '@quorate/core/hosts/network/report';
 import { hostRelayCall } from '@quorate/core/hosts/protocol';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { freeBytes } from '@quorate/host/disk';
@@ -64,6 +65,7 @@ export const startAgent = async (
   const channels = createChannelService({ handle, serve, dispatch }, { getHost, ports: config.transfer_ports });
   handle(nodeCalls.free, async () => ({ diskBytes: await freeBytes(dir), memoryBytes: freemem() }));
   handle(nodeLogCall, async (query) => readLog?.(query) ?? { lines: [], cursor: '', hasGap: false });
+  handle(nodeAddressCall, async () => ({ address: getHost() ?? null }));
   handle(hostRelayCall, async (request, call) => ({
     output: await callHostService(hostServiceDir, request, call.signal),
   }));

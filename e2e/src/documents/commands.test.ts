@@ -28,16 +28,20 @@ it('every documented command is run in the lab or by a step of the installation 
   const acmeCommands = commands
     .map(({ text }) => text)
     .filter((text) => text.startsWith('quorate certificate acme set'));
+  // The drill `host-network` runs this command on three hosts.
+  const lanCommand = findCommand(commands, 'quorate host network connect-lan');
   const covered = new Set(
     [
       goCommand,
-      cephCommand,
+       lanCommand, cephCommand,
       nfsCommand,
       ...acmeCommands,
       ...COVERED_ELSEWHERE,
       ...labCommands,
       ...scenarioCommands,
-    ].map(withoutSudo),
+    ].map(
+      withoutSudo,
+    ),
   );
   expect(
     commands

@@ -62,6 +62,11 @@ const LIBGUESTFS_LAYER: Layer = {
     `${APT_INSTALL} libguestfs0 linux-image-amd64 tiny-initramfs`,
 };
 const NUT_LAYER: Layer = { name: 'nut', install: `${APT_INSTALL} nut-client nut-server` };
+/** systemd-networkd is installed with systemd, but `networkctl` requires D-Bus. */
+const NETWORKD_LAYER: Layer = {
+  name: 'networkd',
+  install: `${APT_INSTALL} dbus iputils-ping systemd-resolved && systemctl enable systemd-networkd`,
+};
 /** Only the network settings become writable, because the other kernel settings are shared with the real host. */
 const NODE_INIT =
   'mount --bind /proc/sys/net /proc/sys/net && mount -o remount,bind,rw /proc/sys/net && exec /sbin/init';
@@ -104,6 +109,8 @@ export type HostsOptions = {
   readonly hasLibguestfs?: boolean;
   /** Installs Network UPS Tools. */
   readonly hasNut?: boolean;
+  /** Runs systemd-networkd and systemd-resolved. No file configures eth0, which still gets its address from outside. */
+  readonly hasNetworkd?: boolean;
 };
 
 /** Creates and boots `count` hosts. Builds the image and the packages first if necessary. */
@@ -115,8 +122,8 @@ export const createSystemdHosts = async (
   const { areNodes = false } = options;
   const baseImage = await buildHostImage(log, options.suite);
   const qemuImage = areNodes ? await addLayer(log, baseImage, QEMU_LAYER) : baseImage;
-  const nodeImage = options.hasNut ? await addLayer(log, qemuImage, NUT_LAYER) : qemuImage;
-  const image = options.hasLibguestfs ? await addLayer(log, nodeImage, LIBGUESTFS_LAYER) : nodeImage;
+  const nodeImagenetworkImage = options.hasNuthasNetworkd ? await addLayer(log, qemuImage, NUT_LAYER) : qemuImagenodeImage, NETWORKD_LAYER) : nodeImage;
+  const image = options.hasLibguestfs ? await addLayer(log, networkImage, LIBGUESTFS_LAYER) : networkImage;
   const packages = options.packages ?? (await buildPackages(log));
   const prefix = `qs${randomBytes(2).toString('hex')}`;
   const bridgeNamespace = `${prefix}w`;

@@ -24,7 +24,8 @@ export const step = async (label: string, action: () => Promise<string>): Promis
 };
 
 /**
- * Builds the packages before the tests of a file, or skips the tests if this host cannot run containers.
+ * Builds the packages before the tests of a file, unless `TEST_PACKAGES_DIR` has them. Skips the tests if this host
+ * cannot run containers.
  * @returns A getter for the directory of the packages.
  */
 export const usePackages = (): (() => string) => {
@@ -32,7 +33,7 @@ export const usePackages = (): (() => string) => {
   let packages = '';
   beforeAll(async () => {
     skipReason = await checkSystemdHostsSupport();
-    if (skipReason === null) packages = await buildPackages(log);
+    if (skipReason === null) packages = process.env['TEST_PACKAGES_DIR'] ?? (await buildPackages(log));
   }, INSTALLATION.timeout);
   beforeEach(({ skip }) => skip(skipReason !== null, skipReason ?? ''));
   return () => packages;

@@ -12,8 +12,11 @@
  */
 import { createHash, randomInt } from 'node:crypto';
 import { createSocket } from 'node:dgram';
+import { readlinkSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
+import { basename } from 'node:path';
+import { cidrContains, LINK_LOCAL_CIDR } from '@quorate/core/compute/ip-ranges';
 import { ipv4ToNumber, numberToIpv4 } from '@quorate/core/compute/network';
 import { AppError } from '@quorate/core/errors/app-error';
 import { exec } from '@quorate/kit/exec';
@@ -57,10 +60,58 @@ type DriverOptions = { readonly addresses: readonly string[]; readonly device: s
  *
  * @param name - The replica's name. It gives each replica on a host its own marker address and nftables table.
  */
-export const createKernelVirtualIpDriver = (
-  { addresses, device, searchPath }: DriverOptions,
-  name: string,
-): VirtualIpDriver => {
+export const createKernelVirtualIpDriver = (options: DriverOptions, name: string): VirtualIpDriver => {
+  let device = findDevice(options) ?? options.device;
+  let driver = createDeviceDriver({ ...options, device }, name);
+  let hasMoved = false;
+  return {
+    arm: () => {
+      const current = findDevice(options) ?? device;
+      if (current !== device) {
+        // The address on the previous interface expires, or was removed together with the host's own addresses.
+        device = current;
+        driver = createDeviceDriver({ ...options, device }, name);
+        hasMoved = true;
+      }
+      return driver.arm();
+    },
+    hold: async (isNew) => {
+      const isHeld = await driver.hold(isNew || hasMoved);
+      if (isHeld) hasMoved = false;
+      return isHeld;
+    },
+    rejectNewConnections: () => driver.rejectNewConnections(),
+    drop: () => driver.drop(),
+    getWarning: () => driver.getWarning(),
+  };
+};
+
+/**
+ * Returns the configured interface if it has an address of its own. A network change can pass its addresses to a
+ * bridge, a bond or a VLAN, so the next choices are its master, and then the interface in the virtual IP's subnet.
+ */
+const findDevice = ({ addresses, device }: DriverOptions): string | undefined => {
+  const interfaces = networkInterfaces();
+  const listSubnets = (name: string): string[] =>
+    (interfaces[name] ?? []).flatMap(({ address, cidr }) =>
+      cidr === null || addresses.includes(address) || cidrContains(LINK_LOCAL_CIDR, address) ? [] : [cidr],
+    );
+  for (let name: string | undefined = device; name !== undefined; name = readMaster(name))
+    if (listSubnets(name).length > 0) return name;
+  return Object.keys(interfaces).find((name) =>
+    listSubnets(name).some((cidr) => addresses.some((address) => cidrContains(cidr, address))),
+  );
+};
+
+const readMaster = (device: string): string | undefined => {
+  try {
+    return basename(readlinkSync(`/sys/class/net/${device}/master`));
+  } catch {
+    return undefined;
+  }
+};
+
+const createDeviceDriver = ({ addresses, device, searchPath }: DriverOptions, name: string): VirtualIpDriver => {
   const [high, low] = createHash('sha256').update(name).digest();
   const marker = `127.113.${high}.${low}/32 dev lo`;
   // Use a /32 or /128 prefix. With a wider prefix, the expiry of the address could also remove the host's own address.

@@ -8,6 +8,7 @@ import { hostShutdownCommand } from './cluster-shutdown';
 import { defineCommandGroup } from './command';
 import { defineListCommand, defineShowCommand, WATCH_OPTION } from './declared-commands';
 import { hostDiskCommand } from './host-disk';
+import { hostNetworkCommand } from './host-network';
 import { hostOperationCommands } from './host-operations';
 
 const formatRoles = ({ isReplica, isNode }: Host): string =>
@@ -74,4 +75,5 @@ export const hostCommand = defineCommandGroup('host', 'Manage the operating syst
   ...hostOperationCommands,
   hostDiskCommand,
   hostShutdownCommand,
+  hostNetworkCommand,
 ]);

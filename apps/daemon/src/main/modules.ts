@@ -160,7 +160,7 @@ export const startModules = (
     secrets: secretFieldsByProcedure(),
   });
   const data = startDataModule({ ...context, historyId: platform.historyId }, modules.data);
-  queue.start([...jobs.jobKinds, ...cluster.jobKinds, ...backup.jobKinds, ...compute.jobKinds]);
+  queue.start([...jobs.jobKinds, ...cluster.jobKinds, ...backup.jobKinds, ...compute.jobKinds, ...hosts.jobKinds]);
   handlers.nodes = compute.nodeApi;
   return {
     ...platform.services,

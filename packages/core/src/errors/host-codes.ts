@@ -27,6 +27,25 @@ export const hostErrors = {
     exit: 69,
     remedy: 'Fix the cause and run "quorate host resume", or run "quorate host cancel" to return the host to service.',
   },
+  HOST_NETWORK_READ_ONLY: {
+    http: 409,
+    trpc: 'CONFLICT',
+    exit: 69,
+    remedy: "Change the network with the host's own tools, or switch the host to systemd-networkd.",
+  },
+  HOST_NETWORK_INVALID: {
+    http: 400,
+    trpc: 'BAD_REQUEST',
+    exit: 65,
+    remedy: 'Nothing was changed. Correct the settings, and retry.',
+  },
+  HOST_NETWORK_REVERTED: {
+    http: 409,
+    trpc: 'CONFLICT',
+    exit: 69,
+    remedy:
+      'The host has its previous network configuration. Check the settings, the cables and the switch, and retry.',
+  },
   HOST_BUSY: {
     http: 409,
     trpc: 'CONFLICT',

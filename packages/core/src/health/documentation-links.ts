@@ -56,6 +56,7 @@ export const healthCheckDocumentationLinks = {
   HOST_MIRROR_DEGRADED: 'guides/host-disks#replace-a-disk-of-a-mirror',
   HOST_NFS_NOT_MOUNTED: 'guides/host-disks#mount-an-nfs-export',
   HOST_CLUSTER_SHUTDOWN: 'guides/cluster-shutdown#shut-down-the-cluster',
+  HOST_NETWORK_DEGRADED: 'guides/host-networking#health-check',
   HOST_SERVICE_FAILED: 'guides/hosts#the-host-service',
   NODE_WATCHDOG_FAILED: 'guides/vm-high-availability#use-a-watchdog-device',
   HA_SUSPENDED: 'guides/suspend-ha',

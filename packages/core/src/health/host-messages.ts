@@ -53,6 +53,14 @@ export const hostMessages = {
       'Run "quorate cluster shutdown --show" to see the progress. While the guests stop, "quorate cluster shutdown --cancel" ends a shutdown that is not an emergency.',
     subject: null,
   }),
+  HOST_NETWORK_DEGRADED: (hosts) => ({
+    severity: 'warning',
+    title: `The network of ${nameHosts(hosts)} is degraded.`,
+    impact: 'A bond has lost its redundancy, or an interface does not have the settings that Quorate manages.',
+    evidence: describeFirst(hosts, ({ host, reason }) => `${host}: ${reason}`),
+    remedy: `Run "quorate host network show ${hosts[0]?.host}". Check the cable and the switch port, or undo the manual change.`,
+    subject: null,
+  }),
   HOST_SERVICE_FAILED: (hosts) => ({
     severity: 'warning',
     title: `The host service does not work on ${nameHosts(hosts)}.`,

@@ -1,8 +1,10 @@
+import { exampleNetworkReport } from './network/example-report';
 import type { HostReport } from './protocol';
 
 /** Builds the report of a healthy host that is up to date, for tests and fake services. */
 export const exampleHostReport = (name: string): HostReport => ({
   disks: { problem: null, disks: [], mounts: [] },
+  network: exampleNetworkReport(`10.0.0.${Number(/\d{1,2}$/.exec(name)?.[0] ?? 0) + 10}/24`),
   system: {
     hostname: name,
     operatingSystem: 'Debian GNU/Linux 13 (trixie)',

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { nodeCall } from '../compute/link';
 import { hostCall } from './call';
 import { DisksReportSchema, diskCalls } from './disks';
+import { HostNetworkReportSchema, networkCalls } from './network/report';
 import { HostSystemSchema, systemCalls } from './system';
 import { HostUpdatesSchema, updateCalls } from './updates';
 
@@ -12,6 +13,7 @@ import { HostUpdatesSchema, updateCalls } from './updates';
  */
 export const HostReportSchema = z.object({
   disks: DisksReportSchema,
+  network: HostNetworkReportSchema,
   system: HostSystemSchema,
   updates: HostUpdatesSchema,
 });
@@ -20,6 +22,7 @@ export type HostReport = z.infer<typeof HostReportSchema>;
 export const HOST_CALLS = {
   observe: hostCall(z.strictObject({}), HostReportSchema, 60_000),
   ...diskCalls,
+  ...networkCalls,
   ...systemCalls,
   ...updateCalls,
 };

@@ -23,6 +23,7 @@ export const COMMIT_POINTS = {
   'backup.fetch': 'nothing-to-undo',
   'backup.site-upload': 'nothing-to-undo',
   'backup.site-restore': 'commit',
+  'host.network': 'commit',
   'storage-pool.scan': 'nothing-to-undo',
   'image.import': 'commit',
   'image.fetch': 'commit',

@@ -6,6 +6,7 @@ import { exec } from '@quorate/kit/exec';
 import { acquireLock } from '@quorate/kit/file-lock';
 import type { HostContext, HostHandlers } from './context';
 import { createDisks } from './disks/service';
+import { startNetwork } from './network/topic';
 import { serveHostCalls } from './socket';
 import { createSystem } from './system';
 import { startUpdates } from './updates';
@@ -36,15 +37,18 @@ export const runHostService = async ({ onListening, ...options }: ServiceOptions
 
 const startTopics = async (context: HostContext): Promise<HostHandlers> => {
   const disks = createDisks(context);
+  const network = startNetwork(context);
   const system = await createSystem(context);
   const updates = await startUpdates(context);
   return {
     observe: async () => ({
       disks: await disks.observe(),
+      network: await network.observe(),
       system: await system.observe(),
       updates: await updates.observe(),
     }),
     ...disks.handlers,
+    ...network.handlers,
     ...system.handlers,
     ...updates.handlers,
   };

@@ -8,6 +8,7 @@ import type { PackageUpdate } from '@quorate/core/hosts/updates';
 import type { ApiServices } from '../../platform/rpc/services';
 import { fakeClusterShutdown } from './fake-cluster-shutdown';
 import { fakeHostDisks } from './fake-host-disks';
+import { fakeHostNetworks } from './fake-host-networks';
 
 const PACKAGES: PackageUpdate[] = [
   { name: 'linux-image-amd64', installedVersion: '6.12.48-1', newVersion: '6.12.57-1', isSecurity: true },
@@ -78,6 +79,7 @@ export const fakeHostServices = () =>
     hostOperations: fakeHostOperations(),
     hostDisks: fakeHostDisks(),
     clusterShutdown: fakeClusterShutdown(),
+    hostNetworks: fakeHostNetworks(),
     hosts: {
       list: async () => ({ items: ['quorate-0', 'quorate-1', 'quorate-2'].map(getHost), lock: null }),
       get: async (name) => getHost(name),

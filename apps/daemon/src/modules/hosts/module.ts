@@ -9,6 +9,7 @@ import { joinHosts, type ListClusterHosts } from './definitions/cluster-hosts';
 import { createHostLock } from './definitions/lock';
 import { startHostDisks } from './disks/service';
 import { startInventory } from './inventory/service';
+import { createHostNetworksService } from './network/service';
 import type { OperationsContext } from './operations/deps';
 import { startHostOperations } from './operations/service';
 import type { ShutdownContext } from './shutdown/deps';
@@ -45,10 +46,21 @@ export const startHostsModule = (context: HostsContext, { cluster, compute, queu
   const operationsDeps = { ...context, calls, compute, duties: cluster.duties, inventory, listHosts, lock };
   const { readRecords, refresh } = inventory;
   const disks = startHostDisks(context, { calls, listHosts, pools, publishProblems, readRecords, refresh });
+  const networks = createHostNetworksService({
+    ...operationsDeps,
+    ha: compute.haSuspension,
+    networks: compute.services.networks,
+    links,
+    queue,
+    readRecords,
+    refresh,
+  });
   return {
+    jobKinds: [networks.kind],
     metricsText: disks.metricsText,
     services: {
       hostDisks: disks.api,
+      hostNetworks: networks.api,
       hosts: inventory.api,
       hostOperations: startHostOperations(operationsDeps),
       clusterShutdown: startShutdownService(context, {

@@ -6,6 +6,7 @@ import { usePageContext } from '../../components/page-context';
 import { ReplicaHostsPanel } from '../../features/diagnostics/hosts-panel';
 import { LogPanel } from '../../features/diagnostics/log-panel';
 import { DisksPanel } from '../../features/hosts/disks-panel';
+import { HostNetworkPanel } from '../../features/hosts/network-panel';
 import { OperationPanel } from '../../features/hosts/operation-panel';
 import { SystemPanel } from '../../features/hosts/system-panel';
 import { useHostActions } from '../../features/hosts/use-host-actions';
@@ -21,6 +22,7 @@ import { usePreload } from '../../lib/lazy-component';
 const listSystemTabs = (name: string) => [
   { tab: 'system', label: 'System', content: <SystemPanel name={name} /> },
   { tab: 'disks', label: 'Disks', content: <DisksPanel name={name} /> },
+  { tab: 'network', label: 'Network', content: <HostNetworkPanel name={name} /> },
 ];
 
 /** Joins what the features know about one host: its node, replica, VMs, graphs and logs. */

@@ -2,6 +2,7 @@
 
 import { parseFullName } from '@quorate/core/resources/names';
 import { useSearchParams } from 'next/navigation';
+import { ConnectLanButton } from '../../features/hosts/connect-lan';
 import { ConnectionCheckPanel } from '../../features/networks/connection-check-panel';
 import { LoadBalancersPanel } from '../../features/networks/load-balancers-panel';
 import { NetworksPanel } from '../../features/networks/networks-panel';
@@ -27,7 +28,7 @@ const NetworksPage = () => {
   const current = TABS.find((tab) => tab === requestedTab) ?? null;
   return (
     <>
-      {current === null && <NetworksPanel />}
+      {current === null && <NetworksPanel extraActions={<ConnectLanButton />} />}
       {current === 'security-groups' && <SecurityGroupsPanel />}
       {current === 'load-balancers' && <LoadBalancersPanel />}
       {current === 'check' && <ConnectionCheckPanel />}

@@ -2,6 +2,7 @@
 
 import { canViewProject } from '@quorate/core/access/project-access';
 import type { Network } from '@quorate/core/api/networks';
+import type { ReactNode } from 'react';
 import { LINK_CLASSES } from '../../components/compute-components';
 import { useLabelsEditor } from '../../components/labels-editor';
 import { ListSearch, NothingFound, useSearch } from '../../components/list-search';
@@ -32,7 +33,7 @@ import { CreateNetworkDialog, RulesDialog } from './network-dialogs';
 import { formatFirstNames } from './plan-drawing';
 
 /** Lists the networks. Below the list, it draws the network that `?name=` selects, or the first one. */
-export const NetworksPanel = () => {
+export const NetworksPanel = ({ extraActions }: { readonly extraActions: ReactNode }) => {
   const query = useNetworks();
   const search = useSearch();
   const [params] = useQueryParams();
@@ -47,7 +48,12 @@ export const NetworksPanel = () => {
       <Panel
         title="All networks"
         note="Select a network to show its diagram below."
-        actions={<CreateButton kind="networks" onClick={() => setDialog({ action: 'create' })} />}
+        actions={
+          <>
+            {extraActions}
+            <CreateButton kind="networks" onClick={() => setDialog({ action: 'create' })} />
+          </>
+        }
         flush
       >
         <ListSearch itemsName="networks" placeholder="Name, label, type or subnet" />

@@ -1,4 +1,5 @@
 import type { HostFacts } from '@quorate/core/health/compute-messages';
+import { findNetworkProblems } from '@quorate/core/hosts/network/drift';
 import type { HostRecord } from '../definitions/reports';
 
 /** Derives the facts of the health checks from the records of the hosts that are online. */
@@ -7,6 +8,9 @@ export const findHostProblems = (records: readonly HostRecord[]): Partial<HostFa
     if (problem !== null) return problem.isFailure ? [{ host: name, reason: problem.message }] : [];
     return report?.disks.problem ? [{ host: name, reason: `cannot read the disks: ${report.disks.problem}` }] : [];
   }),
+  HOST_NETWORK_DEGRADED: records.flatMap(({ name, report }) =>
+    (report ? findNetworkProblems(report.network) : []).map((reason) => ({ host: name, reason })),
+  ),
   HOST_DISK_FAILING: records.flatMap(({ name, report }) =>
     (report?.disks.disks ?? []).flatMap(({ id, smart: { status, reasons } }) =>
       reasons.length > 0 ? [{ host: name, disk: id, isFailing: status === 'failing', reasons }] : [],

@@ -1,0 +1,127 @@
+/** Finds the addresses of the cluster's hosts, and plans network changes with them. */
+import { lookup } from 'node:dns/promises';
+import type { NodeLinks } from '@quorate/agent/client/links';
+import { getVirtualIpAddresses } from '@quorate/core/config/virtual-ip';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { HostNetworkConfig } from '@quorate/core/hosts/network/config';
+import { planLanBridge } from '@quorate/core/hosts/network/edit';
+import {
+  findManagementLink,
+  type NetworkPeer,
+  type NetworkPlan,
+  planNetworkChange,
+} from '@quorate/core/hosts/network/plan';
+import { type HostNetworkReport, nodeAddressCall } from '@quorate/core/hosts/network/report';
+import { canonicalAddress, withoutBrackets } from '@quorate/core/text/address';
+import { raceAbort, withTimeout } from '@quorate/kit/abort';
+import type { ServiceContext } from '../../../platform/context';
+import type { HostCalls } from '../definitions/calls';
+import { type ClusterHost, findHost, type ListClusterHosts } from '../definitions/cluster-hosts';
+import type { HostRecord } from '../definitions/reports';
+
+export type PeersDeps = Pick<ServiceContext, 'config'> & {
+  readonly calls: HostCalls;
+  readonly links: Pick<NodeLinks, 'call'>;
+  readonly listHosts: ListClusterHosts;
+  readonly readRecords: (signal: AbortSignal) => Promise<ReadonlyMap<string, HostRecord>>;
+};
+
+/** A host and the others. Only the `witnesses` take part in the verification of a change. */
+export type Neighborhood = {
+  readonly self: NetworkPeer;
+  readonly peers: readonly NetworkPeer[];
+  readonly witnesses: readonly NetworkPeer[];
+};
+
+/** The replicas are always witnesses. A few nodes are enough to test the paths between nodes. */
+const MAX_NODE_WITNESSES = 4;
+const LOOKUP_TIMEOUT_MS = 5_000;
+
+/**
+ * Reads the current addresses of a host and of its witnesses.
+ *
+ * @param witnessNames - The witnesses of an earlier call. By default, hosts that are online are chosen.
+ * @throws AppError `NOT_FOUND`, and the errors of etcd reads.
+ */
+export const readNeighborhood = async (
+  deps: PeersDeps,
+  { name, witnessNames }: { readonly name: string; readonly witnessNames?: readonly string[] },
+  signal: AbortSignal,
+): Promise<Neighborhood> => {
+  const [hosts, records] = await Promise.all([deps.listHosts(signal), deps.readRecords(signal)]);
+  const others = hosts.filter((host) => host.name !== name);
+  const chosen = witnessNames ?? chooseWitnesses(others.filter(({ isOnline }) => isOnline));
+  const toPeer = async (host: ClusterHost): Promise<NetworkPeer> => {
+    const url = host.member?.replicaUrl ? new URL(host.member.replicaUrl) : null;
+    const isNeeded = host.name === name || chosen.includes(host.name);
+    return {
+      name: host.name,
+      address: isNeeded ? await findAddress(deps, { host, url }, signal) : null,
+      replicaPort: url && Number(url.port || 443),
+      links: records.get(host.name)?.report?.network.links ?? [],
+    };
+  };
+  const [self, peers] = await Promise.all([toPeer(findHost(hosts, name)), Promise.all(others.map(toPeer))]);
+  return { self, peers, witnesses: peers.filter((peer) => chosen.includes(peer.name)) };
+};
+
+export const chooseWitnesses = (hosts: readonly ClusterHost[]): string[] =>
+  [
+    ...hosts.filter(({ member }) => member !== null),
+    ...hosts.filter(({ member }) => member === null).slice(0, MAX_NODE_WITNESSES),
+  ].map(({ name }) => name);
+
+/** What to change on a host: its whole configuration, or only the bridge to the LAN. */
+export type NetworkChange =
+  | { readonly config: HostNetworkConfig; readonly baseRevision: string }
+  | { readonly lanBridge: string };
+
+/**
+ * Plans a change from a host's current report. Returns null if the host already has the LAN bridge.
+ *
+ * @throws AppError `CONFLICT` if the configuration has changed since it was read, and the errors of
+ *   `planNetworkChange`.
+ */
+export const planChange = (
+  { config: daemonConfig }: Pick<PeersDeps, 'config'>,
+  change: NetworkChange,
+  { report, self, peers, witnesses }: Neighborhood & { readonly report: HostNetworkReport },
+): NetworkPlan | null => {
+  if ('baseRevision' in change && change.baseRevision !== report.revision)
+    throw new AppError('CONFLICT', {
+      message: `the network configuration of ${self.name} has changed since it was read`,
+      hint: 'Review the current configuration, and repeat your change.',
+    });
+  const config = 'config' in change ? change.config : planLanConfig(change.lanBridge, report, self);
+  const virtualIps = getVirtualIpAddresses(daemonConfig.virtual_ip);
+  if (config === null) return null;
+  return {
+    ...planNetworkChange(config, { self, report, peers, virtualIps }),
+    needsConfirmation: witnesses.length === 0,
+  };
+};
+
+const planLanConfig = (bridge: string, report: HostNetworkReport, self: NetworkPeer): HostNetworkConfig | null => {
+  const uplink = findManagementLink(report.links, self.address);
+  if (uplink !== undefined) return planLanBridge(report, bridge, uplink.name);
+  throw new AppError('HOST_NETWORK_INVALID', {
+    message: report.readOnly.network ?? "no interface has the host's cluster address or a default route",
+  });
+};
+
+const findAddress = async (
+  { links }: PeersDeps,
+  { host, url }: { readonly host: ClusterHost; readonly url: URL | null },
+  callerSignal: AbortSignal,
+): Promise<string | null> => {
+  const signal = withTimeout(callerSignal, LOOKUP_TIMEOUT_MS);
+  try {
+    const text =
+      url?.hostname ?? (await links.call({ node: host.name, call: nodeAddressCall }, {}, { signal })).address;
+    if (text === null) return null;
+    return canonicalAddress(text) ?? (await raceAbort(lookup(withoutBrackets(text)), signal)).address;
+  } catch {
+    callerSignal.throwIfAborted();
+    return null;
+  }
+};

@@ -1,0 +1,119 @@
+/** Previews and starts changes of the hosts' networks. See DESIGN.md. */
+import type {
+  ApplyHostNetworkInput,
+  ConnectLanInput,
+  HostTrialInput,
+  LanInput,
+  LanPlan,
+  PlanHostNetworkInput,
+} from '@quorate/core/api/host-networks';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import type { NetworkPlan } from '@quorate/core/hosts/network/plan';
+import type { MutationContext } from '../../../platform/store/txn';
+import { buildVmJob } from '../../compute/vm-job';
+import { findRetriedJob, toEnqueueOptions } from '../../jobs/queue/job-factory';
+import { findHost } from '../definitions/cluster-hosts';
+import {
+  createNetworkJobKind,
+  hasLanNetwork,
+  type JobDeps,
+  NETWORK_JOB,
+  type NetworkPayload,
+  toLockHolder,
+} from './job';
+import { type NetworkChange, planChange, readNeighborhood } from './peers';
+
+const CONCURRENT_PLANS = 8;
+
+/** The functions that take the name of a host throw `NOT_FOUND` and the errors of a call to that host. */
+export const createHostNetworksService = (deps: JobDeps) => {
+  const planHost = async (name: string, change: NetworkChange, signal: AbortSignal) => {
+    const neighborhood = await readNeighborhood(deps, { name }, signal);
+    const report = await deps.calls(name).call('observeNetwork', {}, signal);
+    return planChange(deps, change, { ...neighborhood, report });
+  };
+  const plan = async ({ name, ...change }: PlanHostNetworkInput, signal: AbortSignal) =>
+    (await planHost(name, change, signal)) as NetworkPlan;
+
+  const planLan = async (input: LanInput, signal: AbortSignal): Promise<LanPlan> => {
+    const nodes = (await deps.listHosts(signal)).filter(({ node }) => node !== null).map(({ name }) => name);
+    const result: LanPlan = { plans: [], connected: [], blocked: [], createsNetwork: false };
+    result.createsNetwork = !(await hasLanNetwork(deps, input, signal));
+    for (let start = 0; start < nodes.length; start += CONCURRENT_PLANS) {
+      const names = nodes.slice(start, start + CONCURRENT_PLANS);
+      const outcomes = await Promise.allSettled(
+        names.map((name) => planHost(name, { lanBridge: input.bridge }, signal)),
+      );
+      signal.throwIfAborted();
+      for (const [index, outcome] of outcomes.entries()) {
+        const host = names[index] ?? '';
+        if (outcome.status === 'rejected') result.blocked.push({ host, reason: toAppError(outcome.reason).message });
+        else if (outcome.value === null) result.connected.push(host);
+        else result.plans.push(outcome.value);
+      }
+    }
+    return result;
+  };
+
+  /** `prepare` validates the request. It does not run for a retry, because the job may have changed the host. */
+  const enqueue = async (mutation: MutationContext, prepare: () => Promise<Omit<NetworkPayload, 'by'>>) => {
+    const { jobFactory } = deps.queue;
+    const earlier = await findRetriedJob(jobFactory, NETWORK_JOB, mutation);
+    if (earlier !== null) return { jobId: earlier.id };
+    const payload = { ...(await prepare()), by: mutation.actor.name };
+    // The job acquires the lock. This rejects the request early if the lock is held.
+    await deps.lock.planAcquire(toLockHolder('', payload), mutation.signal);
+    const job = { ...buildVmJob(NETWORK_JOB, JSON.parse(JSON.stringify(payload))), queue: 'cluster-maintenance' };
+    return { jobId: (await jobFactory.enqueue(job, toEnqueueOptions(NETWORK_JOB, mutation))).job.id };
+  };
+
+  const decide = async (
+    call: 'confirmNetwork' | 'revertNetwork',
+    { name, id }: HostTrialInput,
+    signal: AbortSignal,
+  ) => {
+    findHost(await deps.listHosts(signal), name);
+    const trial = await deps.calls(name).call(call, { id }, signal);
+    if (call === 'confirmNetwork' && trial.phase === 'reverted')
+      throw new AppError('HOST_NETWORK_REVERTED', { message: `${name} has already reverted this network change` });
+    if (call === 'revertNetwork' && trial.phase === 'committed')
+      throw new AppError('CONFLICT', {
+        message: `${name} has already committed this network change`,
+        hint: 'Change the settings back with "quorate host network set".',
+      });
+    return trial;
+  };
+
+  return {
+    kind: createNetworkJobKind(deps),
+    api: {
+      /** Throws `CONFLICT`, `HOST_NETWORK_READ_ONLY` or `HOST_NETWORK_INVALID`. */
+      plan,
+      /** Enqueues the change. Throws like `plan`, and `HOST_BUSY`. */
+      change: ({ timeoutSeconds, ...input }: ApplyHostNetworkInput, mutation: MutationContext) =>
+        enqueue(mutation, async () => {
+          const { config, baseRevision } = await plan(input, mutation.signal);
+          return { name: input.name, hosts: [input.name], change: { config, baseRevision }, timeoutSeconds };
+        }),
+      confirm: (input: HostTrialInput, signal: AbortSignal) => decide('confirmNetwork', input, signal),
+      revert: (input: HostTrialInput, signal: AbortSignal) => decide('revertNetwork', input, signal),
+      /** Throws `CONFLICT` if a network with the name exists and does not use the bridge. */
+      planLan,
+      /** Enqueues the changes of all nodes. Throws like `planLan`, `HOST_NETWORK_INVALID` and `HOST_BUSY`. */
+      connectLan: ({ timeoutSeconds, ...lan }: ConnectLanInput, mutation: MutationContext) =>
+        enqueue(mutation, async () => {
+          const { plans, connected, blocked } = await planLan(lan, mutation.signal);
+          const reasons = blocked.map(({ host, reason }) => `${host}: ${reason}`);
+          if (plans.length + connected.length + blocked.length === 0) reasons.push('the cluster has no nodes');
+          if (reasons.length > 0)
+            throw new AppError('HOST_NETWORK_INVALID', {
+              message: `cannot connect VMs to the LAN: ${reasons.slice(0, 5).join('; ')}`,
+              hint: `Nothing was changed. Fix the cause, or create the bridge ${lan.bridge} on those nodes with their own tools.`,
+            });
+          const hosts = plans.map(({ host }) => host);
+          return { hosts, change: { lanBridge: lan.bridge }, network: lan.network, timeoutSeconds };
+        }),
+    },
+  };
+};
+export type HostNetworksService = ReturnType<typeof createHostNetworksService>;

@@ -1,0 +1,198 @@
+/** Finds the mistakes in a network configuration that can be seen without trying it. */
+import { cidrContains, isIpv6, LINK_LOCAL_CIDR } from '../../compute/ip-ranges';
+import { isHostAddress } from '../../compute/network';
+import { AppError } from '../../errors/app-error';
+import { isLoopbackHost, isWildcardHost } from '../../text/address';
+import {
+  findInterface,
+  findMaster,
+  getEffectiveMtu,
+  getLowerNames,
+  getPorts,
+  type HostInterface,
+  type HostNetworkConfig,
+  withoutPrefixLength,
+} from './config';
+import { hasAddresses } from './edit';
+import type { HostLink, HostNetworkReport } from './report';
+
+/** The names of loopback, of Quorate's own devices and of the kernel's settings for all interfaces. */
+const RESERVED_NAME = /^(lo|all|default|quorate\d*|qt[0-9a-f]{13})$/;
+const LOWER_TYPES = {
+  ethernet: [],
+  bond: ['ethernet'],
+  vlan: ['ethernet', 'bond', 'bridge'],
+  bridge: ['ethernet', 'bond', 'vlan'],
+} as const satisfies Record<HostInterface['type'], readonly HostInterface['type'][]>;
+
+/**
+ * Verifies that a host can change to `config`.
+ *
+ * @throws AppError `HOST_NETWORK_READ_ONLY`, or `HOST_NETWORK_INVALID` with all problems in `data.problems`.
+ */
+export const requireValidNetwork = (config: HostNetworkConfig, host: HostNetworkReport): void => {
+  if (host.readOnly.network !== null) throw new AppError('HOST_NETWORK_READ_ONLY', { message: host.readOnly.network });
+  // The other rules follow the connections between interfaces, so they require a sound structure.
+  const structural = config.interfaces.flatMap((entry) => checkStructure(entry, config));
+  const problems =
+    structural.length > 0
+      ? structural
+      : [
+          ...config.interfaces.flatMap((entry) => [
+            ...checkLayers(entry, config),
+            ...checkAddresses(entry, config),
+            ...checkAgainstHost(entry, config, host),
+            ...checkServers(entry, host),
+          ]),
+          ...checkRemovals(config, host),
+        ];
+  rejectProblems(problems);
+};
+
+/** @throws AppError `HOST_NETWORK_INVALID` unless the list is empty. */
+export const rejectProblems = (found: readonly string[]): void => {
+  const problems = [...new Set(found)];
+  if (problems.length > 0)
+    throw new AppError('HOST_NETWORK_INVALID', { message: problems.join('; '), data: { problems } });
+};
+
+/** Returns true if the kernel cannot change the existing device into this one, so that it must be created again. */
+export const needsRecreation = (entry: HostInterface, link: HostLink): boolean => {
+  if (entry.type !== link.type) return true;
+  if (entry.type === 'vlan') return entry.parent !== link.vlan?.parent || entry.vlanId !== link.vlan.vlanId;
+  return entry.type === 'bond' && (entry.mode !== link.bond?.mode || entry.hashPolicy !== link.bond.hashPolicy);
+};
+
+const when = (condition: boolean, problem: string): string[] => (condition ? [problem] : []);
+
+const checkStructure = (entry: HostInterface, config: HostNetworkConfig): string[] => {
+  const { name } = entry;
+  const allPorts = config.interfaces.flatMap(getPorts);
+  const lowerProblems = getLowerNames(entry).flatMap((lowerName) => {
+    const lower = findInterface(config, lowerName);
+    if (lower === undefined) return [`${name} uses ${lowerName}, which is not in the configuration`];
+    const isAllowed = LOWER_TYPES[entry.type].some((type) => type === lower.type);
+    // This rule also excludes every cycle, because a cycle needs a VLAN that is above and below a bridge.
+    const isBridgeVlan = lower.type === 'vlan' && findInterface(config, lower.parent)?.type === 'bridge';
+    return [
+      ...when(!isAllowed, `the ${entry.type} ${name} cannot use the ${lower.type} interface ${lowerName}`),
+      ...when(isBridgeVlan, `${lowerName} is a VLAN on a bridge, so it cannot be a port of ${name}`),
+    ];
+  });
+  return [
+    ...when(RESERVED_NAME.test(name), `the name ${name} is reserved`),
+    ...when(findInterface(config, name) !== entry, `${name} is listed twice`),
+    ...when(allPorts.indexOf(name) !== allPorts.lastIndexOf(name), `${name} can be a port of only one bridge or bond`),
+    ...lowerProblems,
+  ];
+};
+
+const checkLayers = (entry: HostInterface, config: HostNetworkConfig): string[] => {
+  const { name } = entry;
+  const master = findMaster(config, name);
+  const servers = [...entry.dns, ...entry.searchDomains, ...entry.ntp];
+  const hasIpSettings = hasAddresses(entry) || entry.routes.length > 0 || servers.length > 0 || entry.mtu !== undefined;
+  const problems = [
+    ...when(
+      master !== undefined && hasIpSettings,
+      `${name} is a port, so set its addresses, routes, servers and MTU on ${master?.name}`,
+    ),
+    ...when(
+      entry.type === 'bridge' && entry.ports.length > 1 && !entry.stp,
+      `the bridge ${name} has several ports, which can form a loop: use a bond as its port, or turn on STP`,
+    ),
+  ];
+  const parent = entry.type === 'vlan' ? findInterface(config, entry.parent) : undefined;
+  if (entry.type !== 'vlan' || parent === undefined) return problems;
+  const parentMtu = getEffectiveMtu(config, parent);
+  const first = config.interfaces.find(
+    (other) => other.type === 'vlan' && other.parent === entry.parent && other.vlanId === entry.vlanId,
+  );
+  return [
+    ...problems,
+    ...when(first !== entry, `${first?.name} and ${name} are both VLAN ${entry.vlanId} on ${parent.name}`),
+    ...when(
+      getEffectiveMtu(config, entry) > parentMtu,
+      `the MTU of ${name} exceeds that of ${parent.name}, ${parentMtu}`,
+    ),
+    ...when(
+      findMaster(config, parent.name)?.type === 'bond',
+      `${parent.name} is a port of a bond, so the VLAN ${name} must use the bond as its parent`,
+    ),
+  ];
+};
+
+const checkAddresses = (entry: HostInterface, config: HostNetworkConfig): string[] => {
+  const all = config.interfaces.flatMap(({ addresses }) => addresses.map(withoutPrefixLength));
+  const addressProblems = entry.addresses.flatMap((cidr) => {
+    const address = withoutPrefixLength(cidr);
+    const isSubnetBoundary = !isIpv6(cidr) && !/\/3[12]$/.test(cidr) && !isHostAddress(cidr, address);
+    const isMulticast = cidrContains('224.0.0.0/3', address) || cidrContains('ff00::/8', address);
+    const isSpecial = isLoopbackHost(address) || isWildcardHost(address) || cidrContains(LINK_LOCAL_CIDR, address);
+    return [
+      ...when(isSubnetBoundary || isMulticast || isSpecial || cidr.endsWith('/0'), `${cidr} is not a host address`),
+      ...when(all.indexOf(address) !== all.lastIndexOf(address), `${address} is assigned twice`),
+    ];
+  });
+  const routeProblems = entry.routes.flatMap(({ to, via }) => {
+    if (via === undefined) return [];
+    const subnets = entry.addresses.filter((cidr) => isIpv6(cidr) === isIpv6(via));
+    // Some providers assign a single address, with a gateway outside its subnet.
+    const isOnLink =
+      (isIpv6(via) ? entry.ipv6Auto || cidrContains(LINK_LOCAL_CIDR, via) : entry.dhcp) ||
+      subnets.some((cidr) => cidrContains(cidr, via) || cidr.endsWith(isIpv6(via) ? '/128' : '/32'));
+    return [
+      ...when(isIpv6(to) !== isIpv6(via), `the route to ${to} has the gateway ${via} of another IP version`),
+      ...when(!isOnLink, `the gateway ${via} is not in a subnet of ${entry.name}`),
+      ...when(all.includes(via), `the gateway ${via} is an address of this host`),
+    ];
+  });
+  return [...addressProblems, ...routeProblems];
+};
+
+const checkAgainstHost = (entry: HostInterface, config: HostNetworkConfig, host: HostNetworkReport): string[] => {
+  const { name } = entry;
+  const link = host.links.find((candidate) => candidate.name === name);
+  const isManaged = findInterface(host.config, name) !== undefined;
+  // A NIC that has failed or was removed must not prevent other changes.
+  if (link === undefined) return when(entry.type === 'ethernet' && !isManaged, `the host has no NIC ${name}`);
+  if (link.type !== entry.type) return [`${name} already exists, and its type is ${link.type}`];
+  const isUnmanaged = (other: string) =>
+    (findInterface(config, other) ?? findInterface(host.config, other)) === undefined;
+  const dependents = host.links.filter((other) => other.vlan?.parent === name || other.name === link.master);
+  const changesVlanMode = entry.type === 'bridge' && entry.vlans.length === 0 && link.bridge?.isVlanAware === true;
+  return [
+    ...when(
+      getEffectiveMtu(config, entry) > (link.maxMtu ?? Infinity),
+      `${name} supports an MTU of at most ${link.maxMtu}`,
+    ),
+    // Quorate could not create the administrator's device again in a revert.
+    ...when(!isManaged && needsRecreation(entry, link), `let Quorate manage ${name} unchanged before you change it`),
+    ...dependents.flatMap((other) =>
+      when(isUnmanaged(other.name), `${other.name} uses ${name}, so it must be in the configuration too`),
+    ),
+    ...when(
+      changesVlanMode && link.bridge?.hasGuests === true,
+      `${name} must stay VLAN-aware while VMs are attached, because they would reach each other's VLANs`,
+    ),
+  ];
+};
+
+const checkServers = (entry: HostInterface, { readOnly, links }: HostNetworkReport): string[] => {
+  const hasNew = (field: 'dns' | 'searchDomains' | 'ntp') =>
+    entry[field].some((value) => !links.some((link) => link[field].includes(value)));
+  return [
+    ...(readOnly.dns !== null && (hasNew('dns') || hasNew('searchDomains')) ? [readOnly.dns] : []),
+    ...(readOnly.ntp !== null && hasNew('ntp') ? [readOnly.ntp] : []),
+  ];
+};
+
+const checkRemovals = (config: HostNetworkConfig, host: HostNetworkReport): string[] =>
+  host.links.flatMap(({ name, bridge }) =>
+    when(
+      bridge?.hasGuests === true &&
+        findInterface(host.config, name) !== undefined &&
+        findInterface(config, name) === undefined,
+      `VMs are attached to ${name}: migrate or stop them before you delete the bridge`,
+    ),
+  );

@@ -1,0 +1,79 @@
+/** The effects of a network trial on the kernel and on systemd. */
+import { getNetworkFileName } from '@quorate/core/hosts/network/render';
+import type { HostLink, HostNetworkReport } from '@quorate/core/hosts/network/report';
+import type { Clock } from '@quorate/kit/clock';
+import type { Logger } from '@quorate/kit/logger';
+import { HOST_UNIT } from '../../systemd';
+import { planKernelChanges, type Transition } from './kernel-plan';
+import { listNetworkdLinks, observeLinks } from './links';
+import { findReadOnlyReasons } from './read-only';
+import { runIpBatch, runTool } from './tools';
+
+export type NetworkSystem = {
+  readonly observeLinks: () => Promise<HostLink[]>;
+  readonly findReadOnlyReasons: () => Promise<HostNetworkReport['readOnly']>;
+  /** Ensures that the trial is reverted at the next boot, and after `seconds` even if this process hangs or stops. */
+  readonly arm: (seconds: number) => Promise<void>;
+  readonly disarm: () => Promise<void>;
+  /** Calls `writeFiles` with the names of the files to write even if they are unchanged, and applies the files. */
+  readonly converge: (
+    transition: Transition,
+    writeFiles: (touched: readonly string[]) => Promise<void>,
+  ) => Promise<void>;
+};
+
+const BOOT_UNIT = 'quorate-network-revert.service';
+const TIMER_UNIT = 'quorate-network-trial';
+const SETTLE = { intervalMs: 250, maxRounds: 40, repairRounds: 6 };
+
+export const createNetworkSystem = ({ clock, logger }: { clock: Clock; logger: Logger }): NetworkSystem => {
+  const disarm = async () => void (await runTool('systemctl', 'stop', `${TIMER_UNIT}.timer`).catch(() => undefined));
+  // The comparison with the configuration shows whether a failed command matters.
+  const runIp = async (commands: readonly string[]) => {
+    const errors = await runIpBatch(commands);
+    if (errors !== '') logger.warn({ commands, errors }, 'some network commands failed');
+  };
+  const pause = () => clock.sleep(SETTLE.intervalMs, new AbortController().signal);
+  /**
+   * Waits until systemd-networkd has let go of the released links, because it removes their addresses after the reload
+   * has returned. A port whose master was deleted fails with its old file, and stays so unless it is reconfigured.
+   */
+  const settle = async (released: readonly string[]): Promise<void> => {
+    for (let round = 0; round < SETTLE.maxRounds; round += 1) {
+      await pause();
+      const links = (await listNetworkdLinks()) ?? [];
+      const own = links.filter(({ Name, NetworkFile }) => NetworkFile?.endsWith(`/${getNetworkFileName(Name)}`));
+      const failed = links
+        .filter((link) => link.AdministrativeState === 'failed' && (own.includes(link) || released.includes(link.Name)))
+        .map(({ Name }) => Name);
+      const isRepairing = failed.length > 0 && round < SETTLE.repairRounds;
+      if (isRepairing) await runTool('networkctl', 'reconfigure', ...failed).catch(() => undefined);
+      if (round > 0 && !isRepairing && !own.some(({ Name }) => released.includes(Name))) return;
+    }
+  };
+  return {
+    observeLinks,
+    findReadOnlyReasons,
+    arm: async (seconds) => {
+      // The boot unit must be active before the trial exists, or else systemd could start it during the trial.
+      await runTool('systemctl', 'enable', '--now', BOOT_UNIT);
+      await runTool('sync', '--file-system', '/etc/systemd/system');
+      await disarm();
+      // The host service reverts a pending trial when it starts.
+      const timer = [`--unit=${TIMER_UNIT}`, `--on-active=${seconds}`, '--timer-property=AccuracySec=1s', '--collect'];
+      await runTool('systemd-run', ...timer, 'systemctl', 'restart', HOST_UNIT);
+    },
+    disarm,
+    converge: async (transition, writeFiles) => {
+      const plan = planKernelChanges(transition, await observeLinks());
+      await writeFiles(plan.reconfigured.map(getNetworkFileName));
+      await runIp(plan.beforeReload);
+      // systemd-networkd creates a device again only if it has noticed the deletion before the reload.
+      if (plan.beforeReload.length > 0) await pause();
+      // A revert must also work if systemd-networkd has crashed or D-Bus does not respond.
+      await runTool('networkctl', 'reload').catch(() => runTool('systemctl', 'restart', 'systemd-networkd'));
+      await settle(plan.released);
+      await runIp(plan.afterReload);
+    },
+  };
+};

@@ -1,0 +1,147 @@
+// Tests trials with real files and a simulated kernel. e2e/src/installation/host-network.e2e.ts tests the real one.
+
+import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { HostNetworkConfigSchema } from '@quorate/core/hosts/network/config';
+import { exampleLink, exampleNetworkReport } from '@quorate/core/hosts/network/example-report';
+import { type Clock, systemClock } from '@quorate/kit/clock';
+import { exec } from '@quorate/kit/exec';
+import { silentLogger } from '@quorate/kit/logger';
+import { expect, it, onTestFinished } from 'vitest';
+import { createNetworkFiles } from './files';
+import { planKernelChanges } from './kernel-plan';
+import type { NetworkSystem } from './system';
+import { startTrials } from './trials';
+
+const { links, readOnly } = exampleNetworkReport('10.0.0.11/24');
+const toConfig = (...interfaces: readonly object[]) => HostNetworkConfigSchema.parse({ interfaces });
+const FIRST = toConfig({ type: 'ethernet', name: 'eno2', addresses: ['10.20.0.11/24'] });
+const SECOND = toConfig({ type: 'ethernet', name: 'eno2' }, { type: 'bridge', name: 'br1', ports: ['eno2'] });
+/** Short waits pass immediately, and a trial of ten minutes never expires. */
+const clock: Clock = { ...systemClock, sleep: (ms, signal) => systemClock.sleep(ms < 60_000 ? 0 : ms, signal) };
+
+/** Starts a host that has committed `FIRST`, and has a file of the administrator. */
+const startHost = async () => {
+  const dir = await mkdtemp(join(tmpdir(), 'quorate-network-'));
+  await writeFile(join(dir, '20-wired.network'), 'of the administrator');
+  const kernel = { failures: 0, isArmed: false };
+  const system: NetworkSystem = {
+    observeLinks: async () => links,
+    findReadOnlyReasons: async () => readOnly,
+    arm: async () => void Object.assign(kernel, { isArmed: true }),
+    disarm: async () => void Object.assign(kernel, { isArmed: false }),
+    converge: async (_, writeFiles) => {
+      await writeFiles([]);
+      if (kernel.failures-- > 0) throw new Error('the reload failed');
+    },
+  };
+  let process = new AbortController();
+  const start = () => {
+    process.abort();
+    process = new AbortController();
+    return startTrials({ files: createNetworkFiles(dir), system, clock, logger: silentLogger, signal: process.signal });
+  };
+  onTestFinished(() => {
+    process.abort();
+    return rm(dir, { recursive: true });
+  });
+  const readFiles = async () => {
+    const names = (await readdir(dir)).filter((name) => name !== 'quorate-trial');
+    return Promise.all(names.map(async (name) => [name, await readFile(join(dir, name), 'utf8')]));
+  };
+  const trials = start();
+  const apply = async (id: string, config: typeof FIRST, timeoutSeconds = 600) => {
+    const { revision } = await trials.observe();
+    return trials.apply({ id, config, baseRevision: revision, needsConfirmation: true, timeoutSeconds });
+  };
+  await apply('first', FIRST);
+  await trials.commit('first');
+  return { dir, kernel, trials, start, apply, readFiles, committed: await readFiles() };
+};
+
+it('reverts a trial that is not committed in time, and rejects a late commit', async () => {
+  const { trials, apply, readFiles, committed, kernel } = await startHost();
+  await apply('second', SECOND, 1);
+  await expect.poll(async () => (await trials.observe()).trial).toMatchObject({ revertCause: 'timeout' });
+  expect(await trials.commit('second')).toMatchObject({ phase: 'reverted' });
+  expect(await readFiles()).toEqual(committed);
+  expect(kernel.isArmed).toBe(false);
+});
+
+it('reports the committed configuration during a trial, and accepts only a retry of that trial', async () => {
+  const { trials, apply, kernel } = await startHost();
+  const trial = await apply('second', SECOND);
+  expect(kernel.isArmed).toBe(true);
+  expect(await apply('second', SECOND)).toEqual(trial);
+  await expect(apply('third', FIRST)).rejects.toMatchObject({ code: 'CONFLICT' });
+  const before = await trials.observe();
+  expect(before.config).toEqual(FIRST);
+  await trials.commit('second');
+  expect((await trials.observe()).config).toEqual(SECOND);
+  const outdated = {
+    id: 'late',
+    config: FIRST,
+    baseRevision: before.revision,
+    needsConfirmation: false,
+    timeoutSeconds: 60,
+  };
+  await expect(trials.apply(outdated)).rejects.toThrow('changed since the preview');
+});
+
+it('rejects a confirmation while the kernel does not have the new configuration', async () => {
+  const { trials, apply } = await startHost();
+  await apply('second', SECOND);
+  expect((await trials.verify('second')).problems).toContain('br1 does not exist');
+  await expect(trials.confirm('second')).rejects.toThrow('not taken effect');
+});
+
+it('reverts a trial that cannot be applied, and repeats a revert that fails', async () => {
+  const { trials, apply, readFiles, committed, kernel } = await startHost();
+  kernel.failures = 3;
+  await apply('second', SECOND);
+  await expect.poll(async () => (await trials.observe()).trial).toMatchObject({ revertCause: 'failed' });
+  expect(await readFiles()).toEqual(committed);
+});
+
+it('reverts a pending trial when the service starts again', async () => {
+  const { trials, start, apply, readFiles, committed } = await startHost();
+  await apply('second', SECOND);
+  await trials.verify('second');
+  expect(await readFiles()).not.toEqual(committed);
+  expect(await start().commit('second')).toMatchObject({ phase: 'reverted', revertCause: 'restart' });
+  expect(await readFiles()).toEqual(committed);
+});
+
+it('restores the files with the script of the boot unit, which leaves a committed change alone', async () => {
+  const { dir, trials, apply, readFiles, committed } = await startHost();
+  const unit = await readFile(new URL('../../../../../deploy/quorate-network-revert.service', import.meta.url), 'utf8');
+  const script = /-ec '([^']+)'/.exec(unit)?.[1]?.replaceAll('/etc/systemd/network', dir).replaceAll('sync -f', ':');
+  const boot = async () => expect(await exec('sh', ['-ec', script ?? 'false'])).toMatchObject({ code: 0 });
+  await boot();
+  expect(await readFiles()).toEqual(committed);
+  await apply('second', SECOND);
+  await trials.verify('second');
+  await boot();
+  expect(await readFiles()).toEqual(committed);
+  expect(await trials.observe()).toMatchObject({ config: FIRST, trial: { phase: 'reverted', revertCause: 'boot' } });
+});
+
+it('creates a bond again for another mode, with its VLAN, but never the bridge that has the VMs', () => {
+  const build = (mode: string) =>
+    toConfig(
+      { type: 'ethernet', name: 'eno1' },
+      { type: 'bond', name: 'bond0', ports: ['eno1'], mode },
+      { type: 'vlan', name: 'v9', parent: 'bond0', vlanId: 9 },
+      { type: 'bridge', name: 'br0', ports: ['bond0'], stp: true },
+    );
+  const plan = planKernelChanges({ from: build('active-backup'), to: build('802.3ad'), original: [] }, [
+    exampleLink('eno1', { master: 'bond0' }),
+    exampleLink('bond0', { type: 'bond', master: 'br0', bond: { mode: 'active-backup', hashPolicy: 'layer2' } }),
+    exampleLink('v9', { type: 'vlan', vlan: { parent: 'bond0', vlanId: 9 } }),
+    exampleLink('br0', { type: 'bridge', bridge: { stp: false, isVlanAware: false, vlans: [], hasGuests: true } }),
+    exampleLink('docker0', { type: 'bridge' }),
+  ]);
+  expect(plan.beforeReload).toEqual(['link delete dev bond0', 'link set dev br0 type bridge stp_state 1']);
+  expect(new Set(plan.reconfigured)).toEqual(new Set(['bond0', 'eno1', 'v9']));
+});

@@ -1,0 +1,204 @@
+/** Applies a network change as a trial, which is reverted unless it is committed in time. See DESIGN.md. */
+import { createHash } from 'node:crypto';
+import { AppError, errorChain } from '@quorate/core/errors/app-error';
+import { findDrift } from '@quorate/core/hosts/network/drift';
+import { listChangedInterfaces } from '@quorate/core/hosts/network/plan';
+import { renderNetworkFiles } from '@quorate/core/hosts/network/render';
+import {
+  type HostNetworkReport,
+  isTrialOpen,
+  MAX_PROBLEMS,
+  type NetworkTrial,
+  type networkCalls,
+} from '@quorate/core/hosts/network/report';
+import { requireValidNetwork } from '@quorate/core/hosts/network/validate';
+import type { Clock } from '@quorate/kit/clock';
+import type { Logger } from '@quorate/kit/logger';
+import { createMutex } from '@quorate/kit/mutex';
+import type { z } from 'zod';
+import { type NetworkFiles, type PendingTrial, withConfigFile } from './files';
+import type { NetworkSystem } from './system';
+
+type Deps = {
+  readonly files: NetworkFiles;
+  readonly system: NetworkSystem;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Aborts when the service stops. */
+  readonly signal: AbortSignal;
+};
+type ApplyInput = z.output<typeof networkCalls.applyNetwork.input>;
+type RevertCause = NonNullable<NetworkTrial['revertCause']>;
+
+/** The time for the response to `apply` to leave the host before the change can interrupt its connection. */
+const RESPONSE_DELAY_MS = 500;
+/** How long after the deadline systemd restarts this service, if the trial is still pending. */
+const BACKSTOP_SECONDS = 30;
+const RETRY_MS = 5_000;
+
+/** Creates the operations on trials, and starts to revert a trial that an earlier process has left pending. */
+export const startTrials = (deps: Deps) => {
+  const { files, system, clock, logger, signal } = deps;
+  const mutex = createMutex();
+  const exclusive = <T>(run: () => Promise<T>) => mutex(run, signal);
+  /** The trial that this process has applied completely. No other trial may be committed. */
+  let appliedId: string | null = null;
+  /** The trial whose configuration the kernel was seen to have. */
+  let effectiveId: string | null = null;
+
+  const revert = (pending: PendingTrial, cause: RevertCause) => {
+    appliedId = null;
+    return revertTrial(deps, pending, cause);
+  };
+  const revertUntilDone = async (cause: RevertCause, id?: string): Promise<void> => {
+    const attempt = async () => {
+      const pending = await files.readPending();
+      if (pending !== null && (id === undefined || id === pending.trial.id)) await revert(pending, cause);
+    };
+    while (!signal.aborted) {
+      try {
+        return await exclusive(attempt);
+      } catch (error) {
+        if (!signal.aborted) logger.error({ causes: errorChain(error) }, 'failed to revert the network change');
+      }
+      await clock.sleep(RETRY_MS, signal).catch(() => undefined);
+    }
+  };
+  const runTrial = async (pending: PendingTrial, timeoutSeconds: number): Promise<void> => {
+    const { id } = pending.trial;
+    const expired = clock.sleep(1_000 * timeoutSeconds, signal).catch(() => undefined);
+    try {
+      await exclusive(async () => {
+        await clock.sleep(RESPONSE_DELAY_MS, signal);
+        if ((await files.readPending())?.trial.id !== id) return;
+        await applyTrial(deps, pending);
+        appliedId = id;
+      });
+    } catch (error) {
+      logger.error({ id, causes: errorChain(error) }, 'failed to apply the network change');
+      return revertUntilDone('failed', id);
+    }
+    await expired;
+    await revertUntilDone('timeout', id);
+  };
+  const getFinished = async (id: string): Promise<NetworkTrial> => {
+    const finished = await files.readFinished();
+    if (finished?.id === id) return finished;
+    throw new AppError('NOT_FOUND', { message: `the host has no network change with the ID ${id}` });
+  };
+  /** Runs `change` on the trial if it is pending. Otherwise returns how it has finished. */
+  const withTrial = (id: string, change: (pending: PendingTrial) => Promise<NetworkTrial>) =>
+    exclusive(async () => {
+      const pending = await files.readPending();
+      return pending?.trial.id === id ? change(pending) : getFinished(id);
+    });
+
+  void revertUntilDone('restart');
+  return {
+    observe: () => observeNetwork(deps),
+    apply: (input: ApplyInput) =>
+      exclusive(async () => {
+        const report = await observeNetwork(deps);
+        if (report.trial?.id === input.id) return report.trial;
+        const pending = await beginTrial(deps, input, report);
+        void runTrial(pending, input.timeoutSeconds);
+        return pending.trial;
+      }),
+    verify: (id: string) =>
+      exclusive(async () => {
+        const pending = await files.readPending();
+        if (pending?.trial.id !== id) return { trial: await getFinished(id), config: { interfaces: [] }, problems: [] };
+        const problems = appliedId === id ? await findProblems(deps, pending) : ['the change could not be applied'];
+        if (problems.length === 0) effectiveId = id;
+        return { trial: pending.trial, config: pending.config, problems: problems.slice(0, MAX_PROBLEMS) };
+      }),
+    confirm: (id: string) => {
+      // A confirmation shows that the host is reachable only if it has arrived over the new configuration.
+      const isEffective = effectiveId === id;
+      return withTrial(id, async (pending) => {
+        if (!isEffective || appliedId !== id)
+          throw new AppError('CONFLICT', {
+            message: 'the network change has not taken effect yet',
+            hint: 'Wait a few seconds, and confirm it again.',
+          });
+        const trial = { ...pending.trial, phase: 'confirmed' } as const;
+        await files.writePending({ ...pending, trial });
+        return trial;
+      });
+    },
+    commit: (id: string) =>
+      withTrial(id, async (pending) => {
+        if (appliedId !== id) return revert(pending, 'failed');
+        const trial = { ...pending.trial, phase: 'committed' } as const;
+        await files.finish(trial);
+        await system.disarm();
+        logger.info({ id }, 'committed the network change');
+        return trial;
+      }),
+    revert: (id: string) => withTrial(id, (pending) => revert(pending, 'requested')),
+  };
+};
+
+/** An unchanged interface counts only if this change has broken it. */
+const findProblems = async ({ system }: Deps, { config, previous }: PendingTrial): Promise<string[]> => {
+  const links = await system.observeLinks();
+  const changed = listChangedInterfaces(previous, config);
+  return config.interfaces.flatMap((entry) => {
+    const known = changed.includes(entry.name) ? [] : findDrift(config, entry, previous.links);
+    return findDrift(config, entry, links).filter((problem) => !known.includes(problem));
+  });
+};
+
+const observeNetwork = async ({ files, system }: Deps): Promise<HostNetworkReport> => {
+  const [links, readOnly] = await Promise.all([system.observeLinks(), system.findReadOnlyReasons()]);
+  // The trial is read last, so that the files of a trial that starts in between are not reported as committed.
+  const stored = await files.readConfig();
+  const pending = await files.readPending();
+  const config = pending?.previous.config ?? stored;
+  const revision = createHash('sha256').update(JSON.stringify(config)).digest('hex').slice(0, 16);
+  return { links, config, revision, trial: pending?.trial ?? (await files.readFinished()), readOnly };
+};
+
+const beginTrial = async (deps: Deps, input: ApplyInput, report: HostNetworkReport): Promise<PendingTrial> => {
+  const { id, config, baseRevision, needsConfirmation, timeoutSeconds } = input;
+  if (isTrialOpen(report.trial))
+    throw new AppError('CONFLICT', {
+      message: 'another network change of this host is in progress',
+      hint: 'Wait until it is committed or reverted.',
+    });
+  if (report.revision !== baseRevision)
+    throw new AppError('CONFLICT', {
+      message: "the host's network configuration has changed since the preview",
+      hint: 'Review the current configuration, and repeat your change.',
+    });
+  requireValidNetwork(config, report);
+  const expiresAt = new Date(deps.clock.now() + 1_000 * timeoutSeconds).toISOString();
+  const previous = { config: report.config, links: report.links };
+  const pending: PendingTrial = {
+    v: 1,
+    trial: { id, phase: 'pending', needsConfirmation, expiresAt },
+    config,
+    previous,
+  };
+  await deps.system.arm(timeoutSeconds + BACKSTOP_SECONDS);
+  await deps.files.begin(pending);
+  return pending;
+};
+
+const applyTrial = async ({ files, system, logger }: Deps, { trial, config, previous }: PendingTrial) => {
+  const rendered = withConfigFile(renderNetworkFiles(config, previous.links), config);
+  const transition = { from: previous.config, to: config, original: [] };
+  await system.converge(transition, (touched) => files.replace(rendered, touched));
+  logger.info({ id: trial.id, expiresAt: trial.expiresAt }, 'applied a network change as a trial');
+};
+
+const revertTrial = async ({ files, system, logger }: Deps, pending: PendingTrial, revertCause: RevertCause) => {
+  const saved = await files.readPrevious();
+  const transition = { from: pending.config, to: pending.previous.config, original: pending.previous.links };
+  await system.converge(transition, (touched) => files.replace(saved, touched));
+  const trial = { ...pending.trial, phase: 'reverted', revertCause } as const;
+  await files.finish(trial);
+  await system.disarm();
+  logger.warn({ id: trial.id, revertCause }, 'reverted the network change');
+  return trial;
+};
